@@ -28,13 +28,13 @@ func (d *demo) audit(ctx context.Context) (err error) {
 	}
 	dir := filepath.Join(d.cfg.Dir, "audit")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("keep audit log: %w", err)
+		return fmt.Errorf("save audit log: %w", err)
 	}
 	return errors.Join(os.WriteFile(filepath.Join(dir, "run.bundle"), d.bundle, 0o600),
 		os.WriteFile(filepath.Join(dir, "root.fingerprint"), []byte(d.f.Fingerprint()+"\n"), 0o600))
 }
 
-// recount checks from the nodes' receipts that each update was counted once.
+// recount uses the nodes' receipts to check that each update was counted exactly once.
 func (d *demo) recount(ctx context.Context) error {
 	d.progress("recounting the nodes' receipts")
 	b, err := audit.DecodeBundle(d.bundle)
@@ -57,7 +57,7 @@ func (d *demo) recount(ctx context.Context) error {
 	round, took, ok := d.kill.Failover()
 	if !ok {
 		d.result.Problems = append(d.result.Problems,
-			"the leader was not killed: the right moment never came")
+			"the leader was not killed, because no round reached the planned point")
 		return nil
 	}
 	d.result.Failover.Round, d.result.Failover.Seconds, d.result.Failover.Victim = round,
@@ -68,8 +68,9 @@ func (d *demo) recount(ctx context.Context) error {
 // receiptTimeout is how long a node may take to get the receipt of a counted update.
 const receiptTimeout = 10 * time.Second
 
-// awaitRecount recounts once all nodes have the receipts of their counted updates. The last ones
-// arrive after the job is finished. A receipt that does not arrive in time is missing in the tally.
+// awaitRecount waits until the nodes have a receipt for every counted update, and returns the
+// recount. The last receipts arrive after the job has finished. A receipt that does not arrive
+// within receiptTimeout is missing from the tally.
 func (d *demo) awaitRecount(ctx context.Context, records []audit.Record) recount.Tally {
 	late := time.NewTimer(receiptTimeout)
 	defer late.Stop()
@@ -88,28 +89,30 @@ func (d *demo) awaitRecount(ctx context.Context, records []audit.Record) recount
 	}
 }
 
-// maxHistogramError is the largest allowed difference between the exact first figure and the one
-// from sums: for the AUC, which follows from histograms of scores.
+// maxHistogramError is the largest allowed difference between the exact primary metric and the
+// value computed from the nodes' sums. They differ for the AUC, which is approximated from score
+// histograms.
 const maxHistogramError = 0.0005
 
-// checkResult adds everything wrong to the result's Problems.
+// checkResult runs the demo's final checks and adds each failure to the result's Problems.
 func (d *demo) checkResult() {
 	if t := d.tally; !t.OK() || t.Receipts != t.Counted || t.Counted == 0 {
 		d.result.Problems = append(d.result.Problems,
-			fmt.Sprintf("%d receipts, %d counted, %d lost, %d twice", t.Receipts, t.Counted, t.Lost,
+			fmt.Sprintf("the recount does not match: %d receipts, %d counted, %d lost, %d counted twice",
+				t.Receipts, t.Counted, t.Lost,
 				t.Twice))
 	}
 	if d.result.HistogramGap > maxHistogramError {
 		d.result.Problems = append(d.result.Problems,
-			fmt.Sprintf("%s, want at most %v", d.result.SumsGap(), maxHistogramError))
+			fmt.Sprintf("%s; expected at most %v", d.result.SumsGap(), maxHistogramError))
 	}
 	if d.result.Rounds != d.cfg.Rounds {
 		d.result.Problems = append(d.result.Problems,
-			fmt.Sprintf("%d of %d rounds committed", d.result.Rounds, d.cfg.Rounds))
+			fmt.Sprintf("only %d of %d rounds were committed", d.result.Rounds, d.cfg.Rounds))
 	}
 }
 
-// writeReport writes the page.
+// writeReport writes the HTML report to cfg.Report.
 func (d *demo) writeReport() error {
 	var page bytes.Buffer
 	if err := WriteReport(&page, d.result); err != nil {

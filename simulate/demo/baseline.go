@@ -19,8 +19,9 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// Baseline trains the job's model on rows in one place. It uses statistics of these rows alone, and
-// takes a pass for each of the job's rounds, so it visits each row as often as the federation does.
+// Baseline trains the job's model on rows without a federation. It computes statistics from these
+// rows only, and makes one pass for each of the job's rounds, so it visits each row as often as the
+// federation does.
 func Baseline(
 	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, rows []schemas.Row,
 	name string,
@@ -28,8 +29,9 @@ func Baseline(
 	return trainBaseline(ctx, spec, schema, nil, datasets.Parts{Train: rows}, name)
 }
 
-// trainBaseline trains the job's baseline on one part. If statistics is nil, it uses the part's
-// own. It takes no more passes than the federation has rounds, which a demo cuts short.
+// trainBaseline trains the job's model on rows without a federation. If statistics is nil, it
+// computes them from the training rows. It makes at most as many passes as the job has rounds,
+// because demos use fewer rounds than usual.
 func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema,
 	statistics *schemas.Statistics, rows datasets.Parts, name string) (_ *model.Model, err error) {
 	defer func() {
@@ -67,15 +69,16 @@ func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *schemas.S
 	return m, nil
 }
 
-// Compared has a model's metrics on the rows of all nodes: on the held-out parts for the final
-// table, and on the validation parts, on which rounds measure.
+// Compared holds a model's metrics on the rows of all nodes. Held is measured on the held-out rows,
+// for the final table. Validation is measured on the validation rows, like the metrics of rounds.
 type Compared struct {
 	Held       Score
 	Validation Validated
 }
 
-// Baselines trains one model on each part and one on all of them, and measures them on the rows of
-// all parts. It returns the mean over the parts' models, and the central model.
+// Baselines trains a local model on each element of parts and a pooled model on all of them, and
+// evaluates each model on the rows of all nodes. It returns the mean metrics of the local models,
+// and the metrics of the pooled model.
 func Baselines(
 	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []datasets.Parts,
 ) (local, central Compared, err error) {
@@ -83,19 +86,19 @@ func Baselines(
 	return alone.toCompared(), together.toCompared(), err
 }
 
-// baselines trains one model on each part and one on all of them. It returns how good the parts'
-// models are together, and the central model.
+// baselines trains a local model on each node's rows and a pooled model on all rows. It returns the
+// combined metrics of the local models, and the metrics of the pooled model.
 func (d *Description) baselines(
 	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []datasets.Parts,
 ) (local, central Training, err error) {
 	all := poolRows(parts)
-	var statistics *schemas.Statistics // figures of models with the same statistics add up
+	var statistics *schemas.Statistics // shared by all models so that their metrics can be combined
 	if d.localTestOnly {
 		if statistics, err = schemas.NewStatistics(schema, schemas.Collect(schema, all.Train)); err != nil {
 			return local, central, fmt.Errorf("train the baselines: %w", err)
 		}
 	}
-	models := make([]*model.Model, len(parts)+1) // the last one sees all rows
+	models := make([]*model.Model, len(parts)+1) // the last one is the pooled model
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(runtime.GOMAXPROCS(0))
 	for i := range models {
@@ -129,7 +132,7 @@ func (d *Description) baselines(
 	return meanMetrics(each), central, nil
 }
 
-// meanMetrics returns the mean of each figure.
+// meanMetrics returns the mean of each metric.
 func meanMetrics(all []Training) (t Training) {
 	over := func(of func(Training) []Figure) []Figure {
 		sum := append([]Figure(nil), of(all[0])...)
@@ -146,7 +149,7 @@ func meanMetrics(all []Training) (t Training) {
 	return t
 }
 
-// poolRows joins the rows of all parts.
+// poolRows concatenates the rows of all nodes, split by split.
 func poolRows(parts []datasets.Parts) (all datasets.Parts) {
 	for _, p := range parts {
 		all.Train = append(all.Train, p.Train...)

@@ -1,6 +1,7 @@
-// Package demo shows the whole system on built-in data: it starts a federation, trains a model,
-// kills the leading coordinator, publishes the model, asks for a prediction, verifies the audit log
-// and writes a page about it.
+// Package demo implements choir demo, an end-to-end demonstration on built-in data. Run starts a
+// federation, trains a model, kills the leading coordinator, publishes the model, requests a
+// prediction, verifies the audit log and writes an HTML report. Descriptions lists the available
+// demos.
 package demo
 
 import (
@@ -28,32 +29,32 @@ import (
 
 // DemoConfig configures the demo.
 type DemoConfig struct {
-	Name         string // of one of Descriptions; empty: purchase
-	Dir          string // holds all files of the demo
-	Report       string // file of the HTML page
+	Name         string // name of a demo in Descriptions; empty means purchase
+	Dir          string // directory for all of the demo's files
+	Report       string // path of the HTML report
 	Coordinators int
 	Nodes        int
 	Rounds       uint64
 	Seed         uint64
-	Epsilon      float64 // of a private job; 0: no privacy
-	Masked       bool    // secure aggregation; the leader then dies between cut and unmasking
+	Epsilon      float64 // differential privacy epsilon; 0 disables privacy
+	Masked       bool    // use secure aggregation; Kill then strikes just before unmasking
 	Kill         bool    // kill the leader halfway through the training
 	Log          *slog.Logger
 	Progress     func(DemoProgress)
 }
 
-// DemoProgress says how far the demo is.
+// DemoProgress reports the progress of a running demo.
 type DemoProgress struct {
-	Stage string  // what is being done, in a few words
-	Round uint64  // closed training rounds
-	Of    uint64  // all training rounds
-	AUC   float64 // of the last measured model; a round measures the model that it starts from
-	After uint64  // training rounds behind that model; 0: untrained or not measured yet
-	Best  Figure  // the label's first figure of that model, such as the AUC
+	Stage string  // short description of the current stage
+	Round uint64  // number of completed training rounds
+	Of    uint64  // total number of training rounds
+	AUC   float64 // AUC of the latest evaluated model (each round evaluates its starting model)
+	After uint64  // training rounds completed by that model; 0 if untrained or not evaluated
+	Best  Figure  // primary metric of that model, such as the AUC
 }
 
-// Run runs the demo. It returns an error if the demo itself fails. What the demo finds wrong with
-// the system is in the result's Problems.
+// Run runs the demo. It returns an error if the demo cannot be completed. Failed checks are not
+// errors; they are listed in the result's Problems.
 func Run(ctx context.Context, cfg DemoConfig) (*DemoResult, error) {
 	d, err := newDemo(cfg)
 	if err != nil {
@@ -90,7 +91,7 @@ type demo struct {
 	parts           []datasets.Parts
 	writeCSV        func(io.Writer, []schemas.Row) error
 	spec            *choirv1.JobSpec
-	unprotectedSpec *choirv1.JobSpec // spec without privacy and masks
+	unprotectedSpec *choirv1.JobSpec // spec without differential privacy or secure aggregation
 	net             *federation.Network
 	kill            *federation.LeaderKill // nil if no leader is to be killed
 	f               *federation.Federation
@@ -101,11 +102,11 @@ type demo struct {
 	lastWarning     federation.LastWarning
 
 	mu      sync.Mutex       // guards the fields below
-	sent    map[uint64]int64 // bytes that all nodes have sent by the end of each round
+	sent    map[uint64]int64 // cumulative bytes sent by all nodes at the end of each round
 	adopted chan string      // names of nodes that serve the release
 	done    DemoProgress
 
-	received chan struct{} // signals a new receipt; has room for one signal
+	received chan struct{} // signals a new receipt; capacity 1
 }
 
 func newDemo(cfg DemoConfig) (*demo, error) {
@@ -162,8 +163,8 @@ func (d *demo) federation() federation.FederationConfig {
 	return cfg
 }
 
-// onRoundClosed notes how many bytes nodes have sent by the end of a round, when the first
-// coordinator reports it.
+// onRoundClosed records how many bytes the nodes have sent by the end of a round. Only the first
+// coordinator to report the round counts.
 func (d *demo) onRoundClosed(e coordinator.RoundEvent) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -175,7 +176,7 @@ func (d *demo) onRoundClosed(e coordinator.RoundEvent) {
 	}
 }
 
-// observe collects a node's receipts, and the payloads that they confirm.
+// observe returns an observer that collects a node's receipts and the payloads that they confirm.
 func (d *demo) observe(name string) node.Observer {
 	o := node.Observer{
 		Holding: d.collector.Holding,
@@ -183,7 +184,7 @@ func (d *demo) observe(name string) node.Observer {
 		Released: func(string, uint64, string) {
 			select {
 			case d.adopted <- name:
-			default: // enough nodes serve it
+			default: // the channel is full; enough nodes serve the release
 			}
 		},
 	}
@@ -200,7 +201,7 @@ func (d *demo) hold(r audit.Receipt, payload []byte) {
 	d.collector.Receipt(r, payload)
 	select {
 	case d.received <- struct{}{}:
-	default: // a signal is pending already
+	default: // a signal is already pending
 	}
 }
 
@@ -214,7 +215,7 @@ func (d *demo) progress(stage string) {
 	}
 }
 
-// train submits the job and follows it to its end.
+// train submits the job and waits until it finishes.
 func (d *demo) train(ctx context.Context) error {
 	if d.kill != nil {
 		d.kill.Attach(d.f)
@@ -241,7 +242,7 @@ func (d *demo) train(ctx context.Context) error {
 		if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.State != "closed" {
 			continue
 		}
-		d.addCurvePoint(r.Round-1, r.Evaluation) // a round measures the model that it starts from
+		d.addCurvePoint(r.Round-1, r.Evaluation) // each round evaluates its starting model
 		d.result.Sent = append(d.result.Sent, SentPoint{Round: r.Round, Updates: int(r.Accepted),
 			Bytes: d.sent[r.Round] - d.sent[r.Round-1]})
 		d.result.Model.Digest = fmt.Sprintf("%x", r.Model)
@@ -252,15 +253,15 @@ func (d *demo) train(ctx context.Context) error {
 	return nil
 }
 
-// addCurvePoint adds the published figures of the model after a number of training rounds, if there
-// are any.
+// addCurvePoint adds a point to the learning curve with the metrics published for the model after
+// the given number of rounds. It does nothing if none were published.
 func (d *demo) addCurvePoint(after uint64, e *choirv1.EvaluationSum) {
 	if e.GetExamples() > 0 && d.result.Privacy == nil {
 		d.result.Learning = append(d.result.Learning, Learnt{after, publishedMetrics(e)})
 	}
 }
 
-// publishedMetrics returns the figures that coordinators publish.
+// publishedMetrics returns the metrics that coordinators published in an evaluation.
 func publishedMetrics(e *choirv1.EvaluationSum) (all []Figure) {
 	for _, f := range e.GetFigures() {
 		all = append(all, Figure{Key: f.Key, Title: f.Title, Value: float64(f.Millionths) / 1e6})
@@ -268,12 +269,14 @@ func publishedMetrics(e *choirv1.EvaluationSum) (all []Figure) {
 	return all
 }
 
-// stallTimeout is how long nothing may happen before the demo reports the last warning.
+// stallTimeout is how long the job may make no progress before the demo shows the last logged
+// warning.
 const stallTimeout = 10 * time.Second
 
-// reportStall reports what may be the cause of a delay.
+// reportStall reports that the job is making no progress, with the last logged warning as a
+// possible cause.
 func (d *demo) reportStall() {
-	stage := fmt.Sprintf("nothing has happened for %v", stallTimeout)
+	stage := fmt.Sprintf("no progress for %v", stallTimeout)
 	if w := d.lastWarning.Text(); w != "" {
 		stage += ", last warning: " + w
 	}
@@ -282,7 +285,7 @@ func (d *demo) reportStall() {
 
 // reportProgress reports progress when the job's state changes.
 func (d *demo) reportProgress(s *choirv1.JobStatus) {
-	stage := "gathering statistics"
+	stage := "collecting statistics"
 	d.mu.Lock()
 	if n := len(s.Rounds); n > 0 {
 		switch r := s.Rounds[n-1]; {
@@ -296,7 +299,7 @@ func (d *demo) reportProgress(s *choirv1.JobStatus) {
 	}
 	if d.kill != nil && d.kill.Victim() != "" {
 		if _, _, over := d.kill.Failover(); !over {
-			stage = "leader " + d.kill.Victim() + " was killed; electing another"
+			stage = "leader " + d.kill.Victim() + " was killed; electing a new leader"
 		}
 	}
 	unchanged := d.done.Stage == stage && d.done.Round == s.Round
@@ -312,28 +315,29 @@ func (d *demo) reportProgress(s *choirv1.JobStatus) {
 	}
 }
 
-// trainAll trains the federation and, while that waits for disks and elections, the baselines.
+// trainAll trains the federated model and, concurrently, the local and pooled models. These use the
+// CPU while the federation waits for disks and elections.
 func (d *demo) trainAll(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return d.baselines(ctx) })
 	g.Go(func() error {
 		err := d.train(ctx)
 		if err == nil {
-			d.progress("training the baselines")
+			d.progress("training the local and pooled models for comparison")
 		}
 		return err
 	})
 	return g.Wait()
 }
 
-// baselines trains on each node's data alone, and on all data together.
+// baselines trains the local models and the pooled model, and adds their metrics to the result.
 func (d *demo) baselines(ctx context.Context) error {
 	local, central, err := d.description.baselines(ctx, d.unprotectedSpec, d.schema, d.parts)
 	if err != nil {
 		return err
 	}
 	local.Key, local.Name = "local_mean", d.result.Alone()
-	central.Key, central.Name = "central", "all data in one place"
+	central.Key, central.Name = "central", "all rows (pooled)"
 	d.result.Trained = append(d.result.Trained, local, central)
 	return nil
 }

@@ -15,27 +15,28 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// Description says what a demo shows: whose rows train which model, and what is asked of it. The
-// code that runs a demo has no case for any of them.
+// Description defines a demo: its data, its model and its example prediction. The code that runs
+// demos is generic, with no special cases for individual demos.
 type Description struct {
-	Name   string // of the demo, its job and its model
-	About  string // in one line
-	Nodes  int    // usual number: one for each owner
-	Rounds uint64 // usual number
+	Name   string // name of the demo, its job and its model
+	About  string // one-line description
+	Nodes  int    // default number of nodes, one per data owner
+	Rounds uint64 // default number of rounds
 
 	read    func() (*source, error)
 	job     func(schema *schemas.Schema, nodes int, rounds, seed uint64) *choirv1.JobSpec
-	metrics []Figure // shown in this order, without values
-	// Nodes alone are judged on their own rows. Otherwise each is judged on the rows of all nodes.
+	metrics []Figure // metrics to show, in order; Value is unset
+	// If localTestOnly is true, each local model is evaluated on its own node's rows. Otherwise it
+	// is evaluated on the rows of all nodes.
 	localTestOnly bool
-	request       string // asks for a prediction; empty: for the first held-out row
+	request       string // example prediction request; empty means the first held-out row
 
-	Rows, Owner          string // in words: "the web-shop sessions", "region"
-	Explained            string // what the charted figures mean
-	Source               string // of the data, with its licence
-	Smaller              string // what the demo leaves out to end soon, and what does not; may be empty
-	sums                 string // what the first figure of a round follows from
-	predictionName, unit string // what the prediction says, and its unit
+	Rows, Owner          string // for the report, such as "the web-shop sessions" and "region"
+	Explained            string // explanation of the metrics in the charts
+	Source               string // source and licence of the data
+	Smaller              string // how the demo is scaled down, and the full experiment; may be empty
+	sums                 string // what a round's primary metric is computed from
+	predictionName, unit string // text that introduces the prediction, and its unit
 }
 
 var (
@@ -43,20 +44,23 @@ var (
 	accuracy = Figure{Key: "accuracy", Title: "accuracy", Percent: true}
 )
 
-// descriptions has all demos. The first one is the usual one.
+// descriptions lists all demos. The first is the default.
 var descriptions = []*Description{
 	{
-		Name: "purchase", About: "Does a visit to a web shop end in a purchase? Nine regions.",
+		Name: "purchase", About: "Will a visit to a web shop end in a purchase? 9 regions.",
 		Nodes: 9, Rounds: 20, read: shoppers,
 		job:     federation.PurchaseJob,
 		metrics: []Figure{auc, accuracy},
 		Rows:    "the web-shop sessions", Owner: "region", sums: "summed histograms",
 		predictionName: "this session ends in a purchase with a probability of", unit: "%",
-		Explained: "AUC is the chance that the model rates a visit with a purchase above one without: 0.5 is guessing, 1 is perfect. Cross entropy is how far its answers are from the truth, in nat.",
-		Source:    "Online Shoppers Purchasing Intention, 12,330 web-shop sessions, Sakar et al. 2019, CC BY 4.0",
+		Explained: "AUC is the probability that the model scores a visit with a purchase higher than " +
+			"one without: 0.5 is random guessing and 1 is perfect. Cross entropy measures the error of " +
+			"the predicted probabilities, in nats; lower is better.",
+		Source: "Online Shoppers Purchasing Intention, 12,330 web-shop sessions, " +
+			"Sakar et al. 2019, CC BY 4.0",
 	},
 	{
-		Name: "recommend", About: "Which of 3,659 gifts does a customer buy next? Nine shops.",
+		Name: "recommend", About: "Which of 3,659 gifts will a customer buy next? 9 shops.",
 		Nodes: 9, Rounds: 4, read: purchases,
 		job: job("recommend", fedavg.Settings{
 			Architecture: model.Architecture{Name: "next-item"},
@@ -67,14 +71,17 @@ var descriptions = []*Description{
 		metrics:       []Figure{{Key: "ndcg@10", Title: "NDCG@10"}, {Key: "hr@10", Title: "HR@10"}},
 		localTestOnly: true,
 		request:       `{"inputs":[{"name":"history","datatype":"BYTES","shape":[1],"data":["622"]}]}`,
-		Rows:          "the purchases", Owner: "shop", sums: "sums",
-		predictionName: "after a green teacup, the shop offers",
-		Smaller:        "a quarter of the customers; choir simulate run next-item has all",
-		Explained:      "HR@10 is the share of purchases that were among the ten offered items. NDCG@10 counts them more the higher they stood. Cross entropy is how far the answers are from the truth, in nat.",
-		Source:         "Online Retail, Chen et al. 2012, CC BY 4.0; a quarter of the customers, dealt to shops by chance",
+		Rows:          "the purchases", Owner: "shop", sums: "summed totals",
+		predictionName: "after a green teacup, the top recommendation is",
+		Smaller:        "a quarter of the customers; choir simulate run next-item uses all of them",
+		Explained: "HR@10 is the fraction of purchases that were among the ten recommended items. " +
+			"NDCG@10 also gives more weight to higher ranks. Cross entropy measures the error of the " +
+			"predicted probabilities, in nats; lower is better.",
+		Source: "Online Retail, Chen et al. 2012, CC BY 4.0; a quarter of the customers, " +
+			"assigned to shops at random",
 	},
 	{
-		Name: "questions", About: "What does a customer of a bank ask about? 77 intents, twenty desks.",
+		Name: "questions", About: "What is a bank customer asking about? 77 intents, 20 help desks.",
 		Nodes: 20, Rounds: 7, read: table("questions"),
 		job: job("questions", fedavg.Settings{
 			Architecture: model.Architecture{Name: "text"},
@@ -83,18 +90,21 @@ var descriptions = []*Description{
 			Strategy: fedavg.StrategySettings{Name: "fedavg", ServerRate: 2},
 		}, func(spec *choirv1.JobSpec) { spec.PrunePercent, spec.GatePrunedPpm = 50, 10_000 }),
 		metrics: []Figure{accuracy,
-			{Key: "surest_80", Title: "of the surest 80 %", Percent: true},
+			{Key: "surest_80", Title: "at 80 % coverage", Percent: true},
 			{Key: "f1", Title: "macro F1"}},
 		localTestOnly: true,
 		request:       `{"inputs":[{"name":"text","datatype":"BYTES","shape":[1],"data":["My new card has not come yet. Where is it?"]}]}`,
-		Rows:          "the questions of customers", Owner: "desk", sums: "sums",
-		predictionName: "the customer asks about",
-		Smaller:        "few rounds and a small table; the experiment banking77-questions has more",
-		Explained:      "Accuracy is the share of questions whose intent the model names. Cross entropy is how far its answers are from the truth, in nat.",
-		Source:         "BANKING77, 13,083 questions to a bank, Casanueva et al. 2020, CC BY 4.0; dealt to desks by chance",
+		Rows:          "the customer questions", Owner: "desk", sums: "summed totals",
+		predictionName: "the customer is asking about",
+		Smaller:        "few rounds and a small table; the experiment banking77-questions is larger",
+		Explained: "Accuracy is the fraction of questions whose intent is predicted correctly. " +
+			"Accuracy at 80 % coverage counts only the 80 % most confident predictions. Cross entropy " +
+			"measures the error of the predicted probabilities, in nats; lower is better.",
+		Source: "BANKING77, 13,083 questions to a bank, Casanueva et al. 2020, CC BY 4.0; " +
+			"assigned to desks at random",
 	},
 	{
-		Name: "risk", About: "Is a loan to a small firm paid back? Fifty states.",
+		Name: "risk", About: "Will a small business repay its loan? 50 states.",
 		Nodes: 50, Rounds: 30, read: table("loans"),
 		job: job("risk", fedavg.Settings{
 			Architecture: model.Architecture{Name: "mlp", Hidden: []int{32}},
@@ -103,36 +113,41 @@ var descriptions = []*Description{
 		metrics:       []Figure{auc, {Key: "average_precision", Title: "average precision"}, accuracy},
 		localTestOnly: true,
 		Rows:          "the loans", Owner: "state", sums: "summed histograms",
-		predictionName: "this loan is lost with a probability of", unit: "%",
-		Smaller:   "few rounds; choir simulate run risk-by-state has 60",
-		Explained: "AUC is the chance that the model rates a lost loan above one that was paid back: 0.5 is guessing, 1 is perfect. Cross entropy is how far its answers are from the truth, in nat.",
-		Source:    "17,491 loans with a guarantee of the U.S. Small Business Administration, 1989 to 2010, Li et al. 2018, public domain",
+		predictionName: "this loan defaults with a probability of", unit: "%",
+		Smaller: "few rounds; choir simulate run risk-by-state uses 60",
+		Explained: "AUC is the probability that the model scores a defaulted loan higher than a repaid " +
+			"one: 0.5 is random guessing and 1 is perfect. Cross entropy measures the error of the " +
+			"predicted probabilities, in nats; lower is better.",
+		Source: "17,491 loans guaranteed by the U.S. Small Business Administration, 1989 to 2010, " +
+			"Li et al. 2018, public domain",
 	},
 	{
-		Name: "delivery", About: "How many minutes does a trip take? 33 zones of New York.",
+		Name: "delivery", About: "How many minutes will a taxi trip take? 33 zones of New York.",
 		Nodes: 33, Rounds: 30, read: table("trips"),
 		job: job("delivery", fedavg.Settings{
 			Architecture: model.Architecture{Name: "mlp", Hidden: []int{64}},
-			Local:        fedavg.LocalSettings{Epochs: 2, Clip: 1}, // unclipped, a node can diverge
+			Local:        fedavg.LocalSettings{Epochs: 2, Clip: 1}, // without clipping, a node can diverge
 			Strategy:     fedavg.StrategySettings{Name: "scaffold"},
 			Head:         model.Head{Quantiles: []float64{.1, .9}},
 		}, relaxStudentGate),
 		metrics: []Figure{{Key: "rmse", Title: "RMSE"}, {Key: "mae", Title: "MAE"},
-			{Key: "r2", Title: "R²"}, {Key: "in_window", Title: "in the window", Percent: true}},
+			{Key: "r2", Title: "R²"}, {Key: "in_window", Title: "within interval", Percent: true}},
 		localTestOnly: true,
 		request:       `{"inputs":[{"name":"pickup","datatype":"BYTES","shape":[1],"data":["Central Harlem"]},{"name":"dropoff","datatype":"BYTES","shape":[1],"data":["JFK Airport"]},{"name":"start","datatype":"BYTES","shape":[1],"data":["2024-03-29 17:30"]},{"name":"miles","datatype":"FP64","shape":[1],"data":[17.5]}]}`,
-		Rows:          "the taxi trips", Owner: "zone", sums: "sums",
+		Rows:          "the taxi trips", Owner: "zone", sums: "summed totals",
 		predictionName: "this trip takes", unit: "minutes",
-		Smaller:   "few rounds; choir simulate run delivery-by-zone has 100",
-		Explained: "RMSE is how far predictions are from the truth, in minutes, where large errors count more. R² is the part of the differences between trips that the model explains. The window is meant to hold 80 % of the trips.",
-		Source:    "50,255 trips with green taxis, NYC Taxi & Limousine Commission, March 2024, open data",
+		Smaller: "few rounds; choir simulate run delivery-by-zone uses 100",
+		Explained: "RMSE is the root mean squared error in minutes, which gives more weight to large " +
+			"errors. R² is the fraction of the variance in trip duration that the model explains. The " +
+			"prediction interval should contain 80 % of the trips.",
+		Source: "50,255 green taxi trips, NYC Taxi & Limousine Commission, March 2024, open data",
 	},
 }
 
-// Descriptions returns all demos. The first one is the usual one.
+// Descriptions returns all demos. The first is the default.
 func Descriptions() []*Description { return descriptions }
 
-// Find returns a demo by its name; empty is the usual one.
+// Find returns the demo with the given name, or the default demo if name is empty.
 func Find(name string) (*Description, error) {
 	var names []string
 	for _, d := range descriptions {
@@ -141,10 +156,11 @@ func Find(name string) (*Description, error) {
 		}
 		names = append(names, d.Name)
 	}
-	return nil, fmt.Errorf("there is no demo %q, want %s", name, strings.Join(names, ", "))
+	return nil, fmt.Errorf("unknown demo %q; expected one of %s", name, strings.Join(names, ", "))
 }
 
-// job returns a job for a schema. adjust changes what is not in its settings.
+// job returns a function that builds a demo's job spec from settings. adjust sets the spec fields
+// that settings does not cover.
 func job(
 	name string, settings fedavg.Settings, adjust func(*choirv1.JobSpec),
 ) func(*schemas.Schema, int, uint64, uint64) *choirv1.JobSpec {
@@ -156,17 +172,17 @@ func job(
 	}
 }
 
-// relaxStudentGate lets students be worse than usual. They learn from made-up rows, which do not
-// show how the columns belong together.
+// relaxStudentGate loosens the quality gate for students. They train on synthetic rows, which do
+// not capture the correlations between columns.
 func relaxStudentGate(spec *choirv1.JobSpec) { spec.GateStudentPpm = 50_000 }
 
-// source has the rows of a demo.
+// source holds the rows of a demo.
 type source struct {
 	schema   *schemas.Schema
 	rows     []schemas.Row
-	owners   []int                                // the number of each row's owner
+	owners   []int                                // index of each row's data owner, such as a region
 	writeCSV func(io.Writer, []schemas.Row) error // see federation.FederationConfig
-	names    map[any]string                       // of answers that are only numbers; may be nil
+	names    map[any]string                       // display names for predicted item ids; may be nil
 }
 
 func shoppers() (*source, error) {
@@ -187,7 +203,7 @@ func purchases() (*source, error) {
 	return s, nil
 }
 
-// table reads a built-in table.
+// table returns a function that reads the named built-in table.
 func table(name string) func() (*source, error) {
 	return func() (*source, error) {
 		t, err := samples.ReadTable(name)

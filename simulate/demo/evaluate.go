@@ -17,13 +17,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Score has a model's metrics on held-out rows.
+// Score holds a model's metrics on held-out rows.
 type Score struct {
 	AUC      float64 `json:"auc"`
 	Accuracy float64 `json:"accuracy"`
 }
 
-// Measure computes the exact AUC and accuracy on rows of a model for a yes-or-no label.
+// Measure computes the exact AUC and accuracy of a binary classifier on rows.
 func Measure(m *model.Model, rows []schemas.Row) Score {
 	outputs, y := predict(m, rows)
 	return Score{AUC: model.ExactAUC(outputs, y),
@@ -44,8 +44,8 @@ func predict(m *model.Model, rows []schemas.Row) (outputs, y []float32) {
 	return outputs, y
 }
 
-// evaluate measures models, each on its own parts, as if they were one. They share their
-// statistics.
+// evaluate evaluates models[i] on parts[i] and combines the results as if they came from one model.
+// All models must use the same statistics.
 func (d *Description) evaluate(
 	models []*model.Model, parts []datasets.Parts,
 ) (t Training, err error) {
@@ -81,7 +81,7 @@ func (d *Description) evaluate(
 	return t, nil
 }
 
-// shownMetrics returns the figures that the demo shows.
+// shownMetrics selects the metrics that the demo shows.
 func (d *Description) shownMetrics(values []task.Value) (chosen []Figure) {
 	for _, f := range d.metrics {
 		for _, v := range values {
@@ -94,7 +94,7 @@ func (d *Description) shownMetrics(values []task.Value) (chosen []Figure) {
 	return chosen
 }
 
-// findMetric returns the figure with a key; 0 if there is none.
+// findMetric returns the value of the metric with the given key, or 0 if there is none.
 func findMetric(all []Figure, key string) float64 {
 	for _, f := range all {
 		if f.Key == key {
@@ -104,7 +104,7 @@ func findMetric(all []Figure, key string) float64 {
 	return 0
 }
 
-// toCompared is for programs that know only yes-or-no labels.
+// toCompared converts t to the older result type, which supports only binary classification.
 func (t Training) toCompared() Compared {
 	return Compared{t.score(), toValidated(t.Validation)}
 }
@@ -117,10 +117,10 @@ func toValidated(f []Figure) Validated {
 	return Validated{findMetric(f, "auc"), findMetric(f, "loss")}
 }
 
-// evaluateVariants fetches each released variant, and measures it on the held-out rows of all
+// evaluateVariants downloads each released variant and evaluates it on the held-out rows of all
 // nodes.
 func (d *demo) evaluateVariants(ctx context.Context) error {
-	d.progress("measuring the variants")
+	d.progress("measuring the variants' quality and latency")
 	rel, err := d.f.Operator().GetRelease(ctx, &choirv1.ReleaseRequest{Model: d.spec.Model})
 	if err != nil {
 		return fmt.Errorf("get release: %w", err)
@@ -145,7 +145,7 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 		}
 		evaluated, err := d.description.evaluate([]*model.Model{m}, all)
 		if err != nil {
-			return fmt.Errorf("measure variant %s: %w", v.Name, err)
+			return fmt.Errorf("evaluate variant %s: %w", v.Name, err)
 		}
 		lat, score := latency(m, all[0].Held), evaluated.score()
 		found := DemoVariant{
@@ -157,12 +157,12 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 			d.result.Variants = append(d.result.Variants, found)
 		}
 		if v.Name == "float32" {
-			evaluated.Key, evaluated.Name = "federated", "the federation"
+			evaluated.Key, evaluated.Name = "federated", "all nodes (federated)"
 			d.result.Trained = slices.Insert(d.result.Trained, 0, evaluated)
 			d.addCurvePoint(d.cfg.Rounds, v.Evaluation)
 			if p := d.result.Privacy; p != nil {
 				p.MeanRatio, _ = eval.MeanRatioOfRows(m.Predictor().Predict, m.Network.Outputs(),
-					m.Statistics, all[0].Held) // the demo's rows have purchases
+					m.Statistics, all[0].Held) // cannot fail: the demo's rows include purchases
 			}
 			if d.result.HistogramGap, err = histogramGap(m, all[0].Validation); err != nil {
 				return err
@@ -177,8 +177,8 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 	return d.saveItemNames()
 }
 
-// histogramGap is the difference between a model's exact first figure and the one from sums, on
-// rows.
+// histogramGap returns the difference on rows between a model's exact primary metric and the value
+// computed from sums, as nodes report it.
 func histogramGap(m *model.Model, rows []schemas.Row) (float64, error) {
 	labelTask, err := task.OfModel(m)
 	if err != nil {
@@ -196,10 +196,10 @@ func histogramGap(m *model.Model, rows []schemas.Row) (float64, error) {
 			return math.Abs(float64(summed)/1e6 - v.Value), nil
 		}
 	}
-	return 0, nil // the rows do not have this figure
+	return 0, nil // the metric cannot be computed on these rows
 }
 
-// Latency has quantiles of times in microseconds.
+// Latency holds the median and 99th percentile of prediction times, in microseconds.
 type Latency struct{ P50, P99 float64 }
 
 // latency times single predictions, including the computation of features, in this goroutine.
@@ -211,7 +211,7 @@ func latency(m *model.Model, rows []schemas.Row) Latency {
 		start := time.Now()
 		m.Statistics.Features(rows[i%len(rows)], x)
 		p.Predict(x, z)
-		if i >= 200 { // the first ones warm up the caches
+		if i >= 200 { // the first 200 predictions warm up the caches
 			times = append(times, time.Since(start))
 		}
 	}

@@ -36,8 +36,8 @@ func (o orderedObject) MarshalJSON() ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// MarshalJSON returns the form that scripts rely on. Figures have their own names: auc, accuracy or
-// others, as the demo has them.
+// MarshalJSON returns the JSON encoding that scripts depend on. Metrics appear under their own
+// keys, such as auc and accuracy, depending on the demo.
 func (r *DemoResult) MarshalJSON() ([]byte, error) {
 	metrics, variants := orderedObject{}, []orderedObject{}
 	for _, t := range r.Trained {

@@ -8,24 +8,25 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Masks describes the groups of a masked demo's last training round.
+// Masks describes the secure aggregation groups in the last training round of a masked demo.
 type Masks struct {
 	Groups    int    `json:"groups"`
-	Size      uint32 `json:"size"`      // of the smallest group
-	Threshold uint32 `json:"threshold"` // of that group
+	Size      uint32 `json:"size"`      // size of the smallest group
+	Threshold uint32 `json:"threshold"` // nodes needed to unmask that group's sum
 }
 
-// String says what coordinators saw.
+// String describes what the coordinators could see of the updates.
 func (m *Masks) String() string {
 	sums := fmt.Sprintf("the sum of %d updates", m.Size)
 	if m.Groups > 1 {
 		sums = fmt.Sprintf("%d sums of at least %d updates", m.Groups, m.Size)
 	}
-	return fmt.Sprintf("coordinators saw only %s a round; unmasking needs %d nodes", sums, m.Threshold)
+	return fmt.Sprintf("coordinators saw only %s per round; unmasking requires %d nodes",
+		sums, m.Threshold)
 }
 
-// enableMasks turns secure aggregation on in the demo's job, and aims the kill between cut and
-// unmasking.
+// enableMasks enables secure aggregation in the demo's job. It schedules the leader kill for after
+// the updates are collected and before their sum is unmasked.
 func (d *demo) enableMasks() error {
 	if d.kill != nil {
 		d.kill.At("confirm")
@@ -40,7 +41,7 @@ func (d *demo) enableMasks() error {
 	return err
 }
 
-// masksOf returns nil for a round without masks.
+// masksOf summarises a round's groups. It returns nil if the round did not use secure aggregation.
 func masksOf(s *choirv1.MaskingStatus) (m *Masks) {
 	for _, g := range s.GetGroups() {
 		if m == nil || g.Survivors < m.Size {

@@ -11,9 +11,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// predict waits until a node serves the release, and asks it for a prediction over HTTP.
+// predict waits until a node serves the release, and requests a prediction from it over HTTP.
 func (d *demo) predict(ctx context.Context) error {
-	d.progress("asking a node for a prediction")
+	d.progress("requesting a prediction from a node")
 	var name string
 	select {
 	case name = <-d.adopted:
@@ -46,17 +46,18 @@ func (d *demo) predict(ctx context.Context) error {
 		} `json:"outputs"`
 	}
 	if err := json.Unmarshal(answer, &reply); err != nil {
-		return fmt.Errorf("unexpected answer to the prediction request: %s", answer)
+		return fmt.Errorf("unexpected response to the prediction request: %s", answer)
 	}
 	for _, o := range reply.Outputs {
 		if len(o.Data) == 1 {
 			d.result.Outputs = append(d.result.Outputs, Output{o.Name, o.Data[0]})
-		} else if len(o.Data) > 0 && len(o.Data) != d.schema.Classes() { // not a value for each class
+		} else if len(o.Data) > 0 && len(o.Data) != d.schema.Classes() {
+			// skip outputs that have one value per class
 			d.result.Outputs = append(d.result.Outputs, Output{o.Name, o.Data})
 		}
 	}
 	if len(d.result.Outputs) == 0 {
-		return fmt.Errorf("unexpected answer to the prediction request: %s", answer)
+		return fmt.Errorf("unexpected response to the prediction request: %s", answer)
 	}
 	d.result.Prediction.ModelVersion = reply.Version
 	d.result.HTTPVariant = reply.Parameters.Variant
@@ -79,7 +80,7 @@ func latencyHTTP(
 	return quantiles(times), nil
 }
 
-// inferBody makes a request of the Open Inference Protocol for one row.
+// inferBody builds an Open Inference Protocol request for one row.
 func inferBody(schema *schemas.Schema, row schemas.Row) ([]byte, error) {
 	type input struct {
 		Name     string `json:"name"`
@@ -106,24 +107,24 @@ func inferBody(schema *schemas.Schema, row schemas.Row) ([]byte, error) {
 	return b, nil
 }
 
-// infer posts one request and returns the reply's body.
+// infer posts one request and returns the response body.
 func infer(ctx context.Context, client *http.Client, url string, body []byte) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 	if err != nil {
-		return nil, fmt.Errorf("ask for a prediction: %w", err)
+		return nil, fmt.Errorf("request a prediction: %w", err)
 	}
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := client.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("ask for a prediction: %w", err)
+		return nil, fmt.Errorf("request a prediction: %w", err)
 	}
 	defer resp.Body.Close()
 	var out bytes.Buffer
 	if _, err := out.ReadFrom(resp.Body); err != nil {
-		return nil, fmt.Errorf("ask for a prediction: %w", err)
+		return nil, fmt.Errorf("request a prediction: %w", err)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("ask for a prediction: %s: %s", resp.Status, out.String())
+		return nil, fmt.Errorf("request a prediction: %s: %s", resp.Status, out.String())
 	}
 	return out.Bytes(), nil
 }

@@ -15,19 +15,21 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// Privacy says what differential privacy cost in a demo.
+// Privacy holds a demo's differential privacy parameters and their effect on model quality.
 type Privacy struct {
-	Epsilon     float64 `json:"epsilon"`
-	Delta       float64 `json:"delta"`
-	Unprotected float64 `json:"auc_unprotected"` // of the same federation and seed without privacy
-	// the float32 model's mean answer over the mean label, on the held-out rows
+	Epsilon float64 `json:"epsilon"`
+	Delta   float64 `json:"delta"`
+	// AUC with the same nodes and seed but without privacy
+	Unprotected float64 `json:"auc_unprotected"`
+	// MeanRatio is the float32 model's mean prediction divided by the mean label, on the held-out
+	// rows.
 	MeanRatio float64 `json:"mean_ratio"`
 }
 
-// enablePrivacy makes the demo's job private.
+// enablePrivacy enables differential privacy in the demo's job.
 func (d *demo) enablePrivacy() error {
 	if d.description != descriptions[0] {
-		return fmt.Errorf("only the demo %s has settings for an epsilon", descriptions[0].Name)
+		return fmt.Errorf("only the %s demo supports differential privacy", descriptions[0].Name)
 	}
 	s, err := jobspec.Settings(d.unprotectedSpec)
 	if err != nil {
@@ -46,12 +48,13 @@ func (d *demo) enablePrivacy() error {
 	return nil
 }
 
-// trainWithoutPrivacy trains a private demo's federation once more, without privacy.
+// trainWithoutPrivacy repeats a private demo's training without differential privacy, for
+// comparison.
 func (d *demo) trainWithoutPrivacy(ctx context.Context) (err error) {
 	if d.result.Privacy == nil {
 		return nil
 	}
-	d.progress("training the same federation without privacy")
+	d.progress("training again without differential privacy for comparison")
 	other, err := newDemo(DemoConfig{Dir: filepath.Join(d.cfg.Dir, "unprotected"), Coordinators: 1,
 		Nodes: d.cfg.Nodes, Rounds: d.cfg.Rounds, Seed: d.cfg.Seed, Log: d.cfg.Log})
 	if err != nil {
@@ -70,18 +73,19 @@ func (d *demo) trainWithoutPrivacy(ctx context.Context) (err error) {
 	return err
 }
 
-// PrivacyLine says what privacy cost, what it hides, and how well the model is calibrated. It is
-// empty if the demo was not private.
+// PrivacyLine describes how much AUC differential privacy cost, what it protects, and how well the
+// model is calibrated. It returns "" if the demo was not private.
 func (r *DemoResult) PrivacyLine() string {
 	p, auc, alone := r.Privacy, r.Metrics.Federated.AUC, r.Metrics.LocalMean.AUC
 	if p == nil {
 		return ""
 	}
-	line := fmt.Sprintf("epsilon %v (delta %v) costs %s of AUC (%s without) and hides one "+
-		"session of one region, not a visitor nor a region", p.Epsilon, p.Delta,
+	line := fmt.Sprintf("epsilon %v (delta %v) lowers the AUC by %s (from %s without privacy) and "+
+		"protects a single session in one region, not a whole visitor or region", p.Epsilon, p.Delta,
 		format.Metric(p.Unprotected-auc), format.Metric(p.Unprotected))
 	if alone >= auc {
-		line += fmt.Sprintf("; staying alone would have been as good (%s)", format.Metric(alone))
+		line += fmt.Sprintf("; local training would have been at least as good (%s)",
+			format.Metric(alone))
 	}
 	return line + fmt.Sprintf("; %s %s", eval.MeanRatioTitle, format.Metric(p.MeanRatio))
 }

@@ -15,7 +15,7 @@ import (
 //go:embed report.html
 var pageText string
 
-// page is the demo's report: one file without scripts that loads nothing.
+// page is the template of the demo's report, a self-contained HTML page without scripts.
 var page = template.Must(template.New("report").Funcs(template.FuncMap{
 	"shown": func(f Figure) string { return strings.ReplaceAll(f.String(), " ", "\u00a0") },
 	"us":    formatLatency,
@@ -29,7 +29,7 @@ var page = template.Must(template.New("report").Funcs(template.FuncMap{
 // WriteReport writes the demo's HTML page.
 func WriteReport(w io.Writer, r *DemoResult) error {
 	curve, untrained := trimCurve(r.Learning)
-	var killed float64 // round of the kill; 0: nobody was killed
+	var killed float64 // round in which the leader was killed, or 0
 	if r.Failover.Victim != "" {
 		killed = float64(r.Failover.Round)
 	}
@@ -37,12 +37,12 @@ func WriteReport(w io.Writer, r *DemoResult) error {
 		value := func(name string, all []Figure) string {
 			return name + ": " + format.Metric(findMetric(all, of.Key))
 		}
-		c := plot.Chart{Title: capitalise(of.Title), XLabel: "training rounds done"}
+		c := plot.Chart{Title: capitalise(of.Title), XLabel: "training rounds completed"}
 		line := plot.Line{End: true}
 		for _, p := range curve {
 			line.X, line.Y = append(line.X, float64(p.Round)), append(line.Y, findMetric(p.Figures, of.Key))
 			if p.Round == r.Rounds {
-				line.Name = value("the federation at the end", p.Figures)
+				line.Name = value("final federated model", p.Figures)
 			}
 		}
 		c.Lines = []plot.Line{line}
@@ -52,11 +52,11 @@ func WriteReport(w io.Writer, r *DemoResult) error {
 					plot.Level{Name: value(t.Name, t.Validation), Y: findMetric(t.Validation, of.Key)})
 			}
 		}
-		return drawChart(c, killed-0.5) // in the middle of the round
+		return drawChart(c, killed-0.5) // mark the kill in the middle of its round
 	}
 	var charts []template.HTML
 	if len(curve) > 0 {
-		all := curve[len(curve)-1].Figures // the first one decides, and the last one is the loss
+		all := curve[len(curve)-1].Figures // the primary metric is first and the loss is last
 		charts = append(charts, learning(all[0]), learning(all[len(all)-1]))
 	}
 	var x, sent []float64
@@ -78,17 +78,17 @@ func WriteReport(w io.Writer, r *DemoResult) error {
 	return nil
 }
 
-// capitalise makes the first letter of a title large.
+// capitalise converts the first letter of a title to upper case.
 func capitalise(title string) string { return strings.ToUpper(title[:1]) + title[1:] }
 
-// Said is what the prediction says, in words.
+// Said returns the demo's prediction as a sentence.
 func (r *DemoResult) Said() string {
 	a := r.description()
 	if len(r.Outputs) == 0 {
 		return a.predictionName
 	}
 	if list, ok := r.Outputs[0].Value.([]any); ok {
-		return fmt.Sprintf("%s first the %s", a.predictionName, r.names[list[0]])
+		return fmt.Sprintf("%s the %s", a.predictionName, r.names[list[0]])
 	}
 	value, number := r.Outputs[0].Value.(float64)
 	switch {
@@ -100,16 +100,16 @@ func (r *DemoResult) Said() string {
 	return fmt.Sprintf("%s %.1f\u00a0%s", a.predictionName, value, a.unit)
 }
 
-// drawChart draws a chart, with the kill marked at x if x is positive.
+// drawChart renders a chart, and marks the leader kill at x if x is positive.
 func drawChart(c plot.Chart, x float64) template.HTML {
 	if x > 0 {
 		c.Marks = []plot.Mark{{X: x, Text: "leader killed"}}
 	}
-	return template.HTML(c.SVG()) // our own markup, with its texts escaped
+	return template.HTML(c.SVG()) // safe: package plot escapes all text
 }
 
-// trimCurve drops the untrained model from a curve that has enough points without it. Beside a
-// model that guesses, all later progress would look like a flat line.
+// trimCurve removes the untrained model from a curve that has enough other points. The untrained
+// model is so much worse that later progress would look like a flat line.
 func trimCurve(curve []Learnt) (points []Learnt, untrained *Learnt) {
 	if len(curve) > 4 && curve[0].Round == 0 {
 		return curve[1:], &curve[0]
@@ -134,11 +134,11 @@ func formatLatency(us float64) string {
 	return fmt.Sprintf("%.1f\u00a0µs", us)
 }
 
-// groupThousands puts commas between the thousands of a whole number.
+// groupThousands formats an integer with commas as thousands separators.
 func groupThousands(n any) string { return format.Thousands(fmt.Sprint(n), ",") }
 
-// indentJSON breaks JSON into lines at its two outer levels, so that each input of a prediction has
-// its own line.
+// indentJSON indents only the two outer levels of JSON, so that each input of a prediction request
+// is on one line.
 func indentJSON(text string) string {
 	var b strings.Builder
 	depth, quoted, escaped := 0, false, false

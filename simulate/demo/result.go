@@ -7,9 +7,9 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// DemoResult is the outcome of the demo. Scripts rely on its JSON form, see MarshalJSON. The fields
-// Metrics, Curve, Local and Central, and AUC and Probability in others, are for programs that know
-// only the demo of a yes-or-no label.
+// DemoResult is the outcome of the demo. Scripts depend on its JSON encoding; see MarshalJSON. The
+// fields Metrics, Curve, Local and Central, and the AUC and Probability fields of nested types, are
+// kept for programs that support only binary classification demos.
 type DemoResult struct {
 	Seed         uint64         `json:"seed"`
 	Coordinators int            `json:"coordinators"`
@@ -27,42 +27,44 @@ type DemoResult struct {
 	Privacy      *Privacy       `json:"privacy,omitempty"`
 	Masks        *Masks         `json:"masks,omitempty"`
 
-	About    *Description `json:"-"` // what was shown
-	Trained  []Training   `json:"-"` // the federation, and models trained without one
-	Learning []Learnt     `json:"-"` // from the untrained to the final model
-	Outputs  []Output     `json:"-"` // of the prediction
+	About    *Description `json:"-"` // the demo that ran
+	Trained  []Training   `json:"-"` // the federated, local and pooled models
+	Learning []Learnt     `json:"-"` // learning curve, from the untrained to the final model
+	Outputs  []Output     `json:"-"` // outputs of the example prediction
 
-	Curve []CurvePoint `json:"-"` // from the untrained to the final model
-	// mean of the models that saw one node's data each
+	Curve []CurvePoint `json:"-"` // learning curve, from the untrained to the final model
+	// Local holds the mean metrics of the local models.
 	Local   Validated   `json:"-"`
-	Central Validated   `json:"-"` // the model that saw all data
-	Sent    []SentPoint `json:"-"` // for each training round
-	// all variants, including those that the JSON form leaves out
+	Central Validated   `json:"-"` // metrics of the pooled model
+	Sent    []SentPoint `json:"-"` // traffic of each training round
+	// Released lists all variants, including those that the JSON encoding omits.
 	Released    []DemoVariant `json:"-"`
-	HTTP        Latency       `json:"-"` // of the served variant over HTTP
+	HTTP        Latency       `json:"-"` // latency of the served variant over HTTP
 	HTTPVariant string        `json:"-"`
-	// difference between the exact first figure, such as the AUC, and the one from the nodes' sums
+	// HistogramGap is the difference between the exact primary metric, such as the AUC, and the
+	// value computed from the nodes' sums.
 	HistogramGap float64  `json:"-"`
-	Answer       string   `json:"-"` // the node's answer to the prediction request
+	Answer       string   `json:"-"` // the node's response to the prediction request
 	Request      string   `json:"-"`
-	Problems     []string `json:"-"` // everything wrong; empty if all is well
+	Problems     []string `json:"-"` // failed checks; empty if all passed
 
-	names map[any]string // see source
+	names map[any]string // display names for predicted item ids
 }
 
-// Alone describes the models that saw one node's data each.
+// Alone returns the display name of the local models, each of which is trained on one node's data.
 func (r *DemoResult) Alone() string {
 	owner, about := "node", r.description()
 	if r.Nodes == about.Nodes {
 		owner = about.Owner
 	}
 	if about.localTestOnly {
-		return fmt.Sprintf("each %s alone, on its own", owner)
+		return fmt.Sprintf("each %s's own rows (local)", owner)
 	}
-	return fmt.Sprintf("each %s alone (mean of %d)", owner, r.Nodes)
+	return fmt.Sprintf("one %s (local, mean of %d)", owner, r.Nodes)
 }
 
-// fillLegacyFields fills the fields for programs that know only yes-or-no labels.
+// fillLegacyFields fills in the fields that are kept for programs that support only binary
+// classification.
 func (r *DemoResult) fillLegacyFields() {
 	for _, t := range r.Trained {
 		switch c := t.toCompared(); t.Key {
@@ -84,47 +86,49 @@ func (r *DemoResult) fillLegacyFields() {
 	}
 }
 
-// description is the demo that was shown.
+// description returns the demo that ran.
 func (r *DemoResult) description() *Description { return cmp.Or(r.About, descriptions[0]) }
 
-// SumsGap says how exact the first figure of rounds is.
+// SumsGap describes how much the primary metric that rounds report differs from the exact value.
 func (r *DemoResult) SumsGap() string {
 	a := r.description()
-	return fmt.Sprintf("%s from %s differs from the exact one by %s", a.metrics[0].Title, a.sums,
+	return fmt.Sprintf("%s computed from %s differs from the exact value by %s",
+		a.metrics[0].Title, a.sums,
 		format.Metric(r.HistogramGap))
 }
 
-// Figure says how good a model is in one respect.
+// Figure is one metric of a model, such as its AUC.
 type Figure struct {
 	Key     string // name in JSON, such as auc
-	Title   string // name for people, such as AUC
+	Title   string // display name, such as AUC
 	Percent bool   // true for a proportion, such as accuracy; String ignores it
 	Value   float64
 }
 
-// String is the value.
+// String formats the metric's value.
 func (f Figure) String() string {
 	return format.Metric(f.Value)
 }
 
-// Training is a way to train a model, and how good that is.
+// Training holds the metrics for one way of training a model: federated, local or pooled.
 type Training struct {
 	Key        string   // federated, local_mean or central
-	Name       string   // for people
-	Held       []Figure // on the held-out rows of all nodes, exactly
-	Validation []Figure // all figures that rounds measure, on the nodes' validation parts
+	Name       string   // display name
+	Held       []Figure // exact metrics on the held-out rows of all nodes
+	Validation []Figure // the metrics that rounds report, on the nodes' validation rows
 }
 
-// Learnt has the figures that the federation published for the model after some training rounds.
+// Learnt is a point on the learning curve: the metrics that the coordinators published for the
+// model after a number of training rounds.
 type Learnt struct {
-	Round   uint64 // training rounds so far; 0: untrained
+	Round   uint64 // training rounds completed; 0 means untrained
 	Figures []Figure
 }
 
-// Output is a part of a node's answer.
+// Output is one named output of a node's prediction.
 type Output struct {
 	Name  string
-	Value any // a number, a text, a boolean, or a list of them
+	Value any // a number, string or boolean, or a list of these
 }
 
 // DemoModel names the released model.
@@ -134,16 +138,16 @@ type DemoModel struct {
 	Digest  string `json:"digest"`
 }
 
-// DemoMetrics has scores on the held-out rows of all nodes: of the federation's model, of the
-// models that each saw one node's data (their mean), and of the model that saw all data.
+// DemoMetrics holds scores on the held-out rows of all nodes for the federated model, the local
+// models (their mean) and the pooled model.
 type DemoMetrics struct {
 	Federated Score `json:"federated"`
 	LocalMean Score `json:"local_mean"`
 	Central   Score `json:"central"`
 }
 
-// DemoVariant is a released variant of the model, measured on the held-out rows of all nodes.
-// Latencies are those of this process on one core.
+// DemoVariant is a released variant of the model, evaluated on the held-out rows of all nodes.
+// Latencies are measured in this process on one core.
 type DemoVariant struct {
 	Name     string  `json:"name"`
 	Bytes    int     `json:"bytes"`
@@ -151,23 +155,23 @@ type DemoVariant struct {
 	P50      float64 `json:"p50_us"`
 	P99      float64 `json:"p99_us"`
 	Accuracy float64 `json:"-"`
-	Digest   string  `json:"-"` // in hex, as predictions name it
-	Figure   Figure  `json:"-"` // the first one of the demo
+	Digest   string  `json:"-"` // in hex, as in prediction responses
+	Figure   Figure  `json:"-"` // the demo's primary metric
 }
 
-// DemoFailover is what the leader's death cost, and the recount of all rounds. If nobody was
-// killed, Round and Seconds are 0; the recount is there all the same.
+// DemoFailover holds the duration of the leader failover, and the recount of updates over all
+// rounds. If the leader was not killed, Round and Seconds are 0, but the recount is still set.
 type DemoFailover struct {
 	Round    uint64  `json:"round"`
-	Seconds  float64 `json:"seconds"` // from the kill to the round's next step under a new term
+	Seconds  float64 `json:"seconds"` // time from the kill until a new leader advanced the round
 	Receipts int     `json:"receipts"`
 	Counted  int     `json:"counted"`
 	Lost     int     `json:"lost"`
 	Twice    int     `json:"twice"`
-	Victim   string  `json:"-"` // killed coordinator; empty if none
+	Victim   string  `json:"-"` // name of the killed coordinator, if any
 }
 
-// DemoPrediction is a node's answer over HTTP.
+// DemoPrediction is the prediction that a node returned over HTTP.
 type DemoPrediction struct {
 	ModelVersion string  `json:"model_version"`
 	Probability  float64 `json:"probability"`
@@ -179,22 +183,22 @@ type DemoAudit struct {
 	Verified bool `json:"verified"`
 }
 
-// CurvePoint has the metrics that the federation published for the model after some training
-// rounds.
+// CurvePoint holds the metrics that the coordinators published for the model after a number of
+// training rounds.
 type CurvePoint struct {
-	Round uint64 // training rounds so far; 0: untrained
+	Round uint64 // training rounds completed; 0 means untrained
 	Validated
 }
 
-// Validated has a model's metrics on the nodes' validation parts.
+// Validated holds a model's metrics on the nodes' validation rows.
 type Validated struct {
-	AUC  float64 // from the summed histogram
-	Loss float64 // mean cross entropy, in nat
+	AUC  float64 // computed from the summed histograms
+	Loss float64 // mean cross entropy, in nats
 }
 
-// SentPoint is what a training round cost the nodes.
+// SentPoint records the nodes' upload traffic in one training round.
 type SentPoint struct {
 	Round   uint64
 	Updates int
-	Bytes   int64 // that all nodes sent in the round, including TLS
+	Bytes   int64 // total sent by all nodes, including TLS overhead
 }

@@ -7,7 +7,8 @@ import (
 	"strconv"
 )
 
-// saveModel writes a file into models/, for programs that predict without a node.
+// saveModel writes a file into the demo's models directory, for programs that predict without a
+// node.
 func (d *demo) saveModel(name string, body []byte) error {
 	dir := filepath.Join(d.cfg.Dir, "models")
 	err := os.MkdirAll(dir, 0o700)
@@ -15,12 +16,12 @@ func (d *demo) saveModel(name string, body []byte) error {
 		err = os.WriteFile(filepath.Join(dir, name), body, 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("keep %s: %w", name, err)
+		return fmt.Errorf("save %s: %w", name, err)
 	}
 	return nil
 }
 
-// saveItemNames writes the names of a recommender's items: line 1 names item 1.
+// saveItemNames writes the names of a recommender's items, one per line. Line N names item N.
 func (d *demo) saveItemNames() error {
 	if len(d.result.names) == 0 {
 		return nil

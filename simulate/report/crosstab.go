@@ -9,25 +9,26 @@ import (
 	"choir.example/simulate"
 )
 
-// Cross is a table of setups: one key of a sweep against another, or the table of a paper.
+// Cross is a two-way table of setups. Its axes are either two settings that a sweep varies, or the
+// rows and columns of a table in a paper.
 type Cross struct {
 	Title, RowKey, ColumnKey string
 	Rows, Columns            []string
-	Cells                    [][]Cell // by row
-	Published                bool     // some cell has a published number
-	Diverged                 bool     // some cell has runs that diverged
+	Cells                    [][]Cell // indexed by row, then column
+	Published                bool     // at least one cell has a published result
+	Diverged                 bool     // at least one cell has runs that diverged
 }
 
-// Cell is an accuracy in a Cross.
+// Cell holds the accuracy of one setup in a Cross.
 type Cell struct {
 	Mean      float64 // NaN if there is no run
 	Text      string
-	Published string // the source's number, if there is one
+	Published string // the published result, if there is one
 	Diverged  string // how many runs diverged, if any
-	Share     int    // position within the table's range, from 0 to 100, for the shade
+	Share     int    // Mean scaled to the table's range, 0 to 100; sets the shading
 }
 
-// Crosses returns the tables of accuracies that the setups form.
+// Crosses arranges the setups' accuracies in two-way tables.
 func (r *Report) Crosses() (all []*Cross) {
 	if !r.Classifies() {
 		return nil
@@ -58,7 +59,7 @@ func (r *Report) Crosses() (all []*Cross) {
 	return all
 }
 
-// Grids returns the tables as drawings.
+// Grids renders the tables from Crosses as SVG heat maps.
 func (r *Report) Grids() (all []Figure) {
 	for _, c := range r.Crosses() {
 		g := plot.Grid{Title: c.Title + ": accuracy", XLabel: c.ColumnKey, YLabel: c.RowKey,
@@ -75,7 +76,7 @@ func (r *Report) Grids() (all []Figure) {
 	return all
 }
 
-// put enters a setup.
+// put adds a setup to the table at the given row and column.
 func (c *Cross) put(row, column string, s *Setup) {
 	i, k := indexOrAppend(&c.Rows, row), indexOrAppend(&c.Columns, column)
 	for len(c.Cells) <= i {
@@ -99,8 +100,9 @@ func indexOrAppend(list *[]string, name string) int {
 	return len(*list) - 1
 }
 
-// headlineAccuracy returns the accuracy that stands for a setup: the one that its source reports,
-// or that of the last round.
+// headlineAccuracy returns the accuracy to show for a setup. If there is a published accuracy, it
+// is measured in the same way and returned with the published value. Otherwise it is the final
+// accuracy.
 func (s *Setup) headlineAccuracy() (found Spread, published string) {
 	for _, e := range s.Expected() {
 		if e.Metric == "accuracy" {
@@ -110,7 +112,7 @@ func (s *Setup) headlineAccuracy() (found Spread, published string) {
 	return s.Accuracy(), ""
 }
 
-// finish sorts rows and columns, fills gaps, and sets the shades.
+// finish sorts the rows and columns, fills in missing cells, and computes the shading.
 func (c *Cross) finish() {
 	rows, columns := sortedIndices(c.Rows), sortedIndices(c.Columns)
 	cells := make([][]Cell, len(rows))

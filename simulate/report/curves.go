@@ -12,15 +12,15 @@ import (
 	"choir.example/simulate"
 )
 
-// Figure is a drawing: its SVG, which a page can contain, the name of its file without extension,
-// and a caption if the drawing has no title.
+// Figure is a chart. File is its file name without extension, SVG is markup that can be embedded in
+// a page, and Of is a caption for a chart without a title.
 type Figure struct{ File, SVG, Of string }
 
-// panel is a group of setups whose curves share a drawing.
+// panel is a group of setups whose curves share a chart.
 type panel struct {
 	title  string
 	setups []*Setup
-	names  []string // of its setups
+	names  []string // legend entry for each setup
 }
 
 // panels groups the setups by row of their table, or by experiment. No panel has more setups than
@@ -49,7 +49,7 @@ func (r *Report) panels() (all []panel) {
 	return all
 }
 
-// Figures returns the curves of all setups.
+// Figures returns charts with the learning curves of all setups.
 func (r *Report) Figures() (all []Figure) {
 	seen := map[string]int{}
 	onlyLoss := r.OnlyLoss()
@@ -69,7 +69,7 @@ func (r *Report) Figures() (all []Figure) {
 		all = append(all, Figure{file + "-accuracy", accuracy.SVG(), ""},
 			Figure{file + "-loss", loss.SVG(), ""})
 		if unit, word, ok := p.trafficUnit(); ok {
-			c := p.chart("accuracy by bytes", word+" that all nodes sent and received", accuracyOf)
+			c := p.chart("accuracy by traffic", word+" sent and received by all nodes", accuracyOf)
 			for i, s := range p.setups {
 				c.Lines[i].X = s.cumulativeBytes(c.Lines[i].X, unit)
 			}
@@ -79,8 +79,8 @@ func (r *Report) Figures() (all []Figure) {
 	return all
 }
 
-// Partitions shows which node has which examples, for the first seed of each setup. Setups with the
-// same partition share a drawing.
+// Partitions returns charts of how the examples are partitioned among nodes, for the first seed of
+// each setup. Setups with the same partition share a chart.
 func (r *Report) Partitions() (all []Figure) {
 	for _, s := range r.Setups {
 		p := s.Runs[0].Picture
@@ -107,7 +107,7 @@ func (p panel) chart(what, x string, of func(simulate.Measured) float64) plot.Ch
 		l := s.curve(of)
 		l.Name = p.names[i]
 		if n := len(l.Y); n > 0 && l.Name == "" {
-			l.Name, l.End = format.Metric(l.Y[n-1])+" in the end", true
+			l.Name, l.End = format.Metric(l.Y[n-1])+" (final)", true
 		}
 		if n := len(s.Runs); n > 1 {
 			l.Name += fmt.Sprintf(", %d seeds", n)
@@ -117,10 +117,10 @@ func (p panel) chart(what, x string, of func(simulate.Measured) float64) plot.Ch
 	return c
 }
 
-// maxTitleLength is the most letters in a drawing's title.
+// maxTitleLength is the maximum number of characters in a chart's title.
 const maxTitleLength = 54
 
-// truncate cuts a text to a number of letters.
+// truncate shortens text to at most maxN characters, ending it with an ellipsis.
 func truncate(text string, maxN int) string {
 	if letters := []rune(text); len(letters) > maxN {
 		return string(letters[:maxN-1]) + "…"
@@ -128,7 +128,8 @@ func truncate(text string, maxN int) string {
 	return text
 }
 
-// curve returns the mean and range over the seeds that were measured in each round.
+// curve returns a metric's mean and range in each round, over the runs that were evaluated in that
+// round.
 func (s *Setup) curve(of func(simulate.Measured) float64) (l plot.Line) {
 	type sum struct {
 		total, low, high float64
@@ -155,7 +156,8 @@ func (s *Setup) curve(of func(simulate.Measured) float64) (l plot.Line) {
 	return l
 }
 
-// trafficUnit returns the unit for the bytes of setups, if all of them know their bytes.
+// trafficUnit chooses a byte unit for the traffic axis. known is false unless all setups have
+// traffic data.
 func (p panel) trafficUnit() (unit float64, word string, known bool) {
 	total := 0.0
 	for _, s := range p.setups {
@@ -164,12 +166,12 @@ func (p panel) trafficUnit() (unit float64, word string, known bool) {
 		}
 		total = max(total, s.cumulativeBytes([]float64{float64(len(s.Runs[0].Points))}, 1)[0])
 	}
-	unit, word = format.ByteUnit(total / 10) // so that the axis counts to ten or more
+	unit, word = format.ByteUnit(total / 10) // so that the axis extends to at least 10
 	return unit, word, true
 }
 
-// cumulativeBytes returns how much all nodes had sent and received after each round, as the mean
-// over the seeds.
+// cumulativeBytes returns the total traffic of all nodes after each of the given rounds, averaged
+// over the seeds and divided by unit.
 func (s *Setup) cumulativeBytes(rounds []float64, unit float64) []float64 {
 	out := make([]float64, len(rounds))
 	for i, round := range rounds {

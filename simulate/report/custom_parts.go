@@ -11,10 +11,12 @@ import (
 	"choir.example/simulate"
 )
 
-// maxPartDescription is the most bytes of an own part's description. A longer one becomes a digest.
+// maxPartDescription is the maximum length in bytes of a custom component's description. A longer
+// description is replaced by its digest.
 const maxPartDescription = 60
 
-// addCustomParts adds an experiment's own parts to its settings, each as its type and fields.
+// addCustomParts adds an experiment's custom components (simulate.Own) to its settings, each
+// described by its type and fields.
 func addCustomParts(own simulate.Own, values map[string]string) {
 	for key, part := range map[string]any{"own.strategy": own.Strategy, "own.rule": own.Rule,
 		"own.partition": own.Partition, "own.attack": own.Attack} {
@@ -35,8 +37,8 @@ type visitedRef struct {
 	of      reflect.Type
 }
 
-// describe formats a value with its unexported fields. Unlike fmt it prints no addresses, which
-// differ between equal parts, and calls no String method, which may leave out fields.
+// describe formats a value, including its unexported fields. Unlike fmt, it prints no addresses,
+// which differ between equal values, and calls no String method, which may omit fields.
 func describe(v reflect.Value, visiting map[visitedRef]bool) string {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Map, reflect.Slice:

@@ -11,20 +11,22 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// input is what a run read under a key of its experiment.
+// input is a file or directory that a run read, identified by the experiment setting that refers to
+// it.
 type input struct {
 	key    string
 	digest string // empty if the run did not record it
 	path   string // empty if the experiment does not name it
 }
 
-// same reports whether two inputs have the same content. Without digests only paths can tell.
+// same reports whether two inputs have the same content. If they have no digests, it compares their
+// paths.
 func (a input) same(b input) bool {
 	return a.digest == b.digest && (a.digest != "" || a.path == b.path)
 }
 
-// inputNames names the inputs of all runs. Inputs get the same name if and only if they are the
-// same.
+// inputNames returns a display name for each input of the runs. Two inputs get the same name if and
+// only if they have the same content.
 func inputNames(runs []Run) map[input]string {
 	names := map[input]string{}
 	byKey := map[string][]input{}
@@ -46,8 +48,8 @@ func inputNames(runs []Run) map[input]string {
 	return names
 }
 
-// name returns the shortest end of the path that no other content has. If other content was at the
-// same path, it adds the start of the digest.
+// name returns the shortest path suffix that distinguishes a from all inputs with different
+// content. If different content was read from the same path, it appends a prefix of the digest.
 func (a input) name(all []input) string {
 	parts := strings.Split(filepath.ToSlash(a.path), "/")
 	suffix := ""
@@ -67,7 +69,7 @@ func (a input) name(all []input) string {
 	return a.path + suffix
 }
 
-// trainerDirs returns the working directories of the runs' trainers, each once.
+// trainerDirs returns the distinct working directories of the runs' trainers.
 func trainerDirs(runs []Run) (dirs []string) {
 	for i := range runs {
 		dirs = append(dirs, runs[i].Experiment.Trainer.Dir)
@@ -76,8 +78,9 @@ func trainerDirs(runs []Run) (dirs []string) {
 	return slices.Compact(dirs)
 }
 
-// dirsDiffer reports whether trainers in different directories made different models from one seed.
-// The directories then hold inputs that have no digest, such as the trainer's own data.
+// dirsDiffer reports whether trainers in different directories produced different models from the
+// same seed. If so, the directories contain inputs without a recorded digest, such as the trainer's
+// own data.
 func dirsDiffer(runs []Run) bool {
 	bySeed := map[uint64]*Run{}
 	for i := range runs {
@@ -92,7 +95,7 @@ func dirsDiffer(runs []Run) bool {
 	return false
 }
 
-// warnOfInputs lists what the report cannot verify about the origin of its runs.
+// warnOfInputs adds warnings about runs whose inputs or choir version cannot be verified to match.
 func (r *Report) warnOfInputs() {
 	unverified, lacksSource := 0, false
 	var versions []string
@@ -107,15 +110,15 @@ func (r *Report) warnOfInputs() {
 		}
 		if dirs := trainerDirs(s.Runs); len(dirs) > 1 {
 			r.warnings = append(r.warnings, fmt.Sprintf(
-				"%s: the trainer ran in %d directories, such as %s and %s; its code is the same, "+
-					"but files that it reads by itself were not compared",
+				"%s: the trainer ran in %d different directories, such as %s and %s; its code is the same, "+
+					"but other files that it reads were not compared",
 				s.Label, len(dirs), dirs[0], dirs[1]))
 		}
 	}
 	if unverified > 0 {
 		r.warnings = append(r.warnings, fmt.Sprintf(
-			"unverified inputs in %s: without digests, only paths tell files apart, "+
-				"and changes to them go unnoticed", format.Count(unverified, "run")))
+			"unverified inputs in %s: no digests were recorded, so files are compared by path only and "+
+				"changes to them cannot be detected", format.Count(unverified, "run")))
 	}
 	if lacksSource {
 		r.warnings = append(r.warnings, filedigest.NoSourceWarning)
@@ -123,6 +126,6 @@ func (r *Report) warnOfInputs() {
 	slices.Sort(versions)
 	if versions = slices.Compact(versions); len(versions) > 1 {
 		r.warnings = append(r.warnings,
-			"different versions of choir made these runs: "+strings.Join(versions, ", "))
+			"these runs come from different versions of choir: "+strings.Join(versions, ", "))
 	}
 }

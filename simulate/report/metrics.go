@@ -8,13 +8,14 @@ import (
 	"choir.example/simulate"
 )
 
-// Other figures than accuracy, AUC and loss are those of the last model, by the names that the label's
-// task gives them.
+// Metrics other than accuracy, AUC and loss are reported only for the final model, under the keys
+// that the label's task defines.
 
-// perRoundMetrics lists the figures that a report shows over a run's rounds.
+// perRoundMetrics lists the metrics that a report tracks round by round.
 var perRoundMetrics = []string{"accuracy", "auc", "log_loss", "perplexity"}
 
-// Others lists the other figures that a setup has.
+// Others returns the sorted keys of the runs' additional metrics: those that are reported only for
+// the final model.
 func (r *Report) Others() []string {
 	names := map[string]bool{}
 	for _, s := range r.Setups {
@@ -28,8 +29,8 @@ func (r *Report) Others() []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// Classifies reports whether a run tells classes apart. Accuracy and cross entropy say nothing about
-// numbers and recommendations.
+// Classifies reports whether any run is a classification task. Accuracy and cross entropy are not
+// meaningful for regression or recommendation.
 func (r *Report) Classifies() bool {
 	for _, s := range r.Setups {
 		for _, run := range s.Runs {
@@ -41,12 +42,13 @@ func (r *Report) Classifies() bool {
 	return false
 }
 
-// OnlyLoss reports whether the runs are of trainers that tell a loss and count no correct answers.
+// OnlyLoss reports whether the runs use external trainers that report a loss but no accuracy.
 func (r *Report) OnlyLoss() bool {
 	return !r.Classifies() && slices.Equal(r.Others(), []string{"loss"})
 }
 
-// Other returns one of these figures. It is NaN if the setup does not have it.
+// Other returns the named metric from Report.Others over the setup's seeds. Its fields are NaN if
+// the setup does not have that metric.
 func (s *Setup) Other(name string) Spread {
 	return s.spreadOf(func(r *Run) (float64, bool) {
 		value, ok := r.Result.Figures[name]
@@ -54,10 +56,10 @@ func (s *Setup) Other(name string) Spread {
 	})
 }
 
-// metricTitle turns the name of a figure into words.
+// metricTitle turns a metric key into a display name.
 func metricTitle(name string) string { return strings.ReplaceAll(name, "_", " ") }
 
-// OfRound returns the figures that were measured after a round, and their titles.
+// OfRound returns the titles and values of the metrics measured after a round.
 func OfRound(m simulate.Measured) (titles []string, values []float64) {
 	titles, values = []string{"accuracy", "loss"}, []float64{m.Accuracy, m.Loss}
 	if m.AUC != nil {

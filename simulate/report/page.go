@@ -19,7 +19,7 @@ import (
 //go:embed page.html
 var pageText string
 
-// page is one file without scripts that loads nothing.
+// page is the template of the report, a self-contained HTML page without scripts.
 var page = template.Must(template.New("page").Funcs(template.FuncMap{
 	"metric":  func(s Spread) string { return nonBreaking(formatSpread(s, format.Metric)) },
 	"titled":  metricTitle,
@@ -27,7 +27,7 @@ var page = template.Must(template.New("page").Funcs(template.FuncMap{
 	"seconds": func(s *Setup) string { return fmt.Sprintf("%.1f", s.seconds()) },
 }).Parse(pageText))
 
-// nonBreaking keeps a range in one line by joining it at its dash.
+// nonBreaking prevents a line break at the dash of a range.
 func nonBreaking(spread string) string { return strings.ReplaceAll(spread, "–", "\u2060–\u2060") }
 
 // formatBytes formats a number of bytes.
@@ -45,7 +45,7 @@ func (s *Setup) seconds() (sum float64) {
 	return sum
 }
 
-// Rounds returns how many rounds the setup's runs did.
+// Rounds formats the number of rounds that the setup's runs completed.
 func (s *Setup) Rounds() string {
 	return formatSpread(s.spreadOf(func(r *Run) (float64, bool) {
 		return float64(r.Result.Rounds), true
@@ -62,7 +62,8 @@ func (s *Setup) Seeds() string {
 	return strings.Join(seeds, ", ")
 }
 
-// Epsilon is what the nodes' privacy cost.
+// Epsilon formats the epsilon of the setup's first run. It returns "no mechanism" if that run did
+// not use differential privacy.
 func (s *Setup) Epsilon() string {
 	if len(s.Runs) == 0 || s.Runs[0].Result.Privacy == nil {
 		return "no mechanism"
@@ -78,8 +79,8 @@ func (s *Setup) Nodes() int {
 	return 0
 }
 
-// Best returns the setup with the highest accuracy if all are of one experiment. It returns nil if
-// there are several experiments, or no run ended.
+// Best returns the setup with the highest accuracy, if all setups belong to one experiment. It
+// returns nil if there are several experiments, or if no run has a final accuracy.
 func (r *Report) Best() (best *Setup) {
 	if len(r.groups()) != 1 || !r.Classifies() {
 		return nil
@@ -92,19 +93,19 @@ func (r *Report) Best() (best *Setup) {
 	return best
 }
 
-// Guess returns the accuracy of always predicting the commonest label, with that label. It is empty
-// if unknown.
+// Guess returns a sentence with the baseline accuracy, that of always predicting the most common
+// label. It returns "" if the label distribution is unknown.
 func (s *Setup) Guess() (words string) {
 	if p := s.Runs[0].Picture; p != nil {
 		if name, share := p.Commonest(); share > 0 {
-			return fmt.Sprintf("Always answering \u201c%s\u201d has an accuracy of about %s",
+			return fmt.Sprintf("Always predicting \u201c%s\u201d gives an accuracy of about %s",
 				name, format.Metric(share))
 		}
 	}
 	return ""
 }
 
-// Settings returns all settings that are not the usual ones, by key.
+// Settings returns the setup's non-default settings as key-value pairs, sorted by key.
 func (s *Setup) Settings() (out [][2]string) {
 	for _, k := range slices.Sorted(maps.Keys(s.values)) {
 		out = append(out, [2]string{k, s.values[k]})
@@ -112,7 +113,7 @@ func (s *Setup) Settings() (out [][2]string) {
 	return out
 }
 
-// Ended returns the runs that ended early, and why.
+// Ended returns a line for each run that ended early because it diverged, with the reason.
 func (r *Report) Ended() (out []string) {
 	for _, s := range r.Setups {
 		for _, run := range s.Runs {
@@ -124,7 +125,8 @@ func (r *Report) Ended() (out []string) {
 	return out
 }
 
-// Sources returns where the experiments' settings come from.
+// Sources returns lines that cite the source of each experiment's settings and the claims that it
+// tests.
 func (r *Report) Sources() (out []string) {
 	for _, group := range r.groups() {
 		if from := group[0].Runs[0].Experiment.Source; from != "" {
@@ -132,7 +134,7 @@ func (r *Report) Sources() (out []string) {
 		}
 		for _, e := range group[0].Expected() {
 			if e.Metric == "claim" {
-				out = append(out, group[0].Name()+" is to show: "+e.Text)
+				out = append(out, group[0].Name()+" tests this claim: "+e.Text)
 			}
 		}
 	}
@@ -143,7 +145,7 @@ func (r *Report) Sources() (out []string) {
 func (r *Report) WritePage(w io.Writer) error {
 	var figures []template.HTML
 	for _, f := range r.Figures() {
-		figures = append(figures, template.HTML(f.SVG)) // our own markup, with its texts escaped
+		figures = append(figures, template.HTML(f.SVG)) // safe: package plot escapes all text
 	}
 	type picture struct {
 		SVG template.HTML
@@ -188,10 +190,10 @@ func (r *Run) row(s *Setup, keys []string) []string {
 	}
 	number := func(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
 	f := r.Result
-	accuracy, loss, auc := "", "", "" // empty for a run that did not end
+	accuracy, loss, auc := "", "", "" // empty for a run that did not finish
 	if f.Ended() {
 		accuracy, loss = number(f.Final.Accuracy), number(f.Final.Loss)
-		if f.Decides == "loss" { // the trainer counts no correct answers
+		if f.Decides == "loss" { // the trainer reports no accuracy
 			accuracy = ""
 		}
 		if f.Final.AUC != nil {
@@ -212,8 +214,9 @@ func (r *Run) row(s *Setup, keys []string) []string {
 	return row
 }
 
-// Inert protects a cell from being computed by a spreadsheet. Spreadsheets compute cells that start
-// with one of these signs and are not numbers; with an apostrophe in front they show the text.
+// Inert escapes a CSV cell against formula injection. Spreadsheets evaluate a non-numeric cell that
+// starts with =, +, -, @, a tab or a carriage return, so Inert prefixes such a cell with an
+// apostrophe.
 func Inert(cell string) string {
 	if _, err := strconv.ParseFloat(cell, 64); err != nil && cell != "" &&
 		strings.ContainsRune("=+-@\t\r", rune(cell[0])) {

@@ -10,30 +10,31 @@ import (
 	"choir.example/simulate"
 )
 
-// Published compares a number of an experiment's source with ours.
+// Published compares a result published by an experiment's source (Theirs) with the result of the
+// runs in the report (Ours).
 type Published struct {
 	Label  string
-	What   string // such as: accuracy after round 10
+	What   string // the quantity compared, such as "accuracy after round 10"
 	Theirs string
 	Ours   string
 	Source string
 }
 
-// ignoredKeys has the keys that may differ from a built-in experiment without making its published
-// numbers irrelevant.
+// ignoredKeys lists the settings that may differ from a built-in experiment without invalidating
+// the comparison with its published results.
 var ignoredKeys = []string{"rounds", "evaluation.every", "evaluation.average",
 	"evaluation.rounds_to",
 	"target.accuracy", "fidelity", filedigest.Data}
 
-// Expected returns the published numbers for the setup. There are some if it is a built-in
-// experiment, unchanged in everything that the numbers depend on.
+// Expected returns the published results for the setup. They exist only for a built-in experiment
+// in which no setting that affects them has been changed.
 func (s *Setup) Expected() []simulate.Expected {
 	b, ok := simulate.BuiltinNamed(s.Name())
 	if !ok {
 		return nil
 	}
 	data := &s.Runs[0].Experiment.Data
-	if data.Schema != b.Data.Schema { // the user's own rows
+	if data.Schema != b.Data.Schema { // the experiment runs on the user's own data
 		return nil
 	}
 	if data.Path != "" {
@@ -49,13 +50,13 @@ func (s *Setup) Expected() []simulate.Expected {
 	for _, e := range b.Expected {
 		if whole := e.Metric != "accuracy" || len(e.Rounds) > 0 ||
 			values["rounds"] == s.values["rounds"]; whole {
-			out = append(out, e) // a final result cannot be expected of fewer rounds
+			out = append(out, e) // a final accuracy applies only to the same number of rounds
 		}
 	}
 	return out
 }
 
-// Published returns the published numbers for all setups.
+// Published compares the results of all setups with their published results.
 func (r *Report) Published() (all []Published) {
 	for _, s := range r.Setups {
 		for _, e := range s.Expected() {
@@ -72,7 +73,7 @@ func (r *Report) Published() (all []Published) {
 			})
 			p := Published{Label: s.Label, What: describeMetric(e), Theirs: e.Unit(e.Value),
 				Ours: formatSpread(found, e.Unit), Source: e.From}
-			if n > 0 && n < len(s.Runs) { // the mean leaves out runs that never reached the accuracy
+			if n > 0 && n < len(s.Runs) { // the mean excludes runs that never reached the accuracy
 				p.Ours += fmt.Sprintf(" in %d of %d runs", n, len(s.Runs))
 			}
 			if e.Spread > 0 {
@@ -84,18 +85,18 @@ func (r *Report) Published() (all []Published) {
 	return all
 }
 
-// describeMetric describes the metric.
+// describeMetric describes the quantity that a published result measures.
 func describeMetric(e simulate.Expected) string {
 	switch {
 	case e.Metric == "rounds_to":
-		return "first round at " + format.Metric(e.Level)
+		return "rounds to reach accuracy " + format.Metric(e.Level)
 	case len(e.Rounds) == 1:
 		return fmt.Sprintf("accuracy after round %d", e.Rounds[0])
 	case len(e.Rounds) > 1:
-		return fmt.Sprintf("mean accuracy of %d rounds, %d to %d", len(e.Rounds), e.Rounds[0],
+		return fmt.Sprintf("mean accuracy over %d rounds, from %d to %d", len(e.Rounds), e.Rounds[0],
 			e.Rounds[len(e.Rounds)-1])
 	}
-	return "accuracy in the end"
+	return "final accuracy"
 }
 
 // formatSpread formats a mean, with its range if seeds differ.

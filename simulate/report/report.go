@@ -1,10 +1,10 @@
-// Package report presents the results of experiments: a page with curves, tables and published
-// numbers, SVG files for papers, and a table for spreadsheets. Runs that differ only in the seed
-// share a line, with a band for their range.
+// Package report presents the results of experiments run by package simulate: an HTML page with
+// curves, tables and published results, SVG charts for papers, and a CSV table for spreadsheets.
+// Runs that differ only in their seed are drawn as one line, with a band for their range.
 //
 //	err := report.New(runs).WritePage(w)
 //
-// It runs nothing and reads no files.
+// The package runs no experiments and reads no files.
 package report
 
 import (
@@ -22,34 +22,35 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// Run is a run with its results.
+// Run is one run of an experiment, with its results.
 type Run struct {
 	Experiment simulate.Experiment
 	Result     *simulate.Result
-	Points     []simulate.Point   // of every round; nil if unknown, then the report has no bytes
-	Picture    *partition.Picture // which node has which examples; nil if unknown
+	Points     []simulate.Point   // one per round; if nil, the report shows no traffic
+	Picture    *partition.Picture // how examples are partitioned among nodes; nil if unknown
 }
 
-// Report holds runs in order.
+// Report holds runs grouped into setups, sorted by label.
 type Report struct {
 	Setups   []*Setup
 	warnings []string
 }
 
-// Doubts lists warnings: of runs with the same setup and seed but different models, of which only
-// one counts; of updates that were clipped; and of inputs that cannot be verified.
+// Doubts returns the report's warnings. They cover runs with the same setup and seed but different
+// models (only the first is used), updates that were clipped, and inputs that cannot be verified.
 func (r *Report) Doubts() []string { return r.warnings }
 
-// Setup is an experiment's settings with all runs of it, one for each seed.
+// Setup is one combination of experiment settings together with its runs, one per seed.
 type Setup struct {
-	Label  string // distinguishes it from the other setups
-	Runs   []Run  // in order of seeds
+	Label  string // name that distinguishes the setup from the others
+	Runs   []Run  // sorted by seed
 	values map[string]string
 }
 
-// New orders runs by experiment, then by changed settings, then by seed. It tells data and trainers
-// apart by Result.Inputs, or by their paths if a result has none, and own parts by their types and
-// fields. It reads those fields, so no running experiment may write to them.
+// New builds a report, ordering runs by experiment, then by changed settings, then by seed. It
+// distinguishes data and trainers by Result.Inputs, or by path if a result has no digests. It
+// distinguishes custom components (simulate.Own) by their types and fields. It reads those fields,
+// so no running experiment may modify them concurrently.
 func New(runs []Run) *Report {
 	r, names := &Report{}, inputNames(runs)
 	for _, s := range setupsOf(runs, names, false) {
@@ -73,7 +74,8 @@ func New(runs []Run) *Report {
 	return r
 }
 
-// setupsOf groups runs by their settings and inputs, and with byDir by the trainer's directory.
+// setupsOf groups runs by their settings and inputs. If byDir is true, it also groups them by the
+// trainer's directory.
 func setupsOf(runs []Run, names map[input]string, byDir bool) []*Setup {
 	bySetup := map[string]*Setup{}
 	for _, r := range runs {
@@ -97,11 +99,13 @@ func setupsOf(runs []Run, names map[input]string, byDir bool) []*Setup {
 	return slices.Collect(maps.Values(bySetup))
 }
 
-// isDuplicate reports whether two runs are the same run repeated.
+// isDuplicate reports whether two runs of one setup have the same seed. It adds a warning if they
+// nevertheless produced different models.
 func (r *Report) isDuplicate(label string, a, b *simulate.Result) bool {
 	if a.Seed == b.Seed && a.ModelDigest != b.ModelDigest {
 		r.warnings = append(r.warnings,
-			fmt.Sprintf("%s, seed %d: two runs gave different models, %.12s… and %.12s…, perhaps on different processors or versions of choir; the first counts",
+			fmt.Sprintf("%s, seed %d: two runs gave different models, %.12s… and %.12s…, perhaps because "+
+				"they used different processors or versions of choir; the report uses the first",
 				label, a.Seed, a.ModelDigest, b.ModelDigest))
 	}
 	return a.Seed == b.Seed
@@ -110,14 +114,14 @@ func (r *Report) isDuplicate(label string, a, b *simulate.Result) bool {
 // Name returns the experiment's name.
 func (s *Setup) Name() string { return s.Runs[0].Experiment.Name }
 
-// flatten returns an experiment as dotted keys and values, with names for its inputs. It leaves out
-// what may differ between runs of one setup.
+// flatten returns an experiment's settings as dotted keys and values, using name to name its
+// inputs. It omits the settings that may differ between runs of one setup.
 func flatten(
 	x *simulate.Experiment, digests map[string]string, name func(key, path string) string,
 ) map[string]string {
 	values, err := filedigest.Settings(x, digests, name)
 	if err != nil {
-		panic(err) // numbers and texts always encode
+		panic(err) // numbers and strings always encode
 	}
 	delete(values, "seeds")
 	delete(values, "source")
@@ -134,9 +138,10 @@ func keyOf(values map[string]string) string {
 	return strings.Join(parts, "\n")
 }
 
-// labelSetups labels the setups by the experiment's name, and by the keys that differ among setups
-// with the same name. A section's name, such as the strategy's, comes first. Where that differs, a
-// setup shows only the section's parameters that it sets: the others belong to other strategies.
+// labelSetups labels each setup with the experiment's name and the settings that vary among setups
+// of that experiment. Keys that end in ".name", such as strategy.name, come first. If such a key
+// varies, a label includes only the parameters of that section that the setup sets, because the
+// rest belong to other strategies.
 func (r *Report) labelSetups() {
 	for _, group := range r.groups() {
 		varying := namesFirst(varyingKeys(group))
@@ -166,8 +171,8 @@ func namesFirst(keys []string) []string {
 	return append(names, others...)
 }
 
-// shortenKeys drops the sections of keys if the rest still distinguishes them. A section stands for
-// its name.
+// shortenKeys drops the section prefix of each key that stays unique without it. A key that ends in
+// ".name" is shortened to its section.
 func shortenKeys(keys []string) []string {
 	keys = slices.Clone(keys)
 	for i, key := range keys {
@@ -184,7 +189,7 @@ func shortenKeys(keys []string) []string {
 	return out
 }
 
-// groups returns the setups by the name of their experiment, in order of names.
+// groups groups the setups by experiment name, sorted by that name.
 func (r *Report) groups() (all [][]*Setup) {
 	byName := map[string][]*Setup{}
 	var names []string
@@ -201,7 +206,7 @@ func (r *Report) groups() (all [][]*Setup) {
 	return all
 }
 
-// varyingKeys returns the keys whose values differ among setups, in order.
+// varyingKeys returns the sorted keys whose values differ among the setups.
 func varyingKeys(setups []*Setup) (keys []string) {
 	seen := map[string]bool{}
 	for _, s := range setups {
@@ -219,7 +224,7 @@ func varyingKeys(setups []*Setup) (keys []string) {
 	return keys
 }
 
-// compareNatural compares texts, and numbers within them by value.
+// compareNatural compares strings in natural order: embedded numbers are compared by value.
 func compareNatural(a, b string) int {
 	for a != "" && b != "" {
 		na, nb := numberPrefixLen(a), numberPrefixLen(b)
@@ -241,7 +246,7 @@ func compareNatural(a, b string) int {
 	return cmp.Compare(len(a), len(b))
 }
 
-// numberPrefixLen returns how many bytes at the start form a decimal number.
+// numberPrefixLen returns the length of the decimal number at the start of s.
 func numberPrefixLen(s string) int {
 	n := 0
 	for n < len(s) && (s[n] >= '0' && s[n] <= '9' || s[n] == '.' && n > 0) {
@@ -250,10 +255,11 @@ func numberPrefixLen(s string) int {
 	return n
 }
 
-// Spread has the mean and range of a number over seeds. Without seeds all fields are NaN.
+// Spread holds the mean, minimum and maximum of a value over seeds. All fields are NaN if no run
+// has the value.
 type Spread struct{ Mean, Least, Most float64 }
 
-// spreadOf computes the spread of a number over the runs that have it, as ok says.
+// spreadOf computes the spread of a value over the runs for which of returns ok.
 func (s *Setup) spreadOf(of func(r *Run) (v float64, ok bool)) Spread {
 	out := Spread{0, math.Inf(1), math.Inf(-1)}
 	n := 0
@@ -271,8 +277,8 @@ func (s *Setup) spreadOf(of func(r *Run) (v float64, ok bool)) Spread {
 	return out
 }
 
-// Diverged says how many of the setup's runs diverged; it is empty if none did. Spreads of final
-// metrics leave these runs out.
+// Diverged describes how many of the setup's runs diverged, or returns "" if none did. These runs
+// are excluded from the spreads of final metrics.
 func (s *Setup) Diverged() string {
 	n := 0
 	for _, r := range s.Runs {
@@ -289,8 +295,8 @@ func (s *Setup) Diverged() string {
 	return fmt.Sprintf("%d of %d diverged", n, len(s.Runs))
 }
 
-// Accuracy returns the accuracy of the last round, or the mean over as many rounds as the
-// experiment averages.
+// Accuracy returns the final accuracy, averaged over the last rounds if the experiment sets
+// evaluation.average.
 func (s *Setup) Accuracy() Spread {
 	return s.spreadOf(func(r *Run) (float64,
 		bool) {
@@ -298,7 +304,7 @@ func (s *Setup) Accuracy() Spread {
 	})
 }
 
-// Loss returns the loss over the same rounds, in nat.
+// Loss returns the loss in nats, over the same rounds as Accuracy.
 func (s *Setup) Loss() Spread {
 	return s.spreadOf(func(r *Run) (float64,
 		bool) {
@@ -306,7 +312,7 @@ func (s *Setup) Loss() Spread {
 	})
 }
 
-// AUC returns the AUC over the same rounds. It is NaN unless the label has two classes.
+// AUC returns the AUC over the same rounds as Accuracy. It is NaN unless the label has two classes.
 func (s *Setup) AUC() Spread {
 	return s.spreadOf(func(r *Run) (float64, bool) {
 		if r.Result.Final.AUC == nil {
@@ -321,14 +327,15 @@ func (s *Setup) AUC() Spread {
 	})
 }
 
-// AUCs reports whether a setup has an AUC.
+// AUCs reports whether any setup has an AUC.
 func (r *Report) AUCs() bool {
 	return slices.ContainsFunc(r.Setups, func(s *Setup) bool { return !math.IsNaN(s.AUC().Mean) })
 }
 
-// meanOfLastRounds returns the mean of a metric over the run's last rounds, evaluation.average of
-// them, or else that of its released round. ok is false if nothing was measured, or if the run
-// diverged: what it reached before is only in its curve.
+// meanOfLastRounds returns the mean of a metric over the run's last evaluation.average rounds.
+// Without averaging, it returns the value for the released round or the last round. ok is false if
+// nothing was measured or the run diverged; the earlier values of a diverged run appear only in its
+// curve.
 func (r *Run) meanOfLastRounds(of func(simulate.Measured) float64) (mean float64, ok bool) {
 	series := r.Result.Series
 	if len(series) == 0 || r.Result.Diverged != "" {
@@ -348,8 +355,8 @@ func (r *Run) meanOfLastRounds(of func(simulate.Measured) float64) (mean float64
 	return mean / float64(n), true
 }
 
-// Averages says over how many last rounds the setups average. It is empty if all show only their
-// last round.
+// Averages formats the number of final rounds over which the setups average their metrics, such as
+// "5 or 10". It returns "" if no setup averages.
 func (r *Report) Averages() string {
 	var counts []string
 	for _, s := range r.Setups {
@@ -361,8 +368,9 @@ func (r *Report) Averages() string {
 	return strings.Join(counts, " or ")
 }
 
-// Backdoor returns the share of marked examples that the last model assigns to the liars' class. It
-// is NaN if there is no mark.
+// Backdoor returns the attack success rate: the fraction of examples with the backdoor trigger that
+// the final model assigns to the attackers' target class. It is NaN if the experiment has no
+// backdoor attack.
 func (s *Setup) Backdoor() Spread {
 	return s.spreadOf(func(r *Run) (float64, bool) {
 		if r.Result.Final.Backdoor == nil || r.Result.Diverged != "" {
@@ -372,12 +380,12 @@ func (s *Setup) Backdoor() Spread {
 	})
 }
 
-// Backdoors reports whether a setup has a backdoor.
+// Backdoors reports whether any setup has a backdoor attack.
 func (r *Report) Backdoors() bool {
 	return slices.ContainsFunc(r.Setups, func(s *Setup) bool { return !math.IsNaN(s.Backdoor().Mean) })
 }
 
-// SentARound returns the mean number of bytes that a round's updates took.
+// SentARound returns the mean total size in bytes of the updates in one round.
 func (s *Setup) SentARound() Spread {
 	return s.spreadOf(func(r *Run) (float64, bool) {
 		sum := 0.0

@@ -12,10 +12,12 @@ import (
 	"choir.example/model/recommend"
 )
 
-// Architecture is trees, a built-in network, or a network in a file.
+// Architecture selects the model to train: gradient-boosted trees, a built-in network, or a network
+// defined in a file.
 type Architecture struct {
-	Name string // for a file: its path
-	// ReadSpec reads the file, and may be called repeatedly. It is nil for other architectures.
+	Name string // built-in name, or the path of the file
+	// ReadSpec reads the network from its file and may be called repeatedly. It is nil for built-in
+	// architectures.
 	ReadSpec func() (model.Spec, error)
 }
 
@@ -32,22 +34,24 @@ func compileNetwork(a Architecture, d *Dataset) (*evaluator, error) {
 	train := &d.Train
 	if !slices.Equal(spec.Input, train.Input) {
 		return nil, usererr.WithHint(
-			fmt.Errorf("%s reads %v, and an example of %s is %v", a.Name, spec.Input, d.name,
+			fmt.Errorf("%s expects input of shape %v, but the examples of %s have shape %v",
+				a.Name, spec.Input, d.name,
 				train.Input),
-			"correct input in the architecture's file")
+			"correct the input setting in the architecture file")
 	}
 	if want := max(train.Targets, 1) * train.Classes; network.Outputs() != want ||
 		network.Targets() != train.Targets {
-		err := fmt.Errorf("%s has %d outputs for %d targets an example; %s has %d targets, "+
-			"each of %d classes", a.Name, network.Outputs(), network.Targets(), d.name,
+		err := fmt.Errorf("%s has %d outputs for %d targets per example, but %s has %d targets of %d "+
+			"classes each", a.Name, network.Outputs(), network.Targets(), d.name,
 			train.Targets, train.Classes)
-		return nil, usererr.WithHint(err, fmt.Sprintf("the last layer needs %d outputs", want))
+		return nil, usererr.WithHint(err, fmt.Sprintf("give the last layer %d outputs", want))
 	}
 	if d.ranker != nil {
 		err = d.ranker.Compile(spec, network)
 	}
 	if errors.Is(err, recommend.ErrNotAll) {
-		err = usererr.WithHint(err, "use an embedding of columns 1, 2, … and a factorisation")
+		err = usererr.WithHint(err, "use an embedding of columns 1, 2, … followed by a "+
+			"factorisation layer")
 	}
 	return &evaluator{d, network, spec.Loss}, err
 }
@@ -61,20 +65,20 @@ func (a Architecture) spec(d *Dataset) (model.Spec, error) {
 	case a.Name == model.WideDeepName && d.Schema != nil:
 		wideDeep := model.Architecture{Name: a.Name}
 		return wideDeep.For(d.Schema).Spec(d.Train.Input, d.Train.Classes)
-	case a.Name == "text" && vectors.NeedsEncoder(d.Schema): // a linear layer on the vectors
+	case a.Name == "text" && vectors.NeedsEncoder(d.Schema): // a linear layer on the encoder's output
 		linear := model.Architecture{Name: model.WideDeepName, Hidden: []int{}}
 		return linear.For(d.Schema).Spec(d.Train.Input, d.Train.Classes)
 	case d.hasIDs && !readsIDs(a.Name):
 		return model.Spec{}, usererr.Usage(
-			fmt.Sprintf("--model %s cannot learn from ids, and %s has only ids", a.Name, d.name),
+			fmt.Sprintf("--model %s cannot train on ids, and %s contains only ids", a.Name, d.name),
 			d.architectureHint())
 	case !d.hasIDs && readsIDs(a.Name):
 		return model.Spec{}, usererr.Usage(
-			fmt.Sprintf("--model %s needs ids, and %s has none", a.Name, d.name),
-			"give a name such as mlp, or a .yaml file")
+			fmt.Sprintf("--model %s needs ids as input, but %s contains none", a.Name, d.name),
+			"use an architecture such as mlp, or a .yaml file")
 	case d.hasIDs && !slices.Contains(d.architectures, a.Name):
 		return model.Spec{}, usererr.Usage(
-			fmt.Sprintf("--model %s does not fit the ids of %s", a.Name, d.name),
+			fmt.Sprintf("--model %s does not support the kind of ids in %s", a.Name, d.name),
 			d.architectureHint())
 	}
 	spec, err := model.Named(a.Name, d.Train.Input, d.Train.Classes, d.tables...)
@@ -82,15 +86,17 @@ func (a Architecture) spec(d *Dataset) (model.Spec, error) {
 		spec.Loss = loss
 	}
 	if a.Name == "recommend-lstm" && err == nil {
-		// predicts one next product; the default loss is for several independent labels
+		// The model predicts a single next product, but its default loss is for multi-label
+		// targets.
 		spec.Loss = "softmax"
 	}
 	return spec, err
 }
 
-// architectureHint is a hint that names the architectures for these ids.
+// architectureHint returns a hint that lists the architectures that support the data set's ids.
 func (d *Dataset) architectureHint() string {
-	return strings.Join(append([]string{"give a .yaml file with an embedding"}, d.architectures...),
+	return strings.Join(append([]string{"use a .yaml file with an " +
+		"embedding layer"}, d.architectures...),
 		", or ")
 }
 

@@ -1,5 +1,6 @@
-// Package central trains a model on pooled data, without a federation. It gives the baseline that a
-// federated model is compared with.
+// Package central trains a model on pooled data in one process, without a federation. It implements
+// choir train, which provides the baseline that a federated model is compared with. Load prepares
+// the data, and Run trains and evaluates the model:
 //
 //	d, err := central.Load(central.Source{Name: "shoppers", Seed: 1})
 //	r, err := central.Run(ctx, central.Config{Data: d, Architecture: a, Training: t, Seed: 1})
@@ -11,28 +12,28 @@ import (
 	"choir.example/model"
 )
 
-// Config describes one training.
+// Config describes one training run.
 type Config struct {
 	Data         *Dataset
 	Architecture Architecture
-	Training     Training // for a network
-	Boosting     Boosting // for trees
+	Training     Training // used for networks
+	Boosting     Boosting // used for trees
 	Seed         uint64
 
-	// The callbacks run in the goroutine that trains. Each may be nil.
-	OnStep func(Step)                // called before each step of a network
+	// The callbacks run in the training goroutine. Any of them may be nil.
+	OnStep func(Step)                // called before each training step of a network
 	OnTree func(grown, maxTrees int) // called as trees are grown
-	OnNote func(string)              // called with a note on columns that the model does not read
+	OnNote func(string)              // called with a note about unused columns
 }
 
 // Result is a trained model with its metrics.
 type Result struct {
 	Model            *model.Model // only its network and parameters are set
-	Steps            int          // for trees: their number
-	Loss             float64      // mean over the last epoch
+	Steps            int          // training steps, or the number of trees
+	Loss             float64      // mean training loss over the last epoch
 	Seconds          float64
 	Validation, Test Metrics // Test is empty if there is no test set
-	// AtChance reports that a network classifies no better than guessing by class frequency.
+	// AtChance is true if a network classifies no better than guessing by class frequency.
 	AtChance bool
 }
 

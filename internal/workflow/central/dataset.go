@@ -13,35 +13,35 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// Source describes the data to learn from.
+// Source describes where the training data comes from.
 type Source struct {
-	Name   string // of a public data set; with Rows, what errors call them
-	Dir    string // has the files of a public data set
+	Name   string // name of a public data set, or the name of Rows in errors
+	Dir    string // directory with the files of a public data set
 	Rows   *Rows  // nil for a public data set
-	Inputs string // for rows, as schemas.Schema.WithInputs takes them
-	Length int    // length of an example of ids; 0 means the default
+	Inputs string // input encoding for rows; see schemas.Schema.WithInputs
+	Length int    // number of ids per example; 0 means the default
 	Seed   uint64
 
-	Architecture Architecture // determines the form of the examples of online-retail
+	Architecture Architecture // determines the example format for online-retail
 }
 
-// Dataset has the examples to train and to evaluate on.
+// Dataset holds the training, validation and test examples.
 type Dataset struct {
 	Train            datasets.Set
 	Validation, Test recommend.Queries   // Test may be empty
 	Schema           *schemas.Schema     // nil unless the examples are rows
-	Statistics       *schemas.Statistics // standardise the features of rows
+	Statistics       *schemas.Statistics // used to standardise the features of rows
 
 	name          string
 	hasIDs        bool     // inputs are ids, which need an embedding
-	architectures []string // those that fit these ids
-	tables        []int    // number of ids of each kind
+	architectures []string // built-in architectures that support these ids
+	tables        []int    // number of ids in each embedding table
 
-	ranker            *recommend.Scorer // nil unless items are ranked
-	resampleNegatives func(epoch int)   // nil if there are no negatives
+	ranker            *recommend.Scorer // nil unless the task is to rank items
+	resampleNegatives func(epoch int)   // nil if the task uses no negative sampling
 }
 
-// publicSets has the loaders of the public data sets.
+// publicSets maps the name of each public data set to its loader.
 var publicSets = map[string]func(Source) (*Dataset, error){
 	"shoppers":        loadShoppers,
 	"mnist":           loadPresplit,
@@ -51,10 +51,10 @@ var publicSets = map[string]func(Source) (*Dataset, error){
 	"online-retail":   loadRetail,
 }
 
-// IsPublic reports whether Load knows a data set by name.
+// IsPublic reports whether name is a public data set that Load supports.
 func IsPublic(name string) bool { return publicSets[name] != nil }
 
-// Load makes the training, validation and test sets.
+// Load reads the data and splits it into training, validation and test sets.
 func Load(s Source) (*Dataset, error) {
 	load := publicSets[s.Name]
 	if s.Rows != nil {
@@ -67,14 +67,14 @@ func Load(s Source) (*Dataset, error) {
 		return nil, usererr.FileError("data", err)
 	}
 	if d.Train.Len() == 0 || d.Validation.Len() == 0 {
-		return nil, fmt.Errorf("%s: there are too few examples: %d to learn from, %d to "+
-			"validate with", s.Name, d.Train.Len(), d.Validation.Len())
+		return nil, fmt.Errorf("%s: too few examples: %d for training and %d for validation",
+			s.Name, d.Train.Len(), d.Validation.Len())
 	}
 	d.name = s.Name
 	return d, nil
 }
 
-// lengthOr returns Length, or a default if it is 0.
+// lengthOr returns s.Length, or fallback if Length is 0.
 func (s Source) lengthOr(fallback int) int {
 	if s.Length > 0 {
 		return s.Length
@@ -82,13 +82,13 @@ func (s Source) lengthOr(fallback int) int {
 	return fallback
 }
 
-// loadPresplit reads a data set that has its own test set. It holds out a tenth of the rest for
-// validation.
+// loadPresplit reads a data set that comes with its own test set. It holds out a tenth of the
+// training set for validation.
 func loadPresplit(s Source) (*Dataset, error) {
 	d, err := (&dataset.Loader{}).Load(dataset.DataSettings{Name: s.Name, Path: s.Dir,
 		Length: s.Length}, s.Seed)
 	if invalid := (*setting.Error)(nil); errors.As(err, &invalid) && invalid.Path == "data.path" {
-		for errors.As(invalid.Err, &invalid) { // the innermost error has only the reason
+		for errors.As(invalid.Err, &invalid) { // unwrap to the innermost error, which has no setting name
 		}
 		return nil, fmt.Errorf("--from%w", invalid.Err)
 	}

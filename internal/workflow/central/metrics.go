@@ -18,10 +18,10 @@ type Metric struct {
 	Value float64
 }
 
-// Metrics are the results on one set, in the order in which they are shown.
+// Metrics holds the metrics of one evaluation, in display order.
 type Metrics []Metric
 
-// MarshalJSON writes an object with the names as keys.
+// MarshalJSON encodes the metrics as an object keyed by metric name.
 func (m Metrics) MarshalJSON() ([]byte, error) {
 	object := map[string]float64{}
 	for _, x := range m {
@@ -30,8 +30,8 @@ func (m Metrics) MarshalJSON() ([]byte, error) {
 	return json.Marshal(object)
 }
 
-// WorseThanMean reports whether a model of a number has an R² below 0. It uses the test set, or
-// else the validation set.
+// WorseThanMean reports whether a regression model has an R² below 0. It uses the test set if there
+// is one, and otherwise the validation set.
 func (r *Result) WorseThanMean() bool {
 	m := r.Test
 	if len(m) == 0 {
@@ -44,7 +44,7 @@ func (r *Result) WorseThanMean() bool {
 type evaluator struct {
 	*Dataset
 	network *model.Network
-	loss    string // the network's loss, which says what its outputs mean
+	loss    string // name of the loss, which determines what the outputs mean
 }
 
 func (e *evaluator) task() (task.Task, error) {
@@ -52,7 +52,7 @@ func (e *evaluator) task() (task.Task, error) {
 	return task.OfModel(m)
 }
 
-// predictor returns a predictor that reads params, also after they change.
+// predictor returns a predictor that shares params, so it sees later changes to them.
 func (e *evaluator) predictor(params []float32) *model.Predictor {
 	if e.ranker != nil {
 		return e.ranker.Predictor(params)
@@ -63,11 +63,11 @@ func (e *evaluator) predictor(params []float32) *model.Predictor {
 // addMetrics adds the metrics of the validation and test sets to a result.
 func (e *evaluator) addMetrics(p *model.Predictor, r *Result) (err error) {
 	if r.Validation, err = e.evaluate(p, &e.Validation); err != nil {
-		return fmt.Errorf("measure the validation part: %w", err)
+		return fmt.Errorf("evaluate on the validation split: %w", err)
 	}
 	if e.Test.Len() > 0 {
 		if r.Test, err = e.evaluate(p, &e.Test); err != nil {
-			return fmt.Errorf("measure the test part: %w", err)
+			return fmt.Errorf("evaluate on the test split: %w", err)
 		}
 	}
 	return nil
@@ -93,13 +93,14 @@ func (e *evaluator) atChance(r *Result) bool {
 	return !chance.Beaten(byName["accuracy"], byName["log_loss"], auc)
 }
 
-// evaluate computes ranking metrics, regression metrics, or those of the label's task.
+// evaluate computes the metrics that suit the data: ranking metrics, regression metrics, or the
+// metrics of the label's task.
 func (e *evaluator) evaluate(p *model.Predictor, set *recommend.Queries) (out Metrics, err error) {
 	if set.Seen != nil {
 		return e.rankingMetrics(p, set)
 	}
 	if e.Schema != nil && e.Schema.LabelColumn().Kind == schemas.ID {
-		if t, err := e.task(); err == nil { // otherwise there is no history
+		if t, err := e.task(); err == nil { // fails if the schema has no history column
 			sums := task.Evaluate(t, p, set.Classes, set.X, set.Y)
 			for _, v := range task.Known(t, &sums) {
 				out = append(out, Metric{v.Key, v.Value})
@@ -141,7 +142,8 @@ func regressionMetrics(outputs []float32, set *recommend.Queries) (out Metrics, 
 	return append(out, Metric{"rmse", rmse}, Metric{"mae", mae}), errors.Join(err, err2)
 }
 
-// rankingMetrics ranks each user's next item among all items that the user does not have.
+// rankingMetrics ranks each user's next item among all items that are not in the user's history,
+// and returns HR@10 and NDCG@10.
 func (e *evaluator) rankingMetrics(p *model.Predictor, set *recommend.Queries) (Metrics, error) {
 	ranks, err := e.ranker.Ranks(p, set)
 	if err != nil {

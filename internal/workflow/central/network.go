@@ -11,7 +11,7 @@ import (
 	"choir.example/model"
 )
 
-// Training has the hyperparameters of gradient descent.
+// Training holds the hyperparameters of gradient descent.
 type Training struct {
 	Epochs, Batch int
 	Rate, Clip    float64
@@ -19,9 +19,9 @@ type Training struct {
 	Schedule      model.Schedule
 }
 
-// Step is the position of a training.
+// Step describes the progress of training. It is passed to Config.OnStep.
 type Step struct {
-	Epoch, Index int // both from 0
+	Epoch, Index int // epoch, and step within the epoch; both start at 0
 	PerEpoch     int // number of steps in an epoch
 	// Validate evaluates the current parameters on the validation set.
 	Validate func() (Metrics, error)
@@ -29,7 +29,7 @@ type Step struct {
 
 func (t Training) stepsPerEpoch(examples int) int {
 	if t.Optimiser.Kind == "gd" {
-		return 1 // one step with the gradient of all examples
+		return 1 // full-batch gradient descent
 	}
 	return (examples + t.Batch - 1) / t.Batch
 }
@@ -43,7 +43,7 @@ func trainNetwork(ctx context.Context, c Config) (*Result, error) {
 	perEpoch := t.stepsPerEpoch(d.Train.Len())
 	if warmup, steps := t.Schedule.Warmup, t.Epochs*perEpoch; warmup > 0 && warmup >= steps {
 		return nil, usererr.Usage(
-			fmt.Sprintf("--warmup is %d steps, but the training has only %d", warmup, steps),
+			fmt.Sprintf("--warmup is %d steps, but training has only %d steps", warmup, steps),
 			"use a smaller --warmup, or more --epochs")
 	}
 	m := &model.Model{Network: e.network, Params: e.network.Initial(c.Seed)}
@@ -56,7 +56,8 @@ func trainNetwork(ctx context.Context, c Config) (*Result, error) {
 		}
 		done++
 	}
-	// All epochs are one pass, because the schedule and the optimiser's state span them.
+	// Run all epochs as one pass, because the learning rate schedule and the optimiser's state
+	// carry over between epochs.
 	cfg := standalone.Config{Network: e.network, Batch: t.Batch, Passes: 1, Pass: model.TrainConfig{
 		Epochs: t.Epochs, Rate: t.Rate, Clip: t.Clip, Optimiser: t.Optimiser, Schedule: t.Schedule,
 		Seed:  seeds.Derive("choir/train/v1", c.Seed, "central", 0),

@@ -8,7 +8,8 @@ import (
 	"choir.example/model/recommend"
 )
 
-// loadRetail reads purchase histories, and makes the examples that the architecture needs.
+// loadRetail reads purchase histories and builds examples in the format that the architecture
+// needs.
 func loadRetail(s Source) (*Dataset, error) {
 	h, err := samples.OnlineRetail(s.Dir, recommend.LeastItems)
 	if err != nil {
@@ -37,10 +38,13 @@ func loadRetail(s Source) (*Dataset, error) {
 		architectures: []string{"recommend-mlp", "recommend-lstm", "matrix-factorisation"}}, nil
 }
 
-// retailForm derives the form of the examples from the architecture's name, or from the input and
-// the loss of its file: "pairs" of customer and product; "ranked", a customer and several products;
-// "steps" of customer and product; or "", products alone. values is the number of products in an
-// example.
+// retailForm derives the example format from the architecture's name, or from the input shape and
+// loss in its file. values is the number of products in an example. The formats are:
+//
+//   - "pairs": one customer and one product
+//   - "ranked": one customer and several products
+//   - "steps": a sequence of customer and product pairs
+//   - "": a sequence of products only
 func retailForm(s Source) (form string, values int, err error) {
 	switch s.Architecture.Name {
 	case "recommend-mlp":
@@ -51,7 +55,7 @@ func retailForm(s Source) (form string, values int, err error) {
 		return "steps", s.lengthOr(20), nil
 	}
 	if s.Architecture.ReadSpec == nil {
-		return "", s.lengthOr(20), nil // refused later, when the data are known
+		return "", s.lengthOr(20), nil // rejected later, once the data is loaded
 	}
 	spec, err := s.Architecture.ReadSpec()
 	if err != nil {

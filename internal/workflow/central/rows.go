@@ -9,10 +9,10 @@ import (
 	"choir.example/model/recommend"
 )
 
-// Rows are the rows of a user's files.
+// Rows holds the rows read from a user's files.
 type Rows struct {
 	Schema      *schemas.Schema
-	Train, Test []schemas.Row // if Test is empty, a part of Train is held out
+	Train, Test []schemas.Row // if Test is empty, test rows are held out from Train
 }
 
 func loadShoppers(s Source) (*Dataset, error) {
@@ -41,9 +41,9 @@ func splitRows(s Source) (*Dataset, error) {
 	return d, nil
 }
 
-// idArchitectures reports whether rows have columns of ids. names are the architectures for rows
-// that have only such columns: text for a text, next-item for a history, recommend-mlp for a user
-// and an item.
+// idArchitectures reports in found whether the schema has id columns, and returns the sizes of
+// their embedding tables. If all features are ids, names lists the matching architectures: text for
+// a text, next-item for a history, and recommend-mlp for a user and an item.
 func idArchitectures(schema *schemas.Schema) (names []string, tables []int, found bool) {
 	var kinds string
 	for i := range schema.Columns {

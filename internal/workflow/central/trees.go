@@ -10,10 +10,10 @@ import (
 	"choir.example/model/task"
 )
 
-// Boosting has the hyperparameters of gradient-boosted trees. Zero selects a default. The data
-// set's inputs must be schemas.InputsBins.
+// Boosting holds the hyperparameters of gradient-boosted trees. A zero field selects the default.
+// The data set must be loaded with schemas.InputsBins.
 type Boosting struct {
-	Trees       int // 0: stop early as a job would, and keep the best number on the validation set
+	Trees       int // 0 means early stopping on the validation set, as in a job
 	Depth, Bins int
 	Rate        float64
 }

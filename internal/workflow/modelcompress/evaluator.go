@@ -12,13 +12,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// evaluator measures models on rows that no student has trained on. The first model is the teacher,
-// with which it compares the others.
+// evaluator evaluates models on rows that no student was trained on. The first model that it
+// evaluates is the teacher, and later models are compared with the teacher.
 type evaluator struct {
 	rows       []schemas.Row
-	labelled   bool          // if false, the labels are the teacher's, and no gate applies
+	labelled   bool          // if false, the labels are teacher predictions and no gate applies
 	metricRows []schemas.Row // labelled rows without a recorded prediction; may be nil
-	owned      [][]int32     // earlier items of each row's owner; if nil, derived from rows
+	owned      [][]int32     // item history of each row's owner; if nil, derived from rows
 
 	teacher *evaluation
 }
@@ -45,7 +45,7 @@ func (l *argmaxRecorder) Predict(x, outputs []float32) {
 	}
 }
 
-// predictedLabel returns the class or the number that a row of outputs stands for.
+// predictedLabel returns the class index or the number that one row of outputs predicts.
 func predictedLabel(s *schemas.Schema, outputs []float32) float32 {
 	switch {
 	case isRegression(s):
@@ -60,14 +60,15 @@ func predictedLabel(s *schemas.Schema, outputs []float32) float32 {
 
 func isRegression(s *schemas.Schema) bool { return s.LabelColumn().Kind == schemas.Numeric }
 
-// recordedPredictor is a predictor that gives recorded outputs, in their order.
+// recordedPredictor is a predictor that replays recorded outputs in order.
 type recordedPredictor struct{ outputs []float32 }
 
 func (r *recordedPredictor) Predict(_, outputs []float32) {
 	r.outputs = r.outputs[copy(outputs, r.outputs):]
 }
 
-// evaluate runs a predictor of a model on the rows, as coordinators do on validation rows.
+// evaluate runs p, a predictor for m, on the evaluator's rows in the same way as coordinators
+// evaluate on validation rows.
 func (b *evaluator) evaluate(m *model.Model, p task.Predictor) (*evaluation, error) {
 	objective, err := task.OfModel(m)
 	if err != nil {
@@ -83,7 +84,8 @@ func (b *evaluator) evaluate(m *model.Model, p task.Predictor) (*evaluation, err
 	return &evaluation{objective, sums, recorder, l.argmax}, nil
 }
 
-// measureRecorded takes outputs for the rows as the teacher's. like has the shape of a teacher.
+// measureRecorded evaluates recorded outputs and stores the result as the teacher's. like is a
+// model with the same schema and output shape as the teacher.
 func (b *evaluator) measureRecorded(like *model.Model, outputs []float32) (v Variant, err error) {
 	v = Variant{Name: "teacher", Agreement: 1}
 	b.teacher, err = b.evaluate(like, &recordedPredictor{outputs})
@@ -93,7 +95,8 @@ func (b *evaluator) measureRecorded(like *model.Model, outputs []float32) (v Var
 	return v, err
 }
 
-// measure measures a variant that may lose ppm millionths of the teacher's first metric.
+// measure evaluates a variant and checks its quality gate. ppm is the allowed degradation of the
+// primary metric against the teacher, in millionths.
 func (b *evaluator) measure(m *model.Model, ppm int64) (v Variant, err error) {
 	a, err := b.evaluate(m, m.Predictor())
 	if err != nil {
@@ -128,8 +131,8 @@ func qualityOf(objective task.Task, sums *model.Evaluation) metricfmt.Quality {
 	return q
 }
 
-// agreement is R² of the predictions, as the gates compute it. For a recommender it is the share of
-// rows with the same best item.
+// agreement returns the R² of the predictions against the teacher's, as the quality gates compute
+// it. For a recommender it returns the fraction of rows with the same top item.
 func (a *evaluation) agreement(s *schemas.Schema, teacher *evaluation) float64 {
 	if gate.HasDistance(s) {
 		return 1 - gate.DistanceBetween(teacher.recorder, a.recorder).Unexplained()
@@ -143,7 +146,8 @@ func (a *evaluation) agreement(s *schemas.Schema, teacher *evaluation) float64 {
 	return equal / float64(len(teacher.argmax))
 }
 
-// gateFailure says which metric is outside a gate of ppm millionths, or returns "".
+// gateFailure describes the metric that violates a quality gate of ppm millionths. It returns "" if
+// the variant passes.
 func (a *evaluation) gateFailure(name string, teacher *evaluation, ppm int64) string {
 	if a.task.Within(&teacher.sums, &a.sums, ppm) {
 		distance := gate.DistanceBetween(teacher.recorder, a.recorder).Millionths()
@@ -151,7 +155,7 @@ func (a *evaluation) gateFailure(name string, teacher *evaluation, ppm int64) st
 	}
 	own, before := qualityOf(a.task, &a.sums).First(), qualityOf(a.task, &teacher.sums).First()
 	if first := a.task.Figures()[0]; own.GetKey() != first.Key {
-		return fmt.Sprintf("the rows give no %s", first.Title)
+		return fmt.Sprintf("%s cannot be computed on these rows", first.Title)
 	}
 	ownText, beforeText := metricfmt.Pair(own, before)
 	return fmt.Sprintf("%s %s against %s; the gate is %v", own.Title, ownText,

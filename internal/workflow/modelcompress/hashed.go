@@ -12,10 +12,10 @@ import (
 	"choir.example/model/task"
 )
 
-// The encoder is nearly all of a model's size and time, and no export can carry it. So the student
-// of such a model reads hashed n-grams in its place.
+// A text encoder accounts for nearly all of a model's size and latency, and no export format can
+// include it. The student of such a model therefore reads hashed n-grams instead.
 
-// withEncoders plans the variants of a model with encoders. The rows hold texts.
+// withEncoders plans the variants of a model that uses text encoders. The rows contain raw text.
 func (b planner) withEncoders(
 	ctx context.Context, m *model.Model, public, validation []schemas.Row,
 ) (*Plan, error) {
@@ -43,7 +43,8 @@ func (b planner) withEncoders(
 
 func isStudent(variant string) bool { return strings.HasPrefix(variant, model.VariantStudent) }
 
-// predictOutputs returns a model's outputs for each row: logits, or the label's number.
+// predictOutputs returns a model's outputs for each row: logits for a classifier, or the predicted
+// value in the label's unit for a regressor.
 func predictOutputs(m *model.Model, rows []schemas.Row) ([][]float32, error) {
 	width := m.Network.Outputs()
 	outputs := make([]float32, len(rows)*width)
@@ -62,8 +63,9 @@ func predictOutputs(m *model.Model, rows []schemas.Row) ([][]float32, error) {
 	return all, nil
 }
 
-// hashedStudent plans the student. It learns the teacher's outputs for the public rows, and is
-// measured on the validation rows. Both hold texts; encoded are the public rows with vectors.
+// hashedStudent plans a student that reads hashed n-grams. The student is trained on the teacher's
+// outputs for the public rows and evaluated on the validation rows. Both contain raw text; encoded
+// holds the public rows with their text replaced by vectors.
 func (b planner) hashedStudent(
 	teacher *model.Model, public, encoded, validation []schemas.Row,
 ) (*Plan, error) {
@@ -92,7 +94,8 @@ func (b planner) hashedStudent(
 	return p, nil
 }
 
-// hashedRows converts rows with texts to a schema that differs only in hashing them.
+// hashedRows converts rows with raw text to the schema to, which differs from the schema from only
+// in that it hashes the text.
 func hashedRows(from, to *schemas.Schema, rows []schemas.Row) []schemas.Row {
 	terms, all := schemas.NewTerms(from, to), make([]schemas.Row, len(rows))
 	for i, row := range rows {

@@ -14,14 +14,15 @@ import (
 	"choir.example/model/predict"
 )
 
-// Latency is timed on minTimedRows rows, and on more up to maxTimedRows while timeBudget lasts.
+// Latency is measured on at least minTimedRows rows, and on up to maxTimedRows rows until
+// timeBudget is used up.
 const (
 	maxTimedRows, minTimedRows = 201, 5
 	timeBudget                 = time.Second
 )
 
-// latency returns the median time of a whole prediction for one row: from its values, through the
-// features and the model of a file, to the result. It is 0 if the model rejects all rows.
+// latency returns the median end-to-end time of a single-row prediction with the model in file,
+// including feature extraction. It returns 0 if the model rejects every row.
 func latency(file []byte, s *schemas.Schema, rows []schemas.Row) (time.Duration, error) {
 	release, err := predict.Load(file)
 	if err != nil {
@@ -42,8 +43,9 @@ func latency(file []byte, s *schemas.Schema, rows []schemas.Row) (time.Duration,
 	return eval.UpperQuantile(times, .5), nil
 }
 
-// request returns the values that a caller sends for a row. A row keeps only hashes of some texts
-// and ids, so these are replaced by others that take as long.
+// request returns the values that a client would send to get a prediction for row. Rows store only
+// hashes of some texts and ids, so these are replaced by synthetic values that take as long to
+// process.
 func request(s *schemas.Schema, row schemas.Row) map[string]any {
 	values := map[string]any{}
 	for i := range s.Columns {
@@ -99,9 +101,9 @@ func idOf(c *schemas.Column, id float64) string {
 	return strconv.Itoa(int(id))
 }
 
-// syntheticText returns a text that gives about so many ids.
+// syntheticText returns a text that is tokenised into approximately the given number of ids.
 func syntheticText(c *schemas.Column, ids int) string {
-	const letters = 4 // of a word
+	const letters = 4 // letters per word
 	each := c.Words
 	for n := 3; n <= c.Characters; n++ {
 		each += letters + 3 - n

@@ -1,7 +1,7 @@
-// Package modelcompress makes the small variants of a model (int8, pruned-int8, student and
-// student-int8) without a cluster, and measures each against the model. It uses the code and the
-// gates that coordinators use for a release. It can also distil a student from the recorded
-// predictions of a teacher that choir cannot run.
+// Package modelcompress implements choir model compress. It builds the compressed variants of a
+// model (int8, pruned-int8, student and student-int8) without a federation, and compares each with
+// the original. It uses the same code and quality gates as coordinators use for a release. It can
+// also distil a student from the recorded predictions of a teacher that choir cannot run.
 //
 //	plan, err := modelcompress.NewPlan(ctx, cfg, encoders, progress)
 //	result, err := plan.Run(ctx, save)
@@ -19,21 +19,21 @@ import (
 	"choir.example/model"
 )
 
-// Config names a teacher, either Model or Recorded, and the rows to train and measure on. Rows hold
-// texts, not their vectors.
+// Config specifies the teacher, as either Model or Recorded, and the rows for training and
+// evaluation. Text columns contain raw text, not encoder output.
 type Config struct {
-	Model    *model.Model // with float32 weights and a schema
+	Model    *model.Model // must have float32 weights and a schema
 	Recorded *Recorded
 	Name     string // identifies the teacher in errors, such as the path of its file
 
-	// Validation has labelled rows. Variants of Model are measured on them. With Recorded they are
-	// optional, and only give the students' metrics.
+	// Validation holds the labelled rows on which the variants of Model are evaluated. With
+	// Recorded it is optional, and is used only to report the students' metrics.
 	Validation []schemas.Row
-	// Public has the rows that the student trains on; missing labels are NaN, and may be
-	// overwritten. It is optional with Model: see SplitValidation.
+	// Public holds the student's training rows. Missing labels are NaN and may be overwritten. With
+	// Model it is optional; see SplitValidation.
 	Public []schemas.Row
 
-	Prune   setting.Percent // share of the weights that pruned-int8 drops; 0 for no such variant
+	Prune   setting.Percent // percentage of weights to prune; 0 skips pruned-int8
 	Student Student
 }
 
@@ -41,13 +41,14 @@ type Config struct {
 type Student struct {
 	Architecture model.Architecture
 	Epochs       uint32 // 0 for the default
-	// without public rows, train on half of the validation rows even if synthetic rows would do
+	// FromValidation applies when there are no public rows. It trains the student on half of the
+	// validation rows even if synthetic rows could be used.
 	FromValidation bool
-	Skip           bool // make no student of Config.Model
-	SkipInt8       bool // make no student-int8
+	Skip           bool // do not distil Config.Model
+	SkipInt8       bool // do not build student-int8
 }
 
-// Recorded has a teacher's predictions for each row of Config.Public.
+// Recorded holds a teacher's predictions for each row of Config.Public.
 type Recorded struct {
 	Schema   *schemas.Schema
 	Outputs  *matrixfile.Matrix   // for classification and regression
@@ -55,7 +56,8 @@ type Recorded struct {
 	Scores   ScoreKind
 }
 
-// ScoreKind says what the recorded scores of classes or items are. If it is empty, it is detected.
+// ScoreKind specifies whether recorded class or item scores are logits or probabilities. The empty
+// value means that the kind is detected from the scores.
 type ScoreKind string
 
 // The kinds of scores.
@@ -64,32 +66,33 @@ const (
 	Probabilities ScoreKind = "probabilities"
 )
 
-// Encoders has the pretrained text encoders of the teacher's schema.
+// Encoders provides the pretrained text encoders that the teacher's schema refers to.
 type Encoders interface {
 	// Encode returns copies of the rows with vectors in place of their texts.
 	Encode(ctx context.Context, s *schemas.Schema, rows []schemas.Row) ([]schemas.Row, error)
-	// Attach returns a model file that also holds the encoders of the schema.
+	// Attach returns the model file with the schema's encoders added to it.
 	Attach(file []byte, s *schemas.Schema) ([]byte, error)
 }
 
-// Progress receives text for the user while the work goes on.
+// Progress receives progress messages for the user.
 type Progress interface {
 	Begin(stage string)
 	Note(line string) // a note or warning about the rows
 }
 
-// SaveFunc stores the file of a variant and returns its path, or "" if it has none.
+// SaveFunc saves a variant's model file and returns its path, or "" if no file was written.
 type SaveFunc func(variant *model.Model, file []byte) (path string, err error)
 
-// Result has the measurements of the teacher, which comes first, and of its variants.
+// Result holds the measurements of the teacher and its variants. The teacher is first in Variants.
 type Result struct {
 	Rows int `json:"rows"` // number of rows on which agreement and gates are measured
-	// number of rows on which the metrics are measured, if these are other rows
+	// MetricRows is the number of rows used for the metrics, if they are not the rows counted in
+	// Rows.
 	MetricRows int       `json:"metric_rows,omitempty"`
 	Variants   []Variant `json:"variants"`
 }
 
-// Variant has the measurements of one variant. A recorded teacher has no size and no latency.
+// Variant holds the measurements of one variant. A recorded teacher has no size and no latency.
 type Variant struct {
 	Name       string            `json:"name"`
 	Bytes      int               `json:"bytes,omitempty"`
@@ -97,9 +100,9 @@ type Variant struct {
 	Metrics    metricfmt.Quality `json:"metrics"`
 	Agreement  float64           `json:"agreement"`
 	Latency    float64           `json:"latency_seconds,omitempty"`
-	Gate       float64           `json:"gate"`             // allowed loss in the first metric
+	Gate       float64           `json:"gate"`             // allowed degradation of the primary metric
 	Passes     *bool             `json:"passes"`           // nil if the rows have no labels
-	Reason     string            `json:"reason,omitempty"` // why it fails the gate
-	Hint       string            `json:"cure,omitempty"`   // what to do about that
-	File       string            `json:"file,omitempty"`   // as SaveFunc returned it
+	Reason     string            `json:"reason,omitempty"` // why the variant fails its gate
+	Hint       string            `json:"cure,omitempty"`   // how to fix the failure
+	File       string            `json:"file,omitempty"`   // path returned by SaveFunc
 }

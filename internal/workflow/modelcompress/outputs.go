@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// targets checks the recorded outputs against the rows, and converts them in place to logits as
-// choir's models have them, or to a number in the label's unit.
+// targets validates the recorded outputs against the rows and converts them in place to
+// distillation targets: logits in the layout of choir's models, or a number in the label's unit.
 func (r *Recorded) targets(name string, rows []schemas.Row) ([][]float32, error) {
 	m, s := r.Outputs, r.Schema
 	if len(m.Rows) == len(rows)+1 {
@@ -20,8 +20,8 @@ func (r *Recorded) targets(name string, rows []schemas.Row) ([][]float32, error)
 	}
 	if len(m.Rows) != len(rows) {
 		return nil, usererr.WithHint(
-			fmt.Errorf("%s has outputs for %d rows, want %d", name, len(m.Rows), len(rows)),
-			"write one line for each public row, in the same order, and skip none")
+			fmt.Errorf("%s has outputs for %d rows; expected %d", name, len(m.Rows), len(rows)),
+			"write exactly one line for each public row, in the same order")
 	}
 	outputs, err := outputMatrix{m}.convert(r.Scores, s)
 	if err == nil {
@@ -33,7 +33,7 @@ func (r *Recorded) targets(name string, rows []schemas.Row) ([][]float32, error)
 	return outputs, err
 }
 
-// outputMatrix has a teacher's outputs.
+// outputMatrix holds a teacher's recorded outputs, one row per example.
 type outputMatrix struct{ *matrixfile.Matrix }
 
 func (m outputMatrix) convert(kind ScoreKind, s *schemas.Schema) ([][]float32, error) {
@@ -45,9 +45,10 @@ func (m outputMatrix) convert(kind ScoreKind, s *schemas.Schema) ([][]float32, e
 		classes = []string{"false", "true"}
 	}
 	if width := len(m.Rows[0]); width != len(classes) && (width != 1 || len(classes) != 2) {
-		return nil, usererr.WithHint(fmt.Errorf("%d outputs in a row, but label %s has %d classes", width,
-			s.Label, len(classes)), "write a column for each class, in the schema's order, and no "+
-			"other; if the teacher only names a class, write 1 for it and 0 for the others")
+		return nil, usererr.WithHint(fmt.Errorf("each row has %d outputs, but label %s has %d classes",
+			width,
+			s.Label, len(classes)), "write exactly one column per class, in the schema's order; if the "+
+			"teacher outputs only a class, write 1 for that class and 0 for the others")
 	}
 	if err := m.ReorderColumns(classes); err != nil {
 		return nil, err
@@ -62,7 +63,7 @@ func (m outputMatrix) convert(kind ScoreKind, s *schemas.Schema) ([][]float32, e
 	return m.Rows, nil
 }
 
-// checkNumbers refuses what is not one number in the label's unit for each row.
+// checkNumbers returns an error unless each row holds one number in the label's unit.
 func (m outputMatrix) checkNumbers(kind ScoreKind, label *schemas.Column) error {
 	outside := 0
 	for _, row := range m.Rows {
@@ -72,19 +73,21 @@ func (m outputMatrix) checkNumbers(kind ScoreKind, label *schemas.Column) error 
 	}
 	switch {
 	case kind != "":
-		return usererr.Usage("--teacher-gives is for classes, and label "+label.Name+" is a number", "")
+		return usererr.Usage("--teacher-gives applies only to classification, "+
+			"but label "+label.Name+" is numeric", "")
 	case len(m.Rows[0]) != 1:
-		return usererr.WithHint(fmt.Errorf("%d outputs in a row, but label %s is one number",
-			len(m.Rows[0]), label.Name), "write only the predicted number, without an index")
+		return usererr.WithHint(fmt.Errorf("each row has %d outputs, but label %s is a single number",
+			len(m.Rows[0]), label.Name), "write only the predicted number, without an index column")
 	case outside > len(m.Rows)/4:
 		return usererr.WithHint(fmt.Errorf("%d of %d outputs are outside the range of label %s, %v to %v",
 			outside, len(m.Rows), label.Name, label.Min, label.Max),
-			"write them in the label's own unit, not scaled")
+			"write the predictions unscaled, in the label's unit")
 	}
 	return nil
 }
 
-// areProbabilities tells probabilities from logits, or checks the declared kind.
+// areProbabilities reports whether the outputs are probabilities rather than logits. If kind is
+// set, it checks the outputs against kind instead of detecting it.
 func (m outputMatrix) areProbabilities(kind ScoreKind) (bool, error) {
 	outside := slices.IndexFunc(m.Rows,
 		func(row []float32) bool { return slices.Min(row) < 0 || slices.Max(row) > 1 })
@@ -99,20 +102,22 @@ func (m outputMatrix) areProbabilities(kind ScoreKind) (bool, error) {
 	case kind == Logits:
 		return false, nil
 	case kind != "" && outside >= 0:
-		return false, usererr.WithHint(fmt.Errorf("row %d has a value outside 0 to 1", outside+1),
+		return false, usererr.WithHint(fmt.Errorf("row %d has a value outside the range 0 to 1",
+			outside+1),
 			"write probabilities, or use --teacher-gives logits")
 	case kind == "" && outside < 0 && uneven >= 0:
 		return false, usererr.WithHint(
-			fmt.Errorf("all values are from 0 to 1, but those of row %d do not add up to 1", uneven+1),
-			"say what they are: --teacher-gives probabilities, or --teacher-gives logits")
+			fmt.Errorf("all values are between 0 and 1, but the values in row %d do not sum to 1", uneven+1),
+			"specify --teacher-gives probabilities or --teacher-gives logits")
 	}
 	return outside < 0, nil
 }
 
-// minProbability stands in for 0, which has no logarithm.
+// minProbability is a lower bound on probabilities that keeps their logarithms finite.
 const minProbability = 1e-6
 
-// logits returns a row of outputs as width logits. A single output is that of the second class.
+// logits converts one row of outputs to width logits. A single output is taken as the score of the
+// second (positive) class.
 func logits(row []float32, probabilities bool, width int) []float32 {
 	if len(row) == 1 && probabilities {
 		row = []float32{1 - row[0], row[0]}
@@ -130,9 +135,9 @@ func logits(row []float32, probabilities bool, width int) []float32 {
 	return row
 }
 
-// checkAligned refuses outputs that have nothing to do with the labels of their rows: their
-// correlation is within three standard errors of 0, or below. It accepts any outputs if there are
-// few labels.
+// checkAligned detects outputs that do not belong to their rows. It returns an error unless their
+// correlation with the labels is more than three standard errors above 0. It accepts any outputs if
+// too few rows have labels.
 func checkAligned(s *schemas.Schema, rows []schemas.Row, outputs [][]float32) error {
 	const minLabels = 100
 	width, n := len(outputs[0]), 0.0
@@ -160,9 +165,9 @@ func checkAligned(s *schemas.Schema, rows []schemas.Row, outputs [][]float32) er
 	if n < minLabels || !(aa > 0) || ab*math.Sqrt(n) > 3*math.Sqrt(aa*bb) {
 		return nil
 	}
-	return usererr.WithHint(errors.New("the outputs fit the rows' labels no better than chance"),
-		"write them in the order of the rows, and the classes in the schema's order; "+
-			"to teach them anyway, leave the labels out")
+	return usererr.WithHint(errors.New("the outputs match the rows' labels no better than chance"),
+		"write the outputs in row order and the classes in the schema's order; to train on them "+
+			"anyway, omit the labels")
 }
 
 func indicator(b bool) float64 {

@@ -18,19 +18,19 @@ import (
 	"choir.example/model"
 )
 
-// Plan is a checked Config: the variants to make, and the rows to measure them on.
+// Plan is a validated Config. It lists the variants to build and the rows to evaluate them on.
 type Plan struct {
 	maker variants.Builder
 	names []string
 	eval  evaluator
-	// a recorded teacher's outputs for the evaluator's rows; nil if the first variant is the
-	// teacher
+	// recorded holds a recorded teacher's outputs for the evaluator's rows. It is nil if the first
+	// variant is the teacher.
 	recorded []float32
 
-	// Only a model with encoders has these.
+	// These fields are set only for a model with text encoders.
 	encoders Encoders
-	texts    []schemas.Row // rows that still hold texts, to time predictions with
-	hashed   *Plan         // makes and measures the students; nil if there are none
+	texts    []schemas.Row // rows with raw text, for measuring latency
+	hashed   *Plan         // plan for the students; nil if there are none
 }
 
 // planner holds the arguments of NewPlan.
@@ -40,8 +40,8 @@ type planner struct {
 	progress Progress
 }
 
-// NewPlan checks the configuration and prepares the rows. It trains nothing yet. Only encoders may
-// be nil, and only if the schema names none.
+// NewPlan validates the configuration and prepares the rows, without training anything. encoders
+// may be nil if the schema uses no text encoders; progress must not be nil.
 func NewPlan(
 	ctx context.Context, cfg Config, encoders Encoders, progress Progress,
 ) (p *Plan, err error) {
@@ -62,7 +62,7 @@ func NewPlan(
 	return p, nil
 }
 
-// Variants returns the names of the variants that Run makes.
+// Variants returns the names of the variants that Run builds.
 func (p *Plan) Variants() []string { return slices.Clone(p.names) }
 
 // HasWeights reports whether a model can be quantised and pruned.
@@ -87,19 +87,20 @@ func (b planner) fromModel(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	if len(p.names) == 1 {
-		return nil, fmt.Errorf("%s has no weights to quantise, prune or distil; to teach a "+
-			"student its answers, use --teacher-outputs", b.Name)
+		return nil, fmt.Errorf("%s has no weights to quantise, prune or distil; to train a student on "+
+			"its predictions, use --teacher-outputs", b.Name)
 	}
 	p.eval = evaluator{rows: validation, labelled: true}
 	return p, nil
 }
 
-// float32Variant returns the teacher in choir's own layers.
+// float32Variant returns the teacher converted to choir's native layers. It rejects a quantised
+// model.
 func (b planner) float32Variant() (*model.Model, error) {
 	if b.Model.Quantised != nil {
-		return nil, usererr.WithHint(fmt.Errorf("%s has int8 weights, want float32", b.Name),
-			"compress the file that they were made from; for a release, get it with "+
-				"choir model pull NAME --variant float32")
+		return nil, usererr.WithHint(fmt.Errorf("%s has int8 weights; expected float32", b.Name),
+			"compress the original float32 model; for a release, download it with choir model pull NAME "+
+				"--variant float32")
 	}
 	native, err := b.Model.Native()
 	if err != nil {
@@ -140,8 +141,8 @@ func (b planner) encode(
 	return b.encoders.Encode(ctx, s, rows)
 }
 
-// releasePlan plans the variants that coordinators would make if m were pushed. The student trains
-// on public, which may be empty.
+// releasePlan plans the variants that coordinators would build if m were pushed. The student trains
+// on the public rows, which may be empty.
 func releasePlan(
 	m *model.Model, prune setting.Percent, student Student, public []schemas.Row,
 ) (*Plan, error) {
@@ -154,7 +155,7 @@ func releasePlan(
 	spec.Protocol = max(spec.Protocol, state.SpecNeeds(spec))
 	p := &Plan{maker: variants.Builder{Spec: spec, Float: m}}
 	if len(public) > 0 {
-		spec.Public = []byte("given") // in place of the id that a coordinator gives the rows
+		spec.Public = []byte("given") // placeholder for the blob id that a coordinator would assign
 		p.maker.Public = features(m, public)
 	}
 	if p.maker.Job, err = jobspec.Parse(spec, nil); err != nil {
@@ -167,7 +168,7 @@ func releasePlan(
 	return p, err
 }
 
-// features returns the features of rows, which need no labels.
+// features returns the feature vectors of the rows, which may be unlabelled.
 func features(m *model.Model, rows []schemas.Row) []float32 {
 	x := make([]float32, len(rows)*m.Schema.Features())
 	m.Statistics.RowFeatures(rows, x)

@@ -19,7 +19,7 @@ func epochsFor(rows int) int {
 	return min(max(minExamplesSeen/rows, defaultEpochs), maxDefaultEpochs)
 }
 
-// fromRecorded plans the students of a teacher of which only predictions are known.
+// fromRecorded plans the students of a teacher that is available only as recorded predictions.
 func (b planner) fromRecorded(ctx context.Context) (*Plan, error) {
 	s := b.Recorded.Schema
 	rows, err := b.encode(ctx, s, b.Public)
@@ -73,8 +73,8 @@ func (b planner) fromOutputs(s *schemas.Schema, rows []schemas.Row) (*Plan, erro
 	return p, nil
 }
 
-// studentPlan plans a student that trains on the rows, without a teacher's model. Student.Epochs
-// overrides epochs; if both are 0, the default of a job applies.
+// studentPlan plans a student that trains on the rows without access to a teacher model.
+// Student.Epochs overrides epochs; if both are 0, the default for jobs applies.
 func (b planner) studentPlan(
 	s *schemas.Schema, rows []schemas.Row, epochs int, repeats bool,
 ) (*Plan, error) {
@@ -120,7 +120,7 @@ func fillLabels(s *schemas.Schema, rows []schemas.Row, outputs [][]float32) {
 	}
 }
 
-// clampLabel returns a prediction as a label that the schema allows.
+// clampLabel limits a prediction to the label range that the schema allows.
 func clampLabel(s *schemas.Schema, predicted float32) float64 {
 	label := s.LabelColumn()
 	if isRegression(s) {
@@ -129,7 +129,8 @@ func clampLabel(s *schemas.Schema, predicted float32) float64 {
 	return float64(predicted)
 }
 
-// standardise turns a teacher's numbers into outputs of a model with these statistics.
+// standardise rescales a regression teacher's predictions, in place, to the output scale of a model
+// that uses stats.
 func standardise(stats *schemas.Statistics, rows []schemas.Row, outputs [][]float32) {
 	s, row := stats.Schema(), slices.Clone(rows[0])
 	for _, out := range outputs {

@@ -11,7 +11,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// A recommender's student sees about itemExamplesSeen examples, in at least minItemEpochs.
+// A recommender's student trains on about itemExamplesSeen examples in total, for at least
+// minItemEpochs epochs.
 const itemExamplesSeen, minItemEpochs = 1_000_000, 3
 
 // fromRankings plans the students of a recorded recommender.
@@ -30,8 +31,8 @@ func (b planner) fromRankings(s *schemas.Schema, rows []schemas.Row) (*Plan, err
 	}
 	repeats := e.allowsRepeats()
 	if repeats {
-		b.note("note: many rows repeat an item and the teacher offers such items, so the student " +
-			"does too; if it should not, give them the score -inf")
+		b.note("note: many rows repeat an earlier item and the teacher recommends such items, so the " +
+			"student will too; to prevent this, give repeated items the score -inf")
 	}
 	for i, row := range rows {
 		if math.IsNaN(row[e.label]) {
@@ -62,12 +63,12 @@ func (r *Recorded) itemTargets(name string) ([]variants.TopItems, error) {
 	switch {
 	case r.Scores == Probabilities && outside >= 0:
 		return nil, usererr.WithHint(
-			fmt.Errorf("%s: row %d has a score outside 0 to 1", name, outside+1),
+			fmt.Errorf("%s: row %d has a score outside the range 0 to 1", name, outside+1),
 			"write probabilities, or use --teacher-gives logits")
 	case r.Scores == "" && outside < 0 && above >= 0:
-		return nil, usererr.WithHint(fmt.Errorf("%s: all scores are from 0 to 1, but those of row "+
-			"%d add up to more than 1", name, above+1),
-			"say what they are: --teacher-gives probabilities, or --teacher-gives logits")
+		return nil, usererr.WithHint(fmt.Errorf("%s: all scores are between 0 and 1, but the scores in "+
+			"row %d sum to more than 1", name, above+1),
+			"specify --teacher-gives probabilities or --teacher-gives logits")
 	}
 	best := make([]variants.TopItems, len(all))
 	for i, ranking := range all {
@@ -100,7 +101,8 @@ func sum(all []float32) (total float32) {
 	return total
 }
 
-// denseLogits returns a logit for each row and id. Unranked ids get the lowest.
+// denseLogits returns a logit for each row and item id. Items that the teacher did not rank get the
+// lowest logit.
 func denseLogits(best []variants.TopItems, ids int) []float32 {
 	logits := slices.Repeat([]float32{float32(math.Log(minProbability))}, len(best)*ids)
 	for i, b := range best {
@@ -111,7 +113,8 @@ func denseLogits(best []variants.TopItems, ids int) []float32 {
 	return logits
 }
 
-// ownedItems returns the items that each row's owner had before it, as far as the rows tell.
+// ownedItems returns, for each row, the items that the row's owner already had, as far as they can
+// be derived from the rows.
 func ownedItems(s *schemas.Schema, rows []schemas.Row) [][]int32 {
 	if owned := schemas.NewHoldings(s, rows).Before(rows); owned != nil {
 		return owned
@@ -131,7 +134,7 @@ func ownedItems(s *schemas.Schema, rows []schemas.Row) [][]int32 {
 	return owned
 }
 
-// interactions are rows with their owners' earlier items, and the teacher's rankings.
+// interactions holds rows together with each row owner's earlier items and the teacher's rankings.
 type interactions struct {
 	label int // index of the label in a row; the label may be NaN
 	rows  []schemas.Row
@@ -139,25 +142,25 @@ type interactions struct {
 	best  []variants.TopItems
 }
 
-// check refuses rows and rankings from which a student would learn nothing.
+// check returns an error if a student could learn nothing from the rows and rankings.
 func (e interactions) check(name string, s *schemas.Schema) error {
 	switch {
 	case !slices.ContainsFunc(e.owned, func(items []int32) bool { return len(items) > 0 }):
-		return usererr.WithHint(fmt.Errorf("no row that %s answers has a history", name),
-			"give several rows of each customer with their items, or write the histories into the "+
-				"column of a sequence that has no of and by")
+		return usererr.WithHint(fmt.Errorf("none of the rows with predictions in %s has a history", name),
+			"provide several rows per customer, each with its item, or write the histories into a "+
+				"sequence column without the of and by settings")
 	case !e.aligned(s.Classes()):
 		return usererr.WithHint(
-			fmt.Errorf("%s: the items fit the labels no better than chance", name),
-			"write them in the order of the rows, and numbered as the label is; a row's answer is for "+
-				"the history before its own item")
+			fmt.Errorf("%s: the recommended items match the labels no better than chance", name),
+			"write the items in row order, with the same ids as the label; predict each row from the "+
+				"history before that row's item")
 	}
 	return nil
 }
 
-// aligned reports whether the teacher gives the rows' own labels more probability than it would
-// give those of other rows, by three standard errors. It also returns true if there are too few
-// labels to tell, or if all rankings begin with the same item.
+// aligned reports whether the teacher gives each row's own label more probability than the labels
+// of other rows, by at least three standard errors. It also returns true if there are too few
+// labels for the test, or if all rankings start with the same item.
 func (e interactions) aligned(ids int) bool {
 	const minLabels = 500
 	counts, n, varies := make([]float64, ids), 0.0, false
@@ -184,8 +187,8 @@ func (e interactions) aligned(ids int) bool {
 	return n < minLabels || !varies || excess > 3*math.Sqrt(max(variance, 0))
 }
 
-// allowsRepeats reports whether more than a tenth of the labels are items that the owner had
-// already, and the teacher offers some of these.
+// allowsRepeats reports whether more than a tenth of the labels are items that the row owner
+// already had, and the teacher recommends some of these items.
 func (e interactions) allowsRepeats() bool {
 	labels, repeated, offered := 0, 0, false
 	for i, row := range e.rows {

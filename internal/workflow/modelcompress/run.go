@@ -10,8 +10,8 @@ import (
 	"choir.example/model"
 )
 
-// Run makes and measures the variants. It passes each to save as soon as it is measured, whether or
-// not it passes its gate. A Plan can be run once.
+// Run builds and evaluates the variants. It passes each variant to save as soon as it is evaluated,
+// whether or not it passes its quality gate. A Plan can be run only once.
 func (p *Plan) Run(ctx context.Context, save SaveFunc) (*Result, error) {
 	r := &Result{Rows: len(p.eval.rows), MetricRows: len(p.eval.metricRows)}
 	if p.recorded != nil {
@@ -22,13 +22,13 @@ func (p *Plan) Run(ctx context.Context, save SaveFunc) (*Result, error) {
 		r.Variants = append(r.Variants, teacher)
 	}
 	for _, name := range p.names {
-		p.maker.Progress.Begin("making " + name)
+		p.maker.Progress.Begin("building " + name)
 		own := p.planFor(name)
 		m, err := own.maker.Build(ctx, name)
 		if err != nil {
 			return nil, err
 		}
-		p.maker.Progress.Begin("measuring " + name)
+		p.maker.Progress.Begin("evaluating " + name)
 		v, err := own.measure(m, save)
 		if err != nil {
 			return nil, err
@@ -43,7 +43,7 @@ func (p *Plan) Run(ctx context.Context, save SaveFunc) (*Result, error) {
 	return r, ctx.Err()
 }
 
-// planFor returns the plan that makes and measures a variant.
+// planFor returns the plan that builds and evaluates the given variant.
 func (p *Plan) planFor(variant string) *Plan {
 	if p.hashed == nil || !isStudent(variant) {
 		return p
@@ -80,16 +80,16 @@ func (p *Plan) measure(m *model.Model, save SaveFunc) (v Variant, err error) {
 	return v, err
 }
 
-// hint says what to do about a variant that fails its gate.
+// hint returns advice for a variant that fails its quality gate.
 func (p *Plan) hint(ctx context.Context, name string) (string, error) {
 	switch teacher := p.eval.teacher; {
 	case !teacher.task.Within(&teacher.sums, &teacher.sums, 0):
-		return "give validation rows of both classes", nil
+		return "provide validation rows of both classes", nil
 	case p.planFor(name) != p:
-		return "n-grams know only the words that they have seen; give more texts with --public, " +
-			"which need no labels", nil
-	case p.recorded != nil: // the student is the model, so it cannot be left out
-		return "let the teacher answer more rows, or try a larger --student or more " +
+		return "an n-gram model knows only the words in its training data; provide more texts with " +
+			"--public (labels are not needed)", nil
+	case p.recorded != nil: // the student is the only output, so do not suggest skipping it
+		return "record the teacher's predictions for more rows, or try a larger --student or more " +
 			"--student-epochs", nil
 	case name == model.VariantPrunedInt8:
 		return p.pruningHint(ctx)
@@ -97,7 +97,8 @@ func (p *Plan) hint(ctx context.Context, name string) (string, error) {
 	return gate.Hint(name, true), nil
 }
 
-// pruningHint halves the pruned share until the variant passes its gate.
+// pruningHint halves the pruning percentage until the variant passes its quality gate, and returns
+// a hint with the result.
 func (p *Plan) pruningHint(ctx context.Context) (string, error) {
 	const name = model.VariantPrunedInt8
 	spec, requested := p.maker.Spec, p.maker.Spec.PrunePercent
@@ -113,8 +114,8 @@ func (p *Plan) pruningHint(ctx context.Context) (string, error) {
 			return "", err
 		}
 		if e.gateFailure(name, p.eval.teacher, spec.GatePrunedPpm) == "" {
-			return fmt.Sprintf("it passes with --prune %d%%", spec.PrunePercent), nil
+			return fmt.Sprintf("the variant passes with --prune %d%%", spec.PrunePercent), nil
 		}
 	}
-	return "no smaller share passes; leave it out with --prune 0%", nil
+	return "no smaller percentage passes; skip this variant with --prune 0%", nil
 }

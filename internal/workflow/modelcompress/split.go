@@ -11,36 +11,37 @@ import (
 	"choir.example/model/compress"
 )
 
-// A student must not be measured on its training rows: it has seen the teacher's predictions for
-// them.
+// A student must not be evaluated on its training rows, because it has seen the teacher's
+// predictions for them.
 
-// Split divides row indices between the training of a student and the gates.
+// Split divides row indices into rows for training a student and rows for checking the quality
+// gates.
 type Split struct {
 	Train, Gate []int
 	Note        string // explains the split to the user; may be empty
 }
 
-// SplitValidation splits n validation rows in half for a student that has no public rows. If
-// synthetic rows will do, the student gets none unless requested is true.
+// SplitValidation splits n validation rows in half for a student that has no public rows. If the
+// student can train on synthetic rows, all rows go to the gates unless requested is true.
 func SplitValidation(s *schemas.Schema, n int, requested bool) Split {
 	const minRows = 40
 	order, half, note := rand.New(rand.NewPCG(1, 1)).Perm(n), 0, ""
 	gathers := slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Of != "" })
 	switch {
 	case compress.Synthesises(s) && !requested:
-	case gathers || n < minRows: // a split would cut histories apart
-		note = "no validation rows can be spared for a student; give others with --public"
+	case gathers || n < minRows: // splitting would break up histories
+		note = "no validation rows can be spared to train a student; provide training rows with --public"
 	default:
 		half = n / 2
-		note = fmt.Sprintf("the student learns from %d validation rows, and the other %d measure "+
-			"the variants; more rows in --public make it better", half, n-half)
+		note = fmt.Sprintf("the student trains on %d validation rows, and the variants are evaluated "+
+			"on the other %d; provide more rows with --public to improve the student", half, n-half)
 	}
 	return Split{Train: slices.Sorted(slices.Values(order[:half])),
 		Gate: slices.Sorted(slices.Values(order[half:])), Note: note}
 }
 
-// OverlapWarning returns a warning if most validation rows are also public rows, and otherwise "".
-// A few may be equal by coincidence.
+// OverlapWarning returns a warning if most validation rows are also among the public rows, and
+// otherwise "". A small overlap can be coincidence.
 func OverlapWarning(s *schemas.Schema, public, validation []schemas.Row) string {
 	seed, label := maphash.MakeSeed(), s.LabelPlace()
 	hash := func(row schemas.Row) uint64 {
@@ -64,22 +65,22 @@ func OverlapWarning(s *schemas.Schema, public, validation []schemas.Row) string 
 	if len(unseen) >= all/2 {
 		return ""
 	}
-	return fmt.Sprintf("warning: %d of %d different validation rows are public ones too, so the "+
-		"student will seem better than it is; keep the two files apart", all-len(unseen), all)
+	return fmt.Sprintf("warning: %d of %d distinct validation rows are also public rows, so the "+
+		"student's metrics will be too optimistic; use files that do not overlap", all-len(unseen), all)
 }
 
-// holdOut draws a fifth of the rows of a recorded teacher for the gates. If enough rows have
-// labels, it draws only from these.
+// holdOut randomly holds out a fifth of a recorded teacher's rows for the quality gates. If enough
+// rows have labels, it holds out only labelled rows.
 func holdOut(s *schemas.Schema, rows []schemas.Row) (_ Split, labelled bool, _ error) {
 	const (
 		minRows     = 20
 		minLabelled = 100
 		maxHeldOut  = 5000
-		maxOutputs  = 1 << 26 // of the teacher for the held-out rows: 256 MiB
+		maxOutputs  = 1 << 26 // limits the teacher's held-out outputs to 256 MiB
 	)
 	if len(rows) < minRows {
-		return Split{}, false, fmt.Errorf("the teacher answered %d rows, want at least %d, and "+
-			"better thousands", len(rows), minRows)
+		return Split{}, false, fmt.Errorf("the teacher has predictions for %d rows; expected at least "+
+			"%d, and preferably thousands", len(rows), minRows)
 	}
 	n := min(len(rows)/5, maxHeldOut, maxOutputs/max(s.Classes(), 1))
 	order := rand.New(rand.NewPCG(1, 1)).Perm(len(rows))

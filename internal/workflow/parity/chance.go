@@ -12,13 +12,14 @@ import (
 // ChanceLevel describes a model that does not clearly beat guessing.
 type ChanceLevel struct {
 	Rows            int    // number of rows evaluated
-	Metric          string // its title
+	Metric          string // display name of the metric
 	Value, Guessing float64
 }
 
-// CheckChance evaluates a model on a sample of labelled rows. It returns nil if the model clearly
-// beats guessing, or cannot be evaluated. The usual cause of a failure is a graph that expects
-// other inputs than the raw values.
+// CheckChance evaluates a model on a sample of labelled rows and returns a ChanceLevel if it is no
+// better than guessing. It returns nil if the model clearly beats guessing or cannot be evaluated.
+// The usual cause of chance-level results is a graph that expects preprocessed inputs instead of
+// raw values.
 func CheckChance(m *model.Model, rows []schemas.Row) (*ChanceLevel, error) {
 	const maxRows, maxFLOPs = 2000, 2e11
 	m, external := m.Native()
@@ -40,8 +41,8 @@ func CheckChance(m *model.Model, rows []schemas.Row) (*ChanceLevel, error) {
 	return &ChanceLevel{len(rows), t.Figures()[at].Title, float64(value) / 1e6, chance}, nil
 }
 
-// guessing names a metric, and returns what a model that ignores its inputs gets on the rows, with
-// the standard error.
+// guessing chooses a metric for the label. It returns the metric's key, the value that a model
+// which ignores its inputs would score on the rows, and the standard error of that value.
 func guessing(s *schemas.Schema, rows []schemas.Row) (key string, chance, stdErr float64) {
 	n, counts, majority := float64(len(rows)), map[float32]float64{}, 0.
 	for _, row := range rows {

@@ -7,7 +7,8 @@ import (
 	"choir.example/model"
 )
 
-// countClipped counts the rows for which a model computes a number outside the label's range.
+// countClipped counts the rows for which a regression model predicts a value outside the label's
+// range.
 func countClipped(m *model.Model, rows []schemas.Row) (n int) {
 	label := m.Schema.LabelColumn()
 	if label.Kind != schemas.Numeric || len(rows) == 0 {
@@ -15,7 +16,8 @@ func countClipped(m *model.Model, rows []schemas.Row) (n int) {
 	}
 	low, high := slices.Clone(rows[0]), slices.Clone(rows[0])
 	low[m.Schema.LabelPlace()], high[m.Schema.LabelPlace()] = label.Min, label.Max
-	_, ends := m.Statistics.Matrix([]schemas.Row{low, high}) // in the unit of the outputs
+	// the label range, on the scale of the outputs
+	_, ends := m.Statistics.Matrix([]schemas.Row{low, high})
 	predictor := m.Predictor()
 	x, outputs := make([]float32, m.Network.Inputs()), make([]float32, m.Network.Outputs())
 	for _, row := range rows {

@@ -12,17 +12,18 @@ import (
 	"choir.example/internal/predict/scoring"
 )
 
-// comparison holds the predictions of the original (want) and of the imported model (got), as
-// numbers or probabilities. Of two classes it has the second.
+// comparison holds the predictions of the original model (want) and the imported model (got), as
+// numbers or probabilities. For binary classification it holds only the probability of the second
+// class.
 type comparison struct {
 	Config
 	scorer    scoring.Scorer
 	label     *schemas.Column
 	want, got [][]float64
-	tolerance float64 // absolute difference that any prediction may have
+	tolerance float64 // absolute difference allowed for every prediction
 }
 
-// comparePredictions compares a classifier or regressor.
+// comparePredictions compares an imported classifier or regressor with the original.
 func comparePredictions(cfg Config) (Result, error) {
 	c, differing, err := newComparison(cfg)
 	if err != nil || len(differing) == 0 {
@@ -32,7 +33,8 @@ func comparePredictions(cfg Config) (Result, error) {
 		Hint: c.diagnose(differing)}, nil
 }
 
-// newComparison predicts the rows, and returns the indices of those that differ.
+// newComparison runs the imported model on the rows and returns the indices of the rows whose
+// predictions differ from the original's.
 func newComparison(cfg Config) (c *comparison, differing []int, _ error) {
 	m := cfg.Model
 	c = &comparison{Config: cfg, label: m.Schema.LabelColumn()}
@@ -69,7 +71,7 @@ func (c *comparison) predict(rows []schemas.Row) (all [][]float64, _ error) {
 			return all, nil
 		}
 	}
-	return nil, errors.New("the model gives no numbers to compare")
+	return nil, errors.New("the model has no numeric output to compare")
 }
 
 func secondOfTwo(row []float64) []float64 {
@@ -79,8 +81,8 @@ func secondOfTwo(row []float64) []float64 {
 	return row
 }
 
-// The tolerances cover float32 sums in another order. relTolerance is relative to a probability, or
-// to the standard deviation of predicted numbers.
+// The tolerances allow for float32 sums being computed in a different order. relTolerance is
+// relative to a probability, or to the standard deviation of the predicted values.
 const absTolerance, relTolerance = 1e-5, 1e-3
 
 func (c *comparison) agree(got, want []float64) bool {
@@ -96,7 +98,7 @@ func (c *comparison) agree(got, want []float64) bool {
 	return true
 }
 
-// examples describes the rows that differ most.
+// examples describes the rows whose predictions differ most.
 func (c *comparison) examples(differing []int) (lines []string) {
 	worst := func(row int) (class int, by float64) {
 		for k, x := range c.want[row] {
@@ -113,7 +115,7 @@ func (c *comparison) examples(differing []int) (lines []string) {
 	})
 	for _, row := range rows[:min(len(rows), maxExamples)] {
 		k, _ := worst(row)
-		text := fmt.Sprintf("line %d gets %.4g for %.4g", c.Lines[row], c.got[row][k],
+		text := fmt.Sprintf("line %d predicts %.4g instead of %.4g", c.Lines[row], c.got[row][k],
 			c.want[row][k])
 		if len(c.want[row]) > 1 {
 			text += fmt.Sprintf(" (class %.40q)", c.label.Categories[k])

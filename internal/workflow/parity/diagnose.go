@@ -9,25 +9,28 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// diagnose returns the likely cause of mismatches and its fix. More certain causes come first.
+// diagnose returns a hint with the likely cause of the mismatches and its fix. It tries the most
+// reliable diagnoses first.
 func (c *comparison) diagnose(differing []int) string {
 	return cmp.Or(c.wrongOutputKind(), c.wrongRowOrder(), c.swappedColumns(differing),
 		c.zerosAsMissing(differing), c.suspectColumn(differing), c.unmatchedCategories(""),
 		c.misreadCodes(),
-		"check that the answers are unrounded, and in the order of the rows and the schema's "+
-			"classes; that the graph has all of the model's preprocessing; and that the schema has its "+
-			"columns and categories in the model's order. If onnxruntime differs too, the converter "+
-			"is at fault")
+		"check that the reference predictions are unrounded and follow the row order and the schema's "+
+			"class order; that the graph includes all of the model's preprocessing; and that the schema "+
+			"lists columns and categories in the model's order. If onnxruntime also gives different "+
+			"predictions, the converter has a bug")
 }
 
-// wrongOutputKind detects reference predictions of another kind than the model's.
+// wrongOutputKind detects reference predictions of a different kind than the model's outputs, such
+// as class labels instead of probabilities.
 func (c *comparison) wrongOutputKind() string {
 	if c.label.Kind == schemas.Numeric {
 		return c.missingLinkFunction()
 	}
 	fractional := func(p float64) bool { return p > 0 && p < 1 }
 	if !slices.ContainsFunc(slices.Concat(c.want...), fractional) {
-		return "the answers are all 0 or 1; write the probabilities, as predict_proba gives them"
+		return "the reference predictions are all 0 or 1; write probabilities instead, such as the " +
+			"output of predict_proba"
 	}
 	allBecome := func(change func(float64) float64) bool {
 		for i, want := range c.want {
@@ -39,11 +42,11 @@ func (c *comparison) wrongOutputKind() string {
 	}
 	switch {
 	case allBecome(func(p float64) float64 { return 1 - p }):
-		return "the two classes are exchanged; write the answers for the second, or name the model's " +
-			"class for true with --positive"
+		return "the two classes are swapped; write the probabilities of the second class, or name the " +
+			"model's positive class with --positive"
 	case allBecome(func(p float64) float64 { return 1 / (1 + math.Exp(-p)) }):
-		return "choir takes the graph's output for a logit; if it is a probability, export the model " +
-			"so that it ends in its logit or in a sigmoid"
+		return "choir interprets the graph's output as a logit; if it is a probability, export the " +
+			"model so that it ends in a logit or a sigmoid"
 	}
 	return ""
 }
@@ -63,8 +66,8 @@ func (c *comparison) wrongRowOrder() string {
 			}
 		}
 	}
-	return "the answers agree when both are sorted, so they are in another order than the rows; " +
-		"write them in the order of the file, or put them into a column of it"
+	return "the predictions match after sorting, so the reference predictions are not in row order; " +
+		"write them in the order of the rows, or put them in a column of the rows file"
 }
 
 func sortedColumn(rows [][]float64, k int) (column []float64) {
@@ -75,8 +78,8 @@ func sortedColumn(rows [][]float64, k int) (column []float64) {
 	return column
 }
 
-// unmatchedCategories names a column's categories that the model knows and the schema lacks.
-// Without a column, it takes the first that has any.
+// unmatchedCategories returns a hint that lists the categories of a column that are in the model
+// but not in the schema. If column is empty, it uses the first column with such categories.
 func (c *comparison) unmatchedCategories(column string) string {
 	for _, u := range c.Unmatched {
 		if u.Model != nil && (column == "" || column == u.Column) {
@@ -86,7 +89,8 @@ func (c *comparison) unmatchedCategories(column string) string {
 	return ""
 }
 
-// missingLinkFunction detects a model that predicts the logarithm of the original's numbers.
+// missingLinkFunction detects an imported model that outputs the logarithm of the original's
+// predictions.
 func (c *comparison) missingLinkFunction() string {
 	var linearError, expError float64
 	for i, want := range c.want {
@@ -96,15 +100,15 @@ func (c *comparison) missingLinkFunction() string {
 	if !(expError < linearError/4) {
 		return ""
 	}
-	return "the graph gives the logarithm of the answers, as skl2onnx does for a Poisson loss; " +
-		"append an Exp node, or distil a student with --teacher-outputs"
+	return "the graph outputs the logarithm of the reference predictions, as skl2onnx does for a " +
+		"Poisson loss; append an Exp node, or distil a student with --teacher-outputs"
 }
 
 // input is a column that the model reads as one value.
 type input struct {
 	*schemas.Column
-	index int  // of its value in a row
-	coded bool // whether the graph gets its categories as numbers, not as indices
+	index int  // index of the column's value in a row
+	coded bool // true if the graph receives category values, not indices
 }
 
 func inputsOf(s *schemas.Schema, codes []string) (all []input) {
@@ -118,7 +122,8 @@ func inputsOf(s *schemas.Schema, codes []string) (all []input) {
 	return all
 }
 
-// swappedColumns finds two numeric columns whose exchange gives the original's predictions.
+// swappedColumns looks for two numeric columns that reproduce the original's predictions when they
+// are swapped.
 func (c *comparison) swappedColumns(differing []int) string {
 	const triedRows, maxColumns = 8, 60
 	numbers := slices.DeleteFunc(inputsOf(c.Model.Schema, c.Mapping.Codes),
@@ -134,7 +139,7 @@ func (c *comparison) swappedColumns(differing []int) string {
 				row[a.index], row[b.index] = row[b.index], row[a.index]
 				rows = append(rows, row)
 			}
-			got, _ := c.predict(rows) // an exchange that the model refuses is not the fix
+			got, _ := c.predict(rows) // if the model rejects the rows, this swap is not the fix
 			fixed := 0
 			for k := range got {
 				if c.agree(got[k], c.want[differing[k]]) {
@@ -142,26 +147,29 @@ func (c *comparison) swappedColumns(differing []int) string {
 				}
 			}
 			if 4*fixed >= 3*triedRows {
-				return fmt.Sprintf("the model has the columns %s and %s in the other order; exchange "+
-					"them in the schema", b.Name, a.Name)
+				return fmt.Sprintf("the model expects columns %s and %s in the opposite order; swap them in "+
+					"the schema", b.Name, a.Name)
 			}
 		}
 	}
 	return ""
 }
 
-// groupCount counts rows, and those of them that differ.
+// groupCount counts the rows of a group, and how many of them have mismatching predictions.
 type groupCount struct{ rows, differing float64 }
 
-// squaredError is the squared error of predicting which rows differ by their share.
+// squaredError returns the sum of squared errors when the group's mismatch rate is used to predict
+// which of its rows mismatch.
 func (t groupCount) squaredError() float64 { return t.differing * (1 - t.differing/t.rows) }
 
-// missingValue stands for NaN among the values of a column.
+// missingValue replaces NaN when rows are grouped by the value of a column.
 const missingValue = -1
 
-// suspectColumn finds the column whose values best predict which rows differ.
+// suspectColumn finds the column whose values best explain which rows mismatch, and returns a hint
+// about it.
 func (c *comparison) suspectColumn(differing []int) (hint string) {
-	// The share of the variance that a column must explain, adjusted for its number of groups.
+	// The minimum fraction of the variance that a column must explain, adjusted for its number of
+	// groups.
 	best := .25
 	all := groupCount{float64(len(c.Rows)), float64(len(differing))}
 	for _, in := range inputsOf(c.Model.Schema, c.Mapping.Codes) {
@@ -198,16 +206,17 @@ func (in input) hint(whereMissing bool) string {
 	text := "the likely cause is column " + in.Name + ": "
 	switch {
 	case whereMissing || in.Kind == schemas.Numeric:
-		return text + "the rows differ where it is missing. Fill it in before the model and in the " +
-			"rows, as a category of its own; or distil a student with --teacher-outputs"
+		return text + "predictions differ where its value is missing. Replace missing values with a " +
+			"category of their own, both in training and in the rows, or distil a student with " +
+			"--teacher-outputs"
 	case in.encodingMismatch() != "":
 		return text + in.encodingMismatch()
 	}
-	return text + "list its values in the model's order, and spell them as the model does"
+	return text + "list its categories in the model's order and with the model's spelling"
 }
 
-// misreadCodes names a column that the graph may know by other numbers. It can make all rows
-// differ.
+// misreadCodes returns a hint about a column whose values the graph may expect in a different
+// numeric encoding. Such a column can make every row mismatch.
 func (c *comparison) misreadCodes() string {
 	for _, in := range inputsOf(c.Model.Schema, c.Mapping.Codes) {
 		if how := in.encodingMismatch(); how != "" {

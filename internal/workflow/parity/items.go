@@ -11,8 +11,8 @@ import (
 	"choir.example/model/task"
 )
 
-// compareRankings counts the rows for which a recommender scores the original's best items
-// differently, or ranks another item above one of them. owned has the earlier items of each row's
+// compareRankings counts the rows for which an imported recommender scores the original's top items
+// differently, or ranks another item above one of them. owned holds the earlier items of each row's
 // owner, and may be empty.
 func compareRankings(cfg Config, owned [][]int32) (Result, error) {
 	m := cfg.Model
@@ -52,21 +52,21 @@ func compareRankings(cfg Config, owned [][]int32) (Result, error) {
 	if len(fewest) == 0 {
 		return Result{}, nil
 	}
-	const hint = "check that the answers are in the order of the rows, and leave out no items " +
-		"but the owner's; and that the original read each history as choir gives it: the items " +
-		"before the row's own, the newest last, and zeros in front"
+	const hint = "check that the reference predictions are in row order and exclude only items that " +
+		"the customer already has. Also check that the original model received each history in choir's " +
+		"format: the items before the row's own item, newest last, padded with leading zeros"
 	return Result{Mismatches: len(fewest), Examples: fewest[:min(len(fewest), maxExamples)],
 		Hint: hint}, nil
 }
 
-// fixedPredictor is a predictor whose outputs are known.
+// fixedPredictor is a predictor that always returns the same outputs.
 type fixedPredictor []float32
 
 func (g fixedPredictor) Predict(_, outputs []float32) { copy(outputs, g) }
 
-// A scoreTransform converts an item's logit to the original's kind of score. It gets the logit and
-// the score of the best item, because adding a constant to all logits changes no ranking. It also
-// returns the derivative of the score by the logit.
+// A scoreTransform converts an item's logit to the kind of score that the original model outputs.
+// It also takes the logit and score of the top item as a reference, because logits are defined only
+// up to a constant. slope is the derivative of the score with respect to the logit.
 type scoreTransform func(logit, topLogit, topScore float64) (score, slope float64)
 
 func asLogits(logit, topLogit, topScore float64) (float64, float64) {
@@ -88,19 +88,20 @@ type itemComparison struct {
 	tolerance float64 // rounding error of the recorded scores
 }
 
-// mismatch says how a row's logits contradict the original's best items; empty if they do not. In
-// offered, the items that no node would offer are -Inf.
+// mismatch describes how a row's logits disagree with the original's top items, or returns "" if
+// they agree. offered is a copy of the logits in which items that a node would never recommend are
+// -Inf.
 func (c itemComparison) mismatch(
 	best matrixfile.Ranking, logits, offered []float32, transform scoreTransform,
 ) string {
-	const float32Epsilon = 2e-7 // of a float32 near 1
+	const float32Epsilon = 2e-7 // precision of a float32 near 1
 	topLogit, topScore := float64(logits[best.Items[0]]), float64(best.Scores[0])
 	near := relTolerance + absTolerance*math.Abs(topLogit)
 	for k, id := range best.Items {
 		got, slope := transform(float64(logits[id]), topLogit, topScore)
 		want := float64(best.Scores[k])
 		if !(math.Abs(got-want) <= 2*c.tolerance+float32Epsilon+near*slope) {
-			return fmt.Sprintf("gets %.4g for %.4g (item %s)", got, want, c.name(int(id)))
+			return fmt.Sprintf("predicts %.4g instead of %.4g (item %s)", got, want, c.name(int(id)))
 		}
 	}
 	last := len(best.Items) - 1
@@ -109,10 +110,11 @@ func (c itemComparison) mismatch(
 		if !(float64(z) > cutoff) || slices.Contains(best.Items, int32(id)) {
 			continue
 		}
-		// Scores that a float32 has made equal, such as sigmoids of 1, come in any order.
+		// Scores that are equal after rounding to float32, such as saturated sigmoids, may be in
+		// any order.
 		got, _ := transform(float64(z), topLogit, topScore)
 		if float32(got) != best.Scores[last] {
-			return fmt.Sprintf("gets item %s before item %s", c.name(id), c.name(int(best.Items[last])))
+			return fmt.Sprintf("ranks item %s above item %s", c.name(id), c.name(int(best.Items[last])))
 		}
 	}
 	return ""

@@ -7,25 +7,26 @@ import (
 	"choir.example/model"
 )
 
-// InputMapping says how an imported model gets the columns of a schema.
+// InputMapping describes how the columns of a schema are passed to an imported model.
 type InputMapping struct {
-	Codes      []string // columns whose categories it gets as numbers, such as store 205
-	ByIndex    []string // columns whose categories it gets as indices into the schema's list
-	ByPosition bool     // it gets the columns in the schema's order, not by name
-	Converted  bool     // a converter has written its file
-	XGBoost    bool     // the file is XGBoost's own
+	Codes      []string // columns whose categories are passed as numbers, such as store 205
+	ByIndex    []string // columns whose categories are passed as indices in the schema's list
+	ByPosition bool     // columns are matched by their order in the schema, not by name
+	Converted  bool     // the model file was written by a converter
+	XGBoost    bool     // the model file is in XGBoost's native format
 }
 
-// An Importer imports one model file again, with other settings.
+// An Importer imports the same model file again with different settings.
 type Importer func(model.ONNXSource) (*model.Model, error)
 
-// ProbeInputs finds what a file of fileBytes, imported as m, takes by position and by index. It
-// imports the file again with other names in the schema: if the model stays the same, the names did
-// not matter. What is too costly to try, or cannot be tried, counts as taken by position.
+// ProbeInputs determines whether the imported model m matches columns by position and categories by
+// index. It imports the file again with the names in the schema permuted: if the model is
+// unchanged, the names are not used. fileBytes is the size of the file. If a probe is too expensive
+// or impossible, ProbeInputs assumes that the names are not used.
 func ProbeInputs(
 	m *model.Model, from model.ONNXSource, fileBytes int64, reimport Importer,
 ) InputMapping {
-	const maxBytes = 256 << 20 // bounds the file's size times the number of imports
+	const maxBytes = 256 << 20 // limit on the file size times the number of imports
 	r := InputMapping{Codes: from.Codes}
 	if m.Schema.Image != nil {
 		return r
@@ -54,7 +55,8 @@ func ProbeInputs(
 	return r
 }
 
-// rotateNames returns the columns with each input named like the next, and codes to match.
+// rotateNames returns a copy of the columns in which each input column has the name of the next
+// one. It renames the columns in codes accordingly.
 func rotateNames(s *schemas.Schema, codes []string) ([]schemas.Column, []string) {
 	columns, codes := slices.Clone(s.Columns), slices.Clone(codes)
 	var inputs []int
@@ -74,17 +76,17 @@ func rotateNames(s *schemas.Schema, codes []string) ([]schemas.Column, []string)
 	return columns, codes
 }
 
-// InferCodes finds the columns that the original was trained on as numbers, not as indices. It
-// imports the model with each choice of them, and returns the one with the fewest mismatches. If no
-// choice improves on cfg.Model, it returns that and no codes. It ignores errors, which Check
-// reports.
+// InferCodes finds the category columns that the original model was trained on as numeric values
+// rather than indices. It imports the model with each combination of candidate columns, and returns
+// the model with the fewest mismatches. If no combination is better than cfg.Model, it returns
+// cfg.Model and no codes. It ignores errors, because Check reports them.
 func InferCodes(
 	cfg Config, from model.ONNXSource, reimport Importer,
 ) (best *model.Model, codes []string) {
 	const maxVaried = 4 // further columns are always tried as codes
 	best, columns, sample := cfg.Model, CodeColumns(cfg.Model.Schema), cfg.sample()
 	fewest := countMismatches(sample)
-	// byIndex has a bit for each column that stays an index.
+	// Each set bit of byIndex selects a column that is still passed as an index.
 	for byIndex := range 1<<min(len(columns), maxVaried) - 1 {
 		if fewest == 0 {
 			break
@@ -107,7 +109,8 @@ func InferCodes(
 	return best, codes
 }
 
-// countMismatches counts all rows if the model cannot be compared.
+// countMismatches returns the number of rows whose predictions differ from the original's. If the
+// comparison fails, every row counts as a mismatch.
 func countMismatches(cfg Config) int {
 	_, differing, err := newComparison(cfg)
 	if err != nil {
@@ -116,7 +119,8 @@ func countMismatches(cfg Config) int {
 	return len(differing)
 }
 
-// CodeColumns names the columns whose categories are numbers other than their indices.
+// CodeColumns returns the names of the columns whose categories are numbers that differ from their
+// indices.
 func CodeColumns(s *schemas.Schema) (columns []string) {
 	for _, in := range inputsOf(s, nil) {
 		if in.Kind == schemas.Category && in.encodingMismatch() != "" {

@@ -1,6 +1,7 @@
-// Package parity checks that an imported model reproduces the predictions of the original. The
-// model predicts raw rows with the code that nodes serve with, so a mismatch exposes errors in the
-// schema, the converter or the import. The package also finds the likely cause.
+// Package parity checks that an imported model reproduces the predictions of the original model.
+// The commands that import models use it. It predicts raw rows with the same code that nodes use
+// for serving, so a mismatch exposes an error in the schema, the converter or the import. The
+// package also diagnoses the likely cause.
 //
 //	result, err := parity.Check(parity.Config{Model: m, Rows: rows, Lines: lines, Predictions: p})
 //
@@ -14,40 +15,42 @@ import (
 	"choir.example/model"
 )
 
-// Config has an imported model, rows, and the original's predictions for them. Without Predictions
-// and Rankings nothing is compared, and Check only looks for likely errors.
+// Config holds an imported model, sample rows, and the original model's predictions for them (the
+// reference predictions). If Predictions and Rankings are both nil, Check compares nothing and only
+// warns about likely errors.
 type Config struct {
 	Model *model.Model
-	Rows  []schemas.Row // at least one
+	Rows  []schemas.Row // must not be empty
 	Lines []int         // line number of each row, for Result.Examples
 
-	// Predictions has, for each row, a number, or the probabilities or logits of the classes in the
-	// schema's order. For two classes, a single value is that of the second.
+	// Predictions holds, for each row, either a number or the probabilities or logits of the
+	// classes in the schema's order. For two classes, a single value refers to the second class.
 	Predictions [][]float32
-	// Rankings has a recommender's best items for each row. The original may or may not have left
-	// out the owner's earlier items. Its scores are logits, a softmax over any items, or sigmoids.
+	// Rankings holds a recommender's top items for each row. The original model may or may not have
+	// excluded the row owner's earlier items. The scores may be logits, a softmax over any set of
+	// items, or sigmoids.
 	Rankings []matrixfile.Ranking
 
-	Mapping   InputMapping // a comparison needs only its Codes
+	Mapping   InputMapping // a comparison uses only Mapping.Codes
 	Unmatched []modelimport.UnmatchedCategories
 }
 
 // Result is the outcome of a check. The model has passed if Mismatches is 0.
 type Result struct {
 	Rows    int // number of rows checked; a sample if the model is very large
-	Clipped int // rows whose prediction is outside the label's range; nodes serve the nearest end
+	Clipped int // predictions outside the label's range, which nodes clip
 
 	Mismatches int      // rows whose prediction differs from the original's
-	Examples   []string // describe up to maxExamples of them
-	Hint       string   // their likely cause, and the fix
+	Examples   []string // descriptions of up to maxExamples mismatches
+	Hint       string   // likely cause of the mismatches, and the fix
 
-	Warnings []string // likely errors that only a comparison can rule out; nil if there was one
+	Warnings []string // likely errors; set only if there are no reference predictions
 }
 
 const maxExamples = 3
 
-// Check compares the model with the original's predictions. An error means that they cannot be
-// compared.
+// Check compares the imported model's predictions with the original's. It returns an error only if
+// they cannot be compared; mismatches are reported in the Result.
 func Check(cfg Config) (r Result, err error) {
 	if cfg.Model, err = cfg.Model.Native(); err != nil {
 		return r, err
@@ -70,8 +73,8 @@ func Check(cfg Config) (r Result, err error) {
 	return r, err
 }
 
-// sample returns the configuration with as many rows as a bounded amount of work allows. Only large
-// image models reach the bound.
+// sample returns cfg with its rows subsampled to fit a fixed compute budget. Only large image
+// models exceed the budget.
 func (cfg Config) sample() Config {
 	const maxFLOPs = 2e12
 	n := affordableRows(cfg.Model, len(cfg.Rows), maxFLOPs)
@@ -80,7 +83,7 @@ func (cfg Config) sample() Config {
 	return cfg
 }
 
-// affordableRows returns how many rows the model predicts within maxFLOPs, up to maxRows.
+// affordableRows returns how many rows the model can predict within maxFLOPs, up to maxRows.
 func affordableRows(m *model.Model, maxRows int, maxFLOPs float64) int {
 	const minRows = 20
 	return int(min(float64(maxRows), max(minRows, maxFLOPs/float64(m.Network.FLOPs()+1))))

@@ -10,15 +10,18 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// loadReference converts the original's predictions, and sets the tolerance by their precision.
+// loadReference converts the original's predictions for comparison, and derives the tolerance from
+// their precision.
 func (c *comparison) loadReference() error {
 	width, classes := len(c.Predictions[0]), max(len(c.label.Categories), 2)
 	switch {
 	case c.label.Kind == schemas.Numeric && width != 1:
-		return usererr.WithHint(fmt.Errorf("%d answers for a row, but label %s is one number", width,
-			c.label.Name), "write only the predicted number, without an index")
+		return usererr.WithHint(fmt.Errorf("each row has %d reference predictions, but label %s is a "+
+			"single number", width,
+			c.label.Name), "write only the predicted number, without an index column")
 	case c.label.Kind != schemas.Numeric && width != classes && (width != 1 || classes != 2):
-		return usererr.WithHint(fmt.Errorf("%d answers for a row, but label %s has %d classes", width,
+		return usererr.WithHint(fmt.Errorf("each row has %d reference predictions, but label %s has "+
+			"%d classes", width,
 			c.label.Name, classes), "write the probability of each class, in the schema's order")
 	}
 	var all []float64
@@ -28,7 +31,7 @@ func (c *comparison) loadReference() error {
 	c.tolerance = roundingError(all)
 	switch {
 	case c.label.Kind == schemas.Numeric:
-		for i, x := range all { // no prediction leaves the label's range
+		for i, x := range all { // choir clips predictions to the label's range
 			all[i] = min(max(x, c.label.Min), c.label.Max)
 		}
 		_, stdDev := eval.MeanStdDev(all)
@@ -44,12 +47,13 @@ func (c *comparison) loadReference() error {
 	return nil
 }
 
-// roundingError returns the error of numbers that were written with few decimals. With fewer than
-// three they may well be exact, as the shares of a forest's votes are.
+// roundingError estimates the rounding error of numbers that were written with few decimals. It
+// assumes at least three decimals, because shorter numbers are often exact, such as the vote
+// fractions of a random forest.
 func roundingError(all []float64) float64 {
 	for step := 1e-3; step > absTolerance/2; step /= 10 {
 		between := func(x float64) bool {
-			return math.Abs(x-step*math.Round(x/step)) > 1e-7*math.Abs(x) // they are float32
+			return math.Abs(x-step*math.Round(x/step)) > 1e-7*math.Abs(x) // allow for float32 precision
 		}
 		if !slices.ContainsFunc(all, between) {
 			return step / 2

@@ -8,10 +8,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-const sparseAdvice = "XGBoost took zeros as missing values. Train it on a dense array, or write " +
-	"zeros as empty fields in the validation rows and in every row to predict"
+const sparseAdvice = "XGBoost treated zeros as missing values. Train the model on a dense array, " +
+	"or write zeros as empty fields in the validation rows and in every row to predict"
 
-// isZero reports whether the model gets 0 for this column of a row.
+// isZero reports whether the model receives 0 for this column of the row.
 func (in input) isZero(row schemas.Row) bool {
 	value := row[in.index]
 	if !in.coded || math.IsNaN(value) || int(value) >= len(in.Categories) {
@@ -21,7 +21,8 @@ func (in input) isZero(row schemas.Row) bool {
 	return err == nil && code == 0
 }
 
-// zerosAsMissing finds a model that gives the original's predictions once zeros are missing values.
+// zerosAsMissing detects a model that reproduces the original's predictions when zeros are replaced
+// by missing values.
 func (c *comparison) zerosAsMissing(differing []int) string {
 	const maxRows = 50
 	differing = differing[:min(len(differing), maxRows)]
@@ -36,7 +37,7 @@ func (c *comparison) zerosAsMissing(differing []int) string {
 		}
 		rows = append(rows, row)
 	}
-	got, _ := c.predict(rows) // if the model refuses these rows, zeros are not the cause
+	got, _ := c.predict(rows) // if the model rejects these rows, zeros are not the cause
 	fixed := 0
 	for i := range got {
 		if c.agree(got[i], c.want[differing[i]]) {
@@ -46,6 +47,6 @@ func (c *comparison) zerosAsMissing(differing []int) string {
 	if 4*fixed < 3*len(differing) {
 		return ""
 	}
-	return "the predictions agree if zeros count as missing, so the model was probably trained on " +
-		"a sparse matrix, where " + sparseAdvice
+	return "the predictions match if zeros are treated as missing, so the model was probably " +
+		"trained on a sparse matrix, where " + sparseAdvice
 }

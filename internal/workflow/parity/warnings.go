@@ -11,8 +11,9 @@ import (
 	"choir.example/model"
 )
 
-// inputWarnings names the columns that an imported model may have been trained on in another form
-// than it gets them. Only a comparison with the original's predictions can tell.
+// inputWarnings warns about columns that an imported model may receive in a different encoding than
+// it was trained on. Only a comparison with the original's predictions can confirm or rule this
+// out.
 func inputWarnings(m *model.Model, rows []schemas.Row, r InputMapping) (all []string) {
 	var names, words, withMissing, zeros []string
 	for _, in := range inputsOf(m.Schema, r.Codes) {
@@ -36,8 +37,8 @@ func inputWarnings(m *model.Model, rows []schemas.Row, r InputMapping) (all []st
 			withMissing = append(withMissing, in.Name)
 		case inputs == schemas.InputsRaw && in.Kind == schemas.Category &&
 			!in.hasMissingInput(m, rows[at]):
-			all = append(all, "column "+in.Name+": where it is missing, the model gets the most "+
-				"frequent category; if it has learnt from the gaps, give them a category of their own")
+			all = append(all, "column "+in.Name+": missing values are replaced by the most frequent "+
+				"category; if the model was trained with missing values, give them a category of their own")
 		}
 	}
 	warn := func(columns []string, warning string) {
@@ -46,19 +47,21 @@ func inputWarnings(m *model.Model, rows []schemas.Row, r InputMapping) (all []st
 		}
 	}
 	if r.ByPosition && len(names) > 1 {
-		warn(names, "the file does not name them, so the model gets them in this order; make "+
-			"sure that it has learnt from them in the same")
+		warn(names, "the model file has no column names, so the columns are passed in this order; make "+
+			"sure that the model was trained with the same order")
 	}
-	warn(words, "the file does not name the categories, so the model gets their places in the "+
-		"schema's list; list them as its encoder numbered them, which is usually sorted")
-	warn(withMissing, "some values are missing, and converters may lose what trees have "+
-		"learnt from gaps; check such rows with --answers")
+	warn(words, "the model file has no category names, so each category is passed as its index in "+
+		"the schema's list; list the categories in the order used by the model's encoder, which is "+
+		"usually sorted")
+	warn(withMissing, "some values are missing, and converters may not preserve how trees handle "+
+		"missing values; check such rows with --answers")
 	warn(zeros, "some values are 0; if the model was trained on a sparse matrix, "+sparseAdvice)
 	return all
 }
 
-// outputWarning warns if a classifier's logits look like probabilities, or returns "". The import
-// recognises most graphs that end in probabilities, but not, for instance, (cosine + 1) / 2.
+// outputWarning returns a warning if a classifier's logits look like probabilities, and otherwise
+// "". The importer recognises most graphs that end in probabilities, but not, for example, (cosine
+// + 1) / 2.
 func outputWarning(m *model.Model, rows []schemas.Row) string {
 	const minRows, maxRows = 20, 200
 	kind := m.Schema.LabelColumn().Kind
@@ -74,11 +77,12 @@ func outputWarning(m *model.Model, rows []schemas.Row) string {
 			return ""
 		}
 	}
-	return fmt.Sprintf("the model's outputs count as logits, but lie between 0 and 1 on %d rows; "+
-		"if they are probabilities, export the model with .clamp(0, 1) at its end", len(rows))
+	return fmt.Sprintf("the model's outputs are interpreted as logits, but are between 0 and 1 on "+
+		"all %d sampled rows; if they are probabilities, export the model with .clamp(0, 1) as its "+
+		"last step", len(rows))
 }
 
-// FormatColumns names one or more columns at the start of a warning.
+// FormatColumns formats column names as the prefix of a warning, such as "columns a, b".
 func FormatColumns(names []string) string {
 	const maxNames = 20
 	switch {
@@ -90,7 +94,8 @@ func FormatColumns(names []string) string {
 	return "columns " + strings.Join(names, ", ")
 }
 
-// hasMissingInput reports whether a category that the row lacks has an input of its own.
+// hasMissingInput reports whether the model encodes a missing value in this column as a separate
+// category. The value must be missing in row.
 func (in input) hasMissingInput(m *model.Model, row schemas.Row) bool {
 	x, _ := m.Statistics.Matrix([]schemas.Row{row})
 	at := slices.IndexFunc(m.Schema.FeatureColumns(),
@@ -98,16 +103,16 @@ func (in input) hasMissingInput(m *model.Model, row schemas.Row) bool {
 	return int(x[at]) == len(in.Categories)
 }
 
-// encodingMismatch says how a column's numbers reach the model as other numbers, and how to fix
-// that. It is empty if they do not.
+// encodingMismatch explains how a column's numeric values are changed before they reach the model,
+// and how to fix that. It returns "" if they are passed unchanged.
 func (in input) encodingMismatch() string {
 	if in.Hashed {
-		return "the graph gets choir's hash of each id; if the model has learnt from the ids " +
-			"themselves, take hashed out of the schema"
+		return "the graph receives choir's hash of each id; if the model was trained on the raw ids, " +
+			"remove hashed from the column in the schema"
 	}
-	first, hint := 0, "name the column in --codes"
-	if in.Kind == schemas.ID { // 0 is a missing id
-		first, hint = 1, "give the column min and max in place of its list"
+	first, hint := 0, "add the column to --codes"
+	if in.Kind == schemas.ID { // index 0 means a missing id
+		first, hint = 1, "replace the column's list of categories with min and max"
 	}
 	if in.coded || !in.hasNumericCategories() {
 		return ""
@@ -115,8 +120,9 @@ func (in input) encodingMismatch() string {
 	for place, name := range slices.Backward(in.Categories) {
 		number, _ := strconv.ParseFloat(name, 64)
 		if number != float64(first+place) {
-			return fmt.Sprintf("unless the file lists these numbers, the model gets the place of each "+
-				"category, such as %d for %.40s; if it has learnt from the numbers, %s", first+place, name,
+			return fmt.Sprintf("unless the model file lists these numbers, the model receives the index "+
+				"of each category, such as %d for %.40s; if it was trained on the numbers themselves, %s",
+				first+place, name,
 				hint)
 		}
 	}

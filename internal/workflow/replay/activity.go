@@ -15,22 +15,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Activity says what the job did after a period.
+// Activity summarises what the job did after the rows of a period arrived.
 type Activity struct {
-	Runs   int `json:"runs"`   // trials included
-	Trials int `json:"trials"` // runs that followed another one at once
-	Rounds int `json:"rounds"` // attempts at rounds of all kinds
-	// version of the last release that it made; 0 if it made none
+	Runs   int `json:"runs"`   // number of runs, including trials
+	Trials int `json:"trials"` // runs that immediately followed another run
+	Rounds int `json:"rounds"` // round attempts of all kinds
+	// Release is the version of the last release published in this period, or 0 if there was none.
 	Release uint64   `json:"release,omitempty"`
-	Failed  bool     `json:"failed,omitempty"`  // its last run failed, or could not begin
-	Plans   []string `json:"plans,omitempty"`   // for each run, why it trained as it did
-	Reason  string   `json:"reason,omitempty"`  // what the job said at the end
-	Refused []string `json:"refused,omitempty"` // nodes that refuse the newest release
+	Failed  bool     `json:"failed,omitempty"`  // the last run failed or could not start
+	Plans   []string `json:"plans,omitempty"`   // the reason for each run's training plan
+	Reason  string   `json:"reason,omitempty"`  // the job's final status message
+	Refused []string `json:"refused,omitempty"` // nodes that rejected the newest release
 
-	Status *choirv1.JobStatus `json:"-"` // at the end
+	Status *choirv1.JobStatus `json:"-"` // the job's final status
 }
 
-// Submit submits the job, and waits until it rests.
+// Submit submits the job and waits until it is idle.
 func (f *Fleet) Submit(ctx context.Context) (Activity, error) {
 	err := f.Retry(ctx, func(ctx context.Context) error {
 		for _, file := range f.encoders {
@@ -47,13 +47,14 @@ func (f *Fleet) Submit(ctx context.Context) (Activity, error) {
 	return f.Wait(ctx)
 }
 
-// NextDay moves the clock on by a day, and waits until the job rests again.
+// NextDay advances the clock by one day and waits until the job is idle again.
 func (f *Fleet) NextDay(ctx context.Context) (Activity, error) {
 	f.SkipDay()
 	return f.Wait(ctx)
 }
 
-// Wait waits until the job has nothing more to do today, and the nodes have its release.
+// Wait blocks until the job has no more runs due today and the nodes have loaded or rejected its
+// newest release.
 func (f *Fleet) Wait(ctx context.Context) (Activity, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -68,7 +69,8 @@ func (f *Fleet) Wait(ctx context.Context) (Activity, error) {
 	if err == nil {
 		err = f.awaitPersonal(ctx)
 	}
-	// Nodes note arrivals in seconds, so rows of the second in which a run began would not be new.
+	// Nodes record arrival times in whole seconds. Advance the clock, or rows that arrive in the
+	// same second as the start of a run would not count as new.
 	f.clockOffset.Add(int64(time.Second))
 	if ctx.Err() != nil {
 		return a, context.Cause(ctx)
@@ -76,13 +78,13 @@ func (f *Fleet) Wait(ctx context.Context) (Activity, error) {
 	return a, err
 }
 
-// waitTimeout is how long a job may wait for nodes before the day ends without its run, and how
-// long a node may take to decide on a release.
+// waitTimeout is how long the job may wait for nodes before that day's run is given up. It is also
+// how long a node may take to accept or reject a release.
 const waitTimeout = time.Minute
 
-var errJobStalled = errors.New("the job waits")
+var errJobStalled = errors.New("the job has stalled")
 
-// watch follows the job until it rests with no run due, or has stalled for waitTimeout.
+// watch follows the job until it is idle with no run due, or has stalled for waitTimeout.
 func (f *Fleet) watch(ctx context.Context) (a Activity, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -96,7 +98,7 @@ func (f *Fleet) watch(ctx context.Context) (a Activity, err error) {
 			a.Failed = true
 			break
 		} else if err != nil {
-			return a, fmt.Errorf("follow the job: %w", err)
+			return a, fmt.Errorf("watch the job: %w", err)
 		}
 		a.Status, a.Reason = s, reasonpb.Of(s).String()
 		a.Rounds += f.countNewAttempts(s.Rounds)
@@ -119,8 +121,8 @@ func (f *Fleet) watch(ctx context.Context) (a Activity, err error) {
 	return a, nil
 }
 
-// countNewAttempts returns how many attempts it has not counted before. Their positions do not
-// tell, because the job drops old ones.
+// countNewAttempts returns the number of attempts that earlier calls have not counted. It compares
+// round and attempt numbers rather than slice indices, because the job status drops old attempts.
 func (f *Fleet) countNewAttempts(attempts []*choirv1.RoundStatus) (n int) {
 	for _, r := range attempts {
 		last := f.lastAttempt
@@ -131,7 +133,7 @@ func (f *Fleet) countNewAttempts(attempts []*choirv1.RoundStatus) (n int) {
 	return n
 }
 
-// addRun counts a run.
+// addRun records a run and the reason for its plan.
 func (a *Activity) addRun(plan *choirv1.RunPlan) {
 	a.Runs++
 	if plan.GetTrial() {
@@ -140,12 +142,12 @@ func (a *Activity) addRun(plan *choirv1.RunPlan) {
 	a.Plans = append(a.Plans, plan.GetWhy())
 }
 
-// awaitNodes waits until each online node serves the newest release or has refused it. It
-// returns those that have refused.
+// awaitNodes waits until each online node serves the newest release or has rejected it. It returns
+// the names of the nodes that rejected it.
 func (f *Fleet) awaitNodes(ctx context.Context) (refused []string, err error) {
 	timeout := time.NewTimer(waitTimeout)
 	defer timeout.Stop()
-	poll := time.NewTicker(20 * time.Millisecond) // no observer hears of a refusal
+	poll := time.NewTicker(20 * time.Millisecond) // observers are not notified of rejections
 	defer poll.Stop()
 	for _, m := range f.Members {
 		for settled := m.offline; !settled && m.version.Load() < f.LatestRelease; {
@@ -156,7 +158,7 @@ func (f *Fleet) awaitNodes(ctx context.Context) (refused []string, err error) {
 					refused = append(refused, m.Name)
 				}
 			case <-timeout.C:
-				return nil, fmt.Errorf("%s does not take release %d", m.Name, f.LatestRelease)
+				return nil, fmt.Errorf("timed out waiting for %s to load release %d", m.Name, f.LatestRelease)
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
@@ -166,7 +168,7 @@ func (f *Fleet) awaitNodes(ctx context.Context) (refused []string, err error) {
 }
 
 func (f *Fleet) hasRefused(name string) bool {
-	s, _ := f.Node(name).Status() // its error is about the spool
+	s, _ := f.Node(name).Status() // the error concerns only the spool
 	for _, w := range s.Worth {
 		if w.Refused != nil && w.Refused.Release >= f.LatestRelease {
 			return true
@@ -175,13 +177,13 @@ func (f *Fleet) hasRefused(name string) bool {
 	return false
 }
 
-// awaitPersonal waits until each online node has adapted its release to its rows, if it does
-// so.
+// awaitPersonal waits until each online node has trained its personal model, if the job uses
+// personalisation.
 func (f *Fleet) awaitPersonal(ctx context.Context) error {
 	isDue := func(p node.PersonalModel) bool { return p.Due }
 	for _, m := range f.Members {
 		for f.job.Spec.Personalise && !m.offline {
-			s, _ := f.Node(m.Name).Status() // its error is about the spool
+			s, _ := f.Node(m.Name).Status() // the error concerns only the spool
 			if !slices.ContainsFunc(s.Personal, isDue) {
 				break
 			}

@@ -13,26 +13,27 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// calendar divides times into periods. The first period, number 0, has the oldest row.
+// calendar divides a time range into periods. Period 0 contains the oldest row.
 type calendar struct {
-	every string // as --every would say it
+	every string // period length, in the format of --every
 
-	// A time is a date in a zone, or a plain number if zone is nil. Periods of dates follow the
-	// wall clock, so a day begins at midnight all year.
+	// zone is the time zone of dates, or nil if times are plain numbers. Date periods follow the
+	// wall clock, so a day starts at midnight all year.
 	zone   *time.Location
-	months int     // length of a period in months, or else
-	length float64 // in seconds, or in the numbers' unit
-	start  float64 // of the first period, in the same unit
+	months int     // period length in months; 0 unless periods are months or years
+	length float64 // period length in seconds, months or the unit of the numbers
+	start  float64 // start of the first period, in the same unit as length
 }
 
 const (
-	maxDefaultPeriods = 400     // with more, the default length grows
-	maxPeriodIndex    = 1 << 30 // highest number of a period
+	maxDefaultPeriods = 400     // the default period length is increased to stay within this
+	maxPeriodIndex    = 1 << 30 // maximum index of a period
 )
 
 var namedMonths = map[string]int{"month": 1, "year": 12}
 
-// newCalendar returns the periods of a length for times from oldest to newest.
+// newCalendar returns a calendar with periods of length every that covers the times from oldest to
+// newest.
 func newCalendar(every string, dates bool, zone string, oldest, newest float64) (*calendar, error) {
 	if every == "" {
 		every = defaultLength(dates, oldest, newest)
@@ -43,7 +44,8 @@ func newCalendar(every string, dates bool, zone string, oldest, newest float64) 
 			return nil, lengthError(every, dates)
 		}
 		if (newest-oldest)/length >= maxPeriodIndex {
-			return nil, usererr.Usage(fmt.Sprintf("--every is %s, too short for values from %v to %v",
+			return nil, usererr.Usage(fmt.Sprintf("--every is %s, which is too short for values from "+
+				"%v to %v",
 				every, oldest, newest), "")
 		}
 		c.length, c.start = length, oldest
@@ -68,18 +70,19 @@ func newCalendar(every string, dates bool, zone string, oldest, newest float64) 
 	return c, nil
 }
 
-// isDate tells a date from a counter in a time column.
+// isDate reports whether a value in a time column is a date rather than a counter.
 func isDate(x float64) bool { return schemas.StoredTime(x).Year() >= 1980 }
 
 func lengthError(every string, dates bool) error {
-	want := "the column has plain numbers; want a number above 0, such as 1"
+	want := "the time column contains plain numbers; expected a positive number, such as 1"
 	if dates {
-		want = "the column has dates; want a length such as 6h, 1d or 7d, or month or year"
+		want = "the time column contains dates; expected month, year, or a duration such as 6h, 1d or 7d"
 	}
 	return usererr.Usage(fmt.Sprintf("--every is %q, but %s", every, want), "")
 }
 
-// defaultLength returns the shortest round length that gives no more than maxDefaultPeriods.
+// defaultLength returns the shortest standard period length (a day, week or month, or a power of
+// ten) that gives at most maxDefaultPeriods periods. It never returns more than a month for dates.
 func defaultLength(dates bool, oldest, newest float64) string {
 	if !dates {
 		length := math.Pow(10, math.Ceil(math.Log10(max((newest-oldest)/maxDefaultPeriods, 1))))
@@ -94,7 +97,7 @@ func defaultLength(dates bool, oldest, newest float64) string {
 	return "month"
 }
 
-// position returns a time in the unit of length.
+// position converts a time to the unit of c.length.
 func (c *calendar) position(x float64) float64 {
 	if c.zone == nil {
 		return x
@@ -107,13 +110,13 @@ func (c *calendar) position(x float64) float64 {
 	return float64(t.Unix() + int64(offset))
 }
 
-// index returns the number of a time's period.
+// index returns the index of the period that contains time x.
 func (c *calendar) index(x float64) int {
 	const rounding = 1e-9 // 0.3 / 0.1 is just below 3
 	return int(max(min(math.Floor((c.position(x)-c.start)/c.length+rounding), maxPeriodIndex), -1))
 }
 
-// name returns the beginning of a period, as --from would say it.
+// name returns the start of a period, in the format of --from.
 func (c *calendar) name(index int) string {
 	at := c.start + float64(index)*c.length
 	switch {
@@ -132,7 +135,7 @@ func (c *calendar) name(index int) string {
 
 const minuteLayout = "2006-01-02T15:04"
 
-// chartX returns where a period stands on a chart's axis.
+// chartX returns the x coordinate of a period in a chart.
 func (c *calendar) chartX(index int) float64 {
 	switch {
 	case c.zone == nil:
@@ -143,7 +146,7 @@ func (c *calendar) chartX(index int) float64 {
 	return float64(index) * c.length / Day.Seconds()
 }
 
-// axisLabel names the unit of place for a column.
+// axisLabel returns the label of a chart's x axis for the given time column.
 func (c *calendar) axisLabel(column string) string {
 	switch {
 	case c.zone == nil:
@@ -154,7 +157,7 @@ func (c *calendar) axisLabel(column string) string {
 	return "days since " + c.name(0)
 }
 
-// parse reads a time that is written like the name of a period.
+// parse parses a time in the format of period names.
 func (c *calendar) parse(text string) (float64, error) {
 	if c.zone == nil {
 		x, err := strconv.ParseFloat(text, 64)
@@ -171,7 +174,7 @@ func (c *calendar) parse(text string) (float64, error) {
 	return 0, fmt.Errorf("%q is not a date such as %s", text, c.name(1))
 }
 
-// location returns the zone of a valid schema, or UTC if it has none.
+// location loads the time zone named by a valid schema. It returns UTC if the schema names none.
 func location(zone string) *time.Location {
 	if named, err := timezone.Load(zone); err == nil {
 		return named
@@ -181,10 +184,10 @@ func location(zone string) *time.Location {
 
 // timeReader reads the values of the column that orders the rows.
 type timeReader struct {
-	dates          bool // the column is the schema's time column, or has dates
-	numbers, texts bool // it has had such values
+	dates          bool // the column is the schema's time column, or contains dates
+	numbers, texts bool // whether numbers and date strings have been seen so far
 
-	zone *time.Location // of dates that name none
+	zone *time.Location // time zone for dates that do not specify one
 }
 
 func (r *timeReader) read(text string) (float64, error) {
@@ -198,7 +201,7 @@ func (r *timeReader) read(text string) (float64, error) {
 		r.dates, r.texts = true, true
 	}
 	if r.numbers && r.texts {
-		return 0, errors.New("it has both dates and numbers")
+		return 0, errors.New("the column contains both dates and numbers")
 	}
 	return x, nil
 }

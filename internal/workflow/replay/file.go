@@ -19,58 +19,58 @@ import (
 )
 
 const (
-	DefaultNodes = 4   // if no column names them
-	MaxNodes     = 100 // in a replay
+	DefaultNodes = 4   // number of nodes if no column assigns rows to nodes
+	MaxNodes     = 100 // maximum number of nodes in a replay
 )
 
-// Source describes a file, and how to divide it.
+// Source describes an input file and how to divide its rows into periods and nodes.
 type Source struct {
 	Name   string
 	File   io.Reader
 	Read   dialects.Options
-	Schema *schemas.Schema // of the nodes' tables
+	Schema *schemas.Schema // schema of the nodes' tables
 
-	Time  string // the column that orders the rows; empty: the schema's time column
-	Every string // length of a period; empty: one that suits the file
-	From  string // where scoring starts; empty: after a fifth of the rows
+	Time  string // column that orders the rows; defaults to the schema's time column
+	Every string // period length; the default depends on the file's time range
+	From  string // first period to score; by default, after a fifth of the rows
 
-	NodesBy string // the column that says which node holds a row; may be empty
-	Nodes   int    // 0: DefaultNodes, or one for each value of NodesBy
+	NodesBy string // column that assigns rows to nodes; may be empty
+	Nodes   int    // 0 means DefaultNodes, or one node per value of NodesBy
 	Seed    uint64
 }
 
-// File has the rows of a file, by period and node.
+// File holds the rows of a file, grouped by period and node.
 type File struct {
 	Skipped validate.Skipped
-	Undated int // rows that are left out because they have no time
+	Undated int // number of rows skipped because they have no time
 
 	source   Source
 	table    *table
 	calendar *calendar
 	nodes    []string
-	periods  []Batch // those with rows, the oldest first
-	first    int     // index of the first that is scored
+	periods  []Batch // non-empty periods, oldest first
+	first    int     // index of the first scored period
 }
 
 // ScoredPeriods returns the number of periods that a replay scores.
 func (f *File) ScoredPeriods() int { return len(f.periods) - f.first }
 
-// timedRow is a row with its time, and what says which node holds it.
+// timedRow is a row with its time and the value that assigns it to a node.
 type timedRow struct {
 	Row
 	time  float64
 	group string
 }
 
-// Read reads a whole file into memory.
+// Read reads a whole file into memory and divides its rows into periods and nodes.
 func Read(s Source) (*File, error) {
 	if _, err := newScorer(s.Schema); err != nil {
 		return nil, err
 	}
 	s.Time = cmp.Or(s.Time, timeColumn(s.Schema))
 	if s.Time == "" {
-		return nil, usererr.Usage(s.Name+" has no column of dates that orders its rows",
-			"name a column with --time; it may hold plain numbers, such as years")
+		return nil, usererr.Usage(s.Name+" has no date column to order its rows by",
+			"name a column with --time; it may contain plain numbers, such as years")
 	}
 	f := &File{source: s, table: newTable(s.Schema)}
 	rows, dates, err := f.read()
@@ -90,7 +90,7 @@ func Read(s Source) (*File, error) {
 	return f, f.splitPeriods(rows, nodes)
 }
 
-// timeColumn returns the name of a schema's time column; empty if it has none.
+// timeColumn returns the name of the schema's time column, or "" if there is none.
 func timeColumn(s *schemas.Schema) string {
 	for _, c := range s.Columns {
 		if c.Kind == schemas.Time {
@@ -100,7 +100,8 @@ func timeColumn(s *schemas.Schema) string {
 	return ""
 }
 
-// read reads the rows as an import would. dates says whether their times are dates.
+// read parses the rows in the same way as an import. dates is true if their times are dates rather
+// than plain numbers.
 func (f *File) read() (rows []timedRow, dates bool, err error) {
 	s, wide := f.source, *f.source.Schema
 	when, err := includeColumn(&wide, s.Time, "--time")
@@ -118,7 +119,8 @@ func (f *File) read() (rows []timedRow, dates bool, err error) {
 		return nil, false, err
 	}
 	if len(texts) == 0 {
-		return nil, false, fmt.Errorf("%s has no rows with a value of %s", s.Name, s.Schema.Label)
+		return nil, false, fmt.Errorf("%s has no rows with a value for the label %s",
+			s.Name, s.Schema.Label)
 	}
 	times := &timeReader{dates: strings.EqualFold(s.Time, timeColumn(s.Schema)),
 		zone: location(s.Schema.Zone())}
@@ -130,7 +132,8 @@ func (f *File) read() (rows []timedRow, dates bool, err error) {
 		d := timedRow{Row: r[:len(f.table.columns)]}
 		if d.time, err = times.read(r[when]); err != nil {
 			return nil, false, usererr.WithHint(fmt.Errorf("%s: column %s: %w", s.Name, s.Time, err),
-				"--time wants the schema's time column, or one of plain numbers or dates like 2026-03-14")
+				"set --time to the schema's time column, or to a column of plain numbers or dates such as "+
+					"2026-03-14")
 		}
 		if by >= 0 {
 			d.group = r[by]
@@ -139,23 +142,24 @@ func (f *File) read() (rows []timedRow, dates bool, err error) {
 	}
 	if len(rows) == 0 {
 		return nil, false, usererr.WithHint(fmt.Errorf("%s: column %s has no values", s.Name, s.Time),
-			"name another with --time")
+			"choose another column with --time")
 	}
 	return rows, times.dates, nil
 }
 
-// includeColumn makes a schema read the texts of a column that it ignores. It returns the column's
-// index among those of a file.
+// includeColumn returns the index of the named column in a parsed row. If the schema ignores the
+// column, includeColumn first adds it to the schema so that its values are read.
 func includeColumn(s *schemas.Schema, name, flag string) (int, error) {
 	same := func(other string) bool { return strings.EqualFold(other, name) }
 	columns := newTable(s).columns
 	switch at, ignored := slices.IndexFunc(columns, same), slices.IndexFunc(s.Ignore, same); {
 	case same(s.Label):
-		return 0, usererr.Usage(flag+" names the label, "+s.Label, "name another column")
+		return 0, usererr.Usage(flag+" cannot be the label column, "+s.Label, "choose another column")
 	case at >= 0:
 		return at, nil
 	case ignored < 0:
-		return 0, usererr.Usage(fmt.Sprintf("%s: there is no column %q among %.500s", flag, name,
+		return 0, usererr.Usage(fmt.Sprintf("%s: there is no column %q; the columns are %.500s",
+			flag, name,
 			strings.Join(slices.Concat(columns, s.Ignore), ", ")), "")
 	default:
 		s.Columns = append(slices.Clip(s.Columns),
@@ -165,7 +169,8 @@ func includeColumn(s *schemas.Schema, name, flag string) (int, error) {
 	}
 }
 
-// ownerColumn returns the column that says whose a row is, if every row has it.
+// ownerColumn returns the name of the row owner column if that column is required, and otherwise
+// "".
 func ownerColumn(s *schemas.Schema) string {
 	for _, c := range s.Columns {
 		if c.Owner && c.Required {
@@ -175,7 +180,7 @@ func ownerColumn(s *schemas.Schema) string {
 	return ""
 }
 
-// readTexts returns the values of a schema's columns, in any format of the file.
+// readTexts reads the values of the schema's columns as strings, whatever the file format.
 func (f *File) readTexts(s *schemas.Schema) (rows []Row, err error) {
 	format, how, err := readers.Configure(f.source.Read)
 	if err != nil {
@@ -186,7 +191,7 @@ func (f *File) readTexts(s *schemas.Schema) (rows []Row, err error) {
 		r := make(Row, len(texts))
 		for i, text := range texts {
 			if !slices.Contains(absent, i) {
-				r[i] = strings.ReplaceAll(text, "\r\n", "\n") // as an import of CSV reads it
+				r[i] = strings.ReplaceAll(text, "\r\n", "\n") // as a CSV import does
 			}
 		}
 		rows = append(rows, r)
@@ -196,8 +201,9 @@ func (f *File) readTexts(s *schemas.Schema) (rows []Row, err error) {
 	return rows, err
 }
 
-// assignNodes names the nodes, and returns the node of each row: by the column that the user names,
-// or else at random. The rows of one owner, such as a customer, stay together.
+// assignNodes names the nodes and returns the node index of each row. Rows are assigned by the
+// NodesBy column if there is one. Otherwise the rows of each row owner, such as a customer, go to
+// one node, and rows without owners are assigned at random.
 func (f *File) assignNodes(rows []timedRow) ([]int, error) {
 	s, nodes := f.source, make([]int, len(rows))
 	n, groups := cmp.Or(s.Nodes, DefaultNodes), map[string]int{}
@@ -210,16 +216,18 @@ func (f *File) assignNodes(rows []timedRow) ([]int, error) {
 	switch {
 	case s.NodesBy != "" && len(groups) < 2:
 		return nil, usererr.WithHint(
-			fmt.Errorf("column %s has one value, and a federation needs two nodes", s.NodesBy),
-			"leave out --nodes-by")
+			fmt.Errorf("column %s has only one distinct value, but a federation needs at least two nodes",
+				s.NodesBy),
+			"omit --nodes-by")
 	case s.NodesBy != "" && s.Nodes == 0 && len(groups) > MaxNodes:
-		return nil, usererr.WithHint(fmt.Errorf("column %s has %d values, and a replay has at most %d nodes",
+		return nil, usererr.WithHint(fmt.Errorf("column %s has %d distinct values, but a replay "+
+			"supports at most %d nodes",
 			s.NodesBy, len(groups), MaxNodes),
-			"name another with --nodes-by, or let values share a node with --nodes 4")
+			"choose another column with --nodes-by, or put several values on each node with --nodes 4")
 	case s.NodesBy != "" && s.Nodes > len(groups):
-		return nil, usererr.WithHint(fmt.Errorf("column %s has %d values, too few for %d nodes",
+		return nil, usererr.WithHint(fmt.Errorf("column %s has %d distinct values, too few for %d nodes",
 			s.NodesBy,
-			len(groups), s.Nodes), "leave out --nodes-by, or --nodes")
+			len(groups), s.Nodes), "omit --nodes-by or --nodes")
 	case s.NodesBy != "":
 		n = cmp.Or(s.Nodes, len(groups))
 	case len(groups) < 2:
@@ -237,10 +245,11 @@ func (f *File) assignNodes(rows []timedRow) ([]int, error) {
 	return nodes, nil
 }
 
-// maxPeriods keeps a replay within the life of the coordinator's certificate.
+// maxPeriods limits the simulated days so that the coordinator's certificate does not expire during
+// a replay.
 const maxPeriods = 1500
 
-// splitPeriods sorts rows into periods, and finds the first that is scored.
+// splitPeriods groups the rows into periods and finds the first period to score.
 func (f *File) splitPeriods(rows []timedRow, nodes []int) error {
 	from := f.calendar.index(rows[len(rows)/5].time) + 1
 	if f.source.From != "" {
@@ -271,11 +280,11 @@ func (f *File) splitPeriods(rows []timedRow, nodes []int) error {
 	}
 	switch {
 	case len(f.periods) < 2:
-		return usererr.WithHint(fmt.Errorf("all rows lie in one period, %s", f.periods[0].Name),
+		return usererr.WithHint(fmt.Errorf("all rows fall in a single period, %s", f.periods[0].Name),
 			"choose shorter periods with --every, or another column with --time")
 	case f.first == 0 || f.ScoredPeriods() == 0:
-		return usererr.Usage("--from must leave rows before it, and after it",
-			fmt.Sprintf("choose one from %s to %s", f.periods[1].Name,
+		return usererr.Usage("--from must have rows both before and after it",
+			fmt.Sprintf("choose a value from %s to %s", f.periods[1].Name,
 				f.periods[len(f.periods)-1].Name))
 	case f.ScoredPeriods() > maxPeriods:
 		return errTooManyPeriods
@@ -283,5 +292,6 @@ func (f *File) splitPeriods(rows []timedRow, nodes []int) error {
 	return nil
 }
 
-var errTooManyPeriods error = usererr.WithHint(errors.New("a replay scores at most 1500 periods"),
-	"choose longer ones with --every, or a later start with --from")
+var errTooManyPeriods error = usererr.WithHint(errors.New(
+	"a replay can score at most 1500 periods"),
+	"choose longer periods with --every, or a later start with --from")

@@ -11,13 +11,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// firstModel is what the nodes would serve if the job had run only once.
+// firstModel is the job's first release: the model that the nodes would serve if the job never
+// retrained.
 type firstModel struct {
 	*predict.Release
-	repeats bool // the job is a recommender that also offers what a customer has
+	repeats bool // the model also recommends items that a customer already has
 }
 
-// loadFirstModel fetches the variant of a release that nodes serve.
+// loadFirstModel downloads and loads the variant of the given release that nodes serve.
 func (f *Fleet) loadFirstModel(ctx context.Context, version uint64) (*firstModel, error) {
 	var file []byte
 	err := f.Retry(ctx, func(ctx context.Context) error {
@@ -65,7 +66,7 @@ func (m *firstModel) predict(t *table, queries []query) ([]prediction, error) {
 		}
 		a, err := m.Predict(values, options)
 		if err != nil {
-			return nil, fmt.Errorf("ask the first model: %w", err)
+			return nil, fmt.Errorf("predict with the first model: %w", err)
 		}
 		for _, o := range a.Outputs {
 			if isScoredOutput(o.Name) {

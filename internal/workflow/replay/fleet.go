@@ -16,7 +16,7 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// Fleet is a federation with one recurring job, whose clock can jump.
+// Fleet is an in-process federation with one recurring job and a clock that can be advanced.
 type Fleet struct {
 	*federation.Federation
 	Network     *federation.Network
@@ -25,27 +25,27 @@ type Fleet struct {
 	job         *choirv1.SubmitJobRequest
 	encoders    map[string][]byte
 	Members     []*Member
-	clockOffset atomic.Int64  // how far the clock is ahead, in nanoseconds
-	released    chan struct{} // signals that some node has taken a release
+	clockOffset atomic.Int64  // nanoseconds ahead of the real clock
+	released    chan struct{} // signalled when any node loads a release
 
-	LatestRelease uint64               // the job's newest when Wait last returned
-	lastAttempt   *choirv1.RoundStatus // the job's last attempt at a round; nil before the first
+	LatestRelease uint64               // newest release when Wait last returned
+	lastAttempt   *choirv1.RoundStatus // the job's latest round attempt, or nil
 }
 
 // Member is a node of a fleet.
 type Member struct {
 	Name    string
 	offline bool
-	version atomic.Uint64 // of the release that it serves
+	version atomic.Uint64 // version of the release that the node serves
 
-	customers customers // of a recommender
+	customers customers // purchase histories, for a recommender
 }
 
 // Offline reports whether SetOffline has stopped the node.
 func (m *Member) Offline() bool { return m.offline }
 
-// StartFleet starts the coordinators, and the named nodes with an empty table each. It does not
-// submit the job.
+// StartFleet starts the coordinators and the named nodes, each node with an empty table. It does
+// not submit the job.
 func StartFleet(
 	ctx context.Context, schema *schemas.Schema, names []string, c Config,
 ) (_ *Fleet, err error) {
@@ -64,7 +64,7 @@ func StartFleet(
 	}
 	coordinators, heartbeat := cmp.Or(c.Coordinators, 1), time.Duration(0)
 	if coordinators == 1 {
-		heartbeat = 100 * time.Millisecond // there is nobody to wait for
+		heartbeat = 100 * time.Millisecond // a single coordinator has no peers to wait for
 	}
 	f.Federation, err = federation.Start(ctx, federation.FederationConfig{
 		Dir: f.dir, Cluster: "replay", Coordinators: coordinators, Names: names, Deployed: true,
@@ -98,7 +98,8 @@ func (f *Fleet) observer(m *Member, onUpload func(node string)) (o node.Observer
 	return o
 }
 
-// scratchDir makes a directory, in memory if there is room: a round syncs a dozen files.
+// scratchDir creates a temporary directory. It prefers a memory file system with enough free space,
+// because each round syncs about a dozen files.
 func scratchDir() (string, error) {
 	const memory, room = "/dev/shm", 2 << 30
 	if _, free, err := diskspace.Of(memory); err == nil && free >= room {
@@ -112,7 +113,8 @@ func scratchDir() (string, error) {
 // Close stops the federation and removes its directories.
 func (f *Fleet) Close() error { return errors.Join(f.Federation.Close(), os.RemoveAll(f.dir)) }
 
-// Now is the clock of all nodes and coordinators. They jump together, so none distrusts its own.
+// Now returns the simulated time of all nodes and coordinators. Their clocks advance together, so
+// none of them detects clock skew.
 func (f *Fleet) Now() time.Time { return time.Now().Add(time.Duration(f.clockOffset.Load())) }
 
 // SkipDay advances the clock by a day.

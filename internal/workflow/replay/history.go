@@ -8,25 +8,27 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// query is a row to predict. For a recommender it says what the customer had bought until
-// then. That includes the period's earlier rows, as a till knows the basket before the node does.
+// query is a row to predict. For a recommender it also holds the customer's earlier purchases.
+// These include earlier rows of the same period, because a till sees the basket before the node
+// imports it.
 type query struct {
 	Row
 	customer *customer // nil unless the label is an item
-	before   int       // number of the buyer's purchases before this one
-	stored   int       // number of those that the node has
+	before   int       // number of the customer's purchases before this one
+	stored   int       // how many of these purchases the node has imported
 }
 
-// customer has the purchases of one customer on one node.
+// customer holds the purchases of one customer on one node.
 type customer struct {
-	items []string       // the oldest first
+	items []string       // oldest first
 	first map[string]int // index of each item's first purchase
 }
 
-// customers has the customers of one node, by name.
+// customers holds the customers of one node, by name.
 type customers map[string]*customer
 
-// historyColumn returns the column that has the history of a recommender's label, or nil.
+// historyColumn returns the column that holds the history of a recommender's label, or nil if there
+// is none.
 func historyColumn(s *schemas.Schema) *schemas.Column {
 	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Of == s.Label })
 	if at < 0 {
@@ -35,7 +37,8 @@ func historyColumn(s *schemas.Schema) *schemas.Column {
 	return &s.Columns[at]
 }
 
-// queries returns the questions of rows that a node gets next, and notes their purchases.
+// queries builds a prediction query for each row that a node is about to receive, and adds the
+// rows' purchases to the customers' histories.
 func (all customers) queries(t *table, rows []Row) []query {
 	queries, stored := make([]query, len(rows)), map[*customer]int{}
 	for i, r := range rows {
@@ -60,7 +63,7 @@ func (all customers) queries(t *table, rows []Row) []query {
 	return queries
 }
 
-// purchases returns the earlier purchases, the oldest first.
+// purchases returns the customer's earlier purchases, oldest first.
 func (q query) purchases() []string { return q.customer.items[:q.before] }
 
 // hasBought reports whether the customer had bought an item before.
@@ -69,12 +72,13 @@ func (q query) hasBought(item string) bool {
 	return bought && at < q.before
 }
 
-// boughtThisPeriod reports whether the customer has an item, and the node has no row that says so.
+// boughtThisPeriod reports whether the customer first bought the item earlier in this period, so
+// that the node has not yet imported the purchase.
 func (q query) boughtThisPeriod(item string) bool {
 	return q.hasBought(item) && q.customer.first[item] >= q.stored
 }
 
-// history returns the newest purchases as the value of an input; nil if there are none.
+// history returns the most recent purchases formatted as a model input, or nil if there are none.
 func (q query) history(t *table) any {
 	if q.before == 0 {
 		return nil
@@ -83,6 +87,7 @@ func (q query) history(t *table) any {
 	if len(t.schema.LabelColumn().Categories) == 0 {
 		return strings.Join(newest, " ")
 	}
-	text, _ := json.Marshal(newest) // exact also for names with spaces; strings cannot fail
+	// JSON preserves names with spaces; marshalling strings cannot fail
+	text, _ := json.Marshal(newest)
 	return string(text)
 }

@@ -18,10 +18,11 @@ import (
 	"choir.example/node/inference"
 )
 
-// What a shop's programs do with their node: import, ask, and give feedback.
+// This file calls a node's API as a shop's software would: it imports rows, requests predictions
+// and sends feedback.
 
-// Import imports rows as one file. Nobody is there to confirm a file that looks odd, so it is
-// taken as it is.
+// Import imports rows as one file into the node with index at. Validation warnings are ignored,
+// because there is no user to confirm them.
 func (f *Fleet) Import(ctx context.Context, at int, period string, rows []Row) error {
 	if len(rows) == 0 {
 		return nil
@@ -43,16 +44,17 @@ func (f *Fleet) Import(ctx context.Context, at int, period string, rows []Row) e
 	return nil
 }
 
-// requestRows is the number of rows in a request.
+// requestRows is the maximum number of rows in one prediction request.
 const requestRows = 1024
 
-// pendingFeedback is a request that a node has answered.
+// pendingFeedback holds the id and the true outcomes of a served request, to be sent later as
+// feedback.
 type pendingFeedback struct {
 	id       string
 	outcomes []string
 }
 
-// inferResponse is a node's reply to a request.
+// inferResponse is a node's response to a prediction request.
 type inferResponse struct {
 	Parameters struct {
 		ID string `json:"prediction_id"`
@@ -63,18 +65,18 @@ type inferResponse struct {
 	}
 }
 
-// decodeScored decodes the output that is scored.
+// decodeScored decodes the model output that a replay scores.
 func (r *inferResponse) decodeScored(into any) error {
 	for _, o := range r.Outputs {
 		if isScoredOutput(o.Name) {
 			return json.Unmarshal(o.Data, into)
 		}
 	}
-	return errors.New("no output can be scored")
+	return errors.New("the model has no output that can be scored")
 }
 
-// predict sends rows without their labels to a node's prediction server. repeats says whether a
-// recommender offers what a customer has.
+// predict sends rows without their labels to a node's prediction server. repeats is true if a
+// recommender may recommend items that the customer already has.
 func (f *Fleet) predict(
 	ctx context.Context, at int, queries []query, repeats bool,
 ) (predictions []prediction, pending []pendingFeedback, err error) {
@@ -94,7 +96,7 @@ func (f *Fleet) predict(
 			more, err = f.decodeValues(ctx, at, &reply, len(some))
 		}
 		if err != nil {
-			return nil, nil, fmt.Errorf("read the answer of %s: %w", f.Members[at].Name, err)
+			return nil, nil, fmt.Errorf("read the response of %s: %w", f.Members[at].Name, err)
 		}
 		p := pendingFeedback{id: reply.Parameters.ID}
 		for _, q := range some {
@@ -105,7 +107,7 @@ func (f *Fleet) predict(
 	return predictions, pending, nil
 }
 
-// decodeValues returns the predictions of a model that is no recommender.
+// decodeValues decodes the predictions of a classifier or regressor.
 func (f *Fleet) decodeValues(
 	ctx context.Context, at int, reply *inferResponse, rows int,
 ) (predictions []prediction, _ error) {
@@ -118,7 +120,7 @@ func (f *Fleet) decodeValues(
 		return nil, err
 	}
 	if len(numbers) != rows*max(len(labels), 1) {
-		return nil, fmt.Errorf("%d numbers for %d rows", len(numbers), rows)
+		return nil, fmt.Errorf("got %d numbers for %d rows", len(numbers), rows)
 	}
 	for own := range slices.Chunk(numbers, max(len(labels), 1)) {
 		predictions = append(predictions, prediction{values: own, classes: labels})
@@ -126,10 +128,11 @@ func (f *Fleet) decodeValues(
 	return predictions, nil
 }
 
-// itemsToRequest returns the number of items to ask for, so that enough are left without those that
-// a customer has bought in this period. A request cannot exclude items row by row.
+// itemsToRequest returns how many items to request so that topK remain after removing the items
+// that a customer bought in this period. This is necessary because a request cannot exclude items
+// per row.
 func itemsToRequest(queries []query) int {
-	const limit = 100 // that a node offers
+	const limit = 100 // maximum number of items that a node returns
 	spare := 0
 	for _, q := range queries {
 		spare = max(spare, q.before-q.stored)
@@ -137,7 +140,7 @@ func itemsToRequest(queries []query) int {
 	return min(topK+spare, limit)
 }
 
-// recommendations returns the predictions of a recommender.
+// recommendations decodes the predictions of a recommender.
 func (r *inferResponse) recommendations(
 	queries []query, repeats bool,
 ) (predictions []prediction, _ error) {
@@ -146,7 +149,7 @@ func (r *inferResponse) recommendations(
 		return nil, err
 	}
 	if len(items) == 0 || len(items)%len(queries) != 0 {
-		return nil, fmt.Errorf("%d items for %d rows", len(items), len(queries))
+		return nil, fmt.Errorf("got %d items for %d rows", len(items), len(queries))
 	}
 	for own := range slices.Chunk(items, len(items)/len(queries)) {
 		if !repeats {
@@ -158,8 +161,8 @@ func (r *inferResponse) recommendations(
 	return predictions, nil
 }
 
-// servedClasses returns the classes of the release that a node serves; nil unless the label has
-// classes.
+// servedClasses returns the classes of the release that a node serves, or nil if the label is not a
+// category.
 func (f *Fleet) servedClasses(ctx context.Context, at int) ([]string, error) {
 	if f.table.schema.LabelColumn().Kind != schemas.Category {
 		return nil, nil
@@ -173,7 +176,8 @@ func (f *Fleet) servedClasses(ctx context.Context, at int) ([]string, error) {
 	return labels, err
 }
 
-// inputs returns the columns of rows, but for the label, and a recommender's history.
+// inputs converts queries to request tensors: one for each column except the label, and one for a
+// recommender's history.
 func (t *table) inputs(queries []query) (all []inference.Tensor) {
 	add := func(name string, value func(query) any) {
 		values := make([]any, len(queries))
@@ -211,7 +215,8 @@ func (f *Fleet) sendFeedback(ctx context.Context, at int, pending []pendingFeedb
 	return nil
 }
 
-// call sends a request about the job's model to a node: a GET if there is no body.
+// call sends a request for the job's model to a node. It uses GET if body is nil, and POST
+// otherwise.
 func (f *Fleet) call(ctx context.Context, at int, path string, body, reply any) error {
 	name, method := f.Members[at].Name, http.MethodGet
 	var text bytes.Buffer
@@ -233,12 +238,12 @@ func (f *Fleet) call(ctx context.Context, at int, path string, body, reply any) 
 		if json.Unmarshal(w.Bytes(), &failure) != nil {
 			failure.Error = strings.TrimSpace(w.String())
 		}
-		return fmt.Errorf("ask %s: %s", name, failure.Error)
+		return fmt.Errorf("request to %s failed: %s", name, failure.Error)
 	}
 	return json.Unmarshal(w.Bytes(), reply)
 }
 
-// responseRecorder is an http.ResponseWriter in memory.
+// responseRecorder is an in-memory http.ResponseWriter.
 type responseRecorder struct {
 	bytes.Buffer
 	header http.Header

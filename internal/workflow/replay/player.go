@@ -10,14 +10,14 @@ import (
 	"choir.example/internal/job/jobspec"
 )
 
-// Batch has the rows of one period.
+// Batch holds the rows of one period.
 type Batch struct {
 	Name string
-	x    float64 // its place on the chart's axis
-	Rows [][]Row // by node, the oldest first
+	x    float64 // x coordinate in charts
+	Rows [][]Row // indexed by node; oldest row first
 }
 
-// Player plays periods, and keeps their scores.
+// Player replays one period at a time on a Fleet and records each period's scores.
 type Player struct {
 	*Fleet
 	scorer   *scorer
@@ -39,8 +39,9 @@ func NewPlayer(
 	return &Player{Fleet: f, scorer: s}, err
 }
 
-// ErrNoRelease says that the rows before the first scored period gave no model.
-var ErrNoRelease = errors.New("the first run released no model")
+// ErrNoRelease is returned when training on the rows before the first scored period produces no
+// release.
+var ErrNoRelease = errors.New("the first run did not release a model")
 
 // Begin imports the periods that are not scored, and trains the first model on them.
 func (p *Player) Begin(ctx context.Context, batches []Batch) (err error) {
@@ -66,7 +67,8 @@ func (p *Player) Begin(ctx context.Context, batches []Batch) (err error) {
 	return nil
 }
 
-// Play scores a period, and then gives the nodes its rows.
+// Play scores the predictions for a period's rows, and then delivers the rows to the nodes: as
+// feedback if feedback is true, and otherwise as imports.
 func (p *Player) Play(ctx context.Context, batch Batch, feedback bool) (*Period, error) {
 	scored := &Period{Name: batch.Name, x: batch.x}
 	var arrived []string

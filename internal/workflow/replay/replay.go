@@ -1,13 +1,14 @@
-// Package replay backtests a recurring job on a file of dated rows, period by period. Each period
-// is scored on the predictions that the nodes serve before its rows reach them. Then the rows
-// arrive, the job runs, and the nodes accept or refuse its release.
+// Package replay implements choir simulate replay, which backtests a recurring job on a file of
+// dated rows, period by period. Each period is scored on the predictions that the nodes serve
+// before they receive its rows. Then the rows arrive, the job runs, and the nodes accept or reject
+// the new release.
 //
 //	file, err := replay.Read(source)
 //	result, err := replay.Run(ctx, file, replay.Config{Job: job})
 //
-// Run plays a whole file. A Player plays one period at a time, on a Fleet of real nodes and
-// coordinators from package federation. On their clock every period lasts a day, however long it is
-// in the file.
+// Run replays a whole file. A Player replays one period at a time on a Fleet of real nodes and
+// coordinators from package federation. On their simulated clock every period lasts one day,
+// whatever its length in the file.
 package replay
 
 import (
@@ -20,23 +21,24 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Day is how far the federation's clock moves for each period, and so the job's every.
+// Day is how far the federation's clock advances for each period. It is also the job's interval
+// between runs.
 const Day = 24 * time.Hour
 
-// Config says how to play a file.
+// Config configures a replay.
 type Config struct {
-	Job      *choirv1.SubmitJobRequest // of a job that AdaptJob has changed
+	Job      *choirv1.SubmitJobRequest // built from a description modified by AdaptJob
 	Encoders map[string][]byte         // files of the job's encoders, by digest
-	// scored rows arrive as feedback on their predictions, instead of as imports
+	// Feedback delivers scored rows as feedback on their predictions instead of as imports.
 	Feedback     bool
 	Coordinators int           // 0 means 1
-	Log          *slog.Logger  // of nodes and coordinators
+	Log          *slog.Logger  // logger for nodes and coordinators; may be nil
 	Progress     func(*Period) // called after each scored period; may be nil
 
-	OnUpload func(node string) // called before a node sends an update, which it delays; may be nil
+	OnUpload func(node string) // called, and waited for, before a node sends an update; may be nil
 }
 
-// Run plays a file. It keeps nothing: the nodes' directories are gone when it returns.
+// Run replays a whole file. It removes the nodes' directories before it returns.
 func Run(ctx context.Context, f *File, c Config) (_ *Result, err error) {
 	p, err := NewPlayer(ctx, f.table.schema, f.nodes, c)
 	if err != nil {
@@ -48,7 +50,8 @@ func Run(ctx context.Context, f *File, c Config) (_ *Result, err error) {
 	}
 	for i := f.first; i < len(f.periods); i++ {
 		scored, err := p.Play(ctx, f.periods[i], c.Feedback)
-		if err == nil && i+1 < len(f.periods) { // no rows would score the last run
+		// skip the run after the last period: no rows remain to score it
+		if err == nil && i+1 < len(f.periods) {
 			scored.Activity, err = p.NextDay(ctx)
 		}
 		if err != nil {

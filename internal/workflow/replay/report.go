@@ -11,20 +11,20 @@ import (
 	"choir.example/internal/present/plot"
 )
 
-// Summary says in a sentence how the rows were played.
+// Summary describes in one line how the rows were replayed.
 func (r *Result) Summary() string {
 	way := "imports"
 	if r.Feedback {
 		way = "feedback"
 	}
 	return fmt.Sprintf(
-		"%s: %s for the first model, then %s in %s (%s from %s, every %s), as %s on %s",
+		"%s: %s to train the first model, then %s in %s (by %s from %s, every %s), delivered as %s to %s",
 		r.Label, format.Count(r.FirstRows, "row"), format.Count(r.Rows, "row"),
 		format.Count(len(r.Periods), "period"), r.Time, r.Periods[0].Name, r.Every, way,
 		format.Count(r.Nodes, "node"))
 }
 
-// BaselineDescription says what the baseline is.
+// BaselineDescription describes what the baseline predicts.
 func (r *Result) BaselineDescription() string {
 	if r.kind == schemas.ID {
 		return "the most popular items so far"
@@ -32,22 +32,24 @@ func (r *Result) BaselineDescription() string {
 	return "the mean of all earlier labels"
 }
 
-// UnscoredNote says how many rows do not count; it is empty if all do.
+// UnscoredNote returns a note on the number of rows that were not scored, or "" if all were scored.
 func (r *Result) UnscoredNote() string {
 	if r.Repeated == 0 {
 		return ""
 	}
-	return fmt.Sprintf("not scored: %s, which only a job with repeats: true offers",
+	return fmt.Sprintf("not scored: %s; only a job with repeats: true recommends items that a "+
+		"customer already has",
 		format.Count(r.Repeated, "repeat purchase"))
 }
 
-// JobSummary says what the job did.
+// JobSummary lists the numbers of releases, runs, trials and rounds.
 func (r *Result) JobSummary() string {
-	return fmt.Sprintf("%s from %s, %s among them, in %s", format.Count(r.Releases, "release"),
+	return fmt.Sprintf("%s from %s (including %s) in %s", format.Count(r.Releases, "release"),
 		format.Count(r.Runs, "run"), format.Count(r.Trials, "trial"), format.Count(r.Rounds, "round"))
 }
 
-// Failures says after which periods the job's run failed, and why; the first few.
+// Failures returns one line for each of the first few periods after which the job's run failed,
+// with the reason.
 func (r *Result) Failures() (lines []string) {
 	const maxShown = 3
 	for _, p := range r.Periods {
@@ -61,8 +63,8 @@ func (r *Result) Failures() (lines []string) {
 	return lines
 }
 
-// CalibrationWarning warns if a private job's served predictions are wrong on average; otherwise it
-// is empty.
+// CalibrationWarning returns a warning if the predictions served for a private job are too high or
+// too low on average, and otherwise "".
 func (r *Result) CalibrationWarning() string {
 	if x, known := r.Served[ratio.key]; known {
 		return metricfmt.Miscalibrated(x)
@@ -70,7 +72,7 @@ func (r *Result) CalibrationWarning() string {
 	return ""
 }
 
-// MetricTitles names the metrics.
+// MetricTitles returns the display names of the metrics.
 func (r *Result) MetricTitles() (titles []string) {
 	for _, f := range r.metrics {
 		titles = append(titles, f.title)
@@ -78,7 +80,8 @@ func (r *Result) MetricTitles() (titles []string) {
 	return titles
 }
 
-// MetricRows returns a line for each source of predictions: its name, and its metrics.
+// MetricRows returns one table row for each source of predictions (served model, first model and
+// baseline), with its name and metrics.
 func (r *Result) MetricRows() (lines [][]string) {
 	for i, of := range r.bySource() {
 		line := []string{sourceNames[i]}
@@ -90,11 +93,12 @@ func (r *Result) MetricRows() (lines [][]string) {
 	return lines
 }
 
-var sourceNames = [3]string{"served", "first model", "trivial answer"}
+var sourceNames = [3]string{"served", "first model", "baseline"}
 
 func (s *Scores) bySource() [3]Metrics { return [3]Metrics{s.Served, s.First, s.Baseline} }
 
-// Formatted returns a metric of each source of predictions, for people.
+// Formatted returns the given metric, formatted for display, for the served model, the first model
+// and the baseline.
 func (s *Scores) Formatted(metric string) (texts []string) {
 	for _, of := range s.bySource() {
 		texts = append(texts, of.format(metric))
@@ -102,7 +106,7 @@ func (s *Scores) Formatted(metric string) (texts []string) {
 	return texts
 }
 
-// format writes a metric, or "-" if it is unknown.
+// format returns a metric formatted for display, or "-" if it is unknown.
 func (f Metrics) format(key string) string {
 	x, known := f[key]
 	if !known {
@@ -116,7 +120,7 @@ var pageText string
 
 var page = plot.MustPage(pageText)
 
-// WriteHTML writes the result as one HTML file that loads nothing.
+// WriteHTML writes the result as a self-contained HTML page.
 func (r *Result) WriteHTML(w io.Writer) error {
 	var charts []plot.Chart
 	for _, f := range r.metrics {
@@ -125,7 +129,8 @@ func (r *Result) WriteHTML(w io.Writer) error {
 	return page.Write(w, map[string]any{"R": r, "Charts": charts})
 }
 
-// chart draws a metric by period. A release is marked at the first period that it could serve.
+// chart plots a metric by period. Each release is marked at the first period in which it could be
+// served.
 func (r *Result) chart(f metric) plot.Chart {
 	c := plot.Chart{Title: f.title + " by period", XLabel: r.axisLabel, Lines: make([]plot.Line, 3),
 		Ticks: plot.Ticks{Name: "new release"}}

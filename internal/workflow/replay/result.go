@@ -2,7 +2,7 @@ package replay
 
 import "choir.example/internal/data/schemas"
 
-// Result is the outcome of a replay. Scripts rely on its JSON form.
+// Result is the outcome of a replay. Scripts depend on its JSON encoding.
 type Result struct {
 	Label        string `json:"label"`
 	Time         string `json:"time"`  // the column that orders the rows
@@ -14,10 +14,10 @@ type Result struct {
 	Seed         uint64 `json:"seed"`
 	Metric       string `json:"metric"` // key of the main metric, such as log_loss
 
-	FirstRows int      `json:"first_rows"` // before the first scored period
-	FirstRun  Activity `json:"first_run"`  // which learnt from them
-	Scores             // of all periods together
-	// sums over the first run and all periods
+	FirstRows int      `json:"first_rows"` // number of rows before the first scored period
+	FirstRun  Activity `json:"first_run"`  // the run that trained on those rows
+	Scores             // scores over all periods
+	// Totals over the first run and all periods.
 	Releases   int `json:"releases"`
 	Runs       int `json:"runs"`
 	Trials     int `json:"trials"`
@@ -26,24 +26,25 @@ type Result struct {
 
 	Periods []*Period `json:"periods"`
 
-	kind      schemas.Kind // of the label
+	kind      schemas.Kind // kind of the label column
 	metrics   []metric
 	axisLabel string
 }
 
-// Period is a period that was scored, with what the job did when its rows had arrived.
+// Period holds the scores of one period, and what the job did after the period's rows arrived.
 type Period struct {
-	Name string `json:"period"` // its beginning
+	Name string `json:"period"` // start of the period
 	Scores
 	Activity
 
 	x float64
 }
 
-// Scores compares three sources of predictions for the same rows.
+// Scores compares the served model, the first model and the baseline on the same rows.
 type Scores struct {
 	Rows int `json:"rows"`
-	// rows that do not count, because a recommender without repeats never offers their item
+	// Repeated is the number of repeat purchases that were not scored, because a recommender
+	// without repeats never recommends such items.
 	Repeated int     `json:"repeated,omitempty"`
 	Served   Metrics `json:"served"`
 	First    Metrics `json:"first_model"`
@@ -52,7 +53,7 @@ type Scores struct {
 	served, first, baseline []rowScore
 }
 
-// ServedValues returns the served prediction of a numeric or boolean label for each row.
+// ServedValues returns the served prediction for each row, for a numeric or boolean label.
 func (s *Scores) ServedValues() (values []float64) {
 	for _, row := range s.served {
 		values = append(values, row.predicted)

@@ -12,45 +12,45 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// prediction is what a model says about one row: a probability, a value, a probability for each of
-// some classes, or items.
+// prediction is a model's prediction for one row: a probability, a value, a probability for each
+// class, or a list of items.
 type prediction struct {
 	values  []float64
 	classes []string
-	items   []string // the best first
+	items   []string // best first
 }
 
 // topK is the number of items in a recommender's prediction.
 const topK = 10
 
-// isScoredOutput reports whether a model output is the one that is scored.
+// isScoredOutput reports whether the named model output is the one that a replay scores.
 func isScoredOutput(output string) bool {
 	return output == "probability" || output == "probabilities" || output == "value" ||
 		output == "items"
 }
 
-// rowScore is a prediction beside its label.
+// rowScore holds the prediction and the label of one row.
 type rowScore struct {
-	predicted float64 // the probability of yes, or the number
-	label     float64 // 1 for yes, 0 for no, or the number
-	logLoss   float64 // only for a boolean or a class
-	rank      int     // of the true item; for a class, 1 or missed
+	predicted float64 // probability of true, or the predicted number
+	label     float64 // 1 for true, 0 for false, or the number
+	logLoss   float64 // only for a boolean or category label
+	rank      int     // rank of the true item; for a category, 1 if correct, else missed
 }
 
-// missed is the rank of a class that was not predicted, or of an item that was not offered.
+// missed is the rank given to a true class that was not predicted, or to a true item that was not
+// recommended.
 const missed = topK + 1
 
-// columns holds the fields of row scores, as package eval takes them.
+// columns holds the fields of rowScores as parallel slices, as package eval expects.
 type columns struct {
 	predicted, labels, logLosses []float64
 	ranks                        []int
 }
 
-// Metrics has the metrics of some predictions by their keys. One that the rows do not give is
-// absent.
+// Metrics maps metric keys to values. A metric that cannot be computed from the rows is absent.
 type Metrics map[string]float64
 
-// metric has the key, title and formula of a metric.
+// metric defines a metric by its key, title and formula.
 type metric struct {
 	key, title string
 	of         func(columns) float64
@@ -62,7 +62,8 @@ var (
 	ratio = metric{eval.MeanRatioKey, eval.MeanRatioTitle,
 		func(c columns) float64 { return eval.Mean(c.predicted) / eval.Mean(c.labels) }}
 
-	// metricsByKind has the metrics for each kind of label. The page lists the first by period.
+	// metricsByKind lists the metrics for each kind of label. The first is the main metric, which
+	// the page tabulates by period.
 	metricsByKind = map[schemas.Kind][]metric{
 		schemas.Boolean:  {logLoss, {"auc", "AUC", ofValues(eval.AUC)}},
 		schemas.Category: {logLoss, {"accuracy", "accuracy", ofRanks(eval.HitRate, 1)}},
@@ -81,27 +82,28 @@ func ofRanks(f func(ranks []int, k int) float64, k int) func(columns) float64 {
 	return func(c columns) float64 { return f(c.ranks, k) }
 }
 
-// scorer scores predictions. It also gives the baseline: the mean of the labels that have arrived,
-// the shares of their classes, or the most popular items.
+// scorer scores predictions. It also computes the baseline from the labels seen so far: their mean,
+// their class frequencies, or the most popular items.
 type scorer struct {
 	kind        schemas.Kind
 	rows, sum   float64
-	counts      map[string]float64 // of classes or items
+	counts      map[string]float64 // occurrences of each class or item
 	classes     []string           // the keys of counts, the most frequent first
-	calibration bool               // the metrics include the mea prediction over the mean label
-	repeats     bool               // a recommender also offers what a customer has
+	calibration bool               // also report the ratio of mean prediction to mean label
+	repeats     bool               // the recommender may recommend items that a customer already has
 }
 
 func newScorer(s *schemas.Schema) (*scorer, error) {
 	kind := s.LabelColumn().Kind
 	if kind == schemas.ID && historyColumn(s) == nil {
-		return nil, usererr.WithHint(fmt.Errorf("label %s holds ids, and has no history", s.Label),
-			"add a column of kind sequence, with of: "+s.Label+" and by: the column of its owner")
+		return nil, usererr.WithHint(fmt.Errorf("label %s contains ids, but the schema has no history "+
+			"column for it", s.Label),
+			"add a column of kind sequence, with of: "+s.Label+" and with by: set to the customer column")
 	}
 	return &scorer{kind: kind, counts: map[string]float64{}}, nil
 }
 
-// reported returns the metrics of the label, and the calibration if it is wanted.
+// reported returns the metrics for the label's kind, plus the calibration ratio if it is enabled.
 func (s *scorer) reported() []metric {
 	if s.calibration {
 		return append(slices.Clip(metricsByKind[s.kind]), ratio)
@@ -118,7 +120,7 @@ func labelValue(label string) float64 {
 	return x
 }
 
-// observe takes labels that have arrived.
+// observe updates the baseline with newly arrived labels.
 func (s *scorer) observe(labels []string) {
 	for _, label := range labels {
 		s.rows++
@@ -154,12 +156,12 @@ func (s *scorer) baseline(q query) (a prediction) {
 	return a
 }
 
-// excludes reports whether a recommender may not offer an item, because the customer has it.
+// excludes reports whether an item must not be recommended because the customer already has it.
 func (s *scorer) excludes(q query, item string) bool {
 	return s.kind == schemas.ID && !s.repeats && q.hasBought(item)
 }
 
-// minProbability bounds the log loss of one row, such as one of a new class.
+// minProbability bounds the log loss of a single row, such as a row with a previously unseen class.
 const minProbability = 1e-6
 
 func (s *scorer) score(label string, a prediction) rowScore {

@@ -4,15 +4,15 @@ import "choir.example/internal/data/schemas"
 
 // table maps the fields of a Row to the columns of a schema.
 type table struct {
-	schema  *schemas.Schema // of the nodes' tables
-	columns []string        // those of the schema that files have
-	label   int             // index in columns
+	schema  *schemas.Schema // schema of the nodes' tables
+	columns []string        // schema columns that appear in files (not derived columns)
+	label   int             // index of the label in columns
 
-	history *schemas.Column // that a recommender reads; nil for other labels
-	owner   int             // index in columns of the customer, if there is a history
+	history *schemas.Column // a recommender's history column; otherwise nil
+	owner   int             // index of the customer in columns, if history is set
 }
 
-// Row has a text for each column of a table, in canonical form. A missing value is empty.
+// Row holds one string for each column of a table, in canonical form. A missing value is "".
 type Row []string
 
 func newTable(s *schemas.Schema) *table {

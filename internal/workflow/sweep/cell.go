@@ -10,8 +10,8 @@ import (
 	"choir.example/simulate"
 )
 
-// Setup is an experiment with the values of one point of a grid. Each of its seeds is a cell; an
-// experiment without seeds has seed 0.
+// Setup is an experiment configured with one combination of the swept values. The sweep runs one
+// cell for each of its seeds; an experiment without seeds uses seed 0.
 type Setup struct {
 	Experiment simulate.Experiment
 	Label      string // the values that differ between setups, such as epochs=2; may be empty
@@ -19,19 +19,19 @@ type Setup struct {
 
 // cell is one run of a sweep.
 type cell struct {
-	experiment simulate.Experiment // with one seed
+	experiment simulate.Experiment // has exactly one seed
 	setup      int                 // index in Config.Setups
-	digest     [sha256.Size]byte   // of the experiment and the fidelity
-	dir        string              // name of its directory in the sweep's
-	inputs     map[string]string   // digests, if matchEarlierRuns has computed them
+	digest     [sha256.Size]byte   // digest of the experiment and the fidelity
+	dir        string              // name of the cell's subdirectory in the sweep directory
+	inputs     map[string]string   // digests of the input files, if matchEarlierRuns computed them
 }
 
 func (c *cell) seed() uint64 { return c.experiment.Seeds[0] }
 
-// MaxCells is the size of the largest sweep. More cells are probably a mistake.
+// MaxCells is the maximum number of cells in a sweep. A larger sweep is probably a mistake.
 const MaxCells = 100_000
 
-// expand lists the cells of the setups.
+// expand returns one cell for each setup and seed.
 func expand(setups []Setup, fidelity simulate.Fidelity) (cells []cell, _ error) {
 	seen := map[[sha256.Size]byte]bool{}
 	for i, s := range setups {
@@ -45,10 +45,9 @@ func expand(setups []Setup, fidelity simulate.Fidelity) (cells []cell, _ error) 
 				return nil, err
 			}
 			if seen[c.digest] {
-				return nil, usererr.Usage(fmt.Sprintf("the sweep has %s %s with seed %d twice",
+				return nil, usererr.Usage(fmt.Sprintf("the sweep contains %s %s with seed %d twice",
 					s.Experiment.Name, s.Label, seed),
-					"remove the value or the seed that is given twice, or a flag that overrides "+
-						"another")
+					"remove the duplicate value or seed, or the flag that overrides another flag")
 			}
 			if len(cells) == MaxCells {
 				return nil, usererr.Usage(fmt.Sprintf("the sweep has more than %d cells", MaxCells),
@@ -61,8 +60,8 @@ func expand(setups []Setup, fidelity simulate.Fidelity) (cells []cell, _ error) 
 	return cells, nil
 }
 
-// newCell makes a cell. The name of its directory has the experiment, the label and the seed, and
-// a digest of all settings.
+// newCell returns the cell for a setup and a seed. Its directory name consists of the experiment
+// name, the label, the seed and a digest of all settings.
 func newCell(s Setup, seed uint64, fidelity simulate.Fidelity) (cell, error) {
 	x := s.Experiment
 	x.Seeds = []uint64{seed}
@@ -100,7 +99,7 @@ type Shard struct{ Index, Count int }
 // Contains reports whether the i-th cell belongs to the shard.
 func (s Shard) Contains(i int) bool { return i%max(s.Count, 1) == s.Index }
 
-// String returns I/N.
+// String formats the shard as Index/Count.
 func (s Shard) String() string { return fmt.Sprintf("%d/%d", s.Index, s.Count) }
 
 func (s Shard) filter(all []cell) (cells []cell) {

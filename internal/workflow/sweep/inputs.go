@@ -20,10 +20,11 @@ import (
 	"choir.example/simulate"
 )
 
-// matchEarlierRuns compares the cells' inputs with those of their earlier runs, and refuses the
-// sweep if any changed. A cell without a directory adopts a run of the same inputs at other paths.
+// matchEarlierRuns compares each cell's input files with those of its earlier run, and returns an
+// error if any have changed. A cell that has no directory yet reuses an earlier run whose inputs
+// differ only in their paths.
 func (s *sweeper) matchEarlierRuns(ctx context.Context, cells []cell) error {
-	entries, _ := os.ReadDir(s.cfg.Dir) // if it cannot be read, each cell reports that
+	entries, _ := os.ReadDir(s.cfg.Dir) // if this fails, each cell reports the error later
 	found := map[string][]string{}      // directories by their name without the digest
 	for _, e := range entries {
 		found[withoutDigest(e.Name())] = append(found[withoutDigest(e.Name())], e.Name())
@@ -64,9 +65,9 @@ func (s *sweeper) matchEarlierRuns(ctx context.Context, cells []cell) error {
 	if len(stale) > shown {
 		stale = append(stale[:shown], "…")
 	}
-	return usererr.WithHint(fmt.Errorf("%s changed since %s ran in %s: %s",
+	return usererr.WithHint(fmt.Errorf("%s changed after %s ran in %s: %s",
 		strings.Join(slices.Compact(changes), ", "), count, s.cfg.Dir, strings.Join(stale, ", ")),
-		"choose another --out, or move the directories of these cells away to run them again")
+		"choose another --out, or move these cells' directories elsewhere to run them again")
 }
 
 // runDir returns the directory of a cell, for reading.
@@ -74,11 +75,11 @@ func (s *sweeper) runDir(name string) *runDir {
 	return &runDir{path: filepath.Join(s.cfg.Dir, name), system: s.cfg.Fidelity == simulate.System}
 }
 
-// withoutDigest cuts the digest from the name of a cell's directory.
+// withoutDigest removes the digest suffix from the name of a cell's directory.
 func withoutDigest(name string) string { return name[:strings.LastIndexByte(name, '_')+1] }
 
-// adoptRelocated gives a cell the first of the directories that has its run, with the same inputs
-// at other paths, and that belongs to no other cell.
+// adoptRelocated assigns c the first of the named directories that holds the same run with its
+// inputs at different paths, and that no other cell uses.
 func (s *sweeper) adoptRelocated(c *cell, names []string, cells []cell) {
 	for _, name := range names {
 		if maps.Equal(s.runDir(name).relocatedInputs(&c.experiment, s.cfg.Fidelity), c.inputs) &&
@@ -89,8 +90,8 @@ func (s *sweeper) adoptRelocated(c *cell, names []string, cells []cell) {
 	}
 }
 
-// recordedInputs returns the digests in the run's result or snapshot. It returns nil if there are
-// none; opening the directory reports damaged files.
+// recordedInputs returns the input digests stored in the run's result or snapshot, or nil if there
+// are none. It ignores damaged files, because openRunDir reports them.
 func (d *runDir) recordedInputs() map[string]string {
 	if r, _ := readResult(d.file(resultFile)); r != nil {
 		return r.Inputs
@@ -112,8 +113,8 @@ func (d *runDir) relocatedInputs(
 		yamlfile.Read(d.file(experimentFile), &earlier) != nil {
 		return nil
 	}
-	// A trainer may read files without a digest from its directory. So a directory that still exists
-	// was not moved, and may be another experiment.
+	// A trainer may read files from its directory that have no recorded digest. If the old
+	// directory still exists, it was not moved, and may hold a different experiment.
 	if earlier.Trainer.Dir != x.Trainer.Dir {
 		if _, err := os.Stat(earlier.Trainer.Dir); !errors.Is(err, fs.ErrNotExist) {
 			return nil
@@ -129,8 +130,8 @@ func (d *runDir) relocatedInputs(
 	return digests
 }
 
-// checkInputs returns an *filedigest.Changed if a finished run read other inputs than there are
-// now.
+// checkInputs returns a *filedigest.Changed if the input files have changed since a finished run
+// read them.
 func (cfg *RunConfig) checkInputs(done *simulate.Result) (err error) {
 	if done.Inputs == nil {
 		return nil
@@ -152,15 +153,15 @@ func (cfg *RunConfig) explainChange(err error) error {
 		return err
 	}
 	return usererr.WithHint(err,
-		fmt.Sprintf("choose another --out, or move %s away to run it again", cfg.Dir))
+		fmt.Sprintf("choose another --out, or move %s elsewhere to run the experiment again", cfg.Dir))
 }
 
 // warnIfUnverified warns if a run reads files, and did not record all their digests.
 func (cfg *RunConfig) warnIfUnverified(r *simulate.Result) {
 	x := &cfg.Experiment
 	if r.Inputs == nil && len(filedigest.Paths(x, nil)) > 0 {
-		cfg.notef("%s: the inputs are unverified: the run has no digests of its files, "+
-			"so changes to them go unnoticed", x.Name)
+		cfg.notef("%s: the inputs are unverified: the run recorded no digests of its input files, so "+
+			"changes to them cannot be detected", x.Name)
 	} else if cfg.Dir != "" && filedigest.LacksSource(x.Trainer.Command, r.Inputs) {
 		cfg.notef("%s: %s", x.Name, filedigest.NoSourceWarning)
 	}

@@ -19,7 +19,8 @@ import (
 	"choir.example/simulate/report"
 )
 
-// ReadRuns reads the finished runs below the directories and returns the paths of the others.
+// ReadRuns reads all finished runs under the given directories. It also returns the paths of
+// unfinished runs.
 func ReadRuns(dirs []string) (runs []report.Run, unfinished []string, err error) {
 	seen := map[string]bool{}
 	for _, root := range dirs {
@@ -38,7 +39,7 @@ func ReadRuns(dirs []string) (runs []report.Run, unfinished []string, err error)
 			return err
 		})
 		if _, missing := os.Stat(root); errors.Is(missing, fs.ErrNotExist) {
-			return nil, nil, fmt.Errorf("there is no directory %s", root)
+			return nil, nil, fmt.Errorf("directory %s does not exist", root)
 		}
 		if err != nil {
 			return nil, nil, err
@@ -47,7 +48,7 @@ func ReadRuns(dirs []string) (runs []report.Run, unfinished []string, err error)
 	return runs, unfinished, nil
 }
 
-// readRun reads a run; nil if it is not finished.
+// readRun reads the run in dir. It returns nil if the run is unfinished.
 func readRun(dir string) (*report.Run, error) {
 	d := runDir{path: dir}
 	r, err := readResult(d.file(resultFile))
@@ -57,7 +58,8 @@ func readRun(dir string) (*report.Run, error) {
 	run, err := d.readReportRun(r)
 	if err != nil {
 		return nil, usererr.WithHint(err,
-			fmt.Sprintf("it was changed or damaged: remove %s and run it again, or move it away", dir))
+			fmt.Sprintf("the run's files were modified or damaged; remove %s and run the experiment "+
+				"again, or move the directory elsewhere", dir))
 	}
 	return run, nil
 }
@@ -80,7 +82,8 @@ func (d *runDir) readReportRun(r *simulate.Result) (*report.Run, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", d.file(partitionFile), err)
 	}
-	x = *withClipping(x, mechanism.PlainClipping) // today's directories name theirs
+	// only older versions, which used plain clipping, omit it
+	x = *withClipping(x, mechanism.PlainClipping)
 	return &report.Run{Experiment: x, Result: r, Points: points, Picture: picture}, nil
 }
 
@@ -90,7 +93,7 @@ type ReportFiles struct {
 	Figures     []string
 }
 
-// WriteReport writes the page, the table and the figures of a report into a directory.
+// WriteReport writes a report's HTML page, CSV table and SVG charts into a directory.
 func WriteReport(dir string, r *report.Report) (f ReportFiles, err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return f, err
@@ -107,7 +110,7 @@ func WriteReport(dir string, r *report.Report) (f ReportFiles, err error) {
 		return path
 	}
 	f.Page, f.Table = write(pageFile, page.Bytes()), write("results.csv", table.Bytes())
-	taken := map[string]bool{} // labels that differ may give the same file name
+	taken := map[string]bool{} // different labels may map to the same file name
 	for _, figure := range slices.Concat(r.Figures(), r.Grids(), r.Partitions()) {
 		name := figure.File
 		for n := 2; taken[name]; n++ {
@@ -119,12 +122,12 @@ func WriteReport(dir string, r *report.Report) (f ReportFiles, err error) {
 	return f, err
 }
 
-// WriteTempPage writes the page of a run without a directory to a temporary file, and puts its
-// path into the result.
+// WriteTempPage writes the HTML page of a run that has no directory to a temporary file, and stores
+// the file's path in run.Result.Report.
 func WriteTempPage(run report.Run) error {
 	f, err := os.CreateTemp("", "choir-simulate-*.html")
 	if err != nil {
-		return fmt.Errorf("make a temporary file for the page: %w", err)
+		return fmt.Errorf("create a temporary file for the report: %w", err)
 	}
 	run.Result.Report = f.Name()
 	var page bytes.Buffer

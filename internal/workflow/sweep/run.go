@@ -15,23 +15,24 @@ import (
 
 // RunConfig describes one run: an experiment with one seed, with or without a directory.
 type RunConfig struct {
-	Experiment simulate.Experiment // the first seed is the run's
+	Experiment simulate.Experiment // the run uses its first seed
 	Fidelity   simulate.Fidelity
-	Workers    int             // 0 means one for each core
+	Workers    int             // 0 means one per core
 	Loader     *dataset.Loader // required
-	Version    string          // of this program; the result records it
-	Dir        string          // empty if no files are kept
-	Resume     bool            // whether to continue a run in Dir
-	// If PackModel is set, Dir gets the model. It adds what predictions need to the model's file.
+	Version    string          // version of choir, recorded in the result
+	Dir        string          // output directory; empty to keep no files
+	Resume     bool            // continue an existing run in Dir
+	// If PackModel is set, the final model is saved in Dir. PackModel receives the model file and
+	// adds whatever is needed to make predictions with it.
 	PackModel func(file []byte) ([]byte, error)
 
 	// The callbacks may be nil.
-	Note  func(text string) // a remark or warning for the user, in one line
-	Stage func(name string) // each stage before the first round
-	// Opened gets the experiment as Dir has it, which may keep an older default, and the rounds
-	// that the run continues from.
+	Note  func(text string) // receives one-line notes and warnings for the user
+	Stage func(name string) // called for each stage before the first round
+	// Opened receives the experiment as stored in Dir, which may use an older default, and the
+	// rounds restored from an earlier run.
 	Opened   func(x simulate.Experiment, restored []simulate.Point)
-	Progress func(first int, p simulate.Point) // first is the first round of this call
+	Progress func(first int, p simulate.Point) // first is the round at which this call started
 
 	inputs map[string]string // digests of the current inputs; nil if they are not known yet
 }
@@ -39,10 +40,11 @@ type RunConfig struct {
 // RunResult is the outcome of one run.
 type RunResult struct {
 	report.Run
-	Skipped bool // the run had finished before; Points and Picture are then empty
+	Skipped bool // the run was already finished; Points and Picture are empty
 }
 
-// RunOne runs an experiment, or the rest of it. If it diverged, there are a result and an error.
+// RunOne runs or resumes an experiment. If training diverges, it returns both a result and an
+// error.
 func RunOne(ctx context.Context, cfg RunConfig) (*RunResult, error) {
 	sim := simulate.RunConfig{Seed: cfg.Experiment.Seeds[0], Fidelity: cfg.Fidelity,
 		Workers: cfg.Workers, Loader: cfg.Loader, Stage: cfg.Stage}
@@ -57,11 +59,11 @@ func RunOne(ctx context.Context, cfg RunConfig) (*RunResult, error) {
 	defer d.unlock()
 	name := cfg.Experiment.Name
 	if cfg.Experiment.Privacy.Clipping != clipping {
-		cfg.notef("%s: the run in %s keeps the plain clipping that it began with", name, cfg.Dir)
+		cfg.notef("%s: the run in %s started with plain clipping and keeps using it", name, cfg.Dir)
 	}
 	if d.noLocks {
-		cfg.notef("%s: the file system of %s has no locks: make sure that no second process uses "+
-			"this run", name, cfg.Dir)
+		cfg.notef("%s: the file system of %s does not support locks; make sure that no other process "+
+			"uses this run", name, cfg.Dir)
 	}
 	if d.resumed {
 		cfg.notef("%s: %s", name, d.describeResume(start, Rounds(&cfg.Experiment)))
@@ -100,19 +102,19 @@ func (cfg *RunConfig) train(
 		}
 	}
 	r, err := simulate.Run(ctx, cfg.Experiment, sim)
-	if r == nil && cfg.Dir != "" { // it was refused before its next round
+	if r == nil && cfg.Dir != "" { // the run was rejected before it trained a round
 		err = errors.Join(cfg.explainChange(err), d.abandon())
 	}
 	if errors.Is(err, federation.ErrFederation) && cfg.Dir != "" {
 		err = usererr.WithHint(err,
-			fmt.Sprintf("remove %s; the run then starts again and gives the same result",
+			fmt.Sprintf("remove %s; the run then restarts from the beginning and gives the same result",
 				d.file(FederationDir)))
 	}
 	if err != nil && (r == nil || r.Diverged == "") {
 		return nil, err
 	}
 	cfg.warnIfUnverified(r)
-	r.Version = cfg.Version // only the command knows the name that the linker gave a release
+	r.Version = cfg.Version // set here because only the command knows the linked-in version
 	run := report.Run{Experiment: cfg.Experiment, Result: r, Points: d.points}
 	picture, pictureErr := simulate.Picture(cfg.Experiment,
 		simulate.RunConfig{Seed: sim.Seed, Loader: cfg.Loader})
@@ -150,5 +152,5 @@ func (cfg *RunConfig) notef(format string, args ...any) {
 	}
 }
 
-// Rounds is the largest number of rounds that an experiment has.
+// Rounds returns the maximum number of rounds of an experiment.
 func Rounds(x *simulate.Experiment) int { return cmp.Or(x.Rounds, simulate.DefaultRounds) }

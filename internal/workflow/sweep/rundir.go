@@ -21,22 +21,24 @@ import (
 	"choir.example/simulate/report"
 )
 
-// runDir is the directory of one run. It has the experiment, the rounds and, at the end, the
-// result and a page. Until then it has a snapshot, from which --resume continues, and with fidelity
-// system the coordinators and nodes. Files are replaced as a whole.
+// runDir is the directory of one run. It holds the experiment and the per-round results, and
+// finally the result and an HTML page. While the run is unfinished, it also holds a snapshot for
+// --resume and, with fidelity system, the data of the coordinators and nodes. Files are replaced
+// atomically.
 type runDir struct {
 	path         string
-	system       bool // the run's fidelity
-	resumed      bool // the run was started before
+	system       bool // the run's fidelity is system
+	resumed      bool // the directory holds an earlier, unfinished run
 	points       []simulate.Point
 	lastSnapshot time.Time     // time of the last snapshot, or of the start
-	snapshotCost time.Duration // time that writing the snapshot took
+	snapshotCost time.Duration // how long the last snapshot took to write
 	unlock       func()
-	noLocks      bool // the file system has no locks
+	noLocks      bool // the file system does not support locks
 }
 
-// openRunDir starts a run in a directory, or continues the one in it. start is its last snapshot
-// and done its result; each may be nil. x has only the run's seed.
+// openRunDir starts a run in a directory, or resumes the run in it. It returns the run's last
+// snapshot in start and, if the run has finished, its result in done; either may be nil. x must
+// have exactly one seed.
 func openRunDir(
 	path string, x *simulate.Experiment, fidelity simulate.Fidelity, resume bool,
 ) (d *runDir, start *simulate.Snapshot, done *simulate.Result, err error) {
@@ -44,7 +46,8 @@ func openRunDir(
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	earlier, _ := experimentText(withoutPersonal(*x), fidelity) // it has fewer keys
+	// as an older version would have written it
+	earlier, _ := experimentText(withoutPersonal(*x), fidelity)
 	d = &runDir{path: path, system: fidelity == simulate.System, lastSnapshot: time.Now(),
 		unlock: func() {}}
 	have, err := os.ReadFile(d.file(experimentFile))
@@ -56,11 +59,12 @@ func openRunDir(
 	case !resume:
 		return nil, nil, nil, d.errHasRun()
 	case bytes.Equal(have, want):
-	case bytes.Equal(have, earlier): // its program knew only plain clipping
+	case bytes.Equal(have, earlier): // written by a version that had only plain clipping
 		*x = *withClipping(*x, mechanism.PlainClipping)
-	case d.relocatedInputs(x, fidelity) != nil: // the run compares their content
+	case d.relocatedInputs(x, fidelity) != nil: // only paths differ; the run checks the contents later
 	default:
-		return nil, nil, nil, usererr.WithHint(fmt.Errorf("%s contains another run", path),
+		return nil, nil, nil, usererr.WithHint(fmt.Errorf("%s contains a run of a different experiment",
+			path),
 			fmt.Sprintf("compare %s with your experiment, or choose another directory",
 				d.file(experimentFile)))
 	}
@@ -80,7 +84,7 @@ func openRunDir(
 	return d, start, nil, err
 }
 
-// The files of a run.
+// Names of the files in a run's directory.
 const (
 	experimentFile = "experiment.yaml"
 	snapshotFile   = "snapshot"
@@ -100,16 +104,16 @@ func (d *runDir) errHasRun() error {
 		"add --resume to continue it, or choose another directory")
 }
 
-// Unfinished reports whether a directory has an unfinished run.
+// Unfinished reports whether a directory contains an unfinished run.
 func Unfinished(path string) bool {
 	_, err := os.Stat(filepath.Join(path, resultFile))
 	return hasRun(path) && err != nil
 }
 
-// RunID distinguishes the run in a directory from all others, also from an earlier one in the same
-// place. It is empty if there is no run.
+// RunID returns an id that distinguishes the run in dir from all other runs, including earlier runs
+// in the same directory. It returns "" if there is no run.
 func RunID(dir string) string {
-	path, _ := filepath.Abs(filepath.Join(dir, experimentFile)) // Stat then fails
+	path, _ := filepath.Abs(filepath.Join(dir, experimentFile)) // if this fails, so does Stat
 	info, err := os.Stat(path)
 	if dir == "" || err != nil {
 		return ""
@@ -117,14 +121,14 @@ func RunID(dir string) string {
 	return fmt.Sprint(path, " ", info.ModTime().UnixNano())
 }
 
-// hasRun reports whether a directory has a run.
+// hasRun reports whether a directory contains a run.
 func hasRun(path string) bool {
 	_, err := os.Stat(filepath.Join(path, experimentFile))
 	return err == nil
 }
 
-// experimentText writes the settings of a run: the experiment with the run's seed, and the fidelity
-// in a comment.
+// experimentText encodes the settings of a run as YAML: the experiment with the run's seed,
+// preceded by a comment with the fidelity.
 func experimentText(x *simulate.Experiment, fidelity simulate.Fidelity) ([]byte, error) {
 	text, err := yamlfile.Encode(*x)
 	return append(fidelityLine(fidelity), text...), err
@@ -134,8 +138,8 @@ func fidelityLine(fidelity simulate.Fidelity) []byte {
 	return fmt.Appendf(nil, "# run with --fidelity %s\n", fidelity)
 }
 
-// withoutPersonal leaves out personalise: true, which changes no round. So the directories of
-// programs without that default stay those of their runs.
+// withoutPersonal returns x without personalise: true, which does not affect any round. This keeps
+// run directories valid that were written before it became the default.
 func withoutPersonal(x simulate.Experiment) *simulate.Experiment {
 	if x.Personalise != nil && *x.Personalise {
 		x.Personalise = nil
@@ -143,7 +147,8 @@ func withoutPersonal(x simulate.Experiment) *simulate.Experiment {
 	return &x
 }
 
-// withClipping names the clipping of a private experiment that leaves it to the default.
+// withClipping returns x with privacy.clipping set to clipping, if x is a private experiment that
+// does not specify it.
 func withClipping(x simulate.Experiment, clipping string) *simulate.Experiment {
 	if x.Privacy.Clipping == "" && mechanism.Calibrates(x.Privacy) {
 		x.Privacy.Clipping = clipping
@@ -153,7 +158,7 @@ func withClipping(x simulate.Experiment, clipping string) *simulate.Experiment {
 
 func (d *runDir) file(name string) string { return filepath.Join(d.path, name) }
 
-// create makes the directory of a new run.
+// create creates and locks the directory of a new run.
 func (d *runDir) create(experiment []byte) error {
 	if entries, err := os.ReadDir(d.path); err == nil &&
 		slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != lockFile }) {
@@ -167,7 +172,8 @@ func (d *runDir) create(experiment []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, statErr := os.Stat(d.file(experimentFile)); statErr == nil { // another process was faster
+	// another process created the run first
+	if _, statErr := os.Stat(d.file(experimentFile)); statErr == nil {
 		err = d.errHasRun()
 	} else {
 		err = d.write(experimentFile, experiment)
@@ -178,20 +184,21 @@ func (d *runDir) create(experiment []byte) error {
 	return err
 }
 
-// lock keeps other processes out until unlock, and removes temporary files of a killed process.
+// lock locks the directory against other processes until d.unlock is called. It removes temporary
+// files left by a killed process.
 func (d *runDir) lock() error {
 	return d.handleLock(lockdir.Lock(d.file(lockFile)))
 }
 
-// handleLock handles the result of an attempt to lock. Network file systems may have no locks; each
-// machine of a sweep has its own cells, so that is no error.
+// handleLock handles the result of a lock attempt. Network file systems may not support locks. That
+// is not an error, because each machine of a sweep runs different cells.
 func (d *runDir) handleLock(unlock func(), err error) error {
 	if errors.Is(err, lockdir.ErrUnsupported) {
 		unlock, err, d.noLocks = func() {}, nil, true
 	}
 	if errors.Is(err, lockdir.ErrLocked) {
-		return usererr.WithHint(fmt.Errorf("the run in %s is still running: %w", d.path, err),
-			"wait for it, stop it, or choose another directory")
+		return usererr.WithHint(fmt.Errorf("the run in %s is still in progress: %w", d.path, err),
+			"wait for the run to finish, stop it, or choose another directory")
 	}
 	if err != nil {
 		return err
@@ -209,7 +216,7 @@ func (d *runDir) handleLock(unlock func(), err error) error {
 	return nil
 }
 
-// abandon removes the directory of a run that was refused before its first round.
+// abandon removes the directory of a run that was rejected before its first round.
 func (d *runDir) abandon() error {
 	if d.resumed {
 		return nil
@@ -217,11 +224,11 @@ func (d *runDir) abandon() error {
 	if err := d.remove(experimentFile, lockFile); err != nil {
 		return err
 	}
-	d.unlock() // on Windows an open file may keep its directory
+	d.unlock() // on Windows an open file can block removal of its directory
 	return os.Remove(d.path)
 }
 
-// remove removes the files that exist.
+// remove removes the named files, ignoring any that do not exist.
 func (d *runDir) remove(names ...string) error {
 	for _, name := range names {
 		if err := os.Remove(d.file(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -272,7 +279,7 @@ func (d *runDir) cleanUp() error {
 	return d.remove(snapshotFile, lockFile)
 }
 
-// resumeCleanUp finishes the clean-up of a run that was killed during clear.
+// resumeCleanUp completes the clean-up of a run that was killed during cleanUp.
 func (d *runDir) resumeCleanUp() error {
 	if _, err := os.Stat(d.file(lockFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -283,12 +290,12 @@ func (d *runDir) resumeCleanUp() error {
 	return d.cleanUp()
 }
 
-// write writes a file that everybody may read.
+// write writes a world-readable file in the run's directory.
 func (d *runDir) write(name string, body []byte) error {
 	return writePublicFile(d.file(name), body)
 }
 
-// writePublicFile writes a whole file that everybody may read.
+// writePublicFile atomically writes a world-readable file.
 func writePublicFile(path string, body []byte) error {
 	if err := seal.WriteFile(path, body); err != nil {
 		return err
@@ -296,7 +303,7 @@ func writePublicFile(path string, body []byte) error {
 	return os.Chmod(path, 0o644)
 }
 
-// readResult reads a result; nil if there is none.
+// readResult reads a result file. It returns nil if the file does not exist.
 func readResult(path string) (*simulate.Result, error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -308,11 +315,11 @@ func readResult(path string) (*simulate.Result, error) {
 	r := &simulate.Result{}
 	err = json.Unmarshal(b, r)
 	if err == nil && r.Name == "" {
-		err = errors.New("it contains no result")
+		err = errors.New("the file contains no result")
 	}
 	if err != nil {
 		return nil, usererr.WithHint(fmt.Errorf("%s: %w", path, err),
-			"it was changed, or choir did not write it: remove it and run with --resume")
+			"the file was modified or not written by choir; remove it and run again with --resume")
 	}
 	return r, nil
 }

@@ -13,35 +13,36 @@ import (
 	"choir.example/simulate"
 )
 
-// A snapshot is written at most every minSnapshotInterval, and so rarely that writing takes at most
-// 1/snapshotCostFactor of the time.
+// A snapshot is written at most once per minSnapshotInterval, and rarely enough that writing takes
+// at most 1/snapshotCostFactor of the running time.
 const (
 	minSnapshotInterval = 250 * time.Millisecond
 	snapshotCostFactor  = 50
 )
 
-// describeResume says from where a run continues.
+// describeResume returns a note on where a resumed run continues.
 func (d *runDir) describeResume(start *simulate.Snapshot, rounds int) string {
 	switch {
 	case start != nil:
-		return fmt.Sprintf("continues after round %d of %d", start.Round, rounds)
+		return fmt.Sprintf("resuming after round %d of %d", start.Round, rounds)
 	case d.system && simulate.Founded(d.file(FederationDir)):
-		return "continues with its coordinators and nodes"
+		return "resuming with the existing coordinators and nodes"
 	case d.system:
-		return "there are no coordinators and nodes yet, so it starts again"
+		return "no coordinators or nodes were created yet; restarting from the beginning"
 	}
-	return "there is no snapshot yet, so it starts again"
+	return "no snapshot was saved yet; restarting from the beginning"
 }
 
-// readSnapshot reads the snapshot; nil if there is none. With fidelity system, a snapshot is
-// useless without the coordinators and nodes.
+// readSnapshot reads the snapshot, or returns nil if there is none. With fidelity system, it also
+// returns nil if the data of the coordinators and nodes is missing, because the snapshot is useless
+// without it.
 func (d *runDir) readSnapshot() (*simulate.Snapshot, error) {
 	if d.system && !simulate.Founded(d.file(FederationDir)) {
 		return nil, nil
 	}
 	f, err := os.Open(d.file(snapshotFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil // stopped before the first one
+		return nil, nil // the run stopped before its first snapshot
 	}
 	if err != nil {
 		return nil, err
@@ -55,7 +56,8 @@ func (d *runDir) readSnapshot() (*simulate.Snapshot, error) {
 }
 
 func (d *runDir) restartHint() string {
-	return fmt.Sprintf("remove %s and %s; the run then starts again and gives the same result",
+	return fmt.Sprintf("remove %s and %s; the run then restarts from the beginning and gives the "+
+		"same result",
 		d.file(snapshotFile), d.file(roundsFile))
 }
 
@@ -82,7 +84,7 @@ func (d *runDir) saveSnapshotIfDue(s *simulate.Snapshot) error {
 	if now.Sub(d.lastSnapshot) < max(minSnapshotInterval, snapshotCostFactor*d.snapshotCost) {
 		return nil
 	}
-	if err := d.writeRounds(); err != nil { // first, because a snapshot needs the rounds before it
+	if err := d.writeRounds(); err != nil { // write these first: restoring a snapshot needs its rounds
 		return err
 	}
 	if err := d.writeSnapshot(s); err != nil {
@@ -93,14 +95,14 @@ func (d *runDir) saveSnapshotIfDue(s *simulate.Snapshot) error {
 	return nil
 }
 
-// writeSnapshot replaces the snapshot when the new one is complete. It does not hold it in memory,
-// because a snapshot may be as large as the memory of all nodes.
+// writeSnapshot atomically replaces the snapshot file. It streams the snapshot instead of buffering
+// it, because a snapshot may be as large as the state of all nodes.
 func (d *runDir) writeSnapshot(s *simulate.Snapshot) error {
 	f, err := os.CreateTemp(d.path, "."+snapshotFile+"-*")
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // nothing to remove once it is renamed
+	defer os.Remove(f.Name()) // no effect after a successful rename
 	w := bufio.NewWriterSize(f, 1<<20)
 	_, err = s.WriteTo(w)
 	if err == nil {

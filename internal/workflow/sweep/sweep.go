@@ -1,7 +1,8 @@
-// Package sweep runs simulated experiments, keeps each run in a directory of its own, and resumes
-// runs that were stopped.
+// Package sweep runs the experiments of choir simulate. It stores each run in its own directory and
+// resumes interrupted runs.
 //
-// Run runs a sweep: several setups, each with several seeds. One setup with one seed is a cell.
+// Run runs a sweep: several setups, each with several seeds. One setup with one seed is called a
+// cell.
 //
 //	r, err := sweep.Run(ctx, sweep.Config{Setups: setups, Dir: "rates", Loader: loader})
 //
@@ -25,16 +26,16 @@ import (
 
 // Config describes a sweep.
 type Config struct {
-	Setups   []Setup // in the same order on every machine
-	Shard    Shard   // the cells to run here
-	Dir      string  // gets a directory for each cell, and the report
+	Setups   []Setup // must be in the same order on every machine
+	Shard    Shard   // the cells to run on this machine
+	Dir      string  // output directory for the cells and the report
 	Fidelity simulate.Fidelity
-	Parallel int             // cells at a time; 0 means one for each core
-	Version  string          // of this program; results record it
+	Parallel int             // number of concurrent cells; 0 means one per core
+	Version  string          // version of choir, recorded in the results
 	Loader   *dataset.Loader // required
 
 	// The callbacks may be nil. They are called in this order, and never concurrently.
-	Planned  func(cells, total int) // the shard has cells of the sweep's total
+	Planned  func(cells, total int) // numbers of cells in the shard and in the whole sweep
 	Checked  func(rejected []Failure)
 	Progress func(Progress)
 }
@@ -43,38 +44,39 @@ type Config struct {
 type Progress struct {
 	Cells, FinishedCells   int // failed cells count as finished
 	Rounds, FinishedRounds int
-	// finished rounds that took no time: from an earlier sweep, or after a target was reached
+	// SkippedRounds counts the finished rounds that did not need to run, because an earlier sweep
+	// ran them or a run reached its target early.
 	SkippedRounds int
 }
 
 // Result is the outcome of a sweep's shard.
 type Result struct {
-	Cells, Total int          // in the shard, and in the whole sweep
-	Runs         []report.Run // finished, including those that diverged
+	Cells, Total int          // numbers of cells in the shard and in the whole sweep
+	Runs         []report.Run // finished runs, including those that diverged
 	Rejected     []Failure    // cells with invalid settings, which did not start
 	Failed       []Failure    // cells that failed or diverged
-	Skipped      int          // cells that were finished before
-	OtherVersion int          // those of them that another version of choir finished
+	Skipped      int          // cells that were already finished
+	OtherVersion int          // skipped cells that another version of choir ran
 	Report       *report.Report
-	Page         string // path of the report's page; empty without runs
+	Page         string // path of the HTML report; empty if there are no runs
 }
 
-// Failure says why a cell has no usable result.
+// Failure describes why a cell has no usable result.
 type Failure struct {
-	Cell  string // name of its directory
+	Cell  string // name of the cell's directory
 	Setup int    // index in Config.Setups
 	Err   error
 }
 
-// Run runs the unfinished cells of the shard and writes the report. A failed cell does not stop the
-// others, and is no error of the sweep. If ctx ends or the report cannot be written, Run returns
-// the error together with the result so far.
+// Run runs the unfinished cells of the shard and writes the report. A failed cell does not stop
+// other cells; it is listed in the Result and not returned as an error. If ctx is cancelled or the
+// report cannot be written, Run returns the error together with the partial result.
 func Run(ctx context.Context, cfg Config) (*Result, error) {
 	all, err := expand(cfg.Setups, cfg.Fidelity)
 	if err != nil {
 		return nil, err
 	}
-	if hasRun(cfg.Dir) { // the sweep's report would replace that of the run
+	if hasRun(cfg.Dir) { // the sweep's report would overwrite that run's report
 		return nil, usererr.WithHint(fmt.Errorf("%s already contains a run", cfg.Dir),
 			"choose a directory that is empty or does not exist")
 	}
@@ -117,7 +119,7 @@ type sweeper struct {
 // counts the rounds of the rest. It checks the first seed of each setup, and the others only if the
 // first is invalid. Cells that were started before are not checked again.
 func (s *sweeper) check(ctx context.Context, cells []cell) (valid []cell) {
-	validSetup := -1 // the last one that passed
+	validSetup := -1 // index of the last setup that passed the check
 	for _, c := range cells {
 		if c.setup == validSetup || ctx.Err() != nil || hasRun(filepath.Join(s.cfg.Dir, c.dir)) {
 			valid = append(valid, c)
@@ -134,16 +136,16 @@ func (s *sweeper) check(ctx context.Context, cells []cell) (valid []cell) {
 	}
 	for i := range valid {
 		x := &valid[i].experiment
-		// after an error x stays as it is, and its run reports the error
+		// On error x is unchanged, and its run reports the error later.
 		*x, _ = simulate.Resolve(*x, simulate.RunConfig{Seed: x.Seeds[0], Loader: s.cfg.Loader})
 		s.progress.Rounds += Rounds(x)
 	}
 	return valid
 }
 
-// runCells runs the cells until all have finished or ctx ends. By default it runs one cell for each
-// core, because parts of a small model's round use only one core. If there are fewer cells, each
-// gets several cores.
+// runCells runs the cells until all have finished or ctx is cancelled. By default it runs one cell
+// per core, because parts of a small model's round are single-threaded. If there are fewer cells
+// than cores, each cell gets several cores.
 func (s *sweeper) runCells(ctx context.Context, cells []cell) {
 	cores, parallel := runtime.GOMAXPROCS(0), s.cfg.Parallel
 	if parallel == 0 {
@@ -162,7 +164,7 @@ func (s *sweeper) runCells(ctx context.Context, cells []cell) {
 	_ = g.Wait() // a failed cell does not stop the others
 }
 
-// runCell runs a cell, or the rest of it.
+// runCell runs or resumes a cell.
 func (s *sweeper) runCell(ctx context.Context, c cell, workers int) {
 	dir, lastRound := filepath.Join(s.cfg.Dir, c.dir), 0
 	r, err := RunOne(ctx, RunConfig{
@@ -202,7 +204,7 @@ func (s *sweeper) runCell(ctx context.Context, c cell, workers int) {
 	}
 }
 
-// addRounds adds finished rounds to the progress. skipped is how many of them took no time.
+// addRounds adds finished rounds to the progress. skipped is how many of them did not need to run.
 func (s *sweeper) addRounds(rounds, skipped int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

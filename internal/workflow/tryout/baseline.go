@@ -7,8 +7,9 @@ import (
 	"choir.example/internal/eval"
 )
 
-// baselineScores measures the prediction that needs no model, on each node. For series it is their
-// recent means. Otherwise it ignores the row, and follows from the node's own older rows.
+// baselineScores evaluates the baseline, a prediction that needs no model, on each node's test
+// rows. For time series it is the recent mean of each series. Otherwise it is a constant computed
+// from the node's own training and validation rows.
 func (s scorer) baselineScores(f *fleet) (perNode []scores) {
 	var histories [][]float64
 	if f.series != nil {
@@ -33,8 +34,8 @@ func (f *fleet) trainVal() (all []*record) {
 	return all
 }
 
-// recentMeans predicts the test rows of a node. A series without older rows gets another
-// prediction.
+// recentMeans returns a predictor for a node's test rows that predicts the recent mean of each
+// row's series. It falls back to other for a series that has no earlier rows.
 func (s scorer) recentMeans(
 	n *node, histories [][]float64, window int, other rowPredictor,
 ) rowPredictor {
@@ -49,7 +50,8 @@ func (s scorer) recentMeans(
 	}
 }
 
-// encodeLabel returns the outputs that stand for a value of a numeric label. like is any row.
+// encodeLabel returns the model outputs that encode a value of a numeric label. like is any valid
+// row, used as a template.
 func (s scorer) encodeLabel(like schemas.Row, value float64) []float32 {
 	row, y := slices.Clone(like), make([]float32, 1)
 	row[s.data.Schema.LabelPlace()] = value
@@ -57,8 +59,8 @@ func (s scorer) encodeLabel(like schemas.Row, value float64) []float32 {
 	return slices.Repeat(y, s.outputs)
 }
 
-// constant returns the best prediction that ignores the row: the mean of a number, or else the
-// share of each class or item among some records.
+// constant returns the best predictor that ignores its input. It predicts the records' mean for a
+// numeric label, and otherwise the frequency of each class or item.
 func (s scorer) constant(records []*record) rowPredictor {
 	var baseline eval.Baseline
 	kind, label := s.data.LabelKind(), s.data.Schema.LabelPlace()
@@ -75,7 +77,7 @@ func (s scorer) constant(records []*record) rowPredictor {
 	case schemas.Boolean:
 		one = baseline.Logits(1)
 	default:
-		// Ranks count ties against an item, so equally popular ones get an order.
+		// Tied items all get the worst rank, so break ties between equally popular items.
 		for i := range baseline.Counts {
 			baseline.Counts[i] -= .25 * float64(i) / float64(s.outputs)
 		}
@@ -88,15 +90,15 @@ func (s scorer) constant(records []*record) rowPredictor {
 	}
 }
 
-// BaselineDescription describes the baseline.
+// BaselineDescription describes what the baseline predicts.
 func (r *Result) BaselineDescription() string {
 	switch {
 	case r.Series != nil:
-		return "each series' recent mean"
+		return "the recent mean of each series"
 	case r.Metric == "rmse":
-		return "always the mean"
+		return "always predict the mean"
 	case r.Metric == "ndcg@10":
-		return "the most popular items"
+		return "recommend the most popular items"
 	}
-	return "always the commonest class"
+	return "always predict the most common class"
 }

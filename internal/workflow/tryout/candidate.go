@@ -10,14 +10,14 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// candidate is a model to try.
+// candidate is a kind of model to train and compare.
 type candidate struct {
 	name string
-	job  job.Description // the keys that it names
-	yaml string          // the same keys, as lines of a job file
+	job  job.Description // default job settings, plus those that select this model
+	yaml string          // the non-default settings, as lines of a job file
 }
 
-// candidates returns the models that suit a data set, the default one first.
+// candidates returns the models that suit a data set, starting with the default model.
 func candidates(d *dataset.Dataset) []candidate {
 	if d.LabelKind() == schemas.ID {
 		return recommenders(d)
@@ -31,12 +31,13 @@ func candidates(d *dataset.Dataset) []candidate {
 	return all
 }
 
-// treesCanSplit reports whether trees can read a column.
+// treesCanSplit reports whether trees can use the column as a feature.
 func treesCanSplit(c schemas.Column) bool {
 	return c.Kind == schemas.Numeric || c.Kind == schemas.Category || c.Kind == schemas.Boolean
 }
 
-// recommenders returns the kinds of recommenders. They offer items again if customers buy so.
+// recommenders returns the candidate recommenders. They may recommend items that a customer already
+// has if at least a tenth of the validation rows are repeat purchases.
 func recommenders(d *dataset.Dataset) (all []candidate) {
 	repeats := 0
 	for i, has := range d.ValidationHas {
@@ -56,14 +57,15 @@ func recommenders(d *dataset.Dataset) (all []candidate) {
 }
 
 // JobFile returns the YAML of a job that trains the model on real nodes once a day. name is the
-// job's name, and schema the path of the schema relative to the job file.
+// job's name, and schema is the path of the schema relative to the job file.
 func (m *Model) JobFile(name, schema string) []byte {
-	return fmt.Appendf(nil, `# The best model of choir try: %s. All other keys keep their defaults.
+	return fmt.Appendf(nil, `# Best model found by choir try: %s. Other settings use defaults.
 name: %q
 schema: %s
-# The job trains again this long after each run, with the rows that nodes have imported meanwhile.
-# A new model is served if it is better on the newest rows. One that renews the statistics or takes
-# older rows back may be up to one standard error worse. Without every, the job trains once.
+# Interval between runs. Each run retrains the model with the rows that nodes have imported since.
+# A new model is served if it is better on the newest rows. If it recomputes the statistics or
+# includes older rows again, it may be up to one standard error worse.
+# To train only once, remove the next line.
 every: 24h
 %s`, m.Name, name, schema, m.candidate.yaml)
 }

@@ -15,22 +15,23 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// centralModel is a model that was trained in one place.
+// centralModel is a model trained in one place, without a federation: either a local model or the
+// pooled model.
 type centralModel struct {
 	*model.Model
 	task  task.Task
 	curve []simulate.Validation
 }
 
-// localResult is what a node reaches with a model of its own rows.
+// localResult holds the scores of a node's local model, which is trained only on that node's rows.
 type localResult struct {
 	test, validation scores
-	losses           []float32      // of the validation rows
-	minEffect        eval.MinEffect // of such losses
+	losses           []float32      // loss of each validation row
+	minEffect        eval.MinEffect // smallest difference in these losses that matters
 }
 
-// runLocal trains on the rows of one node, and measures the model. A node whose training diverges
-// has no model.
+// runLocal trains and evaluates the local model of node i. If training diverges, the node has no
+// local model and no error is returned.
 func (t *trial) runLocal(ctx context.Context, i int) error {
 	n := &t.nodes[i]
 	own := n.subset(t.data)
@@ -39,7 +40,7 @@ func (t *trial) runLocal(ctx context.Context, i int) error {
 	case errors.Is(err, model.ErrDiverged):
 		return nil
 	case err != nil:
-		return fmt.Errorf("%s alone: %w", n.name, err)
+		return fmt.Errorf("local model of %s: %w", n.name, err)
 	}
 	p := m.Predictor()
 	loss, err := review.NewLoss(m.Model, p, m.Statistics)
@@ -53,7 +54,7 @@ func (t *trial) runLocal(ctx context.Context, i int) error {
 	return nil
 }
 
-// trainCentral trains the job's baseline on all training rows of a data set.
+// trainCentral trains the job's model without a federation, on all training rows of a data set.
 func (t *trial) trainCentral(ctx context.Context, d *dataset.Dataset) (centralModel, error) {
 	defer t.updateProgress(func() { t.done++ })
 	var m centralModel
@@ -77,7 +78,7 @@ func (t *trial) trainCentral(ctx context.Context, d *dataset.Dataset) (centralMo
 			return task.EvaluateByBatch(m.task, p, a.Network.Outputs(), d.Statistics,
 				d.ValidationRows, d.ValidationHas...), nil
 		}}
-	if d.Train.X == nil { // features are made by batch
+	if d.Train.X == nil { // features are computed batch by batch
 		from.Source = datasets.NewSource(d.Statistics, d.TrainRows)
 	}
 	cfg := standalone.ForJob(a, t.job.Rounds, stop)

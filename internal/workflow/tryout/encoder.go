@@ -10,16 +10,18 @@ import (
 	"choir.example/internal/textencoder/vectors"
 )
 
-// hashedName is the name of the model that does without the schema's encoders.
+// hashedName is the name of the comparison model that uses hashed n-grams instead of the schema's
+// text encoders.
 const hashedName = "hashed n-grams"
 
-// encode puts vectors in place of the fleet's texts. It returns the same fleet with hashed n-grams.
+// encode replaces the texts in f with their encoder vectors. It returns a second fleet with the
+// same rows that uses hashed n-grams instead.
 func (c Config) encode(f *fleet) (hashed *fleet, err error) {
 	var rows []schemas.Row
 	for _, part := range [][]schemas.Row{f.data.TrainRows, f.data.ValidationRows, f.data.TestRows} {
 		rows = append(rows, part...)
 	}
-	// A column that keeps its texts takes the same rows, so the seed divides them alike.
+	// The hashed schema accepts the same rows, so the same seed gives the same partition and split.
 	c.Schema, c.Skipped = vectors.HashedSchema(c.Schema, rows, true), nil
 	if hashed, err = loadFleet(c); err != nil {
 		return nil, err
@@ -27,8 +29,9 @@ func (c Config) encode(f *fleet) (hashed *fleet, err error) {
 	return hashed, c.Encode(rows)
 }
 
-// compareHashed trains the default model on hashed n-grams, and measures what the best model gains
-// over it. It does not compete: the job has the schema that the user asked for.
+// compareHashed trains the default model on hashed n-grams and measures the best model's gain over
+// it. The hashed model is never selected as the best, because the job must use the schema that the
+// user asked for.
 func (r *Result) compareHashed(ctx context.Context, c Config, f *fleet) error {
 	one := candidate{name: hashedName, job: job.Defaults()}
 	m, err := runTrial(ctx, c, f, one)
@@ -44,26 +47,29 @@ func (r *Result) compareHashed(ctx context.Context, c Config, f *fleet) error {
 	return nil
 }
 
-// EncoderNote says what the encoder gains over hashed n-grams. It is empty without an encoder.
+// EncoderNote describes the text encoder's gain over hashed n-grams. It returns "" if the schema
+// has no encoder.
 func (r *Result) EncoderNote() string {
 	g := r.GainOverHashed
 	if g == nil {
 		return ""
 	}
-	text := fmt.Sprintf("The encoder gains %v in %s over hashed n-grams", g, r.metricTitle())
+	text := fmt.Sprintf("The text encoder gives a gain of %v in %s over hashed n-grams",
+		g, r.metricTitle())
 	if g.Low != nil {
-		text += fmt.Sprintf(" (95 %% interval %s)", g.Interval())
+		text += fmt.Sprintf(" (95 %% confidence interval %s)", g.Interval())
 	}
 	switch {
 	case g.clearlyAbove():
 		return text + "."
 	case g.clearlyBelow():
-		text += ", so it does harm here; try again without it."
+		text += ", so it makes the model worse; try again without the encoder."
 	default:
-		text += ", which may be chance; n-grams are smaller and faster."
+		text += ", which is not statistically significant; n-gram models are smaller and faster."
 	}
 	if r.englishEncoder && g.Value < 0 {
-		text += " It reads only English; for other languages try --encoder " + hub.Multilingual
+		text += " This encoder supports only English; for other languages, try " +
+			"--encoder " + hub.Multilingual
 	}
 	return text
 }

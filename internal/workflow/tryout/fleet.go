@@ -12,43 +12,44 @@ import (
 )
 
 const (
-	defaultNodes   = 10  // if no column names them
-	maxNodes       = 100 // with more values in that column, several share a node
-	minRows        = 30  // fewer rows leave too few to compare models on
-	minRowsPerNode = 80  // fewest rows for each node, if no column names the nodes
+	defaultNodes   = 10  // number of nodes if no column assigns rows to nodes
+	maxNodes       = 100 // if that column has more values, several values share a node
+	minRows        = 30  // minimum number of rows needed to compare models
+	minRowsPerNode = 80  // target minimum per node when rows are assigned at random
 )
 
-// fleet is a data set whose rows all belong to a node.
+// fleet is a data set in which every row is assigned to a node.
 type fleet struct {
 	data      *dataset.Dataset
-	nodes     []node // those that have training rows
-	evaluated []node // those that have test rows, too
+	nodes     []node // nodes with training rows
+	evaluated []node // nodes with both training and test rows
 	testSplit Split
-	series    *Series // nil if the rows are no series
+	series    *Series // nil if the rows are not time series
 	groups    []Group
 }
 
-// node has the places of its rows in the parts of the data set.
+// node holds the indices of one node's rows in the training, validation and test splits.
 type node struct {
 	name                    string
 	train, validation, test []int
-	trainVal, testRecords   []*record // the training and validation rows; the test rows
+	trainVal, testRecords   []*record // the rows themselves: training plus validation, and test
 }
 
-// shard has all rows of a node.
+// shard holds all rows of one node.
 type shard struct {
 	name    string
 	records []*record
 }
 
-// loadFleet reads the rows, deals them to nodes, and splits those of each node.
+// loadFleet reads the rows, assigns them to nodes, and splits each node's rows into training,
+// validation and test rows.
 func loadFleet(c Config) (*fleet, error) {
 	records, err := c.readRecords()
 	if err != nil {
 		return nil, err
 	}
 	if n := len(records); n < minRows {
-		return nil, fmt.Errorf("%d rows are too few to compare models; want at least %d",
+		return nil, fmt.Errorf("%d rows are too few to compare models; at least %d are required",
 			n, minRows)
 	}
 	f := &fleet{series: c.findSeries(records)}
@@ -62,7 +63,7 @@ func loadFleet(c Config) (*fleet, error) {
 	}
 	f.splitRows(c.Schema, shards, rng)
 	if len(f.evaluated) == 0 {
-		return nil, errors.New("no node has enough rows to train and to test on")
+		return nil, errors.New("no node has enough rows for both training and testing")
 	}
 	if f.testSplit.Newest && f.series != nil {
 		f.series.chooseWindow(c.Schema, f.trainVal())
@@ -72,8 +73,8 @@ func loadFleet(c Config) (*fleet, error) {
 	return f, nil
 }
 
-// shards gives each shop a node. It deals the rows of a single shop by the column that the user
-// names, or else at random.
+// shards assigns rows to nodes. With several files, each file becomes a node. The rows of a single
+// file are assigned by the NodesBy column, or at random if there is none.
 func (c Config) shards(records []*record, rng *rand.Rand) (all []shard, err error) {
 	if len(c.Files) == 1 && c.NodesBy == "" {
 		groups := atomicGroups(c.Schema, records)
@@ -84,10 +85,11 @@ func (c Config) shards(records []*record, rng *rand.Rand) (all []shard, err erro
 	groups := groupBy(records, func(r *record) string { return r.nodeKey })
 	switch {
 	case len(groups) < 2 && len(c.Files) > 1:
-		return nil, fmt.Errorf("only %s has rows, and a federation needs two nodes",
+		return nil, fmt.Errorf("only %s has rows, but a federation needs at least two nodes",
 			records[0].nodeKey)
 	case len(groups) < 2:
-		return nil, fmt.Errorf("column %s has one value, and a federation needs two nodes", c.NodesBy)
+		return nil, fmt.Errorf("column %s has only one distinct value, but a federation needs at least "+
+			"two nodes", c.NodesBy)
 	case len(groups) > maxNodes && len(c.Files) == 1:
 		return mergeGroups(groups, maxNodes), nil
 	}
@@ -109,8 +111,9 @@ func groupsOf(shards []shard) (groups []Group) {
 	return groups
 }
 
-// atomicGroups returns at least two groups of rows that belong on one node: those of an owner, such
-// as a customer, or of a series, or else single rows.
+// atomicGroups returns groups of rows that must stay on the same node: the rows of one row owner,
+// such as a customer, or of one time series. If that gives fewer than two groups, each row is its
+// own group.
 func atomicGroups(s *schemas.Schema, records []*record) [][]*record {
 	owner := columnOffset(s, func(c schemas.Column) bool { return c.Owner && c.Required })
 	groups := groupBy(records, func(r *record) float64 {
@@ -125,7 +128,7 @@ func atomicGroups(s *schemas.Schema, records []*record) [][]*record {
 	return slices.Collect(slices.Chunk(records, 1))
 }
 
-// mergeGroups deals groups to so many nodes.
+// mergeGroups distributes groups round-robin over the given number of nodes.
 func mergeGroups(groups [][]*record, nodes int) []shard {
 	merged := make([]shard, nodes)
 	for i := range merged {
@@ -137,7 +140,7 @@ func mergeGroups(groups [][]*record, nodes int) []shard {
 	return merged
 }
 
-// withNodeColumn returns the data set with the nodes as its natural column.
+// withNodeColumn returns a copy of the data set whose natural partition is the given nodes.
 func withNodeColumn(d *dataset.Dataset, nodes []node) *dataset.Dataset {
 	const column = "node"
 	e := *d
@@ -155,8 +158,8 @@ func withNodeColumn(d *dataset.Dataset, nodes []node) *dataset.Dataset {
 	return &e
 }
 
-// subset returns the node's part of a data set that has features. It keeps the statistics of the
-// federation, so that the metrics of all nodes add up.
+// subset returns the node's rows of a data set whose features have been computed. It keeps the
+// statistics of the whole federation, so that the metrics of all nodes can be combined.
 func (n *node) subset(d *dataset.Dataset) *dataset.Dataset {
 	return &dataset.Dataset{Schema: d.Schema, Statistics: d.Statistics, Tables: d.Tables,
 		Train: pickExamples(d.Train, n.train), TrainRows: pick(d.TrainRows, n.train),
@@ -166,7 +169,7 @@ func (n *node) subset(d *dataset.Dataset) *dataset.Dataset {
 		ValidationHas:  pick(d.ValidationHas, n.validation)}
 }
 
-// pick returns the elements at some places, or nil if there are no elements.
+// pick returns the elements of all at the given indices, or nil if all is nil.
 func pick[T any](all []T, places []int) (some []T) {
 	if all == nil {
 		return nil
@@ -178,7 +181,7 @@ func pick[T any](all []T, places []int) (some []T) {
 }
 
 func pickExamples(set datasets.Set, places []int) datasets.Set {
-	if set.X == nil { // features are made by batch
+	if set.X == nil { // features are computed batch by batch
 		set.Y = pick(set.Y, places)
 		return set
 	}

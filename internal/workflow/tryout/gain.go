@@ -9,11 +9,12 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// Gain says by how much one model is better than another on the same rows, in the metric's unit.
-// Above 0 is better, also for a metric that should be low.
+// Gain is the improvement of one model over another on the same rows, in the metric's unit. A
+// positive gain always means better, even for a metric where lower is better.
 type Gain struct {
 	Value float64 `json:"value"`
-	// the ends of the 95 % confidence interval; nil if the rows are too few for one
+	// Low and High bound the 95 % confidence interval. They are nil if there are too few rows to
+	// compute it.
 	Low  *float64 `json:"low,omitempty"`
 	High *float64 `json:"high,omitempty"`
 }
@@ -29,7 +30,7 @@ func (g *Gain) String() string {
 	return format.SignedMetric(g.Value)
 }
 
-// Interval formats the interval.
+// Interval formats the confidence interval, or returns "-" if there is none.
 func (g *Gain) Interval() string {
 	if g == nil || g.Low == nil {
 		return "-"
@@ -38,14 +39,17 @@ func (g *Gain) Interval() string {
 }
 
 const (
-	// An interval needs so many rows of each boolean label, and so many independent groups of rows.
+	// minGroups is the number of independent groups of rows needed for a confidence interval. A
+	// boolean label also needs this many rows of each value.
 	minGroups = 5
-	// Test rows are grouped into at most so many periods. Neighbouring days resemble each other, too.
+	// maxPeriods is the maximum number of periods that test rows are grouped into. Periods can span
+	// several days, because neighbouring days are correlated too.
 	maxPeriods = 12
 )
 
-// gain compares two models' scores on the test rows of some nodes, with a 95 % interval that allows
-// for dependent rows. It returns nil if the rows do not give the metric.
+// gain compares two models' scores on the test rows of the given nodes. Its 95 % confidence
+// interval accounts for correlated rows. It returns nil if the metric cannot be computed on these
+// rows.
 func (s scorer) gain(nodes []node, with, without []scores) *Gain {
 	own := metricsOf(s.task, with...)
 	g := &Gain{Value: own.advantage(metricsOf(s.task, without...))}
@@ -74,8 +78,8 @@ func rowsOf(perNode []scores) (rows []eval.RowScore) {
 	return rows
 }
 
-// groupings returns the ways in which the nodes' test rows may depend on each other. Each numbers
-// the rows' groups from 0: series, owners and periods.
+// groupings returns the ways in which the nodes' test rows may be correlated: by series, by row
+// owner and by period. Each grouping gives every row a group number, starting at 0.
 func groupings(s *schemas.Schema, nodes []node) [][]int32 {
 	var rows []*record
 	for _, n := range nodes {
@@ -83,7 +87,7 @@ func groupings(s *schemas.Schema, nodes []node) [][]int32 {
 	}
 	all := [][]int32{denseIDs(len(rows), func(i int) int { return rows[i].series })}
 	if owner := columnOffset(s, func(c schemas.Column) bool { return c.Owner }); owner >= 0 {
-		// NaN equals nothing, so a row without an owner is a group of its own.
+		// NaN is not equal to itself, so each row without an owner forms its own group.
 		all = append(all, denseIDs(len(rows), func(i int) float64 { return rows[i].row[owner] }))
 	}
 	times := slices.Compact(timesOf(rows))

@@ -19,27 +19,27 @@ var pageText string
 
 var page = plot.MustPage(pageText)
 
-// WriteHTML writes the result as one HTML file that loads nothing.
+// WriteHTML writes the result as a self-contained HTML page.
 func (r *Result) WriteHTML(w io.Writer) error {
 	var charts []plot.Chart
 	for _, m := range r.Models {
 		if len(m.federatedCurve) == 0 {
-			continue // it has one round
+			continue // the model trains in a single round, so it has no curve
 		}
 		c := plot.Chart{Title: m.Name + ": " + r.metricTitle() + " on the validation rows",
 			XLabel: "round", Marks: []plot.Mark{{X: float64(m.ReleasedRound), Text: "released"}},
 			Lines: []plot.Line{curve("federated", m.federatedCurve),
-				curve("all rows pooled", m.pooledCurve)}}
+				curve("pooled", m.pooledCurve)}}
 		charts = append(charts, c)
 	}
 	return page.Write(w, map[string]any{"R": r, "Best": r.BestModel, "Charts": charts,
 		"Gains": r.gainsChart(), "Columns": r.columnsChart()})
 }
 
-// gainsChart draws the gain of all nodes together, and then of each, the largest first. Those
-// without an interval come last.
+// gainsChart plots the overall gain, followed by each node's gain in descending order. Nodes
+// without a confidence interval come last.
 func (r *Result) gainsChart() plot.Intervals {
-	c := plot.Intervals{Title: "gain in " + r.metricTitle() + " over the best alone"}
+	c := plot.Intervals{Title: "gain in " + r.metricTitle() + " over the best local model"}
 	add := func(name string, g *Gain) {
 		row := plot.Interval{Name: names.Display(name), Value: g.Value,
 			Low: math.NaN(), High: math.NaN(),
@@ -68,12 +68,12 @@ func (r *Result) gainsChart() plot.Intervals {
 	return c
 }
 
-// columnsChart draws the columns that matter most.
+// columnsChart plots the permutation importance of the most important columns.
 func (r *Result) columnsChart() plot.Intervals {
 	const maxShown = 10
-	c := plot.Intervals{Title: "harm to " + r.metricTitle() + " if it is shuffled", Bars: true}
+	c := plot.Intervals{Title: "change in " + r.metricTitle() + " when shuffled", Bars: true}
 	for _, column := range r.Importance[:min(len(r.Importance), maxShown)] {
-		if column.Loss < r.Importance[0].Loss/100 { // its bar would not show
+		if column.Loss < r.Importance[0].Loss/100 { // the bar would be too short to see
 			break
 		}
 		c.Rows = append(c.Rows, plot.Interval{Name: column.Column, Value: column.Loss,

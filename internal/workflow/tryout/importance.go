@@ -9,18 +9,19 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Importance says how much the metric suffers when a column's values are shuffled among the test
-// rows of each node (Breiman 2001).
+// Importance is the permutation importance of a column (Breiman 2001): how much worse the metric
+// gets when the column's values are shuffled among each node's test rows.
 type Importance struct {
 	Column string  `json:"column"`
 	Loss   float64 `json:"loss"`
 }
 
-// Shuffling asks the model about at most so many rows for each column, and for all together.
+// Limits on the number of rows predicted for permutation importance, per column and in total.
 const maxRowsPerColumn, maxShuffledRows = 5000, 200_000
 
-// importance returns the columns whose shuffling harms what nodes would serve. Recommenders and
-// models of images have one input, and so no such list.
+// importance returns the columns with a positive permutation importance for the models that nodes
+// would serve, most important first. It returns nil for recommenders and image models, which have
+// only one input.
 func (m *Model) importance(nodes []node, seed uint64) (all []Importance) {
 	s := m.data.Schema
 	if s.Image != nil || m.data.LabelKind() == schemas.ID {
@@ -65,21 +66,24 @@ func rotated(rows []schemas.Row, from, to int) []schemas.Row {
 	return out
 }
 
-// Leak warns of a score that is too good to be true.
+// Leak is a warning about possible label leakage, raised when a score is suspiciously good.
 type Leak struct {
-	Column  string `json:"column,omitempty"` // the likeliest cause, if one is known
+	Column  string `json:"column,omitempty"` // the column most likely to leak the label, if known
 	Warning string `json:"warning"`
 }
 
 const (
-	// A model that goes this share of the way from a constant prediction to a perfect one is
-	// suspect. That is an AUC of 0.98, or a 25th of the RMSE.
+	// A model is suspicious if it closes this fraction of the gap between a constant prediction and
+	// a perfect one. That corresponds to an AUC of 0.98, or to 1/25 of the constant prediction's
+	// RMSE.
 	suspectSkill = .96
-	// So is one that goes this share, if it loses nearly all of that without one column.
+	// A model is also suspicious if it closes dependentSkill of that gap, and shuffling a single
+	// column removes dependentShare of its gain.
 	dependentSkill, dependentShare = .9, .8
 )
 
-// readsOneText reports whether a text is the only input. A model is then meant to rely on it.
+// readsOneText reports whether the only input is a text column. A model is then expected to rely on
+// that column.
 func readsOneText(s *schemas.Schema) bool {
 	inputs := slices.DeleteFunc(slices.Clone(s.Columns), func(c schemas.Column) bool {
 		return c.Name == s.Label || !c.Feature()
@@ -87,7 +91,7 @@ func readsOneText(s *schemas.Schema) bool {
 	return len(inputs) == 1 && inputs[0].Kind == schemas.Text
 }
 
-// detectLeak returns nil if the best model's score is believable.
+// detectLeak returns a warning if the best model's score suggests label leakage, and otherwise nil.
 func (r *Result) detectLeak(nodes []node) *Leak {
 	m := r.BestModel
 	var plain []scores
@@ -109,21 +113,23 @@ func (r *Result) detectLeak(nodes []node) *Leak {
 	if skill < suspectSkill && (skill < dependentSkill || top.Loss < dependentShare*gain.Value) {
 		return nil
 	}
-	text := fmt.Sprintf("%s %v may be too good to be true. ", r.metricTitle(), m.Federated)
+	text := fmt.Sprintf("%s %v is suspiciously good. ", r.metricTitle(), m.Federated)
 	if top.Column == "" {
-		return &Leak{Warning: text + "Check whether the rows give the label away, or repeat."}
+		return &Leak{Warning: text + "Check the data for label leakage and for duplicate rows."}
 	}
-	return &Leak{top.Column, text + fmt.Sprintf("The model relies most on column %s, which may give "+
-		"the label away. %s", top.Column, leakHint(m.data.Schema, top.Column))}
+	return &Leak{top.Column, text + fmt.Sprintf("The model relies most on column %s, which may leak "+
+		"the label. %s", top.Column, leakHint(m.data.Schema, top.Column))}
 }
 
-// leakHint says what to do about a suspect column. A model is meant to rely on its only text.
+// leakHint returns advice for a column that may leak the label. It does not suggest ignoring the
+// only text column, because the model is expected to rely on it.
 func leakHint(s *schemas.Schema, column string) string {
 	texts := slices.DeleteFunc(slices.Clone(s.Columns),
 		func(c schemas.Column) bool { return c.Kind != schemas.Text })
 	if len(texts) == 1 && texts[0].Name == column {
-		return "Check whether its texts repeat, or were written after the label was known."
+		return "Check whether the column contains duplicate texts, or texts written after the label " +
+			"was known."
 	}
-	return "Unless it is known at the time of a prediction, move it to ignore in the schema, and " +
-		"try again with --schema."
+	return "If its value is not known at prediction time, move the column to the ignore list in the " +
+		"schema and try again with --schema."
 }

@@ -7,21 +7,22 @@ import (
 	"choir.example/model/task"
 )
 
-// localModels is a way for all nodes to do without a federation. It has an entry for each node.
+// localModels holds one model per node that the node could use without a federation.
 type localModels struct {
-	names   []string // of the models
-	perNode []scores // on the test rows
+	names   []string // name of each node's model
+	perNode []scores // scores on each node's test rows
 }
 
-// minSwitchZScore is the number of standard errors by which a node's validation rows must prefer a
-// model to the one that suits most nodes. A small node that always followed its own few rows would
-// often choose badly, and local training would look weak.
+// minSwitchZScore is the number of standard errors by which another model must be better on a
+// node's validation rows before the node prefers it to the model that is best across all nodes.
+// Without this margin, small nodes would often choose badly, and local training would look weaker
+// than it is.
 const minSwitchZScore = 1
 
-// bestLocal returns the nodes' best local models. Each node chooses its model on the validation
-// rows. The federated model must also beat each single kind of model and the baseline, so one of
-// these takes over if it does better over all nodes. Thus the test rows can only count against
-// federation, and never choose for a single node.
+// bestLocal returns the nodes' best local models. Each node chooses its model on its validation
+// rows. If using one kind of model, or the baseline, on every node scores better on the test rows,
+// that choice is returned instead, because the federated model must beat these too. The test rows
+// can therefore only strengthen the local result, and never select a model for an individual node.
 func (r *Result) bestLocal(trivial []scores) localModels {
 	best := r.selectLocal()
 	consider := func(name string, perNode []scores) {
@@ -36,7 +37,7 @@ func (r *Result) bestLocal(trivial []scores) localModels {
 		}
 		consider(m.Name, perNode)
 	}
-	consider("trivial answer", trivial)
+	consider("trivial answer", trivial) // a JSON value that scripts read; the page shows "baseline"
 	return best
 }
 
@@ -67,7 +68,7 @@ func (r *Result) selectLocal() (chosen localModels) {
 	return chosen
 }
 
-// clearlyBeats compares two models of a node on its validation rows.
+// clearlyBeats reports whether l is significantly better than other on the node's validation rows.
 func (l *localResult) clearlyBeats(other *localResult) bool {
 	if l.losses == nil || other.losses == nil {
 		return l.losses != nil

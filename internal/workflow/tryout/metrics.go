@@ -10,15 +10,15 @@ import (
 	"choir.example/model/task"
 )
 
-// Metrics are the metrics of a label's task, as a job reports them.
+// Metrics holds the metrics for a label's task, as a job would report them.
 type Metrics struct {
 	kinds  []task.Figure
-	values []int64 // in millionths; nil without examples
+	values []int64 // in millionths; nil if there are no examples
 }
 
-// metricsOf returns the metrics of several nodes together. Those that rank rows against each other
-// are the mean of the nodes' own, weighted by their rows: no prediction is ever ranked against that
-// of another node.
+// metricsOf returns the combined metrics of several nodes. Ranking metrics (AUC and average
+// precision) are the mean of the per-node values, weighted by row count, so that predictions of
+// different nodes are never ranked against each other.
 func metricsOf(t task.Task, perNode ...scores) Metrics {
 	var all model.Evaluation
 	for _, s := range perNode {
@@ -46,7 +46,8 @@ func weightedNodeMean(t task.Task, perNode []scores, metric int) int64 {
 	return (sum + rows/2) / rows
 }
 
-// advantage returns by how much the primary metric is better than that of others, or NaN.
+// advantage returns how much better the primary metric is in f than in others, or NaN if either is
+// unknown.
 func (f Metrics) advantage(others Metrics) float64 {
 	if f.kinds[0].Lower {
 		f, others = others, f
@@ -57,7 +58,8 @@ func (f Metrics) advantage(others Metrics) float64 {
 // roundToMillionths rounds to the precision of metrics.
 func roundToMillionths(x float64) float64 { return math.Round(x*1e6) / 1e6 }
 
-// primary returns the metric by which models are compared, or NaN if the rows do not give it.
+// primary returns the metric by which models are compared, or NaN if it cannot be computed on the
+// rows.
 func (f Metrics) primary() float64 {
 	if f.values == nil || f.values[0] == task.Unknown {
 		return math.NaN()
@@ -73,7 +75,7 @@ func (f Metrics) String() string {
 	return format.Metric(f.primary())
 }
 
-// MarshalJSON writes the known metrics by their keys.
+// MarshalJSON encodes the known metrics as an object keyed by metric key.
 func (f Metrics) MarshalJSON() ([]byte, error) {
 	byKey := map[string]float64{}
 	for i, v := range f.values {
@@ -84,7 +86,7 @@ func (f Metrics) MarshalJSON() ([]byte, error) {
 	return json.Marshal(byKey)
 }
 
-// evaluate measures the trial's models.
+// evaluate scores the trial's federated, local and pooled models.
 func (t *trial) evaluate(labelTask task.Task) *Model {
 	shared := t.federated.model
 	m := &Model{Name: t.name, Rounds: t.federated.Rounds, Notes: t.federated.Notes,

@@ -9,13 +9,13 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// record is a row with what a try knows about it.
+// record is a row together with its origin, node, time and series.
 type record struct {
 	row        schemas.Row
-	file, line int     // where it stands: the place in Config.Files, and the line of that file
-	nodeKey    string  // its file's node, or its value of Config.NodesBy; may be empty
-	time       float64 // NaN if it has none
-	series     int     // from 1; 0 if the rows are no series
+	file, line int     // index in Config.Files, and line number in that file
+	nodeKey    string  // the file's node, or the row's value of Config.NodesBy; may be empty
+	time       float64 // NaN if the row has no time
+	series     int     // series number, from 1; 0 if the rows are not time series
 }
 
 // readRecords returns the rows of all files.
@@ -46,19 +46,20 @@ func (c Config) readRecords() (all []*record, err error) {
 	}
 	for i, r := range all {
 		if r.nodeKey = nodeKeys[i]; r.nodeKey == "" {
-			return nil, fmt.Errorf("%s:%d: column %s, which names the row's owner, is empty",
+			return nil, fmt.Errorf("%s:%d: column %s, which assigns the row to a node, is empty",
 				c.Files[0].Path, r.line, c.NodesBy)
 		}
 	}
 	return all, nil
 }
 
-// readRows calls each for the rows of a file, and reports skipped rows and warnings.
+// readRows calls the function each for every row of a file, and reports skipped rows and warnings
+// to c.Skipped.
 func (c Config) readRows(file File, each func(line int, row schemas.Row) error) error {
 	return c.open(file, func(f io.Reader, format readers.Format, how readers.CSV) error {
 		s, err := format.Read(f, file.Path, c.Schema, how, each)
 		if s.NoOutcome > 0 {
-			s.Notes = append(s.Notes, fmt.Sprintf("rows without a value of %s are left out: %d in %s",
+			s.Notes = append(s.Notes, fmt.Sprintf("skipped rows with no value for the label %s: %d in %s",
 				c.Schema.Label, s.NoOutcome, file.Path))
 		}
 		hasWarnings := s.Rows > 0 || len(s.Doubts) > 0 || len(s.Warnings) > 0 || s.OneLabel != "" ||
@@ -70,7 +71,8 @@ func (c Config) readRows(file File, each func(line int, row schemas.Row) error) 
 	})
 }
 
-// readColumn returns the text of each record in a column, which the schema may ignore.
+// readColumn returns each record's raw value in the named column, even if the schema ignores that
+// column.
 func (c Config) readColumn(name string, records []*record) ([]string, error) {
 	byLine := make([]map[int]string, len(c.Files))
 	for i, file := range c.Files {
@@ -93,7 +95,7 @@ func (c Config) readColumn(name string, records []*record) ([]string, error) {
 	return texts, nil
 }
 
-// open opens a file, or a folder of images, for a function that reads it.
+// open opens a file, or a directory of images, and passes it to read.
 func (c Config) open(file File, read func(io.Reader, readers.Format, readers.CSV) error) error {
 	format, how, err := readers.Configure(file.Options)
 	if err != nil {
@@ -107,7 +109,8 @@ func (c Config) open(file File, read func(io.Reader, readers.Format, readers.CSV
 	return read(f, format, how)
 }
 
-// columnOffset returns where the first column of some sort begins in a row, or -1.
+// columnOffset returns the offset in a row of the first column that satisfies is, or -1 if there is
+// none.
 func columnOffset(s *schemas.Schema, is func(schemas.Column) bool) int {
 	for _, c := range s.Columns {
 		if is(c) {
@@ -118,7 +121,7 @@ func columnOffset(s *schemas.Schema, is func(schemas.Column) bool) int {
 	return -1
 }
 
-// groupBy returns the records with equal keys together, in order of first appearance.
+// groupBy groups records by key, in order of first appearance.
 func groupBy[K comparable](records []*record, key func(*record) K) (groups [][]*record) {
 	places := map[K]int{}
 	for _, r := range records {

@@ -9,11 +9,12 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// An rowPredictor writes the outputs for a batch of rows with the features x. The batch begins at a
-// place among all rows to predict.
+// A rowPredictor writes the outputs for a batch of rows with features x. at is the index of the
+// batch's first row among all rows being predicted.
 type rowPredictor func(at int, rows []schemas.Row, x, outputs []float32)
 
-// modelPredictor returns the predictions of a model. adjust makes them personal, and may be nil.
+// modelPredictor returns a rowPredictor for p. adjust, which may be nil, applies a personal model
+// to the outputs.
 func modelPredictor(p task.Predictor, adjust func([]schemas.Row, []float32)) rowPredictor {
 	return func(_ int, rows []schemas.Row, x, outputs []float32) {
 		p.Predict(x, outputs)
@@ -23,17 +24,17 @@ func modelPredictor(p task.Predictor, adjust func([]schemas.Row, []float32)) row
 	}
 }
 
-// scores says how good the predictions for the rows of one node are.
+// scores holds the metric sums and per-row scores of the predictions for one node's rows.
 type scores struct {
 	sums model.Evaluation
 	rows []eval.RowScore
 }
 
-// scorer measures predictions for the rows of a data set that has statistics.
+// scorer scores predictions for the rows of a data set. The data set must have statistics.
 type scorer struct {
 	task    task.Task
 	data    *dataset.Dataset
-	outputs int // for each row
+	outputs int // number of model outputs per row
 }
 
 func (s scorer) test(n *node, predict rowPredictor) scores {
@@ -45,7 +46,8 @@ func (s scorer) validation(n *node, predict rowPredictor) scores {
 		pick(s.data.ValidationHas, n.validation), predict)
 }
 
-// score measures the predictions for some rows. For has see task.LeaveOut.
+// score scores the predictions for rows. has lists the items that each row's owner already has; see
+// task.LeaveOut.
 func (s scorer) score(rows []schemas.Row, has [][]int32, predict rowPredictor) (sh scores) {
 	stats, width := s.data.Statistics, s.data.Schema.Features()
 	batch := min(len(rows), family.ChunkRows(max(width, s.outputs)))
@@ -53,7 +55,7 @@ func (s scorer) score(rows []schemas.Row, has [][]int32, predict rowPredictor) (
 	outputs := make([]float32, batch*s.outputs)
 	has = task.RuledOut(s.task, has)
 	isBoolean := s.data.LabelKind() == schemas.Boolean
-	var logits, targets []float32 // an AUC ranks all rows against each other
+	var logits, targets []float32 // collected across batches, because AUC ranks all rows together
 	for at := 0; at < len(rows); at += batch {
 		n := min(batch, len(rows)-at)
 		some, out := rows[at:at+n], outputs[:n*s.outputs]
@@ -80,8 +82,8 @@ type predictFunc func(x, outputs []float32)
 
 func (p predictFunc) Predict(x, outputs []float32) { p(x, outputs) }
 
-// addRows adds a batch whose label is not a boolean. A row's score is its own first metric: whether
-// the class is correct, the squared error, or the gain of the item's rank.
+// addRows adds a batch with a non-boolean label to sh. Each row is scored by its primary metric:
+// whether the class is correct, the squared error, or the discounted gain of the item's rank.
 func (s scorer) addRows(sh *scores, outputs, y []float32) {
 	for i := range y {
 		one := s.task.Measure(outputs[i*s.outputs:][:s.outputs], y[i:i+1])

@@ -10,34 +10,37 @@ import (
 	"choir.example/internal/eval"
 )
 
-// Series says that the rows are series of a number, such as the sales of each item, day by day.
+// Series describes rows that form numeric time series, such as the daily sales of each item.
 type Series struct {
-	// the columns that tell the series of one shop apart; none if each shop has one
+	// Columns identifies a series within a node. It is empty if each node has a single series.
 	Columns []string `json:"columns"`
-	Window  int      `json:"window"` // how many of a series' last rows give its recent mean
+	Window  int      `json:"window"` // number of rows in the recent mean of a series
 }
 
 const (
-	// A series has one row at a time, but for this share of repeated ones.
+	// A series has one row per time step. maxRepeatShare is the tolerated fraction of rows that
+	// repeat a step.
 	maxRepeatShare = .02
-	// At least this share of its rows follow a row at the step before. Shops leave out days without
-	// sales. Events that reach it by chance have far more repeats.
+	// minRegularShare is the minimum fraction of rows that follow a row at the previous step. It is
+	// low because shops omit days without sales. Random events that reach this fraction have far
+	// more repeats than maxRepeatShare allows.
 	minRegularShare = .3
-	minSteps        = 8 // fewer times are no series
+	minSteps        = 8 // minimum number of time steps in a series
 
-	maxKeyColumns    = 3      // that tell series apart
-	maxKeyCandidates = 20     // columns among which those are sought
-	maxSearchRows    = 20_000 // the newest, in which they are sought
+	maxKeyColumns    = 3      // maximum number of columns that identify a series
+	maxKeyCandidates = 20     // maximum number of columns considered for the key
+	maxSearchRows    = 20_000 // number of newest rows used to search for the key
 )
 
-// keyColumn is a column that may tell series apart. It numbers its values.
+// keyColumn is a candidate column for identifying series. Its values are encoded as integers.
 type keyColumn struct {
 	name   string
-	values []int32 // by record
+	values []int32 // indexed by record
 }
 
-// findSeries numbers the series of records with a numeric label. It returns nil if they are none.
-// It takes the fewest columns within which rows come one at a time and at regular steps.
+// findSeries detects time series in records with a numeric label, and sets each record's series
+// number. It returns nil if the records are not time series. It chooses the smallest set of key
+// columns for which each series has one row per step, at regular steps.
 func (c Config) findSeries(records []*record) *Series {
 	if c.Schema.LabelColumn().Kind != schemas.Numeric {
 		return nil
@@ -70,8 +73,9 @@ func (c Config) findSeries(records []*record) *Series {
 	return s
 }
 
-// stepsOf numbers the times of each holder from 1, and returns the number of each record, or 0. It
-// returns nil unless most times are a regular step apart, such as a day or a month.
+// stepsOf numbers the distinct times of each node from 1, and returns each record's step, or 0 if
+// it has no time. It returns nil unless most times are a regular interval apart, such as a day or a
+// month.
 func stepsOf(records []*record) []int32 {
 	times := map[string][]float64{}
 	var gaps []float64
@@ -100,8 +104,8 @@ func stepsOf(records []*record) []int32 {
 	return steps
 }
 
-// newestRows returns the places of the newest maxSearchRows records, and of all in their holder's
-// last minSteps steps.
+// newestRows returns the indices of about the newest maxSearchRows records. It always includes each
+// node's last minSteps steps.
 func newestRows(records []*record, steps []int32) (rows []int) {
 	last := map[string]int32{}
 	for i, r := range records {
@@ -115,8 +119,8 @@ func newestRows(records []*record, steps []int32) (rows []int) {
 	return slices.DeleteFunc(rows, func(i int) bool { return age(i) > oldest })
 }
 
-// keyColumns returns the columns whose values repeat enough to name series. Names and ids come
-// before those that the schema ignores, and these before numbers.
+// keyColumns returns the columns whose values repeat often enough to identify series. Ids, keys,
+// categories and texts come first, then columns that the schema ignores, then booleans and numbers.
 func (c Config) keyColumns(records []*record) (all []keyColumn) {
 	consider := func(name string, values []int32) {
 		if distinct := int(slices.Max(values)) + 1; distinct > 1 && 3*distinct <= len(records) {
@@ -137,7 +141,7 @@ func (c Config) keyColumns(records []*record) (all []keyColumn) {
 	inSchema(schemas.ID, schemas.Key, schemas.Category, schemas.Text)
 	for _, name := range c.Schema.Ignore[:min(len(c.Schema.Ignore), maxKeyCandidates-len(all))] {
 		texts, err := c.readColumn(name, records)
-		if err == nil { // a file need not have an ignored column
+		if err == nil { // an ignored column may be absent from a file
 			consider(name, denseIDs(len(records), func(i int) string { return texts[i] }))
 		}
 	}
@@ -145,7 +149,7 @@ func (c Config) keyColumns(records []*record) (all []keyColumn) {
 	return all
 }
 
-// denseIDs numbers n values from 0, equal ones alike.
+// denseIDs maps n values to consecutive ids starting at 0. Equal values get the same id.
 func denseIDs[V comparable](n int, value func(int) V) []int32 {
 	all, numbers := make([]int32, n), map[V]int32{}
 	for i := range n {
@@ -160,7 +164,7 @@ func denseIDs[V comparable](n int, value func(int) V) []int32 {
 	return all
 }
 
-// seriesKey has a record's holder, and its values in the columns of a key.
+// seriesKey identifies a series by a record's node and its values in the key columns.
 type seriesKey [1 + maxKeyColumns]int32
 
 func keyOf(columns []keyColumn, record int) (k seriesKey) {
@@ -170,13 +174,14 @@ func keyOf(columns []keyColumn, record int) (k seriesKey) {
 	return k
 }
 
-// seriesSearch tries keys on some records.
+// seriesSearch evaluates candidate keys on a subset of the records.
 type seriesSearch struct {
-	steps []int32 // by record
-	rows  []int   // the records to try them on, the newest of each holder first
+	steps []int32 // time step of each record
+	rows  []int   // indices of the records to use, newest first within each node
 }
 
-// best returns a key with so many more candidates: the one that gives the most regular series.
+// best extends key by the combination of more candidates that gives the most regular series. found
+// is false if no combination is regular enough.
 func (s seriesSearch) best(key, candidates []keyColumn, more int) (best []keyColumn, found bool) {
 	highest := 0.0
 	var extend func(key, candidates []keyColumn, more int)
@@ -195,8 +200,8 @@ func (s seriesSearch) best(key, candidates []keyColumn, more int) (best []keyCol
 	return best, highest >= minRegularShare
 }
 
-// regularity returns the share of the rows whose series has a row at the next step. It is 0 if too
-// many repeat a step.
+// regularity returns the fraction of rows whose series also has a row at the next step. It returns
+// 0 if too many rows repeat a step.
 func (s seriesSearch) regularity(key []keyColumn) float64 {
 	reached := map[seriesKey]int32{}
 	repeats, regular, rows := 0.0, 0.0, float64(len(s.rows))
@@ -216,8 +221,8 @@ func (s seriesSearch) regularity(key []keyColumn) float64 {
 	return regular / rows
 }
 
-// chooseWindow chooses the window on the older rows. It takes the one whose means would have
-// predicted the newest of those best.
+// chooseWindow sets the window of the recent mean using only the rows before the test rows. It
+// picks the window that best predicts the newest of these rows.
 func (s *Series) chooseWindow(schema *schemas.Schema, older []*record) {
 	histories, lowest := historiesOf(schema, older), math.Inf(1)
 	for _, window := range []int{7, 14, 28, 56} {
@@ -235,7 +240,7 @@ func (s *Series) chooseWindow(schema *schemas.Schema, older []*record) {
 	}
 }
 
-// historiesOf returns the labels of each series in the order of time, by the series' number.
+// historiesOf returns the labels of each series in chronological order, indexed by series number.
 func historiesOf(s *schemas.Schema, records []*record) [][]float64 {
 	var all [][]float64
 	label := s.LabelPlace()
@@ -249,7 +254,7 @@ func historiesOf(s *schemas.Schema, records []*record) [][]float64 {
 	return all
 }
 
-// recentMean returns the mean of the last values, or NaN if there are none.
+// recentMean returns the mean of the last window values, or NaN if there are none.
 func recentMean(values []float64, window int) float64 {
 	return eval.Mean(values[max(len(values)-window, 0):])
 }

@@ -13,23 +13,25 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// One row in so many is for testing. Of the others, one in so many is for validation, as in an
-// import on a real node.
+// One in holdoutEvery rows is a test row. One in holdoutEvery of the remaining rows is a validation
+// row, as in an import on a real node.
 const holdoutEvery = 5
 
-// Split says which rows are for testing.
+// Split describes how the test rows were chosen.
 type Split struct {
-	Newest bool   `json:"newest"`           // whether they are the newest, and not a random choice
+	Newest bool   `json:"newest"`           // the test rows are the newest rows, not a random sample
 	Column string `json:"column,omitempty"` // the time column, if the schema has one
-	// the time from which rows are for testing; empty if each node has its own
+	// From is the time at which the test rows start. It is empty if each node has its own cutoff.
 	From string `json:"from,omitempty"`
-	// rows without a time, which count as older ones
+	// RowsWithoutTime counts the rows that have no time. They are treated as older than the test
+	// rows.
 	RowsWithoutTime int `json:"rows_without_time,omitempty"`
-	// nodes that lack test rows or training rows
+	// SkippedNodes lists the nodes that are not evaluated because they have no test rows or no
+	// training rows.
 	SkippedNodes []string `json:"unjudged_nodes,omitempty"`
 }
 
-// splitRows divides the rows of each node into the parts of the data set.
+// splitRows divides each node's rows into the training, validation and test splits.
 func (f *fleet) splitRows(s *schemas.Schema, shards []shard, rng *rand.Rand) {
 	d := &dataset.Dataset{Schema: s, Tables: s.Tables()}
 	f.data = d
@@ -63,7 +65,7 @@ func (f *fleet) splitRows(s *schemas.Schema, shards []shard, rng *rand.Rand) {
 	d.ValidationHas, d.TestHas = owned.Before(d.ValidationRows), owned.Before(d.TestRows)
 }
 
-// appendRows appends the records' rows to a part, and returns their places in it.
+// appendRows appends the records' rows to a split and returns their indices in it.
 func appendRows(part *[]schemas.Row, records []*record) (places []int) {
 	for _, r := range records {
 		places, *part = append(places, len(*part)), append(*part, r.row)
@@ -82,7 +84,7 @@ func partitionRecords(records []*record, takes func(*record) bool) (kept, taken 
 	return kept, taken
 }
 
-// holdOut takes one record in holdoutEvery at random, with the same share of each class.
+// holdOut randomly holds out one in holdoutEvery records, stratified by class.
 func holdOut(s *schemas.Schema, records []*record, rng *rand.Rand) (kept, taken []*record) {
 	order := slices.Clone(records)
 	rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
@@ -93,15 +95,17 @@ func holdOut(s *schemas.Schema, records []*record, rng *rand.Rand) (kept, taken 
 		})
 	}
 	aside := map[*record]bool{}
-	for i := 1 + rng.IntN(holdoutEvery-1); i < len(order); i += holdoutEvery { // a single row stays
+	// never hold out the only row
+	for i := 1 + rng.IntN(holdoutEvery-1); i < len(order); i += holdoutEvery {
 		aside[order[i]] = true
 	}
 	return partitionRecords(records, func(r *record) bool { return aside[r] })
 }
 
-// timeCutoffs returns for each node the time from which its rows are for testing, or nil if times
-// cannot divide the rows. All nodes have the same, so that no node's model learns from the time
-// that it is tested on. Only if most nodes' rows lie on one side of it, each gets its own.
+// timeCutoffs returns, for each node, the time at which its test rows start, or nil if the rows
+// cannot be split by time. Normally all nodes share one cutoff, so that no model trains on the
+// period it is tested on. Each node gets its own cutoff only if most nodes' rows are entirely on
+// one side of the shared one.
 func (t *Split) timeCutoffs(s *schemas.Schema, shards []shard) (cuts []float64) {
 	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	if at < 0 {
@@ -138,7 +142,7 @@ func (t *Split) timeCutoffs(s *schemas.Schema, shards []shard) (cuts []float64) 
 	return cuts
 }
 
-// timesOf returns the times that records have, in order.
+// timesOf returns the records' times in ascending order, skipping records without a time.
 func timesOf(records []*record) (times []float64) {
 	for _, r := range records {
 		if !math.IsNaN(r.time) {
@@ -149,7 +153,7 @@ func timesOf(records []*record) (times []float64) {
 	return times
 }
 
-// calendar reads times in the zone of a schema.
+// calendar interprets times in the time zone of a schema.
 type calendar struct{ zone *time.Location }
 
 func calendarOf(s *schemas.Schema) calendar {
@@ -160,7 +164,7 @@ func calendarOf(s *schemas.Schema) calendar {
 	return calendar{zone}
 }
 
-// isDate tells seconds since 1970 from a column that counts days or steps.
+// isDate reports whether t looks like Unix seconds rather than a count of days or steps.
 func isDate(t float64) bool { return math.Abs(t) >= 1e7 && math.Abs(t) < 1e11 }
 
 // startOfDay returns the start of a time's day.
@@ -183,8 +187,9 @@ func (c calendar) format(t float64) string {
 	}
 }
 
-// holdoutCutoff returns the time from which about one in holdoutEvery of some sorted times lie, or
-// NaN if there is none. Equal times stay on one side, and so do whole days if they can.
+// holdoutCutoff returns a cutoff such that about one in holdoutEvery of the sorted times is at or
+// after it, or NaN if there is no such cutoff. It never separates equal times, and keeps whole days
+// together if possible.
 func (c calendar) holdoutCutoff(times []float64) float64 {
 	cut, share := nearestCutoff(times, c.startOfDay)
 	if share >= .1 && share <= .3 {
@@ -197,8 +202,8 @@ func (c calendar) holdoutCutoff(times []float64) float64 {
 	return math.NaN()
 }
 
-// nearestCutoff returns the start of the period from which the share of the times is nearest to one
-// in holdoutEvery, and that share.
+// nearestCutoff considers the start of each period as a cutoff. It returns the cutoff for which the
+// fraction of later times is closest to 1/holdoutEvery, and that fraction.
 func nearestCutoff(times []float64, start func(float64) float64) (cut, share float64) {
 	for i := 1; i < len(times); i++ {
 		from, newer := start(times[i]), float64(len(times)-i)/float64(len(times))

@@ -7,37 +7,39 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// Summary says in a sentence how the rows were used.
+// Summary describes in one line how the rows were split and assigned to nodes.
 func (r *Result) Summary() string {
-	dealt := "dealt at random"
+	dealt := "assigned at random"
 	if r.nodePerFile {
-		dealt = "dealt by file"
+		dealt = "assigned by file"
 	} else if r.NodesBy != "" {
-		dealt = "dealt by " + r.NodesBy
+		dealt = "assigned by " + r.NodesBy
 	}
 	return fmt.Sprintf("%s: %d rows for training, %d for validation and %d for testing, %s to %s",
 		r.Label, r.Rows.Train, r.Rows.Validation, r.Rows.Test, dealt, format.Count(r.Nodes, "node"))
 }
 
-// SplitNotes says which rows are for testing, in a sentence each.
+// SplitNotes returns sentences that explain how the test rows were chosen.
 func (r *Result) SplitNotes() (all []string) {
 	switch t := r.Split; {
 	case t.From != "":
-		all = append(all, fmt.Sprintf("The test rows are the newest: %s from %s on.", t.Column, t.From))
+		all = append(all, fmt.Sprintf("The test rows are the newest rows, with %s from %s onwards.",
+			t.Column, t.From))
 	case t.Newest:
-		all = append(all, fmt.Sprintf("The test rows are each node's newest by %s. No one time "+
-			"divides the rows of most nodes, so the federation may learn from later rows.", t.Column))
+		all = append(all, fmt.Sprintf("The test rows are each node's newest rows by %s. No single "+
+			"cutoff fits most nodes, so the federated model may train on rows that are newer than some "+
+			"test rows.", t.Column))
 	case t.Column != "":
-		all = append(all, fmt.Sprintf("The test rows are a random choice: column %s has too few "+
-			"times to set the newest rows aside.", t.Column))
+		all = append(all, fmt.Sprintf("The test rows were chosen at random, because column %s has too "+
+			"few distinct times to hold out the newest rows.", t.Column))
 	}
 	if r.Split.RowsWithoutTime > 0 {
-		all = append(all, fmt.Sprintf("Rows without a time count as older: %d.",
+		all = append(all, fmt.Sprintf("Rows without a time (%d) are treated as older than the test rows.",
 			r.Split.RowsWithoutTime))
 	}
 	if s := r.Series; s != nil {
-		all = append(all, fmt.Sprintf("The rows are series%s. A series' recent mean is that of its "+
-			"last %d rows before the test rows.", r.seriesColumns(), s.Window))
+		all = append(all, fmt.Sprintf("The rows form time series%s. The baseline predicts the mean of "+
+			"the last %d rows of each series before the test rows.", r.seriesColumns(), s.Window))
 	}
 	if names := r.Split.SkippedNodes; len(names) > 0 {
 		const maxShown = 5
@@ -45,7 +47,8 @@ func (r *Result) SplitNotes() (all []string) {
 		if len(names) > maxShown {
 			listed += fmt.Sprintf(" and %d more", len(names)-maxShown)
 		}
-		all = append(all, "Not judged, for lack of test rows or of rows to train on: "+listed+".")
+		all = append(all, "These nodes were not evaluated, because they have no test rows or no "+
+			"training rows: "+listed+".")
 	}
 	return all
 }
@@ -63,20 +66,21 @@ func (r *Result) seriesColumns() string {
 	return " by " + strings.Join(columns, " and ")
 }
 
-// Title names the metric, and says which way is better.
+// Title names the primary metric and states whether higher or lower is better.
 func (r *Result) Title() string {
 	if r.task.Figures()[0].Lower {
-		return r.metricTitle() + " on the test rows, lower is better"
+		return r.metricTitle() + " on the test rows (lower is better)"
 	}
 	if r.Metric == "auc" {
-		return "AUC on the test rows within each node, higher is better"
+		return "AUC on each node's test rows, averaged over nodes (higher is better)"
 	}
-	return r.metricTitle() + " on the test rows, higher is better"
+	return r.metricTitle() + " on the test rows (higher is better)"
 }
 
 func (r *Result) metricTitle() string { return r.task.Figures()[0].Title }
 
-// SharedNote gives the metrics of the shared models, if nodes would serve personal ones.
+// SharedNote reports the metrics of the federated models without personalisation. It returns "" if
+// no node would serve a personal model.
 func (r *Result) SharedNote() string {
 	var each []string
 	for _, m := range r.Models {
@@ -87,11 +91,12 @@ func (r *Result) SharedNote() string {
 	if each == nil {
 		return ""
 	}
-	return "federated, each node answers with its personal model; the shared models: " +
+	return "federated results use each node's personal model; without personalisation: " +
 		strings.Join(each, ", ")
 }
 
-// Warnings returns what went wrong or ended too soon.
+// Warnings returns the notes from training, such as training that ended too soon, and the models
+// that could not be trained.
 func (r *Result) Warnings() (all []string) {
 	for _, m := range r.Models {
 		for _, note := range m.Notes {
@@ -99,7 +104,7 @@ func (r *Result) Warnings() (all []string) {
 		}
 	}
 	for _, why := range r.Failed {
-		all = append(all, "not tried: "+why)
+		all = append(all, "could not train "+why)
 	}
 	return all
 }

@@ -19,30 +19,31 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// trial trains one candidate in all ways.
+// trial trains one candidate in three ways: federated, locally on each node, and on the pooled
+// rows.
 type trial struct {
 	Config
 	name  string
-	job   job.Description  // with all defaults
-	data  *dataset.Dataset // with the candidate's features
-	nodes []node           // those that have test rows
+	job   job.Description  // job settings with all defaults filled in
+	data  *dataset.Dataset // data set with the candidate's features
+	nodes []node           // nodes that have test rows
 
 	federated federatedRun
-	personal  []*personal.Model // by node; nil if it would serve the shared model
+	personal  []*personal.Model // per node; nil if the node would serve the federated model
 	pooled    centralModel
-	local     []*localResult // by node; nil if the node learnt nothing
+	local     []*localResult // per node; nil if local training diverged
 
 	mu          sync.Mutex // guards the fields below, and calls of Progress
-	done, round int        // finished runs; the federation's last round
+	done, round int        // number of finished training runs; latest federated round
 }
 
-// federatedRun is the outcome of the federation.
+// federatedRun is the outcome of federated training.
 type federatedRun struct {
 	*simulate.Result
 	model *model.Model
 }
 
-// runTrial trains a candidate and measures its models.
+// runTrial trains a candidate and evaluates the resulting models.
 func runTrial(outer context.Context, c Config, f *fleet, one candidate) (*Model, error) {
 	t, err := newTrial(c, f, one)
 	if err != nil {
@@ -73,7 +74,7 @@ func runTrial(outer context.Context, c Config, f *fleet, one candidate) (*Model,
 	return m, nil
 }
 
-// newTrial gives the candidate the defaults of a job, and makes its features.
+// newTrial fills in the candidate's default job settings and prepares its features.
 func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
 	d := one.job.Complete(job.Basis{Schema: f.data.Schema, Codec: true, Coarse: true})
 	view, err := jobspec.View(&d.Settings, f.data.Schema)
@@ -86,23 +87,24 @@ func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
 	return t, err
 }
 
-// runFederation simulates the job on a data set whose natural column names the nodes.
+// runFederation simulates the job on a data set whose natural partition is the nodes.
 func (t *trial) runFederation(ctx context.Context, d *dataset.Dataset) (err error) {
 	defer t.updateProgress(func() { t.done++ })
 	x := simulate.Experiment{Name: "try", Partition: partition.Settings{Kind: "natural"},
 		Evaluation: simulate.EvaluationSettings{Every: int(t.job.Rounds)}}
 	t.job.ToExperiment(&x)
-	x.Own.Data, x.Personalise = d, new(false) // adapt knows whose the test rows are
+	// personalise does this later, using each node's own rows
+	x.Own.Data, x.Personalise = d, new(false)
 	t.federated.Result, err = simulate.Run(ctx, x, simulate.RunConfig{Seed: t.Seed,
 		Progress: func(p simulate.Point) { t.updateProgress(func() { t.round = p.Round }) },
 		Model: func(file []byte) (err error) {
 			t.federated.model, err = model.Decode(file)
 			return err
 		}})
-	return cmp.Or(errors.Unwrap(err), err) // without the experiment's name
+	return cmp.Or(errors.Unwrap(err), err) // strip the experiment name from the error
 }
 
-// personalise makes the personal models, if the job has any.
+// personalise trains each node's personal model, if the job uses personalisation.
 func (t *trial) personalise(ctx context.Context) error {
 	shared := t.federated.model
 	t.personal = make([]*personal.Model, len(t.nodes))
@@ -122,7 +124,7 @@ func (t *trial) personalise(ctx context.Context) error {
 	return g.Wait()
 }
 
-// updateProgress changes the progress and passes it on.
+// updateProgress calls change under the lock and then reports the new progress.
 func (t *trial) updateProgress(change func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,11 +1,12 @@
-// Package tryout measures whether federated training improves on local training, for given files of
-// rows. It partitions the rows into nodes and trains each model that suits the schema three ways:
-// federated, locally on each node, and centrally on the pooled rows. All are evaluated on the same
-// test rows.
+// Package tryout implements choir try, which measures whether federated training improves on local
+// training for a user's files. Run partitions the rows into nodes and trains each model that suits
+// the schema in three ways: federated, locally on each node, and centrally on the pooled rows. All
+// models are evaluated on the same test rows.
 //
-// Package simulate trains the federated model and package standalone the other two, with a job's
-// default settings. The validation rows select the best model. The verdict compares what nodes
-// would serve with their best local models, and reports only statistically significant gains.
+// Package simulate trains the federated model and package standalone trains the other two, with a
+// job's default settings. The best model is selected on the validation rows. The verdict compares
+// the models that nodes would serve with their best local models, and reports only statistically
+// significant gains.
 package tryout
 
 import (
@@ -24,33 +25,34 @@ import (
 
 // Config describes the data to compare models on.
 type Config struct {
-	// Each file is a node. The rows of a single file are partitioned into nodes.
+	// Files lists the input files. Each file becomes a node, except that a single file is
+	// partitioned into several nodes.
 	Files   []File
 	Schema  *schemas.Schema
-	NodesBy string // column that assigns the rows of a single file to nodes; empty: at random
+	NodesBy string // column that assigns a single file's rows to nodes; random if empty
 	Seed    uint64
 	// Encode replaces texts by their vectors. It is required if Schema has encoders.
 	Encode func([]schemas.Row) error
 	// Skipped is called for each file with skipped rows or validation warnings. It may be nil.
 	Skipped func(validate.Skipped)
-	// Progress is called after each training and round, never concurrently. It may be nil.
+	// Progress is called after each training run and each round, never concurrently. It may be nil.
 	Progress func(model string, done, runs, round int)
 }
 
-// File is a file of rows, or a folder of Parquet parts or images.
+// File is a file of rows, or a directory of Parquet parts or images.
 type File struct {
-	Node    string // name of its node; unused for a single file
+	Node    string // name of the file's node; unused for a single file
 	Path    string
 	Options dialects.Options
 }
 
-// Group is a node with the values of Config.NodesBy that it holds.
+// Group lists the values of the Config.NodesBy column that are assigned to one node.
 type Group struct {
 	Name   string
 	Values []string
 }
 
-// Result is the outcome. Scripts rely on its JSON form.
+// Result is the outcome of Run. Scripts depend on its JSON encoding.
 type Result struct {
 	Label string `json:"label"`
 	Rows  struct {
@@ -61,85 +63,90 @@ type Result struct {
 	Nodes   int    `json:"nodes"`
 	NodesBy string `json:"nodes_by,omitempty"`
 	Seed    uint64 `json:"seed"`
-	// key of the metric by which models are compared, such as auc
+	// Metric is the key of the metric by which models are compared, such as auc.
 	Metric   string   `json:"metric"`
-	Baseline Metrics  `json:"trivial"` // of a prediction that needs no model
+	Baseline Metrics  `json:"trivial"` // metrics of a prediction that needs no model
 	Models   []*Model `json:"models"`
 	Best     string   `json:"best"` // name of the best model on the validation rows
-	// models that could not be trained, each with the reason
+	// Failed lists the models that could not be trained, each with the reason.
 	Failed []string `json:"failed,omitempty"`
 
 	Split  Split   `json:"test"`
 	Series *Series `json:"series,omitempty"`
-	// the best that nodes reach without a federation
+	// BestLocal holds the best metrics that the nodes reach without a federation.
 	BestLocal Metrics `json:"best_alone"`
 	Outcome   Outcome `json:"outcome"`
-	// of the best model, as nodes would serve it
-	Gain             *Gain `json:"gain,omitempty"` // over BestLocal
+	// Gains of the best model, as nodes would serve it.
+	Gain             *Gain `json:"gain,omitempty"` // gain over BestLocal
 	GainOverBaseline *Gain `json:"gain_over_trivial,omitempty"`
-	// if the schema has encoders: the default model without them, and what the best one gains over it
+	// If the schema has text encoders, Hashed is the default model trained on hashed n-grams
+	// instead, and GainOverHashed is the best model's gain over it.
 	Hashed         *Model `json:"hashed,omitempty"`
 	GainOverHashed *Gain  `json:"gain_over_hashed,omitempty"`
-	// the columns that the best model relies on, the most important first
+	// Importance lists the columns that the best model relies on, most important first.
 	Importance []Importance `json:"importance,omitempty"`
 	Leak       *Leak        `json:"leak,omitempty"`
-	// with NodesBy: all nodes, also those with too few rows to be evaluated
+	// Groups is set only with NodesBy. It lists all nodes, including those with too few rows to be
+	// evaluated.
 	Groups    []Group `json:"-"`
-	BestModel *Model  `json:"-"` // the one that Best names
+	BestModel *Model  `json:"-"` // the model named by Best
 
 	task            task.Task
-	nodePerFile     bool // whether each node is a file
-	lacksNodeColumn bool // whether nodes differ in a way that the shared model cannot know
+	nodePerFile     bool // each file is one node
+	lacksNodeColumn bool // nodes differ, but no column identifies a row's node
 
-	englishEncoder bool // whether an encoder reads only English
+	englishEncoder bool // an encoder supports only English
 }
 
-// Model is the outcome for one model. Its metrics are measured on the test rows.
+// Model holds the results for one kind of model. Metrics are measured on the test rows unless
+// stated otherwise.
 type Model struct {
 	Name string `json:"name"`
-	// what nodes would serve: each test row is predicted by the personal model of its node, if the
-	// job has any
+	// Federated holds the metrics of the models that nodes would serve. If the job uses
+	// personalisation, each test row is predicted by its node's personal model.
 	Federated Metrics `json:"federated"`
-	Shared    Metrics `json:"shared"` // of the released model as it is
-	// each test row is predicted by the model of its own node
+	Shared    Metrics `json:"shared"` // the federated model without personalisation
+	// For Local, each test row is predicted by its node's local model.
 	Local         Metrics  `json:"alone"`
 	Pooled        Metrics  `json:"pooled"`
-	Validation    Metrics  `json:"validation"` // as Federated, on the validation rows
-	Rounds        int      `json:"rounds"`     // that the federation trained
+	Validation    Metrics  `json:"validation"` // like Federated, but on the validation rows
+	Rounds        int      `json:"rounds"`     // number of federated training rounds
 	ReleasedRound int      `json:"released_round"`
 	Nodes         []Node   `json:"nodes"`
 	Notes         []string `json:"notes,omitempty"`
 
-	Job job.Description `json:"-"` // the settings that it was trained with, defaults included
+	Job job.Description `json:"-"` // the training settings, including defaults
 
 	scorer
 	candidate candidate
-	// by node
-	predictors   []rowPredictor // the personal model, or else the shared one
-	servedScores []scores       // of predictors
-	sharedScores []scores       // of the shared model
+	// These slices are indexed by node.
+	predictors   []rowPredictor // the personal model if there is one, else the federated model
+	servedScores []scores       // test scores of predictors
+	sharedScores []scores       // test scores of the federated model without personalisation
 	local        []*localResult
-	personalised bool // whether some node has a personal model
-	// the metric on the validation rows, by round
+	personalised bool // at least one node has a personal model
+	// The primary metric on the validation rows after each round.
 	federatedCurve, pooledCurve []simulate.Validation
 }
 
-// Node compares the models that a node can have, on its own test rows.
+// Node compares the federated and local models on one node's test rows.
 type Node struct {
 	Name      string  `json:"name"`
-	Rows      int     `json:"rows"` // for training
+	Rows      int     `json:"rows"` // number of training rows
 	TestRows  int     `json:"test_rows"`
 	Federated Metrics `json:"federated"`
-	Local     Metrics `json:"alone"` // of the same kind of model
-	// of the node's best local model, which BestLocalModel names
+	Local     Metrics `json:"alone"` // the local model of the same kind
+	// BestLocal holds the metrics of the node's best local model, which BestLocalModel names.
 	BestLocal      Metrics `json:"best_alone"`
 	BestLocalModel string  `json:"best_alone_model"`
-	// of Federated over BestLocal; nil if the test rows do not give the metric
+	// Gain is the gain of Federated over BestLocal. It is nil if the metric cannot be computed on
+	// the node's test rows.
 	Gain     *Gain `json:"gain,omitempty"`
-	Improves bool  `json:"gains"` // whether Gain is above 0
+	Improves bool  `json:"gains"` // true if Gain is positive
 }
 
-// Run tries all models that suit the rows. It fails if none of them can be trained.
+// Run trains and compares all models that suit the rows. It returns an error if none of them can be
+// trained.
 func Run(ctx context.Context, c Config) (*Result, error) {
 	f, err := loadFleet(c)
 	if err != nil {
@@ -181,7 +188,8 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	return r, nil
 }
 
-// ImprovedNodes says how many nodes gain by the federated model, of those whose test rows can tell.
+// ImprovedNodes returns "N of M", where N is the number of nodes on which the federated model beats
+// the best local model, and M is the number of nodes with enough test rows for a comparison.
 func (m *Model) ImprovedNodes() string {
 	improved, evaluated := m.countImproved()
 	return fmt.Sprintf("%d of %d", improved, evaluated)
@@ -189,7 +197,8 @@ func (m *Model) ImprovedNodes() string {
 
 func (m *Model) countImproved() (improved, evaluated int) {
 	for _, n := range m.Nodes {
-		if n.Gain != nil && (n.Gain.Value != 0 || n.Gain.Low != nil) { // a few rows often tie
+		// skip exact ties, which are common with few rows
+		if n.Gain != nil && (n.Gain.Value != 0 || n.Gain.Low != nil) {
 			evaluated++
 		}
 		if n.Improves {

@@ -8,20 +8,20 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// Outcome is the verdict for scripts.
+// Outcome is the machine-readable form of the verdict.
 type Outcome string
 
 const (
 	federationBetter Outcome = "pays"
-	betterForSome    Outcome = "pays_for_some" // over all rows, but for at most half of the nodes
+	betterForSome    Outcome = "pays_for_some" // better overall, but on at most half of the nodes
 	inconclusive     Outcome = "too_close"
 	federationWorse  Outcome = "does_not_pay"
 	baselineWins     Outcome = "trivial" // no model clearly beats the baseline
 	tooFewRows       Outcome = "too_few_rows"
 )
 
-// compare compares the trained models with the nodes' best local models, and with the
-// baseline prediction.
+// compare compares the federated models with the nodes' best local models and with the baseline,
+// and sets the outcome.
 func (r *Result) compare(f *fleet) {
 	best, nodes := r.BestModel, f.evaluated
 	trivial := best.baselineScores(f)
@@ -50,7 +50,8 @@ func (r *Result) compare(f *fleet) {
 	r.Leak = r.detectLeak(nodes)
 }
 
-// hasNodeColumn reports whether models read a column that has another single value on each node.
+// hasNodeColumn reports whether some feature column identifies the node: it is constant within each
+// node and differs between nodes.
 func hasNodeColumn(f *fleet) bool {
 	s := f.data.Schema
 	return slices.ContainsFunc(s.Columns, func(c schemas.Column) bool {
@@ -70,7 +71,8 @@ func hasNodeColumn(f *fleet) bool {
 	})
 }
 
-// outcome decides. useful says whether some model clearly beats the baseline.
+// outcome derives the verdict from the gains. useful is true if some model clearly beats the
+// baseline.
 func (r *Result) outcome(useful bool) Outcome {
 	switch improved, evaluated := r.BestModel.countImproved(); {
 	case r.Gain == nil || r.Gain.Low == nil:
@@ -87,7 +89,8 @@ func (r *Result) outcome(useful bool) Outcome {
 	return federationBetter
 }
 
-// Verdict says whether federation improves on local training, and why.
+// Verdict states whether federated training improves on local training, with the supporting
+// metrics.
 func (r *Result) Verdict() string {
 	if r.Outcome == baselineWins || r.Outcome == tooFewRows {
 		return r.Headline() + ". " + r.Reason()
@@ -95,61 +98,62 @@ func (r *Result) Verdict() string {
 	return r.Headline() + ": " + r.Reason()
 }
 
-// Headline says whether federation improves on local training, in a few words.
+// Headline states in one short sentence whether federated training improves on local training.
 func (r *Result) Headline() string {
 	switch r.Outcome {
 	case tooFewRows:
-		return "The test rows are too few to tell"
+		return "There are too few test rows to compare the models"
 	case baselineWins:
 		ahead := func(m *Model) bool { return m.Federated.advantage(r.Baseline) > 0 }
 		if slices.ContainsFunc(r.Models, ahead) || r.BestLocal.advantage(r.Baseline) > 0 {
-			return "No model beats the trivial answer by more than chance"
+			return "No model is significantly better than the baseline"
 		}
-		return "No model beats the trivial answer"
+		return "No model is better than the baseline"
 	case federationWorse:
-		return "Joining does not pay on these rows"
+		return "Federated training is worse than local training for this data"
 	case inconclusive:
-		return "It is too close to tell"
+		return "The comparison is inconclusive"
 	case betterForSome:
-		return "Joining pays only for " + r.BestModel.ImprovedNodes() + " nodes"
+		return "Federated training improves on local training " +
+			"for only " + r.BestModel.ImprovedNodes() + " nodes"
 	}
-	return "Joining pays on these rows"
+	return "Federated training improves on local training for this data"
 }
 
-// Reason gives the metrics behind the headline.
+// Reason returns the metrics that support the headline, and advice where there is any.
 func (r *Result) Reason() string {
 	against := func(pattern string, other Metrics, g *Gain) string {
 		own, theirs := format.MetricPair(r.BestModel.Federated.primary(), other.primary())
-		together := fmt.Sprintf("%s %v together (%s)", r.metricTitle(), own, r.Best)
+		together := fmt.Sprintf("%s is %v for the federated model (%s)", r.metricTitle(), own, r.Best)
 		rival := fmt.Sprintf(pattern, theirs)
-		return fmt.Sprintf("%s, %s; a gain of %v (95 %% interval %s).", together, rival, g,
+		return fmt.Sprintf("%s and %s, a gain of %v (95 %% confidence interval %s).", together, rival, g,
 			g.Interval())
 	}
-	trivial := against("%v for the trivial answer", r.Baseline, r.GainOverBaseline)
+	trivial := against("%v for the baseline", r.Baseline, r.GainOverBaseline)
 	switch {
 	case r.Outcome == tooFewRows && r.Metric == "auc":
-		return fmt.Sprintf("The AUC needs %d test rows with each value of the label, on nodes "+
-			"that have both. Try with more rows.", minGroups)
+		return fmt.Sprintf("The AUC needs at least %d test rows of each class, on nodes that have both "+
+			"classes. Try again with more rows.", minGroups)
 	case r.Outcome == tooFewRows:
-		return "Try with more rows."
+		return "Try again with more rows."
 	case r.Outcome == baselineWins && r.Series != nil:
-		return trivial + " The models do not see a series' earlier values: choir does not build " +
-			"forecasts from lags. Add such columns to the files, or use the recent mean."
+		return trivial + " The models do not see earlier values of a series, because choir does not " +
+			"create lag features. Add lag columns to the files, or use the recent mean as your forecast."
 	case r.Outcome == baselineWins:
-		return trivial + " The columns say too little about the label, or there are too few rows. " +
-			"The comments in the schema name columns that were left out."
+		return trivial + " Either the columns carry too little information about the label, or there " +
+			"are too few rows. The comments in the schema list the columns that were ignored."
 	case r.Outcome == inconclusive && r.Gain.clearlyAbove():
 		return trivial
 	}
-	reason := against("%v alone", r.BestLocal, r.Gain)
+	reason := against("%v for the best local models", r.BestLocal, r.Gain)
 	switch {
 	case r.lacksNodeColumn && (r.Outcome == inconclusive || r.Outcome == federationWorse):
-		reason += " The nodes differ, and no column tells the shared model which node a row is from. " +
-			"Add one that names the shop, and try again."
+		reason += " The nodes' data differ, but no column tells the federated model which node a row " +
+			"comes from. Add a column that identifies the shop, and try again."
 	case r.Outcome == inconclusive && *r.Gain.Low == *r.Gain.High:
-		reason += " Together and alone, the models do the same on all test rows."
+		reason += " The federated and local models score the same on every test row."
 	case r.Outcome == inconclusive:
-		reason += " More rows or more shops narrow the interval."
+		reason += " More rows or more shops would narrow the interval."
 	}
 	return reason
 }
