@@ -13,22 +13,23 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Types in a Status that the node's parts define.
+// Aliases for types that appear in Status but are defined in the node's internal packages.
 type (
-	// Sent is an update that left this machine.
+	// Sent describes an update that this node has sent.
 	Sent = outbox.Sent
 	// Declined is a task that the node declined.
 	Declined = worker.Declined
-	// MaskPolicy is what a node's owner demands of secure aggregation.
+	// MaskPolicy holds the node owner's requirements for secure aggregation.
 	MaskPolicy = policy.MaskPolicy
-	// MaskedRound is a round with secure aggregation that a node is in.
+	// MaskedRound describes a secure aggregation round in which the node is participating.
 	MaskedRound = masking.Round
-	// Spent is what a node has paid in all private jobs together.
+	// Spent is the privacy budget that a node has spent across all differentially private jobs.
 	Spent = budget.Spent
-	// SpentDays is what rows have spent, by the day on which they came.
+	// SpentDays is the privacy budget that rows have spent, grouped by the day on which they
+	// arrived.
 	SpentDays = budget.SpentDays
-	// SpentPeriod is what each row has spent whose key first reached the node on one of some UTC
-	// days.
+	// SpentPeriod is the privacy budget spent by each row whose key first reached the node within a
+	// range of UTC days.
 	SpentPeriod = budget.SpentPeriod
 )
 
@@ -37,40 +38,40 @@ const (
 	OutcomePending = outbox.OutcomePending
 	OutcomeCounted = outbox.OutcomeCounted
 	OutcomeRefused = outbox.OutcomeRefused
-	// A masked update with a receipt is received until its round ends. It is then counted, or
-	// uncounted if its group or its attempt failed.
+	// A masked update with a receipt has the outcome OutcomeReceived until its round ends. It then
+	// becomes OutcomeCounted, or OutcomeUncounted if its group or the attempt failed.
 	OutcomeReceived  = outbox.OutcomeReceived
 	OutcomeUncounted = outbox.OutcomeUncounted
 )
 
-// What moved to the packages store and inference keeps its name here.
+// Aliases for types in packages store and inference, kept for compatibility.
 type (
-	// Store is store.Store.
+	// Store is an alias for store.Store.
 	Store = store.Store
-	// Part is store.Part.
+	// Part is an alias for store.Part.
 	Part = store.Part
-	// Shares is store.Shares.
+	// Shares is an alias for store.Shares.
 	Shares = store.Shares
-	// Source is store.Source.
+	// Source is an alias for store.Source.
 	Source = store.Source
-	// Import is store.Import.
+	// Import is an alias for store.Import.
 	Import = store.Import
-	// Imported is store.Imported.
+	// Imported is an alias for store.Imported.
 	Imported = store.Imported
 
-	// ErrorReply is inference.ErrorReply.
+	// ErrorReply is an alias for inference.ErrorReply.
 	ErrorReply = inference.ErrorReply
-	// Feedback is inference.Feedback.
+	// Feedback is an alias for inference.Feedback.
 	Feedback = inference.Feedback
-	// FeedbackTaken is inference.FeedbackTaken.
+	// FeedbackTaken is an alias for inference.FeedbackTaken.
 	FeedbackTaken = inference.FeedbackTaken
-	// ModelInUse is inference.ModelInUse.
+	// ModelInUse is an alias for inference.ModelInUse.
 	ModelInUse = inference.ModelInUse
-	// Tensor is inference.Tensor.
+	// Tensor is an alias for inference.Tensor.
 	Tensor = inference.Tensor
 )
 
-// Constants of the packages store and inference.
+// Constants re-exported from packages store and inference.
 const (
 	Train      = store.Train
 	Validation = store.Validation
@@ -79,7 +80,7 @@ const (
 	TokenFile  = inference.TokenFile
 )
 
-// Errors of the packages store and inference.
+// Errors re-exported from packages store and inference.
 var (
 	ErrAnswered          = store.ErrAnswered
 	ErrDamagedBackup     = store.ErrDamagedBackup
@@ -93,16 +94,17 @@ var (
 	ErrUnknownPrediction = inference.ErrUnknownPrediction
 )
 
-// Parts is store.Parts.
+// Parts calls store.Parts.
 func Parts() []Part { return store.Parts() }
 
-// DefaultShares is store.DefaultShares.
+// DefaultShares calls store.DefaultShares.
 func DefaultShares() Shares { return store.DefaultShares() }
 
-// ParseShares is store.ParseShares.
+// ParseShares calls store.ParseShares.
 func ParseShares(text string) (Shares, error) { return store.ParseShares(text) }
 
-// OpenStore opens the store in a node's directory, or makes one, and the data key with it.
+// OpenStore opens the store in a node's directory. It creates the store and the data key if they do
+// not exist.
 func OpenStore(dir string, rand io.Reader) (*Store, error) {
 	box, err := Deps{Rand: rand}.dataKey(dir)
 	if err != nil {
@@ -111,5 +113,5 @@ func OpenStore(dir string, rand io.Reader) (*Store, error) {
 	return store.Open(dir, box)
 }
 
-// OpenStoreUnder is store.Open.
+// OpenStoreUnder is like OpenStore but uses the given data key. It calls store.Open.
 func OpenStoreUnder(dir string, box *seal.Box) (*Store, error) { return store.Open(dir, box) }

@@ -20,31 +20,33 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Budget moves a node's privacy ledger to another machine, and takes over that of an old one. See
-// docs/how-to/machines.md#moving-a-node.
+// Budget transfers a node's privacy ledger when the node moves to another machine. Call Retire on
+// the old node and Succeed on the new one. See docs/how-to/machines.md#moving-a-node.
 type Budget struct {
 	succession *budget.Succession
 	ledger     *budget.Ledger
 	policy     policy.Rules
-	sendClaim  budget.ClaimFunc // nil without a Node
+	sendClaim  budget.ClaimFunc // nil if the Budget came from OpenBudget
 }
 
-// Standing says what restores and retirement have done to a node's budget.
+// Standing describes how restored backups and retirement affect a node's privacy budget.
 type Standing = budget.Standing
 
-// Hold says that restored rows count as spent.
+// Hold records that restored rows are treated as having used up their privacy budget.
 type Hold = budget.Held
 
-// Claim says how a node learns what its restored rows have spent. The zero value adds nothing.
+// Claim specifies how a node determines the privacy budget that its restored rows have already
+// spent. The zero value makes no new claim.
 type Claim struct {
-	Final []byte `json:"final,omitempty"` // what Retire returned on the old node
-	// charge what the audit log shows; the old node must be revoked
-	TrustLog bool   `json:"trust_log,omitempty"`
-	From     string `json:"from,omitempty"` // with TrustLog: the node of a backup without a ledger
+	Final []byte `json:"final,omitempty"` // final ledger that Retire returned on the old node
+	// TrustLog charges the spending recorded in the audit log. The old node must have been revoked.
+	TrustLog bool `json:"trust_log,omitempty"`
+	// with TrustLog: the old node's name, if the backup has no ledger
+	From string `json:"from,omitempty"`
 }
 
-// OpenBudget opens the ledger of a node that does not run, and makes the backups and restores of
-// its open tables carry it. New does that by itself.
+// OpenBudget opens the privacy ledger of a node that is not running, and attaches it to tables so
+// that backups and restores include it. New does this automatically.
 func OpenBudget(
 	cfg Config, dataKey *seal.Box, tables *store.Tables, now func() time.Time,
 ) (*Budget, error) {
@@ -66,8 +68,9 @@ func OpenBudget(
 // Budget returns the node's privacy budget.
 func (n *Node) Budget() *Budget { return n.budget }
 
-// Retire ends the node's part in private jobs for ever, and returns its signed final ledger, which
-// only the node of that name can use. Later backups carry it, too.
+// Retire permanently stops the node from participating in private jobs. It returns the node's
+// signed final ledger, which only the node named successor can use. Later backups also include the
+// final ledger.
 func (b *Budget) Retire(_ context.Context, successor string) ([]byte, error) {
 	if err := seal.CheckName(seal.RoleNode, successor); err != nil {
 		return nil, err
@@ -75,12 +78,14 @@ func (b *Budget) Retire(_ context.Context, successor string) ([]byte, error) {
 	return b.succession.Retire(successor)
 }
 
-// Succeed makes a claim about restored rows, and returns the budget as it then stands; nil if there
-// is nothing to tell. If the coordinators do not agree at once, the running node goes on asking.
+// Succeed submits a claim for the privacy budget of restored rows. It returns the resulting budget,
+// or nil if there is nothing to report. If the coordinators do not confirm the claim immediately,
+// the node keeps retrying while it runs.
 func (b *Budget) Succeed(ctx context.Context, c Claim) (_ *Spent, err error) {
 	switch {
 	case c.Final != nil && c.TrustLog, c.From != "" && !c.TrustLog:
-		err = errors.New("a claim has a final ledger, or trusts the log and may then name a node")
+		err = errors.New("invalid claim: final cannot be combined with trust_log, and from requires " +
+			"trust_log")
 	case c.Final != nil:
 		err = b.succession.TakeFinal(c.Final)
 	case c.TrustLog:
@@ -89,7 +94,8 @@ func (b *Budget) Succeed(ctx context.Context, c Claim) (_ *Spent, err error) {
 	if err == nil && b.sendClaim != nil {
 		ctx, cancel := context.WithTimeout(ctx, transport.CallTimeout)
 		defer cancel()
-		_ = b.succession.Settle(ctx, b.sendClaim) // the result shows what still waits
+		// the returned budget lists claims that are still pending
+		_ = b.succession.Settle(ctx, b.sendClaim)
 	}
 	return b.spent(), err
 }
@@ -105,7 +111,7 @@ func (b *Budget) spent() *Spent {
 	return s
 }
 
-// startClaims puts claims to the coordinators until the returned function is called.
+// startClaims submits pending claims to the coordinators in the background until stop is called.
 func (n *Node) startClaims(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -142,12 +148,12 @@ func callBudget[T any](ctx context.Context, c *Controller, name string, q any) (
 	return out, err
 }
 
-// Retire is Budget.Retire for a running node.
+// Retire calls Budget.Retire on the running node.
 func (c *Controller) Retire(ctx context.Context, successor string) ([]byte, error) {
 	return callBudget[[]byte](ctx, c, "retire", successor)
 }
 
-// Succeed is Budget.Succeed for a running node.
+// Succeed calls Budget.Succeed on the running node.
 func (c *Controller) Succeed(ctx context.Context, claim Claim) (*Spent, error) {
 	return callBudget[*Spent](ctx, c, "succeed", claim)
 }

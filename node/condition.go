@@ -12,19 +12,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// LiveQuality is how a model has done on the node, by day. Its method Lines words that.
+// LiveQuality holds a model's daily live metrics on this node. Its Lines method formats them as
+// text.
 type LiveQuality = livemetrics.Quality
 
-// reportPermission is what a coordinator has last said about figures.
+// reportPermission records which metrics the coordinator's last poll reply allowed the node to
+// report.
 type reportPermission struct {
 	metricsAllowed bool
-	releases       map[string]uint64 // the releases that the poll named
+	releases       map[string]uint64 // release versions listed in the poll request, by model
 	protected      []string
 	at             time.Time
 }
 
-// permissionTTL is how long a permission holds. A node that was cut off asks again first, because
-// an officer may have set a cap meanwhile.
+// permissionTTL is how long a reportPermission is valid. A node that was disconnected for longer
+// must poll again before it reports metrics, because an officer may have set a privacy cap in the
+// meantime.
 const permissionTTL = 3 * time.Minute
 
 func (n *Node) updatePermission(req *choirv1.PollRequest, reply *choirv1.PollReply) {
@@ -35,31 +38,35 @@ func (n *Node) updatePermission(req *choirv1.PollRequest, reply *choirv1.PollRep
 	}
 }
 
-// withholdsMetrics reports whether findings about the rows are known to stay on the machine.
+// withholdsMetrics reports whether the node's own settings, or the last poll reply, forbid
+// reporting metrics about its rows.
 func (n *Node) withholdsMetrics() bool {
 	p := n.permission.Load()
 	return n.withheldReason() != "" || p != nil && !p.metricsAllowed
 }
 
-// mayReportDataMetrics reports whether findings about the rows may leave now.
+// mayReportDataMetrics reports whether the node may currently send metrics about its rows.
 func (n *Node) mayReportDataMetrics() bool {
 	return n.permission.Load().isValid() && !n.withholdsMetrics()
 }
 
-// mayReportRelease reports whether metrics of a release may leave now. Coordinators say whether a
-// release is protected only for the version that the last poll named.
+// mayReportRelease reports whether the node may currently send metrics for a release. The version
+// must be the one listed in the last poll, because coordinators report whether a release is
+// protected only for that version.
 func (n *Node) mayReportRelease(model string, version uint64) bool {
 	p := n.permission.Load()
 	return p.isValid() && p.metricsAllowed && n.withheldReason() == "" &&
 		p.releases[model] == version && !slices.Contains(p.protected, model)
 }
 
-// modelReports returns the releases that a poll names. Keeping an older release depends on the
-// rows, so the node reports that only while it knows that no officer's policy forbids metrics.
+// modelReports returns the releases to list in a poll. The decision to keep an older release
+// depends on the node's rows, so the node reveals it only while it has a valid permission to report
+// metrics.
 func (n *Node) modelReports() []*choirv1.ModelReport {
 	p := n.permission.Load()
 	reports := n.releases.ModelReports(!p.isValid() || !p.metricsAllowed)
-	if !p.isValid() && !n.trainer.ProtectsRows() { // operators would see a protected node for one poll
+	// otherwise the node would appear protected for one poll
+	if !p.isValid() && !n.trainer.ProtectsRows() {
 		for _, m := range reports {
 			m.VerifiedOnly = false
 		}
@@ -67,22 +74,24 @@ func (n *Node) modelReports() []*choirv1.ModelReport {
 	return reports
 }
 
-// trainerStatus says what the trainer can reach, and who reads its last lines.
+// trainerStatus describes what the external trainer can access, and who can see its output if it
+// fails.
 func (n *Node) trainerStatus() string {
 	text := n.trainer.Programs.Describe()
 	switch {
 	case !n.deps.Trainer.ShareErrors:
 		return text
 	case n.withholdsMetrics():
-		return text + "; its last lines stay here despite share_errors, because " +
+		return text + "; its last lines of output are not shared despite share_errors, because " +
 			cmp.Or(n.withheldReason(), withheldByPolicy)
 	}
-	return text + "; if it fails, operators see its last lines, which may hold rows (share_errors)"
+	return text + "; if it fails, operators see its last lines of output, which may contain rows " +
+		"(share_errors)"
 }
 
-const withheldByPolicy = "the coordinators' policy allows no figures"
+const withheldByPolicy = "the coordinators' policy allows no metrics"
 
-// outlierColumns returns the findings that a poll tells.
+// outlierColumns returns the column check results to include in a poll.
 func (n *Node) outlierColumns() []*choirv1.OddColumn {
 	if !n.permission.Load().isValid() {
 		return nil
@@ -92,7 +101,8 @@ func (n *Node) outlierColumns() []*choirv1.OddColumn {
 
 func (p *reportPermission) isValid() bool { return p != nil && time.Since(p.at) <= permissionTTL }
 
-// withheldReason says why the node itself lets no figure about its rows leave; empty if it does.
+// withheldReason returns the node's own reason for not reporting metrics about its rows. It returns
+// "" if the node has no such reason.
 func (n *Node) withheldReason() string {
 	switch {
 	case n.trainer.ProtectsRows():
@@ -103,8 +113,8 @@ func (n *Node) withheldReason() string {
 	return ""
 }
 
-// condition returns what a poll tells of the node. It is nil while the node does not know what it
-// may tell, so coordinators keep what they have.
+// condition returns the status information to include in a poll. It returns nil while the node has
+// no valid reportPermission; the coordinators then keep their previous information.
 func (n *Node) condition() *choirv1.Condition {
 	c, p := &choirv1.Condition{Withheld: n.withheldReason()}, n.permission.Load()
 	switch {

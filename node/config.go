@@ -34,76 +34,85 @@ import (
 
 // Config is the configuration of a node. Start from DefaultConfig.
 type Config struct {
-	// name of this node in the federation: at most 63 of a-z, 0-9, '.', '_' and '-'
+	// name of this node in the federation: at most 63 characters from a-z, 0-9, '.', '_' and '-'
 	Name string
 	Dir  string // directory for keys, data and unfinished work; created with mode 0700
-	// address of the prediction server; empty: none. Beyond loopback it needs Certificate and Key.
+	// address of the prediction server; empty disables it. A non-loopback address requires
+	// Certificate and Key.
 	HTTP string
-	// address of the prediction server over gRPC; empty: none. It needs HTTP, too, and the same files.
+	// gRPC address of the prediction server; empty disables gRPC. It requires HTTP and uses the
+	// same certificate, key and token.
 	GRPC string
-	// fetch releases and answer through Node.Handler, even without HTTP
+	// fetch releases and serve predictions through Node.Handler, even if HTTP is empty
 	InProcess bool
-	// variant of a release to serve; default int8, which also replaces a variant that a release lacks
+	// variant of a release to serve; default int8, which is also used if a release lacks the
+	// requested variant
 	Variant string
-	// serve releases that do clearly worse on this node's validation rows than the one in use, too
+	// serve a new release even if it is clearly worse than the current one on this node's
+	// validation rows
 	ServeWorse bool
-	// train a model on this node's rows alone after a release, for Status to compare; default true
+	// after each release, train a local model on this node's rows for comparison in Status; default
+	// true
 	Alone bool
-	// adapt releases to this node's rows, and serve that; nil: as their jobs say, but never in a
-	// private job or under a policy of differential privacy
+	// adapt releases to this node's rows and serve the personal model. If nil, each job's setting
+	// applies, except that private jobs and nodes whose policy requires differential privacy never
+	// personalise.
 	Personalise *bool
-	// Report false keeps live quality, drift, import times and canary counts here. nil is true.
+	// Report controls whether the node sends live metrics, drift, import times and canary counts to
+	// the coordinators. nil means true.
 	Report *bool
 	Poll   time.Duration // how long a poll waits for work, in [100 ms, 30 s]; default 20 s
 
-	// exact: answer queries about the rows, unless the node protects them or Report is false;
-	// none or empty: answer none
+	// "exact" responds to queries about the node's rows, unless the rows are protected or Report is
+	// false; "none" or empty declines all queries
 	Queries string
 
-	// Certificate and Key are PEM files for TLS on the prediction server; set both or neither. Beyond
-	// loopback the server requires the bearer token in Dir/http.token.
+	// Certificate and Key are PEM files for TLS on the prediction server; set both or neither. On a
+	// non-loopback address, the server requires the bearer token in Dir/http.token.
 	Certificate, Key string
 
-	// RequireToken makes the prediction server require the bearer token on loopback, too. Health
-	// probes and Node.Handler need none.
+	// RequireToken makes the prediction server require the bearer token even on a loopback address.
+	// Health probes and Node.Handler never require it.
 	RequireToken bool
 
-	// Origins are the origins of web pages that may use the prediction server, separated by commas,
-	// such as https://shop.example. It refuses all other pages. Programs other than browsers send no
-	// origin.
+	// Origins is a comma-separated list of the web origins that may use the prediction server, such
+	// as https://shop.example. Requests from other web pages are rejected. Programs other than
+	// browsers send no origin and are not affected.
 	Origins string
 
-	// most that the node sends to coordinators, and most that it receives, such as "256kbit/s"; empty:
-	// no limit
+	// bandwidth limit for traffic with the coordinators, in each direction, such as "256kbit/s";
+	// empty means no limit
 	Bandwidth string
 
-	// memory that the node stays within, such as "64MiB", at least 48MiB; empty: half of the
-	// machine's or container's. Rows that do not fit are read from the store in each round. See also
+	// memory limit of the node, such as "64MiB", at least 48MiB; empty means half of the machine's
+	// or container's memory. Rows that do not fit are read from the store in each round. See also
 	// SoftLimit.
 	Memory string
-	// most rows of a table that a round trains on, the newest; 0: 1,048,576. Recommenders and private
-	// jobs train on all.
+	// maximum number of rows of a table that a round trains on, newest first; 0 means 1,048,576.
+	// Recommenders and private jobs train on all rows.
 	RoundRows int
 
-	// hours of the day in which it trains, such as "22-6" or "22-6 Asia/Tokyo"; empty: all
+	// hours of the day during which the node trains, such as "22-6" or "22-6 Asia/Tokyo"; empty
+	// means all day
 	Hours       string
 	OnlyOnPower bool // train only while the machine is not on battery
-	// serve the owner's commands over the socket Dir/node.sock while running; default true
+	// accept the node owner's commands on the socket Dir/node.sock while running; default true
 	Control bool
-	Health  string // loopback address for /healthz, /readyz and /metrics; empty: none
+	Health  string // loopback address for /healthz, /readyz and /metrics; empty disables it
 
-	// serves /metrics to collectors on other machines; zero: off
+	// serves /metrics to collectors on other machines; disabled by default
 	Metrics scrape.Config
 
-	// how long rows are kept, at least an hour; 0: for ever. Deps.KeepTables has exceptions.
+	// how long rows are kept, at least an hour; 0 means forever. Deps.KeepTables overrides it for
+	// individual tables.
 	Keep time.Duration
 
-	Erasures ErasureConfig // delay and daily limit of erasures that officers order
+	Erasures ErasureConfig // delay and daily limit for officers' erasure orders
 
-	Policy Policy // in which jobs the node takes part; zero: all
+	Policy Policy // restricts the jobs in which the node participates; the zero value allows all
 
-	// the models whose releases the node fetches and serves, separated by commas, at most 64; empty:
-	// all
+	// comma-separated list of at most 64 models whose releases the node fetches and serves; empty
+	// means all models
 	Models string
 }
 
@@ -112,7 +121,7 @@ func DefaultConfig() Config {
 	return Config{Variant: "int8", Poll: 20 * time.Second, Control: true, Alone: true}
 }
 
-// namePattern matches names that certificates and the federation's records accept.
+// namePattern matches the names that are valid in certificates and in the federation's records.
 var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
 
 // Validate returns an error that names the first missing or invalid field.
@@ -139,35 +148,37 @@ func (c Config) check() error {
 	}
 	if !namePattern.MatchString(c.Name) {
 		return setting.Errorf("Name",
-			" is %q, want at most 63 of a-z, 0-9, ., _ and -, starting with a letter or digit", c.Name)
+			" is %q; expected at most 63 characters from a-z, 0-9, ., _ and -, starting with a letter "+
+				"or digit", c.Name)
 	}
 	if c.Poll < minPoll || c.Poll > 30*time.Second {
-		return setting.Errorf("Poll", " is %v, want 100ms to 30s", c.Poll)
+		return setting.Errorf("Poll", " is %v; expected 100ms to 30s", c.Poll)
 	}
 	if names := model.Variants(); !slices.Contains(names, c.Variant) {
-		return setting.Errorf("Variant", " is %q, want one of %s", c.Variant, strings.Join(names, ", "))
+		return setting.Errorf("Variant", " is %q; expected one of %s",
+			c.Variant, strings.Join(names, ", "))
 	}
 	if c.Keep != 0 && c.Keep < store.MinKeep {
-		return setting.Errorf("Keep", " is %v, want at least 1h, such as 90d", c.Keep)
+		return setting.Errorf("Keep", " is %v; expected at least 1h, such as 90d", c.Keep)
 	}
 	if !slices.Contains([]string{"", "none", exactQueries}, c.Queries) {
-		return setting.Errorf("Queries", " is %.40q, want exact or none", c.Queries)
+		return setting.Errorf("Queries", " is %.40q; expected exact or none", c.Queries)
 	}
 	if err := c.checkModels(); err != nil {
 		return err
 	}
 	if err := schedule.CheckHours(c.Hours); err != nil {
-		return setting.Errorf("Hours", " is %q, %w", c.Hours, err)
+		return setting.Errorf("Hours", " is %q; %w", c.Hours, err)
 	}
 	if _, err := transport.ParseBandwidth(c.Bandwidth); err != nil {
-		return setting.Errorf("Bandwidth", " is %q, %w", c.Bandwidth, err)
+		return setting.Errorf("Bandwidth", " is %q; %w", c.Bandwidth, err)
 	}
 	if _, err := c.budget(); err != nil {
 		return err
 	}
 	if c.Health != "" {
 		if loopback, err := inference.IsLoopbackAddress(c.Health); err != nil || !loopback {
-			return setting.Errorf("Health", " is %s, want a loopback address such as 127.0.0.1:9102",
+			return setting.Errorf("Health", " is %s; expected a loopback address such as 127.0.0.1:9102",
 				c.Health)
 		}
 	}
@@ -177,10 +188,11 @@ func (c Config) check() error {
 	return c.server().Validate()
 }
 
-// maxModels is the most models that Config.Models may name; coordinators keep no more.
+// maxModels is the maximum number of names in Config.Models. It is also the number that
+// coordinators store.
 const maxModels = 64
 
-// models returns the names in Models; nil stands for all.
+// models returns the names in Models. A nil result means all models.
 func (c Config) models() []string {
 	if c.Models == "" {
 		return nil
@@ -191,11 +203,11 @@ func (c Config) models() []string {
 func (c Config) checkModels() error {
 	for _, name := range c.models() {
 		if !namePattern.MatchString(name) {
-			return setting.Errorf("Models", " has %.70q, want names of models, such as purchase", name)
+			return setting.Errorf("Models", " contains %.70q; expected model names, such as purchase", name)
 		}
 	}
 	if n := len(c.models()); n > maxModels {
-		return setting.Errorf("Models", " has %d names, want at most %d", n, maxModels)
+		return setting.Errorf("Models", " has %d names; expected at most %d", n, maxModels)
 	}
 	return nil
 }
@@ -204,16 +216,19 @@ func (c Config) budget() (examples.Budget, error) {
 	b, err := examples.NewBudget(c.Memory, c.RoundRows)
 	switch {
 	case err != nil:
-		return b, setting.Errorf("Memory", " is %q, %w", c.Memory, err)
+		return b, setting.Errorf("Memory", " is %q; %w", c.Memory, err)
 	case c.RoundRows < 0 || c.RoundRows > 1<<30:
-		return b, setting.Errorf("RoundRows", " is %d, want 1 to %d, or 0 for %d", c.RoundRows, 1<<30,
+		return b, setting.Errorf("RoundRows", " is %d; expected 1 to %d, or 0 for the default of %d",
+			c.RoundRows, 1<<30,
 			examples.DefaultMaxRows)
 	}
 	return b, nil
 }
 
-// SoftLimit returns the value for debug.SetMemoryLimit that keeps garbage within a valid Memory, if
-// the node is alone in its process. The node does not set it, because it binds the whole program.
+// SoftLimit returns the value to pass to debug.SetMemoryLimit so that the process, including
+// uncollected garbage, stays within Memory. It assumes that Memory is valid and that the process
+// runs only this node. The node does not set the limit itself, because the limit applies to the
+// whole process.
 func (c Config) SoftLimit() int64 {
 	b, _ := c.budget()
 	return b.SoftLimit()
@@ -227,31 +242,33 @@ func (c Config) server() inference.Config {
 		Origins:     c.Origins, RequireToken: c.RequireToken}
 }
 
-// Deps are what a node needs and does not own.
+// Deps holds the dependencies that the caller provides to a node.
 type Deps struct {
-	Log  *slog.Logger                                                // never nil
-	Dial func(ctx context.Context, address string) (net.Conn, error) // TCP; TLS is added on top
-	// the machine's clock, which may be wrong; safe for concurrent use
+	Log *slog.Logger // must not be nil
+	// opens a TCP connection; the node adds TLS
+	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Now returns the machine's time, which may be inaccurate. It must be safe for concurrent use.
 	Now func() time.Time
-	// crypto/rand.Reader, except in tests
+	// Rand must be crypto/rand.Reader, except in tests.
 	Rand io.Reader
-	// opens the data key in a directory; nil means seal.OpenKeys
+	// Keys opens the data key in a directory. If it is nil, seal.OpenKeys is used.
 	Keys func(dir string) (*seal.Box, error)
-	// the zero value ignores all events
+	// Observe receives the node's events. The zero value ignores them.
 	Observe Observer
-	Version string        // of the program, for display
-	Trainer TrainerConfig // of external models; the zero value for none
-	// how long some tables keep their rows, by name, in place of Config.Keep; may be nil
+	Version string        // program version, for display
+	Trainer TrainerConfig // trainer for external models; the zero value means none
+	// KeepTables overrides Config.Keep for the named tables. It may be nil.
 	KeepTables map[string]time.Duration
-	// takes the place of the port Config.HTTP, and is closed with the node; may be nil
+	// Listener, if not nil, is used instead of listening on Config.HTTP. It is closed with the
+	// node.
 	Listener net.Listener
 
-	// For experiments, whose nodes have no data of their own and may use algorithms from outside
-	// choir; nil in a deployment.
+	// The next fields are for experiments, whose nodes have no data of their own and may use custom
+	// algorithms. Leave them nil in production.
 	Lab       Simulation
-	Chance    protect.Chance    // of private jobs
+	Chance    protect.Chance    // source of randomness for private jobs
 	Algorithm jobspec.Builder   // replaces the job's algorithm; safe for concurrent use
-	Replies   map[string]string // the owner's texts for the labels that models name; may be nil
+	Replies   map[string]string // the node owner's reply texts, by predicted label; may be nil
 }
 
 // dataKey opens the data key of a node's directory.
@@ -263,48 +280,56 @@ func (d Deps) dataKey(dir string) (*seal.Box, error) {
 	return DataKey(dir, open)
 }
 
-// DataKey opens the data key of a node's directory. It calls open with the directory of keys; open
-// makes a key if there is none. DataKey refuses a directory with files that a lost key sealed.
+// DataKey opens the data key of a node's directory. It calls open with the path of the key
+// directory; open must create a key if there is none. DataKey returns an error if the key is
+// missing but the directory contains files that were encrypted with it.
 func DataKey(dir string, open func(keys string) (*seal.Box, error)) (*seal.Box, error) {
 	keys := filepath.Join(dir, "keys")
-	// The error names the first that exists, so the most valuable come first.
+	// The error names the first of these files that exists, so the most important files are listed
+	// first.
 	sealed := append([]string{identity.File, store.FileName, store.KeysFileName, "spool/*", "carry/*",
 		store.ErasedFileName, store.TablesDir + "/*/" + store.FileName, masking.Dir + "/*"},
 		identity.TrustFiles()...)
 	if err := seal.KeyLost(keys, dir, sealed...); err != nil {
-		return nil, fmt.Errorf("%w: this node's identity and data are lost unless you put back a "+
-			"copy of %s; otherwise start again with an empty directory, another name and a new token, "+
-			"and restore a data backup", err, keys)
+		return nil, fmt.Errorf("%w: restore a copy of %s, or this node's identity and data are lost; "+
+			"if you have no copy, start again with an empty directory, a new name and a new token, then "+
+			"restore a data backup", err, keys)
 	}
 	return open(keys)
 }
 
-// Observer receives events as they happen, in the goroutine in which they happen, which waits for
-// it. Any field may be nil. The observer may keep a payload but must not change it.
+// Observer holds callbacks for a node's events. Each callback runs synchronously in the goroutine
+// where the event occurs. Any field may be nil. A callback may retain a payload but must not modify
+// it.
 type Observer struct {
-	// before the first byte of an update is sent
+	// Sending is called before the first byte of an update is sent.
 	Sending func(job string, round uint64, attempt uint32, payload []byte)
-	// in a masked round, before the node announces its keys: the update as a plain payload, which
-	// never leaves the process
+	// Holding is called in a masked round, before the node announces its keys. The payload is the
+	// unmasked update, which never leaves the process.
 	Holding func(job string, round uint64, attempt uint32, payload []byte)
-	// when a step of a masked round begins, before the node does anything for it: keys, shares,
-	// input, confirm, unmask or probe. If Run's context ends during the call, the node does not take
-	// the step. A round that was prepared ahead passes keys and shares when the node has trained.
+	// Step is called at the start of each step of a masked round: keys, shares, input, confirm,
+	// unmask or probe. If Run's context is cancelled during the call, the node does not perform the
+	// step. If the round was prepared in advance, Step is called for keys and shares after the node
+	// has trained.
 	Step func(job string, round uint64, attempt uint32, step string)
-	// a masked payload or probe, before it is signed. A change acts like a fault of the machine.
+	// Masked is called with a masked payload or probe before it is signed. Modifying the bytes
+	// simulates a hardware fault.
 	Masked func(masked []byte)
-	// verified receipt for an update; a masked update may yet be left out of the sum
+	// Receipt is called with the verified receipt for an update. A masked update may still be
+	// excluded from the sum afterwards.
 	Receipt func(r audit.Receipt, payload []byte)
-	Refused func(r audit.Refusal) // verified refusal
-	Started func()                // Run has loaded the stored releases and serves them
-	// a release was verified and is now in use
+	Refused func(r audit.Refusal) // called with the verified refusal of an update
+	Started func()                // called once Run is serving the stored releases
+	// Released is called when a release has been verified and is now being served.
 	Released func(model string, version uint64, variant string)
 }
 
-// Policy says in which jobs the owner lets a node take part. The zero value allows all.
+// Policy is the node owner's restriction on the jobs in which a node participates. The zero value
+// allows all jobs.
 type Policy = policy.Policy
 
 func (c Config) rules() policy.Rules { return policy.Rules(c.Policy) }
 
-// TrainerConfig names the program that trains and runs external models; see docs/how-to/trainer.md.
+// TrainerConfig configures the program that trains and runs external models; see
+// docs/how-to/trainer.md.
 type TrainerConfig = outside.Config

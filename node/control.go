@@ -15,56 +15,59 @@ import (
 	"choir.example/node/inference"
 )
 
-// controlSocket is a Unix socket that only the node's owner can open. A running node serves HTTP
-// and JSON there. Commands that change data use it, because only the running process may open the
-// store.
+// controlSocket is the name of a Unix socket that only the node owner can open. A running node
+// serves a JSON API over HTTP on it. Commands that modify data use the socket, because no other
+// process may open the store while the node runs.
 const controlSocket = "node.sock"
 
-// control serves the socket.
+// control is the HTTP server on the control socket.
 type control struct {
 	listener net.Listener
 	http     *http.Server
 }
 
-// startControl creates the socket. It replaces one that a killed process left: this process has the
-// store open, so no other node runs here.
+// startControl creates the control socket, replacing any stale socket left by a killed process.
+// That is safe because this process holds the store open, so no other node can be running in the
+// directory.
 func (n *Node) startControl() (*control, error) {
 	path := filepath.Join(n.cfg.Dir, controlSocket)
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("make control socket: %w", err)
+		return nil, fmt.Errorf("create control socket: %w", err)
 	}
 	dir, short, err := shortPath(path)
 	if err != nil {
-		return nil, fmt.Errorf("make control socket: %w", err)
+		return nil, fmt.Errorf("create control socket: %w", err)
 	}
 	defer dir.Close()
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: short, Net: "unix"})
 	if err == nil {
-		l.SetUnlinkOnClose(false) // its short name is not valid later
+		l.SetUnlinkOnClose(false) // the short path becomes invalid once dir is closed
 		err = osfile.Restrict(path)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("make control socket: %w", err)
+		return nil, fmt.Errorf("create control socket: %w", err)
 	}
 	return &control{listener: l,
 		http: &http.Server{Handler: n.controlHandler(), ReadHeaderTimeout: 5 * time.Second}}, nil
 }
 
-// shortPath returns a path through the directory's descriptor if needed, because the path of a
-// socket may have at most 107 bytes. The directory must stay open while the path is used.
+// shortPath returns an equivalent of path that fits the 107-byte limit on socket paths. A long path
+// is shortened by going through the directory's file descriptor, so dir must stay open while the
+// result is in use.
 func shortPath(path string) (dir *os.File, short string, err error) {
 	if dir, err = os.Open(filepath.Dir(path)); err != nil || len(path) < 100 {
 		return dir, path, err
 	}
 	if runtime.GOOS == "windows" {
 		return nil, "", errors.Join(dir.Close(),
-			fmt.Errorf("%s has 100 bytes or more; give the node a directory with a shorter path", path))
+			fmt.Errorf("the socket path %s is 100 bytes or longer; give the node a directory with a "+
+				"shorter path", path))
 	}
 	return dir, fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(path)), nil
 }
 
-// serve serves until the returned function is called. An import that does not finish soon after
-// that is undone.
+// serve handles requests until stop is called. An import that does not finish shortly after that is
+// rolled back.
 func (c *control) serve(n *Node) (stop func()) {
 	end := inference.StartHTTP(n.deps.Log, "control socket", c.http,
 		func() error { return c.http.Serve(c.listener) })
@@ -86,8 +89,9 @@ func (n *Node) controlHandler() http.Handler {
 	return mux
 }
 
-// Handler answers the program that runs the node, without a port or token: the paths of the
-// prediction server, if Config has HTTP or InProcess, and GET /v1/status. Never serve it on a port.
+// Handler returns an HTTP handler for in-process use by the program that embeds the node. It serves
+// GET /v1/status and, if Config.HTTP or Config.InProcess is set, the prediction API. It requires no
+// token, so never expose it on a network port.
 func (n *Node) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /v1/status", n.controlHandler())
@@ -125,7 +129,7 @@ func jsonHandler(f func(*http.Request) (any, error)) http.HandlerFunc {
 // handleFeedback handles POST /v1/feedback.
 func (n *Node) handleFeedback(r *http.Request) (any, error) {
 	if n.server == nil {
-		return nil, errors.New("this node serves no predictions")
+		return nil, errors.New("this node does not serve predictions")
 	}
 	return n.server.TakeFeedback(r.Body)
 }

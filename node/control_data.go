@@ -19,29 +19,32 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Commands on the data of a running node use its control socket. The body of a request is one line
-// of JSON, followed by the file if there is one.
+// Commands that access a running node's data use its control socket. The body of a request is one
+// line of JSON, followed by the file if there is one.
 
-// Order is a request to import a file: a store.Source without Progress.
+// Order is a request to import a file. It has the fields of store.Source except Progress.
 type Order struct {
 	Name       string `json:"name"`                  // name of the file
 	LabelsName string `json:"labels_name,omitempty"` // name of an IDX file's label file
-	// part for all rows; empty: divide them by Shares
+	// Part is the split that receives all rows. If it is empty, the rows are divided according to
+	// Shares.
 	Part   store.Part   `json:"part,omitempty"`
-	Shares store.Shares `json:"shares"`           // used without Part; zero: DefaultShares
-	Format data.Format  `json:"format,omitempty"` // of the file; empty: CSV
-	// layout of a CSV file; SkipBad applies to every format
+	Shares store.Shares `json:"shares"`           // used if Part is empty; zero means DefaultShares
+	Format data.Format  `json:"format,omitempty"` // file format; empty means CSV
+	// CSV holds the format options of a CSV file. Its field SkipBad applies to every format.
 	CSV readers.CSV `json:"csv"`
-	// label of an IDX file that counts as true; 0: labels are 0 and 1
+	// Positive is the label in an IDX file that counts as true. 0 means that the labels are 0 and
+	// 1.
 	Positive int   `json:"positive,omitempty"`
 	Size     int64 `json:"size,omitempty"` // size of the file in bytes; 0 if unknown
-	// length of an IDX label file in bytes; it comes before the images
+	// Labels is the size in bytes of the IDX label file, which precedes the images in the body.
 	Labels int64 `json:"labels,omitempty"`
-	// in a dry run: length of a schema in bytes; it comes first
+	// Schema is the size in bytes of a schema that comes before the files. It is used only in a dry
+	// run.
 	Schema int64 `json:"schema,omitempty"`
 
-	Overlap store.Overlap `json:"overlap,omitempty"` // empty: as the node's policy says
-	// the table's memory of its files neither applies nor changes
+	Overlap store.Overlap `json:"overlap,omitempty"` // empty means that the node's policy decides
+	// Unrelated is true if the table's stored format options should be neither used nor changed.
 	Unrelated bool `json:"unrelated,omitempty"`
 }
 
@@ -51,8 +54,8 @@ func (o Order) source() store.Source {
 		CSV: o.CSV, Positive: o.Positive, Size: o.Size}
 }
 
-// serveData adds the handlers for data. A request for a named table has a path of its own, because
-// an older node would ignore the name.
+// serveData adds the handlers for data commands. Requests for a named table use a separate path,
+// because an older node would ignore the table name instead of failing.
 func (n *Node) serveData(mux *http.ServeMux) {
 	for _, at := range []string{" /v1/data/", " /v1/table/"} {
 		mux.HandleFunc("GET"+at+"schema", jsonHandler(n.handleGetSchema))
@@ -77,7 +80,7 @@ func (n *Node) serveData(mux *http.ServeMux) {
 		jsonHandler(func(*http.Request) (any, error) { return n.tables.List(), nil }))
 }
 
-// tableOf returns the name of a request's table; empty for the only one.
+// tableOf returns the table name in a request. An empty name means the node's only table.
 func tableOf(r *http.Request) string { return r.URL.Query().Get("table") }
 
 func (n *Node) handleGetSchema(r *http.Request) (any, error) {
@@ -177,8 +180,9 @@ func (n *Node) handleRepair(r *http.Request) (any, error) {
 	return all, err
 }
 
-// decodeOrder decodes the first line of the body and returns the rest, the file. Callers must call
-// drain even if they refuse the file: the client reads no reply before it has sent everything.
+// decodeOrder decodes the first line of the body into what, and returns the rest of the body as
+// file. Callers must call drain even if they reject the file, because the client does not read the
+// reply until it has sent everything.
 func decodeOrder(r *http.Request, what any) (file *bufio.Reader, drain func(), err error) {
 	file = bufio.NewReaderSize(r.Body, 64<<10)
 	line, err := file.ReadSlice('\n')
@@ -238,20 +242,20 @@ func (n *Node) handleDryRun(r *http.Request) (any, error) {
 	return n.tables.DryRun(r.Context(), tableOf(r), schema, file, labels, o.source())
 }
 
-// maxLabelFileBytes is the maximum size of a label file. It is kept in memory, because images and
-// labels are read together.
+// maxLabelFileBytes is the maximum size of an IDX label file. The file is buffered in memory,
+// because labels are read in step with the images.
 const maxLabelFileBytes = 64 << 20
 
 func readLabels(r io.Reader) ([]byte, error) {
 	b, err := io.ReadAll(io.LimitReader(r, maxLabelFileBytes+1))
 	if err == nil && len(b) > maxLabelFileBytes {
-		err = fmt.Errorf("the label file is longer than %d bytes", maxLabelFileBytes)
+		err = fmt.Errorf("the label file is larger than %d bytes", maxLabelFileBytes)
 	}
 	return b, err
 }
 
-// lossesHeader precedes a backup without damaged blocks. Each of its values is a store.Loss in
-// JSON.
+// lossesHeader is the HTTP header that lists the losses in a backup that skips damaged blocks. Each
+// value is a JSON-encoded store.Loss.
 const lossesHeader = "Choir-Lacks"
 
 func (n *Node) handleBackup(w http.ResponseWriter, r *http.Request) {
@@ -265,7 +269,7 @@ func (n *Node) handleBackup(w http.ResponseWriter, r *http.Request) {
 	out := &trackingWriter{w: w}
 	if strings.HasSuffix(r.URL.Path, "-sound") {
 		err = n.tables.BackupSound(r.Context(), tableOf(r), out, lock, func(l store.Loss) {
-			loss, _ := json.Marshal(l) // strings and numbers always encode
+			loss, _ := json.Marshal(l) // cannot fail for strings and numbers
 			w.Header().Add(lossesHeader, string(loss))
 		})
 	} else {
@@ -273,14 +277,14 @@ func (n *Node) handleBackup(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil {
 		if out.wrote {
-			n.deps.Log.Error("backup ended early", "error", err)
-			panic(http.ErrAbortHandler) // breaks the stream, so that the client notices
+			n.deps.Log.Error("backup was interrupted", "error", err)
+			panic(http.ErrAbortHandler) // abort the response so that the client sees an error
 		}
 		inference.ReplyError(w, http.StatusUnprocessableEntity, err)
 	}
 }
 
-// trackingWriter is a writer that knows whether anything was written.
+// trackingWriter is a writer that records whether anything was written.
 type trackingWriter struct {
 	w     io.Writer
 	wrote bool

@@ -17,20 +17,21 @@ import (
 	"choir.example/node/inference"
 )
 
-// ErrNotRunning says that no node runs in a directory.
-var ErrNotRunning = errors.New("no node runs in this directory")
+// ErrNotRunning means that no node is running in a directory.
+var ErrNotRunning = errors.New("no node is running in this directory")
 
-var errOlderNode = errors.New("it runs an older version of choir; restart it with this one")
+var errOlderNode = errors.New("the node is running an older version of choir; restart it with " +
+	"this version")
 
 // Controller sends commands to a running node.
 type Controller struct {
 	dir   string
 	http  *http.Client
-	table string // empty: the only one
+	table string // empty means the node's only table
 }
 
-// Control connects to the node that runs in a directory. If there is none, the error is
-// ErrNotRunning, and the caller can open the store.
+// Control connects to the node that is running in a directory. If there is none, it returns
+// ErrNotRunning, and the caller can open the store directly.
 func Control(ctx context.Context, dir string) (*Controller, error) {
 	c := &Controller{dir: dir}
 	c.http = &http.Client{Transport: &http.Transport{
@@ -43,8 +44,8 @@ func Control(ctx context.Context, dir string) (*Controller, error) {
 	return c, conn.Close()
 }
 
-// dial connects to the socket. Its error distinguishes a node that does not run from one that
-// cannot be reached.
+// dial connects to the control socket. It returns ErrNotRunning if the node is not running, and a
+// different error if the node is unreachable.
 func (c *Controller) dial(ctx context.Context) (net.Conn, error) {
 	path := filepath.Join(c.dir, controlSocket)
 	dir, short, err := shortPath(path)
@@ -56,11 +57,11 @@ func (c *Controller) dial(ctx context.Context) (net.Conn, error) {
 			return conn, nil
 		}
 	}
-	_, missing := os.Lstat(path) // Windows does not say so when it dials
+	_, missing := os.Lstat(path) // on Windows, the dial error does not indicate a missing socket
 	if errors.Is(err, os.ErrNotExist) || errors.Is(missing, os.ErrNotExist) || sockets.IsRefused(err) {
 		return nil, fmt.Errorf("%s: %w", c.dir, ErrNotRunning)
 	}
-	return nil, fmt.Errorf("reach the node in %s: %w", c.dir, err)
+	return nil, fmt.Errorf("connect to the node in %s: %w", c.dir, err)
 }
 
 // call sends a request and decodes the reply into out.
@@ -73,8 +74,8 @@ func (c *Controller) call(ctx context.Context, method, path string, body io.Read
 	return json.NewDecoder(resp.Body).Decode(out)
 }
 
-// send sends a request and returns the response if it is good. Otherwise it returns the error in
-// the reply.
+// send sends a request and returns the response if its status is 200 OK. Otherwise it returns the
+// error from the response body.
 func (c *Controller) send(
 	ctx context.Context, method, path string, body io.Reader,
 ) (*http.Response, error) {
@@ -84,7 +85,7 @@ func (c *Controller) send(
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("ask the node in %s: %w", c.dir, err)
+		return nil, fmt.Errorf("send request to the node in %s: %w", c.dir, err)
 	}
 	if resp.StatusCode == http.StatusOK {
 		return resp, nil
@@ -94,9 +95,9 @@ func (c *Controller) send(
 	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&errReply); err != nil ||
 		errReply.Error == "" {
 		if resp.StatusCode == http.StatusNotFound {
-			return nil, fmt.Errorf("the node in %s answered %s: %w", c.dir, resp.Status, errOlderNode)
+			return nil, fmt.Errorf("the node in %s responded with %s: %w", c.dir, resp.Status, errOlderNode)
 		}
-		return nil, fmt.Errorf("the node in %s answered %s", c.dir, resp.Status)
+		return nil, fmt.Errorf("the node in %s responded with %s", c.dir, resp.Status)
 	}
 	return nil, errReply.Err()
 }
@@ -107,24 +108,25 @@ func (c *Controller) Status(ctx context.Context) (*Status, error) {
 	return s, c.call(ctx, http.MethodGet, "/v1/status", nil, s)
 }
 
-// Schema returns the schema of the node's data, nil if there is none.
+// Schema returns the schema of the node's table, or nil if there is none.
 func (c *Controller) Schema(ctx context.Context) (*schemas.Schema, error) {
 	return c.schemaAt(ctx, "schema")
 }
 
-// SchemaToShare returns the schema without the rare and personal values that came with rows.
+// SchemaToShare returns the schema without the rare and personal values that were learnt from
+// imported rows.
 func (c *Controller) SchemaToShare(ctx context.Context) (*schemas.Schema, error) {
 	return c.grownSchemaAt(ctx, "schema-to-share")
 }
 
-// DeclaredSchema returns the schema without any value that came with rows.
+// DeclaredSchema returns the schema without any values that were learnt from imported rows.
 func (c *Controller) DeclaredSchema(ctx context.Context) (*schemas.Schema, error) {
 	return c.grownSchemaAt(ctx, "declared-schema")
 }
 
 func (c *Controller) grownSchemaAt(ctx context.Context, command string) (*schemas.Schema, error) {
 	s, err := c.schemaAt(ctx, command)
-	if errors.Is(err, errOlderNode) { // its tables do not grow
+	if errors.Is(err, errOlderNode) { // an older node's schemas never contain learnt values
 		return c.Schema(ctx)
 	}
 	return s, err

@@ -19,7 +19,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// encodeOrder returns the body of a request.
+// encodeOrder returns a request body that consists of one line of JSON followed by the file.
 func encodeOrder(what any, file io.Reader) (io.Reader, error) {
 	b, err := json.Marshal(what)
 	if err != nil {
@@ -28,15 +28,15 @@ func encodeOrder(what any, file io.Reader) (io.Reader, error) {
 	return io.MultiReader(bytes.NewReader(append(b, '\n')), file), nil
 }
 
-// Table returns a controller for the data of a named table. Without a name, commands are for the
-// only table, and backups for all.
+// Table returns a Controller whose data commands apply to the named table. If name is empty, they
+// apply to the node's only table, and backups cover all tables.
 func (c *Controller) Table(name string) *Controller {
 	named := *c
 	named.table = name
 	return &named
 }
 
-// path returns the path and query of a command on data.
+// path returns the URL path and query for a data command.
 func (c *Controller) path(command string) string {
 	if c.table == "" {
 		return "/v1/data/" + command + "?"
@@ -73,15 +73,16 @@ func (c *Controller) DropEmpty(ctx context.Context) (gone store.Table, err error
 func (c *Controller) SetSchema(ctx context.Context, schema *schemas.Schema) error {
 	err := c.call(ctx, http.MethodPost, c.path("schema"), bytes.NewReader(schema.Encode()),
 		&struct{}{})
-	if errors.Is(err, schemas.ErrUnknownField) { // such as key, which early versions lack
-		return fmt.Errorf("the node in %s answered %w: %w", c.dir, err, errOlderNode)
+	// for example key, which early versions do not support
+	if errors.Is(err, schemas.ErrUnknownField) {
+		return fmt.Errorf("the node in %s responded with %w: %w", c.dir, err, errOlderNode)
 	}
 	return err
 }
 
-// SetDialect stores how the table's files are written. See Store.SetDialect.
+// SetDialect stores the format options of the table's files. See Store.SetDialect.
 func (c *Controller) SetDialect(ctx context.Context, dialect dialects.Dialect) error {
-	b, _ := json.Marshal(dialect) // strings always encode
+	b, _ := json.Marshal(dialect) // cannot fail for strings
 	return c.call(ctx, http.MethodPost, c.path("dialect"), bytes.NewReader(b), &struct{}{})
 }
 
@@ -91,7 +92,7 @@ func (c *Controller) List(ctx context.Context) ([]store.Import, error) {
 	return out, c.call(ctx, http.MethodGet, c.path("list"), nil, &out)
 }
 
-// Delete deletes an import by its id or the start of the id. See Store.Delete.
+// Delete deletes an import, given its id or a prefix of the id. See Store.Delete.
 func (c *Controller) Delete(ctx context.Context, id string) (store.Import, error) {
 	var out store.Import
 	return out, c.call(ctx, http.MethodPost, c.path("delete")+"&id="+url.QueryEscape(id), nil, &out)
@@ -114,7 +115,7 @@ func (c *Controller) ImportIDX(
 		return store.Imported{}, err
 	}
 	if len(b) == 0 {
-		_ = c.NoteRefusal(ctx, importlog.Unreadable) // the next error says more
+		_ = c.NoteRefusal(ctx, importlog.Unreadable) // the error returned below is more useful
 		return store.Imported{},
 			usererr.WithKind(fmt.Errorf("import %s: the label file %s is empty", src.Name, src.Labels),
 				store.ErrNotImported)
@@ -125,13 +126,14 @@ func (c *Controller) ImportIDX(
 		io.MultiReader(bytes.NewReader(b), io.LimitReader(images, length)))
 }
 
-// NoteRefusal records that a file was refused before it was sent. See Store.NoteRefusal.
+// NoteRefusal records that a file was rejected before it was sent to the node. See
+// Store.NoteRefusal.
 func (c *Controller) NoteRefusal(ctx context.Context, kind importlog.Kind) error {
 	path := c.path("refusal") + "&kind=" + url.QueryEscape(string(kind))
 	return c.call(ctx, http.MethodPost, path, nil, &struct{}{})
 }
 
-// DryRun says what an import would do. See Tables.DryRun.
+// DryRun reports what an import would do, without storing anything. See Tables.DryRun.
 func (c *Controller) DryRun(
 	ctx context.Context, schema *schemas.Schema, file, labels io.Reader, src store.Source,
 ) (store.Imported, error) {
@@ -159,7 +161,7 @@ func orderOf(src store.Source) Order {
 func (c *Controller) transfer(
 	ctx context.Context, command string, o Order, file io.Reader,
 ) (out store.Imported, err error) {
-	if o.CSV.Filter != nil { // on the usual path an older node would import all rows
+	if o.CSV.Filter != nil { // use a separate path, because an older node would ignore the filter
 		command += "-filtered"
 	}
 	body, err := encodeOrder(o, file)
@@ -175,7 +177,8 @@ func (c *Controller) Backup(ctx context.Context, w io.Writer, lock seal.Lock) er
 	return err
 }
 
-// BackupSound is Backup without the damaged blocks. It returns the rows that the backup lacks.
+// BackupSound is like Backup but skips damaged blocks. It returns a description of the rows that
+// are missing from the backup.
 func (c *Controller) BackupSound(
 	ctx context.Context, w io.Writer, lock seal.Lock,
 ) ([]store.Loss, error) {
@@ -196,7 +199,7 @@ func (c *Controller) backup(
 		return nil, err
 	}
 	resp, err := c.send(ctx, http.MethodPost, c.path(command), body)
-	if errors.Is(err, io.EOF) { // the node broke the stream before its first bytes had left
+	if errors.Is(err, io.EOF) { // the node aborted the response before sending any bytes
 		return nil, c.backupStopped(ctx, err)
 	} else if err != nil {
 		return nil, err
@@ -208,20 +211,22 @@ func (c *Controller) backup(
 	return resp.Header, nil
 }
 
-// backupStopped explains a backup that broke off. The node knows of damage once it has met it.
+// backupStopped returns the error for an interrupted backup. It asks the node for damaged tables,
+// because the node records any damage that the backup ran into.
 func (c *Controller) backupStopped(ctx context.Context, err error) error {
-	stopped := errors.New("the backup stopped early")
-	if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) { // these say no more
+	stopped := errors.New("the backup was interrupted")
+	// EOF errors add no information
+	if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		stopped = fmt.Errorf("%w (%w)", stopped, err)
 	}
-	tables, _ := c.Tables(ctx) // the node's log says enough otherwise
+	tables, _ := c.Tables(ctx) // on failure, the error below refers to the node's log
 	for _, t := range tables {
 		if t.Damaged != "" && (c.table == "" || c.table == t.Name) {
-			return fmt.Errorf("%w: table %s: %s, and a backup with --skip-damaged leaves the rest out",
+			return fmt.Errorf("%w: table %s: %s; use --skip-damaged to back up the undamaged rows",
 				stopped, t.Name, t.Damaged)
 		}
 	}
-	return fmt.Errorf("%w; the node's log says why", stopped)
+	return fmt.Errorf("%w; see the node's log for the cause", stopped)
 }
 
 // Repair repairs all tables, or the named one. See Tables.Repair.

@@ -11,15 +11,15 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// A node mends a damaged file from its spare, or makes it again. What it can do neither way is
-// lost. It then stops whatever the file guarded, and goes on with the rest.
-// docs/reference/files.md lists the cases.
+// A node repairs a damaged file by restoring its spare copy or by regenerating it. If neither is
+// possible, the file is lost. The node then disables the functions that depend on the file and
+// keeps the others running. docs/reference/files.md lists the cases.
 
-// Mended says that a damaged or missing file was mended.
+// Mended records the repair of a damaged or missing file.
 type Mended = sealedfile.Mended
 
-// damages returns all damage that the node has not mended. No public text depends on what rows
-// hold, or on how many are damaged.
+// damages returns all damage that the node has not repaired. The public texts do not depend on the
+// contents of rows or on the number of damaged rows.
 func (n *Node) damages() []*refusal.Error {
 	all := []*refusal.Error{n.id.LostTrust(), n.witness.Loss(), n.orders.Behind(),
 		n.lostTombstones(), n.trainer.Ledger.Loss()}
@@ -32,7 +32,8 @@ func (n *Node) damages() []*refusal.Error {
 	return slices.DeleteFunc(all, func(d *refusal.Error) bool { return d == nil })
 }
 
-// damage describes all damage and its cures to the owner. It is empty if there is none.
+// damage describes all damage, and how to fix it, for the node owner. It returns "" if there is
+// none.
 func (n *Node) damage() string {
 	var texts []string
 	for _, d := range n.damages() {
@@ -41,7 +42,8 @@ func (n *Node) damage() string {
 	return strings.Join(texts, ". Also, ")
 }
 
-// publicDamage names the worst damage to the coordinators. It is empty if there is none.
+// publicDamage describes the most serious damage for the coordinators. It returns "" if there is
+// none.
 func (n *Node) publicDamage() string {
 	if all := n.damages(); len(all) > 0 {
 		return all[0].Public.Sentence()
@@ -49,8 +51,9 @@ func (n *Node) publicDamage() string {
 	return ""
 }
 
-// lostTombstones is nil unless the tables have lost them. That there were any tells that a
-// customer was erased, so the coordinators hear only what they hear of any damage to the data.
+// lostTombstones returns an error if the tables have lost their tombstones, and nil otherwise. The
+// existence of tombstones would reveal that a customer was erased, so the coordinators receive only
+// the generic reason for damaged data.
 func (n *Node) lostTombstones() *refusal.Error {
 	if err := n.tables.LostTombstones(); err != nil {
 		return refusal.New(err.Error(), reasons.DataDamaged)
@@ -58,7 +61,7 @@ func (n *Node) lostTombstones() *refusal.Error {
 	return nil
 }
 
-// damageToReleases returns the damage that keeps the node from taking releases, or nil.
+// damageToReleases returns the damage that prevents the node from installing releases, or nil.
 func (n *Node) damageToReleases() *refusal.Error {
 	if n.orders.LacksRecalls() {
 		return cmp.Or(n.id.LostTrust(), n.witness.Loss(), n.orders.Behind())
@@ -66,8 +69,9 @@ func (n *Node) damageToReleases() *refusal.Error {
 	return cmp.Or(n.id.LostTrust(), n.witness.Loss())
 }
 
-// damageToTrust returns the damage that keeps the node from acting on a record of the log, or nil.
-// Orders need only trusted coordinators: a node without its heads must still obey a recall.
+// damageToTrust returns the damage that prevents the node from acting on an audit record, or nil.
+// For erasure and recall orders, only the list of trusted coordinators must be intact: a node that
+// has lost its log heads must still obey a recall.
 func (n *Node) damageToTrust(r audit.Record) *refusal.Error {
 	if _, isOrder := r.(*audit.Order); isOrder {
 		return n.id.LostTrust()
@@ -75,18 +79,18 @@ func (n *Node) damageToTrust(r audit.Record) *refusal.Error {
 	return n.damageToReleases()
 }
 
-// damageToTraining returns the damage that keeps the node from all tasks, or nil.
+// damageToTraining returns the damage that prevents the node from running any task, or nil.
 func (n *Node) damageToTraining() *refusal.Error {
 	return cmp.Or(n.damageToReleases(), n.orders.Behind(), n.lostTombstones())
 }
 
-// logDamage tells what was mended lately, and what is lost.
+// logDamage logs recent repairs and all unrepaired damage.
 func (n *Node) logDamage() {
 	for _, m := range sealedfile.Repairs(n.cfg.Dir) {
-		n.deps.Log.Warn("a damaged file was mended; check the disk", "file", m.File, "how", m.How,
+		n.deps.Log.Warn("a damaged file was repaired; check the disk", "file", m.File, "how", m.How,
 			"at", m.Time)
 	}
 	for _, d := range n.damages() {
-		n.deps.Log.Error("the node is damaged", "reason", d.Text)
+		n.deps.Log.Error("the node has damaged files", "reason", d.Text)
 	}
 }

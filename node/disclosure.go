@@ -12,8 +12,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// disclosures lists for the owner all that a poll tells about the node's condition, a line for each
-// part. sent are the updates that have left the node.
+// disclosures lists, for the node owner, everything that a poll reveals about the node's condition,
+// with one line per item. sent holds the updates that the node has sent.
 func (n *Node) disclosures(sent []Sent) (lines []string) {
 	c := n.condition()
 	switch {
@@ -21,12 +21,12 @@ func (n *Node) disclosures(sent []Sent) (lines []string) {
 		return nil
 	case c.Withheld != "":
 		return []string{
-			"no live quality, drift, import times or canary counts, because " + n.explainWithheld(c),
-			"whether its disk is nearly full, and when its hours begin", roundDisclosure(sent)}
+			"no live metrics, drift, import times or canary counts, because " + n.explainWithheld(c),
+			"whether its disk is nearly full, and when its training hours start", roundDisclosure(sent)}
 	}
 	lines = append(lines, fmt.Sprintf("that about %d %% of its disk is free", c.DiskFreePercent))
 	if c.RestsUntilMs > 0 {
-		lines = append(lines, "when its hours begin")
+		lines = append(lines, "when its training hours start")
 	}
 	for _, t := range c.Tables {
 		lines = append(lines, tableDisclosure(t))
@@ -37,24 +37,24 @@ func (n *Node) disclosures(sent []Sent) (lines []string) {
 	return lines
 }
 
-// explainWithheld returns the reason for a withheld condition. The reason that coordinators get
-// would suggest to the owner that all updates are protected, too.
+// explainWithheld tells the node owner why metrics are withheld. It is more specific than the
+// reason sent to the coordinators, which could wrongly suggest that all updates are protected too.
 func (n *Node) explainWithheld(c *choirv1.Condition) string {
 	switch rules := n.trainer.Policy; {
 	case rules.Protects() || rules.Masks().On:
-		return "it is a protected node: its policy requires masks or differential privacy"
+		return "it is a protected node: its policy requires secure aggregation or differential privacy"
 	case n.trainer.ProtectsRows():
-		return "it is a protected node: it has taken part in a masked or private job"
+		return "it is a protected node: it has participated in a masked or private job"
 	}
 	return c.Withheld
 }
 
-// roundDisclosure says that updates still leave, and names the jobs whose latest update had neither
-// masks nor noise.
+// roundDisclosure returns a line that states that the node still sends updates. It lists the jobs
+// whose latest update was sent without secure aggregation or noise.
 func roundDisclosure(sent []Sent) string {
 	latest := map[string]Sent{}
 	for _, s := range sent {
-		if s.Question == "" { // a node that withholds metrics answers no more queries
+		if s.Question == "" { // skip queries; a node that withholds metrics declines them
 			latest[s.Job] = s
 		}
 	}
@@ -64,11 +64,11 @@ func roundDisclosure(sent []Sent) string {
 			plain = append(plain, fmt.Sprintf("%s (last on %s)", job, s.Time.UTC().Format(time.DateOnly)))
 		}
 	}
-	const line = "in rounds, updates and evaluations that are computed from its rows"
+	const line = "updates and evaluations computed from its rows, during rounds"
 	if len(plain) == 0 {
 		return line
 	}
-	return line + "; sent without masks or noise for " + strings.Join(plain, ", ")
+	return line + "; sent without secure aggregation or noise for " + strings.Join(plain, ", ")
 }
 
 func tableDisclosure(t *choirv1.TableCondition) string {
@@ -78,13 +78,13 @@ func tableDisclosure(t *choirv1.TableCondition) string {
 		}
 		return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04 MST")
 	}
-	line := fmt.Sprintf("table %s: last import %s, last rows %s", t.Table, hour(t.ImportedMs),
+	line := fmt.Sprintf("table %s: last import %s, last new rows %s", t.Table, hour(t.ImportedMs),
 		hour(t.ArrivedMs))
 	if t.UsualGapHours > 0 {
-		line += fmt.Sprintf(", usually within %d hours", t.UsualGapHours)
+		line += fmt.Sprintf(", usually at most %d hours apart", t.UsualGapHours)
 	}
 	if t.RefusedMs > 0 {
-		line += fmt.Sprintf("; last refusal %s (%s)", hour(t.RefusedMs), t.Refusal)
+		line += fmt.Sprintf("; last rejected import %s (%s)", hour(t.RefusedMs), t.Refusal)
 	}
 	return line
 }
@@ -97,13 +97,14 @@ func modelDisclosures(m *choirv1.ModelCondition) (lines []string) {
 	for i := len(m.Days) - 1; i >= 0; i-- {
 		rows := format.Count(m.Rows[i], "row")
 		if m.Metric == "auc" {
-			rows += fmt.Sprintf(" (%d pairs of yes and no per row)", m.Weights[i])
+			rows += fmt.Sprintf(" (%d positive-negative pairs per row)", m.Weights[i])
 		}
 		metricTexts = append(metricTexts, fmt.Sprintf("%s on %s up to %s",
 			format.Metric(float64(m.Values[i])), rows, date(m.Days[i])))
 	}
 	if len(metricTexts) > 0 {
-		lines = append(lines, fmt.Sprintf("model %s, shared %s: %s", m.Model, m.Metric,
+		lines = append(lines, fmt.Sprintf("model %s, live %s of the federated model: %s",
+			m.Model, m.Metric,
 			strings.Join(metricTexts, "; ")))
 	}
 	for _, d := range m.Drifted {

@@ -10,10 +10,11 @@ import (
 	"choir.example/node/internal/examples"
 )
 
-// memoryPerEncoderLane is the memory of a node for each text that its predictions encode at once.
+// memoryPerEncoderLane is the node memory required for each text that the prediction server encodes
+// concurrently.
 const memoryPerEncoderLane = 128 << 20
 
-// openEncoders finds the encoders in the node's directory.
+// openEncoders opens the cache of text encoders in the node's directory.
 func (n *Node) openEncoders(pool *examples.Pool) {
 	lanes := min(int(pool.Budget().Memory/memoryPerEncoderLane), runtime.GOMAXPROCS(0))
 	n.encoders = encodercache.Open(n.cfg.Dir, n.box, encodercache.Deps{Copy: n.client.Copy,
@@ -21,7 +22,8 @@ func (n *Node) openEncoders(pool *examples.Pool) {
 	pool.Backlog = embedding.New(n.tables, n.encoders, n.deps.Log)
 }
 
-// startEncoderCache fetches and drops encoders until ctx ends or the returned function is called.
+// startEncoderCache downloads and evicts encoders in the background until ctx is cancelled or stop
+// is called.
 func (n *Node) startEncoderCache(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

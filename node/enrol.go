@@ -12,22 +12,22 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Enrol makes the node a member of the token's federation: it makes a key, proves that it has it,
-// and saves the certificate. Enrol may be repeated with the same token and, until it succeeds, with
-// another token or name. The key stays the same.
+// Enrol adds the node to the token's federation. It generates a key, proves possession of the key
+// and saves the resulting certificate. Enrol can be called again with the same token or, until it
+// succeeds, with a different token or name. The key stays the same.
 //
-// An enrolled node keeps the token, to find and trust the coordinators that made it if it has lost
-// track of them. It enrols again only if its certificate is too old to renew, or the federation was
-// restored from a backup that does not have the node.
+// If the node is already enrolled, it saves the token and uses it to find and trust the issuing
+// coordinators in case it has lost contact with them. It enrols again only if its certificate is
+// too old to renew, or if the federation was restored from a backup that does not include the node.
 //
-// Enrol fails if no coordinator answers. AwaitEnrolment waits for one.
+// Enrol fails if no coordinator responds. Use AwaitEnrolment to wait for one.
 func Enrol(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 	return enrol(ctx, cfg, deps, token, nil)
 }
 
-// AwaitEnrolment is Enrol for a node that may start before its coordinators. It waits until one
-// answers, the token expires or ctx ends. Meanwhile Config.Health says that the node is alive, and
-// why it is not ready.
+// AwaitEnrolment is like Enrol, but for a node that may start before its coordinators. It waits
+// until a coordinator responds, the token expires or ctx is cancelled. While it waits, the health
+// server at Config.Health reports that the node is alive, and why it is not ready.
 func AwaitEnrolment(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 	var reason atomic.Pointer[error]
 	stop := func() {}
@@ -49,7 +49,7 @@ func AwaitEnrolment(ctx context.Context, cfg Config, deps Deps, token *seal.Toke
 	})
 }
 
-// enrol is Enrol with a function for membership.Deps.Waiting.
+// enrol implements Enrol and AwaitEnrolment. waiting is passed on as membership.Deps.Waiting.
 func enrol(
 	ctx context.Context, cfg Config, deps Deps, token *seal.Token, waiting func(why error) error,
 ) error {

@@ -10,8 +10,8 @@ import (
 	"choir.example/node/store"
 )
 
-// startRetention expires rows and carries out ordered erasures, now and until the returned function
-// is called.
+// startRetention expires rows and executes erasure orders, first immediately and then in the
+// background until stop is called.
 func (n *Node) startRetention(ctx context.Context) (stop func()) {
 	stopExpiry, stopErasures := n.eraser.Start(ctx), n.erasures.Start(ctx)
 	return func() {
@@ -20,16 +20,18 @@ func (n *Node) startRetention(ctx context.Context) (stop func()) {
 	}
 }
 
-// ErasureConfig has the delay and the daily limit of erasures that officers order.
+// ErasureConfig holds the delay and the daily limit for officers' erasure orders.
 type ErasureConfig = erasure.Config
 
-// Erasure is an erasure that an officer has ordered, and whose rows are hidden.
+// Erasure is a pending erasure order. Its rows are hidden but not yet destroyed.
 type Erasure = erasure.Pending
 
-// Erasures returns the ordered erasures whose rows are not destroyed yet, with the customers' ids.
+// Erasures returns the erasure orders whose rows have not been destroyed yet, including the
+// customers' ids.
 func (n *Node) Erasures(context.Context) ([]Erasure, error) { return n.erasures.Pending(true), nil }
 
-// CancelErasures refuses orders, brings their rows back into use, and returns the remaining ones.
+// CancelErasures rejects the given erasure orders and makes their rows usable again. It returns the
+// orders that are still pending.
 func (n *Node) CancelErasures(ctx context.Context, orders []uint64) ([]Erasure, error) {
 	if err := n.erasures.Cancel(ctx, orders); err != nil {
 		return nil, err
@@ -37,14 +39,15 @@ func (n *Node) CancelErasures(ctx context.Context, orders []uint64) ([]Erasure, 
 	return n.Erasures(ctx)
 }
 
-// ShowOwner returns what the node holds about an owner of rows, such as a customer: rows in all
-// tables with an owner column, and remembered predictions.
+// ShowOwner returns the data that the node holds about a row owner, such as a customer: the owner's
+// rows in all tables that have an owner column, and the owner's cached predictions.
 func (n *Node) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
 	o, err := n.eraser.Show(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	// It asks even without rows, or the call would tell a coordinator that the node has the owner.
+	// Make the call even if the owner has no rows. Otherwise the call itself would reveal to the
+	// coordinator that the node has data about the owner.
 	if all, err := n.client.GetLearnt(ctx); err != nil {
 		o.ReleasesUnknown = err.Error()
 	} else {
@@ -53,30 +56,33 @@ func (n *Node) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
 	return o, nil
 }
 
-// EraseOwner destroys what ShowOwner returns, and keeps the owner's earlier rows out from then on.
-// It returns their numbers, and the gaps that it could not reach. The node need not run. See
-// docs/how-to/retention.md for what remains.
+// EraseOwner destroys the data that ShowOwner returns, and blocks the owner's earlier rows from
+// being stored again. It returns the numbers of erased rows and predictions, and any data that it
+// could not erase. The node does not have to be running. See docs/how-to/retention.md for what
+// remains after an erasure.
 func (n *Node) EraseOwner(ctx context.Context, id string) (*store.Owned, error) {
 	return n.eraser.Erase(ctx, id)
 }
 
-// EraseOwnerless destroys the rows that lack an owner in tables with an owner column, and forgets
-// such predictions. It returns their numbers. Without confirm it only counts them.
+// EraseOwnerless destroys the rows and cached predictions that have no owner, in tables with an
+// owner column. It returns their counts. If confirm is false, it only counts them.
 func (n *Node) EraseOwnerless(ctx context.Context, confirm bool) (*store.Owned, error) {
 	return n.eraser.Ownerless(ctx, confirm)
 }
 
-// LiftTombstone lets rows of an erased owner in again. See store.Tables.Lift.
+// LiftTombstone allows the rows of an erased owner to be stored again. See store.Tables.Lift.
 func (n *Node) LiftTombstone(_ context.Context, id string, earlier bool) (*store.Tombstone, error) {
 	return n.tables.Lift(id, earlier)
 }
 
-// Expire hides expired rows now. With confirm it destroys them, whatever the node was waiting for.
+// Expire hides expired rows immediately. If confirm is true, it also destroys them without any
+// further waiting period.
 func (n *Node) Expire(ctx context.Context, confirm bool) ([]store.Expiry, error) {
 	return n.eraser.Sweep(ctx, store.Sweep{Confirm: confirm})
 }
 
-// erasureRequest is the body of the requests below. An id is never part of a URL.
+// erasureRequest is the body of the requests below. Owner ids are sent in the body and never in a
+// URL.
 type erasureRequest struct {
 	Owner   string   `json:"owner,omitempty"`
 	Earlier bool     `json:"earlier,omitempty"`
@@ -124,39 +130,39 @@ func callErasure[T any](
 	return out, err
 }
 
-// ShowOwner is Node.ShowOwner for a running node.
+// ShowOwner calls Node.ShowOwner on the running node.
 func (c *Controller) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
 	return callErasure[*store.Owned](ctx, c, "show", erasureRequest{Owner: id})
 }
 
-// EraseOwner is Node.EraseOwner for a running node.
+// EraseOwner calls Node.EraseOwner on the running node.
 func (c *Controller) EraseOwner(ctx context.Context, id string) (*store.Owned, error) {
 	return callErasure[*store.Owned](ctx, c, "erase", erasureRequest{Owner: id})
 }
 
-// EraseOwnerless is Node.EraseOwnerless for a running node.
+// EraseOwnerless calls Node.EraseOwnerless on the running node.
 func (c *Controller) EraseOwnerless(ctx context.Context, confirm bool) (*store.Owned, error) {
 	return callErasure[*store.Owned](ctx, c, "ownerless", erasureRequest{Confirm: confirm})
 }
 
-// LiftTombstone is Node.LiftTombstone for a running node.
+// LiftTombstone calls Node.LiftTombstone on the running node.
 func (c *Controller) LiftTombstone(
 	ctx context.Context, id string, earlier bool,
 ) (*store.Tombstone, error) {
 	return callErasure[*store.Tombstone](ctx, c, "lift", erasureRequest{Owner: id, Earlier: earlier})
 }
 
-// Expire is Node.Expire for a running node.
+// Expire calls Node.Expire on the running node.
 func (c *Controller) Expire(ctx context.Context, confirm bool) ([]store.Expiry, error) {
 	return callErasure[[]store.Expiry](ctx, c, "expire", erasureRequest{Confirm: confirm})
 }
 
-// Erasures is Node.Erasures for a running node.
+// Erasures calls Node.Erasures on the running node.
 func (c *Controller) Erasures(ctx context.Context) ([]Erasure, error) {
 	return callErasure[[]Erasure](ctx, c, "erasures", erasureRequest{})
 }
 
-// CancelErasures is Node.CancelErasures for a running node.
+// CancelErasures calls Node.CancelErasures on the running node.
 func (c *Controller) CancelErasures(ctx context.Context, orders []uint64) ([]Erasure, error) {
 	return callErasure[[]Erasure](ctx, c, "cancel", erasureRequest{Orders: orders})
 }

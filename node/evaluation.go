@@ -7,27 +7,30 @@ import (
 	"choir.example/node/internal/livemetrics"
 )
 
-// LocalEvaluation says how good models are on the node's own validation rows. It never leaves the
-// machine. Figure is the metric and Others the federated model's value; programs use these names.
+// LocalEvaluation compares the federated, local and personal model on the node's own validation
+// rows. It never leaves the machine. Figure is the name of the metric, and Others is the federated
+// model's value; these field names are kept for compatibility.
 type LocalEvaluation struct {
 	Model   string   `json:"model"`            // name of the model
-	Figure  string   `json:"figure"`           // what was measured, such as accuracy
-	Release uint64   `json:"release"`          // version of the measured release
-	Others  *float64 `json:"others,omitempty"` // metric of that release, trained with the others
-	// metric of a model that was trained on this node's rows alone
+	Figure  string   `json:"figure"`           // name of the metric, such as accuracy
+	Release uint64   `json:"release"`          // version of the evaluated release
+	Others  *float64 `json:"others,omitempty"` // metric of the federated model
+	// Alone is the metric of the local model, which was trained only on this node's rows.
 	Alone *float64 `json:"alone,omitempty"`
-	// metric of the release as adapted to those rows, if the node serves that
+	// Personal is the metric of the personal model, if the node serves one.
 	Personal *float64 `json:"personal,omitempty"`
-	// the same models on rows that came after them; nil until there are enough
+	// Later compares the same models on rows that arrived after they were trained. It is nil until
+	// there are enough such rows.
 	Later *LaterEvaluation `json:"later,omitempty"`
-	// newest release that does worse here and is therefore not served
+	// Refused is the newest release that was rejected because it is worse on this node's rows.
 	Refused *RefusedRelease `json:"refused,omitempty"`
-	// why the node's validation rows do not judge the model's releases, with the cure
+	// Unjudged explains why the model's releases cannot be evaluated on the node's validation rows,
+	// and how to fix that.
 	Unjudged string `json:"unjudged,omitempty"`
 }
 
-// String says it in a line, such as
-// "questions: accuracy alone 0.871, with the others 0.904 (release 2)".
+// String returns a one-line summary with the name of the model, the metric of each compared model
+// and the release version.
 func (e LocalEvaluation) String() string {
 	return acceptance.Result{Model: e.Model, Metric: e.Figure, Release: e.Release, Federated: e.Others,
 		Local: e.Alone, Personal: e.Personal}.String()
@@ -38,10 +41,10 @@ func (e LocalEvaluation) String() string {
 // Deprecated: Use LocalEvaluation.
 type Worth = LocalEvaluation
 
-// RefusedRelease is a release that a node does not serve.
+// RefusedRelease describes a release that the node has rejected and does not serve.
 type RefusedRelease = acceptance.RefusedRelease
 
-// LaterEvaluation compares models on rows that trained and chose none of them.
+// LaterEvaluation compares models on rows that were not used to train or select any of them.
 type LaterEvaluation = livemetrics.Later
 
 func (n *Node) localEvaluations() (all []LocalEvaluation) {
@@ -53,7 +56,7 @@ func (n *Node) localEvaluations() (all []LocalEvaluation) {
 	if n.server == nil {
 		return all
 	}
-	for _, used := range n.server.InUse() { // with alone: false these are the only figures
+	for _, used := range n.server.InUse() { // with alone: false, these are the only metrics
 		listed := slices.ContainsFunc(all, func(e LocalEvaluation) bool { return e.Model == used.Name })
 		if later := n.live.Later(used.Name); later != nil && !listed {
 			all = append(all, LocalEvaluation{Model: used.Name, Figure: later.Figure,

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// health is the server for monitoring.
+// health is the HTTP server for health checks and metrics.
 type health struct {
 	listener net.Listener
 	http     *http.Server
@@ -29,14 +29,14 @@ func (n *Node) newHealth(address string) (*health, error) {
 		}
 		inference.Reply(w, http.StatusOK, struct {
 			Ready   bool   `json:"ready"`
-			Damaged string `json:"damaged,omitempty"` // damage that predictions do not suffer from
+			Damaged string `json:"damaged,omitempty"` // damage that does not affect predictions
 		}{true, n.damage()})
 	})
 	mux.Handle("GET /metrics", promhttp.HandlerFor(n.metrics.registry, promhttp.HandlerOpts{}))
 	return listenHealth(address, mux)
 }
 
-// listenHealth opens the port for some routes and /healthz.
+// listenHealth opens the health port, which serves /healthz and the routes in mux.
 func listenHealth(address string, mux *http.ServeMux) (*health, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
@@ -49,7 +49,7 @@ func listenHealth(address string, mux *http.ServeMux) (*health, error) {
 	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !inference.IsLoopbackHost(r.Host) {
 			inference.ReplyError(w, http.StatusForbidden,
-				fmt.Errorf("host %q is refused; use localhost or a loopback address", r.Host))
+				fmt.Errorf("host %q is not allowed; use localhost or a loopback address", r.Host))
 			return
 		}
 		mux.ServeHTTP(w, r)
@@ -58,11 +58,12 @@ func listenHealth(address string, mux *http.ServeMux) (*health, error) {
 }
 
 func (h *health) start(log *slog.Logger) (stop func()) {
-	return inference.StartHTTP(log, "health and metrics", h.http,
+	return inference.StartHTTP(log, "health and metrics server", h.http,
 		func() error { return h.http.Serve(h.listener) })
 }
 
-// ready explains why the node cannot work now. It returns nil if it can.
+// ready returns nil if the node is ready to work, and otherwise an error that explains why it is
+// not.
 func (n *Node) ready() error {
 	if now := n.deps.Now(); now.After(n.client.Leaf().NotAfter) {
 		return identity.ClockError(fmt.Errorf("the certificate expired at %s: %w",
@@ -75,7 +76,7 @@ func (n *Node) ready() error {
 		return err
 	}
 	if why := n.releaseError(); why != nil {
-		return fmt.Errorf("the node cannot take releases: %w", why)
+		return fmt.Errorf("the node cannot install releases: %w", why)
 	}
 	return nil
 }

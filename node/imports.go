@@ -8,11 +8,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maxTableConditions bounds a poll.
+// maxTableConditions is the maximum number of tables reported in a poll.
 const maxTableConditions = 16
 
-// tableConditions says when each table took rows and refused a file. It reads only memory. Tables
-// that cannot be opened are left out; they are reported as damage.
+// tableConditions reports when each table last accepted rows and last rejected a file. It does not
+// access the disk. Tables that cannot be opened are omitted, because they are reported as damage.
 func (n *Node) tableConditions() (all []*choirv1.TableCondition) {
 	tables, _ := n.tables.All()
 	for _, table := range tables[:min(len(tables), maxTableConditions)] {
@@ -30,7 +30,7 @@ func (n *Node) tableConditions() (all []*choirv1.TableCondition) {
 	return all
 }
 
-// handleRefusal records a file that a command refused before it could send it.
+// handleRefusal records that a command rejected a file before sending it to the node.
 func (n *Node) handleRefusal(r *http.Request) (any, error) {
 	table, err := n.tables.Find(tableOf(r))
 	if err != nil {

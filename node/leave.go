@@ -8,33 +8,34 @@ import (
 	"choir.example/node/internal/erasure"
 )
 
-// Leaving says how a node leaves its federation.
+// Leaving holds the options for leaving a federation.
 type Leaving struct {
-	KeepRows bool `json:"keep_rows"` // with their keys and their privacy ledger
-	Force    bool `json:"force"`     // leave even if the coordinators do not prove that they know
+	KeepRows bool `json:"keep_rows"` // keep the rows, their keys and their privacy ledger
+	Force    bool `json:"force"`     // leave even without a receipt from the coordinators
 }
 
-// Left says that a node has left its federation.
+// Left is the record that a node has left its federation.
 type Left = erasure.Note
 
-// Leave withdraws the node for good, whether it runs or not. Run then returns, and the node does
-// not start again. Close it and call FinishLeaving. After an error, Leave may be repeated.
+// Leave permanently withdraws the node from its federation, whether or not the node is running. Run
+// then returns, and the node cannot be started again. Afterwards, call Close and then
+// FinishLeaving. If Leave fails, it can be retried.
 func (n *Node) Leave(ctx context.Context, how Leaving) error {
 	if err := n.budget.succession.CheckKeep(); how.KeepRows && err != nil {
 		return err
 	}
 	quit := n.quit.Load()
-	if quit == nil { // the coordinators may have changed since it ran
+	if quit == nil { // not running; the coordinators may have changed since the last run
 		n.member.Discover(ctx, n.client.Addresses())
 	}
 	receipt, err := n.member.Withdraw(ctx)
 	if err != nil && (!how.Force || ctx.Err() != nil) {
-		return fmt.Errorf("no coordinator gave a receipt, so nothing was destroyed; try again, or "+
-			"leave without one by --force: %w", err)
+		return fmt.Errorf("no coordinator sent a receipt, so nothing was destroyed; try again, or use "+
+			"--force to leave without a receipt: %w", err)
 	}
 	if how.KeepRows {
 		if err := n.erasures.Finish(ctx); err != nil {
-			return fmt.Errorf("finish the ordered erasures: %w", err)
+			return fmt.Errorf("finish the pending erasure orders: %w", err)
 		}
 		if err := n.budget.succession.Keep(); err != nil {
 			return err
@@ -51,11 +52,12 @@ func (n *Node) Leave(ctx context.Context, how Leaving) error {
 	return nil
 }
 
-// HasLeft returns nil unless Leave has succeeded in a directory.
+// HasLeft returns the record that Leave wrote in a node's directory, or nil if the node has not
+// left.
 func HasLeft(dir string) (*Left, error) { return erasure.ReadNote(dir) }
 
-// FinishLeaving destroys the identity and models of a node that has left, and its rows and keys
-// unless it keeps them. It waits until the node is closed, and may be repeated.
+// FinishLeaving destroys the identity and models of a node that has left. It also destroys the rows
+// and keys, unless Leaving.KeepRows was set. It waits until the node is closed, and is idempotent.
 func FinishLeaving(ctx context.Context, dir string) (*Left, error) {
 	return erasure.FinishLeaving(ctx, dir)
 }
@@ -69,7 +71,7 @@ func (n *Node) handleLeave(r *http.Request) (any, error) {
 	return struct{}{}, n.Leave(r.Context(), how)
 }
 
-// Leave is Node.Leave for a running node.
+// Leave calls Node.Leave on the running node.
 func (c *Controller) Leave(ctx context.Context, how Leaving) error {
 	body, err := encodeOrder(how, http.NoBody)
 	if err != nil {

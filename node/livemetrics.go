@@ -8,10 +8,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// liveMetricsCollector collects the newest live quality of the models in use.
+// liveMetricsCollector exports the latest live metrics of the served models to Prometheus.
 type liveMetricsCollector struct{ watch *livemetrics.Monitor }
 
-// Describe names no metrics in advance, which Prometheus allows.
+// Describe sends no descriptors, which makes this an unchecked Prometheus collector.
 func (liveMetricsCollector) Describe(chan<- *prometheus.Desc) {}
 
 func (m liveMetricsCollector) Collect(out chan<- prometheus.Metric) {
@@ -21,7 +21,7 @@ func (m liveMetricsCollector) Collect(out chan<- prometheus.Metric) {
 		}
 		one, err := prometheus.NewConstMetric(prometheus.NewDesc(name, help, nil, labels),
 			prometheus.GaugeValue, *value)
-		if err == nil { // a name that is not UTF-8 cannot be a label
+		if err == nil { // skip label values that are not valid UTF-8
 			out <- one
 		}
 	}
@@ -31,23 +31,27 @@ func (m liveMetricsCollector) Collect(out chan<- prometheus.Metric) {
 				continue
 			}
 			for answer, value := range map[string]*float64{"shared": d.Shared, "personal": d.Personal} {
-				set("choir_node_live_quality", "A model's metric on the rows of the last day that tells.",
+				set("choir_node_live_quality", "A model's live metric on the most recent day with enough rows.",
 					value, prometheus.Labels{"model": q.Model, "metric": q.Metric, "answer": answer})
 			}
 			of := prometheus.Labels{"model": q.Model}
-			set("choir_node_live_rows", "Rows of that day.", new(float64(d.Rows)), of)
-			set("choir_node_live_day_timestamp_seconds", "When that day began, in seconds since 1970.",
+			set("choir_node_live_rows", "Number of rows on the day that choir_node_live_quality refers to.",
+				new(float64(d.Rows)), of)
+			set("choir_node_live_day_timestamp_seconds",
+				"Start of the day that choir_node_live_quality refers to, in seconds since 1970.",
 				new(float64(d.Day.Unix())), of)
 			break
 		}
 		for _, of := range q.Newest {
 			source := map[bool]string{false: "rows", true: "requests"}[of.Requests]
 			for _, c := range of.Columns {
-				set("choir_node_column_drift", "Drift from the rows that the release learnt from, 0 to 1.",
+				set("choir_node_column_drift", "Drift of a column from the release's training rows, "+
+					"from 0 to 1.",
 					&c.Drift, prometheus.Labels{"model": q.Model, "source": source, "column": c.Name})
 				for kind, share := range map[string]float64{"missing": c.Missing, "unknown": c.Unknown,
 					"out_of_range": c.OutOfRange} {
-					set("choir_node_column_share", "Share of a column's values that are of a kind.", &share,
+					set("choir_node_column_share", "Fraction of a column's values that are missing, unknown or "+
+						"out of range.", &share,
 						prometheus.Labels{"model": q.Model, "source": source, "column": c.Name, "kind": kind})
 				}
 			}

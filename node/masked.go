@@ -8,7 +8,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// observeStep tells the observer that a step begins. An error makes the node leave the round.
+// observeStep notifies the observer that a step of a masked round is starting. If it returns an
+// error, the node drops out of the round.
 func (n *Node) observeStep(key *choirv1.RoundKey, step choirv1.Step) error {
 	name := masking.StepName(step)
 	if f := n.deps.Observe.Step; f != nil {
@@ -23,7 +24,7 @@ func (n *Node) observeMasked(masked []byte) {
 	}
 }
 
-// exchange sends the message of a step of a masked round.
+// exchange sends the node's message for one step of a masked round, and returns the reply.
 func (n *Node) exchange(
 	ctx context.Context, req *choirv1.ExchangeRequest,
 ) (*choirv1.ExchangeReply, error) {

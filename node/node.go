@@ -1,14 +1,16 @@
-// Package node is the edge agent. It keeps private data encrypted, trains on it when a coordinator
-// asks, delivers the update, fetches released models and serves predictions on this machine.
+// Package node implements a node, the agent that runs on each machine with private data. A node
+// stores its data encrypted, trains on it when a coordinator sends a task, and uploads the update.
+// It also downloads released models and serves predictions on the same machine.
 //
 //	err := node.Enrol(ctx, cfg, deps, token)    // once
 //	n, err := node.New(cfg, deps)
 //	_, err = n.Store().Import(ctx, file, node.Source{Name: "sessions.csv"})
-//	err = n.Run(ctx)                            // until ctx ends
+//	err = n.Run(ctx)                            // until ctx is cancelled
 //
-// The node opens all connections to coordinators itself. No row leaves the machine, only sums and
-// model updates, signed by the node and encrypted for the coordinators. In a private job it noises
-// them first. docs/explanation/threat-model.md says what a coordinator can see.
+// The node initiates all connections to coordinators. Rows never leave the machine. The node sends
+// only sums and model updates, which it signs and encrypts for the coordinators. In a
+// differentially private job, it adds noise to them first. docs/explanation/threat-model.md
+// describes what a coordinator can see.
 package node
 
 import (
@@ -41,28 +43,29 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Node is an edge agent. Create it with New, start it with Run.
+// Node is a member of a federation that trains on its own data and serves predictions. Create it
+// with New and start it with Run.
 type Node struct {
 	cfg  Config
-	deps Deps // Now is the identity's clock
+	deps Deps // open replaces Now with the identity's corrected clock
 	env  environment
-	box  *seal.Box // seals the identity and the other small files
+	box  *seal.Box // encrypts the identity and other small files
 
-	// membership
+	// Federation membership.
 	id       *identity.Identity
-	officers *identity.Officers // for Run's goroutine
+	officers *identity.Officers // used only by Run's goroutine
 	client   *transport.Client
 	member   *membership.Member
 	witness  *witness.Witness
 	orders   *orders.Follower
 
-	// rows
+	// Stored rows, their privacy budget and erasure.
 	tables   *store.Tables
 	budget   *Budget
 	eraser   *erasure.Eraser
 	erasures *erasure.Queue
 
-	// rounds
+	// Training rounds.
 	schedule *schedule.Schedule
 	trainer  *training.Trainer
 	cache    *blobs.Cache
@@ -71,8 +74,8 @@ type Node struct {
 	sessions *masking.Sessions
 	worker   *worker.Worker
 
-	// predictions
-	server     *inference.Server // nil without HTTP and InProcess
+	// Releases and predictions.
+	server     *inference.Server // nil unless Config.HTTP or Config.InProcess is set
 	evaluator  *acceptance.Evaluator
 	releases   *releases.Follower
 	adapter    *personalize.Adapter
@@ -80,13 +83,13 @@ type Node struct {
 	live       *livemetrics.Monitor
 
 	metrics       *metrics
-	health        *health        // nil without Health
-	metricsServer *scrape.Server // nil without Metrics
+	health        *health        // nil unless Config.Health is set
+	metricsServer *scrape.Server // nil unless Config.Metrics is set
 
-	quit atomic.Pointer[context.CancelFunc] // ends Run; nil unless the node runs
+	quit atomic.Pointer[context.CancelFunc] // stops Run; nil while the node is not running
 }
 
-// New opens the directory of an enrolled node. Close releases what it opened.
+// New opens the directory of an enrolled node. Call Close to release its files and ports.
 func New(cfg Config, deps Deps) (_ *Node, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -94,8 +97,8 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	if err := erasure.CheckNotLeft(cfg.Dir); err != nil {
 		return nil, err
 	}
-	// Check first, without creating keys: another process may be enrolling here now, with its own
-	// keys.
+	// Check for an identity before opening the data key, which would create a key. Another process
+	// may be enrolling in this directory and creating its own.
 	if !identity.Exists(cfg.Dir) {
 		return nil, notEnrolled(cfg)
 	}
@@ -107,7 +110,8 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	if deps.Lab != nil {
 		n.env = simulatedEnvironment(deps.Lab, cfg.Name)
 	} else {
-		n.env = deployedEnvironment(func() time.Time { return n.deps.Now() }) // open replaces deps.Now
+		// look up Now on each call, because open replaces it
+		n.env = deployedEnvironment(func() time.Time { return n.deps.Now() })
 	}
 	if n.id, err = identity.Load(cfg.Dir, n.box); err != nil {
 		return nil, err
@@ -130,20 +134,20 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	return n, nil
 }
 
-// ErrNotEnrolled says that a directory has no enrolled node.
-var ErrNotEnrolled = errors.New("it is not enrolled; enrol it with a token")
+// ErrNotEnrolled means that a directory does not contain an enrolled node.
+var ErrNotEnrolled = errors.New("the node is not enrolled; enrol it with a token")
 
 func notEnrolled(cfg Config) error {
 	return fmt.Errorf("open node %s: %w", cfg.Name, ErrNotEnrolled)
 }
 
-// Tables returns the node's private data.
+// Tables returns the tables that hold the node's private data.
 func (n *Node) Tables() *store.Tables { return n.tables }
 
-// Store returns the private data of a node with one table. See Tables.Main.
+// Store returns the table of a node that has only one. See Tables.Main.
 func (n *Node) Store() *store.Store { return n.tables.Main() }
 
-// Address returns the address of the prediction server, empty if there is none.
+// Address returns the address of the prediction server, or "" if there is none.
 func (n *Node) Address() string {
 	if n.server == nil {
 		return ""
@@ -151,7 +155,7 @@ func (n *Node) Address() string {
 	return n.server.Address()
 }
 
-// Close releases files and ports of a node that does not run.
+// Close releases the node's files and ports. The node must not be running.
 func (n *Node) Close() error {
 	var errs []error
 	if n.client != nil {

@@ -30,8 +30,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// open opens files and ports, and connects the parts. It opens the tables first, because only one
-// process can: from then on the directory belongs to this process.
+// open opens the node's files and ports, and wires its components together. It opens the tables
+// first, because their lock gives this process exclusive use of the directory.
 func (n *Node) open(dataKey *seal.Box) (err error) {
 	machine := n.deps.Now
 	limits, err := n.cfg.budget()
@@ -68,13 +68,15 @@ func (n *Node) open(dataKey *seal.Box) (err error) {
 	return n.openMonitoring()
 }
 
-// openClient makes the node tell the time by its identity's clock, and prepares its calls.
+// openClient switches the node to the identity's corrected clock, and creates the client for calls
+// to the coordinators.
 func (n *Node) openClient() error {
 	if err := n.id.OpenClock(n.cfg.Dir, n.box, n.deps.Now); err != nil {
 		return err
 	}
 	if n.id.Clock.IsSuspect() {
-		n.deps.Log.Warn("this machine's clock must be wrong; using a later time", "clock", n.deps.Now(),
+		n.deps.Log.Warn("this machine's clock appears to be behind; using a later time instead",
+			"clock", n.deps.Now(),
 			"taken", n.id.Clock.Now())
 	}
 	n.deps.Now = n.id.Clock.Now
@@ -89,7 +91,7 @@ func (n *Node) openClient() error {
 	return err
 }
 
-// openWitness reads the heads of the audit log that the node has seen.
+// openWitness loads the audit log heads that the node has seen.
 func (n *Node) openWitness() error {
 	n.witness = &witness.Witness{Log: n.deps.Log, Now: n.deps.Now, Roots: n.id.Roots.Lineage,
 		Roster: n.id.Roster.Latest, ProveHead: n.client.ProveHead, IsRevoked: n.client.IsRevoked,
@@ -97,7 +99,7 @@ func (n *Node) openWitness() error {
 	return n.witness.Open(n.cfg.Dir)
 }
 
-// openOrders reads the orders that the node has verified.
+// openOrders loads the erasure and recall orders that the node has verified.
 func (n *Node) openOrders() error {
 	n.orders = &orders.Follower{Node: n.id.Name, Key: n.id.Key, Log: n.deps.Log, Now: n.deps.Now,
 		Roots: n.id.Roots.Lineage, Roster: n.id.Roster.Latest, Sync: n.client.SyncOrders,
@@ -106,8 +108,8 @@ func (n *Node) openOrders() error {
 	return n.orders.Open(n.cfg.Dir, n.box)
 }
 
-// openTrainer opens what training needs: the ledger, the strategies' state, the owner's trainer
-// programs and the records of masked rounds.
+// openTrainer opens the components needed for training: the privacy ledger, the strategies' state,
+// the external trainers and the records of masked rounds.
 func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error) {
 	w := &training.Trainer{
 		Name: n.id.Name, Key: n.id.Public(), Policy: n.cfg.rules(), Now: n.deps.Now,
@@ -178,7 +180,8 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 	return nil
 }
 
-// openReleases prepares what brings releases to the prediction server, and recalls them.
+// openReleases creates the components that download, evaluate and recall releases for the
+// prediction server.
 func (n *Node) openReleases() {
 	n.cache = blobs.NewCache(n.cfg.Dir, n.box, n.env.keepTransfers)
 	n.evaluator = &acceptance.Evaluator{
@@ -202,7 +205,7 @@ func (n *Node) openReleases() {
 	n.orders.Handlers[audit.OrderRecall] = n.releases.HandleRecall
 }
 
-// connectWorker joins the parts through which a task passes.
+// connectWorker wires together the components that process a task.
 func (n *Node) connectWorker() {
 	n.schedule = &schedule.Schedule{Hours: n.cfg.Hours, OnlyOnPower: n.cfg.OnlyOnPower,
 		Now: n.deps.Now, Fork: n.witness.Fork, Damage: n.damageToTraining}
@@ -226,7 +229,8 @@ func (n *Node) connectWorker() {
 	n.worker.Sessions, n.trainer.Sessions, n.trainer.Fetch = n.sessions, n.sessions, fetcher.Fetch
 }
 
-// connectAdapter prepares the personal models, and tells them of releases.
+// connectAdapter creates the component that trains personal models, and subscribes it to release
+// changes.
 func (n *Node) connectAdapter() {
 	n.adapter = personalize.New(
 		personalize.Config{Dir: n.cfg.Dir, Personalise: n.cfg.Personalise,
@@ -236,8 +240,8 @@ func (n *Node) connectAdapter() {
 	n.evaluator.Personal, n.releases.Changed = n.adapter.Of, n.adapter.Prune
 }
 
-// openErasure sets the tables' clocks, and joins the parts of the node that hold something of the
-// rows. machine is the machine's own clock.
+// openErasure connects the eraser to every component that holds data derived from rows, and
+// configures row expiry. machine is the machine's uncorrected clock.
 func (n *Node) openErasure(machine func() time.Time) error {
 	n.eraser = &erasure.Eraser{Tables: n.tables, Server: n.server, Log: n.deps.Log, Now: n.deps.Now,
 		Busy:      func() bool { return n.trainer.IsBusy() || n.sessions.HeldBytes("") > 0 },

@@ -2,14 +2,16 @@ package node
 
 import "choir.example/node/internal/schedule"
 
-// Pause stops training until TrainNow or Resume. A task under way stops before its next step and is
-// declined; an update that is already made is still delivered. Predictions, rows, releases and
-// orders go on. Pause does not wait, and may be called before Run.
+// Pause stops training until TrainNow or Resume is called. A task in progress stops before its next
+// step and is declined, but an update that has already been computed is still delivered. The node
+// keeps handling predictions, rows, releases, and erasure and recall orders. Pause does not block,
+// and may be called before Run.
 func (n *Node) Pause() { n.schedule.Set(schedule.Paused) }
 
-// TrainNow makes the node take tasks whatever Config.Hours and OnlyOnPower say, until Pause or
-// Resume. It tells the coordinators at once. The policy still holds.
+// TrainNow makes the node accept tasks regardless of Config.Hours and Config.OnlyOnPower, until
+// Pause or Resume is called. The coordinators are notified immediately. Config.Policy still
+// applies.
 func (n *Node) TrainNow() { n.schedule.Set(schedule.Ready) }
 
-// Resume ends Pause and TrainNow: the node trains when its Config says, as a new node does.
+// Resume cancels the effect of Pause or TrainNow, so the node trains according to its Config again.
 func (n *Node) Resume() { n.schedule.Set(schedule.ByConfig) }

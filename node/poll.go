@@ -25,14 +25,14 @@ func (n *Node) pollRequest(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	return req
 }
 
-// jobsWithState returns the jobs of which the node keeps something.
+// jobsWithState returns the jobs for which the node has cached models, encoders or column checks.
 func (n *Node) jobsWithState() []string {
 	jobs := slices.Concat(n.cache.Jobs(), n.trainer.Columns.Running(), n.encoders.Jobs())
 	slices.Sort(jobs)
 	return slices.Compact(jobs)
 }
 
-// pollRequestDuringTask returns a request without the state that a task changes.
+// pollRequestDuringTask returns a poll request without the state that a running task modifies.
 func (n *Node) pollRequestDuringTask(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	req := &choirv1.PollRequest{
 		Finished: finished, WaitMs: uint64(n.cfg.Poll.Milliseconds()), Versions: n.releases.Versions(),
@@ -41,7 +41,8 @@ func (n *Node) pollRequestDuringTask(finished []*choirv1.RoundKey) *choirv1.Poll
 		Declined: n.sessions.Declines(), LastOrder: n.orders.LastAnnounced(),
 	}
 	req.Roster = n.member.KnownRoster()
-	if len(req.Versions) > 0 && !n.permission.Load().isValid() { // the full report needs a reply first
+	// get the permission to report metrics quickly
+	if len(req.Versions) > 0 && !n.permission.Load().isValid() {
 		req.WaitMs = uint64(minPoll.Milliseconds())
 	}
 	if len(finished) > 0 {
@@ -50,13 +51,13 @@ func (n *Node) pollRequestDuringTask(finished []*choirv1.RoundKey) *choirv1.Poll
 	return req
 }
 
-// poll asks for work until there is an answer, the request is no longer true, or ctx ends. In the
-// last two cases it returns nil.
+// poll long-polls a coordinator for work. It returns nil if the request becomes outdated or ctx is
+// cancelled before a reply arrives.
 func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) *pollResult {
 	current, cancel := n.beforePoll(ctx)
 	defer cancel()
 	req := n.pollRequest(finished)
-	if n.sessions.NextUpload() != nil { // it came before the poll could be ended
+	if n.sessions.NextUpload() != nil { // it became ready before beforePoll registered its callback
 		return nil
 	}
 	current, stop := n.worker.UntilDataChange(current, req.Unfit)
@@ -70,8 +71,8 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) *pollResu
 	return &pollResult{req, reply}
 }
 
-// dropEndedJobs removes the kept blobs of jobs that have ended. While the node has a release to
-// take it waits, because that is usually one of the candidates.
+// dropEndedJobs removes the cached blobs of jobs that have ended. It does nothing while a release
+// is waiting to be installed, because the release is usually one of those cached blobs.
 func (n *Node) dropEndedJobs(req *choirv1.PollRequest, reply *choirv1.PollReply) {
 	if n.releases.HasQueued() {
 		return
@@ -85,9 +86,9 @@ func (n *Node) dropEndedJobs(req *choirv1.PollRequest, reply *choirv1.PollReply)
 	}
 }
 
-// beforePoll renews the certificate if that is due. It returns a context for the poll, which ends
-// when the next renewal is due, or when the node has news about a release, a masked round or its
-// schedule.
+// beforePoll renews the certificate if renewal is due. It returns a context for the poll, which is
+// cancelled when the next renewal is due, or when the node has a change to report about a release,
+// a masked round or its schedule.
 func (n *Node) beforePoll(ctx context.Context) (context.Context, context.CancelFunc) {
 	n.member.RenewIfDue(ctx)
 	n.member.WarnOfRootExpiry()
@@ -99,7 +100,7 @@ func (n *Node) beforePoll(ctx context.Context) (context.Context, context.CancelF
 	return ctx, func() { release(); cancel() }
 }
 
-// handlePollReply takes what a reply says apart from tasks.
+// handlePollReply processes everything in a poll reply except the task.
 func (n *Node) handlePollReply(
 	ctx context.Context, req *choirv1.PollRequest, reply *choirv1.PollReply,
 ) {
@@ -120,30 +121,32 @@ func (n *Node) handlePollReply(
 	n.client.PreferAdvised(reply.Addresses)
 	n.releases.HandlePollReply(req.Versions, reply)
 	known := func(r *choirv1.ReleaseRef) bool { return r.Version <= req.Versions[r.Model] }
-	if slices.ContainsFunc(reply.Releases, known) { // a faulty coordinator would repeat it at once
+	// back off, or a faulty coordinator could cause a busy loop
+	if slices.ContainsFunc(reply.Releases, known) {
 		reply.ComeBackMs = max(reply.ComeBackMs, uint64(n.cfg.Poll.Milliseconds()))
 	}
 }
 
-// waitIdle waits after a poll without finished work, unless something must be sent: a round may
-// wait for a decline, a masked update or the node's new mode.
+// waitIdle sleeps after a poll that led to no completed work. It returns early if the node has
+// something to send that a round may be waiting for: a declined task, a masked update or a change
+// of schedule mode.
 func (n *Node) waitIdle(ctx, sameMode context.Context, reply *choirv1.PollReply) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(sameMode, cancel)()
 	n.sessions.OnPending(cancel)
 	if !n.worker.HasPending() {
-		_ = pause.For(ctx, idleDelay(reply)) // the caller checks its own context
+		_ = pause.For(ctx, idleDelay(reply)) // the caller checks for cancellation
 	}
 }
 
-// idleDelay returns how long to wait after a poll without finished work: as long as the coordinator
-// asked, but at least transport.MinBackoff, so that the node does not spin.
+// idleDelay returns how long to sleep after a poll that led to no completed work. It is the delay
+// that the coordinator requested, but at least transport.MinBackoff, to avoid a busy loop.
 func idleDelay(reply *choirv1.PollReply) time.Duration {
 	return max(time.Duration(min(reply.ComeBackMs, 30_000))*time.Millisecond, transport.MinBackoff)
 }
 
-// report returns what operators see of the node.
+// report returns the information about the node that operators can see.
 func (n *Node) report() *choirv1.NodeReport {
 	r := &choirv1.NodeReport{Version: n.deps.Version, Predicts: n.server != nil,
 		Models: n.modelReports(), Damage: n.publicDamage(),
@@ -160,7 +163,7 @@ func (n *Node) report() *choirv1.NodeReport {
 	return r
 }
 
-// releaseError explains why the node cannot take releases, nil if it can.
+// releaseError returns the reason why the node cannot install releases, or nil if it can.
 func (n *Node) releaseError() *refusal.Error {
 	return cmp.Or(n.damageToReleases(), n.member.Err(), n.releases.Err())
 }

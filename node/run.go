@@ -13,12 +13,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Run works until ctx ends or the node leaves. It first finishes interrupted work, then polls for
-// tasks and releases. After ctx ends it returns nil, within half a second, in which it tells a
-// coordinator that it stops. An update under way stays in the spool.
+// Run runs the node until ctx is cancelled or the node leaves its federation. It first finishes
+// interrupted work, then polls for tasks and releases. When ctx is cancelled, Run notifies a
+// coordinator that the node is stopping, and returns nil within half a second. An update that is
+// still being sent remains in the spool.
 func (n *Node) Run(ctx context.Context) error {
 	if p := n.cfg.rules(); p.Protects() && p.Epsilon == 0 {
-		n.deps.Log.Warn("the policy admits private jobs of any epsilon; policy.epsilon sets a limit")
+		n.deps.Log.Warn("the policy allows private jobs with any epsilon; set policy.epsilon to limit it")
 	}
 	n.schedule.CheckPower(n.deps.Log)
 	if err := n.cfg.rules().CheckPeers(n.id.Public(), n.deps.Log); err != nil {
@@ -32,7 +33,8 @@ func (n *Node) Run(ctx context.Context) error {
 	defer n.env.startRetention(n, ctx)()
 	n.releases.RepairVersions()
 	n.releases.FinishRecalls()
-	if !n.orders.LacksRecalls() { // otherwise it takes the releases anew once it has them
+	// otherwise releases are downloaded again once the recall orders are known
+	if !n.orders.LacksRecalls() {
 		n.releases.LoadSaved()
 	}
 	defer n.startEncoderCache(ctx)()
@@ -63,15 +65,17 @@ func (n *Node) Run(ctx context.Context) error {
 	return nil
 }
 
-// runTasks polls and works until ctx ends. It returns the last finished attempt of each job.
+// runTasks polls for tasks and runs them until ctx is cancelled. It returns the last finished
+// attempt of each job.
 func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ error) {
 	if err := n.worker.Start(ctx); err != nil {
 		return nil, err
 	}
-	// coordinators that replay their log offer old rounds again
+	// Start from the attempts in the journal, because coordinators offer old rounds again while
+	// they replay their log.
 	finished = n.outbox.Journal.Finished(n.id.Root.NotBefore)
 	queries := n.outbox.Journal.Queries()
-	var next *pollResult // made during the last task
+	var next *pollResult // result of a poll made during the previous task
 	for ctx.Err() == nil {
 		p := next
 		next, finished = nil, queries.Expire(finished, n.deps.Now())
@@ -90,8 +94,8 @@ func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ er
 		reply := p.reply
 		n.dropEndedJobs(p.req, reply)
 		if err := n.worker.SettleStrategyState(reply.Ended); store.IsDiskFull(err) {
-			// coordinators report the end of the attempt again
-			n.deps.Log.Warn("state of a strategy not saved", "error", err)
+			// Not fatal: the coordinators will report the end of the attempt again.
+			n.deps.Log.Warn("could not save the strategy's state", "error", err)
 		} else if err != nil {
 			return nil, err
 		}
@@ -113,14 +117,14 @@ func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ er
 	return finished, nil
 }
 
-// serveAll serves on all ports and sockets until the returned function is called.
+// serveAll starts the servers on all configured ports and sockets. They run until stop is called.
 func (n *Node) serveAll() (stop func(), err error) {
 	var stops []func()
 	if n.cfg.Control {
 		switch control, err := n.startControl(); {
 		case sockets.LacksUnix(err):
-			n.deps.Log.Warn("this Windows has no Unix sockets, so commands cannot reach the running " +
-				"node; stop it for them, or upgrade to Windows 10 version 1803")
+			n.deps.Log.Warn("this version of Windows has no Unix sockets, so commands cannot reach the " +
+				"running node; stop the node before running commands, or upgrade to Windows 10 version 1803")
 		case err != nil:
 			return nil, err
 		default:
@@ -143,17 +147,17 @@ func (n *Node) serveAll() (stop func(), err error) {
 	}, nil
 }
 
-// announceShutdown tells a coordinator that the node stops, so that no round waits for it, unless
-// it has a slow transfer to resume.
+// announceShutdown notifies a coordinator that the node is stopping, so that rounds do not wait for
+// it. The exception is a slow transfer that the node will resume after a restart.
 func (n *Node) announceShutdown(ctx context.Context, finished []*choirv1.RoundKey) {
 	req := n.pollRequest(finished)
 	req.WaitMs, req.Leaving, req.Working = 0, true, n.worker.Interrupted()
-	req.Resting = true // for older coordinators, which do not know Leaving
+	req.Resting = true // for older coordinators, which do not support Leaving
 	n.client.Goodbye(context.WithoutCancel(ctx), req)
 }
 
-// followOrders obeys orders, and follows the heads that prove them, until ctx ends or the returned
-// function is called.
+// followOrders executes erasure and recall orders, and tracks the audit log heads needed to verify
+// them, until ctx is cancelled or stop is called.
 func (n *Node) followOrders(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -165,9 +169,9 @@ func (n *Node) followOrders(ctx context.Context) (stop func()) {
 	}
 }
 
-// startBackground scrubs the store, encodes its texts, compares its columns with the jobs', adapts
-// releases, measures them and compares them with a model trained alone, until ctx ends or the
-// returned function is called.
+// startBackground runs the node's background work until ctx is cancelled or stop is called. This
+// includes scrubbing the store, encoding texts, checking columns against jobs' schemas, training
+// personal and local models, and computing live metrics.
 func (n *Node) startBackground(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

@@ -14,23 +14,23 @@ const (
 	scrubCheckInterval = 10 * time.Minute
 )
 
-// scrub reads all tables after the start and then once a day, to find damage before a round
-// needs the rows.
+// scrub reads all tables at startup and then once a day, to detect damage before a round needs the
+// rows.
 func (n *Node) scrub(ctx context.Context) {
 	var last time.Time
 	for ctx.Err() == nil {
 		if now := n.deps.Now(); now.Sub(last) >= scrubInterval || now.Before(last) {
 			last = now
-			all, _ := n.tables.All() // Damage names those that are not open
+			all, _ := n.tables.All() // tables that cannot be opened are reported by Damage below
 			for _, table := range all {
 				if err := table.Scrub(ctx); err != nil && ctx.Err() == nil {
 					n.deps.Log.Error("scrubbing the store failed", "table", table.Schema().Name, "error", err)
 				}
 			}
 			if why := n.tables.Damage(); why != "" && ctx.Err() == nil {
-				n.deps.Log.Error("damage in the store", slog.String("reason", why))
+				n.deps.Log.Error("the store is damaged", slog.String("reason", why))
 			}
 		}
-		_ = pause.For(ctx, scrubCheckInterval) // ctx ends the loop
+		_ = pause.For(ctx, scrubCheckInterval) // the loop condition handles cancellation
 	}
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // SavedSchemas returns the schemas of the releases that a stopped node will serve when it starts.
-// It is for Tables.SetServed.
+// Use it with Tables.SetServed.
 func SavedSchemas(cfg Config) []*schemas.Schema {
 	if cfg.HTTP == "" && !cfg.InProcess {
 		return nil
@@ -15,7 +15,7 @@ func SavedSchemas(cfg Config) []*schemas.Schema {
 	return releases.SavedSchemas(releases.Config{Dir: cfg.Dir, Models: cfg.models()})
 }
 
-// servedSchemas returns the schemas of the releases in use.
+// servedSchemas returns the schemas of the served releases.
 func (n *Node) servedSchemas() (all []*schemas.Schema) {
 	for _, used := range n.server.InUse() {
 		if m, _ := n.server.Model(used.Name); m != nil {
@@ -25,7 +25,8 @@ func (n *Node) servedSchemas() (all []*schemas.Schema) {
 	return all
 }
 
-// personalAdjuster returns what makes the outputs of a release in use personal, or nil.
+// personalAdjuster returns the function that applies a served release's personal model to its
+// outputs, or nil if it has no personal model.
 func (n *Node) personalAdjuster(release *model.Model) func([]schemas.Row, []float32) {
 	if own := n.adapter.Of(release); own != nil {
 		return own.Adjust

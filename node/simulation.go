@@ -12,25 +12,25 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Simulation supplies the nodes of an experiment. They run in one process, have no data
-// of their own and take turns in a few slots. The Simulation decides what time and data decide in a
-// deployment. Nodes call it concurrently.
+// Simulation drives the nodes of an experiment. These nodes run in one process, have no data of
+// their own, and share a small number of training slots. The Simulation supplies their examples and
+// decides when and how much they train. Nodes call it concurrently.
 type Simulation = Lab
 
-// Lab is the former name of Simulation. It stays the declared name, because fields in other
-// packages have this type.
+// Lab is the former name of Simulation. The interface is still declared under this name, because
+// fields in other packages have this type.
 //
 // Deprecated: Use Simulation.
 type Lab interface {
-	// Part returns how many local epochs a node trains in a round, 0 for as many as the job wants. If
-	// absent is not empty, the node sends nothing, and absent says why.
+	// Part returns the number of local epochs that a node trains in a round; 0 means the job's
+	// setting. If absent is not empty, the node sends no update, and absent is the reason.
 	Part(node, job string, round uint64) (epochs int, absent string)
-	// Take waits for a free slot and puts the node's training examples there. The node has the slot
-	// until it calls Return.
+	// Take waits for a free slot and fills it with the node's training examples. The node holds the
+	// slot until it calls Return.
 	Take(ctx context.Context, node string) (*Slot, error)
-	// Computed receives each update that a node computes in a training round, or the error. It may
-	// read u until it returns. If substitute is nil, the node sends u. Otherwise it returns its slot
-	// and sends the result of substitute, which may wait for other nodes.
+	// Computed is called with each update that a node computes in a training round, or with the
+	// error. u is valid only during the call. If substitute is nil, the node sends u. Otherwise the
+	// node releases its slot and sends the result of substitute, which may wait for other nodes.
 	Computed(node string, round uint64, u *fedavg.Update,
 		err error) (substitute func(ctx context.Context) (*fedavg.Update, error))
 	// Return frees a slot.
@@ -40,15 +40,17 @@ type Lab interface {
 // Slot holds the examples of a node while it trains, and buffers that the next training reuses.
 // The zero value has no examples.
 type Slot struct {
-	// training examples, one after the other, and their targets; read-only while a node has the slot
+	// X holds the training examples in row-major order, and Y their labels. Both are read-only
+	// while a node holds the slot.
 	X, Y    []float32
-	Trainer *outside.Program // of an external model; nil for other models
-	Steps   []int32          // of the adaptive codec in the present round; set by the node
+	Trainer *outside.Program // trainer of an external model; nil for other models
+	Steps   []int32          // adaptive codec's steps for the current round; set by the node
 
 	inner training.Slot
 }
 
-// Saturated returns how many coordinates of the last update were outside the grid's range.
+// Saturated returns how many coordinates of the last update were outside the range of the
+// quantisation grid.
 func (p *Slot) Saturated() int { return p.inner.Saturated() }
 
 // Place is the former name of Slot.
@@ -56,28 +58,30 @@ func (p *Slot) Saturated() int { return p.inner.Saturated() }
 // Deprecated: Use Slot.
 type Place = Slot
 
-// environment has the parts that a simulation replaces. New makes it once.
+// environment holds the behaviour that differs between a deployed and a simulated node. It is
+// created once, by New.
 type environment struct {
 	host       training.Host
 	tensors    training.Tensors
-	epochClock func() time.Time // with it, a slow node trains fewer epochs
-	// enterStep returns an error if the node leaves a masked round at this step.
+	epochClock func() time.Time // if set, a slow node trains fewer epochs
+	// enterStep returns an error if the node should drop out of a masked round at this step.
 	enterStep func(round uint64, step string) error
 
-	// work is Node.work.
+	// work implements Node.work.
 	work func(*Node, context.Context, *choirv1.Task, []*choirv1.RoundKey) (bool, *pollResult)
-	// startRetention and startBackground look after the node's rows until stop is called.
+	// startRetention and startBackground run background work on the node's rows until stop is
+	// called.
 	startRetention, startBackground func(n *Node, ctx context.Context) (stop func())
 	announceShutdown                func(n *Node, ctx context.Context, finished []*choirv1.RoundKey)
 
-	// settings of other parts
-	durable         bool // the spool is on disk, and the journal and the masks' records are synced
-	keepTransfers   bool // transfers resume after a restart
-	keepAllBlobs    bool // keep fetched blobs even where no differences need them
-	probeSilence    bool // leave a coordinator that falls silent
-	shortenTasks    bool // tasks leave out what the node has, and enclose small models
-	reportCondition bool // polls tell live quality, imports and disk
-	reportUnfit     bool // polls name the jobs that the node's data do not suit
+	// Options for other components.
+	durable         bool // keep the spool on disk; sync the journal and masked-round records
+	keepTransfers   bool // resume transfers after a restart
+	keepAllBlobs    bool // keep fetched blobs even if no delta download needs them
+	probeSilence    bool // switch away from a coordinator that stops responding
+	shortenTasks    bool // tasks omit data that the node already has, and embed small models
+	reportCondition bool // polls include live metrics, import times and disk space
+	reportUnfit     bool // polls list the jobs that are incompatible with the node's data
 }
 
 // deployedEnvironment returns the environment of a node on its own machine.
@@ -99,9 +103,9 @@ func neverDropOut(uint64, string) error { return nil }
 
 var errDropOut = &masking.Refusal{Err: errors.New("in the experiment it drops out")}
 
-// simulatedEnvironment returns the environment of a node in a simulation. Such nodes are many,
-// share one process and have no rows. The simulation decides who takes part and rounds wait for all
-// of them, so they neither poll during a task nor say goodbye.
+// simulatedEnvironment returns the environment of a node in a simulation. Many such nodes share one
+// process, and they have no stored rows. The simulation decides which nodes participate and rounds
+// wait for all of them, so the nodes do not poll during a task or announce their shutdown.
 func simulatedEnvironment(s Simulation, node string) environment {
 	noRows := func(*Node, context.Context) func() { return func() {} }
 	e := environment{
@@ -133,7 +137,7 @@ type dropOutSimulation interface {
 	Leaves(node string, round uint64, step string) bool
 }
 
-// simulatedHost lets one node's trainer compute in the slots of a simulation.
+// simulatedHost runs one node's training in the slots of a simulation.
 type simulatedHost struct {
 	simulation Simulation
 	node       string
@@ -149,7 +153,8 @@ func (h *simulatedHost) Take(ctx context.Context) (_ *training.Slot, err error) 
 	return inner, nil
 }
 
-// Run needs no thread of low priority: nothing else waits for the processor.
+// Run calls compute directly. A simulated node serves no predictions, so it does not need a
+// low-priority thread.
 func (h *simulatedHost) Run(compute func()) { compute() }
 
 func (h *simulatedHost) Computed(

@@ -19,98 +19,117 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Status is the state of a node and what left its machine.
+// Status describes the state of a node and the data that it has sent.
 type Status struct {
-	Name       string `json:"name"`       // of the node
+	Name       string `json:"name"`       // name of the node
 	Federation string `json:"federation"` // name of the federation
-	// SHA-256 of the node's public key in hex, by which peers pin it
+	// Fingerprint is the hex SHA-256 digest of the node's public key. Peers use it to pin the node.
 	Fingerprint string `json:"fingerprint"`
-	// false if the status was read from the directory
+	// Running is false if the status was read from the directory of a stopped node.
 	Running bool `json:"running"`
-	// why a running node cannot work
+	// NotReady explains why a running node is not ready.
 	NotReady string `json:"not_ready,omitempty"`
-	// addresses, in the order in which the node tries them
+	// Coordinators lists the coordinators' addresses in the order in which the node tries them.
 	Coordinators []string `json:"coordinators"`
-	// expiry of the node's certificate, which is renewed well before
-	CertificateExpires time.Time          `json:"certificate_expires"`
-	Schema             string             `json:"schema,omitempty"` // name of the only table
-	Rows               map[store.Part]int `json:"rows"`             // in all tables, by part
-	Tables             []store.Table      `json:"tables"`           // sorted by name
-	// tables whose rows expire, with the rows that are hidden and why
+	// CertificateExpires is when the node's certificate expires. The node renews it well before
+	// then.
+	CertificateExpires time.Time `json:"certificate_expires"`
+	// table name, if there is only one table
+	Schema string `json:"schema,omitempty"`
+	// row counts of all tables, by split
+	Rows   map[store.Part]int `json:"rows"`
+	Tables []store.Table      `json:"tables"` // sorted by name
+	// Expiry lists the tables that have a retention period, with their hidden rows and why they are
+	// hidden.
 	Expiry []store.Expiry `json:"expiry,omitempty"`
-	// whether the erasure of an owner is ordered and not finished
+	// Erasing is true while the erasure of a row owner is unfinished.
 	Erasing bool  `json:"erasing,omitempty"`
-	Memory  int64 `json:"memory"` // bytes that it stays within
-	// erasures that officers have ordered, and that the owner can still cancel
+	Memory  int64 `json:"memory"` // memory limit in bytes
+	// Erasures lists officers' erasure orders that the node owner can still cancel.
 	Erasures []Erasure `json:"erasures,omitempty"`
-	// which rows it leaves out, and what sets the limit
+	// Cuts describes the rows that the node skips because of a limit, and which setting causes
+	// that.
 	Cuts []string `json:"cuts,omitempty"`
-	// how far kept texts are encoded, and rows that have only hashes; stays on this machine
+	// Texts reports the progress of encoding stored texts, and the rows that have only hashes of
+	// their texts. It is never sent to the coordinators.
 	Texts []embedding.Status `json:"texts,omitempty"`
-	// the pretrained text encoders that it has or fetches
+	// Encoders lists the pretrained text encoders that the node has or is downloading.
 	Encoders []encodercache.Status `json:"encoders,omitempty"`
-	// what jobs' schemas leave out of its rows, and columns that are far from the federation's
+	// Fit lists the data that jobs' schemas do not cover, and the columns that differ strongly from
+	// the rest of the federation.
 	Fit []JobFit `json:"fit,omitempty"`
-	// records under the newest head of the audit log that the node has verified
+	// HeadRecords is the number of audit log records covered by the newest log head that the node
+	// has verified.
 	HeadRecords uint64 `json:"head_records,omitempty"`
-	Fork        string `json:"fork,omitempty"` // the fork of that log that it has seen, and what to do
-	// damage that the node has not mended, and what to do
+	Fork        string `json:"fork,omitempty"` // describes a detected audit log fork and what to do
+	// Damaged describes damage that the node has not repaired, and how to fix it.
 	Damaged string                 `json:"damaged,omitempty"`
-	Resting string                 `json:"resting,omitempty"` // why the node takes no tasks now
-	Doing   string                 `json:"doing,omitempty"`   // the task under way
-	Models  []inference.ModelInUse `json:"models"`            // releases in use
-	// the hours in which it trains, with their zone; empty for all
+	Resting string                 `json:"resting,omitempty"` // why the node is not accepting tasks
+	Doing   string                 `json:"doing,omitempty"`   // the task in progress
+	Models  []inference.ModelInUse `json:"models"`            // served releases
+	// Hours holds the training hours and their time zone. It is empty if the node trains all day.
 	Hours string `json:"hours,omitempty"`
-	// damaged files that it has mended in the last 30 days
+	// Mended lists the damaged files that the node has repaired in the last 30 days.
 	Mended []Mended `json:"mended,omitempty"`
-	// releases that it lacks memory for, or serves in a smaller variant, and what would do
+	// TooLarge lists the releases that the node cannot serve, or serves in a smaller variant, for
+	// lack of memory, and how much memory they need.
 	TooLarge []string `json:"too_large,omitempty"`
-	// other releases that it was offered and does not serve, and why
+	// Unserved lists the other releases that the node was offered but does not serve, with the
+	// reasons.
 	Unserved []string `json:"unserved,omitempty"`
-	// the models that the node's configuration limits it to
+	// OnlyModels lists the models that Config.Models restricts the node to.
 	OnlyModels []string `json:"only_models,omitempty"`
-	Spent      *Spent   `json:"spent,omitempty"`   // in private jobs
-	Trainer    string   `json:"trainer,omitempty"` // what the trainer can reach; empty without one
-	// the trainer's last lines that have left since the node started, of its latest failures
+	Spent      *Spent   `json:"spent,omitempty"` // privacy budget spent in private jobs
+	// what the external trainer can access, if there is one
+	Trainer string `json:"trainer,omitempty"`
+	// SharedErrors holds the output of recent trainer failures that the node has sent to the
+	// coordinators since it started.
 	SharedErrors []worker.SharedError `json:"shared_errors,omitempty"`
-	// what the owner demands of secure aggregation; absent if plain updates may leave
+	// Masks holds the node owner's requirements for secure aggregation. It is nil if unmasked
+	// updates are allowed.
 	Masks *MaskPolicy `json:"masks,omitempty"`
-	// masked rounds that the node is in now
+	// Masking lists the masked rounds in which the node is currently participating.
 	Masking []MaskedRound `json:"masking,omitempty"`
-	// how the federation's models do on this node's rows; stays on this machine
+	// Worth holds the models' metrics on this node's rows. It is never sent to the coordinators.
 	Worth []LocalEvaluation `json:"worth,omitempty"`
-	// how the models have done on new rows, by day, and how far columns have drifted
+	// Live holds the models' daily live metrics and the drift of their columns.
 	Live []LiveQuality `json:"live,omitempty"`
-	// what a running node tells coordinators of that, and of its imports and disk, in words
+	// Told describes, as text, what a running node reports to the coordinators about live metrics,
+	// drift, imports and disk space.
 	Told []string `json:"told,omitempty"`
-	// whether personal models answer for the releases that are to be adapted
+	// Personal reports, for each release that should be adapted, whether a personal model is being
+	// served.
 	Personal []PersonalModel `json:"personal,omitempty"`
-	// what the node tells coordinators about its predictions, while they try out a release on some
-	// nodes
+	// Serving holds the prediction statistics that the node reports to the coordinators during a
+	// canary rollout.
 	Serving []inference.Serving `json:"serving,omitempty"`
-	// number of updates without an answer
+	// Waiting is the number of updates that have no receipt or refusal yet.
 	Waiting int       `json:"waiting"`
-	Jobs    []JobPart `json:"jobs"` // sums over Sent
-	// updates that left this machine, oldest first, at most 1,000
+	Jobs    []JobPart `json:"jobs"` // totals of Sent, by job
+	// Sent lists up to 1,000 updates that the node has sent, oldest first.
 	Sent []Sent `json:"sent"`
-	// tasks declined since the node started, oldest first, at most 100
+	// Declined lists up to 100 tasks that the node has declined since it started, oldest first.
 	Declined []Declined `json:"declined"`
 }
 
-// JobFit says how the node's rows do not fit a job. Its method Lines words that, with the cures.
+// JobFit describes mismatches between the node's rows and a job. Its Lines method formats them as
+// text, with suggested fixes.
 type JobFit = columncheck.Findings
 
-// PersonalModel says whether a personal model answers for a release. Its method String words that.
+// PersonalModel reports whether a personal model is being served for a release. Its String method
+// formats it as text.
 type PersonalModel = personalize.Status
 
-// JobPart is what a node contributed to a job.
+// JobPart summarises a node's contribution to a job.
 type JobPart struct {
-	Job     string    `json:"job"`     // name of the job
-	Counted int       `json:"counted"` // updates with a receipt; masked ones once they are in a sum
+	Job string `json:"job"` // name of the job
+	// updates with a receipt; masked updates only once included in a sum
+	Counted int       `json:"counted"`
 	Refused int       `json:"refused"` // updates with a signed refusal
-	Bytes   int64     `json:"bytes"`   // of all envelopes
-	Last    time.Time `json:"last"`    // when the newest one was sent
-	// masked updates with a receipt whose group or attempt failed
+	Bytes   int64     `json:"bytes"`   // total size of the encrypted updates
+	Last    time.Time `json:"last"`    // when the newest update was sent
+	// Uncounted is the number of masked updates that have a receipt but whose group or attempt
+	// failed.
 	Uncounted int `json:"uncounted,omitempty"`
 }
 
@@ -143,7 +162,7 @@ func (n *Node) Status() (*Status, error) {
 	if n.server != nil {
 		historyRows = n.server.HistoryRows()
 	}
-	tables, _ := n.tables.All() // Damaged names the others
+	tables, _ := n.tables.All() // tables that cannot be opened are reported in Damaged
 	for _, table := range tables {
 		s.Cuts = append(s.Cuts, limits.DescribeLimits(table, historyRows)...)
 	}
@@ -161,7 +180,7 @@ func (n *Node) Status() (*Status, error) {
 	return s, err
 }
 
-// countRows adds up the rows of tables.
+// countRows returns the total number of rows in each split.
 func countRows(tables []store.Table) map[store.Part]int {
 	rows := map[store.Part]int{}
 	for _, part := range store.Parts() {
@@ -173,7 +192,7 @@ func countRows(tables []store.Table) map[store.Part]int {
 	return rows
 }
 
-// jobContributions sums up sent updates by job, sorted by name.
+// jobContributions totals the sent updates by job. The result is sorted by job name.
 func jobContributions(sent []Sent) []JobPart {
 	var out []JobPart
 	for _, s := range sent {
@@ -197,6 +216,6 @@ func jobContributions(sent []Sent) []JobPart {
 	return out
 }
 
-// ReadHeads returns the heads of the audit log that the node in a directory has seen. The node may
-// run. The error wraps os.ErrNotExist if it has seen none.
+// ReadHeads returns the audit log heads that the node in a directory has seen. It is safe to call
+// while the node is running. The error wraps os.ErrNotExist if the node has seen none.
 func ReadHeads(dir string) (audit.KeptHeads, error) { return witness.Read(dir) }

@@ -14,18 +14,18 @@ import (
 )
 
 const (
-	taskPollDelay    = 250 * time.Millisecond // a shorter task costs no poll
-	progressInterval = 5 * time.Second        // in a long task; at first more often
+	taskPollDelay    = 250 * time.Millisecond // shorter tasks finish without an extra poll
+	progressInterval = 5 * time.Second        // for long tasks; early reports are more frequent
 )
 
-// pollResult is a poll with its reply.
+// pollResult holds a poll request and its reply.
 type pollResult struct {
 	req   *choirv1.PollRequest
 	reply *choirv1.PollReply
 }
 
-// work does a task, and reports whether to poll again at once. If next is not nil, that poll has
-// been made already.
+// work runs a task and reports whether to poll again immediately. If next is not nil, that poll has
+// already been made, and next is its result.
 func (n *Node) work(
 	ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey,
 ) (again bool, next *pollResult) {
@@ -33,9 +33,10 @@ func (n *Node) work(
 	return n.env.work(n, ctx, t, finished)
 }
 
-// workWhilePolling is work in a deployment. The node tells its progress, follows releases, sends
-// the masked updates of other rounds, and stops the task when its round is over. On a long line it
-// polls for the next task while its update travels.
+// workWhilePolling implements work for a deployed node. While the task runs, the node reports its
+// progress, follows releases and uploads the masked updates of other rounds. It stops the task when
+// the round is over. On a high-latency connection, it polls for the next task while the update is
+// being uploaded.
 func (n *Node) workWhilePolling(
 	ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey,
 ) (ok bool, next *pollResult) {
@@ -43,7 +44,7 @@ func (n *Node) workWhilePolling(
 	task, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	working, done := context.WithCancel(ctx)
-	progressCtx, stopProgress := context.WithCancel(working) // of its progress
+	progressCtx, stopProgress := context.WithCancel(working) // controls the progress polls
 	defer stopProgress()
 	nextPollCtx, cancelNextPoll := context.WithCancel(ctx)
 	defer cancelNextPoll()
@@ -72,23 +73,24 @@ func (n *Node) workWhilePolling(
 	}
 	if over {
 		if n.worker.Progress.Of(t.Key).Stage == choirv1.Stage_STAGE_UPLOADING {
-			_ = pause.For(working, transport.ResponseTimeout) // its update may have closed the round
+			// wait for the receipt: this update may have closed the round
+			_ = pause.For(working, transport.ResponseTimeout)
 		}
 		stop(worker.ErrRoundOver)
 	}
 	wg.Wait()
 	if uploaded || over && n.outbox.HasUnacked {
 		if err := n.outbox.Resume(ctx); err != nil && ctx.Err() == nil {
-			n.deps.Log.Warn("spooled updates not settled", "error", err)
+			n.deps.Log.Warn("could not deliver the spooled updates", "error", err)
 		}
 	}
-	if nextPollCtx.Err() != nil { // coordinators offer the task again
+	if nextPollCtx.Err() != nil { // discard the reply; the coordinators will offer the task again
 		next = nil
 	}
 	return ok || over, next
 }
 
-// taskPoller polls during a task.
+// taskPoller polls the coordinators while a task is running.
 type taskPoller struct {
 	node     *Node
 	key      *choirv1.RoundKey
@@ -96,7 +98,8 @@ type taskPoller struct {
 	unfit    []*choirv1.Unfit
 }
 
-// reportProgress polls until progressCtx ends or the attempt is over, and reports whether it is.
+// reportProgress sends progress polls until progressCtx is cancelled or the attempt is over. It
+// reports whether the attempt is over.
 func (l *taskPoller) reportProgress(ctx, progressCtx context.Context) (over bool) {
 	began, busy := time.Now(), l.node.client.Busy()
 	for wait := taskPollDelay + busy/2; pause.For(progressCtx, wait) == nil && progressCtx.Err() == nil; {
@@ -116,14 +119,15 @@ func (l *taskPoller) reportProgress(ctx, progressCtx context.Context) (over bool
 	return false
 }
 
-// isOver reports whether a reply says that the attempt is over. Older coordinators do not say so,
-// but offer the next task at once.
+// isOver reports whether a reply indicates that the attempt is over. Older coordinators do not set
+// Over, but offer the job's next task instead.
 func (l *taskPoller) isOver(reply *choirv1.PollReply) bool {
 	next := reply.Task.GetKey()
 	return reply.Over || next != nil && next.Job == l.key.GetJob() && !proto.Equal(next, l.key)
 }
 
-// pollDelay returns the pause before the next poll. An older coordinator would repeat its task.
+// pollDelay returns the delay before the next poll. It waits a full poll interval after a reply
+// with a task, because an older coordinator would immediately send the same task again.
 func (l *taskPoller) pollDelay(reply *choirv1.PollReply) time.Duration {
 	if reply.Task != nil {
 		return l.node.cfg.Poll
@@ -131,9 +135,10 @@ func (l *taskPoller) pollDelay(reply *choirv1.PollReply) time.Duration {
 	return idleDelay(reply)
 }
 
-// pollForNextTask polls for the next task while an update travels, until nextPollCtx ends. Its last
-// poll may outlast the task. left is what the task leaves for a poll. over says that the update is
-// counted, or never will be.
+// pollForNextTask polls for the next task while an update is being uploaded, until nextPollCtx is
+// cancelled. The last poll may return after the current task has finished. left holds the request
+// fields that the current task provides. over is true if the update has been counted or can no
+// longer be counted.
 func (l *taskPoller) pollForNextTask(
 	ctx, nextPollCtx, working context.Context, left *choirv1.PollRequest,
 ) (next *pollResult, over bool) {
@@ -143,21 +148,22 @@ func (l *taskPoller) pollForNextTask(
 		})
 		switch {
 		case p == nil:
-			_ = pause.For(working, transport.MinBackoff) // the loop checks it
-		case p.reply.TakesOnward: // it has a task, which comes only after a counted update
+			_ = pause.For(working, transport.MinBackoff) // the loop condition handles cancellation
+		case p.reply.TakesOnward: // the reply has a task, so the update was counted
 			return p, true
 		case l.isOver(p.reply):
 			return nil, true
 		case working.Err() != nil:
 			return p, true
 		default:
-			_ = pause.For(working, l.pollDelay(p.reply)) // likewise
+			_ = pause.For(working, l.pollDelay(p.reply)) // the loop condition handles cancellation
 		}
 	}
 	return nil, false
 }
 
-// poll makes one poll with the task's progress. It returns nil if that was interrupted.
+// poll makes one poll that includes the task's progress. It returns nil if the poll was
+// interrupted.
 func (l *taskPoller) poll(
 	ctx, until context.Context, change func(*choirv1.PollRequest),
 ) *pollResult {

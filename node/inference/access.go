@@ -10,43 +10,45 @@ import (
 	"strings"
 )
 
-// Who may use the prediction server. On loopback every program on this machine may, but web pages
-// in a browser may not: browsers send the page's origin, and the server answers only the configured
-// ones. It checks the Host header, too, because an attacker's DNS may resolve a name to this
-// machine. Callers need the token beyond loopback, and with Config.RequireToken on loopback, too.
+// This file implements access control for the prediction server. On a loopback address, any program
+// on this machine is allowed, but web pages are allowed only if their origin is configured. The
+// server also checks the Host header, to prevent DNS rebinding attacks. The bearer token is
+// required on a non-loopback address, and also on loopback if Config.RequireToken is set.
 
-// admit refuses requests from callers without access, and answers a browser's preflight request. It
-// reports whether there is a request left to handle.
+// admit rejects unauthorised requests and responds to CORS preflight requests. It reports whether
+// the request still needs to be handled.
 func (s *Server) admit(w http.ResponseWriter, r *http.Request) bool {
 	if !s.remote && !IsLoopbackHost(r.Host) {
 		s.fail(w, r, newRequestError(failedHost,
-			fmt.Errorf("host %q is refused; use localhost or a loopback address", r.Host)))
+			fmt.Errorf("host %q is not allowed; use localhost or a loopback address", r.Host)))
 		return false
 	}
 	if !s.admitOrigin(w, r) {
 		return false
 	}
 	if (s.remote || s.requireToken) && !isProbe(r.URL.Path) && !s.token.authorizes(r) {
-		// a probe learns no more than a connection tells
+		// Probes are exempt, because they reveal no more than an open port does.
 		s.fail(w, r, newRequestError(failedToken, errToken))
 		return false
 	}
 	return true
 }
 
-// isProbe reports whether a path is a health check of an orchestrator.
+// isProbe reports whether a path is a liveness or readiness probe.
 func isProbe(path string) bool { return path == "/v2/health/live" || path == "/v2/health/ready" }
 
-// admitOrigin admits callers that are not web pages, and pages of configured origins.
+// admitOrigin allows requests that do not come from a web page, and requests from pages with a
+// configured origin.
 func (s *Server) admitOrigin(w http.ResponseWriter, r *http.Request) bool {
 	origins := r.Header["Origin"]
 	if len(origins) == 0 {
-		// Browsers that send no origin say whether the page belongs to another site. Reading does no
-		// harm.
+		// A browser that omits Origin still sends Sec-Fetch-Site, which identifies requests from
+		// other sites. GET and HEAD are harmless, so they are allowed.
 		if site := r.Header.Get("Sec-Fetch-Site"); (site == "cross-site" || site == "same-site") &&
 			r.Method != http.MethodGet && r.Method != http.MethodHead {
 			s.fail(w, r, newRequestError(failedOrigin,
-				errors.New("web pages of other sites are not allowed; add them to origins in the node's configuration")))
+				errors.New("requests from other websites are not allowed; add the site to origins in the "+
+					"node's configuration")))
 			return false
 		}
 		return true
@@ -69,15 +71,15 @@ func (s *Server) admitOrigin(w http.ResponseWriter, r *http.Request) bool {
 		"Authorization, Content-Type, Content-Encoding, "+binaryHeader)
 	h.Set("Access-Control-Max-Age", "600")
 	if r.Header.Get("Access-Control-Request-Private-Network") == "true" {
-		// the page is public and this machine is behind a router
+		// The browser requires this header when a public page calls a private network address.
 		h.Set("Access-Control-Allow-Private-Network", "true")
 	}
 	w.WriteHeader(http.StatusNoContent)
 	return false
 }
 
-// parseOrigins parses the origins of web pages, separated by commas. They must be written as
-// browsers write them.
+// parseOrigins parses a comma-separated list of web origins. Each origin must be in the canonical
+// form that browsers send.
 func parseOrigins(text string) ([]string, error) {
 	if text == "" {
 		return nil, nil
@@ -90,7 +92,8 @@ func parseOrigins(text string) ([]string, error) {
 		if err != nil || usual[u.Scheme] == "" || u.Hostname() == "" ||
 			origin != u.Scheme+"://"+strings.ToLower(u.Host) ||
 			u.Port() == usual[u.Scheme] || strings.HasSuffix(u.Host, ":") {
-			return nil, fmt.Errorf("%.100q, want scheme and host as a browser writes them, such as https://shop.example", origin)
+			return nil, fmt.Errorf("%.100q; expected a scheme and host in the form that browsers send, "+
+				"such as https://shop.example", origin)
 		}
 		origins[i] = origin
 	}

@@ -11,14 +11,14 @@ import (
 	"choir.example/internal/encoding/float16"
 )
 
-// binaryHeader says how many bytes of a body are JSON. The binary data of the tensors follow, in
-// the order of the tensors. The header and the parameters binary_data_size, binary_data and
-// binary_data_output are the protocol's binary tensor extension. Numbers are little-endian, a
-// boolean is a byte, and a text follows its length in four bytes.
+// binaryHeader is the HTTP header that gives the length of the JSON part of a body. The tensors'
+// binary data follows the JSON, in tensor order. This header and the parameters binary_data_size,
+// binary_data and binary_data_output make up the protocol's binary tensor extension. Numbers are
+// little-endian, a boolean is one byte, and a string is preceded by its four-byte length.
 const binaryHeader = "Inference-Header-Content-Length"
 
-// splitBody splits a body into its JSON and the binary data after it. Without the header all of it
-// is JSON.
+// splitBody splits a body into its JSON part and the binary data after it. If header is empty, the
+// whole body is JSON.
 func splitBody(body []byte, header string) (text, tensors []byte, err error) {
 	if header == "" {
 		return body, nil, nil
@@ -31,8 +31,8 @@ func splitBody(body []byte, header string) (text, tensors []byte, err error) {
 	return body[:n], body[n:], nil
 }
 
-// readBinaryTensors reads the binary data of the tensors that have some. Numbers are in scratch
-// memory.
+// readBinaryTensors decodes the tensors that were sent as binary data. The returned numbers are
+// stored in space.
 func readBinaryTensors(tensors []Tensor, b []byte, space *scratch) ([]schemas.Values, error) {
 	packed := make([]schemas.Values, len(tensors))
 	for i := range tensors {
@@ -44,9 +44,9 @@ func readBinaryTensors(tensors []Tensor, b []byte, space *scratch) ([]schemas.Va
 		n, ok := size.(float64)
 		switch {
 		case len(t.Data) > 0:
-			return nil, fmt.Errorf("input %s: it has both data and binary_data_size", t.Name)
+			return nil, fmt.Errorf("input %s: data and binary_data_size cannot both be given", t.Name)
 		case !ok || n < 0 || n != math.Trunc(n):
-			return nil, fmt.Errorf("input %s: binary_data_size is %.40v, want a number of bytes", t.Name,
+			return nil, fmt.Errorf("input %s: binary_data_size is %.40v; expected a number of bytes", t.Name,
 				size)
 		case n > float64(len(b)):
 			return nil, fmt.Errorf("input %s: binary_data_size is %v, but only %d bytes are left in the body",
@@ -59,18 +59,19 @@ func readBinaryTensors(tensors []Tensor, b []byte, space *scratch) ([]schemas.Va
 		b = b[int(n):]
 	}
 	if len(b) > 0 {
-		return nil, fmt.Errorf("body: %d bytes after the last tensor", len(b))
+		return nil, fmt.Errorf("body: %d unexpected bytes after the last tensor", len(b))
 	}
 	return packed, nil
 }
 
-// datatypeSizes is the size of a value in bytes, by datatype. BYTES has no fixed size.
+// datatypeSizes maps each datatype to the size of one value in bytes. BYTES has no fixed size.
 var datatypeSizes = map[string]int{
 	"BOOL": 1, "INT8": 1, "UINT8": 1, "INT16": 2, "UINT16": 2, "FP16": 2, "INT32": 4, "UINT32": 4,
 	"FP32": 4, "INT64": 8, "UINT64": 8, "FP64": 8,
 }
 
-// unpack reads binary data and keeps none of b. Numbers are in scratch memory.
+// unpack decodes the binary data of one tensor. It does not retain b. The returned numbers are
+// stored in space.
 func unpack(datatype string, b []byte, space *scratch) (v schemas.Values, err error) {
 	if datatype == "BYTES" {
 		v.Texts, err = unpackTexts(string(b))
@@ -78,12 +79,13 @@ func unpack(datatype string, b []byte, space *scratch) (v schemas.Values, err er
 	}
 	width := datatypeSizes[datatype]
 	if width == 0 {
-		return v, fmt.Errorf("datatype %.20q, want FP64, INT64 or another number, BYTES or BOOL",
+		return v, fmt.Errorf("datatype is %.20q; expected BYTES, BOOL or a numeric type such as FP64 "+
+			"or INT64",
 			datatype)
 	}
 	n := len(b) / width
 	if len(b)%width != 0 {
-		return v, fmt.Errorf("%d bytes do not hold a whole number of %s values", len(b), datatype)
+		return v, fmt.Errorf("%d bytes is not a multiple of the size of one %s value", len(b), datatype)
 	}
 	if datatype == "BOOL" {
 		v.Booleans = make([]bool, n)
@@ -139,16 +141,17 @@ func unpack(datatype string, b []byte, space *scratch) (v schemas.Values, err er
 	return v, nil
 }
 
-// unpackTexts reads texts, each after its length. They share the memory of b.
+// unpackTexts decodes length-prefixed strings. The results are substrings of b.
 func unpackTexts(b string) (texts []string, err error) {
 	texts = make([]string, 0, min(maxRows, len(b)/4))
 	for len(b) > 0 {
 		if len(b) < 4 {
-			return nil, errors.New("its binary data end within a length")
+			return nil, errors.New("the binary data ends in the middle of a length prefix")
 		}
 		n := uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24
 		if b = b[4:]; n > uint64(len(b)) {
-			return nil, fmt.Errorf("text %d has %d bytes, but only %d are left", len(texts)+1, n, len(b))
+			return nil, fmt.Errorf("string %d has a length of %d bytes, but only %d are left",
+				len(texts)+1, n, len(b))
 		}
 		texts, b = append(texts, b[:n]), b[n:]
 	}

@@ -15,13 +15,15 @@ import (
 // MaxBody is the maximum size of a request's body in bytes, both as received and decompressed.
 const MaxBody = 8 << 20
 
-// bodyPool are buffers for request bodies. Large ones are left to the garbage collector.
+// bodyPool holds reusable buffers for request bodies. Buffers larger than maxPooledBody are not
+// reused.
 var bodyPool = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-const maxPooledBody = 1 << 20 // 4,096 rows of about thirty columns as binary tensors
+const maxPooledBody = 1 << 20 // enough for 4,096 rows of about 30 columns as binary tensors
 
-// readBody reads a request's body and calls use, which must not keep it. It ignores the content
-// type: clients send none or a meaningless one, and web pages are recognised by their origin.
+// readBody reads a request's body and passes it to use, which must not retain it. The Content-Type
+// header is ignored, because clients often omit it or send a meaningless value, and requests from
+// web pages are identified by their origin instead.
 func (s *Server) readBody(
 	w http.ResponseWriter, r *http.Request, use func(body []byte) error,
 ) error {
@@ -55,7 +57,8 @@ func (s *Server) readBody(
 	return use(body.Bytes())
 }
 
-// decompress returns the decompressed body. It yields at most one byte more than MaxBody.
+// decompress returns a reader for the decompressed body. The reader returns at most MaxBody+1
+// bytes.
 func decompress(body io.Reader, encodings []string) (io.Reader, error) {
 	if len(encodings) == 0 {
 		return body, nil
@@ -67,7 +70,7 @@ func decompress(body io.Reader, encodings []string) (io.Reader, error) {
 		return body, nil
 	case "gzip", "x-gzip":
 		plain, err = gzip.NewReader(body)
-	case "deflate": // in HTTP this is zlib's format
+	case "deflate": // in HTTP, "deflate" means the zlib format
 		plain, err = zlib.NewReader(body)
 	default:
 		return nil, newRequestError(failedEncoding,
@@ -78,7 +81,7 @@ func decompress(body io.Reader, encodings []string) (io.Reader, error) {
 	}
 	if err != nil {
 		return nil, newRequestError(failedBody,
-			fmt.Errorf("body: it does not match its Content-Encoding: %w", err))
+			fmt.Errorf("body: the data does not match the Content-Encoding header: %w", err))
 	}
 	return io.LimitReader(plain, MaxBody+1), nil
 }

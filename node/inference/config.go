@@ -15,48 +15,52 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Config says where a prediction server listens and who may use it.
+// Config specifies where a prediction server listens and who may use it.
 type Config struct {
-	Dir  string // directory of TokenFile, the bearer token
-	HTTP string // address; empty: no port
-	GRPC string // address of the same server over gRPC; empty: none
-	// PEM files for TLS; both or neither, and required beyond loopback
+	Dir  string // directory that contains TokenFile, the bearer token
+	HTTP string // HTTP address; if empty, no port is opened
+	GRPC string // gRPC address; empty disables gRPC
+	// Certificate and Key are PEM files for TLS. Set both or neither. A non-loopback address
+	// requires them.
 	Certificate, Key string
-	Origins          string // origins of allowed web pages, separated by commas
-	RequireToken     bool   // callers on loopback need the token, too
+	Origins          string // comma-separated origins of allowed web pages
+	RequireToken     bool   // require the token even on a loopback address
 }
 
-// Deps are what a prediction server needs and does not own.
+// Deps holds the dependencies that the caller provides to a prediction server.
 type Deps struct {
 	Log     *slog.Logger
 	Now     func() time.Time
-	Rand    io.Reader    // for ids of predictions and a new token
-	Store   *store.Store // stores feedback, if Tables is nil
+	Rand    io.Reader    // used to generate prediction ids and the token
+	Store   *store.Store // stores feedback if Tables is nil
 	Metrics *Metrics
 	Replies Replies // may be nil
-	// takes the place of the port Config.HTTP, and is closed with the server; may be nil
+	// Listener, if not nil, is used instead of listening on Config.HTTP. It is closed with the
+	// server.
 	Listener net.Listener
 	Tables   *store.Tables // stores feedback and rows; may be nil
-	// whether rows and feedback without a key are refused
+	// NeedKeys makes the server reject rows and feedback that have no key.
 	NeedKeys bool
-	// number of a table's newest rows from which it completes histories, shared by all
-	// recommenders; 0: all
+	// HistoryRows limits how many of a table's newest rows are loaded to look up customers'
+	// histories. The limit is divided among all recommenders. 0 means all rows.
 	HistoryRows int
-	// memory for the predictions that feedback may name; 0: for 100,000 rows, or 128 MiB of images
+	// RememberedBytes limits the memory of the cache of recent predictions, which feedback refers
+	// to. If it is 0, the cache holds up to 100,000 rows, or 128 MiB of images.
 	RememberedBytes int64
-	// memory for the requests under way. They wait for each other, and one that needs more than three
-	// times as much is refused. 0: no limit
+	// RequestBytes is the memory budget for requests in progress. Requests wait until enough of it
+	// is free. A request that needs more than three times the budget is rejected. 0 means no limit.
 	RequestBytes int64
-	// returns what turns the outputs of a release in use for some rows into those of its personal
-	// model, or nil if it has none; may be nil
+	// Personal returns a function that converts a served release's outputs into those of its
+	// personal model. It returns nil if the release has no personal model. The field may be nil.
 	Personal func(release *model.Model) func(rows []schemas.Row, outputs []float32)
-	// replaces the texts in rows by the vectors of their columns' encoders, and counts the texts that
-	// were cut. Its error matches fs.ErrNotExist while an encoder is on its way. It may be nil if no
-	// release has an encoder.
+	// Encode replaces the texts in rows with the vectors from their columns' encoders, and returns
+	// the number of truncated texts. Its error matches fs.ErrNotExist while an encoder is being
+	// downloaded. The field may be nil if no release uses an encoder.
 	Encode func(s *schemas.Schema, rows []schemas.Row) (cut int, err error)
 }
 
-// table returns the store for the rows of a schema. It is nil, without an error, if there is none.
+// table returns the table that stores rows of the given schema. It returns nil and no error if
+// there is no such table.
 func (d *Deps) table(schema *schemas.Schema) (*store.Store, error) {
 	if d.Tables == nil {
 		return d.Store, nil
@@ -68,20 +72,21 @@ func (d *Deps) table(schema *schemas.Schema) (*store.Store, error) {
 	return table, err
 }
 
-// Validate returns an error that names the first bad field. Beyond loopback it requires TLS.
+// Validate returns an error that names the first invalid field. A non-loopback address requires
+// TLS.
 func (c Config) Validate() error {
 	switch {
 	case c.Certificate != "" && c.Key == "":
-		return setting.Errorf("Certificate", " is given without a key; give both or neither")
+		return setting.Errorf("Certificate", " is set without a key; set both or neither")
 	case c.Certificate == "" && c.Key != "":
-		return setting.Errorf("Key", " is given without a certificate; give both or neither")
+		return setting.Errorf("Key", " is set without a certificate; set both or neither")
 	}
 	if c.GRPC != "" && c.HTTP == "" {
 		return setting.Errorf("GRPC",
-			" is given without HTTP; the prediction server needs both addresses")
+			" is set without HTTP; the prediction server needs both addresses")
 	}
 	if _, err := parseOrigins(c.Origins); err != nil {
-		return setting.Errorf("Origins", " has %w", err)
+		return setting.Errorf("Origins", " contains %w", err)
 	}
 	for _, a := range []struct{ name, address, such string }{{"HTTP", c.HTTP, "127.0.0.1:8080"},
 		{"GRPC", c.GRPC, "127.0.0.1:8090"}} {
@@ -94,21 +99,21 @@ func (c Config) Validate() error {
 		}
 		if !loopback && c.Certificate == "" {
 			return setting.Errorf(a.name,
-				" is %s, want a loopback address such as %s, or a certificate and a key for TLS", a.address,
+				" is %s; expected a loopback address such as %s, or a certificate and a key for TLS", a.address,
 				a.such)
 		}
 	}
 	return nil
 }
 
-// checkKey refuses a private key that other users can read.
+// checkKey rejects a private key file that other users can read.
 func (c Config) checkKey() error {
 	if c.Certificate == "" {
 		return nil
 	}
 	f, err := seal.OpenPrivate(c.Key)
 	if err != nil {
-		return fmt.Errorf("certificate and key of the prediction server: %w", err)
+		return fmt.Errorf("load the prediction server's certificate and key: %w", err)
 	}
 	return f.Close()
 }

@@ -14,7 +14,8 @@ type conversionCache struct {
 	terms    *schemas.Terms
 }
 
-// between returns the conversion, or nil if a schema is missing or the two are unrelated.
+// between returns the conversion between two schemas. It returns nil if either schema is nil or if
+// they are unrelated.
 func (l *conversionCache) between(from, to *schemas.Schema) *schemas.Terms {
 	if from == nil || to == nil {
 		return nil

@@ -16,7 +16,7 @@ import (
 	"choir.example/internal/encoding/jsonvalue"
 )
 
-// decodeStrict decodes a JSON object. It refuses unknown fields and text after the object.
+// decodeStrict decodes a JSON object. It rejects unknown fields and trailing data.
 func decodeStrict(body []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
@@ -24,27 +24,28 @@ func decodeStrict(body []byte, into any) error {
 		return explainDecodeError(err, body, into)
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return errors.New("body: text after the JSON object")
+		return errors.New("body: unexpected text after the JSON object")
 	}
 	return preserveIntegers(body, into)
 }
 
-// explainDecodeError explains a decoding error in terms of the body, not of the program.
+// explainDecodeError rewrites a JSON decoding error so that it refers to the request body rather
+// than to Go types.
 func explainDecodeError(err error, body []byte, into any) error {
 	if syntax := (*json.SyntaxError)(nil); errors.As(err, &syntax) {
-		return fmt.Errorf("body: %w, byte %d", err, syntax.Offset)
+		return fmt.Errorf("body: %w at byte %d", err, syntax.Offset)
 	}
 	if kind := (*json.UnmarshalTypeError)(nil); errors.As(err, &kind) {
 		where := "body"
 		if kind.Field != "" {
 			where = "body: " + kind.Field
 		}
-		return fmt.Errorf("%s: %s at byte %d, want %s", where, kind.Value, kind.Offset,
+		return fmt.Errorf("%s: found %s at byte %d; expected %s", where, kind.Value, kind.Offset,
 			jsonTypeName(kind.Type))
 	}
 	switch {
 	case errors.Is(err, io.EOF):
-		return errors.New("body: it is empty, want a JSON object")
+		return errors.New("body: empty; expected a JSON object")
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New("body: unexpected end of the JSON object")
 	}
@@ -57,8 +58,8 @@ func explainDecodeError(err error, body []byte, into any) error {
 	return fmt.Errorf("body: %w", err)
 }
 
-// unknownField finds a field that a type does not have, and its position. encoding/json has no
-// error type for this.
+// unknownField finds the first JSON field in value that type t lacks, and returns its location and
+// name. It is needed because encoding/json has no error type for unknown fields.
 func unknownField(where string, value any, t reflect.Type) (in, field string) {
 	switch value := value.(type) {
 	case []any:
@@ -85,7 +86,7 @@ func unknownField(where string, value any, t reflect.Type) (in, field string) {
 	return in, field
 }
 
-// jsonTypeName names the JSON type for a field.
+// jsonTypeName returns the name of the JSON type that corresponds to t, for use in error messages.
 func jsonTypeName(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.Struct, reflect.Map:
@@ -93,19 +94,21 @@ func jsonTypeName(t reflect.Type) string {
 	case reflect.Slice:
 		return "an array"
 	case reflect.Int:
-		return "a whole number"
+		return "an integer"
 	case reflect.Float64:
-		return "a number of 64 bits"
+		return "a 64-bit floating-point number"
 	case reflect.Bool:
 		return "true or false"
 	}
 	return "a string"
 }
 
-// decodeInfer decodes a prediction request with the binary data after it, and calls use, which must
-// keep nothing but its strings. Most requests are plain. fastParser decodes those in a fifth of the
-// time that encoding/json needs. It knows only part of JSON, so encoding/json decodes all others,
-// and the wrong ones.
+// decodeInfer decodes a prediction request and the binary data after it, and passes the request to
+// use. use may retain only the request's strings.
+//
+// Most requests are simple enough for fastParser, which is five times as fast as encoding/json but
+// supports only a subset of JSON. All other requests, including invalid ones, fall back to
+// encoding/json.
 func decodeInfer(text, tensors []byte, use func(req *inferRequest) error) error {
 	q := fastParserPool.Get().(*fastParser)
 	defer fastParserPool.Put(q)
@@ -128,9 +131,9 @@ func decodeInfer(text, tensors []byte, use func(req *inferRequest) error) error 
 	return use(&req)
 }
 
-// fastParser holds the rest of a JSON text and the request parsed so far. Each method consumes the
-// next element if it has the right form. Arrays of inputs are slices of the parser's own arrays,
-// which the next request reuses.
+// fastParser holds the unparsed remainder of a JSON text and the request parsed so far. Each method
+// consumes the next element if it has the expected form. The slices in the parsed request point
+// into the parser's buffers, which are reused for the next request.
 type fastParser struct {
 	text   string
 	req    inferRequest
@@ -141,10 +144,10 @@ type fastParser struct {
 
 var fastParserPool = sync.Pool{New: func() any { return new(fastParser) }}
 
-// maxPooledValues is the maximum number of values in a parser that is kept.
+// maxPooledValues is the maximum buffer capacity, in values, that a pooled parser keeps.
 const maxPooledValues = 4096
 
-// clear forgets the request.
+// clear resets the parser for reuse.
 func (q *fastParser) clear() {
 	if cap(q.values)+cap(q.inputs) > maxPooledValues {
 		q.inputs, q.values, q.shapes = nil, nil, nil
@@ -155,8 +158,8 @@ func (q *fastParser) clear() {
 		q.values[:0]
 }
 
-// infer parses {"id":"…","model_name":"…","inputs":[…]} without escapes, exponents and other
-// fields.
+// infer parses a request of the form {"id":"…","model_name":"…","inputs":[…]}. It returns false if
+// the text has escapes, exponents or other fields.
 func (q *fastParser) infer(text string) bool {
 	q.text = text
 	ok := q.object(func(key string) (ok bool) {
@@ -179,7 +182,7 @@ func (q *fastParser) infer(text string) bool {
 	return ok && q.text == ""
 }
 
-// tensor parses an input.
+// tensor parses one input tensor.
 func (q *fastParser) tensor() (t Tensor, ok bool) {
 	ok = q.object(func(key string) (ok bool) {
 		switch {
@@ -193,7 +196,7 @@ func (q *fastParser) tensor() (t Tensor, ok bool) {
 				before := q.text
 				n, ok := q.number()
 				q.shapes = append(q.shapes, int(n))
-				// encoding/json does not accept 1.0 as a whole number
+				// Like encoding/json, reject 1.0 where an integer is expected.
 				fraction := strings.Contains(before[:len(before)-len(q.text)], ".")
 				return ok && !fraction && float64(int32(n)) == n
 			})
@@ -221,7 +224,7 @@ func (q *fastParser) skipSpace() {
 	q.text = q.text[i:]
 }
 
-// consume consumes a byte, and white space before it.
+// consume skips white space and then consumes the byte c. It reports whether c was next.
 func (q *fastParser) consume(c byte) bool {
 	q.skipSpace()
 	if q.text == "" || q.text[0] != c {
@@ -231,7 +234,7 @@ func (q *fastParser) consume(c byte) bool {
 	return true
 }
 
-// object parses an object that is not empty. field parses the value of a key.
+// object parses a non-empty object. It calls field to parse the value of each key.
 func (q *fastParser) object(field func(key string) bool) bool {
 	return q.consume('{') && q.list('}', func() bool {
 		key, ok := q.str()
@@ -239,7 +242,7 @@ func (q *fastParser) object(field func(key string) bool) bool {
 	})
 }
 
-// array parses an array that is not empty.
+// array parses a non-empty array.
 func (q *fastParser) array(element func() bool) bool {
 	return q.consume('[') && q.list(']', element)
 }

@@ -8,9 +8,10 @@ import (
 	"choir.example/node/store"
 )
 
-// DeleteImport deletes an import from the store, and forgets the predictions by which feedback
-// could bring its rows back: all for the import of feedback, and otherwise those whose histories
-// came from the store.
+// DeleteImport deletes an import from the store. It also evicts cached predictions, so that later
+// feedback cannot restore the deleted rows. Deleting the feedback import evicts all of the table's
+// predictions. Deleting any other import evicts the predictions whose histories were read from the
+// store.
 func (s *Server) DeleteImport(id string) (store.Import, error) {
 	if s.deps.Tables == nil {
 		return s.DeleteImportOf(s.deps.Store, id)
@@ -22,13 +23,14 @@ func (s *Server) DeleteImport(id string) (store.Import, error) {
 	return s.DeleteImportOf(table, id)
 }
 
-// DeleteImportOf is DeleteImport for one of several tables. Predictions for other tables stay.
+// DeleteImportOf is like DeleteImport for the given table. Cached predictions for other tables are
+// kept.
 func (s *Server) DeleteImportOf(table *store.Store, id string) (store.Import, error) {
 	s.recent.erasing.Lock()
 	defer s.recent.erasing.Unlock()
 	before := table.Revision()
 	deleted, err := table.Delete(id)
-	if table.Revision() != before { // the rows may be gone despite an error
+	if table.Revision() != before { // the rows may have been deleted even if err is not nil
 		s.recent.erase(func(m *model.Model) bool {
 			if own, _ := s.deps.table(m.Schema); own != table {
 				return false
@@ -40,7 +42,8 @@ func (s *Server) DeleteImportOf(table *store.Store, id string) (store.Import, er
 	return deleted, err
 }
 
-// erase forgets the predictions of some models, and overwrites their inputs.
+// erase evicts the cached predictions of the models for which of returns true, and overwrites their
+// inputs.
 func (m *recentPredictions) erase(of func(*model.Model) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -5,8 +5,8 @@ import (
 	"choir.example/node/store"
 )
 
-// DropTable drops one of Deps.Tables, and forgets the predictions by which feedback could bring its
-// rows back.
+// DropTable drops a table from Deps.Tables. It also evicts the table's cached predictions, so that
+// later feedback cannot restore its rows.
 func (s *Server) DropTable(name string) (store.Table, error) {
 	if s.deps.Tables == nil {
 		return store.Table{}, store.ErrNoTable
@@ -17,7 +17,7 @@ func (s *Server) DropTable(name string) (store.Table, error) {
 	s.recent.erase(func(m *model.Model) bool { return m.Schema.Name == gone.Name })
 	for _, m := range s.models() {
 		if m.histories != nil && m.model.Schema.Name == gone.Name {
-			_ = m.histories.refresh() // they must not stay in memory; requests report an error
+			_ = m.histories.refresh() // clear the histories from memory; later requests report any error
 		}
 	}
 	return gone, err

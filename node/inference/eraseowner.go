@@ -10,13 +10,14 @@ import (
 	"choir.example/node/store"
 )
 
-// FindOwner adds an owner's remembered predictions to what the tables hold.
+// FindOwner adds a row owner's cached predictions to o, which already describes the owner's rows in
+// the tables.
 func (s *Server) FindOwner(o *store.Owned) { s.recent.search(o, s.deps.Now(), false) }
 
-// Forget runs a change that hides or destroys rows. Predictions do not wait for it: they use the
-// histories from before, until those have been read again. When Forget returns, the server has
-// nothing of the rows in its histories, and remembers no prediction of the erased owner, who may be
-// nil. Only one call may run at a time.
+// Forget calls change, which hides or destroys rows, and then removes those rows from the server's
+// memory. Predictions are not blocked in the meantime: they use the old histories until these have
+// been reloaded. When Forget returns, the histories contain none of the rows and, if erased is not
+// nil, that owner's cached predictions are gone. Forget must not be called concurrently.
 func (s *Server) Forget(erased *store.Owned, change func() error) error {
 	var all []*histories
 	for _, m := range s.models() {
@@ -27,7 +28,7 @@ func (s *Server) Forget(erased *store.Owned, change func() error) error {
 	}
 	err := change()
 	for _, h := range all {
-		_ = h.read() // requests try again, and report the error
+		_ = h.read() // on failure, the next request retries and reports the error
 		h.allowStale.Store(false)
 	}
 	if erased != nil {
@@ -38,12 +39,14 @@ func (s *Server) Forget(erased *store.Owned, change func() error) error {
 	return err
 }
 
-// searchBatchSize is the number of predictions that search looks at while new ones wait.
+// searchBatchSize is the number of predictions that search examines before it releases the lock to
+// let new predictions in.
 const searchBatchSize = 512
 
-// search adds an owner's predictions to o. With erase it forgets them, and overwrites their inputs.
-// Rows without an owner that go with them still count until their time is up, or the count would
-// tell that the node had the owner.
+// search adds an owner's cached predictions to o. If erase is true, it also evicts them and
+// overwrites their inputs. Ownerless rows that are evicted along with them are still counted until
+// they would have expired. Otherwise, the drop in their count would reveal that the node had data
+// about the owner.
 func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 	tests := map[modelRef]func(id func() string, at time.Time, row schemas.Row) bool{}
 	m.mu.Lock()
@@ -55,7 +58,7 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 			m.mu.Lock()
 		}
 		r := &m.ring[n%uint64(len(m.ring))]
-		if n < m.first { // it was dropped while others had the lock
+		if n < m.first { // evicted while the lock was released
 			continue
 		}
 		if !o.Nobody {
@@ -69,7 +72,7 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 		k, values := m.models[r.model], m.values(r)
 		schema := k.model.Schema
 		k.refs = 0
-		if k.extended != nil { // it knows owners that the release does not
+		if k.extended != nil { // the extended schema includes owners that the release lacks
 			schema, values = k.extended, values[r.count*r.width:]
 		}
 		if tests[k] == nil {
@@ -90,7 +93,7 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 	}
 }
 
-// rowsWithoutTime reports for each row whether it lacks the time that its schema has a column for.
+// rowsWithoutTime reports, for each row, whether the value of the schema's time column is missing.
 func rowsWithoutTime(schema *schemas.Schema, rows []schemas.Row) []bool {
 	lacks := make([]bool, len(rows))
 	for _, c := range schema.Columns {
@@ -104,8 +107,8 @@ func rowsWithoutTime(schema *schemas.Schema, rows []schemas.Row) []bool {
 	return lacks
 }
 
-// hasZonelessTime reports whether inputs, which readRows has read into space, have a time as a text
-// that names no zone.
+// hasZonelessTime reports whether the inputs contain a time that is written as text without a time
+// zone. readRows must already have read the inputs into space.
 func hasZonelessTime(schema *schemas.Schema, in inputs, space *scratch) bool {
 	for i := range schema.Columns {
 		c := &schema.Columns[i]

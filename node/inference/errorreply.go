@@ -17,13 +17,13 @@ import (
 // failed request.
 type ErrorReply struct {
 	Error  string `json:"error"`
-	Reason string `json:"reason,omitempty"`  // for programs; docs/internals/wire.md lists all reasons
+	Reason string `json:"reason,omitempty"`  // machine-readable; listed in docs/internals/wire.md
 	BadRow bool   `json:"bad_row,omitempty"` // the error is a validate.BadRow
-	Strict bool   `json:"strict,omitempty"`  // a schema with grow: true would take the rows
+	Strict bool   `json:"strict,omitempty"`  // the rows would be accepted if the schema had grow: true
 }
 
-// namedErrors are the errors that callers check for. If an error matches several, the first one
-// counts.
+// namedErrors maps reason names to the errors that callers check for. If an error matches several
+// entries, the first is used.
 var namedErrors = []struct {
 	name string
 	err  error
@@ -63,6 +63,7 @@ var namedErrors = []struct {
 	{string(reasons.AwaitsEnrolment), reasons.AwaitsEnrolment},
 }
 
+// NewErrorReply returns the reply for err, with the reason that clients can check for.
 func NewErrorReply(err error) ErrorReply {
 	e := ErrorReply{Error: err.Error(), Strict: errors.Is(err, growth.ErrStrict)}
 	for _, r := range namedErrors {
@@ -74,7 +75,8 @@ func NewErrorReply(err error) ErrorReply {
 	return e
 }
 
-// Err returns an error that matches the same reason as the node's error did.
+// Err converts the reply back to an error. The result matches the same sentinel error as the node's
+// original error.
 func (e ErrorReply) Err() error {
 	err, name := errors.New(e.Error), cmp.Or(e.Reason, string(reasons.DecodeReply(e.Error)))
 	for _, r := range namedErrors {

@@ -9,22 +9,24 @@ import (
 	"choir.example/internal/predict/predictor"
 )
 
-// A release replaces values that it does not know. The store's schema may have grown to know them,
-// and may have a key, an owner and other columns that the release lacks. Feedback must store all
-// these as an import would. So such inputs are read twice. For values that neither knows, see
-// rawinputs.go.
+// A release replaces values that are not in its schema. The table's schema may have grown to
+// include those values, and may have key, owner and other columns that the release lacks. Feedback
+// must store all of them, as an import would, so such inputs are parsed a second time with an
+// extended schema. For values that are in neither schema, see rawinputs.go.
 
-// extendedSchema caches a release's schema with the columns that have grown in the store, followed
-// by the store's further columns.
+// extendedSchema caches the extended schema of a release. That is the release's schema, with each
+// column that has grown replaced by the table's version, followed by the table's additional
+// columns.
 type extendedSchema struct {
 	once  sync.Once
-	known map[string]bool // the release's columns
+	known map[string]bool // names of the release's columns
 
 	mu            sync.Mutex // guards the fields below
 	own, extended *schemas.Schema
 }
 
-// of returns nil if the store knows no more than the release.
+// of returns the extended schema for a release and the table's schema own. It returns nil if own
+// adds nothing to the release's schema.
 func (w *extendedSchema) of(release, own *schemas.Schema) *schemas.Schema {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -56,16 +58,16 @@ func (w *extendedSchema) of(release, own *schemas.Schema) *schemas.Schema {
 	return w.extended
 }
 
-// extendedSchemaOf returns the wider schema of a release, nil if there is none.
+// extendedSchemaOf returns the extended schema of a release, or nil if there is none.
 func (s *Server) extendedSchemaOf(m *release) *schemas.Schema {
-	table, _ := s.deps.table(m.model.Schema) // feedback reports the error
+	table, _ := s.deps.table(m.model.Schema) // any error is reported when feedback arrives
 	if table == nil {
 		return nil
 	}
 	return m.extended.of(m.model.Schema, table.Schema())
 }
 
-// extraInputs returns the names of the table's keys and owners that the release lacks.
+// extraInputs returns the names of the table's key and owner columns that the release lacks.
 func (s *Server) extraInputs(m *release) (names []string) {
 	if extended := s.extendedSchemaOf(m); extended != nil {
 		for _, c := range extended.Columns[len(m.model.Schema.Columns):] {
@@ -77,7 +79,7 @@ func (s *Server) extraInputs(m *release) (names []string) {
 	return names
 }
 
-// forRelease returns the inputs without the table's columns that the release lacks.
+// forRelease returns the inputs without the columns that only the table has.
 func (s *Server) forRelease(m *release, in inputs) inputs {
 	m.extended.once.Do(func() {
 		m.extended.known = map[string]bool{}
@@ -94,7 +96,7 @@ func (s *Server) forRelease(m *release, in inputs) inputs {
 		func(t Tensor) bool { return extended != nil && further(t) && hasColumn(extended, t.Name) })
 }
 
-// without returns the inputs that remain if some are dropped.
+// without returns the inputs for which drop returns false.
 func (in inputs) without(drop func(Tensor) bool) inputs {
 	rest := inputs{format: in.format}
 	for i, t := range in.tensors {
@@ -109,13 +111,14 @@ func (in inputs) without(drop func(Tensor) bool) inputs {
 	return rest
 }
 
-// readExtended reads all inputs of a prediction again, if the release has read only some, or if the
-// store may know values that were replaced. space has what the release has read. It returns an
-// error for a bad value of a further column.
+// readExtended parses all inputs of a prediction again with the extended schema. It does so if the
+// release used only some of the inputs, or replaced values that the table may know. space holds the
+// values that were parsed for the release. It returns an error if an additional column has an
+// invalid value.
 func (s *Server) readExtended(
 	p *prediction, m *release, all, read inputs, warnings *predictor.Warnings, space *scratch,
 ) (err error) {
-	table, _ := s.deps.table(m.model.Schema) // feedback reports the error
+	table, _ := s.deps.table(m.model.Schema) // any error is reported when feedback arrives
 	if p.rows == nil || table == nil || table.Schema() == nil {
 		return nil
 	}
@@ -128,7 +131,7 @@ func (s *Server) readExtended(
 		if p.extendedRows, err = readRows(extended, all, warned.Add, again); err == nil {
 			p.extended, schema, rows, read, warnings, space = extended, extended, p.extendedRows, all, warned, again
 		} else if !further {
-			err = nil // without these rows, feedback uses the first ones
+			err = nil // feedback falls back to the rows parsed for the release
 		}
 	}
 	if own.Grow {
@@ -141,7 +144,8 @@ func hasPart(columns []schemas.Column) bool {
 	return slices.ContainsFunc(columns, func(c schemas.Column) bool { return c.Part != "" })
 }
 
-// storesMoreTexts reports whether a wider schema keeps a text that the release only hashes.
+// storesMoreTexts reports whether the extended schema stores the text of a column that the release
+// only hashes.
 func storesMoreTexts(extended, release *schemas.Schema) bool {
 	for i := range release.Columns {
 		if extended.Columns[i].KeepsText() && !release.Columns[i].KeepsText() {
@@ -151,11 +155,12 @@ func storesMoreTexts(extended, release *schemas.Schema) bool {
 	return false
 }
 
-// rowsForStore converts a prediction's rows to the store's schema; nil if that is unrelated.
+// rowsForStore converts a prediction's rows to the table's schema. It returns nil if the schemas
+// are unrelated.
 func (s *Server) rowsForStore(p *prediction, own *schemas.Schema) (rows []schemas.Row) {
 	m := s.models()[p.model.Name]
 	if m == nil {
-		m = new(release) // only its caches are used
+		m = new(release) // placeholder; only its conversion caches are used
 	}
 	terms := m.toStore.between(p.model.Schema, own)
 	if terms == nil {

@@ -6,26 +6,26 @@ import (
 	"strings"
 )
 
-// Reasons of failed requests, which are also labels of the metric.
+// Reasons for failed requests. They are also the label values of the failure metric.
 const (
-	failedBody     = "body"     // not a request of the protocol
+	failedBody     = "body"     // the body is not a valid request
 	failedEncoding = "encoding" // unknown Content-Encoding
 	failedSize     = "size"     // the body is too large
-	failedInputs   = "inputs"   // tensors do not fit each other or the schema
+	failedInputs   = "inputs"   // the tensors do not match each other or the schema
 	failedOutputs  = "outputs"  // the model has no such output
 	failedModel    = "model"    // no such model or version
 	failedToken    = "token"
-	failedOrigin   = "origin"  // a web page without access
+	failedOrigin   = "origin"  // the web page's origin is not allowed
 	failedHost     = "host"    // the Host header does not name this machine
-	failedEncoder  = "encoder" // the model's encoder is on its way
+	failedEncoder  = "encoder" // the model's encoder is being downloaded
 	failedOther    = "other"
 )
 
-// failureReasons are all reasons.
+// failureReasons lists all failure reasons.
 var failureReasons = []string{failedBody, failedEncoding, failedSize, failedInputs, failedOutputs,
 	failedModel, failedToken, failedOrigin, failedHost, failedEncoder, failedOther}
 
-// requestError is an error with a reason.
+// requestError is an error annotated with a failure reason.
 type requestError struct {
 	reason string
 	error
@@ -40,7 +40,7 @@ func newRequestError(reason string, err error) error {
 	return &requestError{reason, err}
 }
 
-// reasonOf returns the reason of an error.
+// reasonOf returns the failure reason of an error, or failedOther if it has none.
 func reasonOf(err error) string {
 	if f := (*requestError)(nil); errors.As(err, &f) {
 		return f.reason
@@ -48,7 +48,7 @@ func reasonOf(err error) string {
 	return failedOther
 }
 
-// failureCodes are the HTTP codes of the reasons.
+// failureCodes maps failure reasons to HTTP status codes.
 var failureCodes = map[string]int{
 	failedBody: http.StatusBadRequest, failedInputs: http.StatusBadRequest,
 	failedOutputs:  http.StatusBadRequest,
@@ -58,7 +58,7 @@ var failureCodes = map[string]int{
 	failedEncoder: http.StatusServiceUnavailable, failedOther: http.StatusInternalServerError,
 }
 
-// fail replies with an error, and counts it if the request was for a prediction.
+// fail sends an error response. For prediction requests, it also increments the failure metric.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	reason := reasonOf(err)
 	if strings.HasSuffix(r.URL.Path, "/infer") {

@@ -16,47 +16,55 @@ import (
 	"choir.example/node/store"
 )
 
-// Feedback is the true outcome of a prediction. It becomes a row of the table.
+// Feedback is the true outcome of a prediction. The server stores it, with the prediction's inputs,
+// as a new row in the table.
 type Feedback struct {
-	PredictionID string `json:"prediction_id"` // from the reply to the prediction
-	// value of the label: a boolean, 0 or 1, or text such as "yes". Several rows have an array,
-	// with null where the outcome is not known yet. A recommender's row may have an array of items.
+	PredictionID string `json:"prediction_id"` // from the prediction's response
+	// Outcome is the value of the label: a boolean, 0 or 1, or text such as "yes". For a prediction
+	// of several rows it is an array, with null for outcomes that are not known yet. For a
+	// recommender, the outcome of one row may be an array of items.
 	Outcome any `json:"outcome"`
-	// the prediction's inputs, by column; needed if the server no longer remembers them
+	// Inputs holds the prediction's inputs, one tensor per column. It is required if the prediction
+	// is no longer cached.
 	Inputs []Tensor `json:"inputs,omitempty"`
-	Model  string   `json:"model,omitempty"` // name of the model; needed with inputs only
-	// the one row of the prediction that Outcome is for, from 1; 0 for all. Inputs may then be those
-	// of this row alone
+	Model  string   `json:"model,omitempty"` // name of the model; required only with Inputs
+	// Row is the number of the prediction's row that Outcome applies to, counted from 1. 0 means
+	// all rows. If Row is set, Inputs may contain just that row.
 	Row int `json:"row,omitempty"`
-	// whether Outcome corrects earlier feedback, and takes its place
+	// Replace is true if Outcome corrects and replaces earlier feedback.
 	Replace bool `json:"replace,omitempty"`
 }
 
-// FeedbackTaken is the answer to feedback.
+// FeedbackTaken is the response to feedback that was accepted.
 type FeedbackTaken struct {
-	PredictionID string `json:"prediction_id"` // from the feedback
-	Model        string `json:"model"`         // name of the model that predicted
-	Examples     int    `json:"examples"`      // new rows
-	// earlier rows that got another label, or were removed from a basket
+	PredictionID string `json:"prediction_id"` // copied from the feedback
+	Model        string `json:"model"`         // name of the model that made the prediction
+	Examples     int    `json:"examples"`      // number of rows added
+	// Corrected is the number of existing rows that were relabelled or removed from a basket.
 	Corrected int `json:"corrected,omitempty"`
-	Expired   int `json:"expired,omitempty"` // rows left out, because they are older than keep
-	Blocked   int `json:"blocked,omitempty"` // rows left out, because their customer was erased
+	Expired   int `json:"expired,omitempty"` // rows skipped because they are older than keep
+	Blocked   int `json:"blocked,omitempty"` // rows skipped because their customer was erased
 
-	// what a table with Grow has taken from the rows; nil if nothing
+	// Grown describes what the rows added to the schema of a table with Grow. It is nil if the
+	// schema did not change.
 	Grown *growth.Grown `json:"grown,omitempty"`
 }
 
-// ErrUnknownPrediction says that the server does not remember a prediction.
-var ErrUnknownPrediction = errors.New("the prediction is not remembered: its id is wrong, it is older than 24 hours or 100,000 predictions, or the node has restarted or deleted rows; send its inputs along")
+// ErrUnknownPrediction means that a prediction is not in the server's cache of recent predictions.
+var ErrUnknownPrediction = errors.New("the prediction is not in the cache: its id is wrong, it " +
+	"is older than 24 hours or 100,000 predictions, or the node has restarted or deleted rows; " +
+	"include its inputs in the feedback")
 
-// addFeedback adds the outcome of a prediction to the node's rows, once.
+// addFeedback stores the outcome of a prediction in the node's table. Repeated feedback is stored
+// only once.
 func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	s.recent.erasing.RLock()
 	defer s.recent.erasing.RUnlock()
 	now := s.deps.Now()
 	id, err := hex.DecodeString(f.PredictionID)
 	if err != nil || len(id) != 16 {
-		return nil, fmt.Errorf("prediction_id: %q, want the 32 hexadecimal digits from the reply to the prediction", f.PredictionID)
+		return nil, fmt.Errorf("prediction_id is %q; expected the 32 hexadecimal digits from the "+
+			"prediction's response", f.PredictionID)
 	}
 	p, err := s.findPrediction(f, [16]byte(id), now)
 	if err != nil {
@@ -69,7 +77,8 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	}
 	if table == nil {
 		return nil, fmt.Errorf("model %s is for schema %s, which does not match this node's data: "+
-			"it has no table of that name; choir data schema FILE makes one", m.Name, m.Schema.Name)
+			"there is no table with that name; create one with choir data schema FILE",
+			m.Name, m.Schema.Name)
 	}
 	own := table.Schema()
 	examples := s.rowsForStore(p, own)
@@ -94,7 +103,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	}
 	taken, err := s.addOutcomes(table, own, growth, outcomes, f.Replace, now)
 	if errors.Is(err, store.ErrAnswered) {
-		err = fmt.Errorf("%w; to correct it, send it with replace", err)
+		err = fmt.Errorf("%w; to correct it, send the feedback again with replace", err)
 	}
 	if err != nil {
 		return nil, err
@@ -110,8 +119,8 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	return answer, nil
 }
 
-// addOutcomes stores rows of the store's schema as it has grown for them, and changes the histories
-// of all models likewise.
+// addOutcomes stores the outcomes' rows, grows the table's schema as needed, and updates the
+// histories of all models to match.
 func (s *Server) addOutcomes(
 	table *store.Store, own *schemas.Schema, growth *growth.Growth, outcomes []outcome, replace bool,
 	now time.Time,
@@ -131,9 +140,9 @@ func (s *Server) addOutcomes(
 	return taken, err
 }
 
-// recordOutcomes counts how right a prediction was about new outcomes, if its release is still in
-// use. It skips corrections, which would count twice, outcomes that are newer than the release, and
-// hidden rows.
+// recordOutcomes adds new outcomes to the serving statistics, if the release that made the
+// prediction is still being served. It skips corrections, which would be counted twice, labels that
+// the release does not know, and hidden rows.
 func (s *Server) recordOutcomes(
 	p *prediction, outcomes []outcome, taken store.Taken, hidden func(schemas.Row) bool,
 ) {
@@ -158,21 +167,23 @@ func (s *Server) recordOutcomes(
 	}
 }
 
-// findPrediction returns a prediction with its rows: the remembered ones, or those in the feedback.
+// findPrediction returns a prediction and its rows. The rows come from the cache if possible, and
+// otherwise from the inputs in the feedback.
 func (s *Server) findPrediction(f Feedback, id [16]byte, now time.Time) (*prediction, error) {
 	p := s.recent.find(id, now)
 	if p != nil && p.rows != nil && (f.Model == "" || f.Model == p.model.Name) {
 		return p, nil
 	}
 	if p != nil && p.rows == nil && len(f.Inputs) == 0 {
-		return nil, fmt.Errorf("prediction %s was made from the tensor \"features\"; send its inputs along, by column", f.PredictionID)
+		return nil, fmt.Errorf("prediction %s was made from the tensor \"features\"; include its "+
+			"inputs in the feedback, one for each column", f.PredictionID)
 	}
 	if len(f.Inputs) == 0 {
 		return nil, fmt.Errorf("prediction %s: %w", f.PredictionID, ErrUnknownPrediction)
 	}
 	m, ok := s.models()[f.Model]
 	if !ok {
-		return nil, fmt.Errorf("model %q is not here: %w", f.Model, errNoModel)
+		return nil, fmt.Errorf("model %q is not served by this node: %w", f.Model, errNoModel)
 	}
 	all, warnings := s.withTableFormat(m, inputs{tensors: f.Inputs}), &predictor.Warnings{}
 	in := s.forRelease(m, all)
@@ -196,7 +207,7 @@ func (s *Server) findPrediction(f Feedback, id [16]byte, now time.Time) (*predic
 	return p, err
 }
 
-var errNoModel = errors.New("name a served model")
+var errNoModel = errors.New("specify a model that the node serves")
 
 // feedback handles POST /v2/models/NAME/feedback.
 func (s *Server) feedback(w http.ResponseWriter, r *http.Request, m *release) {
@@ -222,7 +233,7 @@ func (s *Server) feedback(w http.ResponseWriter, r *http.Request, m *release) {
 	}
 }
 
-// feedbackStatusCode returns the HTTP code for an error of addFeedback.
+// feedbackStatusCode returns the HTTP status code for an error from addFeedback.
 func feedbackStatusCode(err error) int {
 	switch {
 	case errors.Is(err, ErrUnknownPrediction), errors.Is(err, errNoModel):
@@ -233,7 +244,7 @@ func feedbackStatusCode(err error) int {
 	return http.StatusBadRequest
 }
 
-// TakeFeedback adds feedback that arrives as JSON.
+// TakeFeedback decodes a Feedback from JSON and stores it.
 func (s *Server) TakeFeedback(body io.Reader) (*FeedbackTaken, error) {
 	b, err := io.ReadAll(io.LimitReader(body, MaxBody))
 	if err != nil {

@@ -21,8 +21,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// grpcServer is the prediction server's second port. It serves the same models, rules and memory in
-// the protocol's gRPC form. Web pages cannot use it, so it checks no origins.
+// grpcServer serves the protocol over gRPC on a second port. It shares the models, access rules and
+// memory limits of the HTTP server. It does not check origins, because web pages cannot use gRPC.
 type grpcServer struct {
 	inference.UnimplementedGRPCInferenceServiceServer
 	*Server
@@ -31,7 +31,7 @@ type grpcServer struct {
 	remote   bool // reachable from other machines
 }
 
-// listenGRPC opens the port.
+// listenGRPC opens the gRPC port.
 func (s *Server) listenGRPC(address string) (*grpcServer, error) {
 	loopback, err := IsLoopbackAddress(address)
 	if err != nil {
@@ -52,14 +52,13 @@ func (s *Server) listenGRPC(address string) (*grpcServer, error) {
 	return g, nil
 }
 
-// start serves until the returned function is called, which gives running requests two seconds to
-// end.
+// start serves until stop is called. stop gives requests in progress two seconds to finish.
 func (g *grpcServer) start() (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		if err := g.grpc.Serve(g.listener); err != nil {
-			g.deps.Log.Error("prediction server over gRPC ended", "error", err)
+			g.deps.Log.Error("gRPC prediction server stopped", "error", err)
 		}
 	}()
 	return func() {
@@ -70,7 +69,8 @@ func (g *grpcServer) start() (stop func()) {
 	}
 }
 
-// admit requires the token beyond loopback and with Config.RequireToken, except for probes.
+// admit is an interceptor that checks the bearer token on a non-loopback address, or if
+// Config.RequireToken is set. Health probes are exempt.
 func (g *grpcServer) admit(
 	ctx context.Context, req any, call *grpc.UnaryServerInfo, answer grpc.UnaryHandler,
 ) (any, error) {
@@ -104,21 +104,22 @@ func asStatus(err error) error {
 	return status.Error(code, err.Error())
 }
 
-// ServerLive always answers yes.
+// ServerLive always reports that the server is live.
 func (g *grpcServer) ServerLive(
 	context.Context, *inference.ServerLiveRequest,
 ) (*inference.ServerLiveResponse, error) {
 	return &inference.ServerLiveResponse{Live: true}, nil
 }
 
-// ServerReady says whether the server has a release.
+// ServerReady reports whether the server is serving at least one release.
 func (g *grpcServer) ServerReady(
 	context.Context, *inference.ServerReadyRequest,
 ) (*inference.ServerReadyResponse, error) {
 	return &inference.ServerReadyResponse{Ready: len(g.models()) > 0}, nil
 }
 
-// ModelReady says whether the server has a model, in the given version if there is one.
+// ModelReady reports whether the server is serving a model. If the request has a version, the
+// version must match.
 func (g *grpcServer) ModelReady(
 	_ context.Context, r *inference.ModelReadyRequest,
 ) (*inference.ModelReadyResponse, error) {
@@ -176,7 +177,7 @@ func (g *grpcServer) RepositoryIndex(
 	return out, nil
 }
 
-// ModelInfer predicts.
+// ModelInfer handles a prediction request.
 func (g *grpcServer) ModelInfer(
 	_ context.Context, r *inference.ModelInferRequest,
 ) (*inference.ModelInferResponse, error) {
@@ -211,7 +212,8 @@ func (g *grpcServer) inferMessage(r *inference.ModelInferRequest) (*inferReply, 
 	}
 	if n := len(r.RawInputContents); n > 0 && n != len(r.Inputs) {
 		return nil, newRequestError(failedInputs,
-			fmt.Errorf("raw_input_contents: %d for %d inputs; send them for all inputs or none", n,
+			fmt.Errorf("raw_input_contents has %d entries for %d inputs; send one for every input, or none",
+				n,
 				len(r.Inputs)))
 	}
 	for i, in := range r.Inputs {
@@ -224,7 +226,7 @@ func (g *grpcServer) inferMessage(r *inference.ModelInferRequest) (*inferReply, 
 		case len(r.RawInputContents) == 0:
 			req.packed[i], err = typedContents(t.Datatype, in.GetContents())
 		case in.GetContents() != nil:
-			err = fmt.Errorf("it has both contents and raw_input_contents")
+			err = fmt.Errorf("contents and raw_input_contents cannot both be given")
 		default:
 			req.packed[i], err = unpack(t.Datatype, r.RawInputContents[i], space)
 		}
@@ -252,14 +254,14 @@ func jsonParameters(parameters map[string]*inference.InferParameter) any {
 			out[name] = jsonvalue.Number(strconv.FormatInt(v.Int64Param, 10))
 		case *inference.InferParameter_Uint64Param:
 			out[name] = jsonvalue.Number(strconv.FormatUint(v.Uint64Param, 10))
-		default: // only its presence matters
+		default: // other types are only checked for presence
 			out[name] = p
 		}
 	}
 	return out
 }
 
-// typedContents reads data from the field for their datatype.
+// typedContents reads a tensor's values from the field that corresponds to its datatype.
 func typedContents(
 	datatype string, c *inference.InferTensorContents,
 ) (v schemas.Values, err error) {
@@ -283,7 +285,8 @@ func typedContents(
 			v.Texts = append(v.Texts, string(text))
 		}
 	default:
-		return v, fmt.Errorf("datatype %.20q, want FP64, INT64 or another number, BYTES or BOOL; send FP16 in raw_input_contents", datatype)
+		return v, fmt.Errorf("datatype is %.20q; expected BYTES, BOOL or a numeric type such as FP64 "+
+			"or INT64; send FP16 in raw_input_contents", datatype)
 	}
 	return v, nil
 }
@@ -296,7 +299,8 @@ func floats[T int32 | uint32 | float32](x []T) []float64 {
 	return out
 }
 
-// message returns the gRPC reply, with raw data if the request had some.
+// message returns the gRPC response. raw selects raw output contents, and is true if the request
+// had raw input contents.
 func (a *inferReply) message(raw bool) *inference.ModelInferResponse {
 	out := &inference.ModelInferResponse{
 		ModelName: a.release.model.Name, ModelVersion: strconv.FormatUint(a.release.version, 10),

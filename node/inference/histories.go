@@ -12,25 +12,25 @@ import (
 	"choir.example/node/store"
 )
 
-// histories completes requests to a recommender from the node's own rows, so that a caller need
-// only name the customer. It is nil for other models.
+// histories looks up customers' histories in the node's own rows, so that a request to a
+// recommender only needs to identify the customer. It is nil for other kinds of model.
 type histories struct {
 	schema     *schemas.Schema
-	deps       *Deps      // has the table, which may come and go
-	lock       *tableLock // of the table; taken before mu
-	maxRows    func() int // the server's HistoryRows
+	deps       *Deps      // provides the table, which may be created or dropped at any time
+	lock       *tableLock // the table's lock; acquire it before mu
+	maxRows    func() int // Server.HistoryRows
 	fromStore  conversionCache
-	allowStale atomic.Bool // requests may use holdings that are not fresh; see Forget
+	allowStale atomic.Bool // requests may use outdated holdings; see Forget
 
 	mu       sync.Mutex        // guards the fields below
-	holdings *schemas.Holdings // nil until they are read
-	table    *store.Store      // that they were read from; nil if there was none
-	revision uint64            // of the table then
-	limit    int               // what most returned then
+	holdings *schemas.Holdings // nil until first loaded
+	table    *store.Store      // table that holdings was loaded from, or nil
+	revision uint64            // table revision that holdings reflects
+	limit    int               // value of maxRows when holdings was loaded
 }
 
-// tableLock is held while feedback or rows go to a table and to the histories of its models, and
-// while histories are read.
+// tableLock is held while feedback or rows are written to a table and to the histories of its
+// models. It is also held while histories are loaded from the table.
 type tableLock struct {
 	sync.Mutex
 	writing atomic.Bool
@@ -41,7 +41,7 @@ func (s *Server) tableLockOf(schema *schemas.Schema) *tableLock {
 	return f.(*tableLock)
 }
 
-// lockForWrite holds the feeder for a write, until done is called.
+// lockForWrite acquires the lock and marks a write as in progress until done is called.
 func (f *tableLock) lockForWrite() (done func()) {
 	f.Lock()
 	f.writing.Store(true)
@@ -51,8 +51,9 @@ func (f *tableLock) lockForWrite() (done func()) {
 	}
 }
 
-// newHistories reads the rows at once, so that no request waits for that. A further recommender
-// first makes the others shrink to their share of Deps.HistoryRows.
+// newHistories loads a recommender's histories immediately, so that no request has to wait for
+// them. Before that, it shrinks the histories of the other recommenders to their new share of
+// Deps.HistoryRows.
 func (s *Server) newHistories(m *model.Model) *histories {
 	if s.deps.Store == nil && s.deps.Tables == nil || schemas.NewHoldings(m.Schema, nil) == nil {
 		return nil
@@ -67,20 +68,20 @@ func (s *Server) newHistories(m *model.Model) *histories {
 	h := &histories{schema: m.Schema, deps: &s.deps, lock: s.tableLockOf(m.Schema),
 		maxRows: s.HistoryRows}
 	for _, one := range append(others, h) {
-		_ = one.refresh() // requests try again, and report the error
+		_ = one.refresh() // on failure, the next request retries and reports the error
 	}
 	return h
 }
 
-// HistoryRows returns the number of a table's newest rows from which each recommender completes
-// histories; 0 means all.
+// HistoryRows returns how many of a table's newest rows each recommender uses to look up histories.
+// 0 means all rows.
 func (s *Server) HistoryRows() int {
 	n := max(int(s.recommenders.Load()), 1)
 	return (s.deps.HistoryRows + n - 1) / n
 }
 
-// fresh reports whether the holdings are those of the store, or about to be: a request need not
-// wait for rows whose sender has no answer yet.
+// fresh reports whether the holdings are up to date with the table. A write in progress is ignored,
+// because a request does not need to see rows that have not been acknowledged yet.
 func (h *histories) fresh() bool {
 	table, err := h.deps.table(h.schema)
 	h.mu.Lock()
@@ -95,7 +96,7 @@ func (h *histories) fresh() bool {
 	return behind == 0 || behind == 1 && h.lock.writing.Load()
 }
 
-// refresh is read, unless requests may use the holdings as they are.
+// refresh calls read, unless outdated holdings are currently allowed.
 func (h *histories) refresh() error {
 	h.mu.Lock()
 	usable := h.holdings != nil && h.allowStale.Load()
@@ -106,12 +107,12 @@ func (h *histories) refresh() error {
 	return h.read()
 }
 
-// read reads all rows if they changed other than through this server.
+// read reloads the holdings if the table was changed by something other than this server.
 func (h *histories) read() error {
 	if h.fresh() {
 		return nil
 	}
-	h.lock.Lock() // a row may be on its way from the store to the holdings
+	h.lock.Lock() // a row may be in the table but not yet in the holdings
 	defer h.lock.Unlock()
 	if h.fresh() {
 		return nil
@@ -131,7 +132,8 @@ func (h *histories) read() error {
 	return nil
 }
 
-// complete fills in missing histories and times. It returns all items that each row's owner has.
+// complete fills in missing histories and times in rows. It returns the items that each row's owner
+// already has.
 func (h *histories) complete(
 	rows []schemas.Row, now time.Time, warnings *predictor.Warnings,
 ) (has [][]int32, err error) {
@@ -147,15 +149,16 @@ func (h *histories) complete(
 		items, unknownOwner := h.holdings.Complete(row, float64(now.Unix()))
 		has = append(has, items)
 		if unknownOwner {
-			warnings.Add(h.holdings.Owner, i, "this node has no rows of it that the model knows",
-				"answered without a history")
+			warnings.Add(h.holdings.Owner, i, "this node has no rows for this customer with items that "+
+				"the model knows",
+				"predicted without a history")
 		}
 	}
 	return has, nil
 }
 
-// applyStored follows feedback or rows that the store has just taken, which saves reading all rows
-// again. own is the store's schema, and before its revision without them.
+// applyStored updates the holdings with feedback or rows that the table has just stored, which
+// avoids a full reload. own is the table's schema, and before is its revision before the write.
 func (h *histories) applyStored(
 	table *store.Store, own *schemas.Schema, taken store.Taken, before uint64,
 ) {

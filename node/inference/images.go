@@ -11,13 +11,13 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// A small file can stand for a large image. So requests with images say what they need before
-// anything is decoded, and wait for each other if they do not fit together.
+// A small file can decode to a large image. Requests with images therefore reserve memory before
+// anything is decoded, and wait if not enough is free.
 
-// maxImages is the largest number of images in a request. It bounds the time of decoding them.
+// maxImages is the maximum number of images in a request. It limits the time spent decoding.
 const maxImages = 64
 
-// imageLimiter is the memory for the images of all running requests.
+// imageLimiter limits the total memory used for images by requests in progress.
 type imageLimiter struct {
 	bytes int64
 	free  *semaphore.Weighted
@@ -27,7 +27,8 @@ func newImageLimiter(bytes int64) imageLimiter {
 	return imageLimiter{bytes, semaphore.NewWeighted(bytes)}
 }
 
-// reserve waits for the memory that the images among the inputs need, as pixels, rows and features.
+// reserve waits until there is enough memory for the pixels, rows and features of the input images,
+// and reserves it.
 func (r imageLimiter) reserve(s *schemas.Schema, in inputs) (release func(), err error) {
 	name := s.ImageInput()
 	at := slices.IndexFunc(in.tensors, func(t Tensor) bool { return name != "" && t.Name == name })
@@ -40,7 +41,8 @@ func (r imageLimiter) reserve(s *schemas.Schema, in inputs) (release func(), err
 	}
 	each := 4*int64(s.Features()) + 8*int64(s.Values())
 	if limit := min(maxImages, max(r.bytes/2/each, 1)); int64(v.Len()) > limit && v.Numbers == nil {
-		return nil, fmt.Errorf("input %s: %d images, and this node takes %d at once",
+		return nil, fmt.Errorf("input %s: the request has %d images, but this node accepts at most %d "+
+			"per request",
 			name, v.Len(), limit)
 	}
 	rows := int64(v.Len()) * each
@@ -49,11 +51,12 @@ func (r imageLimiter) reserve(s *schemas.Schema, in inputs) (release func(), err
 		return nil, fmt.Errorf("input %s: %w", name, err)
 	}
 	need := min(rows+decoding, r.bytes)
-	// The others only compute, so the wait ends.
+	// The wait is bounded, because requests that hold memory only compute and never block.
 	return func() { r.free.Release(need) }, r.free.Acquire(context.Background(), need)
 }
 
-// largestImage returns the most memory that decoding one of the images takes. It must fit the room.
+// largestImage returns the peak memory needed to decode any one of the images. It returns an error
+// if an image needs more than room bytes.
 func largestImage(v *schemas.Values, to imagefile.Size, room int64) (limit int64, err error) {
 	for k := range v.Len() {
 		text, ok := "", v.Texts != nil
@@ -63,8 +66,8 @@ func largestImage(v *schemas.Values, to imagefile.Size, room int64) (limit int64
 			text, ok = v.Mixed[k].(string)
 		}
 		if !ok {
-			return 0, fmt.Errorf("row %d: want BYTES with a PNG or JPEG file, as base64 in JSON; "+
-				"send pixels as the input %s", k+1, featuresInput)
+			return 0, fmt.Errorf("row %d: expected BYTES with a PNG or JPEG file (base64-encoded in "+
+				"JSON); to send pixels, use the input %s", k+1, featuresInput)
 		}
 		f, err := imagefile.OpenText(text)
 		if err == nil {

@@ -18,38 +18,39 @@ import (
 // inferRequest is a prediction request over HTTP or gRPC.
 type inferRequest struct {
 	ID string `json:"id,omitempty"`
-	// some clients repeat the name from the path
+	// Some clients repeat the model name and version from the URL path.
 	ModelName    string            `json:"model_name,omitempty"`
 	ModelVersion string            `json:"model_version,omitempty"`
 	Inputs       []Tensor          `json:"inputs"`
-	Outputs      []requestedOutput `json:"outputs,omitempty"` // none: all
-	// binary_data_output: send outputs as binary data; k, exclude and candidates: how many items a
-	// recommender offers, and which; answer: shared passes over a personal model
+	Outputs      []requestedOutput `json:"outputs,omitempty"` // empty means all outputs
+	// Parameters may contain binary_data_output (send outputs as binary data), k (number of items
+	// to recommend), exclude and candidates (which items may be recommended), and answer ("shared"
+	// selects the federated model instead of the personal model).
 	Parameters any `json:"parameters,omitempty"`
 
 	packed []schemas.Values // binary data of the inputs; nil if there is none
 }
 
-// requestedOutput is an output that the request asks for.
+// requestedOutput is an output that is listed in a request.
 type requestedOutput struct {
 	Name       string `json:"name"`
-	Parameters any    `json:"parameters,omitempty"` // binary_data: send it as binary data
+	Parameters any    `json:"parameters,omitempty"` // binary_data selects binary output
 }
 
 // inferReply is the reply to a prediction request.
 type inferReply struct {
 	release      *release
-	id           string // from the request, may be empty
+	id           string // copied from the request; may be empty
 	prediction   [16]byte
 	warnings     string        // may be empty
-	personal     bool          // whether a personal model has answered
-	personalTime time.Duration // how long that took; no figure that leaves the node has it
+	personal     bool          // whether the personal model was used
+	personalTime time.Duration // time spent in the personal model; excluded from reported latency
 	rows         int
 	outputs      []output
-	done         func() // gives its memory to the next request, once it is encoded
+	done         func() // frees the reserved memory; call it after encoding the reply
 }
 
-// parameters calls each for every parameter of the reply.
+// parameters calls the function each once for every parameter of the reply.
 func (a *inferReply) parameters(each func(name, value string)) {
 	each(answerParameter, a.source())
 	each("digest", a.release.digest)
@@ -63,8 +64,9 @@ func (a *inferReply) parameters(each func(name, value string)) {
 	}
 }
 
-// append appends the reply as JSON, with binary data after it if requested, and returns the length
-// of the JSON. The reply always has the same form, so this is faster than encoding/json.
+// append appends the reply to b as JSON, followed by binary data if requested. It also returns the
+// length of the JSON part. The reply has a fixed structure, so writing it by hand is faster than
+// using encoding/json.
 func (a *inferReply) append(b []byte) (body []byte, text int) {
 	m := a.release
 	b = append(b, `{"model_name":`...)
@@ -140,8 +142,8 @@ func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
 	s.deps.Metrics.predicted(m.model.Name, answer.rows, took)
 }
 
-// predict predicts each row of a request and remembers the prediction for feedback. It keeps
-// nothing of the request but its strings. The caller calls the reply's done.
+// predict computes a prediction for each row of a request, and caches the inputs for later
+// feedback. It retains only the strings of req. The caller must call done on the reply.
 func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err error) {
 	if req.ModelName != "" && req.ModelName != m.model.Name {
 		return nil, newRequestError(failedModel,
@@ -174,8 +176,10 @@ func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err erro
 	}
 	p.rows, p.count = rows, n
 	p.zoneless = rows != nil && hasZonelessTime(m.model.Schema, in, space)
-	if err := s.readExtended(&p, m, all, in, &warnings, space); err != nil { // it must not fail a prediction
-		warnings.AddNote(err.Error() + "; feedback will have no key and no owner")
+	// not fatal for the prediction
+	if err := s.readExtended(&p, m, all, in, &warnings, space); err != nil {
+		warnings.AddNote(err.Error() + "; feedback for this prediction will have no key and no " +
+			"customer id")
 	}
 	if _, err := io.ReadFull(s.deps.Rand, p.id[copy(p.id[:], m.idPrefix[:]):]); err != nil {
 		return nil, err
@@ -198,24 +202,25 @@ func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err erro
 	return answer, nil
 }
 
-// checkVersion refuses a version that this release does not have. An empty string means any
-// version.
+// checkVersion returns an error if version is not the release's version. An empty string matches
+// any version.
 func (m *release) checkVersion(version string) error {
 	if version == "" || version == strconv.FormatUint(m.version, 10) {
 		return nil
 	}
 	return newRequestError(failedModel,
-		fmt.Errorf("model %q has no version %.40q here, it has %d", m.model.Name, version, m.version))
+		fmt.Errorf("model %q has no version %.40q on this node; the served version is %d",
+			m.model.Name, version, m.version))
 }
 
-// inputs are tensors and their binary data.
+// inputs holds a request's input tensors and their binary data.
 type inputs struct {
 	tensors []Tensor
 	packed  []schemas.Values // one for each tensor, or nil
-	format  *inputFormat     // nil for the schema's own
+	format  *inputFormat     // nil means the schema's own format
 }
 
-// values returns the data of a tensor.
+// values stores the data of tensor i in into.
 func (in *inputs) values(i int, into *schemas.Values) (err error) {
 	if in.packed != nil && in.packed[i].Len() > 0 {
 		*into = in.packed[i]
@@ -226,8 +231,9 @@ func (in *inputs) values(i int, into *schemas.Values) (err error) {
 	return err
 }
 
-// features converts inputs to the features of n rows. Inputs are tensors named after columns, or
-// one tensor "features", for which rows is nil. Both results are in scratch memory.
+// features converts inputs to the features of n rows. The inputs are either one tensor per column
+// or a single tensor named "features", in which case rows is nil. Both x and rows are stored in
+// space.
 func (r *release) features(
 	in inputs, now time.Time, warnings *predictor.Warnings, space *scratch,
 ) (x []float32, rows []schemas.Row, n int, err error) {
@@ -255,20 +261,20 @@ func (r *release) features(
 	return space.x, rows, len(rows), nil
 }
 
-// rows converts inputs named after columns to rows in scratch memory. Values that the schema does
-// not know become warnings, or an error if the model wants that.
+// rows converts per-column inputs to rows, which are stored in space. Values that are not in the
+// schema cause warnings, or an error if the model rejects unseen values.
 func (r *release) rows(
 	in inputs, warnings *predictor.Warnings, space *scratch,
 ) ([]schemas.Row, error) {
 	return readRows(r.model.Schema, in, r.predictor.UnseenHandler(warnings), space)
 }
 
-// readRows is release.rows for any schema.
+// readRows is like release.rows, but works with any schema.
 func readRows(
 	s *schemas.Schema, in inputs, onUnseen schemas.Unseen, space *scratch,
 ) ([]schemas.Row, error) {
 	if len(in.tensors) == 0 {
-		return nil, errors.New("inputs: none given")
+		return nil, errors.New("inputs: the request has no inputs")
 	}
 	space.columns = resize(space.columns, len(in.tensors))
 	columns, n := space.columns, 0

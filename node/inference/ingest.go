@@ -19,19 +19,19 @@ import (
 	"choir.example/node/store"
 )
 
-// rowsImport is the name of the import that holds rows which came by HTTP.
+// rowsImport is the name of the import that holds rows received over HTTP.
 const rowsImport = "http"
 
-// ingestReply is the answer to rows.
+// ingestReply is the response to a batch of rows that was stored.
 type ingestReply struct {
 	Table string `json:"table"`
 	store.Appended
 }
 
-// ingestErrorReply is the answer to rows of which none were stored.
+// ingestErrorReply is the response to a rejected batch. None of the batch's rows were stored.
 type ingestErrorReply struct {
 	ErrorReply
-	Line int    `json:"line,omitempty"` // of the first bad row, from 1
+	Line int    `json:"line,omitempty"` // line number of the first invalid row, counted from 1
 	Hint string `json:"hint,omitempty"`
 }
 
@@ -64,7 +64,7 @@ func (s *Server) handleRows(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// tableByName returns the table of a name.
+// tableByName returns the table with the given name.
 func (d *Deps) tableByName(name string) (*store.Store, error) {
 	if d.Tables == nil {
 		if d.Store == nil || d.Store.Schema() == nil || d.Store.Schema().Name != name {
@@ -79,15 +79,17 @@ func (d *Deps) tableByName(name string) (*store.Store, error) {
 	return table, err
 }
 
-// compressedMagics are the beginnings of gzip, xlsx and Parquet, which would unpack beyond MaxBody.
+// compressedMagics lists the magic numbers of gzip, xlsx and Parquet files. These formats are
+// rejected because they could decompress to more than MaxBody.
 var compressedMagics = []string{"\x1f\x8b", "PK\x03\x04", "PAR1"}
 
-// sourceOf returns how to read a body. The query has the flags of choir data import.
+// sourceOf returns the options for reading a body. The query parameters correspond to the flags of
+// choir data import.
 func sourceOf(query string, body []byte) (src store.Source, err error) {
 	if slices.ContainsFunc(compressedMagics,
 		func(p string) bool { return bytes.HasPrefix(body, []byte(p)) }) {
-		return src, errors.New("body: want JSON lines or CSV; gzip needs Content-Encoding, " +
-			"other files need choir data import")
+		return src, errors.New("body: expected JSON lines or CSV; set Content-Encoding for gzip, and " +
+			"import other formats with choir data import")
 	}
 	var o data.Options
 	var asIs string
@@ -96,23 +98,25 @@ func sourceOf(query string, body []byte) (src store.Source, err error) {
 		"encoding": &o.Encoding, "part": (*string)(&src.Part), "as_is": &asIs}
 	given, err := url.ParseQuery(query)
 	if err != nil {
-		return src, fmt.Errorf("query: %w; write ; as %%3B", err)
+		return src, fmt.Errorf("query: %w; encode semicolons as %%3B", err)
 	}
 	for name, values := range given {
 		if known[name] == nil || len(values) > 1 {
-			return src, fmt.Errorf("query: %.40q is unknown or repeated; there are %s", name,
+			return src, fmt.Errorf("query: parameter %.40q is unknown or repeated; the valid "+
+				"parameters are %s", name,
 				strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 		}
 		*known[name] = values[0]
 	}
-	if len(o.Zone) == len(" 08:00") && o.Zone[0] == ' ' { // a query turns + into a blank
+	if len(o.Zone) == len(" 08:00") && o.Zone[0] == ' ' { // URL decoding turns + into a space
 		o.Zone = "+" + o.Zone[1:]
 	}
-	// JSON comes from an application, and not from the program that exports the files.
+	// JSON comes from an application rather than from the program that exports the table's files,
+	// so the table's format options do not apply.
 	start := bytes.TrimLeft(body, "\ufeff \t\r\n")
 	src.Unrelated = bytes.HasPrefix(start, []byte("{")) || bytes.HasPrefix(start, []byte("["))
 	if o.AsIs = given.Has("as_is") && asIs != "false"; o.AsIs && asIs != "" && asIs != "true" {
-		return src, fmt.Errorf("query: as_is is %.40q, want true or false", asIs)
+		return src, fmt.Errorf("query: as_is is %.40q; expected true or false", asIs)
 	}
 	src.Name = rowsImport
 	if src.Format, src.CSV, err = o.How(); err != nil {
@@ -121,7 +125,7 @@ func sourceOf(query string, body []byte) (src store.Source, err error) {
 	return src, nil
 }
 
-// addRows stores a batch, and changes the histories of the table's models likewise.
+// addRows stores a batch of rows and updates the histories of the table's models to match.
 func (s *Server) addRows(
 	ctx context.Context, table *store.Store, body []byte, src store.Source, token string,
 ) (store.Appended, error) {
@@ -141,34 +145,38 @@ func (s *Server) addRows(
 	return got, err
 }
 
-// ingestErrors say how errors about rows are answered. The first that matches counts.
+// ingestErrors maps errors about rows to an HTTP status code and a hint. The first match is used,
+// and code 0 means 400 Bad Request.
 var ingestErrors = []struct {
 	err  error
 	code int
 	hint string
 }{
-	{store.ErrNoTable, http.StatusNotFound, "choir data schema FILE makes a table"},
+	{store.ErrNoTable, http.StatusNotFound, "create the table with choir data schema FILE"},
 	{errNoKey, 0, noKeyHint},
 	{store.ErrTooManyRows, http.StatusRequestEntityTooLarge, "send smaller batches"},
 	{store.ErrTokenReused, http.StatusUnprocessableEntity, ""},
 	{store.ErrDiskFull, http.StatusServiceUnavailable,
-		"make room on the node, and send the batch again"},
+		"free disk space on the node, then send the batch again"},
 	{store.ErrNotStored, http.StatusServiceUnavailable,
-		"send the batch again later; choir node status names damage"},
-	{validate.ErrRejected, 0, "correct the batch; if it is right as it is, add ?as_is"},
-	{validate.ErrTotals, 0, "send the batch without that row; if it is no total, add ?as_is"},
-	{validate.ErrThousands, 0, "say how 1249.5 is written, such as ?numbers=1,249.5"},
-	{validate.ErrDecimalComma, 0, "add ?numbers=1249,5"},
+		"send the batch again later; run choir node status to check for damage"},
+	{validate.ErrRejected, 0, "correct the batch; if it is already correct, add ?as_is"},
+	{validate.ErrTotals, 0, "send the batch without that row; if it is not a totals row, add ?as_is"},
+	{validate.ErrThousands, 0, "specify the number format by showing how 1249.5 is written, such as " +
+		"?numbers=1,249.5"},
+	{validate.ErrDecimalComma, 0, "for a decimal comma, add ?numbers=1249,5"},
 	{schemas.ErrDates, 0, "add ?dates=day-first or ?dates=month-first"},
-	{validate.ErrMissingWord, 0, "name the words for a missing value, such as ?missing=NA,NULL"},
-	{validate.ErrLabelWords, 0, "name the label's word for an unknown outcome, such as " +
-		"?missing=open, or its word for true, such as ?positive=ja"},
+	{validate.ErrMissingWord, 0, "list the strings that mean a missing value, such as " +
+		"?missing=NA,NULL"},
+	{validate.ErrLabelWords, 0, "specify the label value that means an unknown outcome, such as " +
+		"?missing=open, or the value that means true, such as ?positive=ja"},
 	{validate.ErrEncoding, 0, "send UTF-8, or add ?encoding=windows-1252 or ?encoding=gbk"},
-	{validate.ErrUnknownColumn, 0, "if it is another name of a column, give that column aliases; " +
-		"otherwise list it under ignore in the schema"},
-	{schemas.ErrNewID, 0, "if the id is new, let the schema grow with choir data schema FILE"},
+	{validate.ErrUnknownColumn, 0, "if this is another name for an existing column, add it to that " +
+		"column's aliases; otherwise list it under ignore in the schema"},
+	{schemas.ErrNewID, 0, "if the id is new, extend the schema with choir data schema FILE"},
 	{store.ErrNotImported, 0,
-		"correct the batch, or let the schema grow with choir data schema FILE; CSV needs its header"},
+		"correct the batch, or extend the schema with choir data schema FILE; a CSV batch must include " +
+			"its header"},
 }
 
 func writeIngestError(w http.ResponseWriter, err error) {
@@ -183,7 +191,7 @@ func writeIngestError(w http.ResponseWriter, err error) {
 		}
 	}
 	if errReply.Strict {
-		errReply.Hint += "; with grow: true in its schema, a table takes such rows"
+		errReply.Hint += "; the table would accept these rows with grow: true in its schema"
 	}
 	Reply(w, cmp.Or(code, http.StatusBadRequest), errReply)
 }

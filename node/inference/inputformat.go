@@ -8,20 +8,22 @@ import (
 	"choir.example/internal/predict/scoring"
 )
 
-// On a node, the hour of a request must be the one that its row would get from an import. So the
-// table's zone counts, not the release's, and a table without one takes hours as they are written.
-// Likewise, a model has learnt all spellings of a category as one from a table with Grow.
+// A node must parse a request in the same way as an imported row. The hour of a timestamp therefore
+// depends on the table's time zone, not the release's, and is used as written if the table has no
+// time zone. Likewise, a table with Grow merges spelling variants of a category, so requests to a
+// model trained on that table must merge them too.
 
-// inputFormat makes schemas read times and categories as a table does. nil changes nothing.
+// inputFormat adapts schemas so that they parse times and categories like a table. A nil
+// inputFormat leaves schemas unchanged.
 type inputFormat struct {
 	name            string
-	foldsCategories bool // whether case and blanks of categories do not matter
+	foldsCategories bool // whether categories are matched ignoring case and spaces
 
 	mu       sync.Mutex // guards the fields below
 	from, to *schemas.Schema
 }
 
-// apply returns a schema that reads as the table does.
+// apply returns a version of s that parses inputs like the table.
 func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
 	if z == nil || s.Zone() == z.name && !z.foldsCategories {
 		return s
@@ -36,9 +38,10 @@ func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
 	return z.to
 }
 
-// withTableFormat makes a release read inputs as its table does, if the node has that table.
+// withTableFormat returns the inputs, set up to be parsed like rows of the release's table. They
+// are unchanged if the node has no such table.
 func (s *Server) withTableFormat(m *release, in inputs) inputs {
-	table, _ := s.deps.table(m.model.Schema) // feedback reports the error
+	table, _ := s.deps.table(m.model.Schema) // any error is reported when feedback arrives
 	if table == nil || table.Schema() == nil {
 		return in
 	}
@@ -52,8 +55,8 @@ func (s *Server) withTableFormat(m *release, in inputs) inputs {
 	return in
 }
 
-// withoutIgnored returns the inputs without those that only the table ignores. So a row of an export
-// is a valid request.
+// withoutIgnored removes the inputs that the table ignores and that are not columns of the release.
+// This makes a row of an exported file a valid request.
 func withoutIgnored(in inputs, table, release *schemas.Schema) inputs {
 	ignored := func(t Tensor) bool {
 		return slices.Contains(table.Ignore, t.Name) && !hasColumn(table, t.Name) &&
@@ -65,7 +68,8 @@ func withoutIgnored(in inputs, table, release *schemas.Schema) inputs {
 	return in.without(ignored)
 }
 
-// ignored returns the inputs that a request may have in vain: the label, and what files may have.
+// ignored returns the names of inputs that are accepted but have no effect: the label, and the
+// columns that imports ignore.
 func (s *Server) ignored(m *release) []string {
 	schema := m.model.Schema
 	names := slices.Concat([]string{schema.Label}, schema.Ignore)

@@ -9,17 +9,18 @@ import (
 	"choir.example/model"
 )
 
-// Asked is a sample of the rows that a model was asked about lately.
+// Asked is a sample of the input rows of a model's recent prediction requests.
 type Asked struct {
-	Requests int                // that the sample stands for
-	Rows     int                // in those
-	Last     time.Time          // of the newest request
-	Values   []float64          // of the wanted places, row after row
-	Odd      map[string]float64 // by column: the share of unknown values, or of those out of range
+	Requests int                // number of requests that the sample was drawn from
+	Rows     int                // total number of rows in those requests
+	Last     time.Time          // time of the newest request
+	Values   []float64          // sampled values at the requested positions, in row-major order
+	Odd      map[string]float64 // fraction of unknown or out-of-range values, by column
 }
 
-// Asked returns up to limit of today's remembered rows of a release in use, evenly spaced. If there
-// are fewer than minimum requests, yesterday's count too. Days are those of UTC.
+// Asked returns an evenly spaced sample of up to limit rows from today's cached predictions for a
+// served release. places lists the positions in a row to return. If there were fewer than minimum
+// requests today, yesterday's are included. Days are in UTC.
 func (s *Server) Asked(m *model.Model, places []int, minimum, limit int) Asked {
 	r := s.models()[m.Name]
 	if r == nil || r.model != m {
@@ -36,7 +37,7 @@ func (s *Server) Asked(m *model.Model, places []int, minimum, limit int) Asked {
 	return a
 }
 
-// WasAsked reports whether a model has answered about columns since the last call.
+// WasAsked reports whether a model has served a request with per-column inputs since the last call.
 func (s *Server) WasAsked(name string) bool {
 	r := s.models()[name]
 	if r == nil {
@@ -49,8 +50,9 @@ func (s *Server) WasAsked(name string) bool {
 	return asked
 }
 
-// sample takes the rows of all releases of a model that have the schema of one. A large request
-// gives only some of its rows, since they may all be about one customer.
+// sample draws rows from the cached predictions of all releases that have the same model name and
+// schema as r. It takes only some rows from a large request, because they may all belong to one
+// customer.
 func (m *recentPredictions) sample(
 	r *release, now, since time.Time, places []int, limit int,
 ) (a Asked) {
@@ -91,8 +93,8 @@ func (m *recentPredictions) sample(
 	return a
 }
 
-// visit calls do with the predictions from one number up to another that are still remembered. New
-// ones wait for only a few of them.
+// visit calls do for each cached prediction whose sequence number is in [from, to). It releases the
+// lock regularly, so that new predictions are not blocked for long.
 func (m *recentPredictions) visit(from, to uint64, do func(*predictionEntry)) {
 	const step = 64
 	for ; from < to; from += step {
@@ -104,11 +106,12 @@ func (m *recentPredictions) visit(from, to uint64, do func(*predictionEntry)) {
 	}
 }
 
-// unseenCounter counts the values that a model's releases have replaced, today and yesterday.
+// unseenCounter counts the unknown input values that a model's releases replaced today and
+// yesterday.
 type unseenCounter struct {
 	mu          sync.Mutex   // guards the fields below
 	hasRequests bool         // see WasAsked
-	days        [2]unseenDay // by the day's number modulo 2
+	days        [2]unseenDay // indexed by day number modulo 2
 }
 
 type unseenDay struct {
@@ -119,7 +122,7 @@ type unseenDay struct {
 
 func dayNumber(t time.Time) int64 { return max(t.Unix(), 0) / int64(maxRecentAge/time.Second) }
 
-// add takes a request of so many rows.
+// add records a request with the given number of rows, and its unknown values.
 func (o *unseenCounter) add(at time.Time, rows int, w *predictor.Warnings) {
 	number := dayNumber(at)
 	o.mu.Lock()

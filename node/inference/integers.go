@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/predict/predictor"
 )
 
-// preserveIntegers decodes the data of a request or of feedback again if integers may have been
-// rounded.
+// preserveIntegers decodes the data of a request or of feedback a second time, without loss, if the
+// first decoding may have rounded large integers.
 func preserveIntegers(body []byte, decoded any) (err error) {
 	var inputs []Tensor
 	outcome := new(any)
@@ -51,7 +51,7 @@ func preserveIntegers(body []byte, decoded any) (err error) {
 	return err
 }
 
-// preserveItemIntegers is preserveIntegers for the lists of items among a request's parameters.
+// preserveItemIntegers is like preserveIntegers for the item lists in a request's parameters.
 func preserveItemIntegers(body []byte, parameters any) (err error) {
 	for _, name := range []string{predictor.Exclude, predictor.Candidates} {
 		if !jsonvalue.MayBeRounded(parameter(parameters, name)) {
@@ -68,12 +68,14 @@ func preserveItemIntegers(body []byte, parameters any) (err error) {
 	return nil
 }
 
-// integers returns len(x) integers as numbers in x, or as JSON values if one is too large for that.
+// integers converts the len(x) integers returned by at to float64 values in x. If any is too large
+// for an exact float64, it returns all of them as JSON numbers instead.
 func integers[T int64 | uint64](x []float64, at func(i int) T) schemas.Values {
 	for i := range x {
 		x[i] = float64(at(i))
 	}
-	if !slices.ContainsFunc(x, jsonvalue.IsInexactInteger) || len(x) > maxRows { // too many are refused later
+	// too many rows are rejected later
+	if !slices.ContainsFunc(x, jsonvalue.IsInexactInteger) || len(x) > maxRows {
 		return schemas.Values{Numbers: x}
 	}
 	mixed := make([]any, len(x))
@@ -83,12 +85,13 @@ func integers[T int64 | uint64](x []float64, at func(i int) T) schemas.Values {
 	return schemas.Values{Mixed: mixed}
 }
 
-// integerContents is integers for the contents of a gRPC tensor.
+// integerContents calls integers on the contents of a gRPC tensor.
 func integerContents[T int64 | uint64](all []T) schemas.Values {
 	return integers(make([]float64, len(all)), func(i int) T { return all[i] })
 }
 
-// checkPrecision refuses ids and categories that are too large for a tensor of short floats.
+// checkPrecision rejects ids and categories that are too large to be represented exactly in an FP32
+// or FP16 tensor.
 func (t *Tensor) checkPrecision(s *schemas.Schema, v *schemas.Values) error {
 	var limit float64
 	switch t.Datatype {
@@ -104,7 +107,8 @@ func (t *Tensor) checkPrecision(s *schemas.Schema, v *schemas.Values) error {
 		return c.Name == t.Name && c.Kind != schemas.Numeric && c.Kind != schemas.Time
 	}
 	if slices.ContainsFunc(v.Numbers, large) && slices.ContainsFunc(s.Columns, names) {
-		return fmt.Errorf("input %s: it may have lost digits as %s; send INT64 or BYTES",
+		return fmt.Errorf("input %s: the values are too large for %s and may have lost digits; send "+
+			"INT64 or BYTES",
 			t.Name, t.Datatype)
 	}
 	return nil

@@ -7,15 +7,16 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// errNoKey refuses rows that Deps.NeedKeys does not allow. A file can be tested for overlap with
-// earlier ones, but rows that come a few at a time cannot.
-var errNoKey = errors.New("the node's privacy policy takes rows and feedback only with a key, " +
-	"because each copy of a row would cost epsilon again")
+// errNoKey is returned for rows without a key if Deps.NeedKeys is set. A file can be checked for
+// overlap with earlier files, but rows that arrive in small batches can be deduplicated only by
+// key.
+var errNoKey = errors.New("the node's privacy policy requires a key for rows and feedback, " +
+	"because each duplicate of a row would spend privacy budget again")
 
 const noKeyHint = "add a column such as {name: id, key: true} with choir data schema FILE, and " +
-	"send it with each row and prediction; if no row ever comes twice, set policy.keyless: allow"
+	"send it with each row and prediction; if no row is ever sent twice, set policy.keyless: allow"
 
-// checkKeyed refuses a table without a key, if rows need one.
+// checkKeyed returns an error if keys are required and the table has no key column.
 func (d *Deps) checkKeyed(own *schemas.Schema) error {
 	if d.NeedKeys && own != nil && !own.Keyed() {
 		return fmt.Errorf("table %s has no key: %w", own.Name, errNoKey)
@@ -23,8 +24,8 @@ func (d *Deps) checkKeyed(own *schemas.Schema) error {
 	return nil
 }
 
-// checkKeys refuses feedback whose rows lack a key, if they need one. One event may have had
-// several predictions, so their ids do not do.
+// checkKeys returns an error if keys are required and a feedback row has none. Prediction ids
+// cannot serve as keys, because one event may have several predictions.
 func (d *Deps) checkKeys(own *schemas.Schema, outcomes []outcome) error {
 	if !d.NeedKeys {
 		return nil
@@ -35,8 +36,8 @@ func (d *Deps) checkKeys(own *schemas.Schema, outcomes []outcome) error {
 	keys := schemas.NewKeys(own)
 	for _, o := range outcomes {
 		if _, ok := keys.Of(o.Rows[0]); !ok {
-			return fmt.Errorf("row %d of the prediction has no key: %w; add the inputs %q to "+
-				"the request for a prediction", o.row+1, errNoKey, keys.Columns())
+			return fmt.Errorf("row %d of the prediction has no key: %w; add the inputs %q to the "+
+				"prediction request", o.row+1, errNoKey, keys.Columns())
 		}
 	}
 	return nil

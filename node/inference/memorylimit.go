@@ -16,17 +16,17 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// memoryLimiter is memory for one stage of the requests under way. They wait for each other if they
-// do not fit together. A request that is larger than the room runs alone. The zero value has no
-// limit.
+// memoryLimiter limits the memory that requests in progress use in one processing stage. A request
+// waits until enough memory is free. A request that needs more than the whole limit runs by itself.
+// The zero value has no limit.
 type memoryLimiter struct {
 	bytes         int64
-	maxPerRequest int64 // of one request
+	maxPerRequest int64 // larger requests are rejected
 	free          *semaphore.Weighted
 }
 
-// newMemoryLimiters divides memory between bodies and batches. A request takes its room for the
-// body, the batch and images in this order, so none waits for another in a circle.
+// newMemoryLimiters divides a memory budget equally between request bodies and batches of rows. To
+// avoid deadlock, a request always reserves memory in the same order: body, batch, images.
 func newMemoryLimiters(bytes int64) (bodies, batches memoryLimiter) {
 	if bytes == 0 {
 		return bodies, batches
@@ -37,27 +37,30 @@ func newMemoryLimiters(bytes int64) (bodies, batches memoryLimiter) {
 	return half(), half()
 }
 
-// acquire waits for memory. The others only compute, or read within a timeout, so the wait ends.
+// acquire waits until the memory is free and reserves it. The wait is bounded, because requests
+// that hold memory only compute, or read with a timeout.
 func (r memoryLimiter) acquire(bytes int64) (done func()) {
 	if r.free == nil {
 		return func() {}
 	}
 	bytes = min(bytes, r.bytes)
-	_ = r.free.Acquire(context.Background(), bytes) // it fails only by its context
+	_ = r.free.Acquire(context.Background(), bytes) // fails only if the context is cancelled
 	return func() { r.free.Release(bytes) }
 }
 
 const (
-	// smallBody is the size below which a body waits for no other, so that a slow sender of a large
-	// one does not hold up single predictions.
+	// smallBody is the size below which a body is read without reserving memory, so that a slow
+	// client with a large body does not delay small requests.
 	smallBody = 16 << 10
-	// bodyCopies counts the buffer, which grows by doubling, and the texts or numbers taken from it.
+	// bodyCopies estimates memory use as a multiple of the body size. It covers the buffer, which
+	// grows by doubling, and the strings and numbers decoded from it.
 	bodyCopies = 4
-	// valueBytes is what a JSON value takes: an interface in a growing slice, and its number.
+	// valueBytes is the memory used by one decoded JSON value: an interface value in a growing
+	// slice, and the number that it points to.
 	valueBytes = 48
 )
 
-// expectedCost returns the memory of a request whose body is not read yet.
+// expectedCost estimates the memory that a request needs, before its body has been read.
 func expectedCost(r *http.Request) int64 {
 	size := r.ContentLength
 	if size < 0 || r.Header.Get("Content-Encoding") != "" {
@@ -66,7 +69,8 @@ func expectedCost(r *http.Request) int64 {
 	return size * (bodyCopies + valueBytes/4)
 }
 
-// maxBodyBytes returns how much more of a body to read: enough to see that it is too large.
+// maxBodyBytes returns the maximum number of additional body bytes to read, which is enough to
+// detect an oversized body.
 func (r memoryLimiter) maxBodyBytes() int64 {
 	if r.free == nil {
 		return MaxBody + 1
@@ -74,11 +78,11 @@ func (r memoryLimiter) maxBodyBytes() int64 {
 	return r.maxPerRequest / bodyCopies
 }
 
-// maxMessageBytes returns the maximum size of a request by gRPC.
+// maxMessageBytes returns the maximum size of a gRPC request.
 func (r memoryLimiter) maxMessageBytes() int { return int(min(r.maxBodyBytes(), MaxBody)) }
 
-// checkBody refuses a body whose values would take too much memory. Rows for a table are read one
-// at a time.
+// checkBody rejects a body whose decoded values would need too much memory. The values in a batch
+// of table rows are not counted, because those rows are decoded one at a time.
 func (r memoryLimiter) checkBody(body []byte, req *http.Request) error {
 	if r.free == nil {
 		return nil
@@ -93,12 +97,14 @@ func (r memoryLimiter) checkBody(body []byte, req *http.Request) error {
 	if need <= r.maxPerRequest {
 		return nil
 	}
-	return newRequestError(failedSize, fmt.Errorf("body: it needs more than the %s that this node has for a "+
-		"request; send fewer rows or smaller images, or raise memory in the node's configuration",
+	return newRequestError(failedSize, fmt.Errorf("body: the request needs more than this node's "+
+		"limit of %s per request; send fewer rows or smaller images, or increase memory in the node's "+
+		"configuration",
 		memory.FormatSize(r.maxPerRequest)))
 }
 
-// batchCost is the memory in bytes that a model takes for a request.
+// batchCost is the memory in bytes that a model needs for a request: a fixed workspace plus an
+// amount per row.
 type batchCost struct{ workspace, row int64 }
 
 func costOf(m *model.Model) batchCost {
@@ -110,21 +116,21 @@ func costOf(m *model.Model) batchCost {
 		}
 		widest = max(widest, values)
 	}
-	output := int64(48) // a logit, a probability, and its text in a growing reply
+	output := int64(48) // bytes per output: a logit, a probability and its text in the reply
 	if m.Schema.LabelColumn().Kind == schemas.ID {
-		output = 4 // the reply has only the best items
+		output = 4 // the reply contains only the top items
 	}
-	copies := int64(2) // of a row: as it is read, and as it is remembered
+	copies := int64(2) // copies of each row: one parsed and one cached
 	if vectors.NeedsEncoder(m.Schema) {
 		copies++
 	}
-	const reply = 512 // the other outputs of a row
+	const reply = 512 // bytes for a row's other outputs
 	return batchCost{workspace: 16 * int64(max(widest, min(64*widest, 1<<18))),
 		row: 4*int64(m.Network.Inputs()) + 8*copies*int64(m.Schema.Values()) + reply +
 			output*int64(m.Network.Outputs())}
 }
 
-// reserve waits for the memory of a request's rows and images.
+// reserve waits until there is enough memory for a request's rows and images, and reserves it.
 func (s *Server) reserve(m *release, in inputs) (done func(), _ error) {
 	batch, err := s.reserveBatch(m, in)
 	if err != nil {
@@ -155,8 +161,8 @@ func (s *Server) reserveBatch(m *release, in inputs) (done func(), _ error) {
 	}
 	if limit := max(s.batches.maxPerRequest/m.cost.row, 1); rows > limit && limit < maxRows {
 		return nil, newRequestError(failedSize,
-			fmt.Errorf("inputs: %d rows, and this node has memory for %d at "+
-				"once; send fewer, or raise memory in the node's configuration", rows, limit))
+			fmt.Errorf("inputs: the request has %d rows, but this node has memory for only %d per "+
+				"request; send fewer rows, or increase memory in the node's configuration", rows, limit))
 	}
 	return s.batches.acquire(m.cost.workspace + rows*m.cost.row), nil
 }

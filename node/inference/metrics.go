@@ -6,15 +6,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Metrics are the counters of a prediction server, with Prometheus's names and units.
+// Metrics holds the Prometheus metrics of a prediction server.
 type Metrics struct {
 	predictions *prometheus.CounterVec // predicted rows, by model
-	alerts      *prometheus.CounterVec // rows whose answer was an alert, by model
+	alerts      *prometheus.CounterVec // rows that reached the alert threshold, by model
 	failures    *prometheus.CounterVec // failed requests, by reason
-	latency     prometheus.Histogram   // time in the handler, by request
+	latency     prometheus.Histogram   // time spent in the handler per request
 }
 
-// NewMetrics registers the metrics. All start at zero.
+// NewMetrics creates the metrics and registers them. All counters start at zero.
 func NewMetrics(registry prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		predictions: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -22,15 +22,15 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 		}, []string{"model"}),
 		alerts: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "choir_node_alerts_total",
-			Help: "Rows whose probability reached the job's threshold for an alert, by model.",
+			Help: "Rows whose predicted probability reached the job's alert threshold, by model.",
 		}, []string{"model"}),
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "choir_node_prediction_failures_total",
-			Help: "Prediction requests that got an error, by reason.",
+			Help: "Failed prediction requests, by reason.",
 		}, []string{"reason"}),
 		latency: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "choir_node_prediction_seconds",
-			Help:    "Time to answer a prediction request, without the network.",
+			Help:    "Time to handle a prediction request, excluding network time.",
 			Buckets: []float64{.00005, .0001, .00025, .0005, .001, .0025, .005, .01, .025, .1, 1},
 		}),
 	}
@@ -41,7 +41,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 	return m
 }
 
-// predicted counts a request for n rows.
+// predicted records a successful request with n rows.
 func (m *Metrics) predicted(model string, n int, took time.Duration) {
 	m.predictions.WithLabelValues(model).Add(float64(n))
 	m.latency.Observe(took.Seconds())

@@ -8,25 +8,26 @@ import (
 	"choir.example/node/store"
 )
 
-// maxBasket is the maximum number of items in the outcome of one row. One feedback has at most
-// maxRows labels in all.
+// maxBasket is the maximum number of items in the outcome of one row. In addition, one feedback
+// request may have at most maxRows labels in total.
 const maxBasket = 1024
 
-// outcome is feedback on one row of a prediction.
+// outcome is the feedback for one row of a prediction.
 type outcome struct {
 	store.Outcome
-	row    int   // index among the rows at hand
-	labels []any // as they were sent, one for each of Rows
+	row    int   // index into the prediction's available rows
+	labels []any // labels as sent, one for each element of Rows
 }
 
-// outcomes gives a prediction's rows their labels. The rows are in the store's schema, which only
-// those with an outcome may grow.
+// outcomes attaches the feedback's labels to a prediction's rows, which must be in the table's
+// schema. Only rows that have an outcome can make the schema grow.
 func (f *Feedback) outcomes(sent *inputRestorer, rows []schemas.Row) ([]outcome, error) {
 	own := sent.growth.Schema()
-	first, number := 0, max(f.Row, 1) // of the first row with an outcome: index, and place from 1
+	first, number := 0, max(f.Row, 1) // index and 1-based number of the first row with an outcome
 	switch alone := sent.p.resent && len(rows) == 1; {
 	case f.Row < 0 || f.Row > maxRows || f.Row > len(rows) && !alone:
-		return nil, fmt.Errorf("row is %d, and the prediction has %d rows, from 1", f.Row, len(rows))
+		return nil, fmt.Errorf("row is %d; expected 1 to %d, the number of rows in the prediction",
+			f.Row, len(rows))
 	case f.Row > 0 && !alone:
 		first, rows = f.Row-1, rows[f.Row-1:f.Row]
 	}
@@ -52,7 +53,8 @@ func (f *Feedback) outcomes(sent *inputRestorer, rows []schemas.Row) ([]outcome,
 			return nil, fmt.Errorf("outcome: %w", err)
 		}
 		if all, labels = append(all, o), labels+len(o.labels); labels > maxRows {
-			return nil, fmt.Errorf("outcome: more than %d items; send some rows later", maxRows)
+			return nil, fmt.Errorf("outcome: more than %d items; send the feedback in several requests",
+				maxRows)
 		}
 	}
 	if all == nil {
@@ -61,29 +63,29 @@ func (f *Feedback) outcomes(sent *inputRestorer, rows []schemas.Row) ([]outcome,
 	return all, nil
 }
 
-// byRow returns the outcome of each of n rows; nil for one that is not known yet.
+// byRow returns the outcome of each of n rows. An outcome that is not known yet is nil.
 func (f *Feedback) byRow(n int, baskets bool) ([]any, error) {
 	values, several := f.Outcome.([]any)
 	if !several || baskets && n == 1 && len(values) != 1 {
 		values = []any{f.Outcome}
 	}
 	if len(values) != n {
-		return nil, fmt.Errorf("outcome: %d given for a prediction of %d rows; "+
-			"name one with row, or send null for those that come later", len(values), n)
+		return nil, fmt.Errorf("outcome: got %d values for a prediction of %d rows; select one row "+
+			"with the field row, or send null for outcomes that are not known yet", len(values), n)
 	}
 	return values, nil
 }
 
-// label makes the rows of an outcome from a label or a basket.
+// label builds the outcome's rows from v, which is a single label or a basket of items.
 func (o *outcome) label(sent *inputRestorer, row schemas.Row, v any) error {
 	items, several := v.([]any)
 	switch {
 	case !several:
 		items = []any{v}
 	case !o.Basket:
-		return errors.New("several values for one row, which only a recommender takes")
+		return errors.New("only a recommender accepts several values for one row")
 	case len(items) == 0 || len(items) > maxBasket:
-		return fmt.Errorf("a basket of %d items, want 1 to %d", len(items), maxBasket)
+		return fmt.Errorf("the basket has %d items; expected 1 to %d", len(items), maxBasket)
 	}
 	for _, item := range items {
 		labelled, err := sent.withLabel(row, item)

@@ -15,13 +15,13 @@ import (
 	"choir.example/model/task"
 )
 
-// output is a tensor of a reply.
+// output is an output tensor in a reply.
 type output struct {
 	task.Tensor
-	packed bool // send it as binary data
+	packed bool // whether to send it as binary data
 }
 
-// shape is the output's shape for n rows; -1 stands for any number.
+// shape returns the shape of an output with n rows. n is -1 for a variable number of rows.
 func shape(t *task.Tensor, n int) []int {
 	if t.Width == 0 {
 		return []int{n}
@@ -29,13 +29,14 @@ func shape(t *task.Tensor, n int) []int {
 	return []int{n, t.Width}
 }
 
-// outputChoice is an output that a reply should have.
+// outputChoice is an output to include in a reply.
 type outputChoice struct {
 	name   string
 	packed bool
 }
 
-// selectOutputs returns the outputs that a request wants. It refuses unknown ones.
+// selectOutputs returns the outputs that a request selects. It returns an error for unknown
+// outputs.
 func (r *inferRequest) selectOutputs(known []task.Tensor) (all []outputChoice, err error) {
 	packed, _ := parameter(r.Parameters, "binary_data_output").(bool)
 	if len(r.Outputs) == 0 {
@@ -47,7 +48,8 @@ func (r *inferRequest) selectOutputs(known []task.Tensor) (all []outputChoice, e
 	for _, o := range r.Outputs {
 		if !slices.ContainsFunc(known, func(t task.Tensor) bool { return t.Name == o.Name }) &&
 			o.Name != predictor.Reasons {
-			return nil, fmt.Errorf("output %.100q: the model has %s", o.Name, listOutputNames(known))
+			return nil, fmt.Errorf("unknown output %.100q; the model's outputs are %s",
+				o.Name, listOutputNames(known))
 		}
 		if slices.ContainsFunc(all, func(c outputChoice) bool { return c.name == o.Name }) {
 			return nil, fmt.Errorf("output %s is requested twice", o.Name)
@@ -66,7 +68,7 @@ func (r *inferRequest) selectOutputs(known []task.Tensor) (all []outputChoice, e
 	return all, nil
 }
 
-// listOutputNames lists the outputs that a request may name.
+// listOutputNames returns the valid output names as text for an error message.
 func listOutputNames(known []task.Tensor) string {
 	var names []string
 	for _, t := range known {
@@ -75,7 +77,8 @@ func listOutputNames(known []task.Tensor) string {
 	return strings.Join(names, ", ") + " and " + predictor.Reasons
 }
 
-// outputs answers a question with the chosen outputs. Only requests that name reasons get them.
+// outputs runs a prediction and returns the chosen outputs. Reasons are computed only if the
+// request lists them explicitly.
 func (m *release) outputs(
 	q predictor.Request, chosen []outputChoice, warnings *predictor.Warnings, space *scratch,
 ) ([]output, error) {
@@ -97,7 +100,7 @@ func (m *release) outputs(
 	return out, nil
 }
 
-// countAlerts counts the rows whose answer is an alert.
+// countAlerts adds the rows that are flagged as alerts to the alert metric.
 func (m *release) countAlerts(answer []task.Tensor) {
 	n := 0
 	for _, t := range answer {
@@ -112,7 +115,7 @@ func (m *release) countAlerts(answer []task.Tensor) {
 	}
 }
 
-// appendJSON appends the output as JSON, with its data unless they are binary.
+// appendJSON appends the output as JSON. The data is included unless it is sent in binary form.
 func (o *output) appendJSON(b []byte, rows int) []byte {
 	b = append(b, `{"name":`...)
 	b = jsonvalue.AppendString(b, o.Name)
@@ -146,7 +149,7 @@ func (o *output) appendJSON(b []byte, rows int) []byte {
 	return append(b, "]}"...)
 }
 
-// packedSize is the number of bytes that pack appends.
+// packedSize returns the number of bytes that pack appends.
 func (o *output) packedSize() int {
 	size := 8*len(o.Numbers) + len(o.Flags) + 4*len(o.Texts)
 	for _, text := range o.Texts {
@@ -173,7 +176,8 @@ func (o *output) pack(b []byte) []byte {
 	return b
 }
 
-// labels returns the values of the label that several probabilities belong to, in their order.
+// labels returns the class names in the order of the predicted probabilities. It returns nil if the
+// label is not a category.
 func (m *release) labels() []string {
 	if label := m.model.Schema.LabelColumn(); label.Kind == schemas.Category {
 		return label.Categories

@@ -8,24 +8,25 @@ import (
 	"choir.example/internal/predict/predictor"
 )
 
-// knownParameters are the parameters of a request that get no warning. Clients of MLServer send the
-// last two with every request; they have no effect.
+// knownParameters lists the request parameters that do not cause a warning. The last two have no
+// effect, but MLServer clients send them with every request.
 var knownParameters = []string{"k", predictor.Exclude, predictor.Candidates, answerParameter,
 	"binary_data_output", "content_type", "headers"}
 
-// question returns what a request's parameters ask of a model.
+// question converts a request's parameters to prediction options.
 func (r *inferRequest) question() predictor.Request {
 	return predictor.Request{Items: parameter(r.Parameters, "k"),
 		Exclude:    parameter(r.Parameters, predictor.Exclude),
 		Candidates: parameter(r.Parameters, predictor.Candidates)}
 }
 
-// warnUnknownParameters notes parameters that have no effect. They are no error, because the
-// protocol lets clients and proxies add their own, and earlier versions took any.
+// warnUnknownParameters adds a warning for unknown parameters. They are not an error, because the
+// protocol allows clients and proxies to add their own, and earlier versions of choir accepted any
+// parameter.
 func (r *inferRequest) warnUnknownParameters(w *predictor.Warnings) {
 	object, ok := r.Parameters.(map[string]any)
 	if list, isList := r.Parameters.([]any); !ok && r.Parameters != nil && (!isList || len(list) > 0) {
-		w.AddNote("parameters: not an object; ignored")
+		w.AddNote("parameters: ignored because the value is not an object")
 	}
 	var unknown []string
 	for name, value := range object {
@@ -37,9 +38,9 @@ func (r *inferRequest) warnUnknownParameters(w *predictor.Warnings) {
 		return
 	}
 	name := fmt.Sprintf("%.40s", slices.Min(unknown))
-	line := fmt.Sprintf("parameter %q is unknown; ignored", name)
+	line := fmt.Sprintf("parameter %q is unknown and was ignored", name)
 	if len(unknown) > 1 {
-		line += fmt.Sprintf(" (%d such parameters)", len(unknown))
+		line += fmt.Sprintf(" (%d unknown parameters in total)", len(unknown))
 	}
 	if suggestion := nearest.Word(name, knownParameters); suggestion != "" {
 		line += "; did you mean " + suggestion + "?"

@@ -9,16 +9,18 @@ import (
 	"choir.example/internal/predict/predictor"
 )
 
-// The parameter answer of a reply says which model has answered. That of a request can ask for the
-// shared one. It is a text, because clients read a reply's parameters as texts.
+// The "answer" parameter of a reply states whether the federated ("shared") or the personal model
+// made the prediction. In a request, it can select the federated model. It is a string because
+// clients read all reply parameters as strings.
 const (
 	answerParameter = "answer"
 	sharedAnswer    = "shared"
 	personalAnswer  = "personal"
 )
 
-// personalAdjuster returns what makes the answer to a request personal, or nil. rows is nil if the
-// request has features, which a personal model cannot read.
+// personalAdjuster returns the function that applies the personal model to a request's outputs, or
+// nil if the federated model is to be used. rows is nil if the request has the "features" tensor,
+// which a personal model cannot use.
 func (s *Server) personalAdjuster(
 	reply *inferReply, req *inferRequest, rows []schemas.Row,
 ) (func(outputs []float32), error) {
@@ -27,7 +29,8 @@ func (s *Server) personalAdjuster(
 	case sharedAnswer:
 		return nil, nil
 	default:
-		return nil, fmt.Errorf("parameter answer is %.40q, want shared or personal", fmt.Sprint(asked))
+		return nil, fmt.Errorf("parameter answer is %.40q; expected shared or personal",
+			fmt.Sprint(asked))
 	}
 	if s.deps.Personal == nil || rows == nil {
 		return nil, nil
@@ -51,8 +54,8 @@ func (a *inferReply) source() string {
 	return sharedAnswer
 }
 
-// hasOtherReasons reports whether the reply has the shared model's reasons beside a personal
-// answer.
+// hasOtherReasons reports whether the reply combines a prediction from the personal model with
+// reasons from the federated model.
 func (a *inferReply) hasOtherReasons() bool {
 	return a.personal &&
 		slices.ContainsFunc(a.outputs, func(o output) bool { return o.Name == predictor.Reasons })

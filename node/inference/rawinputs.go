@@ -14,22 +14,25 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A table with Grow takes values that no schema knows yet, and that no row can hold. A prediction
-// keeps them as they were sent. Only its feedback, which needs the token, grows the table.
+// A table with Grow accepts values that are not yet in any schema, and that therefore cannot be
+// encoded in a row. A cached prediction keeps such values in their original form. The table's
+// schema grows only when feedback arrives, which requires the bearer token.
 
-// rawInput is an input that a row does not have as it was sent.
+// rawInput is the original value of an input that was replaced when its row was encoded.
 type rawInput struct {
 	Row    int    `json:"r"`
 	Column string `json:"c"`
-	Value  any    `json:"v"` // as JSON has it
+	Value  any    `json:"v"` // decoded JSON value
 }
 
-// maxRawInputBytes is the number of bytes up to which a text is kept. No table lists a longer word.
+// maxRawInputBytes is the maximum length of a text that is kept. No vocabulary contains longer
+// entries.
 const maxRawInputBytes = 256
 
-// replacedValues returns the inputs that rows of a schema have lost: unknown words and ids, and
-// numbers beyond a range. columns are the values of the inputs. warnings says that reading them has
-// warned, as it does of all but an open category.
+// replacedValues returns the input values that were lost when rows were encoded with a schema:
+// unknown categories and ids, and out-of-range numbers. columns holds the original values. warnings
+// is true if encoding produced warnings, which it does for every replaced value except in an open
+// category column.
 func replacedValues(
 	s *schemas.Schema, in inputs, columns []schemas.Values, rows []schemas.Row, warnings bool,
 ) (sent []rawInput) {
@@ -55,7 +58,8 @@ func replacedValues(
 	return sent
 }
 
-// mayBeReplaced reports whether a column's first value in a row may stand for another one.
+// mayBeReplaced reports whether x, the first encoded value of a column in a row, may be a
+// replacement for the original input.
 func mayBeReplaced(c *schemas.Column, x float64) bool {
 	switch c.Kind {
 	case schemas.Numeric:
@@ -66,7 +70,8 @@ func mayBeReplaced(c *schemas.Column, x float64) bool {
 	return c.Kind == schemas.Sequence
 }
 
-// valueAt returns value n of an input; nil if it is missing, or no table could take it.
+// valueAt returns the input's value in row n. It returns nil if the value is missing or if no table
+// could store it.
 func valueAt(v *schemas.Values, n int, list bool) (value any) {
 	switch {
 	case v.Mixed != nil:
@@ -87,24 +92,24 @@ func valueAt(v *schemas.Values, n int, list bool) (value any) {
 	return text
 }
 
-// packRawInputs returns values as numbers, in which remembered predictions keep them beside their
-// rows.
+// packRawInputs encodes raw inputs as float64 values, so that the prediction cache can store them
+// next to the rows.
 func packRawInputs(sent []rawInput) (packed schemas.Row) {
 	if sent == nil {
 		return nil
 	}
 	b, err := json.Marshal(sent)
-	if err != nil { // no request has such a value
+	if err != nil { // cannot happen for values decoded from a request
 		return nil
 	}
-	b = append(b, "       "...) // fills the last number
+	b = append(b, "       "...) // pad the last float64 to 8 bytes
 	for ; len(b) >= 8; b = b[8:] {
 		packed = append(packed, math.Float64frombits(binary.LittleEndian.Uint64(b)))
 	}
 	return packed
 }
 
-// unpackRawInputs reads what packRawInputs wrote.
+// unpackRawInputs decodes the result of packRawInputs.
 func unpackRawInputs(packed schemas.Row) (sent []rawInput, err error) {
 	if len(packed) == 0 {
 		return nil, nil
@@ -118,8 +123,8 @@ func unpackRawInputs(packed schemas.Row) (sent []rawInput, err error) {
 	return sent, d.Decode(&sent)
 }
 
-// inputRestorer gives the rows of a prediction, converted to a growing table's schema, the values
-// that they have lost on the way.
+// inputRestorer restores the original values that were lost when a prediction's rows were encoded
+// and then converted to the schema of a table with Grow.
 type inputRestorer struct {
 	growth *growth.Growth
 	p      *prediction
@@ -129,7 +134,7 @@ type inputRestorer struct {
 func newInputRestorer(g *growth.Growth, p *prediction) (*inputRestorer, error) {
 	sent, err := unpackRawInputs(p.rawInputs)
 	if err != nil {
-		return nil, fmt.Errorf("read the remembered inputs: %w", err)
+		return nil, fmt.Errorf("read the cached inputs: %w", err)
 	}
 	a := &inputRestorer{growth: g, p: p, byRow: map[int][]rawInput{}}
 	for _, v := range sent {
@@ -138,7 +143,8 @@ func newInputRestorer(g *growth.Growth, p *prediction) (*inputRestorer, error) {
 	return a, nil
 }
 
-// restore edits row n. The table has no use for a column that it lacks.
+// restore writes the original values of row n into row. It skips columns that the table does not
+// have.
 func (a *inputRestorer) restore(n int, row schemas.Row) error {
 	own := a.growth.Schema()
 	if !own.Grow {
@@ -155,7 +161,8 @@ func (a *inputRestorer) restore(n int, row schemas.Row) error {
 	return nil
 }
 
-// onlyInRelease returns the values of row n that the release knows, and the table does not yet.
+// onlyInRelease returns the values of row n that are in the release's schema but not yet in the
+// table's.
 func (a *inputRestorer) onlyInRelease(n int, row schemas.Row) (lost []rawInput) {
 	release, own := a.p.model.Schema, a.growth.Schema()
 	end := 0
@@ -182,7 +189,7 @@ func (a *inputRestorer) onlyInRelease(n int, row schemas.Row) (lost []rawInput) 
 	return lost
 }
 
-// idsIn returns a sequence as JSON has it.
+// idsIn converts an encoded sequence to a JSON array of ids, without padding.
 func idsIn(values []float64) any {
 	var ids []any
 	for _, id := range values {
@@ -196,7 +203,8 @@ func idsIn(values []float64) any {
 	return ids
 }
 
-// withLabel is Schema.WithLabel for a table that may take a new class, or a wider range.
+// withLabel is like Schema.WithLabel, but lets a table with Grow add a new class or widen the
+// label's range.
 func (a *inputRestorer) withLabel(row schemas.Row, v any) (schemas.Row, error) {
 	own := a.growth.Schema()
 	labelled, err := own.WithLabel(row, v)
@@ -208,7 +216,7 @@ func (a *inputRestorer) withLabel(row schemas.Row, v any) (schemas.Row, error) {
 		return nil, fmt.Errorf("label %s: %w", own.Label, err)
 	}
 	if err := own.Check(labelled); err != nil {
-		return nil, fmt.Errorf("the row cannot be an example: %w", err)
+		return nil, fmt.Errorf("the row is not a valid training example: %w", err)
 	}
 	return labelled, nil
 }

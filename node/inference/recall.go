@@ -8,8 +8,9 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Recall stops serving the release that a verified order recalls, and reports whether it was in
-// use. Until a model has another release, its requests fail with the reason.
+// Recall stops serving the release named in a verified recall order, and reports whether that
+// release was being served. Until the model has another release, requests for it fail with an error
+// that mentions the recall.
 func (s *Server) Recall(o *audit.Order) (wasInUse bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -18,7 +19,7 @@ func (s *Server) Recall(o *audit.Order) (wasInUse bool) {
 	if m == nil {
 		return false
 	}
-	id, _ := hex.DecodeString(m.digest) // Swap has encoded it
+	id, _ := hex.DecodeString(m.digest) // cannot fail; Swap hex-encoded the digest
 	if !o.Recalls(o.Model, m.version, [32]byte(id)) {
 		return false
 	}
@@ -35,7 +36,7 @@ func (s *Server) Unskip(name string) {
 	delete(s.skipped, name)
 }
 
-// missingModelError says why the server has no release of a model.
+// missingModelError returns an error that explains why the server has no release of a model.
 func (s *Server) missingModelError(name string) error {
 	if version, ok := s.recalled.Load(name); ok {
 		return fmt.Errorf("there is no model %q: release %d was recalled, and this node has no other; "+

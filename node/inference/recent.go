@@ -10,79 +10,82 @@ import (
 	"choir.example/model"
 )
 
-// Feedback is possible for this many predicted rows, and for this long.
+// Limits on the size and age of the prediction cache. Feedback can refer to a prediction by its id
+// only while the prediction is cached.
 const (
 	maxRecentRows = 100_000
 	maxRecentAge  = 24 * time.Hour
-	// bytes for all predictions while some have images or kept texts, unless the server has a limit
+	// maxRecentImageBytes is the default memory limit of the cache while it contains images or
+	// stored texts.
 	maxRecentImageBytes = 128 << 20
-	maxRecentRawBytes   = 32 << 20 // bytes for the values that no schema knows
+	maxRecentRawBytes   = 32 << 20 // memory limit for raw inputs; see rawinputs.go
 )
 
-// prediction is one remembered request.
+// prediction holds the inputs of one cached prediction request.
 type prediction struct {
 	id     [16]byte
-	model  *model.Model  // the outline of its release
-	rows   []schemas.Row // nil if the request had a tensor "features", which has no columns
+	model  *model.Model  // its release's model without parameters (release.outline)
+	rows   []schemas.Row // nil if the request used the "features" tensor instead of columns
 	count  int           // number of rows
 	at     time.Time
-	resent bool // it was forgotten, and its rows came with feedback
-	// if resent: for each row, whether it came without a time
+	resent bool // it was not cached, so its rows came with the feedback
+	// undated is set only if resent is true. It records which rows had no time.
 	undated []bool
-	// the time of some row named no zone
+	// zoneless is true if the time in some row had no time zone.
 	zoneless bool
 
-	extended     *schemas.Schema // nil unless readExtended read the inputs again
+	extended     *schemas.Schema // nil unless readExtended parsed the inputs again
 	extendedRows []schemas.Row
 	rawInputs    schemas.Row // see packRawInputs
 }
 
-// recentPredictions remembers the latest predictions in memory; a restart forgets them. Its entries
-// contain no pointers, so that the garbage collector, which runs often while the server is busy,
-// need not scan them.
+// recentPredictions is an in-memory cache of the latest predictions, which is lost on restart. Its
+// entries contain no pointers, so the garbage collector, which runs often under load, does not need
+// to scan them.
 type recentPredictions struct {
-	maxBytes int64        // bytes; 0: no limit
-	erasing  sync.RWMutex // feedback holds it for reading, from find until its rows are stored
+	maxBytes int64        // memory limit; 0 means no limit
+	erasing  sync.RWMutex // read-locked by feedback from the call to find until its rows are stored
 
 	mu            sync.Mutex // guards the fields below
 	byID          map[[16]byte]uint64
-	ring          []predictionEntry // prediction n is at n modulo its length
-	first         uint64            // number of the oldest
-	next          uint64            // number of the next one to come
+	ring          []predictionEntry // prediction n is at index n % len(ring)
+	first         uint64            // sequence number of the oldest prediction
+	next          uint64            // sequence number of the next prediction
 	rows          int
-	rawValues     int64      // values that the predictions have beside their rows
-	models        []modelRef // an unused element has no model
-	blocks        []*block   // values of rows, oldest first
+	rawValues     int64      // total number of values that hold raw inputs
+	models        []modelRef // unused elements have a nil model
+	blocks        []*block   // storage for row values, oldest first
 	capacity      int64      // capacity of all blocks, in values
 	droppedBlocks uint32     // number of blocks dropped so far
 	spare         *block     // the last dropped block, for reuse; may be nil
 }
 
-// modelRef is a model and its number of remembered predictions.
+// modelRef holds a model and the number of cached predictions that refer to it.
 type modelRef struct {
 	model    *model.Model
-	extended *schemas.Schema // if set, a prediction's wider rows follow its rows
+	extended *schemas.Schema // if set, each prediction's extended rows are stored after its rows
 	refs     int
 }
 
-// predictionEntry is the entry of a prediction.
+// predictionEntry is the pointer-free form in which a prediction is cached.
 type predictionEntry struct {
 	id    [16]byte
-	at    int64  // Unix, in nanoseconds
+	at    int64  // Unix time in nanoseconds
 	model uint32 // index in models
 	count int32  // number of rows
-	// position of its values, row after row; block counts from the first block ever made
+	// block and offset locate the prediction's values, which are in row-major order. Block numbers
+	// include blocks that have already been dropped.
 	block     uint32
 	offset    uint32
-	width     int32 // values in a row; 0 if the inputs are unknown
-	rawValues int32 // further values behind its rows
+	width     int32 // values per row; 0 if the inputs were not cached
+	rawValues int32 // number of raw input values stored after the rows
 
-	zoneless bool   // as in prediction
-	erased   bool   // its inputs are overwritten
-	orphans  uint16 // rows without an owner that went with an erased owner's; see search
+	zoneless bool   // see prediction.zoneless
+	erased   bool   // true if the inputs have been overwritten
+	orphans  uint16 // ownerless rows that were erased along with an owner's rows; see search
 }
 
-// block is memory for values. It is dropped when its last prediction is forgotten.
+// block is a chunk of storage for row values. It is dropped when its last prediction is evicted.
 type block struct {
 	values []float64
 	refs   int
@@ -94,7 +97,8 @@ func newRecentPredictions() *recentPredictions {
 	return &recentPredictions{byID: map[[16]byte]uint64{}, ring: make([]predictionEntry, 64)}
 }
 
-// add adds a prediction and forgets old ones. It keeps nothing of p but model and schema.
+// add caches a prediction and evicts old ones. It copies p's data, and retains only the pointers to
+// its model and extended schema.
 func (m *recentPredictions) add(p *prediction) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -119,7 +123,7 @@ func (m *recentPredictions) add(p *prediction) {
 	m.evict(p.at)
 }
 
-// retainModel returns the index of a model in models, and counts one more prediction.
+// retainModel returns the index of p's model in m.models and increments its reference count.
 func (m *recentPredictions) retainModel(p *prediction) uint32 {
 	free := len(m.models)
 	for i, k := range m.models {
@@ -138,7 +142,8 @@ func (m *recentPredictions) retainModel(p *prediction) uint32 {
 	return uint32(free)
 }
 
-// storeRows copies rows to the newest block or to a new one.
+// storeRows copies rows into the newest block, or into a new block if they do not fit, and returns
+// their location.
 func (m *recentPredictions) storeRows(rows []schemas.Row) (number, offset uint32) {
 	need := 0
 	for _, row := range rows {
@@ -159,7 +164,7 @@ func (m *recentPredictions) storeRows(rows []schemas.Row) (number, offset uint32
 	return m.droppedBlocks + uint32(last), offset
 }
 
-// newBlock returns a block with room for need values.
+// newBlock returns an empty block with a capacity of at least need values.
 func (m *recentPredictions) newBlock(need int) *block {
 	b := m.spare
 	if b == nil || cap(b.values) < need {
@@ -170,7 +175,7 @@ func (m *recentPredictions) newBlock(need int) *block {
 	return b
 }
 
-// grow doubles the ring.
+// grow doubles the size of the ring buffer.
 func (m *recentPredictions) grow() {
 	ring := make([]predictionEntry, 2*len(m.ring))
 	for n := m.first; n < m.next; n++ {
@@ -179,7 +184,8 @@ func (m *recentPredictions) grow() {
 	m.ring = ring
 }
 
-// evict drops the oldest predictions. The caller holds m.mu.
+// evict drops the oldest predictions until the cache is within its limits. The caller must hold
+// m.mu.
 func (m *recentPredictions) evict(now time.Time) {
 	for m.first < m.next {
 		r := &m.ring[m.first%uint64(len(m.ring))]
@@ -191,9 +197,10 @@ func (m *recentPredictions) evict(now time.Time) {
 	}
 }
 
-// withinLimit reports whether the predictions are within their room. The newest always is.
+// withinLimit reports whether the cache is within its memory limits. A single prediction is always
+// allowed.
 func (m *recentPredictions) withinLimit() bool {
-	const entry = 160 // bytes in ring and order, which both grow by doubling
+	const entry = 160 // bytes per prediction in ring and byID, which both grow by doubling
 	n, room := int64(m.next-m.first), m.maxBytes
 	if room == 0 && slices.ContainsFunc(m.models, modelRef.hasWideRows) {
 		room = maxRecentImageBytes
@@ -202,7 +209,7 @@ func (m *recentPredictions) withinLimit() bool {
 		(room == 0 || n*entry+8*(m.capacity-blockValues) <= room)
 }
 
-// hasWideRows reports whether the rows have an image, or room for a kept text.
+// hasWideRows reports whether the model's rows contain an image or a stored text.
 func (k modelRef) hasWideRows() bool {
 	if k.model == nil || k.model.Schema == nil {
 		return false
@@ -215,7 +222,7 @@ func (k modelRef) hasWideRows() bool {
 	return name != "" && hasColumn(k.model.Schema, name)
 }
 
-// drop forgets one prediction.
+// drop removes one prediction from the cache.
 func (m *recentPredictions) drop(r *predictionEntry) {
 	delete(m.byID, r.id)
 	m.rows, m.rawValues = m.rows-int(r.count), m.rawValues-int64(r.rawValues)
@@ -228,13 +235,14 @@ func (m *recentPredictions) drop(r *predictionEntry) {
 		return
 	}
 	m.blocks[r.block-m.droppedBlocks].refs--
-	for len(m.blocks) > 1 && m.blocks[0].refs == 0 { // the last block is still in use
+	// keep the last block, which is still being filled
+	for len(m.blocks) > 1 && m.blocks[0].refs == 0 {
 		m.capacity -= int64(cap(m.blocks[0].values))
 		m.spare, m.blocks, m.droppedBlocks = m.blocks[0], m.blocks[1:], m.droppedBlocks+1
 	}
 }
 
-// find returns a prediction, nil if it is not remembered.
+// find returns the prediction with the given id, or nil if it is not cached.
 func (m *recentPredictions) find(id [16]byte, now time.Time) *prediction {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -249,7 +257,7 @@ func (m *recentPredictions) find(id [16]byte, now time.Time) *prediction {
 	if r.width == 0 {
 		return p
 	}
-	values := schemas.Row(slices.Clone(m.values(&r))) // the block may be reused
+	values := schemas.Row(slices.Clone(m.values(&r))) // copy, because the block may be reused
 	p.rawInputs = slices.Clone(m.rawInputsOf(&r))
 	own := p.count * int(r.width)
 	p.rows = slices.Collect(slices.Chunk(values[:own], int(r.width)))
@@ -259,7 +267,7 @@ func (m *recentPredictions) find(id [16]byte, now time.Time) *prediction {
 	return p
 }
 
-// values returns the rows of a prediction with known inputs. The caller holds m.mu.
+// values returns the row values of a prediction whose inputs are cached. The caller must hold m.mu.
 func (m *recentPredictions) values(r *predictionEntry) []float64 {
 	n := int(r.count) * int(r.width)
 	if extended := m.models[r.model].extended; extended != nil {
@@ -268,7 +276,8 @@ func (m *recentPredictions) values(r *predictionEntry) []float64 {
 	return m.blocks[r.block-m.droppedBlocks].values[r.offset:][:n]
 }
 
-// rawInputsOf returns the values that follow those rows. The caller holds m.mu.
+// rawInputsOf returns the packed raw inputs that are stored after a prediction's rows. The caller
+// must hold m.mu.
 func (m *recentPredictions) rawInputsOf(r *predictionEntry) []float64 {
 	return m.blocks[r.block-m.droppedBlocks].values[int(r.offset)+len(m.values(r)):][:r.rawValues]
 }

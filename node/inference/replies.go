@@ -8,11 +8,12 @@ import (
 	"choir.example/model/task"
 )
 
-// Replies are the owner's texts for the labels that models name. The text of the empty label is for
-// answers that name none.
+// Replies maps predicted labels to reply texts that the node owner has configured. The entry for
+// the empty label is used when the model predicts no label.
 type Replies map[string]string
 
-// warnUnusedReplies logs texts for labels that no served model names, such as misspelt ones.
+// warnUnusedReplies logs a warning for each reply whose label no served model has, for example
+// because of a typo.
 func (s *Server) warnUnusedReplies() {
 	var known []string
 	for _, m := range s.models() {
@@ -22,12 +23,12 @@ func (s *Server) warnUnusedReplies() {
 	}
 	for label := range s.deps.Replies {
 		if label != "" && len(known) > 0 && !slices.Contains(known, label) {
-			s.deps.Log.Warn("replies has a text for a label that no served model names", "label", label)
+			s.deps.Log.Warn("replies has an entry for a label that no served model predicts", "label", label)
 		}
 	}
 }
 
-// add adds the output "reply" to an answer that names labels.
+// add appends a "reply" output to a prediction that contains labels.
 func (r Replies) add(answer []task.Tensor) []task.Tensor {
 	if len(r) == 0 {
 		return answer

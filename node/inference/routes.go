@@ -16,20 +16,18 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// openAPI describes every route below.
-//
-// openAPI describes all routes.
+// openAPI is the OpenAPI description of all routes.
 //
 //go:embed openapi.json
 var openAPI []byte
 
-// route is a path of the server, in the syntax of http.ServeMux.
+// route is one endpoint of the server. The path uses the pattern syntax of http.ServeMux.
 type route struct {
 	method, path string
 	handler      http.HandlerFunc
 }
 
-// routes returns all paths of the prediction server.
+// routes returns all endpoints of the prediction server.
 func (s *Server) routes() []route {
 	all := []route{
 		{"GET", "/v2/health/live",
@@ -58,7 +56,7 @@ func (s *Server) routes() []route {
 	return all
 }
 
-// handler serves the routes to callers with access.
+// handler returns an HTTP handler that checks access and then dispatches to the routes.
 func (s *Server) handler() http.Handler {
 	mux := http.NewServeMux()
 	for _, r := range s.routes() {
@@ -72,8 +70,8 @@ func (s *Server) handler() http.Handler {
 	})
 }
 
-// notFound replies to requests that match no pattern of mux: the path is unknown, or needs another
-// method.
+// notFound handles requests that match no pattern of mux, either because the path is unknown or
+// because it requires a different method.
 func notFound(mux *http.ServeMux) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		for _, method := range []string{http.MethodGet, http.MethodPost} {
@@ -82,7 +80,7 @@ func notFound(mux *http.ServeMux) http.HandlerFunc {
 			if _, pattern := mux.Handler(other); pattern != "/" {
 				w.Header().Set("Allow", method)
 				ReplyError(w, http.StatusMethodNotAllowed,
-					fmt.Errorf("method %s is not allowed: %s takes %s", r.Method, r.URL.Path, method))
+					fmt.Errorf("method %s is not allowed: %s requires %s", r.Method, r.URL.Path, method))
 				return
 			}
 		}
@@ -90,7 +88,7 @@ func notFound(mux *http.ServeMux) http.HandlerFunc {
 	}
 }
 
-// extensions are the server's extensions of the protocol, in Triton's terms.
+// extensions lists the protocol extensions that the server supports, using Triton's names.
 var extensions = []string{"binary_tensor_data"}
 
 func serverMetadata(w http.ResponseWriter, _ *http.Request) {
@@ -98,7 +96,7 @@ func serverMetadata(w http.ResponseWriter, _ *http.Request) {
 		map[string]any{"name": "choir", "version": programVersion(), "extensions": extensions})
 }
 
-// programVersion is the version of this program.
+// programVersion returns the version of the main module, or "unknown".
 func programVersion() string {
 	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
 		return info.Main.Version
@@ -116,7 +114,7 @@ func (s *Server) ready(w http.ResponseWriter, _ *http.Request) {
 	Reply(w, http.StatusOK, map[string]bool{"ready": true})
 }
 
-// find returns the release of a model. version may be empty.
+// find returns the served release of a model. An empty version matches any version.
 func (s *Server) find(name, version string) (*release, error) {
 	m, ok := s.models()[name]
 	if !ok {
@@ -128,7 +126,7 @@ func (s *Server) find(name, version string) (*release, error) {
 	return m, m.checkVersion(version)
 }
 
-// withModel looks up the model in the path.
+// withModel wraps a handler and passes it the release of the model named in the URL path.
 func (s *Server) withModel(f func(http.ResponseWriter, *http.Request, *release)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		m, err := s.find(r.PathValue("name"), r.PathValue("version"))
@@ -159,11 +157,11 @@ type indexEntry struct {
 	Reason  string `json:"reason"`
 }
 
-// modelIsReady is the state of a served model, in Triton's terms.
+// modelIsReady is Triton's name for the state of a served model.
 const modelIsReady = "READY"
 
-// index handles POST /v2/repository/index. All models are ready, so it can ignore a request for
-// ready ones only.
+// index handles POST /v2/repository/index. It ignores the request's filter for ready models,
+// because all models are ready.
 func (s *Server) index(w http.ResponseWriter, _ *http.Request) {
 	out := []indexEntry{}
 	for _, m := range s.InUse() {
@@ -173,20 +171,21 @@ func (s *Server) index(w http.ResponseWriter, _ *http.Request) {
 	Reply(w, http.StatusOK, out)
 }
 
-// platform is the protocol's name for the kind of our models.
+// platform is the value of the protocol's platform field for choir models.
 const platform = "choir_mlp"
 
-// datatypes are the protocol's datatypes by kind of column. A sequence is a text of ids separated
-// by spaces.
+// datatypes maps each kind of column to a datatype of the protocol. A sequence is a string of ids
+// separated by spaces.
 var datatypes = map[schemas.Kind]string{
 	schemas.Numeric: "FP64", schemas.Category: "BYTES", schemas.Boolean: "BOOL",
 	schemas.ID: "INT64", schemas.Text: "BYTES", schemas.Sequence: "BYTES", schemas.Time: "FP64",
 	schemas.Key: "BYTES", schemas.Image: "BYTES",
 }
 
-// inputs returns the model's inputs, one for each column. Together they make a valid request. If
-// the model uses parts of a time, such as the hour, a time is a text like
-// 2026-03-04T20:15:00+01:00, because seconds have no time zone. Seconds are accepted, too.
+// inputs describes the model's inputs, one for each column. A request with all of them is valid. If
+// the model uses components of a time, such as the hour, the time input is declared as a string
+// like 2026-03-04T20:15:00+01:00, because Unix seconds have no time zone. Unix seconds are still
+// accepted.
 func (m *release) inputs() (inputs []Tensor) {
 	columns := m.model.Schema.Columns
 	parts := slices.ContainsFunc(columns, func(c schemas.Column) bool { return c.Part != "" })
@@ -195,7 +194,7 @@ func (m *release) inputs() (inputs []Tensor) {
 			continue
 		}
 		in := Tensor{Name: c.Name, Datatype: datatypes[c.Kind], Shape: []int{-1}}
-		if parts && c.Kind == schemas.Time || c.Hashed || len(c.Categories) > 0 { // ids may be texts
+		if parts && c.Kind == schemas.Time || c.Hashed || len(c.Categories) > 0 { // ids may be strings
 			in.Datatype = "BYTES"
 		}
 		inputs = append(inputs, in)
@@ -203,11 +202,16 @@ func (m *release) inputs() (inputs []Tensor) {
 	return inputs
 }
 
-// properties returns what the protocol has no field for: the required inputs as a JSON array, and
-// the labels that probabilities belong to, and the shape of the tensor that can replace all inputs.
-// "identity" lists further inputs that a request may have: the table's keys and owners. "image"
-// names the input that takes PNG or JPEG files, which are resized to "image_shape".
-// "ignored" lists inputs that have no effect, and "time" names the one that also takes dates.
+// properties returns the model metadata for which the protocol has no field. Lists are JSON arrays.
+// Besides "digest" and "variant", the keys are:
+//
+//   - "required": the required inputs
+//   - "labels": the class names, in the order of the probabilities
+//   - "identity": the table's key and owner columns, which a request may add
+//   - "ignored": the inputs that have no effect
+//   - "time": the input that also accepts dates
+//   - "image": the input that accepts PNG or JPEG files, which are resized to "image_shape"
+//   - "features": the datatype and shape of the tensor that can replace all inputs
 func (s *Server) properties(m *release) map[string]string {
 	required := []string{}
 	for _, c := range m.model.Schema.Columns {
@@ -242,7 +246,7 @@ func (s *Server) properties(m *release) map[string]string {
 	return p
 }
 
-// outputMetadata returns the model's outputs without data.
+// outputMetadata returns the names, datatypes and shapes of the model's outputs.
 func (m *release) outputMetadata() (outputs []Tensor) {
 	for _, t := range m.outputSpecs {
 		outputs = append(outputs, Tensor{Name: t.Name, Datatype: t.Datatype(), Shape: shape(&t, -1)})
@@ -261,6 +265,7 @@ func (s *Server) metadata(w http.ResponseWriter, _ *http.Request, m *release) {
 	})
 }
 
+// Reply sends v as a JSON response with the given status code.
 func Reply(w http.ResponseWriter, code int, v any) {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -269,7 +274,7 @@ func Reply(w http.ResponseWriter, code int, v any) {
 	respond(w, code, b)
 }
 
-// Header values of all replies; net/http does not change them.
+// Header values that all replies share. Sharing is safe because net/http does not modify them.
 var (
 	jsonType   = []string{"application/json"}
 	binaryType = []string{"application/octet-stream"}
@@ -280,10 +285,11 @@ func respond(w http.ResponseWriter, code int, body []byte) {
 	h := w.Header()
 	h["Content-Type"], h["X-Content-Type-Options"] = jsonType, noSniff
 	w.WriteHeader(code)
-	_, _ = w.Write(body) // the caller may be gone
+	_, _ = w.Write(body) // the client may have disconnected
 }
 
-// respondBinary sends a body that starts with text bytes of JSON.
+// respondBinary sends a body that consists of JSON followed by binary data. text is the length of
+// the JSON part.
 func respondBinary(w http.ResponseWriter, body []byte, text int) {
 	h := w.Header()
 	h["Content-Type"], h["X-Content-Type-Options"] = binaryType, noSniff
@@ -291,6 +297,7 @@ func respondBinary(w http.ResponseWriter, body []byte, text int) {
 	_, _ = w.Write(body)
 }
 
+// ReplyError sends err as an ErrorReply with the given status code.
 func ReplyError(w http.ResponseWriter, code int, err error) {
 	Reply(w, code, NewErrorReply(err))
 }

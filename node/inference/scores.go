@@ -16,9 +16,9 @@ import (
 	"choir.example/internal/textencoder/vectors"
 )
 
-// The rows of a file are not what applications ask today. So they get no prediction id, and count
-// neither for drift nor for a canary, alerts or latency. One batch is answered at a time, and it
-// lets predictions go first, as training does.
+// This file implements batch prediction. The rows of a file are not live traffic, so they get no
+// prediction id and are excluded from drift, canary, alert and latency statistics. The server
+// scores one batch at a time and, as with training, gives priority to online predictions.
 
 // describeScoring handles GET /v2/models/NAME/scores.
 func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *release) {
@@ -39,7 +39,8 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 }
 
 // personalModel returns a release's personal model, if it has one, and an id for it. The id is a
-// hash of some answers, so it outlasts a restart, and changes when the model is trained again.
+// hash of the model's outputs for a few fixed rows, so it is stable across restarts and changes
+// when the model is retrained.
 func (s *Server) personalModel(m *release) (adjust func([]schemas.Row, []float32), id string) {
 	if s.deps.Personal == nil {
 		return nil, ""
@@ -53,11 +54,12 @@ func (s *Server) personalModel(m *release) (adjust func([]schemas.Row, []float32
 	}
 	outputs := make([]float32, len(rows)*m.model.Network.Outputs())
 	adjust(rows, outputs)
-	b, _ := binary.Append([]byte(m.digest), binary.LittleEndian, outputs) // floats have a fixed size
+	// cannot fail for fixed-size values
+	b, _ := binary.Append([]byte(m.digest), binary.LittleEndian, outputs)
 	return adjust, fmt.Sprintf("%x", sha256.Sum256(b))
 }
 
-var errModelChanged = errors.New("the node now answers with another release or personal model")
+var errModelChanged = errors.New("the node has switched to a different release or personal model")
 
 // score handles POST /v2/models/NAME/scores.
 func (s *Server) score(w http.ResponseWriter, r *http.Request, m *release) {
@@ -70,16 +72,17 @@ func (s *Server) score(w http.ResponseWriter, r *http.Request, m *release) {
 	default:
 		h := w.Header()
 		h["Content-Type"], h["X-Content-Type-Options"] = binaryType, noSniff
-		_, _ = w.Write(answers.Encode()) // the caller may be gone
+		_, _ = w.Write(answers.Encode()) // the client may have disconnected
 	}
 }
 
-// scoreExclusive waits for its turn before the body takes memory that predictions may wait for.
+// scoreExclusive scores one batch at a time. It acquires the lock before reading the body, so that
+// a waiting batch does not hold memory that online predictions need.
 func (s *Server) scoreExclusive(
 	w http.ResponseWriter, r *http.Request, m *release,
 ) (answers scoring.Predictions, err error) {
 	s.scoring.Lock()
-	defer s.scoring.Unlock() // net/http goes on after a panic
+	defer s.scoring.Unlock() // deferred because net/http recovers from panics
 	err = s.readBody(w, r, func(body []byte) (err error) {
 		answers, err = s.scoreBatch(m, body)
 		return err

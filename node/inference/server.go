@@ -1,10 +1,10 @@
-// Package inference is a node's prediction server. It answers from released models by the Open
-// Inference Protocol, version 2, over HTTP and gRPC, and turns feedback on its predictions, and
-// rows that arrive as they happen, into training examples.
+// Package inference implements a node's prediction server. It serves released models over HTTP and
+// gRPC using the Open Inference Protocol, version 2. It also stores feedback on its predictions,
+// and rows that applications send in real time, as training examples.
 //
 //	s, err := inference.New(cfg, deps)
 //	stop := s.Start()
-//	s.Swap(model, version, id) // answers from this release from now on
+//	s.Swap(model, version, id) // start serving this release
 package inference
 
 import (
@@ -33,67 +33,68 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Server answers prediction requests by the Open Inference Protocol, version 2, over HTTP and, on
-// another port, over gRPC. It has one release for each model and replaces it atomically, so one
-// release answers a whole request.
+// Server serves predictions using the Open Inference Protocol, version 2, over HTTP and, on a
+// separate port, over gRPC. It serves one release of each model and replaces it atomically, so each
+// request is handled by a single release.
 type Server struct {
-	listener        net.Listener // nil without a port
+	listener        net.Listener // nil if no port is open
 	http            *http.Server
 	grpc            *grpcServer // nil if not configured
 	deps            Deps
 	remote          bool     // reachable from other machines
-	requireToken    bool     // on loopback, too
-	origins         []string // of allowed web pages
+	requireToken    bool     // require the token even on loopback
+	origins         []string // allowed web origins
 	token           token
 	recent          *recentPredictions
 	images          imageLimiter
 	bodies, batches memoryLimiter
 	stats           servingStats
-	scoring         sync.Mutex                          // held while a batch of a file is answered
-	current         atomic.Pointer[map[string]*release] // by model name; a map is never changed
-	inFlight        atomic.Int64                        // running predictions
-	recommenders    atomic.Int64                        // that share Deps.HistoryRows
+	scoring         sync.Mutex                          // held during batch prediction
+	current         atomic.Pointer[map[string]*release] // by model name; copied on write
+	inFlight        atomic.Int64                        // number of predictions in progress
+	recommenders    atomic.Int64                        // number of models that share Deps.HistoryRows
 
-	mu      sync.Mutex // guards skipped and changes of current
+	mu      sync.Mutex // guards skipped and writes to current
 	skipped map[string]uint64
 
-	recalled   sync.Map // by model name: the last recalled version
-	tableLocks sync.Map // *feeder by the name of its table
+	recalled   sync.Map // model name to last recalled version
+	tableLocks sync.Map // table name to *tableLock
 }
 
-// release is a released model that the server uses.
+// release holds a served model and its serving state.
 type release struct {
 	model *model.Model
-	// the model without its parameters, which remembered predictions must not keep in memory
+	// outline is the model without its parameters. Cached predictions refer to it, so that they do
+	// not keep the parameters of an old release in memory.
 	outline     *model.Model
 	version     uint64
 	digest      string
-	idPrefix    [audit.MarkSize]byte // begins the ids of its predictions
+	idPrefix    [audit.MarkSize]byte // prefix of the release's prediction ids
 	predictor   *predictor.Release
 	cost        batchCost
 	replies     Replies
 	encode      func(*schemas.Schema, []schemas.Row) (int, error) // Deps.Encode
 	histories   *histories
-	outputSpecs []task.Tensor      // its outputs, without data
-	alerts      prometheus.Counter // rows whose answer was an alert
-	unseen      *unseenCounter     // of its model
-	extended    extendedSchema     // for feedback
+	outputSpecs []task.Tensor      // output tensors without data
+	alerts      prometheus.Counter // rows that reached the alert threshold
+	unseen      *unseenCounter     // shared by the model's releases with the same schema
+	extended    extendedSchema     // used to store feedback
 
-	toStore, extendedToStore conversionCache // for feedback
+	toStore, extendedToStore conversionCache // used to store feedback
 
-	format atomic.Pointer[inputFormat] // of its table, at the last request
+	format atomic.Pointer[inputFormat] // the table's input format as of the last request
 }
 
-// ModelInUse is a release that answers predictions.
+// ModelInUse describes a release that the server is serving.
 type ModelInUse struct {
-	Name    string `json:"name"`    // of the model
-	Version uint64 `json:"version"` // of the release, from 1
+	Name    string `json:"name"`    // model name
+	Version uint64 `json:"version"` // release version, starting at 1
 	Variant string `json:"variant"` // float32, int8, pruned-int8, student or student-int8
 	Digest  string `json:"digest"`  // blob id of the model file, in hex
 }
 
-// New opens the ports. Start serves on them. Without Config.HTTP there are none, and only Handler
-// answers.
+// New creates a server and opens its ports. Call Start to begin serving. If Config.HTTP is empty,
+// no ports are opened and the server is reachable only through Handler.
 func New(cfg Config, deps Deps) (*Server, error) {
 	if err := cfg.checkKey(); err != nil {
 		return nil, err
@@ -104,7 +105,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	s.bodies, s.batches = newMemoryLimiters(deps.RequestBytes)
 	s.current.Store(&map[string]*release{})
 	if cfg.HTTP == "" {
-		s.token = "in-process" // no secret: only Handler reaches this server
+		s.token = "in-process" // not a secret, because only Handler can reach this server
 		return s, nil
 	}
 	loopback, err := IsLoopbackAddress(cfg.HTTP)
@@ -123,7 +124,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	if cfg.Certificate != "" {
 		pair, err := tls.LoadX509KeyPair(cfg.Certificate, cfg.Key)
 		if err != nil {
-			return nil, fmt.Errorf("certificate and key of the prediction server: %w", err)
+			return nil, fmt.Errorf("load the prediction server's certificate and key: %w", err)
 		}
 		s.http.TLSConfig = &tls.Config{Certificates: []tls.Certificate{pair},
 			MinVersion: tls.VersionTLS12}
@@ -142,7 +143,8 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	return s, nil
 }
 
-// Handler answers callers in this process, who need no token. Never serve it on a port.
+// Handler returns an HTTP handler for callers in this process. It requires no token, so never
+// expose it on a network port.
 func (s *Server) Handler() http.Handler {
 	routes := s.handler()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -153,7 +155,7 @@ func (s *Server) Handler() http.Handler {
 	})
 }
 
-// Address returns the address for HTTP, empty if there is none.
+// Address returns the address of the HTTP port, or "" if no port is open.
 func (s *Server) Address() string {
 	if s.listener == nil {
 		return ""
@@ -196,27 +198,27 @@ func (s *Server) Start() (stop func()) {
 	}
 }
 
-// StartHTTP serves in the background until the returned function is called, which gives running
-// requests two seconds to end.
+// StartHTTP runs serve in the background until stop is called. stop gives requests in progress two
+// seconds to finish.
 func StartHTTP(log *slog.Logger, what string, h *http.Server, serve func() error) (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		if err := serve(); !errors.Is(err, http.ErrServerClosed) {
-			log.Error(what+" ended", "error", err)
+			log.Error(what+" stopped", "error", err)
 		}
 	}()
 	return func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
 		if h.Shutdown(ctx) != nil {
-			_ = h.Close() // cuts requests that did not end
+			_ = h.Close() // abort requests that have not finished
 		}
 		<-done
 	}
 }
 
-// CloseListener closes a port unless it is closed already.
+// CloseListener closes a listener. It returns nil if the listener is already closed.
 func CloseListener(l net.Listener) error {
 	if err := l.Close(); !errors.Is(err, net.ErrClosed) {
 		return err
@@ -224,14 +226,14 @@ func CloseListener(l net.Listener) error {
 	return nil
 }
 
-// After each trainingSlice, training yields the processor and waits for running predictions. It
-// waits at most trainingWaits, so that it makes progress under any load.
+// After each trainingSlice, training yields the processor and waits for predictions in progress.
+// The wait is limited to trainingWaits, so that training makes progress under any load.
 const (
 	trainingSlice = 500 * time.Microsecond
 	trainingWaits = 4 * time.Millisecond
 )
 
-// Pauser returns a function that training calls before each step, to let predictions go first.
+// Pauser returns a function that training calls before each step to give priority to predictions.
 func (s *Server) Pauser() func() {
 	last := time.Now()
 	return func() {
@@ -246,10 +248,10 @@ func (s *Server) Pauser() func() {
 	}
 }
 
-// models returns the releases in use by model name. Callers must not change the map.
+// models returns the served releases by model name. Callers must not modify the map.
 func (s *Server) models() map[string]*release { return *s.current.Load() }
 
-// Version returns the version in use of a model; ok is false if there is none.
+// Version returns the served version of a model. ok is false if the model is not being served.
 func (s *Server) Version(name string) (version uint64, ok bool) {
 	m, ok := s.models()[name]
 	if !ok {
@@ -258,8 +260,8 @@ func (s *Server) Version(name string) (version uint64, ok bool) {
 	return m.version, true
 }
 
-// Model returns the model in use by its name, and the release's version. It is nil if there is
-// none.
+// Model returns the served model with the given name, and its release version. It returns nil if
+// there is no such model.
 func (s *Server) Model(name string) (m *model.Model, version uint64) {
 	r, ok := s.models()[name]
 	if !ok {
@@ -268,8 +270,8 @@ func (s *Server) Model(name string) (m *model.Model, version uint64) {
 	return r.model, r.version
 }
 
-// Predictor returns a predictor for a model. It is the server's own while the model is in use,
-// which saves a copy of the weights.
+// Predictor returns a predictor for m. If m is being served, it returns the server's own predictor,
+// which avoids a second copy of the weights.
 func (s *Server) Predictor(m *model.Model) task.Predictor {
 	if r := s.models()[m.Name]; r != nil && r.model == m {
 		return r.predictor.Predictor()
@@ -277,7 +279,7 @@ func (s *Server) Predictor(m *model.Model) task.Predictor {
 	return m.Predictor()
 }
 
-// InUse returns the releases in use, sorted by name.
+// InUse returns the served releases, sorted by name.
 func (s *Server) InUse() []ModelInUse {
 	out := []ModelInUse{}
 	models := s.models()
@@ -288,7 +290,7 @@ func (s *Server) InUse() []ModelInUse {
 	return out
 }
 
-// SelfTest checks that a release answers synthetic rows with numbers.
+// SelfTest checks that a release's predictions for synthetic rows are finite.
 func (s *Server) SelfTest(m *model.Model) error {
 	r, err := predictor.New(m)
 	if err != nil {
@@ -297,15 +299,17 @@ func (s *Server) SelfTest(m *model.Model) error {
 	return r.SelfTest()
 }
 
-// Swap makes a release the one in use for its model. The release must have passed SelfTest.
+// Swap starts serving a release, replacing the model's current one. The release must have passed
+// SelfTest.
 func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	release := &release{model: m, version: version, digest: hex.EncodeToString(id[:]),
 		replies: s.deps.Replies, encode: s.deps.Encode, idPrefix: audit.Mark(m.Name, version)}
 	release.outline = &model.Model{Name: m.Name, Variant: m.Variant, Schema: m.Schema}
 	release.cost = costOf(m)
-	release.predictor, _ = predictor.New(m) // SelfTest returns its error
+	release.predictor, _ = predictor.New(m) // SelfTest has already checked this error
 	release.outputSpecs = s.deps.Replies.add(release.predictor.Outputs())
-	// last, because rows that arrive before the release is in use make it read all again
+	// Load the histories last, because rows that arrive before the release is served force a full
+	// reload.
 	release.histories = s.newHistories(m)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -315,22 +319,22 @@ func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 		release.unseen = before.unseen
 	}
 	next[m.Name] = release
-	// start at 0, so that the first prediction is a change
+	// Create the counter at 0, so that the first prediction shows up as an increase.
 	s.deps.Metrics.predictions.WithLabelValues(m.Name)
 	release.alerts = s.deps.Metrics.alerts.WithLabelValues(m.Name)
 	s.current.Store(&next)
 	s.warnUnusedReplies()
 }
 
-// Skip remembers that a version of a model is unusable, so that Versions includes it and nobody
-// fetches it again.
+// Skip marks a version of a model as unusable. Versions then includes it, so it is not downloaded
+// again.
 func (s *Server) Skip(name string, version uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.skipped[name] = max(s.skipped[name], version)
 }
 
-// Versions returns the newest version of each model that is in use or skipped.
+// Versions returns, for each model, the newest version that is being served or has been skipped.
 func (s *Server) Versions() map[string]uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

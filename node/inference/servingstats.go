@@ -11,41 +11,42 @@ import (
 	"choir.example/model"
 )
 
-// Serving says how the release in use of a model does. The numbers are sums since the node heard
-// that some nodes got a newer release first, a canary. They are all that leaves the node about its
-// predictions.
+// Serving holds the statistics of a model's served release during a canary rollout. The values are
+// totals since the node learnt of the canary. The node reports these totals to the coordinators,
+// but never individual predictions.
 type Serving struct {
 	Model    string  `json:"model"`
-	Canary   uint64  `json:"canary"`   // version that some nodes got first
-	Version  uint64  `json:"version"`  // in use here
-	Requests int64   `json:"requests"` // for predictions, with the failed ones
-	Failed   int64   `json:"failed"`   // answered with an error
-	Latency  []int64 `json:"latency"`  // number of answers by latency.Bucket
-	// predictions whose outcome came as feedback, correct ones, and the sum of their cross entropies
-	// in units of 2^-20 nat
+	Canary   uint64  `json:"canary"`   // version of the canary release
+	Version  uint64  `json:"version"`  // version that this node serves
+	Requests int64   `json:"requests"` // prediction requests, including failed ones
+	Failed   int64   `json:"failed"`   // requests that returned an error
+	Latency  []int64 `json:"latency"`  // histogram of successful requests, indexed by latency.Bucket
+	// Examples is the number of predictions that have received feedback, and Correct is how many of
+	// them were correct. Loss is their total cross entropy in units of 2^-20 nats.
 	Examples int64 `json:"examples"`
 	Correct  int64 `json:"correct"`
 	Loss     int64 `json:"loss"`
 }
 
-// minFeedbackBatch is the smallest number of outcomes that are added to Serving at a time. So
-// nobody learns from two reports whether one prediction was right.
+// minFeedbackBatch is the minimum number of outcomes that are added to Serving at once. This
+// prevents anyone from comparing two reports to learn whether a single prediction was correct.
 const minFeedbackBatch = 10
 
-// servingStats counts how the releases of some models do.
+// servingStats collects Serving statistics for the models that have a canary.
 type servingStats struct {
 	mu      sync.Mutex // guards byModel
 	byModel map[string]*servingCounter
 }
 
-// servingCounter is a Serving with the outcomes that are not added to it yet.
+// servingCounter holds a Serving and the outcomes that have not been added to it yet.
 type servingCounter struct {
 	Serving
 	recent model.Evaluation
 }
 
-// Measure counts how the releases of these models do from now on, and forgets all others. canaries
-// has the version that some nodes got first, by model. A new one starts the sums anew.
+// Measure starts collecting statistics for the models in canaries, which maps model names to canary
+// versions. It discards the statistics of all other models. A new canary version resets a model's
+// statistics.
 func (s *Server) Measure(canaries map[string]uint64) {
 	v := &s.stats
 	v.mu.Lock()
@@ -68,7 +69,7 @@ func newServingCounter(r *release, canary uint64) *servingCounter {
 		Latency: make([]int64, latency.NumBuckets)}}
 }
 
-// Servings returns what Measure has counted, sorted by model.
+// Servings returns the statistics that Measure has enabled, sorted by model name.
 func (s *Server) Servings() []Serving {
 	out, models := []Serving{}, s.models()
 	for _, name := range slices.Sorted(maps.Keys(models)) {
@@ -81,8 +82,8 @@ func (s *Server) Servings() []Serving {
 	return out
 }
 
-// count calls add with the sums of a release if they are wanted. A newer release of the model
-// starts them anew.
+// count calls add with a release's counter, if statistics are being collected for its model. A
+// newer release of the model resets the counter.
 func (v *servingStats) count(r *release, add func(*servingCounter)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -111,7 +112,8 @@ func (v *servingStats) recordFailure(r *release) {
 	})
 }
 
-// recordOutcomes predicts rows again whose outcome is known by now, and counts how right that was.
+// recordOutcomes evaluates the release on rows whose outcomes are now known, and adds the result to
+// its statistics.
 func (v *servingStats) recordOutcomes(r *release, rows []schemas.Row) {
 	wanted := false
 	v.count(r, func(*servingCounter) { wanted = true })
@@ -119,7 +121,7 @@ func (v *servingStats) recordOutcomes(r *release, rows []schemas.Row) {
 		return
 	}
 	rows, _, err := r.encoded(rows)
-	if err != nil { // the encoder is on its way, and these outcomes do not count
+	if err != nil { // the encoder is being downloaded; skip these outcomes
 		return
 	}
 	e := r.predictor.Evaluate(r.model.Statistics.Matrix(rows))

@@ -14,29 +14,32 @@ import (
 // maxRows is the maximum number of rows in a request.
 const maxRows = 4096
 
-// Tensor is an input or output of the protocol.
+// Tensor is an input or output tensor of the Open Inference Protocol.
 type Tensor struct {
-	Name string `json:"name"` // name of a column, or features
-	// FP32, FP64, INT64, BOOL, BYTES or another one of the protocol
+	Name string `json:"name"` // a column name, or "features"
+	// Datatype is one of the protocol's datatypes, such as FP32, FP64, INT64, BOOL or BYTES.
 	Datatype string `json:"datatype"`
 	Shape    []int  `json:"shape"` // [rows], [rows, 1], or [rows, features]
-	// row-major, flat or nested like the shape; null is a missing value
+	// Data holds the values in row-major order, either flat or nested to match Shape. null means a
+	// missing value.
 	Data []any `json:"data,omitempty"`
-	// an object; binary_data_size is the size of the tensor's data after the JSON
+	// Parameters is a JSON object. Its field binary_data_size is the size of the tensor's binary
+	// data, which follows the JSON.
 	Parameters any `json:"parameters,omitempty"`
 }
 
-// parameter returns a parameter of the protocol, nil if it is missing. Parameters that are not an
-// object count as empty, because some languages encode an empty object as [].
+// parameter returns the named parameter, or nil if it is missing. If parameters is not a JSON
+// object, it is treated as empty, because some languages encode an empty object as [].
 func parameter(parameters any, name string) any {
 	object, _ := parameters.(map[string]any)
 	return object[name]
 }
 
-// values returns a tensor's JSON data, row after row.
+// values returns a tensor's JSON data as a flat slice in row-major order.
 func (t *Tensor) values() ([]any, error) {
 	if parameter(t.Parameters, "shared_memory_region") != nil {
-		return nil, fmt.Errorf("input %s: shared memory is not supported; send the data", t.Name)
+		return nil, fmt.Errorf("input %s: shared memory is not supported; send the data in the request",
+			t.Name)
 	}
 	if len(t.Data) > 0 && len(t.Shape) > 1 {
 		if _, nested := t.Data[0].([]any); nested {
@@ -50,7 +53,7 @@ func (t *Tensor) values() ([]any, error) {
 	return t.Data, nil
 }
 
-var errNested = errors.New("its data are not nested like its shape")
+var errNested = errors.New("the nesting of the data does not match the shape")
 
 // flatten appends the values of nested data to flat.
 func flatten(flat, nested []any, shape []int) ([]any, error) {
@@ -76,27 +79,28 @@ func flatten(flat, nested []any, shape []int) ([]any, error) {
 	return flat, nil
 }
 
-// check compares a tensor's shape and number of values with n rows of width values.
+// check verifies that a tensor's shape and its number of values, count, match n rows of the given
+// width.
 func (t *Tensor) check(count, n, width int) error {
 	switch {
 	case count == 0:
-		return fmt.Errorf("input %s: data is empty, want 1 to %d rows", t.Name, maxRows)
+		return fmt.Errorf("input %s: data is empty; expected 1 to %d rows", t.Name, maxRows)
 	case n > maxRows:
-		return fmt.Errorf("input %s: %d rows, want 1 to %d rows", t.Name, n, maxRows)
+		return fmt.Errorf("input %s: got %d rows; expected 1 to %d", t.Name, n, maxRows)
 	case count != n*width && width > 1:
-		return fmt.Errorf("input %s: %d values, want %d for each row", t.Name, count, width)
+		return fmt.Errorf("input %s: got %d values; expected %d for each row", t.Name, count, width)
 	case count != n*width:
-		return fmt.Errorf("input %s: %d values, but the first input has %d rows", t.Name,
+		return fmt.Errorf("input %s: got %d values, but the first input has %d rows", t.Name,
 			count, n)
 	}
 	if !slices.Equal(t.Shape, []int{n, width}) && (width > 1 || !slices.Equal(t.Shape, []int{n})) {
-		return fmt.Errorf("input %s: shape %v, want [%d, %d]", t.Name, t.Shape, n, width)
+		return fmt.Errorf("input %s: shape is %v; expected [%d, %d]", t.Name, t.Shape, n, width)
 	}
 	return nil
 }
 
-// checkValues checks the values against the datatype; null is a missing value. The schema checks
-// later whether the column takes them.
+// checkValues checks that the values match the tensor's datatype. null is allowed and means a
+// missing value. The schema later checks whether the values are valid for the column.
 func (t *Tensor) checkValues(values []any) error {
 	want := valueKind(t.Datatype)
 	for i, v := range values {
@@ -111,21 +115,23 @@ func (t *Tensor) checkValues(values []any) error {
 		case bool:
 			is = "a boolean"
 		default:
-			is = "neither number, string nor boolean"
+			is = "not a number, string or boolean"
 		}
 		if want == "" {
-			return fmt.Errorf("input %s: datatype %q, want FP64, INT64 or another number, BYTES or BOOL",
+			return fmt.Errorf("input %s: datatype is %q; expected BYTES, BOOL or a numeric type such as "+
+				"FP64 or INT64",
 				t.Name, t.Datatype)
 		}
 		if is != want {
-			return fmt.Errorf("input %s: value %d is %s, datatype %s wants %s", t.Name, i+1, is, t.Datatype,
+			return fmt.Errorf("input %s: value %d is %s, but datatype %s requires %s",
+				t.Name, i+1, is, t.Datatype,
 				want)
 		}
 	}
 	return nil
 }
 
-// valueKind returns the JSON type of a datatype's values, empty for an unknown datatype.
+// valueKind returns the JSON type of a datatype's values, or "" if the datatype is unknown.
 func valueKind(datatype string) string {
 	switch datatype {
 	case "FP64", "FP32", "FP16", "INT64", "INT32", "INT16", "INT8", "UINT64", "UINT32", "UINT16",
@@ -139,11 +145,12 @@ func valueKind(datatype string) string {
 	return ""
 }
 
-// featuresInput is the name of the tensor that can replace all columns, unless a column has this
-// name.
+// featuresInput is the name of the tensor that holds encoded features in place of per-column
+// inputs. It is not available if the schema has a column with this name.
 const featuresInput = "features"
 
-// isFeatureMatrix reports whether the inputs are that tensor.
+// isFeatureMatrix reports whether the inputs start with the "features" tensor rather than with a
+// column.
 func isFeatureMatrix(m *model.Model, inputs []Tensor) bool {
 	return len(inputs) > 0 && inputs[0].Name == featuresInput && !hasColumn(m.Schema, featuresInput)
 }
@@ -152,25 +159,25 @@ func hasColumn(s *schemas.Schema, name string) bool {
 	return slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Name == name })
 }
 
-// maxFeature bounds the values of the input "features". All ids are below it.
+// maxFeature is the maximum absolute value in the "features" input. All ids are smaller.
 const maxFeature = 1 << 24
 
-// readFeatureMatrix reads the input "features". Its values are standardised or one-hot encoded; ids
-// are whole numbers. The result is in scratch memory.
+// readFeatureMatrix reads the "features" input, whose values are already standardised or one-hot
+// encoded, and whose ids are integers. The result is stored in space.
 func readFeatureMatrix(m *model.Model, in inputs, space *scratch) ([]float32, int, error) {
 	t, width := &in.tensors[0], m.Network.Inputs()
 	if len(in.tensors) > 1 {
-		return nil, 0, errors.New("input features: it cannot be combined with other inputs")
+		return nil, 0, errors.New("input features: cannot be combined with other inputs")
 	}
 	if t.Datatype != "FP32" {
-		return nil, 0, fmt.Errorf("input features: datatype %q, want FP32", t.Datatype)
+		return nil, 0, fmt.Errorf("input features: datatype is %q; expected FP32", t.Datatype)
 	}
 	var v schemas.Values
 	if err := in.values(0, &v); err != nil {
 		return nil, 0, err
 	}
 	n, shaped := v.Len()/width, *t
-	if slices.Equal(t.Shape, append([]int{n}, m.Schema.Input()...)) { // images
+	if slices.Equal(t.Shape, append([]int{n}, m.Schema.Input()...)) { // accept the shape of an image
 		shaped.Shape = []int{n, width}
 	}
 	if err := shaped.check(v.Len(), n, width); err != nil {
@@ -186,12 +193,13 @@ func readFeatureMatrix(m *model.Model, in inputs, space *scratch) ([]float32, in
 			f, ok = v.Mixed[i].(float64)
 		}
 		if !ok || !(f <= maxFeature && f >= -maxFeature) {
-			return nil, 0, fmt.Errorf("input features: value %d is not a number in ±%d", i+1, maxFeature)
+			return nil, 0, fmt.Errorf("input features: value %d is not a number within ±%d", i+1, maxFeature)
 		}
 		x[i] = float32(f)
 	}
 	if at, rows := m.Network.BadID(x); at >= 0 {
-		return nil, 0, fmt.Errorf("input features: row %d: value %d is %s, want an id, a whole number of 0 to %d",
+		return nil, 0, fmt.Errorf("input features: row %d: value %d is %s; expected an integer id "+
+			"from 0 to %d",
 			at/width+1, at%width+1, strconv.FormatFloat(float64(x[at]), 'f', -1, 32), rows-1)
 	}
 	return x, n, nil

@@ -11,9 +11,9 @@ import (
 	"choir.example/internal/textencoder/vectors"
 )
 
-// encoded returns rows as a release reads them: a copy with vectors in place of the texts, if its
-// schema has an encoder. The rows themselves keep their texts, for feedback. cut counts the texts
-// of which the encoder read only the beginning.
+// encoded returns rows in the form that the model reads. If the schema uses a text encoder, the
+// result is a copy in which texts are replaced by vectors; the original rows keep their texts for
+// feedback. cut is the number of texts that the encoder truncated.
 func (r *release) encoded(rows []schemas.Row) (_ []schemas.Row, cut int, err error) {
 	if !vectors.NeedsEncoder(r.model.Schema) {
 		return rows, 0, nil
@@ -34,14 +34,14 @@ func (r *release) putVectors(rows []schemas.Row) (cut int, err error) {
 	cut, err = r.encode(r.model.Schema, rows)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, newRequestError(failedEncoder,
-			fmt.Errorf("the encoder of model %s is damaged or missing, and "+
-				"the node fetches it again; ask again later", r.model.Name))
+			fmt.Errorf("the encoder of model %s is damaged or missing, and the node is downloading it "+
+				"again; retry later", r.model.Name))
 	}
 	return cut, newRequestError(failedOther, err)
 }
 
-// truncationWarning says that texts were longer than the encoder's length.
+// truncationWarning returns the warning for texts that exceed the encoder's maximum length.
 func truncationWarning(texts int) string {
-	return fmt.Sprintf("the encoder reads only the beginning of %s",
+	return fmt.Sprintf("the encoder truncated %s",
 		format.Count(texts, "long text"))
 }

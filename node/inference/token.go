@@ -17,16 +17,17 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// TokenFile is a file in the node's directory with the bearer token. Feedback and rows need the
-// token. Beyond loopback, or with Config.RequireToken, all requests but health probes do.
+// TokenFile is the name of the file in the node's directory that holds the bearer token. Sending
+// feedback or rows always requires the token. On a non-loopback address, or if Config.RequireToken
+// is set, all requests except health probes require it.
 const TokenFile = "http.token"
 
 var errToken = errors.New("the bearer token is missing or wrong: send \"Authorization: Bearer …\" with the contents of " + TokenFile + " from the node's directory")
 
-// token is the secret that callers send over TCP.
+// token is the bearer token that clients use to authenticate.
 type token string
 
-// openToken reads the token, and makes one at the first start or in place of a damaged one.
+// openToken reads the token. It generates a new one if the file is missing or damaged.
 func openToken(dir string, rand io.Reader) (token, error) {
 	path := filepath.Join(dir, TokenFile)
 	b, err := seal.ReadPrivate(path)
@@ -42,14 +43,16 @@ func openToken(dir string, rand io.Reader) (token, error) {
 		return newToken(path, rand)
 	}
 	if len(text) < 32 {
-		return "", fmt.Errorf("token %s: %d characters, want at least 32; remove the file to get a new token", path,
+		return "", fmt.Errorf("the token in %s has %d characters; expected at least 32; remove the "+
+			"file to get a new token", path,
 			len(text))
 	}
 	return token(text), nil
 }
 
-// isDamagedToken reports whether a text is what is left of a token that newToken made, or has bytes
-// that no header can carry. An owner's own short token is a mistake, which the owner must hear of.
+// isDamagedToken reports whether text is a truncated token from newToken, or contains bytes that
+// are invalid in an HTTP header. A short token that the node owner chose does not count as damaged,
+// because that mistake must be reported rather than repaired.
 func isDamagedToken(text string) bool {
 	return len(text) < 32 && strings.Trim(text, "0123456789abcdef") == "" ||
 		!utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl)
@@ -58,13 +61,13 @@ func isDamagedToken(text string) bool {
 func newToken(path string, rand io.Reader) (token, error) {
 	b := make([]byte, 32)
 	if _, err := io.ReadFull(rand, b); err != nil {
-		return "", fmt.Errorf("make token: %w", err)
+		return "", fmt.Errorf("generate token: %w", err)
 	}
 	text := hex.EncodeToString(b)
 	return token(text), seal.WriteFile(path, []byte(text+"\n"))
 }
 
-// authorizes reports whether a request has the token.
+// authorizes reports whether a request's Authorization header contains the token.
 func (t token) authorizes(r *http.Request) bool { return t.matches(r.Header.Get("Authorization")) }
 
 // matches reports whether credentials contain the token. The scheme is not case-sensitive.

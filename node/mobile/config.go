@@ -17,11 +17,12 @@ import (
 	"choir.example/node"
 )
 
-// settings is the configuration as JSON. Keys that node.yaml has too mean the same.
+// settings is the JSON configuration of an embedded node. Keys that also exist in node.yaml have
+// the same meaning here.
 type settings struct {
 	Name       string      `json:"name"`
 	Dir        string      `json:"dir"`
-	Paused     bool        `json:"paused"` // open as after Pause
+	Paused     bool        `json:"paused"` // start in the paused state; see Pause
 	Hours      string      `json:"hours"`
 	Variant    string      `json:"variant"`
 	Models     []string    `json:"models"`
@@ -29,9 +30,9 @@ type settings struct {
 	Memory     string      `json:"memory"`
 	RoundRows  int         `json:"round_rows"`
 	Bandwidth  string      `json:"bandwidth"`
-	KeepDays   uint16      `json:"keep_days"` // 0: for ever
+	KeepDays   uint16      `json:"keep_days"` // 0 means forever
 	Policy     node.Policy `json:"policy"`
-	Level      slog.Level  `json:"level"` // of the log on standard error
+	Level      slog.Level  `json:"level"` // level of the log written to standard error
 
 	Personalise *bool `json:"personalise"`
 }
@@ -42,12 +43,12 @@ func parseSettings(text string) (s settings, err error) {
 		return s, fmt.Errorf("configuration: %w", err)
 	}
 	if s.Models != nil && strings.Join(s.Models, "") == "" {
-		return s, errors.New("configuration: models is empty; leave it out to serve all models")
+		return s, errors.New("configuration: models is empty; omit it to serve all models")
 	}
 	return s, s.config().Validate()
 }
 
-// config returns the configuration of a node that listens nowhere.
+// config returns the configuration of a node that opens no ports or sockets.
 func (s settings) config() node.Config {
 	c := node.DefaultConfig()
 	c.Control, c.InProcess = false, true
@@ -70,10 +71,10 @@ func dial(ctx context.Context, address string) (net.Conn, error) {
 	return tunnel.Dial(ctx, address)
 }
 
-// decode reads one JSON object, and refuses keys that into has no field for.
+// decode decodes one JSON object. It rejects unknown keys and trailing text.
 func decode(text string, into any) error {
 	if !strings.HasPrefix(strings.TrimSpace(text), "{") {
-		return errors.New("want a JSON object")
+		return errors.New("expected a JSON object")
 	}
 	d := json.NewDecoder(strings.NewReader(text))
 	d.DisallowUnknownFields()
@@ -81,7 +82,7 @@ func decode(text string, into any) error {
 		return err
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("text follows the JSON object")
+		return errors.New("unexpected text after the JSON object")
 	}
 	return nil
 }

@@ -1,13 +1,15 @@
-// Package mobile is a whole node for an app. It opens no listener, and has only types that gomobile
-// can bind: configurations, rows and answers are strings of JSON. cmd/libchoir offers it to C.
+// Package mobile embeds a complete node in an app. The node opens no listening ports. The API uses
+// only types that gomobile can bind, so configurations, rows and predictions are passed as JSON
+// strings. cmd/libchoir exposes the same API to C.
 //
 //	config := `{"name": "till-7", "dir": "/data/choir", "paused": true}`
 //	err := mobile.Enrol(config, token) // once
 //	n, err := mobile.Open(config)
 //	err = n.TrainNow()
-//	answer, err := n.Predict("purchase", `{"pages": 14}`)
+//	prediction, err := n.Predict("purchase", `{"pages": 14}`)
 //
-// Everything is safe for concurrent use. docs/how-to/embed.md lists the keys of the configuration.
+// All functions and methods are safe for concurrent use. docs/how-to/embed.md lists the
+// configuration keys.
 package mobile
 
 import (
@@ -25,19 +27,19 @@ import (
 )
 
 var (
-	// ErrNotEnrolled says that Open found no enrolled node in the directory.
+	// ErrNotEnrolled is returned by Open if the directory does not contain an enrolled node.
 	ErrNotEnrolled = node.ErrNotEnrolled
-	// ErrClosed says that a node was closed, or never opened.
+	// ErrClosed is returned if a node has been closed or was never opened.
 	ErrClosed = errors.New("the node is not open")
 )
 
 const enrolTimeout = time.Minute
 
-// enrolling keeps two threads from making different keys in one directory.
+// enrolling prevents concurrent Enrol calls from generating different keys in the same directory.
 var enrolling sync.Mutex
 
-// Enrol makes the node a member of the token's federation. It needs the network, gives up after a
-// minute, and may be repeated.
+// Enrol adds the node to the token's federation. It requires network access, times out after one
+// minute, and can be retried.
 func Enrol(config, token string) error {
 	s, err := parseSettings(config)
 	if err != nil {
@@ -54,19 +56,19 @@ func Enrol(config, token string) error {
 	return node.Enrol(ctx, s.config(), s.deps(), t)
 }
 
-// Node is a running node. Open makes one.
+// Node is a running node. Create one with Open.
 type Node struct {
 	handler http.Handler
 	stop    context.CancelFunc
 	ended   chan struct{} // closed when Run has returned
-	err     error         // of Run; read it after ended
+	err     error         // result of Run; valid once ended is closed
 
-	mu   sync.RWMutex // calls share it, Close takes it; guards the field below
+	mu   sync.RWMutex // guards node; Close takes the write lock, other calls the read lock
 	node *node.Node   // nil unless open
 }
 
-// Open starts an enrolled node in the background. It needs no network: when it returns, the
-// releases that the node has stored answer predictions.
+// Open starts an enrolled node in the background. It does not need network access. As soon as it
+// returns, the node serves predictions from its stored releases.
 func Open(config string) (*Node, error) {
 	s, err := parseSettings(config)
 	if err != nil {
@@ -98,8 +100,8 @@ func Open(config string) (*Node, error) {
 	}
 }
 
-// Close waits for calls under way, stops the node and releases its directory. An update that has no
-// receipt yet is sent after the next Open.
+// Close waits for calls in progress, stops the node and unlocks its directory. An update that has
+// no receipt yet is sent after the next Open.
 func (n *Node) Close() error {
 	if n == nil {
 		return ErrClosed
@@ -116,7 +118,7 @@ func (n *Node) Close() error {
 	return errors.Join(n.err, inner.Close())
 }
 
-// withNode calls f if the node runs, and keeps it open meanwhile.
+// withNode calls f if the node is running, and prevents Close until f returns.
 func (n *Node) withNode(f func(*node.Node) error) error {
 	if n == nil {
 		return ErrClosed
@@ -134,8 +136,8 @@ func (n *Node) withNode(f func(*node.Node) error) error {
 	}
 }
 
-// SetSchema makes the table that a schema names, or lets its schema grow. The schema has the keys
-// of a schema file, as JSON. To set the same one again changes nothing.
+// SetSchema creates the table named in a schema, or extends that table's schema. The schema is a
+// JSON object with the same keys as a schema file. Setting the same schema again has no effect.
 func (n *Node) SetSchema(schema string) error {
 	return n.withNode(func(inner *node.Node) error {
 		s := &schemas.Schema{}
@@ -151,15 +153,16 @@ func (n *Node) SetSchema(schema string) error {
 	})
 }
 
-// Pause stops training, also one under way, until TrainNow or Resume. All else goes on. See
-// node.Node.Pause.
+// Pause stops training, including a task in progress, until TrainNow or Resume is called.
+// Everything else keeps running. See node.Node.Pause.
 func (n *Node) Pause() error { return n.apply((*node.Node).Pause) }
 
-// TrainNow says that the device is ready. The node tells the coordinators at once, and takes tasks
-// whatever its hours say, until Pause or Resume.
+// TrainNow marks the device as ready to train. The node notifies the coordinators immediately, and
+// accepts tasks regardless of its training hours until Pause or Resume is called.
 func (n *Node) TrainNow() error { return n.apply((*node.Node).TrainNow) }
 
-// Resume ends Pause and TrainNow: the node trains within its hours.
+// Resume cancels the effect of Pause or TrainNow, so the node trains during its configured hours
+// again.
 func (n *Node) Resume() error { return n.apply((*node.Node).Resume) }
 
 func (n *Node) apply(action func(*node.Node)) error {

@@ -15,17 +15,19 @@ import (
 	"choir.example/node"
 )
 
-// The methods here call the handlers of the node's prediction server, so they check, count and
-// answer as it does.
+// The methods in this file call the prediction server's HTTP handlers, so their validation, metrics
+// and responses are the same as over HTTP.
 
-// AddRows stores a batch in a table: all rows, or none. Rows are JSON objects, one on each line, or
-// CSV with a header. A batch is stored once for each key. With an empty key, a table that has no
-// key column takes equal batches for one. The answer counts the rows, such as {"added": 2, …}.
+// AddRows atomically stores a batch of rows in a table. The rows are either JSON objects, one per
+// line, or CSV with a header. key is an idempotency key: a batch is stored only once per key. If
+// key is empty and the table has no key column, identical batches are treated as duplicates. The
+// result has the row counts, such as {"added": 2, …}.
 func (n *Node) AddRows(table, rows, key string) (string, error) {
 	return n.post("table", table, "rows", rows, http.Header{"Idempotency-Key": {key}})
 }
 
-// Predict answers for one row: a JSON object of values by column. The answer is that of Infer.
+// Predict returns the prediction for one row, given as a JSON object that maps column names to
+// values. The result has the same format as that of Infer.
 func (n *Node) Predict(model, row string) (string, error) {
 	request, err := requestFor(row)
 	if err != nil {
@@ -34,27 +36,28 @@ func (n *Node) Predict(model, row string) (string, error) {
 	return n.Infer(model, request)
 }
 
-// Infer answers a request of the Open Inference Protocol, which can have many rows and parameters.
-// docs/reference/predictions.md describes requests and answers.
+// Infer handles an Open Inference Protocol request, which can have many rows and parameters.
+// docs/reference/predictions.md describes the requests and responses.
 func (n *Node) Infer(model, request string) (string, error) {
 	return n.post("model", model, "infer", request, http.Header{})
 }
 
-// Feedback turns the outcome of a prediction into a row of the table. It takes JSON such as
-// {"prediction_id": "…", "outcome": true}, and its answer counts the new rows as "examples".
+// Feedback stores the outcome of a prediction as a row of the table. It takes JSON such as
+// {"prediction_id": "…", "outcome": true}. The "examples" field of the result is the number of rows
+// added.
 func (n *Node) Feedback(model, feedback string) (string, error) {
 	return n.post("model", model, "feedback", feedback, http.Header{})
 }
 
-// Status returns the JSON of choir node status.
+// Status returns the node's status in the same JSON format as choir node status.
 func (n *Node) Status() (string, error) {
 	return n.request(http.MethodGet, "/v1/status", "", http.Header{})
 }
 
-// post sends a body to a model or a table.
+// post sends a POST request to an endpoint of a model or table.
 func (n *Node) post(kind, name, verb, body string, header http.Header) (string, error) {
-	if strings.Trim(name, "./") == "" { // it would not stay one part of the path
-		return "", fmt.Errorf("%s is %.40q, want the name of a %[1]s", kind, name)
+	if strings.Trim(name, "./") == "" { // such a name is not a valid path segment
+		return "", fmt.Errorf("%s is %.40q; expected the name of a %[1]s", kind, name)
 	}
 	return n.request(http.MethodPost, "/v2/"+kind+"s/"+url.PathEscape(name)+"/"+verb, body, header)
 }
@@ -75,7 +78,7 @@ func (n *Node) request(method, path, body string, header http.Header) (string, e
 	return w.result()
 }
 
-// responseRecorder keeps what a handler writes.
+// responseRecorder is an http.ResponseWriter that stores the response in memory.
 type responseRecorder struct {
 	bytes.Buffer
 	header http.Header
@@ -88,16 +91,16 @@ func (w *responseRecorder) WriteHeader(code int) { w.code = code }
 func (w *responseRecorder) result() (string, error) {
 	if w.code != http.StatusOK {
 		errReply := node.ErrorReply{Error: http.StatusText(w.code)}
-		_ = json.Unmarshal(w.Bytes(), &errReply) // without JSON the status speaks
+		_ = json.Unmarshal(w.Bytes(), &errReply) // if the body is not JSON, keep the status text
 		return "", errReply.Err()
 	}
 	if w.header.Get("Content-Type") != "application/json" {
-		return "", errors.New("the answer would not be text; do not ask for binary_data")
+		return "", errors.New("binary responses are not supported; do not request binary_data")
 	}
 	return w.String(), nil
 }
 
-// requestFor returns the protocol's request for one row.
+// requestFor converts one row to an Open Inference Protocol request.
 func requestFor(row string) (string, error) {
 	var values map[string]json.RawMessage
 	if err := decode(row, &values); err != nil {
@@ -113,8 +116,8 @@ func requestFor(row string) (string, error) {
 	return string(request), err
 }
 
-// inferDatatype returns the datatype that keeps all of a JSON value. An array, which is a history,
-// travels as its text.
+// inferDatatype returns a datatype that represents a JSON value without loss. An array, which holds
+// a history, is sent as a string.
 func inferDatatype(value json.RawMessage) (datatype string, _ any) {
 	text := string(value)
 	if _, err := strconv.ParseInt(text, 10, 64); err == nil {

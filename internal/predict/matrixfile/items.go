@@ -17,22 +17,23 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Ranking is a recommender's prediction for one row: one or more distinct ids with their finite
-// scores, the best first.
+// Ranking is a recommender's prediction for one row: one or more distinct item ids and their finite
+// scores, highest score first.
 type Ranking struct {
 	Items  []int32
 	Scores []float32
 }
 
-// maxRanked is how many items are kept of a row that scores all.
+// maxRanked is the number of top items kept from a row that has a score for every item.
 const maxRanked = 100
 
 const itemsHint = "write a row's k best items and then their k scores, without an index: " +
 	`scores, items = logits.topk(50); numpy.save(path, torch.cat([items, scores], 1).numpy())`
 
-// ReadItems reads a recommender's ranking for each of rows from a CSV or .npy file. A line has k
-// items and their k scores, in either order, or a score for each id from 0. Items are written as in
-// the label's column. A score of -inf, or an empty one, leaves its item out.
+// ReadItems reads a recommender's rankings from a CSV or .npy file, which must have the given
+// number of rows. Each line holds either k items and their k scores, in either order, or one score
+// for every id starting at 0. Items are written as they are in the label column. An item whose
+// score is -inf or empty is omitted.
 func ReadItems(path string, label *schemas.Column, rows int) ([]Ranking, error) {
 	file, err := readFile(path)
 	if err != nil {
@@ -49,8 +50,9 @@ func ReadItems(path string, label *schemas.Column, rows int) ([]Ranking, error) 
 
 func parseItems(file []byte, label *schemas.Column, rows int) ([]Ranking, error) {
 	if label.Hashed {
-		return nil, usererr.WithHint(fmt.Errorf("label %s is hashed, so its items cannot be told apart",
-			label.Name), "list the items in its categories, or number them from 1")
+		return nil, usererr.WithHint(fmt.Errorf("label %s is hashed, so its items cannot be "+
+			"distinguished",
+			label.Name), "list the items in the label's categories, or number them from 1")
 	}
 	lines, err := linesOf(file)
 	if err != nil {
@@ -61,9 +63,9 @@ func parseItems(file []byte, label *schemas.Column, rows int) ([]Ranking, error)
 		first = 1
 	}
 	if lines.n-first != rows {
-		return nil, usererr.WithHint(fmt.Errorf("answers to %s, want %d",
-			format.Count(lines.n-first, "row"), rows), "write one line for each row, in the order of "+
-			"the file, and skip none: not even a customer's first, whose history is empty")
+		return nil, usererr.WithHint(fmt.Errorf("the file has predictions for %s; expected %d",
+			format.Count(lines.n-first, "row"), rows), "write one line for each row, in the order of the "+
+			"data file; include each customer's first row, even though its history is empty")
 	}
 	c := newCatalogue(label)
 	read, err := c.detectLayout(lines, first)
@@ -79,10 +81,10 @@ func parseItems(file []byte, label *schemas.Column, rows int) ([]Ranking, error)
 	return all, nil
 }
 
-// cell is a field of a file.
+// cell is one field of a CSV file or one element of a .npy array.
 type cell struct {
 	text   string  // empty in a .npy file
-	number float64 // NaN if it is none
+	number float64 // NaN if the text is not a number
 }
 
 func (c cell) isInteger() bool {
@@ -96,7 +98,7 @@ func (c cell) String() string {
 	return strconv.FormatFloat(c.number, 'f', -1, 32)
 }
 
-// lines are those of a file, all of one width.
+// lines gives indexed access to the lines of a file. All lines have the same number of cells.
 type lines struct {
 	n  int
 	at func(line int) []cell
@@ -112,7 +114,7 @@ func linesOf(file []byte) (lines, error) {
 	}
 	r := csv.NewReader(bytes.NewReader(file))
 	r.ReuseRecord = true
-	var joined []string // a string for each field would take several times the file's size
+	var joined []string // one string per line; one per field would use several times the file's size
 	for {
 		fields, err := r.Read()
 		if errors.Is(err, io.EOF) {
@@ -122,7 +124,7 @@ func linesOf(file []byte) (lines, error) {
 		}
 		line := strings.Join(fields, "\x00")
 		if strings.Count(line, "\x00") >= len(fields) {
-			return lines{}, errors.New("neither text in UTF-8 nor a .npy file")
+			return lines{}, errors.New("the file is neither UTF-8 text nor a .npy file")
 		}
 		joined = append(joined, line)
 	}
@@ -155,8 +157,10 @@ func cellOf(text string) cell {
 	return cell{text, x}
 }
 
-// isHeader reports whether a first line has no number. If it is one too many, it may also count the
-// columns from 0, as pandas does, or each half of them.
+// isHeader reports whether the first line of a file is a header, that is, whether it contains no
+// numbers. If the file has one line more than expected, column numbers are also accepted as a
+// header. They start at 0, as pandas writes them, and may restart at 0 for the second half of the
+// columns.
 func isHeader(line []cell, extraLine bool) bool {
 	words, counts := true, extraLine
 	for i, c := range line {
@@ -166,10 +170,10 @@ func isHeader(line []cell, extraLine bool) bool {
 	return words || counts
 }
 
-// catalogue has the items of a label.
+// catalogue maps the items of a label column to their ids.
 type catalogue struct {
 	*schemas.Column
-	ids map[string]int32 // by name; empty if items are numbers
+	ids map[string]int32 // item name to id; empty if items are numbers
 }
 
 func newCatalogue(label *schemas.Column) catalogue {
@@ -180,12 +184,14 @@ func newCatalogue(label *schemas.Column) catalogue {
 	return c
 }
 
-// detectLayout returns the reader that the first lines call for.
+// detectLayout infers the file's layout from its first lines and returns a function that parses one
+// line.
 func (c catalogue) detectLayout(all lines, first int) (func([]cell) (Ranking, error), error) {
 	const sampleLines = 100
 	width := len(all.at(first))
 	k, dense := width/2, width == int(c.Max)+1
-	front, back := width%2 == 0, width%2 == 0 // whether that half may have the items
+	// whether the first or second half of a line may hold the items
+	front, back := width%2 == 0, width%2 == 0
 	for i := first; i < min(all.n, first+sampleLines); i++ {
 		line := all.at(i)
 		front = front && c.mayBeItems(line[:k], dense)
@@ -201,12 +207,13 @@ func (c catalogue) detectLayout(all lines, first int) (func([]cell) (Ranking, er
 	case dense:
 		return c.parseDense, nil
 	}
-	return nil, fmt.Errorf("%s in a row, which are neither k items and k scores, nor a score for "+
-		"each id from 0 to %d", format.Count(width, "value"), int(c.Max))
+	return nil, fmt.Errorf("each row has %s; expected k items and k scores, or one score for each "+
+		"id from 0 to %d", format.Count(width, "value"), int(c.Max))
 }
 
-// onlyItems reports whether some lines have nothing but different items, with 0 or -1 to fill them
-// up. Whole scores such as ranks or counts look alike, but fall in every line.
+// onlyItems reports whether the lines in the range [from, to) contain only distinct items, padded
+// with 0 or -1, and no scores. Integer scores such as ranks or counts look like items, but can be
+// recognised because they decrease along every line.
 func (c catalogue) onlyItems(all lines, from, to int) bool {
 	k, longest := len(all.at(from))/2, 0
 	falling := func(a, b cell) int { return cmp.Compare(b.number, a.number) }
@@ -230,8 +237,8 @@ func (c catalogue) onlyItems(all lines, from, to int) bool {
 	return longest > k && !frontFalls && !backFalls
 }
 
-// mayBeItems reports whether cells are names or whole numbers. Where they could also be the scores
-// of all ids, they must differ, too.
+// mayBeItems reports whether all cells are names or integers. orScores is true if the line could
+// also hold one score for every id; the cells must then be distinct as well.
 func (c catalogue) mayBeItems(cells []cell, orScores bool) bool {
 	seen := map[cell]bool{}
 	for _, x := range cells {
@@ -245,7 +252,7 @@ func (c catalogue) mayBeItems(cells []cell, orScores bool) bool {
 	return true
 }
 
-// parseTopK reads items with their scores.
+// parseTopK parses a line that lists items and their scores.
 func (c catalogue) parseTopK(items, scores []cell) (Ranking, error) {
 	ids := make([]int32, len(items))
 	for i, item := range items {
@@ -266,13 +273,13 @@ func (c catalogue) parseTopK(items, scores []cell) (Ranking, error) {
 
 var (
 	errUnknownItem = errors.New("the schema has no item")
-	errDuplicate   = errors.New("an item comes twice")
+	errDuplicate   = errors.New("an item appears twice")
 )
 
-// exactFloat32 is the first whole number that a float32 may have rounded.
+// exactFloat32 is the smallest positive integer that may be the result of rounding to float32.
 const exactFloat32 = 1 << 24
 
-// id returns the number of an item, or -1.
+// id returns the id of an item, or -1 if the item is unknown.
 func (c catalogue) id(item cell) int32 {
 	switch id, listed := c.ids[item.text]; {
 	case listed:
@@ -287,7 +294,7 @@ func (c catalogue) id(item cell) int32 {
 	return int32(item.number)
 }
 
-// parseDense reads a score for each id.
+// parseDense parses a line that has one score for every id.
 func (c catalogue) parseDense(scores []cell) (Ranking, error) {
 	scores = scores[int(c.Min):]
 	ids := make([]int32, len(scores))
@@ -297,7 +304,7 @@ func (c catalogue) parseDense(scores []cell) (Ranking, error) {
 	return topN(ids, scores, maxRanked)
 }
 
-// topN returns up to n of the ids.
+// topN returns the n ids with the highest scores, or all of them if there are fewer.
 func topN(ids []int32, scores []cell, n int) (r Ranking, _ error) {
 	r = Ranking{make([]int32, 0, n+1), make([]float32, 0, n+1)}
 	for i, c := range scores {
@@ -321,18 +328,18 @@ func topN(ids []int32, scores []cell, n int) (r Ranking, _ error) {
 	return r, nil
 }
 
-// hint says how to fix an error in a row.
+// hint returns advice on how to fix an error in a row.
 func (c catalogue) hint(err error) string {
 	switch {
 	case errors.Is(err, errDuplicate):
-		return "write each item once; fill a shorter list with the score -inf"
+		return "write each item once; pad a shorter list with the score -inf"
 	case !errors.Is(err, errUnknownItem):
-		return "give each row at least one finite score, and -inf to items that it leaves out"
+		return "give each row at least one finite score, and give omitted items the score -inf"
 	case len(c.ids) > 0:
-		return fmt.Sprintf("write CSV with the names that label %s lists, such as %.40q, and not "+
-			"their indices; give other items the score -inf", c.Name, c.Categories[0])
+		return fmt.Sprintf("write a CSV file with the item names of label %s, such as %.40q, not their "+
+			"indices; give other items the score -inf", c.Name, c.Categories[0])
 	}
-	return fmt.Sprintf("write the numbers that label %s has, %d to %d, and not the model's own "+
-		"indices; give padding and other items the score -inf before topk", c.Name, int(c.Min),
+	return fmt.Sprintf("write the item numbers of label %s (%d to %d), not the model's own indices; "+
+		"give padding and other items the score -inf before topk", c.Name, int(c.Min),
 		int(c.Max))
 }

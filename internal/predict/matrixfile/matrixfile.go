@@ -1,4 +1,5 @@
-// Package matrixfile reads the predictions of another program's model from a CSV or .npy file.
+// Package matrixfile reads predictions that another program has written to a CSV or .npy file. Read
+// returns a matrix of model outputs, and ReadItems returns a recommender's rankings.
 package matrixfile
 
 import (
@@ -19,14 +20,15 @@ import (
 	"choir.example/model"
 )
 
-// Matrix is a file of finite numbers, with the same number of them in each of one or more rows.
+// Matrix holds the finite numbers in a file. It has at least one row, and all rows have the same
+// length.
 type Matrix struct {
-	Header []string // nil if there is none
-	first  []string // the first line of a CSV file, which may be a header of numbers
+	Header []string // nil if the file has no header
+	first  []string // first line of a CSV file, in case it is a numeric header
 	Rows   [][]float32
 }
 
-// maxBytes bounds a file of outputs.
+// maxBytes is the maximum size of a predictions file.
 const maxBytes = 1 << 30
 
 // Read reads a CSV or .npy file.
@@ -43,7 +45,7 @@ func Read(path string) (*Matrix, error) {
 	return m, nil
 }
 
-// readFile returns a file without its byte-order mark.
+// readFile returns the contents of a file without the byte-order mark.
 func readFile(path string) (file []byte, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -60,7 +62,7 @@ func readFile(path string) (file []byte, err error) {
 		file, err = io.ReadAll(io.LimitReader(f, maxBytes+1))
 	}
 	if info.Size() > maxBytes || len(file) > maxBytes {
-		err = errors.New("more than 1 GiB; answer fewer rows")
+		err = errors.New("the file is larger than 1 GiB; write predictions for fewer rows")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
@@ -80,7 +82,7 @@ func parse(file []byte) (m *Matrix, err error) {
 		return nil, err
 	}
 	if len(m.Rows) == 0 {
-		return nil, errors.New("no rows")
+		return nil, errors.New("the file has no rows")
 	}
 	if i := slices.IndexFunc(m.Rows, func(row []float32) bool { return !model.Finite(row) }); i >= 0 {
 		return nil, fmt.Errorf("row %d has a value that is not finite", i+1)
@@ -88,7 +90,8 @@ func parse(file []byte) (m *Matrix, err error) {
 	return m, nil
 }
 
-// parseCSV reads numbers between commas. The first line is a header if it holds no number.
+// parseCSV parses comma-separated numbers. The first line is treated as a header if it contains no
+// numbers.
 func parseCSV(file []byte) (*Matrix, error) {
 	m, r := &Matrix{}, csv.NewReader(bytes.NewReader(file))
 	r.TrimLeadingSpace = true
@@ -114,8 +117,8 @@ func parseCSV(file []byte) (*Matrix, error) {
 	}
 }
 
-// TakeHeader takes the first row for a header if it has the classes, in any order, or counts the
-// columns from 0, as pandas does.
+// TakeHeader turns the first row into the header if it lists the classes, in any order, or numbers
+// the columns from 0, as pandas does.
 func (m *Matrix) TakeHeader(classes []string) {
 	counts := m.first != nil
 	for i, text := range m.first {
@@ -127,8 +130,8 @@ func (m *Matrix) TakeHeader(classes []string) {
 	}
 }
 
-// ReorderColumns brings the columns into the order of the classes, if the header names them. Other
-// headers, such as p0,p1, say nothing.
+// ReorderColumns sorts the columns into the order of classes if the header contains the class
+// names. Other headers, such as p0,p1, are ignored.
 func (m *Matrix) ReorderColumns(classes []string) error {
 	var from []int
 	for _, class := range classes {
@@ -141,7 +144,8 @@ func (m *Matrix) ReorderColumns(classes []string) error {
 		return nil
 	case len(from) < len(classes):
 		return usererr.WithHint(fmt.Errorf("the header names %d of the %d classes", len(from),
-			len(classes)), "write a column for each class, and name it as the schema does")
+			len(classes)), "write one column for each class, with the class name from the schema as "+
+			"its header")
 	}
 	for i, row := range m.Rows {
 		m.Rows[i] = nil
@@ -152,7 +156,7 @@ func (m *Matrix) ReorderColumns(classes []string) error {
 	return nil
 }
 
-// parseNumbers reads the fields, and returns those that are no numbers too.
+// parseNumbers parses the fields as numbers. It also returns the fields that could not be parsed.
 func parseNumbers(fields []string) (row []float32, bad []string) {
 	for _, text := range fields {
 		v, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
@@ -164,11 +168,13 @@ func parseNumbers(fields []string) (row []float32, bad []string) {
 	return row, bad
 }
 
-// numPyHeader matches the header that numpy.save writes for one or two axes (numpy.lib.format).
+// numPyHeader matches the header that numpy.save writes for an array with one or two dimensions
+// (see numpy.lib.format).
 var numPyHeader = regexp.MustCompile(`^\{'descr': '([^']{1,20})', 'fortran_order': (True|False), ` +
 	`'shape': \((\d{1,9}),(?: ([1-9]\d{0,8}))?\),? ?\}`)
 
-// numPyTypes reads a value of each type. The last character is its size.
+// numPyTypes maps each supported dtype to a function that decodes one value. The last character of
+// a dtype is its size in bytes.
 var numPyTypes = map[string]func([]byte) float32{
 	"<f4": func(b []byte) float32 { return math.Float32frombits(binary.LittleEndian.Uint32(b)) },
 	"<f8": func(b []byte) float32 {
@@ -177,7 +183,7 @@ var numPyTypes = map[string]func([]byte) float32{
 	"<i8": func(b []byte) float32 { return float32(int64(binary.LittleEndian.Uint64(b))) },
 }
 
-// parseNumPy reads what follows the magic string of a .npy file.
+// parseNumPy parses the part of a .npy file after the magic string.
 func parseNumPy(file []byte) (*Matrix, error) {
 	if len(file) < 6 {
 		return nil, io.ErrUnexpectedEOF
@@ -191,22 +197,22 @@ func parseNumPy(file []byte) (*Matrix, error) {
 	}
 	h, values := numPyHeader.FindStringSubmatch(string(rest[:length])), rest[length:]
 	if h == nil {
-		return nil, errors.New("not an array of numbers with one or two axes")
+		return nil, errors.New("the file is not a numeric array with one or two dimensions")
 	}
 	read, size := numPyTypes[h[1]], int(h[1][len(h[1])-1]-'0')
 	if read == nil {
-		return nil, fmt.Errorf("values of type %q, want float32, float64 or int64", h[1])
+		return nil, fmt.Errorf("the values have type %q; expected float32, float64 or int64", h[1])
 	}
 	n, _ := strconv.Atoi(h[3])
 	width, _ := strconv.Atoi(h[4])
 	if width = max(width, 1); int64(n)*int64(width)*int64(size) != int64(len(values)) {
-		return nil, fmt.Errorf("%d bytes of values do not fit the shape %d × %d", len(values), n,
+		return nil, fmt.Errorf("%d bytes of data do not match the shape %d × %d", len(values), n,
 			width)
 	}
 	all := make([]float32, n*width)
 	for i := range all {
 		at := i
-		if h[2] == "True" { // column after column
+		if h[2] == "True" { // column-major order
 			at = i%width*n + i/width
 		}
 		all[i] = read(values[at*size:])

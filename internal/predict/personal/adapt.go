@@ -13,7 +13,8 @@ import (
 // docs/explanation/personal-models.md gives the reasons for these numbers.
 const (
 	residualTrees = 20
-	// With fewer validation rows, the training rows help to choose the step, in so many folds.
+	// With fewer than minValidationRows validation rows, the scale of the residual trees is also
+	// cross-validated on the training rows, which are split into this number of folds.
 	minValidationRows = 1000
 	folds             = 3
 )
@@ -21,14 +22,15 @@ const (
 func residualTreeParams() treeParams { return treeParams{depth: 4, penalty: 20, columns: 1} }
 func localTreeParams() treeParams    { return treeParams{depth: 6, penalty: 5, columns: .7} }
 
-// localTreeCounts lists the numbers of local trees among which the validation rows choose.
+// localTreeCounts returns the candidates for the number of local trees. The best candidate is
+// selected on the validation rows.
 func localTreeCounts() []int { return []int{20, 30, 50, 75, 100} }
 
-// ErrNoRows says that there is nothing to adapt to.
+// ErrNoRows is returned by Adapt if there are no training rows.
 var ErrNoRows = errors.New("there are no training rows")
 
-// Adapt returns the personal model for rows that are in memory. Like a node, it takes the last rows
-// if there are very many.
+// Adapt trains a personal model on rows that are held in memory. If the rows exceed the row or
+// memory limits, it uses only the last ones, as a node does.
 func Adapt(
 	ctx context.Context, release *model.Model, p task.Predictor, training, validation []schemas.Row,
 ) (*Model, error) {
@@ -39,14 +41,14 @@ func Adapt(
 	return e.Adapt(ctx, func() {})
 }
 
-// Adapt returns the personal model, and uses up the examples. The same rows in the same order give
-// the same model. It calls pause before each tree.
+// Adapt trains and returns the personal model. The examples cannot be reused afterwards. The result
+// is deterministic for the same rows in the same order. Adapt calls pause before growing each tree.
 func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 	if len(e.train.y) == 0 {
 		return nil, ErrNoRows
 	}
 	if !model.Finite(e.train.margins) || !model.Finite(e.validation.margins) {
-		return nil, errors.New("the release's answers for some rows are not numbers")
+		return nil, errors.New("the release's predictions for some rows are not finite")
 	}
 	e.fitBins()
 	train, validation := e.train.bin(e.columns), e.validation.bin(e.columns)
@@ -70,7 +72,7 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 		grow(b, residualTrees)
 		outOfFold.addOutOfFold(b, e.train.margins)
 	}
-	// Without validation rows, local trees would get no weight.
+	// Skip the local trees if there are no validation rows, because they would get zero weight.
 	if len(e.columns) > 0 && e.label.effectiveRows(validation.y) > 0 {
 		m.Local.Start = e.label.baselineMargins(train.y)
 		m.Local.Trees = grow(newBooster(localTreeParams(), e.label, e.columns, train,

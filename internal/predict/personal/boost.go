@@ -7,14 +7,15 @@ import (
 	"slices"
 )
 
-// gradient has the first and second derivative of a loss, or sums of them.
+// gradient holds the first and second derivative of the loss for one row, or their sums over
+// several rows.
 type gradient struct{ g, h float32 }
 
-// treeParams says how trees grow.
+// treeParams holds the hyperparameters for growing trees.
 type treeParams struct {
 	depth   int
-	penalty float32 // L2, on the values of leaves
-	columns float64 // the share of the columns that a tree may split by
+	penalty float32 // L2 penalty on leaf values
+	columns float64 // fraction of the columns that a tree may split on
 }
 
 const (
@@ -23,9 +24,10 @@ const (
 	minChildWeight = 1
 	// maxLeafValues bounds a tree's size, so labels with many classes get shallower trees.
 	maxLeafValues = 2048
-	// A tree splits by at most so many columns, and so many columns × margins.
+	// Limits on the number of columns that a tree may split on, and on columns × margins.
 	maxColumns, maxHistograms = 64, 256
-	// maxTreeWork bounds rows × columns × margins for a tree. With more, it learns from a sample.
+	// maxTreeWork limits rows × columns × margins for one tree. Above the limit, the tree is
+	// trained on a sample of the rows.
 	maxTreeWork = 1 << 20
 )
 
@@ -36,13 +38,14 @@ func (g treeParams) depthFor(l label) int {
 	return g.depth
 }
 
-// columnsFor returns the number of a table's columns that a tree may split by.
+// columnsFor returns how many of a table's columns one tree may split on.
 func (g treeParams) columnsFor(l label, columns int) int {
 	return min(int(math.Ceil(g.columns*float64(columns))), maxColumns,
 		max(maxHistograms/l.Margins, 1))
 }
 
-// bytes returns the memory of so many trees at their largest, and of a booster's histograms.
+// bytes returns the maximum memory needed for the given number of trees and for a booster's
+// histograms.
 func (g treeParams) bytes(l label, columns, trees int) int64 {
 	depth := g.depthFor(l)
 	return int64(trees*(32+4*l.Margins)<<depth +
@@ -50,25 +53,25 @@ func (g treeParams) bytes(l label, columns, trees int) int64 {
 }
 
 // booster grows trees by Newton steps on histograms, like XGBoost (Chen and Guestrin, 2016), but
-// with a vector in each leaf. The federation's trees cannot serve here: they grow by rounds of
-// integer sums, and start from nothing.
+// with a vector in each leaf. The federated tree trainer cannot be reused here, because it works on
+// integer sums over several rounds and cannot start from existing margins.
 type booster struct {
 	treeParams
 	label     label
 	columns   []column
 	rows      *binned
-	margins   []float32 // of the rows, after the trees so far
+	margins   []float32 // current margins of the rows, including all trees grown so far
 	rng       *rand.Rand
-	isHeldOut func(row int) bool // says which rows it does not learn from; may be nil
+	isHeldOut func(row int) bool // reports whether a row is excluded from training; may be nil
 
-	order          []int32    // of the rows; the first are those of the present tree
-	used           []int      // columns of the present tree
-	gradients      []gradient // by row and margin
+	order          []int32    // indices of the rows sampled for the current tree
+	used           []int      // columns sampled for the current tree
+	gradients      []gradient // indexed by row and margin
 	freeHistograms [][]gradient
 	tree           tree
 }
 
-// newBooster takes over the margins.
+// newBooster returns a booster that takes ownership of margins and updates them in place.
 func newBooster(g treeParams, l label, columns []column, rows *binned, margins []float32) *booster {
 	g.depth = g.depthFor(l)
 	return &booster{treeParams: g, label: l, columns: columns, rows: rows, margins: margins,
@@ -76,7 +79,7 @@ func newBooster(g treeParams, l label, columns []column, rows *binned, margins [
 		order: make([]int32, 0, len(rows.y))}
 }
 
-// next grows a tree, and adds it to the margins.
+// next grows one tree and adds its predictions to the margins.
 func (b *booster) next() tree {
 	k, n := b.label.Margins, len(b.rows.y)
 	columns := b.columnsFor(b.label, len(b.columns))
@@ -100,7 +103,8 @@ func (b *booster) next() tree {
 	return tree{slices.Clone(b.tree.Nodes), slices.Clone(b.tree.Values)}
 }
 
-// grow makes a node a split or a leaf. It takes over the histogram, which is nil at depth 0.
+// grow turns the node at index at into a split or a leaf. It takes ownership of the histogram,
+// which is nil if depth is 0.
 func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth int) {
 	var best split
 	if depth > 0 {
@@ -120,7 +124,7 @@ func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth 
 	parts := b.partition(rows, best)
 	subtractGradients(sum, best.sum)
 	var histograms [2][]gradient
-	if depth > 1 { // that of the larger part is the difference
+	if depth > 1 { // get the larger child's histogram by subtraction
 		small := 0
 		if len(parts[1]) < len(parts[0]) {
 			small = 1
@@ -134,7 +138,7 @@ func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth 
 	b.grow(first+1, parts[1], best.sum, histograms[1], depth-1)
 }
 
-// partition reorders rows, and returns those of each child.
+// partition reorders rows in place and returns the rows of the left and the right child.
 func (b *booster) partition(rows []int32, s split) [2][]int32 {
 	left, width := 0, b.rows.width
 	for i, row := range rows {
@@ -144,7 +148,8 @@ func (b *booster) partition(rows []int32, s split) [2][]int32 {
 	return [2][]int32{rows[:left], rows[left:]}
 }
 
-// histogram sums up the slopes of rows, by used column, bin and margin.
+// histogram sums the gradients of the rows. The result is indexed by sampled column, bin and
+// margin.
 func (b *booster) histogram(rows []int32) (h []gradient) {
 	k := b.label.Margins
 	if n := len(b.freeHistograms); n > 0 {
@@ -155,7 +160,7 @@ func (b *booster) histogram(rows []int32) (h []gradient) {
 	}
 	for _, row := range rows {
 		bins, s := b.rows.bins(int(row)), b.gradients[int(row)*k:][:k]
-		if k == 1 { // the usual case, and three times as fast
+		if k == 1 { // fast path for the common case, three times as fast
 			one := s[0]
 			for j, c := range b.used {
 				to := &h[j*binCount+int(bins[c])]
@@ -176,22 +181,23 @@ func (b *booster) free(histogram []gradient) {
 	}
 }
 
-// split sends the rows with some bins of a column to the second child.
+// split sends a row to the right child if its bin in the column is in the bit set right.
 type split struct {
 	column int
 	right  uint64
-	sum    []gradient // of those rows
+	sum    []gradient // gradient sums of the right child
 	gain   float32
 }
 
-// bestSplit returns the split that lowers the loss most; its right is 0 if none does.
+// bestSplit returns the split that reduces the loss most. If no split reduces it, the field right
+// of the result is 0.
 func (b *booster) bestSplit(histogram, sum []gradient) split {
 	k := b.label.Margins
 	best, right := split{sum: make([]gradient, k)}, make([]gradient, k)
 	for _, s := range sum {
 		best.gain += s.g * s.g / (s.h + b.penalty)
 	}
-	best.gain *= 1 + 1e-5 // rounding is no gain
+	best.gain *= 1 + 1e-5 // ignore gains that are only rounding error
 	try := func(j int, h []gradient, order []uint8) {
 		clear(right)
 		var bins uint64
@@ -211,7 +217,8 @@ func (b *booster) bestSplit(histogram, sum []gradient) split {
 			try(j, h, b.byValue(order[:0], h, len(c.Values)+1))
 			continue
 		}
-		// from the highest bin down; missing values go left, and if there are any, then right
+		// Scan from the highest bin down, with missing values on the left. If there are missing
+		// values, scan again with them on the right.
 		descending := append(order[:0], 0)
 		for bin := len(c.Values) + 1; bin > 0; bin-- {
 			descending = append(descending, uint8(bin))
@@ -224,7 +231,8 @@ func (b *booster) bestSplit(histogram, sum []gradient) split {
 	return best
 }
 
-// gain returns how well the two parts of a node can fit their rows; 0 if one is too light.
+// gain returns the score of a split, which is higher the better the two children fit their rows. It
+// returns 0 if either child is below minChildWeight.
 func (b *booster) gain(sum, right []gradient) (gain float32) {
 	var weights [2]float32
 	for i, r := range right {
@@ -238,8 +246,9 @@ func (b *booster) gain(sum, right []gradient) (gain float32) {
 	return gain
 }
 
-// byValue appends the first bins of a category that have rows, in the order of the values that they
-// would get (Fisher, 1958). Of several margins, the one with most to gain decides.
+// byValue appends the non-empty bins of a categorical column to order, sorted by the leaf value
+// that each would get (Fisher, 1958). If there are several margins, it sorts by the margin with the
+// highest gain.
 func (b *booster) byValue(order []uint8, h []gradient, bins int) []uint8 {
 	k, margin, maxGain := b.label.Margins, 0, float32(0)
 	for m := 0; m < k && k > 1; m++ {
@@ -254,7 +263,8 @@ func (b *booster) byValue(order []uint8, h []gradient, bins int) []uint8 {
 	}
 	var values [binCount]float32
 	for bin := range bins {
-		if hessianSum(h[bin*k:][:k]) > 1e-4 { // less is left by a subtraction
+		// smaller sums are rounding error from histogram subtraction
+		if hessianSum(h[bin*k:][:k]) > 1e-4 {
 			s := h[bin*k+margin]
 			order, values[bin] = append(order, uint8(bin)), s.g/(s.h+b.penalty)
 		}

@@ -8,20 +8,21 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A value is in one of so many bins, so that a set of bins is one word. Bin 0 is for missing values
-// and rare categories.
+// binCount is the number of bins per column, chosen so that a set of bins fits in a uint64. Bin 0
+// holds missing values and rare categories.
 const binCount = 64
 
-// column is a column that trees split by.
+// column describes a feature column that trees can split on.
 type column struct {
-	At      int  // its place in a row
-	Ordered bool // whether it has numbers
-	// ascending: the numbers at which bins 2, 3, … begin, or the categories of bins 1, 2, …
+	At      int  // index of the column in a row
+	Ordered bool // true for a numeric column
+	// Values is sorted in ascending order. For a numeric column it holds the lower bounds of bins
+	// 2, 3, …; otherwise it holds the categories of bins 1, 2, ….
 	Values []float32
 }
 
-// columnsOf returns the columns that trees can read, without their values. They leave out owners,
-// whom a tree would single out.
+// columnsOf returns the columns that trees can split on, with their Values not yet set. Row owner
+// columns are excluded, because a tree could use them to single out individuals.
 func columnsOf(s *schemas.Schema) (all []column) {
 	for _, c := range s.Columns {
 		kinds := []schemas.Kind{schemas.Numeric, schemas.Boolean, schemas.Category, schemas.ID}
@@ -37,7 +38,7 @@ func (c *column) bin(v float32) uint8 {
 	if v != v {
 		return 0
 	}
-	n, rest := 0, len(c.Values) // n values are at most v
+	n, rest := 0, len(c.Values) // binary search: n counts the values <= v
 	for rest > 0 {
 		half := rest / 2
 		if c.Values[n+half] <= v {
@@ -55,11 +56,11 @@ func (c *column) bin(v float32) uint8 {
 	return 0
 }
 
-// minCategoryRows is the number of rows from which a category has a bin of its own. Trees would
-// learn rarer ones by heart.
+// minCategoryRows is the minimum number of rows for a category to get its own bin. Trees would
+// overfit rarer categories.
 const minCategoryRows = 5
 
-// fitBins chooses the bins for a sample of values, which it overwrites.
+// fitBins chooses the column's bins from a sample of its values. It overwrites the sample.
 func (c *column) fitBins(sample []float32) {
 	sample = slices.DeleteFunc(sample, func(v float32) bool {
 		return v != v || math.IsInf(float64(v), 0)
@@ -85,7 +86,8 @@ func (c *column) fitBins(sample []float32) {
 		slices.Sort(c.Values)
 		return
 	}
-	// A bin ends when it has its share of the remaining rows, so a common value takes only one.
+	// Close each bin once it holds an equal share of the remaining rows, so that a frequent value
+	// uses only one bin.
 	left, filled := len(sample), 0
 	for i, r := range runs {
 		free := binCount - 1 - len(c.Values)

@@ -8,38 +8,40 @@ import (
 	"choir.example/model/task"
 )
 
-// Examples are what adapting keeps of a node's rows.
+// Examples holds the features, labels and release outputs that Adapt needs from a node's rows.
 type Examples struct {
 	release           *model.Model
 	predictor         task.Predictor
 	label             label
 	columns           []column
 	train, validation dataset
-	folds             []uint8   // of the validation rows
-	features          []float32 // scratch
+	folds             []uint8   // fold of each validation row
+	features          []float32 // scratch buffer
 }
 
-// dataset has the training or the validation rows.
+// dataset holds either the training rows or the validation rows.
 type dataset struct {
-	values  []float32 // by row and column
+	values  []float32 // indexed by row and column
 	y       []float32
-	margins []float32 // of the release
+	margins []float32 // margins predicted by the release
 }
 
-// NewExamples returns no examples for a release that SupportsModel accepts.
+// NewExamples returns an empty set of examples for a release. SupportsModel must be true for the
+// release.
 func NewExamples(release *model.Model, p task.Predictor) *Examples {
 	return &Examples{release: release, predictor: p, label: labelOf(release),
 		columns: columnsOf(release.Schema)}
 }
 
-// Further rows than the newest so many would hardly improve the few trees, or their weight.
+// Limits on the rows and memory used for adapting. Only the newest rows are used, because more
+// would hardly improve so few trees or the choice of their weight.
 const (
 	maxTrainingRows   = 1 << 17
 	maxValidationRows = 1 << 14
 	maxBytes          = 96 << 20
 )
 
-// Bytes returns about the most memory that adapting to so many rows takes.
+// Bytes estimates the peak memory needed to adapt to the given number of rows.
 func (e *Examples) Bytes(rows int) int64 {
 	const scratch = 1 << 19
 	l, columns := e.label, len(e.columns)
@@ -49,8 +51,8 @@ func (e *Examples) Bytes(rows int) int64 {
 		int64(rows)*int64(5*columns+20*l.Margins+40)
 }
 
-// Capacity returns how many of the newest training and validation rows to add, so that adapting
-// takes at most so many bytes.
+// Capacity returns how many training and validation rows can be added without exceeding the given
+// memory limit. Callers should add the newest rows.
 func (e *Examples) Capacity(bytes int64) (training, validation int) {
 	fixed := e.Bytes(0)
 	rows := int(max(min(bytes, maxBytes)-fixed, 0) / (e.Bytes(1) - fixed))
@@ -58,7 +60,7 @@ func (e *Examples) Capacity(bytes int64) (training, validation int) {
 	return min(rows-validation, maxTrainingRows), validation
 }
 
-// Reserve makes room for so many rows.
+// Reserve preallocates memory for the given numbers of rows.
 func (e *Examples) Reserve(training, validation int) {
 	for p, n := range map[*dataset]int{&e.train: training, &e.validation: validation} {
 		p.values, p.y = slices.Grow(p.values, n*len(e.columns)), slices.Grow(p.y, n)
@@ -66,10 +68,12 @@ func (e *Examples) Reserve(training, validation int) {
 	}
 }
 
-// AddTraining adds rows of the release's schema to learn from. It keeps none of their memory.
+// AddTraining adds training rows, which must follow the release's schema. It does not retain the
+// slices.
 func (e *Examples) AddTraining(rows []schemas.Row) { e.add(&e.train, rows) }
 
-// AddValidation adds rows on which the parts of the model are weighted.
+// AddValidation adds validation rows, which are used to weight the components of the personal
+// model.
 func (e *Examples) AddValidation(rows []schemas.Row) {
 	e.add(&e.validation, rows)
 	for _, row := range rows {
@@ -89,7 +93,8 @@ func (e *Examples) add(p *dataset, rows []schemas.Row) {
 	})
 }
 
-// eachBatch calls do with some rows at a time, a release's outputs for them, and their labels.
+// eachBatch splits rows into batches, and calls do with each batch, the release's outputs for it
+// and its labels.
 func eachBatch(
 	m *model.Model, p task.Predictor, rows []schemas.Row, scratch *[]float32,
 	do func(rows []schemas.Row, outputs, y []float32),
@@ -107,8 +112,8 @@ func eachBatch(
 	}
 }
 
-// Predict returns a release's outputs for rows, and their labels. adjust changes the outputs, and
-// may be nil.
+// Predict returns a release's outputs for rows, and the labels of the rows. If adjust is not nil,
+// it is called to modify the outputs in place.
 func Predict(
 	m *model.Model, p task.Predictor, rows []schemas.Row, adjust func([]schemas.Row, []float32),
 ) (outputs, y []float32) {
@@ -121,7 +126,8 @@ func Predict(
 	return outputs, y
 }
 
-// Evaluate returns the sums of a release's task over rows. adjust is as in Predict.
+// Evaluate evaluates a release on rows and returns the sums from which its task's metrics are
+// computed. See Predict for adjust.
 func Evaluate(
 	m *model.Model, t task.Task, p task.Predictor, rows []schemas.Row,
 	adjust func([]schemas.Row, []float32),
@@ -135,7 +141,7 @@ func Evaluate(
 	return sum
 }
 
-// binned has rows as trees read them.
+// binned holds rows whose values have been replaced by bin numbers.
 type binned struct {
 	all   []uint8
 	width int
@@ -144,10 +150,10 @@ type binned struct {
 
 func (b *binned) bins(row int) []uint8 { return b.all[row*b.width:][:b.width] }
 
-// binningSampleRows is the number of rows that decide on the bins.
+// binningSampleRows is the maximum number of rows sampled to choose the bins.
 const binningSampleRows = 1 << 14
 
-// fitBins chooses the bins of each column by the training rows.
+// fitBins chooses the bins of each column from a sample of the training rows.
 func (e *Examples) fitBins() {
 	n, width := len(e.train.y), len(e.columns)
 	sample := make([]float32, min(n, binningSampleRows))
@@ -159,7 +165,7 @@ func (e *Examples) fitBins() {
 	}
 }
 
-// bin gives up the part's values.
+// bin converts the dataset's values to bin numbers and frees the original values.
 func (p *dataset) bin(columns []column) *binned {
 	b := &binned{all: make([]uint8, len(p.values)), width: len(columns), y: p.y}
 	for i, v := range p.values {

@@ -1,26 +1,27 @@
 package personal
 
-// forest is a sum of trees. A leaf has a value for each margin, so the classes of a label share
-// their trees, and a prediction walks as many trees for any label.
+// forest is a sum of trees. Each leaf has one value per margin, so all classes share the same
+// trees, and the number of trees to traverse does not depend on the number of classes.
 type forest struct {
-	Start []float32 // margins before the first tree; nil if they are a release's
+	Start []float32 // initial margins; nil if the release's margins are used
 	Trees []tree
 }
 
-// tree has its root first.
+// tree is a decision tree whose root is Nodes[0].
 type tree struct {
 	Nodes  []node
-	Values []float32 // of the leaves
+	Values []float32 // leaf values
 }
 
 // node is a split or a leaf.
 type node struct {
-	Right  uint64 `json:"r,omitempty"` // the bins that go to the second child; 0 in a leaf
+	Right  uint64 `json:"r,omitempty"` // bit set of the bins that go to the right child; 0 in a leaf
 	Column int32  `json:"c,omitempty"`
-	Next   int32  `json:"n,omitempty"` // the first child, or a leaf's first value
+	Next   int32  `json:"n,omitempty"` // index of the left child, or of a leaf's first value
 }
 
-// add adds the first trees to the margins of a row.
+// add adds the predictions of the forest's first trees to the margins of one row. The parameter
+// trees is the number of trees to use.
 func (f *forest) add(margins []float32, bins []uint8, trees int) {
 	for i := range f.Trees[:trees] {
 		f.Trees[i].add(margins, bins)

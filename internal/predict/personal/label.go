@@ -9,8 +9,9 @@ import (
 	"choir.example/model"
 )
 
-// label says what a model's outputs mean. The first of them are the margins, which trees add to: a
-// logit for yes, one for each class, or a standardised number. The ends of an interval may follow.
+// label describes the layout of a model's outputs. The first outputs are the margins, to which
+// trees add their predictions: one logit for a boolean label, one logit per class, or a
+// standardised number. The bounds of a prediction interval may follow.
 type label struct {
 	Kind             schemas.Kind
 	Margins, Outputs int
@@ -29,7 +30,8 @@ func (l label) outputsMatch() bool {
 	return l.Outputs == l.Margins || l.Kind == schemas.Numeric && l.Outputs == model.WindowOutputs
 }
 
-// write puts margins into a row of outputs. An interval moves with its value.
+// write copies margins into one row of outputs. A prediction interval is shifted by the same amount
+// as the predicted value.
 func (l label) write(out, margins []float32) {
 	for i := l.Margins; i < len(out); i++ {
 		out[i] += margins[0] - out[0]
@@ -37,7 +39,8 @@ func (l label) write(out, margins []float32) {
 	copy(out, margins)
 }
 
-// activate turns margins into probabilities, in place. A number stays.
+// activate converts margins to probabilities in place. It leaves the margin of a numeric label
+// unchanged.
 func (l label) activate(z []float32) {
 	switch l.Kind {
 	case schemas.Boolean:
@@ -59,7 +62,8 @@ const minProbability float32 = 1e-7
 
 func logOf(p float32) float64 { return math.Log(float64(max(p, minProbability))) }
 
-// mix replaces the margins a by those of the weighted mean of two predictions. It overwrites b.
+// mix computes the weighted mean of the predictions with margins a and b, and stores the margins of
+// the result in a. It overwrites b.
 func (l label) mix(a, b []float32, weightOfB float32) {
 	l.activate(a)
 	l.activate(b)
@@ -75,8 +79,8 @@ func (l label) mix(a, b []float32, weightOfB float32) {
 	}
 }
 
-// predictionFor returns the part of a prediction that its loss depends on: the number, or the
-// probability of the true label. It overwrites the margins.
+// predictionFor returns the value that the loss depends on: the predicted number, or the predicted
+// probability of the true class. It overwrites the margins z.
 func (l label) predictionFor(z []float32, y float32) float32 {
 	l.activate(z)
 	switch {
@@ -96,7 +100,8 @@ func (l label) loss(prediction, y float32) float64 {
 	return eval.ClippedLogLoss(float64(prediction), float64(minProbability))
 }
 
-// gradients writes the first and second derivative of the loss by each margin. p is scratch memory.
+// gradients writes the first and second derivative of the loss with respect to each margin. p is a
+// scratch buffer.
 func (l label) gradients(to []gradient, margins, p []float32, y float32) {
 	if l.Kind == schemas.Numeric {
 		to[0] = gradient{margins[0] - y, 1}
@@ -114,7 +119,7 @@ func (l label) gradients(to []gradient, margins, p []float32, y float32) {
 	to[int(y)].g--
 }
 
-// baselineMargins returns the margins of the best prediction that ignores the row.
+// baselineMargins returns the margins of the best constant prediction for the labels y.
 func (l label) baselineMargins(y []float32) []float32 {
 	b := l.baseline(y)
 	if l.Kind == schemas.Numeric {
@@ -133,8 +138,9 @@ func (l label) baseline(y []float32) (b eval.Baseline) {
 	return b
 }
 
-// effectiveRows is the number of rows that labels are worth. Of classes, the rows outside the
-// commonest one count, twice: a thousand rows with three positives tell as little as six.
+// effectiveRows returns the effective sample size of the labels y. For classification it is twice
+// the number of rows outside the majority class, up to len(y). For example, 1,000 rows with three
+// positives count as six rows.
 func (l label) effectiveRows(y []float32) float64 {
 	n := float64(len(y))
 	if l.Kind == schemas.Numeric {

@@ -1,15 +1,16 @@
 // Package personal adapts a released model to the rows of one node. It adds a few residual trees to
-// the release's outputs, and blends the result with local trees that are trained on the node's rows
-// only. The weight of the local trees is selected on the validation rows, and shrunk if these are
-// few.
+// the release's outputs, and blends the result with local trees that are trained only on the node's
+// rows. The weight of the local trees is selected on the validation rows, and is reduced if there
+// are few of them.
 //
 //	e := personal.NewExamples(release, predictor)
 //	e.AddTraining(rows)
 //	e.AddValidation(others)
 //	adapted, err := e.Adapt(ctx, pause)
-//	adapted.Adjust(requested, outputs) // outputs are the release's for these rows
+//	adapted.Adjust(requested, outputs) // the release's outputs for the requested rows
 //
-// A personal model holds its rows without noise. It must not leave its node.
+// A personal model is trained without noise and can reveal its training rows. It must never leave
+// its node.
 package personal
 
 import (
@@ -19,27 +20,28 @@ import (
 	"choir.example/model"
 )
 
-// Model changes the outputs of one release. It is safe for concurrent use. Its fields are exported
-// only to be stored.
+// Model is a personal model, which adjusts the outputs of one release. It is safe for concurrent
+// use. Its fields are exported only for serialisation.
 type Model struct {
 	Label    label
 	Columns  []column
 	Residual forest `json:"Top"` // added to the release's outputs
 	Local    forest `json:"Own"` // trained from scratch on the node's rows
-	Served   blend  // selected on all validation rows
-	// for the rows of each Fold: the blend that the other fold has selected
+	Served   blend  // used for serving; selected on all validation rows
+	// ByFold holds the blend to use for the rows of each Fold. Each blend is selected on the other
+	// fold.
 	ByFold [2]blend `json:"Unchosen"`
 }
 
-// blend says how the parts of a model make a prediction.
+// blend holds the weights that combine a personal model's components into one prediction.
 type blend struct {
-	Step   float32 // factor of the residual trees
-	Trees  int     // the number of local trees that count
-	Weight float32 // of their prediction, from 0 to 1
+	Step   float32 // scale factor for the residual trees
+	Trees  int     // number of local trees to use
+	Weight float32 // weight of the local trees, from 0 to 1
 }
 
-// SupportsSchema reports whether models for a schema can be adapted: those for a table with a
-// boolean, category or numeric label.
+// SupportsSchema reports whether models with this schema can be adapted. The schema must describe
+// tabular data with a boolean, category or numeric label.
 func SupportsSchema(s *schemas.Schema) bool {
 	if s == nil || s.Image != nil || s.ImageInput() != "" {
 		return false
@@ -53,13 +55,14 @@ func SupportsModel(m *model.Model) bool {
 	return SupportsSchema(m.Schema) && m.External == nil && labelOf(m).outputsMatch()
 }
 
-// Adjust turns the release's outputs for some rows into the personal ones.
+// Adjust converts the release's outputs for rows into the personal model's outputs, in place.
 func (m *Model) Adjust(rows []schemas.Row, outputs []float32) {
 	m.adjust(rows, outputs, func(schemas.Row) blend { return m.Served })
 }
 
-// AdjustCrossValidated is Adjust for measuring on validation rows. Each row gets the blend that the
-// other fold has selected, so no row influences its own prediction (two-fold cross-validation).
+// AdjustCrossValidated is like Adjust, but is meant for evaluation on the validation rows. Each row
+// uses the blend selected on the other fold, so no row influences its own prediction (two-fold
+// cross-validation).
 func (m *Model) AdjustCrossValidated(rows []schemas.Row, outputs []float32) {
 	m.adjust(rows, outputs, func(row schemas.Row) blend { return m.ByFold[Fold(row)] })
 }
@@ -86,18 +89,19 @@ func (m *Model) adjust(rows []schemas.Row, outputs []float32, blendOf func(schem
 	}
 }
 
-// stepFrom writes the release's margins plus step times those of the residual trees.
+// stepFrom computes to = shared + step × trees, where shared holds the release's margins and trees
+// the outputs of the residual trees.
 func stepFrom(to, shared, trees []float32, step float32) {
 	for i := range to {
 		to[i] = shared[i] + step*trees[i]
 	}
 }
 
-// Fold returns 0 or 1 by a row's values, each for about half of all rows.
+// Fold assigns a row to fold 0 or 1 by hashing its values. Each fold gets about half of the rows.
 func Fold(row schemas.Row) int {
 	var h uint64
 	for _, v := range row {
-		if math.IsNaN(v) { // processors differ in its bits
+		if math.IsNaN(v) { // the bit pattern of NaN differs between processors
 			v = -1
 		}
 		h = (h ^ math.Float64bits(v)) * 0x9e3779b97f4a7c15

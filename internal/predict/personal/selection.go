@@ -9,30 +9,32 @@ import (
 )
 
 const (
-	// The residual trees are scaled by one of this many steps, this far apart, starting at 0.
+	// The scale factor of the residual trees (the step) is selected from a grid that starts at 0.
+	// These constants are the number of grid points and their spacing.
 	steps    = 9
 	stepSize = .25
 	// The step has a normal prior with this mean and standard deviation.
 	priorStepMean, priorStepStdDev = .5, .5
-	// Validation rows overrule the training rows if a step raises their loss by so many standard
-	// errors.
+	// If the selected step raises the validation loss by overruleZScore standard errors, the step
+	// is selected again on the validation rows only.
 	overruleZScore = 2
 	// halfWeightRows is the number of validation rows at which the local trees get half of their
 	// best weight.
 	halfWeightRows = 100
-	// From minTestRows on, the weight shrinks only until the loss is shrinkageZScore standard
-	// errors above its minimum. That is three standard errors of the weight itself.
+	// With at least minTestRows effective rows, the local trees' weight is shrunk only until the
+	// loss is shrinkageZScore standard errors above its minimum. This corresponds to three standard
+	// errors of the weight itself.
 	minTestRows, shrinkageZScore = 20, 1.5
 )
 
-// heldOut has each component's prediction for one held-out row; see label.predictionFor.
+// heldOut holds each component's prediction for one held-out row; see label.predictionFor.
 type heldOut struct {
 	y        float32
 	residual [steps]float32
-	local    [5]float32 // by localTreeCounts
+	local    [5]float32 // indexed like localTreeCounts
 }
 
-// scoreSteps records the prediction of each step. z is scratch memory.
+// scoreSteps records the row's prediction for each candidate step. z is a scratch buffer.
 func (a *heldOut) scoreSteps(l label, shared, trees, z []float32) {
 	for i := range a.residual {
 		stepFrom(z, shared, trees, float32(i)*stepSize)
@@ -40,7 +42,7 @@ func (a *heldOut) scoreSteps(l label, shared, trees, z []float32) {
 	}
 }
 
-// predictHeldOut predicts rows with each component. shared has the release's margins.
+// predictHeldOut returns each component's predictions for rows. shared holds the release's margins.
 func (m *Model) predictHeldOut(rows *binned, shared []float32) []heldOut {
 	k, all := m.Label.Margins, make([]heldOut, len(rows.y))
 	sum, z, counts := make([]float32, k), make([]float32, k), localTreeCounts()
@@ -62,7 +64,7 @@ func (m *Model) predictHeldOut(rows *binned, shared []float32) []heldOut {
 	return all
 }
 
-// stepLosses has the loss of each step, summed over rows.
+// stepLosses holds the loss of each candidate step, summed over rows.
 type stepLosses struct {
 	rows int
 	sums [steps]float64
@@ -75,7 +77,8 @@ func (s *stepLosses) add(l label, a *heldOut) {
 	}
 }
 
-// addOutOfFold adds the rows that a booster has not learnt from. It began with the margins shared.
+// addOutOfFold adds the losses of the rows that b held out from training. shared holds b's initial
+// margins.
 func (s *stepLosses) addOutOfFold(b *booster, shared []float32) {
 	k := b.label.Margins
 	trees, z := make([]float32, k), make([]float32, k)
@@ -93,7 +96,7 @@ func (s *stepLosses) addOutOfFold(b *booster, shared []float32) {
 
 // mapStep returns the step with the highest posterior probability.
 func (s *stepLosses) mapStep(l label) int {
-	unit := 1.0 // of the loss, as a negative log likelihood
+	unit := 1.0 // divisor that converts the loss to a negative log likelihood
 	if lowest := slices.Min(s.sums[:]); l.Kind == schemas.Numeric && lowest > 0 {
 		unit = 2 * lowest / float64(s.rows)
 	} else if l.Kind == schemas.Numeric && s.rows > 0 {
@@ -105,8 +108,8 @@ func (s *stepLosses) mapStep(l label) int {
 	})
 }
 
-// selectBlend returns the best blend for some validation rows. outOfFold has the cross-validated
-// losses of the training rows.
+// selectBlend returns the best blend for the given validation rows. outOfFold holds the
+// cross-validated losses of the training rows.
 func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 	var newest stepLosses
 	y := make([]float32, len(rows))
@@ -119,7 +122,7 @@ func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 	stepped := func(step int) blendPrediction {
 		return func(a *heldOut) float32 { return a.residual[step] }
 	}
-	if m.isWorse(rows, stepped(step), stepped(0), overruleZScore) { // outdated training rows
+	if m.isWorse(rows, stepped(step), stepped(0), overruleZScore) { // the training rows are outdated
 		step = argmin(steps, func(i int) float64 { return newest.sums[i] })
 	}
 	b := blend{Step: float32(step) * stepSize}
@@ -129,10 +132,10 @@ func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 	return b
 }
 
-// A blendPrediction returns the prediction of some blend.
+// A blendPrediction returns the prediction of one candidate blend for a held-out row.
 type blendPrediction func(*heldOut) float32
 
-// selectLocalWeight returns the number of local trees and their weight.
+// selectLocalWeight selects the number of local trees and their weight.
 func (m *Model) selectLocalWeight(
 	rows []heldOut, step int, effectiveRows float64,
 ) (trees int, weight float32) {
@@ -163,7 +166,8 @@ func (m *Model) loss(rows []heldOut, of blendPrediction) (sum float64) {
 	return sum
 }
 
-// isWorse reports whether one blend's loss is above another's by zScore standard errors.
+// isWorse reports whether the loss of the first blend exceeds the loss of the second by zScore
+// standard errors.
 func (m *Model) isWorse(rows []heldOut, one, than blendPrediction, zScore float64) bool {
 	var rise eval.Sample
 	for i := range rows {
@@ -173,7 +177,7 @@ func (m *Model) isWorse(rows []heldOut, one, than blendPrediction, zScore float6
 	return rise.MeanAboveZero(zScore)
 }
 
-// argmin returns the first of n choices with the least loss.
+// argmin returns the index in [0, n) with the lowest loss. Ties go to the lowest index.
 func argmin(n int, loss func(int) float64) (best int) {
 	lowest := math.Inf(1)
 	for i := range n {

@@ -6,14 +6,15 @@ import (
 	"choir.example/model/task"
 )
 
-// Names of the lists of items in a request.
+// Names of the request parameters that hold lists of items.
 const (
 	Exclude    = "exclude"
 	Candidates = "candidates"
 )
 
-// filter reads a question's lists of items. Unknown items are never an error, not even with
-// "unseen: refuse": a shop's stock is often newer than its model, which cannot offer them anyway.
+// filter parses the item lists of a request. Unknown items are never an error, even with "unseen:
+// refuse", because a shop often has items that are newer than its model, and the model cannot
+// recommend them anyway.
 func (r *Release) filter(q Request, w *Warnings) (f task.Filter, err error) {
 	if f.Exclude, err = r.items(Exclude, q.Exclude, w); err != nil {
 		return f, err
@@ -22,13 +23,13 @@ func (r *Release) filter(q Request, w *Warnings) (f task.Filter, err error) {
 	return f, err
 }
 
-// items returns the ids in a list; nil if there is no list.
+// items returns the ids of the items in list. It returns nil if list is nil.
 func (r *Release) items(parameter string, list any, w *Warnings) ([]int32, error) {
 	if list == nil {
 		return nil, nil
 	}
 	if r.catalogue == nil {
-		w.AddNote(fmt.Sprintf("parameter %s: the model is no recommender; ignored", parameter))
+		w.AddNote(fmt.Sprintf("parameter %s: ignored because the model is not a recommender", parameter))
 		return nil, nil
 	}
 	ids, unknown, err := r.catalogue.Find(list)
@@ -36,10 +37,10 @@ func (r *Release) items(parameter string, list any, w *Warnings) ([]int32, error
 		return nil, fmt.Errorf("parameter %s: %w", parameter, err)
 	}
 	if len(unknown) > 0 {
-		line := fmt.Sprintf("parameter %s: %.40q is not an item of the model; it is never offered",
+		line := fmt.Sprintf("parameter %s: %.40q is not a known item, so the model never recommends it",
 			parameter, unknown[0])
 		if len(unknown) > 1 {
-			line += fmt.Sprintf(" (%d such items)", len(unknown))
+			line += fmt.Sprintf(" (%d unknown items in total)", len(unknown))
 		}
 		w.AddNote(line)
 	}

@@ -1,7 +1,8 @@
-// Package predictor is the step from a release's features to its answer. The node's prediction
-// server and package model/predict both take it, so they cannot disagree.
+// Package predictor computes a release's predictions from encoded features. The node's prediction
+// server and package model/predict both use it, so they return the same results. Call New, then
+// Release.Predict.
 //
-// It runs in web pages too, so it must not import the readers of files.
+// The package is also compiled for web browsers, so it must not import the data file readers.
 package predictor
 
 import (
@@ -15,16 +16,16 @@ import (
 	"choir.example/model/task"
 )
 
-// Release is a model that is ready to answer. It is safe for concurrent use.
+// Release is a model that is ready to make predictions. It is safe for concurrent use.
 type Release struct {
 	model     *model.Model
 	task      task.Task
 	predictor task.Predictor
 	runner    runner
-	catalogue *task.Catalogue // nil unless it is a recommender
+	catalogue *task.Catalogue // nil unless the model is a recommender
 }
 
-// New prepares a model that has a schema. It keeps m and only reads it.
+// New prepares m, which must have a schema, for prediction. It retains m but does not modify it.
 func New(m *model.Model) (*Release, error) {
 	t, err := task.OfModel(m)
 	if err != nil {
@@ -38,14 +39,16 @@ func New(m *model.Model) (*Release, error) {
 // Predictor returns the predictor of the release's model, which is safe for concurrent use.
 func (r *Release) Predictor() task.Predictor { return r.predictor }
 
-// SelfTest checks that the release answers synthetic rows with numbers.
+// SelfTest checks that the release's predictions for synthetic rows are finite.
 func (r *Release) SelfTest() error { return r.runner.selfTest(r) }
 
-// Outputs returns the tensors of an answer without data, and without Reasons.
+// Outputs describes the output tensors of a prediction, except Reasons. The returned tensors
+// contain no data.
 func (r *Release) Outputs() []task.Tensor { return r.task.Answer(r.model.Thresholds, nil) }
 
-// UnseenHandler returns what Schema.ReadInputs shall call for values that the schema does not know.
-// They become warnings, or errors if the model wants that.
+// UnseenHandler returns the callback that Schema.ReadInputs calls for values that are not in the
+// schema. The callback adds a warning to w. UnseenHandler returns nil if the model rejects such
+// values, which makes them errors.
 func (r *Release) UnseenHandler(w *Warnings) func(column string, row int, why, taken string) {
 	if r.model.Unseen == model.UnseenRefuse {
 		return nil
@@ -53,26 +56,29 @@ func (r *Release) UnseenHandler(w *Warnings) func(column string, row int, why, t
 	return w.Add
 }
 
-// Reasons is the name of the output with the columns that contributed most to an answer.
+// Reasons is the name of the output that lists the columns that contributed most to a prediction.
 const Reasons = "reasons"
 
-// maxReasons is the largest number of rows with reasons, because they take a prediction a column.
+// maxReasons is the maximum number of rows in a request for reasons. Reasons are expensive: they
+// need one extra prediction per column.
 const maxReasons = 64
 
-// Request is what a release is asked.
+// Request holds the inputs and options of a prediction.
 type Request struct {
-	Features []float32 // row after row
-	Owned    [][]int32 // for a recommender, the items of each row's owner; may be nil
-	Items    any       // number of items that a recommender offers; nil for the default
-	Reasons  bool      // whether to add that output
-	// items that a recommender must not offer, and the only ones that it may, as JSON values; nil
-	// for no such list
+	Features []float32 // in row-major order
+	Owned    [][]int32 // for a recommender, the items that each row's owner already has; may be nil
+	Items    any       // number of items to recommend; nil means the default
+	Reasons  bool      // whether to include the Reasons output
+	// Exclude lists items that must not be recommended. Candidates lists the only items that may be
+	// recommended. Both are decoded JSON values, and nil means no restriction.
 	Exclude, Candidates any
-	// changes the model's outputs before they become the answer, but not the reasons; may be nil
+	// Adjust, if not nil, modifies the model's raw outputs before they are converted to a
+	// prediction. It does not affect the reasons.
 	Adjust func(outputs []float32)
 }
 
-// EncodeItems returns names as a question's JSON has them. A nil slice is no list.
+// EncodeItems converts item names to the form that Request.Exclude and Request.Candidates expect.
+// It returns nil, meaning no list, for a nil slice.
 func EncodeItems(names []string) any {
 	if names == nil {
 		return nil
@@ -84,18 +90,19 @@ func EncodeItems(names []string) any {
 	return list
 }
 
-// ErrRequest is wrapped by errors about a question that asks for too much. All other errors of
-// Answer are a trainer's.
-var ErrRequest = errors.New("the question cannot be answered")
+// ErrRequest is wrapped by errors about an invalid request or one that exceeds a limit. All other
+// errors from Release.Predict come from an external trainer.
+var ErrRequest = errors.New("invalid prediction request")
 
-// Predict returns the outputs for a question. It reuses and may grow *logits, to which the result
-// does not refer. It adds warnings to w.
+// Predict returns the output tensors for a request and adds any warnings to w. It uses *logits as a
+// scratch buffer and may grow it; the result does not alias the buffer.
 func (r *Release) Predict(q Request, w *Warnings, logits *[]float32) ([]task.Tensor, error) {
 	m := r.model
 	rows, width := len(q.Features)/m.Network.Inputs(), m.Network.Outputs()
 	requested, err := task.WithItems(r.task, q.Items)
 	if err == nil && q.Reasons && rows > maxReasons {
-		err = fmt.Errorf("output %s: %d rows, want at most %d", Reasons, rows, maxReasons)
+		err = fmt.Errorf("output %s: the request has %d rows; expected at most %d",
+			Reasons, rows, maxReasons)
 	}
 	filter, unreadable := r.filter(q, w)
 	if err = cmp.Or(err, unreadable); err != nil {
@@ -119,7 +126,8 @@ func (r *Release) Predict(q Request, w *Warnings, logits *[]float32) ([]task.Ten
 	return prediction, nil
 }
 
-// Evaluate returns the sums of the release's task over the examples x with labels y.
+// Evaluate evaluates the release on the examples x with labels y, and returns the sums from which
+// its task's metrics are computed.
 func (r *Release) Evaluate(x, y []float32) model.Evaluation {
 	return task.Evaluate(r.task, r.predictor, r.model.Network.Outputs(), x, y)
 }

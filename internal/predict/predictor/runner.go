@@ -7,9 +7,11 @@ import (
 	"choir.example/model/task"
 )
 
-// runner computes the outputs of a release's model: this program, or the model's trainer.
+// runner computes the outputs of a release's model, either in this process or in an external
+// trainer.
 type runner interface {
-	// begin returns the predictor for one question, and a function that says whether it has failed.
+	// begin returns the predictor for one request, and a function that returns the predictor's
+	// error, if any.
 	begin(r *Release) (p task.Predictor, failure func() error)
 	selfTest(r *Release) error
 }
@@ -21,15 +23,15 @@ func runnerOf(r *Release) runner {
 	return localRunner{task.Outputs(r.task, r.predictor)}
 }
 
-// localRunner runs a model in this program.
+// localRunner runs a model in this process.
 type localRunner struct{ predictor task.Predictor }
 
 func (l localRunner) begin(*Release) (task.Predictor, func() error) {
 	return l.predictor, func() error { return nil }
 }
 
-// A release must predict so many synthetic rows before it is served, or as many as have so many
-// features.
+// Before a release is served, it is tested on selfTestRows synthetic rows. Fewer rows are used if
+// they would have more than selfTestFeatures features in total.
 const (
 	selfTestRows     = 256
 	selfTestFeatures = 1 << 20
@@ -40,12 +42,12 @@ func (localRunner) selfTest(r *Release) error {
 	logits := make([]float32, rows*r.model.Network.Outputs())
 	r.predictor.Predict(r.model.Statistics.Synthetic(rows, 1), logits)
 	if !model.Finite(logits) {
-		return errors.New("its predictions for synthetic rows are not numbers")
+		return errors.New("the model's predictions for synthetic rows are not finite")
 	}
 	return nil
 }
 
-// trainerRunner asks the program that trains a model.
+// trainerRunner requests predictions from the model's external trainer.
 type trainerRunner struct{ external *model.External }
 
 func (t trainerRunner) begin(r *Release) (task.Predictor, func() error) {
@@ -53,5 +55,6 @@ func (t trainerRunner) begin(r *Release) (task.Predictor, func() error) {
 	return task.Outputs(r.task, remote), remote.Err
 }
 
-// selfTest asks nothing, because a trainer that is down now says nothing about the release.
+// selfTest does nothing, because a trainer that is currently unavailable does not mean that the
+// release is broken.
 func (trainerRunner) selfTest(*Release) error { return nil }

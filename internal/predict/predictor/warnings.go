@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Warnings collects values that the model's schema does not know. For each column it keeps the
-// first one and their number. It also takes notes about a request as a whole.
+// Warnings collects warnings about input values that are not in the model's schema. For each column
+// it keeps the first warning and a count. It also collects notes about the request as a whole.
 type Warnings struct {
 	columns []columnWarning
 	notes   []string
@@ -17,9 +17,10 @@ type columnWarning struct {
 	values      int
 }
 
-// Add notes a value in a row, from 0: why it is unknown, and what was taken instead.
+// Add records an unknown value in the given row, counted from 0. why explains why the value is
+// unknown, and taken describes what was used instead.
 func (u *Warnings) Add(column string, row int, why, taken string) {
-	if n := len(u.columns); n > 0 && u.columns[n-1].name == column { // calls are in order of columns
+	if n := len(u.columns); n > 0 && u.columns[n-1].name == column { // calls arrive column by column
 		u.columns[n-1].values++
 		return
 	}
@@ -27,23 +28,23 @@ func (u *Warnings) Add(column string, row int, why, taken string) {
 		columnWarning{column, fmt.Sprintf("row %d: input %s: %s; %s", row+1, column, why, taken), 1})
 }
 
-// AddCounts adds the number of unknown values of each column.
+// AddCounts adds each column's number of unknown values to byColumn.
 func (u *Warnings) AddCounts(byColumn map[string]int) {
 	for _, c := range u.columns {
 		byColumn[c.name] += c.values
 	}
 }
 
-// AddNote adds a warning that is about no column.
+// AddNote adds a warning that does not refer to a column.
 func (u *Warnings) AddNote(line string) { u.notes = append(u.notes, line) }
 
-// maxWarnings is the maximum number of columns in a reply's warnings.
+// maxWarnings is the maximum number of columns listed in the warnings of one response.
 const maxWarnings = 16
 
 // Empty reports whether there are no warnings about columns.
 func (u *Warnings) Empty() bool { return len(u.columns) == 0 }
 
-// String returns the warnings as lines, empty if there are none.
+// String returns the warnings, one per line. It returns "" if there are none.
 func (u *Warnings) String() string { return strings.Join(u.Lines(), "\n") }
 
 // Lines returns a warning for each column, and then the notes.
@@ -51,11 +52,11 @@ func (u *Warnings) Lines() []string {
 	var lines []string
 	for i, c := range u.columns {
 		if i == maxWarnings {
-			lines = append(lines, fmt.Sprintf("%d more inputs have such values", len(u.columns)-i))
+			lines = append(lines, fmt.Sprintf("%d more inputs have unknown values", len(u.columns)-i))
 			break
 		}
 		if c.values > 1 {
-			c.first += fmt.Sprintf(" (%d such rows)", c.values)
+			c.first += fmt.Sprintf(" (%d rows affected)", c.values)
 		}
 		lines = append(lines, c.first)
 	}

@@ -1,5 +1,6 @@
-// Package scoring answers the rows of a file in batches. The command reads the file into rows of
-// the release's schema. It answers them itself, or sends them to a node, which remembers none.
+// Package scoring implements batch prediction for the rows of a file. The choir predict command
+// reads the file into rows of the release's schema. It then either runs a Scorer itself or sends
+// the rows to a node (see EncodeRequest), which does not retain them.
 package scoring
 
 import (
@@ -14,28 +15,30 @@ import (
 	"choir.example/model/task"
 )
 
-// Model says how to read a file for a release, and what the answers are.
+// Model describes a release for batch prediction: how to read an input file, and which models make
+// the predictions.
 type Model struct {
 	Name    string            `json:"name"`
 	Version uint64            `json:"version"` // 0 for a model file
 	Variant string            `json:"variant"`
 	Schema  *schemas.Schema   `json:"schema"`  // see WithTableOptions
-	Dialect *dialects.Dialect `json:"dialect"` // of the node's table; nil if there is none
+	Dialect *dialects.Dialect `json:"dialect"` // format options of the node's table, or nil
 	Refuses bool              `json:"refuses"` // whether unknown values are errors
-	// identify the models that answer; Personal is empty if there is no personal model
+	// Shared and Personal identify the federated and the personal model. Personal is empty if there
+	// is no personal model.
 	Shared   string `json:"shared"`
 	Personal string `json:"personal"`
 }
 
-// Describe returns what a model knows of itself.
+// Describe returns a Model with the fields that can be filled in from m alone.
 func Describe(m *model.Model) Model {
 	return Model{Name: m.Name, Variant: m.Variant, Schema: m.Schema,
 		Refuses: m.Unseen == model.UnseenRefuse}
 }
 
-// WithTableOptions returns a release's schema that reads files as a table does: with its zone, its
-// other names of columns, and Grow if it takes all spellings of a category as one. It has none of
-// the table's values.
+// WithTableOptions returns a copy of a release's schema that reads files the same way as a node's
+// table. The copy has the table's time zone and column aliases, and Grow is set if
+// FoldsAllCategories(table) is true. It contains none of the table's values.
 func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 	s := *release.WithZone(table.Zone())
 	s.Grow, s.Columns, s.Ignore = FoldsAllCategories(table), slices.Clone(s.Columns), nil
@@ -62,8 +65,9 @@ func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 	return &s
 }
 
-// FoldsAllCategories reports whether a table takes all spellings of any category as one. That of a
-// key must stay as it was sent, and a release does not know which columns are keys.
+// FoldsAllCategories reports whether a table treats spelling variants of a category as the same
+// value in every column. That is not so if a key column is a category, because key values must be
+// kept exactly as sent, and a release does not record which columns are keys.
 func FoldsAllCategories(table *schemas.Schema) bool {
 	for i := 0; table.Grow && i < len(table.Columns); i++ {
 		if c := &table.Columns[i]; c.Key && c.Kind == schemas.Category {
@@ -73,7 +77,8 @@ func FoldsAllCategories(table *schemas.Schema) bool {
 	return table.Grow
 }
 
-// MaxBatchRows is the largest number of rows in a batch. Rows and answers then have about 256 KiB.
+// MaxBatchRows returns the maximum number of rows in a batch. It limits the rows and their
+// predictions to about 256 KiB each.
 func MaxBatchRows(s *schemas.Schema) int {
 	const values, maxRows, maxItems = 1 << 15, 2048, 100
 	predictions := s.Classes()
@@ -83,39 +88,39 @@ func MaxBatchRows(s *schemas.Schema) int {
 	return min(max(values/max(s.Values(), predictions), 1), maxRows)
 }
 
-// Request is what is asked about each row of a file.
+// Request holds the prediction options that apply to every row of a file.
 type Request struct {
-	Model      string   `json:"model"` // Model.Shared or Model.Personal; no other may answer
+	Model      string   `json:"model"` // Model.Shared or Model.Personal; only this model may be used
 	Items      int      `json:"items"`
 	Reasons    bool     `json:"reasons"`
 	Exclude    []string `json:"exclude"`
 	Candidates []string `json:"candidates"`
 }
 
-// Predictions are those for a batch.
+// Predictions holds the results for one batch.
 type Predictions struct {
 	Outputs   []task.Tensor
-	Strangers int      // rows whose owner has no history
-	Cut       int      `json:",omitempty"` // texts of which the encoder read only the beginning
-	Notes     []string // about the question
+	Strangers int      // number of rows whose owner has no history
+	Cut       int      `json:",omitempty"` // number of texts that the encoder truncated
+	Notes     []string // warnings about the request
 }
 
-// Scorer answers batches with one release.
+// Scorer computes predictions for batches of rows with one release.
 type Scorer struct {
 	Model   *model.Model
 	Release *predictor.Release
-	Adjust  func(rows []schemas.Row, outputs []float32) // the personal model; may be nil
-	Pause   func()                                      // is called between steps; may be nil
+	Adjust  func(rows []schemas.Row, outputs []float32) // applies the personal model; may be nil
+	Pause   func()                                      // called between steps; may be nil
 }
 
-// StepRows is the number of rows that a model predicts at once.
+// StepRows returns the number of rows that Score passes to the model in one step.
 func StepRows(m *model.Model) int {
-	const values, maxRows = 1 << 18, 64 // more rows get no reasons
+	const values, maxRows = 1 << 18, 64 // reasons are limited to 64 rows per call
 	return min(max(values/max(m.Network.Inputs(), m.Network.Outputs()), 1), maxRows)
 }
 
-// Score answers rows. owned has the items of each row's owner, or is nil. Without rows, the outputs
-// still have their names and widths.
+// Score returns the predictions for rows. owned lists the items that each row's owner already has,
+// and may be nil. If rows is empty, the outputs still have their names and widths.
 func (s Scorer) Score(q Request, rows []schemas.Row, owned [][]int32) (a Predictions, err error) {
 	step, width := StepRows(s.Model), s.Model.Network.Inputs()
 	x, logits := make([]float32, min(step, len(rows))*width), []float32(nil)
@@ -147,11 +152,11 @@ func (s Scorer) Score(q Request, rows []schemas.Row, owned [][]int32) (a Predict
 	return a, nil
 }
 
-// add appends the outputs for further rows.
+// add appends the outputs of the next step to a.
 func (a *Predictions) add(outputs []task.Tensor) error {
 	for i, t := range outputs {
 		if slices.ContainsFunc(t.Numbers, func(x float64) bool { return math.IsNaN(x - x) }) {
-			return fmt.Errorf("output %s is not a number", t.Name)
+			return fmt.Errorf("output %s is not a finite number", t.Name)
 		}
 		if i == len(a.Outputs) {
 			a.Outputs = append(a.Outputs, t)

@@ -12,12 +12,12 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A request and its reply are each a line of JSON, followed by little-endian float64s: the values
-// of the rows, or the numbers of the outputs.
+// Requests and replies have the same format: one line of JSON followed by little-endian float64
+// values. These are the row values in a request, and the numeric outputs in a reply.
 
-// EncodeRequest returns the request for a batch.
+// EncodeRequest encodes the request for one batch of rows.
 func EncodeRequest(q Request, rows []schemas.Row) []byte {
-	b, _ := json.Marshal(q) // its fields always encode
+	b, _ := json.Marshal(q) // cannot fail for these field types
 	b = append(b, '\n')
 	if len(rows) > 0 {
 		b = slices.Grow(b, 8*len(rows)*len(rows[0]))
@@ -28,19 +28,21 @@ func EncodeRequest(q Request, rows []schemas.Row) []byte {
 	return b
 }
 
-// DecodeRequest returns the question of a request, and its rows for DecodeRows.
+// DecodeRequest splits a request body into the options and the encoded rows. Pass the rows to
+// DecodeRows.
 func DecodeRequest(body []byte) (q Request, rows []byte, err error) {
 	head, rows, _ := bytes.Cut(body, []byte("\n"))
 	err = json.Unmarshal(head, &q)
 	return q, rows, err
 }
 
-// DecodeRows returns rows that a model of the schema can read. Any value may be missing, as an
-// unknown one is in a request.
+// DecodeRows decodes rows and checks that they are valid inputs for a model with the given schema.
+// Even required values may be missing, because unknown values are encoded as missing.
 func DecodeRows(b []byte, s *schemas.Schema) ([]schemas.Row, error) {
 	width, limit := s.Values(), MaxBatchRows(s)
 	if len(b)%(8*width) != 0 || len(b) > 8*width*limit {
-		return nil, fmt.Errorf("%d bytes of rows, want up to %d rows of %d", len(b), limit, 8*width)
+		return nil, fmt.Errorf("the rows have %d bytes; expected up to %d rows of %d bytes each",
+			len(b), limit, 8*width)
 	}
 	lenient := *s
 	lenient.Columns = slices.Clone(s.Columns)
@@ -59,13 +61,14 @@ func DecodeRows(b []byte, s *schemas.Schema) ([]schemas.Row, error) {
 	return rows, nil
 }
 
-// reply is the JSON of Predictions. The outputs are without their numbers.
+// reply is the JSON part of encoded Predictions. The numeric values of the outputs follow
+// separately in binary form.
 type reply struct {
 	Predictions
-	Numbers []int // by output: how many it has
+	Numbers []int // number of numeric values in each output
 }
 
-// Encode returns the reply to a request.
+// Encode encodes the predictions as a reply.
 func (a Predictions) Encode() []byte {
 	r := reply{Predictions: a}
 	r.Outputs = slices.Clone(a.Outputs)
@@ -73,7 +76,7 @@ func (a Predictions) Encode() []byte {
 		t := &r.Outputs[i]
 		r.Numbers, t.Numbers = append(r.Numbers, len(t.Numbers)), t.Numbers[:0]
 	}
-	b, _ := json.Marshal(r) // no floats are left in it
+	b, _ := json.Marshal(r) // cannot fail, because the floats have been removed
 	b = append(b, '\n')
 	for _, t := range a.Outputs {
 		b = appendNumbers(b, t.Numbers)
@@ -81,9 +84,9 @@ func (a Predictions) Encode() []byte {
 	return b
 }
 
-var errReply = errors.New("the reply does not have an answer for each row")
+var errReply = errors.New("the reply does not have a prediction for each row")
 
-// DecodePredictions reads the reply to a request of so many rows.
+// DecodePredictions decodes the reply to a request that had the given number of rows.
 func DecodePredictions(body []byte, rows int) (Predictions, error) {
 	head, rest, _ := bytes.Cut(body, []byte("\n"))
 	var r reply
