@@ -8,18 +8,19 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// A recall does not change a resting job, which notices it only when its next run is due. Its
-// status must not wait for that.
+// A recall does not modify an idle job, which is affected only when its next run is due. The
+// functions in this file make the job's status reflect the recall immediately.
 
-// HeldByRecall reports whether a job rests, and its next run finds only a recalled release.
+// HeldByRecall reports whether a job is idle and its next run would have to start from a recalled
+// release, which puts the job on hold.
 func (s *State) HeldByRecall(j *Job) bool {
 	r, ok := s.Baseline(j.MustSpec())
 	return ok && j.Shown() == JobResting && s.IsRecalled(r) && r.Version != j.Replaces &&
 		(j.Updated == nil || j.Updated.Over != r.Version || j.Declared().Family.Has(capability.Trainer))
 }
 
-// heldByRecall is the reason of a job whose model's newest release is recalled, with the fixes that
-// work.
+// heldByRecall returns the reason why a job is on hold when the newest release of its model is
+// recalled. The reason suggests only the fixes that are available to this job.
 func (s *State) heldByRecall(j *Job, r Release) *reasons.Reason {
 	fix := reasons.New(reasons.FixRetrain, j.Name)
 	if !protocol.JobUpdates.In(s.Speaks()) || j.Declared().Family.Has(capability.Trainer) {
@@ -32,8 +33,8 @@ func (s *State) heldByRecall(j *Job, r Release) *reasons.Reason {
 	return holdReason(r, reasons.BaselineRecalled, fix)
 }
 
-// reasonAfterRecall returns a job's reason without what a recall has made untrue, and what has
-// become of its last release if that was recalled.
+// reasonAfterRecall returns a job's reason, corrected if a recall has made it outdated. If the
+// job's last release was recalled, recall describes that.
 func (s *State) reasonAfterRecall(j *Job) (reason *reasons.Reason, recall string) {
 	newest, _ := s.Newest(j.MustSpec().Model)
 	made, ok := s.Made(j)
@@ -43,12 +44,12 @@ func (s *State) reasonAfterRecall(j *Job) (reason *reasons.Reason, recall string
 	case !ok || made.Recalled == 0:
 		return j.Why(), ""
 	}
-	recall = fmt.Sprintf("its release %d was recalled", made.Version)
+	recall = fmt.Sprintf("the job's release %d was recalled", made.Version)
 	if newest.Recalled == 0 {
-		recall += fmt.Sprintf(", and nodes get release %d", newest.Version)
+		recall += fmt.Sprintf(", and nodes now receive release %d", newest.Version)
 	}
 	if j.Wakes > 0 && j.Served == made.Variants[0].Blob && j.Why().Is(reasons.NotReleased) {
-		return nil, recall // the release that its last run lost to does not stay
+		return nil, recall // the stored reason refers to the release that has since been recalled
 	}
 	return j.Why(), recall
 }

@@ -11,28 +11,28 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// After an update the served release may not fit the job. That holds for every run until one is
-// released, and again after a rollback. Such a run starts from the release as the leader has
-// carried it over, or else anew. It must beat the release all the same, unless the two cannot be
-// compared.
+// After a job update, the served release may no longer be compatible with the job. This lasts until
+// one of the job's runs is released, and applies again after a rollback. Such a run starts from a
+// version of the release that the leader has converted, or else from scratch. It must still beat
+// the release, unless the two models cannot be compared.
 
-// Updated is what a job remembers of its last update.
+// Updated holds the information that a job keeps about its last applied update.
 type Updated struct {
-	Over      uint64 `json:",omitempty"` // version of the release that was served then
-	NeedsPlan bool   `json:",omitempty"` // the next run must not have the zero plan
+	Over      uint64 `json:",omitempty"` // version of the release served at the time of the update
+	NeedsPlan bool   `json:",omitempty"` // the next run needs a non-zero plan
 }
 
-// OldSchema is a schema that an update has replaced.
+// OldSchema identifies a schema that a job update has replaced.
 type OldSchema struct {
 	Digest Digest
-	Until  uint64 `json:",omitempty"` // version of the release that was served then
+	Until  uint64 `json:",omitempty"` // version of the release served when it was replaced
 }
 
 func schemaDigest(spec *choirv1.JobSpec) Digest {
 	return sha256.Sum256(slices.Concat(spec.SchemaBlob, spec.Schema))
 }
 
-// hadOtherSchema reports whether the job's schema was not its present one when a release was made.
+// hadOtherSchema reports whether the job had a different schema when the given release was made.
 func (j *Job) hadOtherSchema(version uint64) bool {
 	for _, old := range j.OldSchemas {
 		if version <= old.Until {
@@ -42,8 +42,8 @@ func (j *Job) hadOtherSchema(version uint64) bool {
 	return false
 }
 
-// dropModel forgets a model and statistics that the job cannot train on from. It keeps weights
-// that the job was given, if its specification still names them.
+// dropModel discards the job's model and statistics because training cannot continue from them. It
+// keeps the weights if the specification still names a starting model.
 func (j *Job) dropModel(spec *choirv1.JobSpec) {
 	j.Statistics, j.Best = Digest{}, Best{}
 	if len(spec.StartModel) == 0 {
@@ -51,14 +51,15 @@ func (j *Job) dropModel(spec *choirv1.JobSpec) {
 	}
 }
 
-// mayLeaveBaseline reports whether an update lets the job train although it cannot start from a
-// release.
+// mayLeaveBaseline reports whether a job update allows the job to train even though it cannot start
+// from release r.
 func (j *Job) mayLeaveBaseline(r Release) bool {
 	return j.Updated != nil && (r.Job == j.Name || r.Version == j.Updated.Over)
 }
 
-// replaceIncomparable lets a job replace the release that was served at its update, if the two
-// cannot be compared. Whoever updated the job was told so.
+// replaceIncomparable allows an updated job to replace the release that was served at the time of
+// the update, if their models cannot be compared. The operator was warned of this when updating the
+// job.
 func (s *State) replaceIncomparable(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) {
 	r, ok := s.Baseline(spec)
 	if !ok || j.Updated == nil || r.Version != j.Updated.Over || r.Version == j.Replaces ||
@@ -66,7 +67,8 @@ func (s *State) replaceIncomparable(j *Job, spec *choirv1.JobSpec, b *choirv1.Ba
 		return
 	}
 	switch recalled := s.IsRecalled(r); {
-	case recalled && j.Declared().Family.Has(capability.Trainer): // it has no other weights
+	// an external model has no other weights to start from
+	case recalled && j.Declared().Family.Has(capability.Trainer):
 	case recalled:
 		j.Replaces, j.Statistics = r.Version, Digest{}
 		j.restartFrom(Digest{})
@@ -80,17 +82,20 @@ func (s *State) IsRecalled(r Release) bool {
 	return r.Recalled > 0 || s.recallOfCopy(r.Blobs()...) != nil
 }
 
-// startsWithoutBaseline reports whether an updated job's run cannot start from the served release.
+// startsWithoutBaseline reports whether the job was updated and its run cannot start from the
+// served release.
 func (j *Job) startsWithoutBaseline(b *choirv1.Baseline) bool {
 	return j.Updated != nil && (len(b.GetStart()) == 0 || b.Version == j.Replaces)
 }
 
-// PrefersAnew reports whether a job that cannot start from the served release trains anew although
-// its own last model fits. A private job goes on from that model: its runs are short, and it would
-// pay for the statistics.
+// PrefersAnew reports whether a job that cannot start from the served release trains from scratch
+// even if its own last model is compatible. A private job continues from that model instead,
+// because its runs are short and new statistics would spend privacy budget.
 func (j *Job) PrefersAnew() bool { return j.MayRenew() && !j.Declared().Privacy.Protects() }
 
-// planUpdated makes a plan fit an updated job. It says why the job is on hold, if it is.
+// planUpdated adjusts a run's plan for an updated job. It returns the reason if the job must be put
+// on hold, and nil otherwise. The texts assigned to p.Why are stored in the state and the audit
+// log, so they must not be reworded.
 func (j *Job) planUpdated(
 	spec *choirv1.JobSpec, b *choirv1.Baseline, p *review.Plan,
 ) *reasons.Reason {
@@ -111,8 +116,8 @@ func (j *Job) planUpdated(
 	return nil
 }
 
-// startWithoutBaseline is chooseStart for a run that startsWithoutBaseline. It keeps the job's own
-// model.
+// startWithoutBaseline replaces chooseStart when startsWithoutBaseline is true. The job keeps its
+// own model. It returns the action for the audit log.
 func (j *Job) startWithoutBaseline() string {
 	j.Served, j.From, j.Onward = Digest{}, Digest{}, 0
 	if j.Model.IsZero() {
@@ -121,8 +126,8 @@ func (j *Job) startWithoutBaseline() string {
 	return actionRetrainUnreleased
 }
 
-// carriesOver reports whether an updated job starts from its own release in another form, as with
-// more items or another threshold.
+// carriesOver reports whether an updated job starts from a converted version of its own release,
+// for example one with more items or a different threshold.
 func (j *Job) carriesOver(r Release, b *choirv1.Baseline) bool {
 	return j.Updated != nil && j.Onward == 0 && len(b.Start) > 0 &&
 		!bytes.Equal(b.Start, r.Variants[0].Blob[:])

@@ -11,38 +11,45 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Errors that callers test for. Apply returns an error for every refusal; these have a meaning
-// beyond their text.
+// Errors that callers can test for with errors.Is. Apply also rejects commands with other errors,
+// which carry only a message.
 var (
-	// the round's number, attempt, phase or term is no longer what the command expects
-	ErrStale = errors.New("the round has moved on")
-	// too few nodes have budget left for a minimum cohort, now and later
+	// ErrStale means that the round's number, attempt, phase or term is no longer the one that the
+	// command expects.
+	ErrStale = errors.New("the command is out of date")
+	// ErrBudget means that too few nodes have budget left to form a minimum cohort, and that
+	// waiting will not help. The leader stores the error's text as the reason why the job failed.
 	ErrBudget = errors.New("budget spent")
-	ErrCohort = errors.New("too few nodes") // fewer nodes than the minimum cohort, at the moment
-	// unknown, revoked or expired token, wrong secret, or used with another key
-	ErrToken  = errors.New("token refused")
-	ErrExists = errors.New("exists already") // the name is taken
-	// malformed command, other version or unknown fields
-	ErrFormat = errors.New("command not understood")
-	// comes with ErrFormat. A replica that skipped such a command would differ from the others.
-	ErrNewer = errors.New("a newer version wrote it")
-	ErrTaken = errors.New("node's update already counted") // *DuplicateError matches it
-	ErrState = errors.New("that is not possible now")      // the job's state does not allow this
+	ErrCohort = errors.New("too few nodes") // currently fewer nodes than the minimum cohort
+	// ErrToken means that a token is unknown, revoked or expired, has the wrong secret, or was
+	// already used with another key.
+	ErrToken  = errors.New("token rejected")
+	ErrExists = errors.New("already exists") // the name is already in use
+	// ErrFormat means that a command is malformed, has an unsupported version, or has unknown
+	// fields.
+	ErrFormat = errors.New("invalid command")
+	// ErrNewer means that a newer version of choir wrote the command or snapshot. For a command it
+	// is returned together with ErrFormat. A replica must not skip such a command, or its state
+	// would diverge from that of the other replicas.
+	ErrNewer = errors.New("written by a newer version of choir")
+	ErrTaken = errors.New("the node's update was already counted") // matched by *DuplicateError
+	ErrState = errors.New("not possible in the current state")     // e.g. pausing a finished job
 
-	// older coordinators would not understand the command
-	ErrProtocol = errors.New("not every coordinator is new enough")
+	// ErrProtocol means that older coordinators would not be able to read the command.
+	ErrProtocol = errors.New("not all coordinators run a recent enough version of choir")
 )
 
-// DuplicateError refuses a batch with nodes that were already counted, or were revoked after they
-// sent. The proposer removes their updates and proposes the batch again.
+// DuplicateError is the error for a batch that contains nodes whose updates were already counted,
+// or that were revoked after sending their updates. The proposer removes these updates and proposes
+// the batch again.
 type DuplicateError struct {
-	Nodes   []string // all nodes to remove
-	Revoked []string // those of Nodes that were revoked
+	Nodes   []string // all nodes whose updates must be removed
+	Revoked []string // the subset of Nodes that was revoked
 }
 
 func (e *DuplicateError) Error() string {
 	if len(e.Revoked) > 0 {
-		return fmt.Sprintf("%v, or revoked: %s", ErrTaken, strings.Join(e.Nodes, ", "))
+		return fmt.Sprintf("%v, or the node was revoked: %s", ErrTaken, strings.Join(e.Nodes, ", "))
 	}
 	return fmt.Sprintf("%v: %s", ErrTaken, strings.Join(e.Nodes, ", "))
 }
@@ -50,9 +57,9 @@ func (e *DuplicateError) Error() string {
 // Is makes errors.Is(err, ErrTaken) true.
 func (e *DuplicateError) Is(target error) bool { return target == ErrTaken }
 
-// Apply returns the state after one log entry. The error says why the command was refused, nil if
-// it was not; Apply cannot fail in any other way. It never changes s. index and term are those of
-// the entry.
+// Apply returns the state that results from applying one Raft log entry to s. index and term
+// identify the entry. The error is nil if the command was accepted, and otherwise explains why it
+// was rejected; Apply cannot fail in any other way. It never modifies s.
 func Apply(s *State, index, term uint64, command []byte) (*State, error) {
 	next := *s
 	next.Index = index
@@ -61,7 +68,7 @@ func Apply(s *State, index, term uint64, command []byte) (*State, error) {
 		return &next, err
 	}
 	if next.Cluster == "" && c.GetGenesis() == nil {
-		return &next, errors.New("the federation is not founded yet")
+		return &next, errors.New("the federation has not been created yet")
 	}
 	t := &transition{State: &next, index: index, term: term}
 	refused := t.checkProtocol(c)
@@ -72,7 +79,7 @@ func Apply(s *State, index, term uint64, command []byte) (*State, error) {
 		t.extendChain(c.GetRemoveCoordinator().GetResignation())
 		t.measure(s.Jobs, c)
 	}
-	if refused != nil && !t.incident { // drop everything that the refused command changed
+	if refused != nil && !t.incident { // discard all changes made by the rejected command
 		undone := *s
 		undone.Index = index
 		return &undone, refused
@@ -80,12 +87,12 @@ func Apply(s *State, index, term uint64, command []byte) (*State, error) {
 	return &next, refused
 }
 
-// transition is the new state while Apply builds it. Its methods never change what it shares with
-// the old state: they replace that with a changed copy.
+// transition is the new state while Apply builds it. Its methods never modify data that is shared
+// with the old state; they replace it with a modified copy.
 type transition struct {
 	*State
 	index, term uint64
-	incident    bool // the refusal was recorded, so the state is kept
+	incident    bool // the rejection was recorded as an incident, so keep the new state
 	by          attribution
 }
 
@@ -177,15 +184,16 @@ func (t *transition) apply(c *choirv1.Command) error {
 	return fmt.Errorf("%w: unknown command", ErrFormat)
 }
 
-// record appends a record to the audit log, together with the decision that it records.
-// The ledger changes only here, so it follows from the records.
+// record appends a record to the audit log, in the same transition as the change that it describes.
+// This is the only place that updates the ledger, so the ledger can be rebuilt from the records.
 func (t *transition) record(r audit.Record) {
 	t.attribute(r)
 	t.Log, t.Ledger = t.Log.Append(audit.Encode(r)), t.Ledger.After(r)
 }
 
-// recordDate records a command's time in Unix milliseconds, if it has one and the day has changed.
-// The time of a person's act has been recorded already, and comes first.
+// recordDate appends a timestamp record if the command has a time (ms, in Unix milliseconds) that
+// falls on a different day from the last such record. It does nothing for a person's command, whose
+// time applyAs has already recorded.
 func (t *transition) recordDate(ms int64) {
 	if day := ms / dayMS; ms > 0 && day != t.Day && t.by.person == nil {
 		t.Day = day
@@ -193,7 +201,7 @@ func (t *transition) recordDate(ms int64) {
 	}
 }
 
-// put returns a copy of a table with one entry changed. The table may be nil.
+// put returns a copy of a map with one entry set. The map may be nil.
 func put[V any](table map[string]V, key string, v V) map[string]V {
 	out := make(map[string]V, len(table)+1)
 	maps.Copy(out, table)
@@ -201,8 +209,8 @@ func put[V any](table map[string]V, key string, v V) map[string]V {
 	return out
 }
 
-// without returns a copy of a table without one entry, and nil instead of an empty table, because
-// snapshots omit empty tables.
+// without returns a copy of a map with one entry removed. It returns nil instead of an empty map,
+// because snapshots omit empty maps.
 func without[V any](table map[string]V, key string) map[string]V {
 	out := maps.Clone(table)
 	delete(out, key)
@@ -212,7 +220,8 @@ func without[V any](table map[string]V, key string) map[string]V {
 	return out
 }
 
-// editJob replaces a job with a copy and returns the copy, which may be changed.
+// editJob replaces a job in the new state with a copy and returns the copy, which the caller may
+// modify.
 func (t *transition) editJob(name string) (*Job, error) {
 	old, ok := t.Jobs[name]
 	if !ok {
@@ -224,8 +233,8 @@ func (t *transition) editJob(name string) (*Job, error) {
 	return &j, nil
 }
 
-// editLastRound replaces the job's last round with a copy and returns the copy, which may be
-// changed.
+// editLastRound replaces the job's last round with a copy and returns the copy, which the caller
+// may modify.
 func (j *Job) editLastRound() *Round {
 	r := *j.Current()
 	r.Masks = r.Masks.edit()
@@ -234,18 +243,19 @@ func (j *Job) editLastRound() *Round {
 	return &r
 }
 
-// digest converts a required digest from its bytes in a command.
+// digest converts the bytes of a required command field to a Digest.
 func digest(field string, b []byte) (Digest, error) {
 	if len(b) != len(Digest{}) {
-		return Digest{}, fmt.Errorf("%w: %s: digest of %d bytes, want 32", ErrFormat, field, len(b))
+		return Digest{}, fmt.Errorf("%w: %s: the digest has %d bytes; expected 32",
+			ErrFormat, field, len(b))
 	}
 	if d := Digest(b); !d.IsZero() {
 		return d, nil
 	}
-	return Digest{}, fmt.Errorf("%w: %s: a digest of zeros stands for an absent one", ErrFormat, field)
+	return Digest{}, fmt.Errorf("%w: %s: the digest must not be all zeros", ErrFormat, field)
 }
 
-// optionalDigest converts a digest that may be absent. An absent one is zero.
+// optionalDigest is like digest, but returns the zero Digest for an empty field.
 func optionalDigest(field string, b []byte) (Digest, error) {
 	if len(b) == 0 {
 		return Digest{}, nil
@@ -253,15 +263,16 @@ func optionalDigest(field string, b []byte) (Digest, error) {
 	return digest(field, b)
 }
 
-// checkText refuses an empty text, and one that is too long to keep on every replica.
+// checkText rejects a text that is empty or longer than limit bytes. The limit exists because every
+// replica stores the text.
 func checkText(field, text string, limit int) error {
 	if text == "" || len(text) > limit {
-		return fmt.Errorf("%w: %s of %d bytes, want 1 to %d", ErrFormat, field, len(text), limit)
+		return fmt.Errorf("%w: %s has %d bytes; expected 1 to %d", ErrFormat, field, len(text), limit)
 	}
 	return nil
 }
 
-// checkTime refuses a time before 1970.
+// checkTime rejects a time, in Unix milliseconds, that is not positive.
 func checkTime(ms int64) error {
 	if ms <= 0 {
 		return fmt.Errorf("%w: time %d ms is not after 1970", ErrFormat, ms)

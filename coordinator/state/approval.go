@@ -16,11 +16,12 @@ import (
 
 const dayMS = 24 * 3600e3
 
-// maxColumnBytes is the room for names of columns in a job's terms.
+// maxColumnBytes limits the total size of the column names in a job's terms.
 const maxColumnBytes = 16 << 10
 
-// Reads says what a job that passed CheckSpec reads on nodes. The coordinator that receives the job
-// finds that out, because Apply reads no schemas, and large ones are not in the log.
+// Reads returns the table and columns that a job reads on nodes. spec must have passed [CheckSpec].
+// The coordinator that receives the job calls Reads and adds the result to the command, because
+// Apply does not parse schemas and large schemas are not stored in the Raft log.
 func Reads(spec *choirv1.JobSpec) (*choirv1.Reads, error) {
 	if jobspec.IsQuery(spec) {
 		return queryReads(spec)
@@ -38,7 +39,8 @@ func Reads(spec *choirv1.JobSpec) (*choirv1.Reads, error) {
 	return withColumns(&choirv1.Reads{Table: schema.Name, Label: schema.Label}, names), nil
 }
 
-// withColumns lists as many names as there is room for, and counts the others.
+// withColumns adds as many column names to reads as fit in maxColumnBytes, and counts the rest in
+// MoreColumns.
 func withColumns(reads *choirv1.Reads, names []string) *choirv1.Reads {
 	size := 0
 	for _, name := range names {
@@ -51,7 +53,8 @@ func withColumns(reads *choirv1.Reads, names []string) *choirv1.Reads {
 	return reads
 }
 
-// scopeOf returns the scope of a submitted job, zero in older logs.
+// scopeOf returns the scope of a submitted job: which data it reads, on which nodes and how often.
+// The result is zero for commands from older logs, which lack this information.
 func scopeOf(c *choirv1.SubmitJob, d jobspec.Declared) audit.Scope {
 	reads, spec := c.Reads, c.Spec
 	if reads == nil {
@@ -73,22 +76,22 @@ func scopeOf(c *choirv1.SubmitJob, d jobspec.Declared) audit.Scope {
 	return s
 }
 
-// MayRenew reports whether the job's terms let it gather its statistics again.
+// MayRenew reports whether the job's terms allow it to collect its statistics again.
 func (j *Job) MayRenew() bool { return j.Renews || !j.Declared().Guarded() }
 
-// termKinds are the records that make up terms and approvals.
+// termKinds lists the kinds of audit records that affect a job's terms or approval.
 var termKinds = []audit.Kind{audit.KindJobSubmitted, audit.KindJobTerms, audit.KindStartModel,
 	audit.KindDecision, audit.KindJobControlled, audit.KindRestored, audit.KindJobUpdated,
 	audit.KindUpdateSettled}
 
-// TermRecords returns the records about a job's terms and their approval, oldest first, also for a
-// deleted job. It looks through the whole log.
+// TermRecords returns the audit records about a job's terms and their approval, oldest first. It
+// also works for a deleted job. It scans the whole audit log.
 func (s *State) TermRecords(job string) (records []audit.Record) {
 	for i := range s.Log.Size() {
 		raw := s.Log.Record(i)
-		kind := audit.Kind(raw[1]) // follows the version; both are below 128
+		kind := audit.Kind(raw[1]) // byte 0 is the version, byte 1 the kind; both are below 128
 		if !slices.Contains(termKinds, kind) ||
-			kind != audit.KindRestored && !bytes.Contains(raw, []byte(job)) { // saves decoding
+			kind != audit.KindRestored && !bytes.Contains(raw, []byte(job)) { // avoids decoding
 			continue
 		}
 		if r, _ := audit.Decode(raw); isAboutJob(r, job) {
@@ -118,8 +121,9 @@ func isAboutJob(record audit.Record, job string) bool {
 	return record != nil
 }
 
-// replayTerms returns what the log says about a job: the rounds that operators added, and a job
-// that has only its name and what officers decided.
+// replayTerms reconstructs a job's approval state from the audit log. It returns the number of
+// rounds that operators have added, and a Job in which only the name and the officers' decisions
+// are set.
 func (s *State) replayTerms(job string) (added uint64, j *Job) {
 	j = &Job{Name: job}
 	for _, record := range s.TermRecords(job) {
@@ -143,7 +147,8 @@ func (s *State) replayTerms(job string) (added uint64, j *Job) {
 	return added, j
 }
 
-// applyDecision notes an officer's approval or halt.
+// applyDecision applies an officer's approval or halt to the job. Halted is stored in the state, so
+// its text must not be reworded.
 func (j *Job) applyDecision(d *audit.Decision) {
 	j.Approved, j.Halted, j.Limits = d.Officer, "", d.Limits
 	j.applyDecisionToUpdate(d)
@@ -155,26 +160,28 @@ func (j *Job) applyDecision(d *audit.Decision) {
 
 func (j *Job) dropApproval() { j.Approved, j.Limits = "", audit.Limits{} }
 
-// expireLimitedApproval ends an approval with limits when an operator adds rounds. The limits stay,
-// to tell why.
+// expireLimitedApproval cancels an approval that has limits when an operator adds rounds. It keeps
+// Limits, so that whyUnapproved can report why the approval ended.
 func (j *Job) expireLimitedApproval(rounds uint64) {
 	if rounds > 0 && j.Limits.Set {
 		j.Approved = ""
 	}
 }
 
-// AwaitsApproval reports whether a job needs an approval for its next round or release, as of the
-// log's last date.
+// AwaitsApproval reports whether a job needs an officer's approval for its next round or release,
+// as of the last date in the audit log.
 func (s *State) AwaitsApproval(j *Job) bool { return s.whyUnapproved(j, s.Day) != "" }
 
-// WhyUnapproved says why a job needs an approval for a round or release at a time. It is empty if
-// the job has one or needs none.
+// WhyUnapproved returns the reason why a job needs an approval before a round or release at the
+// given time, as a phrase that follows the job's name. It returns "" if the job is approved or
+// needs no approval.
 func (s *State) WhyUnapproved(j *Job, now time.Time) string {
 	return s.whyUnapproved(j, now.UnixMilli()/dayMS)
 }
 
-// NotApproved is what WhyUnapproved says unless an approval has ended.
-const NotApproved = "has no officer's approval"
+// NotApproved is the reason that WhyUnapproved returns unless an earlier approval has expired or
+// its limits were exceeded.
+const NotApproved = "has not been approved by an officer"
 
 func (s *State) whyUnapproved(j *Job, day int64) string {
 	switch {
@@ -185,7 +192,7 @@ func (s *State) whyUnapproved(j *Job, day int64) string {
 	case j.Approved == "":
 		return NotApproved
 	case j.Limits.Ended(day):
-		return fmt.Sprintf("was approved until %s", j.Limits.LastDay())
+		return fmt.Sprintf("was approved only until %s", j.Limits.LastDay())
 	}
 	return ""
 }

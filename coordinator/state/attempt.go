@@ -7,7 +7,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Round phases.
+// Phases of a round. An open round collects updates. A cut round accepts no more of them. A charged
+// round has been charged to the nodes' budgets. A round ends as closed, with a result, or as
+// abandoned.
 const (
 	PhaseOpen      = "open"
 	PhaseCut       = "cut"
@@ -16,15 +18,16 @@ const (
 	PhaseAbandoned = "abandoned"
 )
 
-// Round is one attempt at one round. After KeepRounds it loses Accepted, Cohort, Spare,
-// Batches, Incidents, the histograms and the names in its groups.
+// Round is one attempt at a round. Once it is more than [KeepRounds] rounds old, its details are
+// dropped: Accepted, Cohort, Spare, Batches, Incidents, the histograms and the node names in its
+// groups.
 type Round struct {
 	Number     uint64
 	Attempt    uint32
 	Kind       choirv1.RoundKind
 	Phase      string
 	Reason     string
-	Term       uint64 // term of the leader that planned it
+	Term       uint64 // Raft term of the leader that planned the round
 	Seed       uint64
 	Plan       Digest
 	Model      Digest
@@ -35,58 +38,69 @@ type Round struct {
 	Goal       uint32
 	Count      uint32
 	Weight     int64
-	Opened     uint64 // raft index
-	Ended      uint64 // raft index of the close or the abandonment
-	CutAt      uint64 // raft index of the cut
+	Opened     uint64 // Raft index at which the round opened
+	Ended      uint64 // Raft index at which it was closed or abandoned
+	CutAt      uint64 // Raft index at which it stopped accepting updates
 	Accepted   map[string]Acceptance
 	Batches    []Batch
-	// reason of each refused node's first refusal, or that the node sent two different updates
+	// Incidents maps each rejected node to the reason for its first rejection. A more serious
+	// incident, such as sending two different updates, replaces that reason.
 	Incidents  map[string]string
-	Refused    uint32 // number of refused nodes
+	Refused    uint32 // number of nodes that were rejected
 	Sum        Digest
-	Next       Digest // blob of the model that the round made
+	Next       Digest // blob of the model that the round produced
 	Evaluation []Evaluation
-	// epoch of each coordinator's key that updates are sealed to; removed when the round is over
+	// Epochs holds, for each coordinator, the epoch of the key that updates are encrypted to. It is
+	// cleared when the round ends.
 	Epochs map[string]uint64 `json:",omitempty"`
 
-	Strategy Digest  `json:",omitzero"`  // blob of the strategy's state after the previous round
-	Steps    []int32 `json:",omitempty"` // the job's, when a training round opened
-	// number of nodes that the job may invite, present or not; 0 in jobs without an algorithm
+	Strategy Digest  `json:",omitzero"`  // blob of the strategy's state before this round
+	Steps    []int32 `json:",omitempty"` // Job.Steps when the training round opened
+	// Fleet is the number of nodes that are eligible for the job, whether online or not. It is 0
+	// for legacy jobs, whose specification has no algorithm.
 	Fleet uint32 `json:",omitempty"`
-	// protocol version in force when the round opened; its updates use no newer one
+	// Protocol is the protocol version that was in force when the round opened. The round's updates
+	// must not use a newer version.
 	Protocol uint32 `json:",omitempty"`
-	// share of the updates' coordinates outside the grid's range, in millionths
+	// CutPPM is the fraction of the updates' coordinates that were outside the range of the
+	// quantisation grid, in millionths.
 	CutPPM uint32 `json:",omitempty"`
-	// share of the sum's coordinates that a coarse grid rounded to zero, in millionths
+	// ErasedPPM is the fraction of the sum's coordinates that a coarse quantisation grid rounded to
+	// zero, in millionths.
 	ErasedPPM uint32 `json:",omitempty"`
 
-	// of a job with a window: the last day whose rows the round reads, as State.Day counts them
+	// Day is the last day whose rows the round reads, counted like State.Day. It is set only for
+	// jobs with a privacy window.
 	Day int64 `json:",omitempty"`
 
-	Shadow Digest `json:",omitzero"` // the job's, when a training round opened
-	// size of the difference that it closed with; 0 if there was none
+	Shadow Digest `json:",omitzero"` // Job.Shadow.Blob when the training round opened
+	// DifferenceBytes is the size of the shadow [Difference] that the round produced, or 0 if there
+	// was none.
 	DifferenceBytes uint64 `json:",omitempty"`
 
-	// of an evaluation round with a goal: the available nodes that it did not invite
+	// Spare lists the available nodes that the round did not invite. It is set only for the
+	// evaluation round of a job with a goal.
 	Spare []string `json:",omitempty"`
 
-	// indexes of the candidates that nodes review, and whether the last is the served model
+	// Reviewed holds the indexes of the candidates that nodes compare row by row. AgainstServed is
+	// true if the last of them is the served model.
 	Reviewed      []uint32 `json:",omitempty"`
 	AgainstServed bool     `json:",omitempty"`
 
 	Time *tally.Round `json:",omitempty"` // nil before protocol V4
 
-	// nil in a plain round. In a masked one, Goal becomes the number of members and then of sharers,
-	// and the close reduces Count and Weight to the counted groups.
+	// Masks is nil unless the round uses secure aggregation. In a masked round, Goal is set to the
+	// number of group members and later to the number of sharers. Closing the round reduces Count
+	// and Weight to cover only the groups in the sum.
 	Masks *Masks `json:",omitempty"`
 }
 
-// Acceptance is one counted update.
+// Acceptance records one update that a round has accepted.
 type Acceptance struct {
 	Update Digest
 	Weight int64
 	Batch  Digest
-	Index  uint64 // raft index of the batch
+	Index  uint64 // Raft index of the batch
 }
 
 // Batch is a committed batch of updates.
@@ -100,8 +114,8 @@ type Batch struct {
 	Term        uint64
 }
 
-// Full reports whether the round has all the updates it wants. It accepts no more and waits to be
-// cut.
+// Full reports whether the round has reached its goal. A full round accepts no more updates and
+// waits for the leader to cut it.
 func (r *Round) Full() bool { return r.Count >= r.Goal }
 
 // Over reports whether the round is closed or abandoned.
@@ -113,7 +127,7 @@ func (r *Round) Invites(node string) bool {
 	return ok
 }
 
-// Key returns the attempt's key for messages.
+// Key returns the key that identifies this attempt in messages.
 func (r *Round) Key(job string) *choirv1.RoundKey {
 	return &choirv1.RoundKey{Job: job, Round: r.Number, Attempt: r.Attempt}
 }

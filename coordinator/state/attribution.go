@@ -10,17 +10,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// attribution puts the person of a command before the first record that the command causes. So a
-// command that changes nothing records nobody, and no rule has to know who asked.
+// attribution tracks the person who issued a command. A record that names the person is inserted
+// before the first audit record that the command produces. As a result, a command that changes
+// nothing records no person, and the command handlers need not deal with people.
 type attribution struct {
-	person   *audit.Acted // nil if no person asked
-	revoked  bool         // the person's certificate, before this command
+	person   *audit.Acted // nil if no person issued the command
+	revoked  bool         // the person's certificate was revoked before this command
 	recorded bool
-	previous audit.Record // last record of this command
+	previous audit.Record // last record that this command produced
 	refusal  error
 }
 
-// applyAs applies a command, as the act of its person if it has one.
+// applyAs applies a command and attributes it to the person who issued it, if any.
 func (t *transition) applyAs(c *choirv1.Command) error {
 	if err := t.recordWeights(c.Weights, c.GetCloseRound() == nil); err != nil {
 		return err
@@ -41,12 +42,13 @@ func (t *transition) applyAs(c *choirv1.Command) error {
 	return t.by.refusal
 }
 
-// attribute precedes each record. It records the person, or refuses an act that lacks one.
+// attribute runs before each audit record is appended. It records the person who issued the
+// command, or rejects the command if the record requires a person and there is none.
 func (t *transition) attribute(r audit.Record) {
 	by := &t.by
 	switch r.(type) {
 	case *audit.Acted, *audit.Dated, *audit.ProtocolAdopted, *audit.OfficerRequired, *audit.Weights:
-		return // they only prepare an act
+		return // these only precede the record of the action itself
 	}
 	switch {
 	case by.person != nil && !by.recorded:
@@ -58,12 +60,14 @@ func (t *transition) attribute(r audit.Record) {
 		}
 		t.record(by.person)
 	case t.Named && audit.IsAct(by.previous, r):
-		by.refusal = fmt.Errorf("%w: %v lacks its person; try again", ErrFormat, r.Kind())
+		by.refusal = fmt.Errorf("%w: %v does not identify the person who requested it; try again",
+			ErrFormat, r.Kind())
 	}
 	by.previous = r
 }
 
-// recordRevokedHolder records whose certificate was just revoked, if the present root issued it.
+// recordRevokedHolder records the holder of a certificate that was just revoked, if the current
+// root issued the certificate.
 func (t *transition) recordRevokedHolder(revoked Digest, certificate []byte) {
 	root, err := x509.ParseCertificate(t.Root)
 	if err != nil || sha256.Sum256(certificate) != revoked {

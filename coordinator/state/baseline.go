@@ -12,11 +12,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A recurring job starts from the release that is served under its model's name, and must beat
-// it, whoever made it. Apply reads no files, so commands say how that release fits the job.
+// A recurring job starts from the release that is served under its model's name and must beat that
+// release, regardless of which job made it. Apply reads no files, so each command states whether
+// the release is compatible with the job.
 
-// Baseline returns the release that a recurring job must beat. Before protocol V3 there is none:
-// a job looks only at its own releases.
+// Baseline returns the release that a recurring job must beat. Before protocol V3 there is no
+// baseline, and a job is compared only with its own releases.
 func (s *State) Baseline(spec *choirv1.JobSpec) (Release, bool) {
 	if !protocol.ServedBaselines.In(s.Speaks()) || spec.GetEveryMs() == 0 {
 		return Release{}, false
@@ -24,8 +25,8 @@ func (s *State) Baseline(spec *choirv1.JobSpec) (Release, bool) {
 	return s.Newest(spec.Model)
 }
 
-// IsPrivate reports whether a release comes from a private job, which did not start from a release
-// that is not private.
+// IsPrivate reports whether a release was made by a differentially private job that did not start
+// from a non-private release.
 func (s *State) IsPrivate(r Release) bool {
 	j := s.Jobs[r.Job]
 	if j == nil {
@@ -34,9 +35,10 @@ func (s *State) IsPrivate(r Release) bool {
 	return s.AvoidsPlain(j.MustSpec())
 }
 
-// AvoidsPlain reports whether a job is private, and names no release to start from that is not. A
-// new job of that kind neither starts from such a release nor has to beat it: its epsilon would not
-// cover the first weights, and it would usually lose.
+// AvoidsPlain reports whether a job is differentially private and does not name a non-private
+// release as its starting point. A new job of this kind never starts from a non-private release,
+// because its epsilon would not cover the initial weights. It does not have to beat such a release
+// either, because it would usually lose.
 func (s *State) AvoidsPlain(spec *choirv1.JobSpec) bool {
 	if !jobspec.Declare(spec).Privacy.Protects() {
 		return false
@@ -44,16 +46,16 @@ func (s *State) AvoidsPlain(spec *choirv1.JobSpec) bool {
 	if spec.Start == nil {
 		return true
 	}
-	// A job starts from a release that is older than its own, so this ends.
+	// The recursion terminates because a job starts from a release that is older than its own.
 	r, ok := s.Release(spec.Start.Model, spec.Start.Version)
 	return ok && s.IsPrivate(r)
 }
 
-// firstBaseline notes what a new job must beat. Whoever submits a job that cannot be compared with
-// the served release means to replace that release.
+// firstBaseline records the release that a new job must beat. If the job cannot be compared with
+// the served release, it is assumed to be intended as a replacement for that release.
 func (t *transition) firstBaseline(j *Job, c *choirv1.SubmitJob) {
 	switch r, ok := t.Baseline(c.Spec); {
-	case !ok || r.Version != c.Baseline.GetVersion(): // whySuperseded sees a newer one
+	case !ok || r.Version != c.Baseline.GetVersion(): // whySuperseded handles a newer release
 	case c.Baseline.Comparable && !r.Deleted:
 		j.Served = r.Variants[0].Blob
 		t.record(&audit.Baseline{Job: j.Name, Model: r.Model, Version: r.Version})
@@ -62,13 +64,13 @@ func (t *transition) firstBaseline(j *Job, c *choirv1.SubmitJob) {
 	}
 }
 
-// whyHeld says why a resting job skips a run, empty if it trains.
+// whyHeld returns the reason why an idle job must skip a run, or nil if it may train.
 func (s *State) whyHeld(
 	j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline,
 ) (*reasons.Reason, error) {
 	r, ok := s.Baseline(spec)
 	if r.Version != b.GetVersion() {
-		return nil, fmt.Errorf("train job %s again from release %d: %w", j.Name,
+		return nil, fmt.Errorf("retrain job %s from release %d: %w", j.Name,
 			b.GetVersion(), ErrStale)
 	}
 	fix := reasons.New(reasons.FixSubmit)
@@ -88,13 +90,15 @@ func (s *State) whyHeld(
 		return holdReason(r, reasons.BaselineNotPrivate), nil
 	case !b.Comparable:
 		return holdReason(r, reasons.BaselineOtherSchema, fix), nil
-	case len(b.Start) == 0 && released && !j.mayLeaveBaseline(r): // its model was taken back or replaced
+	// the job's model was rolled back or replaced
+	case len(b.Start) == 0 && released && !j.mayLeaveBaseline(r):
 		return holdReason(r, reasons.BaselineOtherArchitecture, fix), nil
 	}
 	return s.whyUndecided(j, r), nil
 }
 
-// whyUndecided says which decision about the served release a job waits for, empty if none.
+// whyUndecided returns the reason if a job must wait for a person's decision about the served
+// release, and nil otherwise.
 func (s *State) whyUndecided(j *Job, r Release) *reasons.Reason {
 	if r.IsCanary() && (r.Job != j.Name || r.From > 0) {
 		return holdReason(r, reasons.BaselineIsCanary)
@@ -105,13 +109,13 @@ func (s *State) whyUndecided(j *Job, r Release) *reasons.Reason {
 	return nil
 }
 
-// holdReason returns the reason of a job that a release puts on hold.
+// holdReason returns the reason for a job that is on hold because of release r.
 func holdReason(r Release, code reasons.Code, more ...any) *reasons.Reason {
 	args := append([]any{r.Version, r.Model}, more...)
 	return reasons.New(reasons.OnHold, reasons.New(code, args...))
 }
 
-// startFromServed makes the served release the start of a run that whyHeld has allowed.
+// startFromServed makes the served release the starting point of a run that whyHeld has allowed.
 func (t *transition) startFromServed(
 	j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline,
 ) (err error) {
@@ -125,7 +129,7 @@ func (t *transition) startFromServed(
 			return err
 		}
 	}
-	if r.Job == j.Name && !j.carriesOver(r, b) { // retrain has taken its model as it is
+	if r.Job == j.Name && !j.carriesOver(r, b) { // retrain has already chosen the starting model
 		return nil
 	}
 	if j.From, err = optionalDigest("start", b.Start); err != nil {
@@ -138,9 +142,9 @@ func (t *transition) startFromServed(
 	return nil
 }
 
-// continuedBaseline returns the model to beat for a job that an operator gives more rounds. They go
-// on from the job's last model. If a person has released another meanwhile, it returns zero, and
-// whySuperseded keeps the result out.
+// continuedBaseline returns the model that a job must beat after an operator has added rounds.
+// These rounds continue from the job's last model. If a person has released another model in the
+// meantime, it returns zero, and whySuperseded prevents the result from being released.
 func (s *State) continuedBaseline(j *Job, spec *choirv1.JobSpec) Digest {
 	r, ok := s.Baseline(spec)
 	switch {
@@ -152,7 +156,8 @@ func (s *State) continuedBaseline(j *Job, spec *choirv1.JobSpec) Digest {
 	return Digest{}
 }
 
-// whySuperseded says why a run releases nothing whatever it measured, empty if its figures decide.
+// whySuperseded returns the reason why a run cannot be released regardless of its metrics. It
+// returns nil if the metrics decide.
 func (s *State) whySuperseded(j *Job, spec *choirv1.JobSpec) *reasons.Reason {
 	r, ok := s.Baseline(spec)
 	switch {
@@ -164,23 +169,24 @@ func (s *State) whySuperseded(j *Job, spec *choirv1.JobSpec) *reasons.Reason {
 	return s.whyUndecided(j, r)
 }
 
-// checkNoBaseline refuses to delete a release that a canary or a recurring job is compared with.
+// checkNoBaseline returns an error if a release must not be deleted because a canary or a recurring
+// job is compared with it.
 func (s *State) checkNoBaseline(r Release) error {
 	if r.Deleted {
 		return nil
 	}
 	newest, _ := s.Newest(r.Model)
 	if newest.Canary.After == r.Version {
-		return fmt.Errorf("delete release %d of %s: %w: nodes outside the canary keep it; "+
-			"first promote release %d or roll it back", r.Version, r.Model, ErrState, newest.Version)
+		return fmt.Errorf("delete release %d of %s: %w: nodes outside the canary still serve it; first "+
+			"promote release %d or roll it back", r.Version, r.Model, ErrState, newest.Version)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
 		j := s.Jobs[name]
 		spec := j.MustSpec()
 		if spec.EveryMs > 0 && spec.Model == r.Model &&
 			(r.Version == newest.Version || j.Wakes == 0 && j.Served == r.Variants[0].Blob) {
-			return fmt.Errorf("delete release %d of %s: %w: job %s trains on from it; "+
-				"wait for its next release, or delete the job first", r.Version, r.Model, ErrState, name)
+			return fmt.Errorf("delete release %d of %s: %w: job %s continues training from it; wait for "+
+				"the job's next release, or delete the job first", r.Version, r.Model, ErrState, name)
 		}
 	}
 	return nil

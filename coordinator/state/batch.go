@@ -10,7 +10,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// acceptBatch counts all updates of a batch, or none.
+// acceptBatch accepts either all updates in a batch or none of them.
 func (t *transition) acceptBatch(c *choirv1.AcceptBatch) error {
 	j, r, err := t.editRound(c.Key, PhaseOpen, PhaseCut, PhaseCharged, PhaseClosed)
 	if err != nil {
@@ -24,12 +24,13 @@ func (t *transition) acceptBatch(c *choirv1.AcceptBatch) error {
 	if i := slices.IndexFunc(r.Batches, func(b Batch) bool { return b.ID == batch.ID }); i >= 0 {
 		if b := r.Batches[i]; b.Sum != batch.Sum || b.Weight != batch.Weight ||
 			!slices.Equal(b.Nodes, batch.Nodes) {
-			return fmt.Errorf("%w: batch %v is committed with other contents", ErrFormat, batch.ID)
+			return fmt.Errorf("%w: batch %v is already committed with different contents",
+				ErrFormat, batch.ID)
 		}
-		return nil // proposed again; it counts once
+		return nil // the batch was proposed twice; count it only once
 	}
 	if r.Phase != PhaseOpen {
-		return fmt.Errorf("batch for round %d attempt %d of job %s, which is %s: %w",
+		return fmt.Errorf("batch for round %d attempt %d of job %s, which is already %s: %w",
 			r.Number, r.Attempt, j.Name, r.Phase, ErrStale)
 	}
 	var twice, revoked []string
@@ -52,11 +53,11 @@ func (t *transition) acceptBatch(c *choirv1.AcceptBatch) error {
 		return &DuplicateError{Nodes: twice, Revoked: revoked}
 	}
 	if r.Full() {
-		return fmt.Errorf("batch for round %d attempt %d of job %s, which has its %d updates: %w",
+		return fmt.Errorf("batch for round %d attempt %d of job %s, which already has its %d updates: %w",
 			r.Number, r.Attempt, j.Name, r.Goal, ErrStale)
 	}
 	if node := r.sharedUpdate(accepted); node != "" {
-		return fmt.Errorf("%w: node %s brings an update that counts for another node", ErrFormat, node)
+		return fmt.Errorf("%w: the update of node %s is also counted for another node", ErrFormat, node)
 	}
 	if r.Weight+batch.Weight > fedavg.MaxTotalWeight {
 		return fmt.Errorf("batch of weight %d: %w", batch.Weight, fedavg.ErrTooMuch)
@@ -72,9 +73,9 @@ func (t *transition) acceptBatch(c *choirv1.AcceptBatch) error {
 	return nil
 }
 
-// readBatch checks everything about a batch that does not depend on its round: the digests, the
-// order of the nodes, and that a majority of the voters holds it, including the coordinator that
-// summed it. Holders that are not voters do not count.
+// readBatch runs the checks on a batch that do not depend on its round. The digests must be valid
+// and the nodes sorted. A majority of the voters must store the batch, including the coordinator
+// that summed it. Holders that are not voters are ignored.
 func (t *transition) readBatch(
 	c *choirv1.AcceptBatch,
 ) (b Batch, accepted []audit.Accepted, err error) {
@@ -92,12 +93,13 @@ func (t *transition) readBatch(
 		}
 	}
 	if len(held) < t.Majority() || !held[c.Coordinator] {
-		return b, nil, fmt.Errorf("batch of %s is held by %d voters, want a majority of %d and its folder", c.Coordinator, len(held), t.Majority())
+		return b, nil, fmt.Errorf("the batch from %s is stored on %d voters; expected at least %d, "+
+			"including the coordinator that summed it", c.Coordinator, len(held), t.Majority())
 	}
 	var weight int64
 	for i, a := range c.Accepted {
 		if i > 0 && c.Accepted[i-1].Node >= a.Node {
-			return b, nil, fmt.Errorf("%w: the batch does not list its nodes in order", ErrFormat)
+			return b, nil, fmt.Errorf("%w: the batch's nodes are not sorted by name", ErrFormat)
 		}
 		update, err := digest("update of node "+a.Node, a.Update)
 		if err != nil {
@@ -108,17 +110,19 @@ func (t *transition) readBatch(
 		accepted = append(accepted, audit.Accepted{Node: a.Node, Update: update, Weight: a.Weight})
 	}
 	if len(accepted) == 0 || weight != c.Weight {
-		return b, nil, fmt.Errorf("%w: the batch claims weight %d and holds %d updates of %d",
+		return b, nil, fmt.Errorf("%w: the batch declares weight %d, but has %d updates with total "+
+			"weight %d",
 			ErrFormat, c.Weight, len(accepted), weight)
 	}
 	return b, accepted, nil
 }
 
-// sharedUpdate returns the first node whose update would also count for another node, empty if
-// there is none. An update contains the name of its node, so no honest batch has the same one
-// twice, and no audit would accept it.
+// sharedUpdate returns the first node whose update would also be counted for another node, or "" if
+// there is none. An update contains the name of its node, so a valid batch never has such a
+// duplicate, and an audit would reject it.
 func (r *Round) sharedUpdate(accepted []audit.Accepted) string {
-	counted := make(map[Digest]bool, len(accepted)) // only the batch's: a round may have thousands
+	// index only the batch, as a round may have thousands
+	counted := make(map[Digest]bool, len(accepted))
 	for _, a := range accepted {
 		counted[a.Update] = false
 	}

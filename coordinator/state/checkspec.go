@@ -19,10 +19,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-var errNoSpec = errors.New("job: no specification")
+var errNoSpec = errors.New("the job has no specification")
 
-// CheckSpec refuses a job that cannot run to its end. The error names the field and the allowed
-// range.
+// CheckSpec returns an error if a job specification is invalid, so that the job could not run to
+// completion. The error names the field and its allowed values.
 func CheckSpec(s *choirv1.JobSpec) error {
 	if s == nil {
 		return errNoSpec
@@ -31,25 +31,26 @@ func CheckSpec(s *choirv1.JobSpec) error {
 		return err
 	}
 	if s.Protocol > protocol.Current {
-		return fieldError(s, "protocol", " is %d, want 0 to %d", s.Protocol, protocol.Current)
+		return fieldError(s, "protocol", " is %d; expected 0 to %d", s.Protocol, protocol.Current)
 	}
-	if jobspec.IsQuery(s) { // Apply does not read the question
+	if jobspec.IsQuery(s) { // parse the query here, because Apply does not
 		_, err := jobspec.Parse(s, nil)
 		return cmp.Or(checkQuerySpec(s), err)
 	}
-	// Apply does not check the following rules, because they may change between versions. Logs may
-	// contain jobs that break them; such a job fails when it gets to the point.
+	// Apply does not check the following rules, because they may change between versions. A log may
+	// therefore contain a job that violates them; such a job fails when it reaches the affected
+	// step.
 	if err := checkTask(s); err != nil {
 		return err
 	}
 	if n := SpecNeeds(s); protocol.Of(s.Protocol) < n {
-		return fieldError(s, "protocol", " is %d, and nodes need %d for this job",
+		return fieldError(s, "protocol", " is %d, but this job requires nodes with protocol %d",
 			protocol.Of(s.Protocol), n)
 	}
 	return checkVariantSettings(s)
 }
 
-// checkVariantSettings refuses variants that nobody can make.
+// checkVariantSettings rejects settings for release variants that cannot be built.
 func checkVariantSettings(s *choirv1.JobSpec) error {
 	j, err := jobspec.Parse(s, nil)
 	if err != nil {
@@ -57,16 +58,17 @@ func checkVariantSettings(s *choirv1.JobSpec) error {
 	}
 	switch {
 	case !jobspec.Publishes(s) && (s.PrunePercent > 0 || len(s.Student) > 0):
-		return fieldError(s, "publish", " is %s, and prune and student are for a release",
+		return fieldError(s, "publish", " is %s, but prune and student apply only to a job that "+
+			"publishes a release",
 			jobspec.PublishNone)
 	case !jobspec.Publishes(s) || len(j.Declared.Variants(s)) == 1 || jobspec.DisablesStudent(s):
 		return nil
 	case s.StudentRows < 1 && jobspec.SynthesisesRows(s):
 		return fieldError(s, "student_rows",
-			" is 0, want 1 to %d: a release has a student, which learns from them", 1<<22)
+			" is 0; expected 1 to %d, because the release's student model is trained on these rows", 1<<22)
 	case s.StudentHidden > 0 && len(s.Student) > 0:
 		return fieldError(s, "student_hidden",
-			" is %d, and student names an architecture; want one of them",
+			" is %d, but student also specifies an architecture; set only one of them",
 			s.StudentHidden)
 	}
 	if _, err := j.Student(s); err != nil {
@@ -75,7 +77,8 @@ func checkVariantSettings(s *choirv1.JobSpec) error {
 	return nil
 }
 
-// checkTask refuses a schema that no task takes, and thresholds that its label does not have.
+// checkTask rejects a schema that no task supports, and thresholds that do not apply to the
+// schema's label.
 func checkTask(s *choirv1.JobSpec) error {
 	schema, err := jobspec.Schema(s)
 	if schema == nil || err != nil {
@@ -84,7 +87,7 @@ func checkTask(s *choirv1.JobSpec) error {
 	if schema.Grow || slices.ContainsFunc(schema.Columns,
 		func(c schemas.Column) bool { return c.Aliases != nil }) {
 		return fieldError(s, "schema",
-			" %s has grow or aliases, which only tables have; leave them out", schema.Name)
+			" %s uses grow or aliases, which are allowed only in a table's schema; remove them", schema.Name)
 	}
 	if _, err := task.Of(schema); err != nil {
 		return fieldError(s, "schema", " %s: %w", schema.Name, err)
@@ -97,38 +100,44 @@ func checkTask(s *choirv1.JobSpec) error {
 	boolean := kind == schemas.Boolean
 	switch {
 	case s.Unsure > 0 && !boolean && kind != schemas.Category:
-		return fieldError(s, "unsure", " is for a label with several classes, and %s is of kind %s",
+		return fieldError(s, "unsure", " requires a label with several classes, but label %s is "+
+			"of kind %s",
 			schema.Label, kind)
 	case s.Alert > 0 && !boolean && kind != schemas.Category:
-		return fieldError(s, "alert", " is for a boolean label, and %s is of kind %s", schema.Label, kind)
+		return fieldError(s, "alert", " requires a boolean label, but label %s is of kind %s",
+			schema.Label, kind)
 	case s.Alert > 0 && !boolean:
-		return fieldError(s, "alert", " is for a boolean label; want unsure for label %s", schema.Label)
+		return fieldError(s, "alert", " requires a boolean label; use unsure instead for label %s",
+			schema.Label)
 	case s.Unsure > 0 && boolean:
-		return fieldError(s, "unsure", " is for a label with several classes; want alert for label %s",
+		return fieldError(s, "unsure", " requires a label with several classes; use alert instead for "+
+			"label %s",
 			schema.Label)
 	case s.Alert+s.Unsure > 0 && !jobspec.Publishes(s):
-		return fieldError(s, "publish", " is %s, and alert and unsure are for a release",
+		return fieldError(s, "publish", " is %s, but alert and unsure apply only to a job that "+
+			"publishes a release",
 			jobspec.PublishNone)
 	}
 	return nil
 }
 
-// fieldError refuses a field of a job. The text continues after the field's name, as in
-// setting.Errorf.
+// fieldError returns an error about one field of a job. The formatted text follows the field's
+// name, as in setting.Errorf.
 func fieldError(s *choirv1.JobSpec, field, format string, args ...any) error {
 	return fmt.Errorf("job %s: %w", s.Name, setting.Errorf(field, format, args...))
 }
 
 // fieldRange is the allowed range of one field of a job.
 type fieldRange struct {
-	field     string // as in fieldError; a dot stands for the colon in the text
+	field     string // path as in fieldError; dots are shown as colons in the error
 	value     float64
 	low, high float64
 }
 
-// checkRunnable has the rules that Apply applies to a job. Since protocol V2 Apply passes inside as
-// false, to skip the contents of the schema and the layers: their rules change between versions,
-// and all replicas must judge a log entry alike.
+// checkRunnable checks the rules that Apply enforces for a job. If inside is false, it skips the
+// contents of the schema and the layers. Apply passes false from protocol V2 on, because the rules
+// for these contents change between versions, and all replicas must reach the same result for a log
+// entry.
 func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 	if err := CheckName("job", s.Name); err != nil {
 		return err
@@ -186,7 +195,7 @@ func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 		return fieldError(s, "goal", " %d is below minimum_cohort %d", s.Goal, s.MinimumCohort)
 	}
 	if s.Goal == 0 && s.OverSelectionPercent > 0 {
-		return fieldError(s, "over_selection_percent", " is %d, but goal 0 invites every node already",
+		return fieldError(s, "over_selection_percent", " is %d, but goal 0 already invites every node",
 			s.OverSelectionPercent)
 	}
 	if err := checkWhere(s.Where); err != nil {
@@ -195,7 +204,8 @@ func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 	return nil
 }
 
-// checkCapabilities refuses settings that the job's family or protection cannot serve.
+// checkCapabilities rejects settings that the job's model family or privacy protection does not
+// support.
 func checkCapabilities(s *choirv1.JobSpec, d jobspec.Declared, settings ...capability.Part) error {
 	if err := d.Check(settings...); err != nil {
 		return fmt.Errorf("job %s: %w", s.Name, err)
@@ -203,61 +213,68 @@ func checkCapabilities(s *choirv1.JobSpec, d jobspec.Declared, settings ...capab
 	return nil
 }
 
-// checkSchemaSize refuses a schema that is too large for a blob, and a malformed outline.
+// checkSchemaSize rejects a schema that is too large for a blob. It also rejects a malformed
+// outline, the abridged schema that a specification holds when the full one is in a blob.
 func checkSchemaSize(s *choirv1.JobSpec) error {
 	switch {
 	case len(s.Schema) > jobspec.MaxSchema:
-		return fieldError(s, "schema", " has %d bytes as JSON, want at most %d; "+
-			"list fewer or shorter ids, or use hashed: true", len(s.Schema), jobspec.MaxSchema)
+		return fieldError(s, "schema", " is %d bytes long as JSON, but the limit is %d; list fewer or "+
+			"shorter ids, or use hashed: true", len(s.Schema), jobspec.MaxSchema)
 	case jobspec.IsOutline(s) && (len(s.SchemaBlob) != len(Digest{}) || len(s.Schema) == 0 ||
 		!protocol.LargeJobs.In(s.Protocol)):
-		return fieldError(s, "schema_blob", " is filled in by the coordinator; send the schema itself")
+		return fieldError(s, "schema_blob", " is set by the coordinator; send the schema itself instead")
 	}
 	return nil
 }
 
-// checkReleaseSettings refuses settings of what a job comes to that exclude each other.
+// checkReleaseSettings rejects invalid or conflicting settings for a job's releases.
 func checkReleaseSettings(s *choirv1.JobSpec) error {
 	if len(s.Public) > 0 && len(s.Schema) == 0 {
-		return fieldError(s, "public", " rows are of a schema, and the job has none")
+		return fieldError(s, "public", " requires a schema, but the job has none")
 	}
 	switch {
 	case len(s.Student) > maxAlgorithmBytes || len(s.Student) > 0 && !json.Valid(s.Student):
-		return fieldError(s, "student", " is not JSON of at most %d bytes", maxAlgorithmBytes)
+		return fieldError(s, "student", " must be valid JSON of at most %d bytes", maxAlgorithmBytes)
 	case s.Release != "" && !jobspec.ReleasesBest(s):
-		return fieldError(s, "release", " is %.40q, want %s, or nothing for the last round's model",
+		return fieldError(s, "release", " is %.40q; set it to %s, or omit it to release the last "+
+			"round's model",
 			s.Release, jobspec.ReleaseBest)
 	case s.MinGainPpm > 0 && s.Patience == 0:
-		return fieldError(s, "stop_early.min_gain", " needs stop_early.patience")
+		return fieldError(s, "stop_early.min_gain", " requires stop_early.patience")
 	case s.EveryMs > 0 && !jobspec.Publishes(s):
 		return fieldError(s, "every",
-			" is how long after a release the job trains again, and publish is %s",
+			" sets the time from a release to the next run, so it cannot be used when publish is %s",
 			jobspec.PublishNone)
 	case (s.EveryMs > 0) != (s.EveryRounds > 0) || s.EveryMs > 0 &&
 		(s.EveryMs < 60e3 || s.EveryMs > 366*24*3600e3 || s.EveryRounds > 1e6):
-		return fieldError(s, "every", " is %v for %d rounds, want 1m to 8784h, and 1 to 1000000 rounds",
+		return fieldError(s, "every", " is %v with %d rounds per run; expected 1m to 8784h, with 1 to "+
+			"1000000 rounds",
 			time.Duration(min(s.EveryMs, 1<<40))*time.Millisecond, s.EveryRounds)
 	case s.Unseen != "" && s.Unseen != model.UnseenRefuse:
-		return fieldError(s, "unseen", " is %.40q, want %s, or nothing to answer all the same", s.Unseen,
+		return fieldError(s, "unseen", " is %.40q; set it to %s, or omit it to predict on unseen "+
+			"values too", s.Unseen,
 			model.UnseenRefuse)
 	case s.Unseen != "" && !protocol.PredictionRules.In(s.Protocol):
-		// older nodes cannot read a model with this setting
-		return fieldError(s, "unseen", " is %s, which needs protocol %d or more", s.Unseen,
+		// Older nodes cannot read a model with this setting.
+		return fieldError(s, "unseen", " is %s, which requires protocol %d or later", s.Unseen,
 			protocol.PredictionRules.Version())
 	case s.Unseen != "" && !jobspec.Publishes(s):
-		return fieldError(s, "unseen", " is %s, and publish is %s", s.Unseen, jobspec.PublishNone)
+		return fieldError(s, "unseen", " is %s, which requires a release, but publish is %s",
+			s.Unseen, jobspec.PublishNone)
 	case s.CanaryPercent > maxCanaryPercent:
-		return fieldError(s, "canary", " is %d%%, want 1%% to %d%%, or nothing for all nodes at once",
+		return fieldError(s, "canary", " is %d%%; set it to between 1%% and %d%%, or omit it to "+
+			"release to all nodes at once",
 			s.CanaryPercent, maxCanaryPercent)
 	case s.CanaryPercent > 0 && !jobspec.Publishes(s):
-		return fieldError(s, "canary", " is for a release, and publish is %s", jobspec.PublishNone)
+		return fieldError(s, "canary", " requires a release, but publish is %s", jobspec.PublishNone)
 	case s.Release != "" && !jobspec.Publishes(s):
-		return fieldError(s, "release", " is %s, and publish is %s", s.Release, jobspec.PublishNone)
+		return fieldError(s, "release", " is %s, but publish is %s", s.Release, jobspec.PublishNone)
 	}
 	return nil
 }
 
-// releaseBounds returns the allowed ranges of the fields that a release needs.
+// releaseBounds returns the allowed ranges of the fields that apply only to jobs that publish a
+// release.
 func releaseBounds(s *choirv1.JobSpec) []fieldRange {
 	if !jobspec.Publishes(s) {
 		return nil
@@ -275,15 +292,16 @@ func releaseBounds(s *choirv1.JobSpec) []fieldRange {
 	}
 }
 
-// maxAlgorithmBytes is the maximum size of an algorithm's settings in bytes. They are in the log
-// and in every task. From protocol 3 they may list the many layers of an imported network.
+// maxAlgorithmBytes is the maximum size of an algorithm's settings, which are stored in the Raft
+// log and sent in every task. maxLargeAlgorithmBytes applies from protocol V3 on, where the
+// settings may list the many layers of an imported network.
 const (
 	maxAlgorithmBytes      = 16 << 10
 	maxLargeAlgorithmBytes = 40 << 10
 )
 
-// checkTraining checks the fields about examples and training. Of the algorithm it only checks that
-// it is JSON of a limited size.
+// checkTraining checks the fields about examples and training. For the algorithm, it checks only
+// that the settings are valid JSON within the size limit.
 func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]fieldRange, error) {
 	if len(s.Algorithm) == 0 && s.Examples == nil && s.Publish == "" {
 		return nil, jobspec.CheckLegacy(s, inside)
@@ -294,23 +312,25 @@ func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]field
 	}
 	switch {
 	case len(s.Algorithm) == 0 || len(s.Algorithm) > limit || !json.Valid(s.Algorithm):
-		return nil, fmt.Errorf("job %s: algorithm is not JSON of 1 to %d bytes", s.Name, limit)
+		return nil, fmt.Errorf("job %s: algorithm must be valid JSON of 1 to %d bytes", s.Name, limit)
 	case len(s.Hidden) > 0 || s.LocalEpochs != 0 || s.Batch != 0 || s.LearningRate != 0 ||
 		s.Range != 0 || s.Clip != 0 || s.ServerRate != 0:
-		return nil, fmt.Errorf("job %s: algorithm says what hidden, local_epochs, batch, learning_rate, range, clip and server_rate said; want either", s.Name)
+		return nil, fmt.Errorf("job %s: algorithm replaces hidden, local_epochs, batch, learning_rate, "+
+			"range, clip and server_rate, and cannot be combined with them", s.Name)
 	case s.Publish != "" && s.Publish != jobspec.PublishNone:
 		return nil, fieldError(s, "publish",
-			" is %.40q, want %s, or nothing for a release after the last round", s.Publish,
+			" is %.40q; set it to %s, or omit it to publish a release after the last round", s.Publish,
 			jobspec.PublishNone)
 	case !jobspec.Publishes(s) && len(s.Validation) > 0:
-		return nil, fieldError(s, "publish", " is %s, and validation is for a release",
+		return nil, fieldError(s, "publish", " is %s, but validation applies only to a job that "+
+			"publishes a release",
 			jobspec.PublishNone)
 	}
 	if len(s.Schema) == 0 {
 		return nil, checkExamples(s, d)
 	}
 	if s.Examples != nil {
-		return nil, fmt.Errorf("job %s: examples and a schema, want one", s.Name)
+		return nil, fmt.Errorf("job %s: examples and schema are both set; use only one of them", s.Name)
 	}
 	if !inside {
 		return nil, nil
@@ -325,36 +345,38 @@ func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]field
 	return nil, nil
 }
 
-// checkExamples checks a job whose examples are tensors. Its model takes no rows, so the job makes
-// no release.
+// checkExamples checks a job whose examples are tensors rather than rows of a schema. Its model
+// cannot predict on rows, so the job cannot publish a release.
 func checkExamples(s *choirv1.JobSpec, d jobspec.Declared) error {
 	switch x := s.Examples; {
 	case x == nil || len(x.Input) < 1 || len(x.Input) > 8 || len(x.Ids) > 64:
-		return fmt.Errorf("job %s: want a schema, or examples with 1 to 8 sides and at most 64 kinds of ids", s.Name)
+		return fmt.Errorf("job %s: expected a schema, or examples with 1 to 8 dimensions and at most "+
+			"64 kinds of ids", s.Name)
 	case s.MinimumExamples > 0:
-		return fmt.Errorf("job %s: minimum_examples counts rows of a schema, and it has none", s.Name)
+		return fmt.Errorf("job %s: minimum_examples requires a schema, but the job has none", s.Name)
 	case jobspec.Publishes(s):
 		return checkCapabilities(s, d, jobspec.WithoutSchema)
 	}
 	return nil
 }
 
-// checkWhere refuses an empty condition, and two conditions on the same label.
+// checkWhere rejects empty or oversized conditions, and two conditions on the same node label.
 func checkWhere(where []*choirv1.LabelMatch) error {
 	for i, m := range where {
 		if n := len(m.Label); n < 1 || n > maxText {
-			return setting.Errorf("where", ": label of %d bytes, want 1 to %d", n, maxText)
+			return setting.Errorf("where", ": a label name has %d bytes; expected 1 to %d", n, maxText)
 		}
 		if slices.ContainsFunc(where[:i],
 			func(o *choirv1.LabelMatch) bool { return o.Label == m.Label }) {
-			return setting.Errorf("where", ": label %s is named twice", m.Label)
+			return setting.Errorf("where", ": label %s is listed twice", m.Label)
 		}
 		if n := len(m.Values); n < 1 || n > 1024 {
-			return setting.Errorf("where", ": label %s has %d values, want 1 to 1024", m.Label, n)
+			return setting.Errorf("where", ": label %s has %d values; expected 1 to 1024", m.Label, n)
 		}
 		for _, v := range m.Values {
 			if n := len(v); n < 1 || n > maxText {
-				return setting.Errorf("where", ": value of label %s of %d bytes, want 1 to %d", m.Label, n,
+				return setting.Errorf("where", ": a value of label %s has %d bytes; expected 1 to %d",
+					m.Label, n,
 					maxText)
 			}
 		}
@@ -362,8 +384,8 @@ func checkWhere(where []*choirv1.LabelMatch) error {
 	return nil
 }
 
-// minRounds is 0 for a query, and for a job that starts from a model: it may release that as it
-// is.
+// minRounds returns the minimum number of training rounds. It is 0 for a query, and for a job that
+// starts from an existing model, which it may release without training.
 func minRounds(s *choirv1.JobSpec) float64 {
 	if s.Start != nil || len(s.StartStatistics) > 0 || jobspec.IsQuery(s) {
 		return 0

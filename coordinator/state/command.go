@@ -10,13 +10,14 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// MaxCommand is the largest encoded command: entries carry decisions and digests, never weights.
+// MaxCommand is the maximum size of an encoded command in bytes. Log entries carry decisions and
+// digests, never model weights.
 const MaxCommand = 64 << 10
 
-// commandVersion is the version of all commands so far.
+// commandVersion is the version of the command format. It has never changed.
 const commandVersion = 1
 
-// Encode sets the command's version and encodes it for the log.
+// Encode sets the command's version and encodes it for the Raft log.
 func Encode(c *choirv1.Command) ([]byte, error) {
 	c.Version = commandVersion
 	b, err := canonical(c)
@@ -24,7 +25,7 @@ func Encode(c *choirv1.Command) ([]byte, error) {
 		return nil, fmt.Errorf("encode command: %w", err)
 	}
 	if len(b) > MaxCommand {
-		return nil, fmt.Errorf("encode command: %d bytes, at most %d are allowed", len(b), MaxCommand)
+		return nil, fmt.Errorf("encode command: it has %d bytes, but the limit is %d", len(b), MaxCommand)
 	}
 	return b, nil
 }
@@ -34,29 +35,29 @@ func canonical(c *choirv1.Command) ([]byte, error) {
 	return proto.MarshalOptions{Deterministic: true}.Marshal(c)
 }
 
-// DecodeCommand decodes what Encode returned. It refuses another version, an unknown field, a
-// missing body and any other encoding of the same command. It does not pass on errors of the
-// protobuf package, because their texts may differ between builds and must be the same on every
-// replica.
+// DecodeCommand decodes the output of [Encode]. It rejects an unsupported version, an unknown
+// field, a missing body and any non-canonical encoding. It does not wrap errors from the protobuf
+// package, because their texts may differ between builds and every replica must return the same
+// error.
 func DecodeCommand(b []byte) (*choirv1.Command, error) {
 	c := &choirv1.Command{}
 	switch {
 	case len(b) > MaxCommand:
-		return nil, fmt.Errorf("%w: %d bytes, at most %d are allowed", ErrFormat, len(b), MaxCommand)
+		return nil, fmt.Errorf("%w: it has %d bytes, but the limit is %d", ErrFormat, len(b), MaxCommand)
 	case proto.Unmarshal(b, c) != nil:
-		return nil, fmt.Errorf("%w: malformed", ErrFormat)
+		return nil, fmt.Errorf("%w: malformed protobuf", ErrFormat)
 	case c.Version > commandVersion:
-		return nil, fmt.Errorf("%w: version %d, want %d: %w", ErrFormat, c.Version, commandVersion,
+		return nil, fmt.Errorf("%w: version is %d; expected %d: %w", ErrFormat, c.Version, commandVersion,
 			ErrNewer)
 	case c.Version != commandVersion:
-		return nil, fmt.Errorf("%w: version %d, want %d", ErrFormat, c.Version, commandVersion)
+		return nil, fmt.Errorf("%w: version is %d; expected %d", ErrFormat, c.Version, commandVersion)
 	case hasUnknown(c.ProtoReflect()) || writtenByNewer(c):
 		return nil, fmt.Errorf("%w: unknown field: %w", ErrFormat, ErrNewer)
 	case c.Body == nil:
-		return nil, fmt.Errorf("%w: no body", ErrFormat)
+		return nil, fmt.Errorf("%w: the body is missing", ErrFormat)
 	}
 	if again, err := canonical(c); err != nil || !bytes.Equal(again, b) {
-		return nil, fmt.Errorf("%w: not the canonical encoding", ErrFormat)
+		return nil, fmt.Errorf("%w: the encoding is not canonical", ErrFormat)
 	}
 	return c, nil
 }

@@ -9,7 +9,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Actions of ControlJob.
+// Actions of a ControlJob command.
 const (
 	ActionPause    = "pause"
 	ActionResume   = "resume"
@@ -18,18 +18,20 @@ const (
 	ActionRegroup  = audit.ActionRegroup
 )
 
-// controlJob pauses, resumes, stops or continues a job for an operator. An open round may always
-// finish. A request changes nothing if the job is already in that state.
+// controlJob applies a ControlJob command, such as an operator's request to pause, resume, stop or
+// continue a job. An open round is always allowed to finish. A request has no effect if the job is
+// already in the requested state.
 func (t *transition) controlJob(c *choirv1.ControlJob) error {
 	j, err := t.editJob(c.Job)
 	if err != nil {
 		return err
 	}
 	if c.Rounds > 0 && c.Action != ActionContinue {
-		return fmt.Errorf("%w: %s job %s with %d rounds", ErrFormat, c.Action, c.Job, c.Rounds)
+		return fmt.Errorf("%w: %s job %s with %d rounds: only continue can add rounds",
+			ErrFormat, c.Action, c.Job, c.Rounds)
 	}
 	if j.IsQuery() && (c.Rounds > 0 || c.Action == ActionContinue && j.State != JobStopped) {
-		return fmt.Errorf("continue job %s: %w: it is a query; ask again with choir query",
+		return fmt.Errorf("continue job %s: %w: it is a query; run choir query again instead",
 			j.Name, ErrState)
 	}
 	if c.Action == ActionKeep && protocol.Retention.In(t.Speaks()) {
@@ -63,7 +65,8 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 		}
 		changed, err = true, t.continueJob(j, c.Rounds)
 	default:
-		err = fmt.Errorf("%w: job action %q, want pause, resume, stop or continue", ErrFormat, c.Action)
+		err = fmt.Errorf("%w: the job action is %q; expected pause, resume, stop or continue",
+			ErrFormat, c.Action)
 	}
 	if err != nil {
 		return err
@@ -88,7 +91,8 @@ func (j *Job) stateError(action string) error {
 	return fmt.Errorf("%s job %s, which is %s: %w", action, j.Name, is, ErrState)
 }
 
-// pauseOrResume changes the job's state from one to the other.
+// pauseOrResume moves the job from state from to state to. It does nothing if the job is already in
+// state to.
 func (j *Job) pauseOrResume(from, to string) (changed bool, err error) {
 	switch {
 	case j.State == to && !j.Stopping:
@@ -119,31 +123,33 @@ func (t *transition) stopIfRequested(j *Job) {
 	}
 }
 
-// continueJob lets a stopped or failed job run again, or gives a finished one more rounds.
+// continueJob restarts a stopped or failed job, or adds rounds to a finished job.
 func (t *transition) continueJob(j *Job, rounds uint64) error {
 	failed := j.State == JobFailed && protocol.ContinueFailed.In(t.Speaks())
 	if j.Shown() == JobResting {
 		_, reason := t.Result(j)
 		switch {
 		case j.hasFixedSchedule():
-			reason += "; a private, masked or approved job keeps its calendar"
+			reason += "; a private, masked or approved job cannot run ahead of its schedule"
 		case rounds > 0 && j.Ending.Time > 0:
-			reason += "; without --rounds its next run begins now"
+			reason += "; omit --rounds to start its next run now"
 		}
-		return fmt.Errorf("continue job %s, which is resting: %w: %s", j.Name, ErrState, reason)
+		return fmt.Errorf("continue job %s, which is waiting for its next run: %w: %s",
+			j.Name, ErrState, reason)
 	}
 	if j.State != JobStopped && j.State != JobFinished && !failed {
 		return j.stateError(ActionContinue)
 	}
 	if j.State == JobFinished && rounds == 0 {
-		return fmt.Errorf("%w: continue job %s, which is finished, for no rounds", ErrFormat, j.Name)
+		return fmt.Errorf("%w: job %s is finished, so continuing it requires at least one more round",
+			ErrFormat, j.Name)
 	}
 	spec := j.MustSpec()
 	if err := j.checkContinue(spec, rounds); err != nil {
 		return err
 	}
 	if rounds > 0 {
-		// avoids overflow; 1<<32 is out of range, too
+		// The cap avoids overflow. 1<<32 is still rejected as out of range below.
 		spec.Rounds = t.lastRound(j, spec) + min(rounds, 1<<32)
 		j.Early, j.Best.Worse, j.Wakes = 0, 0, 0
 		j.Ending.Interrupted, j.Ending.Resumes = false, false
@@ -171,7 +177,8 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 	return t.permitRounds(j, spec)
 }
 
-// resetAttempts restarts the count for max_attempts. The numbers of the attempts go on.
+// resetAttempts resets the count of attempts that max_attempts limits. Attempt numbers keep
+// increasing.
 func (j *Job) resetAttempts(spec *choirv1.JobSpec) {
 	j.Forgiven, j.Voids, j.Broken = 0, 0, nil
 	if next, _, ok := j.Next(spec); ok {
@@ -179,9 +186,10 @@ func (j *Job) resetAttempts(spec *choirv1.JobSpec) {
 	}
 }
 
-// lastRound returns the highest round number in use: the evaluation's, if there was one, or the
-// last training round's. Extra training rounds are numbered from there, because no number is used
-// for two rounds. Before protocol V2, planned rounds that had not begun were dropped.
+// lastRound returns the highest round number in use: that of the evaluation round if there was one,
+// or else that of the last training round. Additional training rounds are numbered from there,
+// because round numbers are never reused. Before protocol V2, planned rounds that had not started
+// were dropped.
 func (t *transition) lastRound(j *Job, spec *choirv1.JobSpec) uint64 {
 	if r := j.Current(); r != nil && r.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE &&
 		(r.Number > spec.Rounds || !protocol.ContinueFailed.In(t.Speaks())) {

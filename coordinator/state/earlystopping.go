@@ -13,25 +13,27 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Best is the best model that a job's training rounds have made. A round evaluates the model that
-// it starts from, so a model is compared when the next round closes. The last model is never
-// compared here.
+// Best describes the best model that a job's training rounds have produced so far. A round
+// evaluates the model that it starts from, so a model is compared only when the next round closes.
+// The last round's model is therefore never compared here.
 type Best struct {
-	Round      uint64 // training round that made it
+	Round      uint64 // training round that produced the model
 	Model      Digest
 	Evaluation Evaluation // without histograms
-	Worse      uint32     // number of later rounds in a row whose model was not better
+	Worse      uint32     // number of consecutive later rounds without an improvement
 
-	// in jobs with min_gain: Evaluation's examples of the rarer answer, and the last round before
-	// the job was continued or trained again
+	// Rarest and Since are set only for jobs with min_gain. Rarest is the number of examples of the
+	// rarer class in Evaluation. Since is the last round before the job was continued or retrained.
 	Rarest int64  `json:",omitempty"`
 	Since  uint64 `json:",omitempty"`
 
-	// in jobs with fixed sets: the loss on each set of Evaluation, by its first node
+	// Sets holds the loss of Evaluation on each fixed set, keyed by the set's first node. It is nil
+	// for jobs without fixed sets.
 	Sets map[string]stopping.SetLoss `json:",omitempty"`
 }
 
-// lossesOf returns the losses of a round's sets by their first nodes, nil if it has none.
+// lossesOf returns the loss on each fixed set of a round, keyed by the set's first node. It returns
+// nil if there are no sets.
 func lossesOf(r *Round, sets []*choirv1.SetEvaluation) map[string]stopping.SetLoss {
 	if len(sets) == 0 {
 		return nil
@@ -44,16 +46,17 @@ func lossesOf(r *Round, sets []*choirv1.SetEvaluation) map[string]stopping.SetLo
 	return losses
 }
 
-// point returns the evaluation of a round's model as the rule of early stopping reads it.
+// point converts the evaluation of a round's model to the form that the early-stopping rule uses.
 func (e *Evaluation) point(labelTask task.Task, round uint64) stopping.Point {
 	return stopping.PointOf(round, e.Nodes, new(e.counts()), e.Figures(labelTask))
 }
 
-// curve returns the evaluations of the models that the job has made since it last began to train.
+// curve returns the job's learning curve: the evaluations of the models that it has produced since
+// it last started training.
 func (j *Job) curve(labelTask task.Task) (points []stopping.Point) {
 	made := uint64(0)
 	for _, r := range j.trainingRounds() {
-		if made > 0 && (r.Masks == nil || !r.Masks.Blind) { // silence is no lack of gain
+		if made > 0 && (r.Masks == nil || !r.Masks.Blind) { // a missing evaluation is not a plateau
 			points = append(points, r.Evaluation[0].point(labelTask, made))
 		}
 		made = r.Number
@@ -61,7 +64,7 @@ func (j *Job) curve(labelTask task.Task) (points []stopping.Point) {
 	return points
 }
 
-// trainingRounds returns the closed training rounds since the job last began to train.
+// trainingRounds returns the training rounds that have closed since the job last started training.
 func (j *Job) trainingRounds() []*Round {
 	from := sort.Search(len(j.Rounds), func(i int) bool { return j.Rounds[i].Number > j.Best.Since })
 	return slices.DeleteFunc(slices.Clone(j.Rounds[from:]), func(r *Round) bool {
@@ -69,22 +72,24 @@ func (j *Job) trainingRounds() []*Round {
 	})
 }
 
-// restartCurve gives the job's next rounds their full patience.
+// restartCurve resets the learning curve, so that the job's next rounds get the full early-stopping
+// patience.
 func (j *Job) restartCurve(spec *choirv1.JobSpec) {
 	if spec.MinGainPpm > 0 {
 		j.Best.Since = j.Trained
 	}
 }
 
-// comparesRounds reports whether a job compares the models of its rounds.
+// comparesRounds reports whether a job tracks its best round, either for early stopping or to
+// release that round's model.
 func comparesRounds(spec *choirv1.JobSpec) bool {
 	return spec.Patience > 0 || jobspec.ReleasesBest(spec)
 }
 
 // compareRound compares the model that a closing training round evaluated with the best earlier
-// one. It compares committed integers, so all replicas agree.
+// model, and updates Best. It compares only committed integers, so all replicas agree.
 func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round, sets []*choirv1.SetEvaluation) {
-	// The first round of a run evaluates a model that none of its training rounds made.
+	// The first round of a run evaluates the starting model, which the run did not produce.
 	if !comparesRounds(spec) || j.Trained <= j.Began || r.Model == j.Served || r.Model == j.From {
 		return
 	}
@@ -110,9 +115,9 @@ func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round, sets []*choirv1.SetE
 	}
 }
 
-// stopEarly makes a closing training round the job's last one if its models no longer
-// improve. It shortens the specification, so everything that follows treats the job as one
-// with fewer rounds.
+// stopEarly makes a closing training round the job's last one if the models no longer improve or
+// too few nodes have budget left. It reduces the rounds in the specification, so that all other
+// code simply sees a job with fewer rounds.
 func (t *transition) stopEarly(j *Job, spec *choirv1.JobSpec, r *Round) error {
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || spec.Patience == 0 ||
 		r.Number >= spec.Rounds ||
@@ -127,9 +132,9 @@ func (t *transition) stopEarly(j *Job, spec *choirv1.JobSpec, r *Round) error {
 	return nil
 }
 
-// hasPlateaued reports whether the job's models no longer improve. A planned run that trains on
-// from the served model counts as having stood at that model before. So without a gain it ends
-// after its patience, and not after twice as many rounds.
+// hasPlateaued reports whether the job's models have stopped improving. For a planned run that
+// continues from the served model, the curve is padded at the start with that model's evaluation. A
+// run without any gain then stops after patience rounds instead of twice as many.
 func (j *Job) hasPlateaued(spec *choirv1.JobSpec) bool {
 	labelTask := j.task()
 	curve := j.curve(labelTask)
@@ -141,8 +146,9 @@ func (j *Job) hasPlateaued(spec *choirv1.JobSpec) bool {
 	return jobspec.StopRule(spec).Ends(labelTask, curve, j.Best.Worse)
 }
 
-// outOfRounds reports whether budget_rounds leaves too few nodes for another round of a job with
-// min_gain. Its rounds are only a bound, so it ends and does not fail.
+// outOfRounds reports whether too few nodes have budget_rounds left for another round of a job with
+// min_gain. The number of rounds of such a job is only an upper limit, so the job finishes instead
+// of failing.
 func (s *State) outOfRounds(spec *choirv1.JobSpec) bool {
 	if spec.MinGainPpm == 0 || spec.BudgetRounds == 0 {
 		return false
@@ -156,21 +162,21 @@ func (s *State) outOfRounds(spec *choirv1.JobSpec) bool {
 	return able < spec.MinimumCohort
 }
 
-// actionEarlyStop is the action in the audit record of a job whose training ended early.
+// actionEarlyStop is the action in the audit record of a job that stopped training early.
 const actionEarlyStop = "early"
 
-// Contender is a model that a job may release, with the variants that the evaluation round
-// measured.
+// Contender is a model that a job may release, together with the variants that the evaluation round
+// evaluated.
 type Contender struct {
-	Round       uint64 // training round that made it
+	Round       uint64 // training round that produced the model
 	Variants    []Digest
 	Evaluations []Evaluation
 }
 
-// Winner returns the model that the job should release after its evaluation round: the last
-// round's, or the best round's if the job asks for that and it scored better on the same nodes.
-// served is the evaluation of the served model, if the round evaluated that, too. ok is false if no
-// evaluation round is closed.
+// Winner returns the model that the job should release after its evaluation round. This is the last
+// round's model, or the best round's model if the job is configured to release the best and that
+// model scored better on the same nodes. served is the evaluation of the served model, if the round
+// included it. ok is false if no evaluation round has closed.
 func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok bool) {
 	r := j.Closed(spec.Rounds + 1)
 	if r == nil {
@@ -180,9 +186,9 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	if last := len(ids) - 1; last > 0 && ids[last] == j.Served {
 		ids, evaluations, served = ids[:last], evaluations[:last], evaluations[last]
 	} else if i := slices.Index(ids, j.Served); i >= 0 && protocol.RunPlans.In(r.Protocol) {
-		served = evaluations[i] // the run has made it again, from the same rows
+		served = evaluations[i] // the run reproduced the served model from the same rows
 	}
-	at := slices.Index(ids, j.Best.Model) // its variants follow those of the last round's model
+	at := slices.Index(ids, j.Best.Model) // its variants come after those of the last round's model
 	labelTask := j.task()
 	switch {
 	case !jobspec.ReleasesBest(spec) || at <= 0:
@@ -194,9 +200,10 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	return Contender{j.Trained, ids[:at], evaluations[:at]}, served, true
 }
 
-// releasableModel returns the float32 model for a release of a training round. ok is false if the
-// job may not release that round. If both the last and the best round are possible, the evaluation
-// round decides, in Apply. With a public set the leader decides, which evaluated both models on it.
+// releasableModel returns the float32 model that a training round produced. ok is false if the job
+// may not release that round. If both the last and the best round are allowed, Apply chooses
+// between them using the evaluation round. If the job has a public validation set, the leader
+// evaluates both models on it and chooses instead.
 func (j *Job) releasableModel(spec *choirv1.JobSpec, round uint64) (model Digest, ok bool) {
 	switch {
 	case round == j.Trained:

@@ -9,7 +9,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// EncoderBlobs returns the files of a job's encoders.
+// EncoderBlobs returns the blob digests of a job's text encoders, without duplicates.
 func EncoderBlobs(spec *choirv1.JobSpec) (ids []Digest) {
 	for _, e := range jobspec.Encoders(spec) {
 		if !slices.Contains(ids, Digest(e.Blob)) {
@@ -19,7 +19,7 @@ func EncoderBlobs(spec *choirv1.JobSpec) (ids []Digest) {
 	return ids
 }
 
-// encoderTerms returns a job's encoders as its terms name them.
+// encoderTerms returns a job's text encoders in the form used in the job's terms.
 func encoderTerms(spec *choirv1.JobSpec) (all []audit.Encoder) {
 	for _, e := range jobspec.Encoders(spec) {
 		all = append(all,

@@ -2,11 +2,12 @@ package state
 
 import "slices"
 
-// Updates are sealed to the coordinators' epoch keys that were the newest when their round opened.
-// The state keeps an older key until every round that uses it is over. Then the coordinator
-// destroys the private half, and nobody can decrypt updates that were intercepted earlier.
+// Updates are encrypted to the coordinators' epoch keys that were the newest when their round
+// opened. The state keeps an older key until every round that uses it has ended. The coordinator
+// then destroys the private key, so that updates intercepted earlier can no longer be decrypted.
 
-// NamedKey is a coordinator's epoch key with the certificate chain that vouches for it.
+// NamedKey is a coordinator's epoch key together with the certificate chain needed to verify its
+// signature.
 type NamedKey struct {
 	Coordinator string
 	Chain       [][]byte
@@ -24,10 +25,10 @@ func (s *State) newestEpochs() map[string]uint64 {
 	return out
 }
 
-// RoundKeys returns the keys that updates of an open round are sealed to, in the order of the
-// coordinators. They are the keys that were fixed when the round opened, except those of
-// coordinators removed since. If no coordinator had announced a key by then, they are the newest
-// ones.
+// RoundKeys returns the keys that the updates of an open round are encrypted to, in the order of
+// s.Coordinators. These are the keys that were fixed when the round opened, except those of
+// coordinators that have since been removed. If no coordinator had announced a key at that time, it
+// returns the newest keys.
 func (s *State) RoundKeys(r *Round) []NamedKey {
 	named := r.Epochs
 	if len(named) == 0 {
@@ -44,8 +45,9 @@ func (s *State) RoundKeys(r *Round) []NamedKey {
 	return out
 }
 
-// NeedsEpoch reports whether a coordinator must keep the private half of an epoch key: the key is
-// its newest announced one, or an open round uses it. Nobody needs a key before it is announced.
+// NeedsEpoch reports whether a coordinator must keep the private key of an epoch, because the epoch
+// is the newest that it has announced or an open round uses it. It returns false for an epoch that
+// has not been announced yet.
 func (s *State) NeedsEpoch(coordinator string, epoch uint64) bool {
 	c, ok := s.Coordinator(coordinator)
 	return ok && (c.Epoch.Epoch == epoch || s.epochInUse(coordinator, epoch))
@@ -65,7 +67,7 @@ func (s *State) epochInUse(coordinator string, epoch uint64) bool {
 	return false
 }
 
-// forgetEpochs drops older keys that no open round uses.
+// forgetEpochs removes superseded epoch keys that no open round uses.
 func (t *transition) forgetEpochs() {
 	for i, c := range t.Coordinators {
 		old := func(k EpochKey) bool { return !t.epochInUse(c.Name, k.Epoch) }
@@ -80,8 +82,8 @@ func (t *transition) forgetEpochs() {
 	}
 }
 
-// dropEpochsOf removes a coordinator's key from all open rounds. Another coordinator may join later
-// under the same name, with other keys.
+// dropEpochsOf removes a coordinator's epoch key from all open rounds, because another coordinator
+// with different keys may later join under the same name.
 func (t *transition) dropEpochsOf(coordinator string) {
 	for name, old := range t.Jobs {
 		r := old.Active()

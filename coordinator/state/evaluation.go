@@ -14,25 +14,29 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Evaluation is a sum over the Nodes nodes that had examples. If they are fewer than the minimum
-// cohort, it is empty and Nodes is 0. Nodes is also 0 for a public set. Histograms and further sums
-// are dropped when they have done their work; AUC and Values stay.
+// Evaluation holds a model's evaluation counts, summed over the nodes that had examples. Nodes is
+// the number of these nodes. If it would be below the minimum cohort, the evaluation is empty and
+// Nodes is 0. Nodes is also 0 for an evaluation on a public set. The histograms (Positives and
+// Negatives) and Sums are dropped once they are no longer needed; AUC and Values are kept.
 type Evaluation struct {
 	Nodes, Examples, Correct, Loss int64
 	Positives, Negatives           []int64 `json:",omitempty"`
 	AUC                            int64   // in millionths, computed from the histograms
 	Sums                           []int64 `json:",omitempty"` // see model.Evaluation
-	// figures of the label's task in millionths; nil in rounds of protocol V1
+	// Values holds the task's metrics in millionths. It is nil for rounds of protocol V1.
 	Values []int64 `json:",omitempty"`
-	// means of the trainers' own metrics in millionths, by name. They decide nothing.
+	// Reported holds the means of the metrics that external trainers report, in millionths, by
+	// name. They are for information only.
 	Reported map[string]int64 `json:",omitempty"`
-	// mean answer over mean label in millionths, or 0. It decides nothing.
+	// MeanRatio is the mean prediction divided by the mean label, in millionths, or 0 if not
+	// measured. It is for information only.
 	MeanRatio uint32 `json:",omitempty"`
-	// of a variant's answers from float32's in millionths, or 0; see gate.Distance
+	// Distance measures how far a variant's predictions are from those of the float32 model, in
+	// millionths, or is 0 if not measured. See gate.Distance.
 	Distance uint32 `json:",omitempty"`
 }
 
-// counts returns the sums as a task reads them.
+// counts converts the sums to the type from which a task computes its metrics.
 func (e *Evaluation) counts() model.Evaluation {
 	return model.Evaluation{
 		Examples: e.Examples, Correct: e.Correct, Loss: e.Loss, Positives: e.Positives,
@@ -40,21 +44,21 @@ func (e *Evaluation) counts() model.Evaluation {
 	}
 }
 
-// Figures returns the figures of the label's task in millionths, in their order, nil if nothing was
-// evaluated.
+// Figures returns the evaluation's metrics in millionths, in the order of labelTask.Figures. It
+// returns nil if nothing was evaluated.
 func (e *Evaluation) Figures(labelTask task.Task) []int64 {
 	if e.Values != nil {
 		return e.Values
 	}
 	counts := e.counts()
 	values := task.Values(labelTask, &counts)
-	if len(values) > 0 && e.AUC > 0 { // the histograms may be gone
+	if len(values) > 0 && e.AUC > 0 { // the histograms may have been dropped
 		values[0] = e.AUC
 	}
 	return values
 }
 
-// primaryMetric is the figure that gates bound.
+// primaryMetric returns the task's first metric, which the quality gates check.
 func (e *Evaluation) primaryMetric(labelTask task.Task) int64 {
 	if values := e.Figures(labelTask); len(values) > 0 {
 		return values[0]
@@ -62,17 +66,18 @@ func (e *Evaluation) primaryMetric(labelTask task.Task) int64 {
 	return task.Unknown
 }
 
-// Better reports whether the evaluated model is better than another one.
+// Better reports whether e has better metrics than the other evaluation.
 func (e Evaluation) Better(labelTask task.Task, than Evaluation) bool {
 	return task.Better(labelTask, e.Figures(labelTask), than.Figures(labelTask))
 }
 
-// dropHistograms drops the histograms and the further sums, by far the largest part.
+// dropHistograms drops the histograms and Sums, which are by far the largest fields.
 func (e *Evaluation) dropHistograms() { e.Positives, e.Negatives, e.Sums = nil, nil, nil }
 
-// readEvaluation reads a sum of evaluations from the close of a round with this many updates; 0
-// stands for a public set. It refuses a sum over fewer nodes than the minimum cohort. Closes in
-// older logs do not say how many nodes had examples: there, Nodes counts all updates.
+// readEvaluation validates and converts a summed evaluation from a command. updates is the number
+// of updates in the round, or 0 for a public set. A sum over fewer nodes than the minimum cohort is
+// rejected. Older logs do not record how many nodes had examples; there, Nodes is the number of
+// updates.
 func (t *transition) readEvaluation(
 	labelTask task.Task, s *choirv1.EvaluationSum, updates, minimum uint32,
 ) (e Evaluation, err error) {
@@ -85,7 +90,7 @@ func (t *transition) readEvaluation(
 			limit = int64(fedavg.MaxUpdates) * fedavg.MaxExamples
 		}
 		if s.Nodes != uint64(updates) {
-			err = fmt.Errorf("%w: evaluation over %d nodes, want %d", ErrFormat, s.Nodes, updates)
+			err = fmt.Errorf("%w: the evaluation covers %d nodes; expected %d", ErrFormat, s.Nodes, updates)
 		}
 	}
 	if err != nil {
@@ -101,19 +106,23 @@ func (t *transition) readEvaluation(
 	case err != nil:
 		return e, fmt.Errorf("%w: evaluation: %w", ErrFormat, err)
 	case !slices.Equal(m.Sums, updatecodec.EvaluationForProtocol(t.Speaks(), labelTask, m).Sums):
-		return e, fmt.Errorf("%w: evaluation: windows that do not fit %d examples", ErrFormat, m.Examples)
+		return e, fmt.Errorf("%w: evaluation: the sums for %d examples are not valid in the current "+
+			"protocol", ErrFormat, m.Examples)
 	case !gate.ValidDistance(e.Distance) || e.Distance > 0 && e.Examples == 0:
-		return e, fmt.Errorf("%w: evaluation: a distance of %d millionths on %d examples", ErrFormat,
+		return e, fmt.Errorf("%w: evaluation: invalid distance of %d millionths for %d examples",
+			ErrFormat,
 			e.Distance, e.Examples)
 	case s.AucMillionths != 0 || len(s.Figures) > 0:
-		return e, fmt.Errorf("%w: evaluation with an AUC; it follows from the histograms", ErrFormat)
+		return e, fmt.Errorf("%w: an evaluation must not include an AUC or other metrics; they are "+
+			"computed from its histograms and sums", ErrFormat)
 	}
 	t.addMetrics(labelTask, &e)
 	e.Reported, err = readTrainerMetrics(s.Reported)
 	return e, err
 }
 
-// readTrainerMetrics reads the trainers' metrics, which must be sorted by name.
+// readTrainerMetrics validates and converts the metrics of external trainers, which must be sorted
+// by name.
 func readTrainerMetrics(means []*choirv1.Figure) (map[string]int64, error) {
 	if len(means) == 0 {
 		return nil, nil
@@ -122,7 +131,8 @@ func readTrainerMetrics(means []*choirv1.Figure) (map[string]int64, error) {
 	for i, m := range means {
 		if i == trainermetrics.MaxInUpdate || !trainermetrics.ValidName(m.Key) || i > 0 &&
 			means[i-1].Key >= m.Key {
-			return nil, fmt.Errorf("%w: metric %.50q is badly named, out of order, or one too many",
+			return nil, fmt.Errorf("%w: metric %.50q has an invalid name, is out of order, or exceeds the "+
+				"maximum number of metrics",
 				ErrFormat, m.Key)
 		}
 		all[m.Key] = m.Millionths
@@ -130,26 +140,29 @@ func readTrainerMetrics(means []*choirv1.Figure) (map[string]int64, error) {
 	return all, nil
 }
 
-// checkNodes refuses a sum over nodes that hides too few of them behind each other.
+// checkNodes rejects a summed evaluation whose counts are inconsistent, or that covers too few
+// nodes to hide each node's contribution.
 func checkNodes(s *choirv1.EvaluationSum, updates, minimum uint32) error {
 	switch {
 	case s.Updates != uint64(updates):
-		return fmt.Errorf("%w: evaluation in a round of %d updates, want %d", ErrFormat, s.Updates,
+		return fmt.Errorf("%w: the evaluation is for a round with %d updates; expected %d",
+			ErrFormat, s.Updates,
 			updates)
 	case s.Nodes > s.Updates || int64(s.Nodes) > max(s.Examples, 0):
-		return fmt.Errorf("%w: evaluation of %d examples over %d nodes of %d",
+		return fmt.Errorf("%w: the evaluation has inconsistent counts: %d examples from %d nodes, with "+
+			"%d updates",
 			ErrFormat, s.Examples, s.Nodes, s.Updates)
 	case s.Nodes > 0 && s.Nodes < uint64(minimum):
-		return fmt.Errorf("%w: evaluation over %d nodes, the minimum cohort is %d",
+		return fmt.Errorf("%w: the evaluation covers %d nodes, but the minimum cohort is %d",
 			ErrCohort, s.Nodes, minimum)
 	case s.Nodes == 0 && len(s.Positives) > 0:
-		return fmt.Errorf("%w: histograms of no nodes", ErrFormat)
+		return fmt.Errorf("%w: the evaluation has histograms but covers no nodes", ErrFormat)
 	}
 	return nil
 }
 
-// addMetrics computes what follows from an evaluation's sums. Protocol V1 knows only the AUC, which
-// is one half there if only positive or only negative examples were evaluated.
+// addMetrics computes an evaluation's metrics from its sums. Protocol V1 supports only the AUC, and
+// uses 0.5 if all examples were of the same class.
 func (t *transition) addMetrics(labelTask task.Task, e *Evaluation) {
 	counts := e.counts()
 	if !protocol.AllLabelKinds.In(t.Speaks()) {

@@ -12,43 +12,53 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A run replaces a release only if at least half of the nodes behind that release have judged it.
-// Otherwise two kiosks could replace the model of all shops over a weekend.
+// The nodes that have evaluated a model's releases are called its backers. A run replaces a release
+// only if at least half of the backers have evaluated the new model. Otherwise two small nodes that
+// stay online over a weekend could replace the model for the whole federation.
 //
-// Backers belong to a model's name, not to one release. So they hold for pushed releases and
-// rollbacks, and a release that half of them judged does not halve them.
+// Backers belong to a model name, not to one release. They therefore also apply after a pushed
+// release or a rollback, and their number does not shrink when only half of them evaluate a
+// release.
 
-// Backers are the nodes that have judged a model's releases and are not gone.
+// Backers tracks the nodes that have evaluated a model's releases and are neither revoked nor
+// absent for too long. At least half of them must evaluate a recurring job's new model before it is
+// released.
 type Backers struct {
-	// for each, the time of the first run that it has missed since it last judged one, in Unix
-	// milliseconds; 0 if it has missed none
+	// Nodes maps each backer to the time of the first run that it has missed since it last
+	// evaluated one, in Unix milliseconds. The time is 0 if it has missed none.
 	Nodes map[string]int64 `json:",omitempty"`
-	// the most of them that had validation rows in one run. The log does not say which.
+	// Count is the largest number of backers that had validation rows in a single run. The log does
+	// not record which nodes these were.
 	Count int64 `json:",omitempty"`
-	// the time of the first run that was held since the last one that was not
+	// Short is the time of the first run in the current series of held runs (see RunHeld), or 0 if
+	// the last run was not held.
 	Short int64 `json:",omitempty"`
-	// the time of the last judged run. If the next comes late, the times above move forward.
+	// Judged is the time of the last evaluated run. If the next run is late, the times above are
+	// moved forward, so that the delay does not count as absence.
 	Judged int64 `json:",omitempty"`
 }
 
-// DefaultSeen is how long a node counts as recently seen, unless a job says otherwise.
+// DefaultSeen is how long after its last contact a node counts as recently seen, unless a job
+// overrides it.
 const DefaultSeen = 24 * time.Hour
 
-// absenceTimeout returns how long a node must miss a job's runs until it no longer counts, in
-// milliseconds. That outlasts weekends and holidays.
+// absenceTimeout returns how long a node must miss a job's runs before it stops being a backer, in
+// milliseconds. The timeout is long enough to cover weekends and holidays.
 func absenceTimeout(spec *choirv1.JobSpec) int64 {
 	seen := cmp.Or(int64(min(spec.SeenMs, 1<<50)), DefaultSeen.Milliseconds())
 	return max(14*seen, 3*int64(spec.EveryMs))
 }
 
-// maxAbsenceStep returns the most that the time between two judged runs adds to an absence, in
-// milliseconds. So a node misses at least four runs before it is gone, however long the job has
-// lacked an approval, has failed or was on hold, and however far the leader's clock has jumped.
+// maxAbsenceStep returns the maximum that the interval between two evaluated runs can add to a
+// node's absence, in milliseconds. A node therefore misses at least four runs before it stops being
+// a backer, no matter how long the job was unapproved, failing or on hold, or how far the leader's
+// clock has jumped.
 func maxAbsenceStep(spec *choirv1.JobSpec) int64 { return (absenceTimeout(spec) + 2) / 3 }
 
-// backers returns a copy of a model's backers at a time, without those that are gone. Members of a
-// job's fixed sets never go by themselves: their absence silences others, until a person regroups.
-// left is the number of revoked ones that it has dropped.
+// backers returns a copy of a model's backers at time now, without nodes that are revoked or absent
+// for too long. Members of the job's fixed sets never time out, because their absence also stops
+// the rest of their set from reporting until an operator regroups the job. left is the number of
+// revoked backers that were removed.
 func (s *State) backers(j *Job, spec *choirv1.JobSpec, now int64) (b Backers, left int64) {
 	b, known := s.Backers[spec.Model]
 	if !known {
@@ -80,7 +90,7 @@ func (s *State) backers(j *Job, spec *choirv1.JobSpec, now int64) (b Backers, le
 	return b, left
 }
 
-// excuse shortens all absences by so many milliseconds.
+// excuse shortens all absences by ms milliseconds.
 func (b *Backers) excuse(ms int64) {
 	for _, name := range slices.Sorted(maps.Keys(b.Nodes)) {
 		if b.Nodes[name] > 0 {
@@ -92,8 +102,8 @@ func (b *Backers) excuse(ms int64) {
 	}
 }
 
-// assumedBackers stands in for the backers of releases from before protocol V4. Those say how many
-// nodes have judged them, but not which.
+// assumedBackers estimates the backers of a model that was released before protocol V4. Such
+// releases record how many nodes evaluated them, but not which.
 func (s *State) assumedBackers(spec *choirv1.JobSpec) Backers {
 	b := Backers{Nodes: map[string]int64{}}
 	r, ok := s.newest(spec.Model, func(r Release) bool { return r.Variants[0].Evaluation.Nodes > 0 })
@@ -102,14 +112,14 @@ func (s *State) assumedBackers(spec *choirv1.JobSpec) Backers {
 	}
 	b.Count = r.Variants[0].Evaluation.Nodes
 	for _, name := range s.NodeNames() {
-		if s.Nodes[name].Spent > 0 { // it has trained
+		if s.Nodes[name].Spent > 0 { // the node has trained at least once
 			b.Nodes[name] = 0
 		}
 	}
 	return b
 }
 
-// A quorum is how many of the backers that a job may invite are there.
+// A quorum counts how many of the backers that are eligible for a job are present.
 type quorum struct {
 	present, total int64
 	missing        []string // sorted
@@ -131,10 +141,10 @@ func (s *State) quorum(b Backers, spec *choirv1.JobSpec, there map[string]bool) 
 	return q
 }
 
-// evaluators returns the nodes for which a job's closed evaluation round speaks, and how many of
-// them had validation rows, given that number for the round itself. Under masks they are the
-// members of whole sets. A sample speaks for all nodes that it was drawn from, if it has half of
-// its goal.
+// evaluators returns the nodes that a job's closed evaluation round represents, and how many of
+// them are taken to have had validation rows. measured is that number for the round's own
+// participants. In a masked job, only members of complete fixed sets are included. A sampled round
+// that reached at least half of its goal represents all nodes that it was drawn from.
 func (j *Job) evaluators(
 	spec *choirv1.JobSpec, measured int64,
 ) (nodes map[string]bool, count int64) {
@@ -149,7 +159,7 @@ func (j *Job) evaluators(
 		return nodes, measured
 	}
 	others, own := r.Spare, len(nodes)
-	if r.Count >= spec.Goal { // the round did not wait for the rest
+	if r.Count >= spec.Goal { // the round did not wait for the remaining invited nodes
 		others = slices.Concat(others, r.Cohort)
 	}
 	maps.Copy(nodes, j.inWholeSets(others))
@@ -159,7 +169,7 @@ func (j *Job) evaluators(
 	return nodes, int64(len(nodes))
 }
 
-// counted returns the nodes whose updates are in the sum of a closed round.
+// counted returns the nodes whose updates are included in the sum of a closed round.
 func (r *Round) counted() (names []string) {
 	if r.Masks == nil {
 		return slices.Sorted(maps.Keys(r.Accepted))
@@ -172,7 +182,8 @@ func (r *Round) counted() (names []string) {
 	return names
 }
 
-// inWholeSets returns the nodes without those whose fixed set lacks a member.
+// inWholeSets returns the given nodes, except those whose fixed set has a member that is not among
+// them.
 func (j *Job) inWholeSets(names []string) map[string]bool {
 	nodes := map[string]bool{}
 	for _, name := range names {
@@ -188,7 +199,7 @@ func (j *Job) inWholeSets(names []string) map[string]bool {
 	return nodes
 }
 
-// noteSpare remembers the available nodes that an opening evaluation round does not invite.
+// noteSpare records the available nodes that an opening evaluation round does not invite.
 func (t *transition) noteSpare(r *Round, spec *choirv1.JobSpec, available []byte) {
 	if !t.tracksRunOutcomes() || r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE || spec.Goal == 0 {
 		return
@@ -200,9 +211,9 @@ func (t *transition) noteSpare(r *Round, spec *choirv1.JobSpec, available []byte
 	}
 }
 
-// recordEvaluators notes which backers have judged a job's run, in which so many nodes had
-// validation rows. It says why they are too few, empty if they are enough. Only then do new nodes
-// join them.
+// recordEvaluators records which backers have evaluated a job's run. measured is the number of
+// nodes that had validation rows. If too few backers took part, it returns the reason. Otherwise it
+// returns nil, and the new evaluators become backers too.
 func (t *transition) recordEvaluators(
 	j *Job, spec *choirv1.JobSpec, now, measured int64,
 ) *reasons.Reason {
@@ -215,7 +226,7 @@ func (t *transition) recordEvaluators(
 		b = Backers{}
 	}
 	q := t.quorum(b, spec, evaluators)
-	if len(q.missing) == 0 && count > 0 { // so whoever else had validation rows is gone
+	if len(q.missing) == 0 && count > 0 { // any other node that had validation rows has left
 		if b.Short > 0 && now-b.Short >= absenceTimeout(spec) {
 			left = b.Count
 		}
@@ -246,9 +257,9 @@ func (t *transition) recordEvaluators(
 	return notReleased(reasons.New(reasons.TooFewBackers, q.present, q.total, j.quorumFix(spec, q)))
 }
 
-// ignoresEarlierEvaluators reports whether a recurring job owes nothing to earlier backers: nothing
-// is served, or a person has submitted the job to replace a release that it cannot be compared
-// with.
+// ignoresEarlierEvaluators reports whether a recurring job does not need a quorum of the existing
+// backers. This is the case if no release is served, or if the job was submitted to replace a
+// release that it cannot be compared with.
 func (s *State) ignoresEarlierEvaluators(j *Job, spec *choirv1.JobSpec) bool {
 	if spec.EveryMs == 0 || !j.Served.IsZero() {
 		return false
@@ -258,10 +269,13 @@ func (s *State) ignoresEarlierEvaluators(j *Job, spec *choirv1.JobSpec) bool {
 	return !ok || r.Recalled > 0 || !compared
 }
 
-// WhyTooFew says why a job whose last run was held would be held again with the present nodes,
-// empty if it would not. The leader then saves them the training. Only the end of a run notes who
-// is absent, so one takes place after every_ms if a missing backer has not been noted, and after
-// maxAbsenceStep if one can become gone.
+// WhyTooFew returns the reason why a job whose last run was held (see [RunHeld]) would be held
+// again with the nodes that are present. The leader then skips the run to save the nodes the work.
+// It returns "" if a run should take place.
+//
+// Absences are recorded only at the end of a run. A run therefore takes place despite a missing
+// quorum after every_ms if a backer's absence has not been recorded yet, and after maxAbsenceStep
+// if a missing backer could time out.
 func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool) string {
 	if j.Wakes == 0 || j.Ending.Outcome != RunHeld {
 		return ""
@@ -277,11 +291,13 @@ func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool)
 		waited >= maxAbsenceStep(spec) {
 		return ""
 	}
-	return notReleased(reasons.Plain(fmt.Sprintf("only %d of the %d nodes behind it could judge "+
-		"a new model, and half must; %s", q.present, q.total, j.quorumFix(spec, q)))).String()
+	return notReleased(reasons.Plain(fmt.Sprintf("only %d of the %d nodes that evaluated earlier "+
+		"releases could evaluate a new model, but at least half are required; %s",
+		q.present, q.total, j.quorumFix(spec, q)))).String()
 }
 
-// quorumFix says how a job gets enough judges.
+// quorumFix returns advice on how a job can get enough evaluating nodes. Apply stores the result in
+// the job's reason, so these texts must not be reworded.
 func (j *Job) quorumFix(spec *choirv1.JobSpec, q quorum) string {
 	const maxShown = 8
 	names := strings.Join(q.missing[:min(len(q.missing), maxShown)], ", ")
@@ -304,8 +320,8 @@ func (j *Job) quorumFix(spec *choirv1.JobSpec, q quorum) string {
 		"cluster revoke NAME", names, patience)
 }
 
-// resetAbsences restarts the time after which backers are gone. Nobody has missed a run while the
-// job was paused or stopped.
+// resetAbsences restarts the absence timeout of all backers, because they cannot have missed a run
+// while the job was paused or stopped.
 func (t *transition) resetAbsences(j *Job) {
 	spec := j.MustSpec()
 	b, known := t.Backers[spec.Model]

@@ -11,12 +11,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Statistics, counts, the histograms of trees and parts of evaluations are the same in every round.
-// If a node were missing once, the difference would be its own. So a masked job has fixed sets: the
-// figures of their members are summed with each other and nobody else, or not at all. In a round of
-// figures alone each group is such a set, which the charge fixes. For the others see fixedsets.go.
+// Statistics, counts, tree histograms and parts of evaluations are the same in every round. If a
+// node missed one round, the difference between two sums would reveal that node's values. A masked
+// job therefore has fixed sets: such values are summed over exactly the members of one set, or not
+// at all. In a round that sums only such values, each group is a fixed set, and becomes fixed when
+// the round is charged. See fixedsets.go for the other rounds.
 
-// WholeIn returns the fixed sets that take part in a round only whole.
+// WholeIn returns the fixed sets that can participate in the given round only if all their members
+// do. It returns nil if the round has no such restriction.
 func (j *Job) WholeIn(kind choirv1.RoundKind, round uint64) [][]string {
 	if j == nil || !j.Declared().WholeGroups(kind, round) {
 		return nil
@@ -27,7 +29,7 @@ func (j *Job) WholeIn(kind choirv1.RoundKind, round uint64) [][]string {
 // groupsAreSets reports whether each group of the round is a fixed set.
 func (m maskedRules) groupsAreSets() bool { return m.r.Masks.Whole || m.j.Declared().FixedGroups }
 
-// setsByNode has the fixed set of each node that is in one.
+// setsByNode maps each node to its fixed set. Nodes without a set have no entry.
 type setsByNode map[string][]string
 
 func (j *Job) setsByNode() setsByNode {
@@ -40,13 +42,14 @@ func (j *Job) setsByNode() setsByNode {
 	return sets
 }
 
-// allow is Job.Whole for commands that ask about many sets.
+// allow is like Job.Whole, but faster for commands that check many sets.
 func (s setsByNode) allow(nodes []string) bool {
 	i := slices.IndexFunc(nodes, func(node string) bool { return s[node] != nil })
 	return i < 0 || slices.Equal(s[nodes[i]], nodes)
 }
 
-// fixedSetOf returns the fixed group that has one of the sorted nodes, nil if none has.
+// fixedSetOf returns the first fixed set that contains one of the nodes, or nil if there is none.
+// nodes must be sorted.
 func (j *Job) fixedSetOf(nodes []string) []string {
 	among := func(node string) bool { _, ok := slices.BinarySearch(nodes, node); return ok }
 	for _, fixed := range j.Fixed {
@@ -57,28 +60,29 @@ func (j *Job) fixedSetOf(nodes []string) []string {
 	return nil
 }
 
-// Whole reports whether sorted nodes may be summed: they are one of the job's fixed groups, or
-// belong to none.
+// Whole reports whether the nodes may be summed together: either they are exactly one of the job's
+// fixed sets, or none of them belongs to a fixed set. nodes must be sorted.
 func (j *Job) Whole(nodes []string) bool {
 	fixed := j.fixedSetOf(nodes)
 	return fixed == nil || slices.Equal(fixed, nodes)
 }
 
-// addFixedSet adds a set, unless it was there before the command. The job must be a copy that
-// editJob returned.
+// addFixedSet adds a fixed set to the job, unless the set existed before the command. The job must
+// be a copy that editJob returned.
 func (j *Job) addFixedSet(before setsByNode, nodes []string) {
 	if before[nodes[0]] == nil {
 		j.Fixed = append(slices.Clip(j.Fixed), nodes)
 	}
 }
 
-// Missing returns the members of fixed groups that are not present, sorted.
+// Missing returns the sorted names of the members of fixed sets that are not present.
 func (j *Job) Missing(present func(node string) bool) []string {
 	return slices.Sorted(slices.Values(slices.DeleteFunc(slices.Concat(j.Fixed...), present)))
 }
 
-// Successors returns the nodes without a set that have the rows of a set's member, by any chain of
-// successions. A set of theirs could be subtracted from that one, so they wait for a regrouping.
+// Successors returns the nodes that have no fixed set but have inherited the rows of a set's
+// member, directly or through a chain of successions. The sum of a new set containing them could be
+// subtracted from the sum of the existing set, so they must wait until the job is regrouped.
 func (s *State) Successors(j *Job) map[string]bool {
 	if j == nil || len(s.Ledger.Successions) == 0 {
 		return nil
@@ -86,7 +90,8 @@ func (s *State) Successors(j *Job) map[string]bool {
 	return s.linkedBySuccession(slices.Concat(j.Fixed...))
 }
 
-// linkedBySuccession returns the other nodes that have, or had, the rows of one of these nodes.
+// linkedBySuccession returns all other nodes that hold, or once held, the rows of one of the given
+// nodes.
 func (s *State) linkedBySuccession(nodes []string) map[string]bool {
 	linked := map[string][]string{}
 	for _, x := range s.Ledger.Successions {
@@ -106,11 +111,12 @@ func (s *State) linkedBySuccession(nodes []string) map[string]bool {
 	return found
 }
 
-// drawWholeSets draws the cohort of a job with fixed groups from the sorted free nodes. It invites
-// whole groups, in an order drawn from the seed, and then newcomers if they can form a group.
+// drawWholeSets draws the cohort of a job with fixed sets from the available nodes in free, which
+// must be sorted. It invites complete sets in an order determined by the seed, and then nodes
+// without a set if there are enough of them to form one.
 func (j *Job) drawWholeSets(spec *choirv1.JobSpec, seed uint64, free []string) ([]string, error) {
 	isFree := func(node string) bool { _, ok := slices.BinarySearch(free, node); return ok }
-	fixed, whole := map[string]bool{}, map[string][]string{} // whole: by first member
+	fixed, whole := map[string]bool{}, map[string][]string{} // whole is keyed by first member
 	var firsts, cohort []string
 	for _, g := range j.Fixed {
 		for _, node := range g {
@@ -122,7 +128,7 @@ func (j *Job) drawWholeSets(spec *choirv1.JobSpec, seed uint64, free []string) (
 	}
 	want := Invite(spec)
 	for len(firsts) > 0 && len(cohort) < want {
-		// as many groups as are needed if all are of the largest size
+		// Draw as many sets as would be needed if all had the maximum size.
 		drawn := fedavg.Cohort(seed, firsts, (want-len(cohort)-1)/secagg.MaxGroup+1)
 		for _, first := range drawn {
 			if len(cohort)+len(whole[first]) <= MaxMasked {
@@ -139,24 +145,24 @@ func (j *Job) drawWholeSets(spec *choirv1.JobSpec, seed uint64, free []string) (
 	}
 	if len(cohort) < int(spec.MinimumCohort) {
 		missing := j.Missing(isFree)
-		return nil, fmt.Errorf("%w: %d available in whole groups, the minimum cohort is %d; "+
-			"fixed groups wait for %d of their nodes, first %s", ErrCohort, len(cohort),
+		return nil, fmt.Errorf("%w: %d are available in complete fixed sets, but the minimum cohort is "+
+			"%d; the fixed sets are missing %d members, including %s", ErrCohort, len(cohort),
 			spec.MinimumCohort, len(missing), strings.Join(missing[:min(len(missing), 8)], ", "))
 	}
 	slices.Sort(cohort)
 	return cohort, nil
 }
 
-// checkFixedSets refuses a snapshot's fixed groups that Apply could not have made.
+// checkFixedSets rejects fixed sets in a snapshot that Apply could not have produced.
 func (j *Job) checkFixedSets() error {
 	for _, s := range j.Best.Sets {
 		if s.Examples < 1 {
-			return errors.New("its best model has a set without examples")
+			return errors.New("the evaluation of the best model has a fixed set without examples")
 		}
 	}
 	for i, g := range j.Fixed {
 		if len(g) < secagg.MinGroup || len(g) > secagg.MaxGroup || !slices.IsSorted(g) {
-			return fmt.Errorf("its fixed group %d is not a sorted list of a group's size", i+1)
+			return fmt.Errorf("fixed set %d is not sorted or has an invalid size", i+1)
 		}
 	}
 	return nil

@@ -10,28 +10,32 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// In a round of gradients, groups stay large and outlast drop-outs. The job's fixed sets lie within
-// them, and only the evaluations are summed over those.
+// In a round that sums gradients, groups stay large so that they tolerate dropouts. The job's fixed
+// sets are subsets of the groups, and only the evaluations are summed per fixed set.
 
-// Apart reports whether a round's evaluations are summed over sets within its groups. m may be nil.
+// Apart reports whether a round's evaluations are summed separately, over fixed sets within its
+// groups. m may be nil.
 func (m *Masks) Apart() bool { return m != nil && m.Grouping > 0 && !m.Whole }
 
-// SmallestSet returns the fewest nodes in a set of the job.
+// SmallestSet returns the minimum number of nodes in one of the job's fixed sets.
 func (j *Job) SmallestSet() int { return max(secagg.MinGroup, j.Declared().Masks.LeastSum()) }
 
-// beginSets makes the job sum its figures over fixed sets from the opening round on, if that asks.
+// beginSets enables fixed sets for the job, starting with the opening round, if the command
+// requests them.
 func (j *Job) beginSets(c *choirv1.OpenRound) error {
 	if !c.Sets {
 		return nil
 	}
 	if !j.Declared().NeedsSets() {
-		return fmt.Errorf("%w: fixed sets in a job that is private or has no masks", ErrFormat)
+		return fmt.Errorf("%w: fixed sets are allowed only in a masked job without differential privacy",
+			ErrFormat)
 	}
 	j.Grouping = max(j.Grouping, 1)
 	return nil
 }
 
-// setsWithin returns the sets that have only some members, nil if there are none.
+// setsWithin returns the sets that are subsets of members, or nil if there are none. All sets are
+// bitmasks.
 func setsWithin(sets []uint64, members uint64) (within []uint64) {
 	for _, set := range sets {
 		if set&^members == 0 {
@@ -41,7 +45,8 @@ func setsWithin(sets []uint64, members uint64) (within []uint64) {
 	return within
 }
 
-// countSets checks and records the sets whose evaluations a close has.
+// countSets validates the per-set evaluations in a CloseRound command and adds their sets to the
+// audit record.
 func (m maskedRules) countSets(c *choirv1.CloseRound, record *audit.GroupsCounted) error {
 	own := m.r.Masks
 	if own.Grouping == 0 && len(c.Sets) == 0 {
@@ -53,21 +58,23 @@ func (m maskedRules) countSets(c *choirv1.CloseRound, record *audit.GroupsCounte
 		i, counted := slices.BinarySearch(record.Groups, s.Group)
 		if own.Grouping == 0 || !counted || s.Members&taken[i] != 0 || s.Examples < 1 || s.Loss < 0 ||
 			!slices.Contains(own.wholeSets(int(s.Group-1)), s.Members) {
-			return fmt.Errorf("%w: an evaluation of group %d is of no whole set", ErrFormat, s.Group)
+			return fmt.Errorf("%w: an evaluation in group %d is not from a complete fixed set",
+				ErrFormat, s.Group)
 		}
 		byGroup[i], taken[i] = append(byGroup[i], s.Members), taken[i]|s.Members
 		nodes, record.Sets = nodes+uint64(popcount(s.Members)), byGroup
 	}
 	if slices.ContainsFunc(c.Evaluations,
 		func(e *choirv1.EvaluationSum) bool { return e.Nodes > nodes || nodes == 0 && e.Examples != 0 }) {
-		return fmt.Errorf("%w: an evaluation has more nodes than its whole sets", ErrFormat)
+		return fmt.Errorf("%w: an evaluation covers more nodes than its complete fixed sets contain",
+			ErrFormat)
 	}
 	measured := func(e *choirv1.EvaluationSum) bool { return e.Examples > 0 }
 	own.Blind = own.Apart() && len(m.j.Fixed) > 0 && !slices.ContainsFunc(c.Evaluations, measured)
 	return nil
 }
 
-// wholeSets returns the sets of a group whose members have all survived.
+// wholeSets returns the fixed sets of a group in which every member is a survivor.
 func (m *Masks) wholeSets(group int) []uint64 {
 	g := &m.Groups[group]
 	if m.Whole {
@@ -76,17 +83,18 @@ func (m *Masks) wholeSets(group int) []uint64 {
 	return setsWithin(g.Sets, g.Survivors)
 }
 
-// regroup dissolves a job's sets for an operator, as soon as the job has no open round. Sums over
-// the new sets can be subtracted from those over the old ones, so an officer's approval ends. The
-// same command lets a plain job switch to masks: its old sets are the single nodes.
+// regroup dissolves a job's fixed sets at an operator's request, as soon as the job has no open
+// round. Sums over the new sets can be subtracted from sums over the old ones, so an officer's
+// approval is cancelled. The same command allows an unmasked job to switch to secure aggregation:
+// in effect, each node was a set of its own before.
 func (t *transition) regroup(j *Job) error {
 	switches := j.Update.AwaitsRegrouping()
 	switch {
 	case j.Regroups > 0:
 		return nil
 	case switches:
-	case j.Grouping == 0 && len(j.Fixed) == 0: // after a restore, only nodes may know the sets
-		return fmt.Errorf("regroup job %s: %w: it has no fixed sets", j.Name, ErrState)
+	case j.Grouping == 0 && len(j.Fixed) == 0: // after a restore, the sets may exist only on nodes
+		return fmt.Errorf("regroup job %s: %w: the job has no fixed sets", j.Name, ErrState)
 	}
 	t.record(&audit.JobControlled{Job: j.Name, Action: ActionRegroup, Spec: sha256.Sum256(j.Spec)})
 	j.dropApproval()
@@ -97,7 +105,7 @@ func (t *transition) regroup(j *Job) error {
 	}
 	j.Regroups = t.Log.Size() - 1
 	j.regroupIfRequested()
-	if j.Regroups == 0 { // another job may have been regrouped first
+	if j.Regroups == 0 { // done; adopt the sets of any job that was regrouped earlier
 		t.inheritSets(j)
 	}
 	return nil

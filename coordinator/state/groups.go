@@ -9,63 +9,72 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Masks is what a masked round has beyond a plain one. The round's Phase is open during the first
-// three steps.
+// Masks holds the secure aggregation state of a masked round. The round's Phase is open during the
+// first three steps: keys, shares and input.
 type Masks struct {
-	Step choirv1.Step // stays when the round is over
-	// weight that one step of the masked integers stands for
+	Step choirv1.Step // current step; kept after the round has ended
+	// Unit is the weight that corresponds to one unit of the masked integers.
 	Unit int64 `json:",omitempty"`
-	// blobs of the members' signed keys, their sealed shares, and the survivors' signatures
+	// Keys, Shares and Confirmations are the blobs that hold the members' signed keys, their
+	// encrypted shares and the survivors' signatures.
 	Keys, Shares, Confirmations Digest  `json:",omitzero"`
 	Groups                      []Group `json:",omitempty"`
 
-	// the job's when the round opened. Unless it is 0, each group is a fixed set if Whole, and
-	// otherwise holds Sets.
+	// Grouping is the value of Job.Grouping when the round opened, and 0 if the round uses no fixed
+	// sets. Otherwise, if Whole is true, each group is a fixed set. If Whole is false, the fixed
+	// sets are listed in each group's Sets.
 	Grouping uint64 `json:",omitempty"`
 	Whole    bool   `json:",omitempty"`
-	// it closed without an evaluation because too few of the job's sets gave one
+	// Blind is true if the round closed without an evaluation because too few fixed sets provided
+	// one.
 	Blind bool `json:",omitempty"`
 
-	// another round would sum the same numbers, so this one cannot be void
+	// Repeats is true if another round would sum the same values. The run then cannot continue if
+	// this round is void.
 	Repeats bool `json:",omitempty"`
-	// it was abandoned and its number is used up; Skipped: by an unmasking that a restore lost
+	// Void is true if the round was abandoned and its number cannot be used again. Skipped is true
+	// if that is because nodes had already unmasked the round before a restore from backup.
 	Void, Skipped bool `json:",omitempty"`
-	// it is void because a group's sum outgrew its ring
+	// Wrapped is true if the round is void because a group's sum overflowed its modulus.
 	Wrapped bool `json:",omitempty"`
-	// the leader's clock when it opened, in Unix milliseconds
+	// Time is the leader's clock when the round opened, in Unix milliseconds.
 	Time int64 `json:",omitempty"`
 
-	// blob of the keys that the cohort has prepared for the next round, and the leader's clock then
+	// Ahead is the blob of the keys that the cohort has prepared for the next round. AheadAt is the
+	// leader's clock at that time.
 	Ahead   Digest `json:",omitzero"`
 	AheadAt int64  `json:",omitempty"`
-	// Keys is the Ahead of the round before
+	// Adopted is true if Keys was prepared during the previous round, as that round's Ahead.
 	Adopted bool `json:",omitempty"`
 }
 
 // Group is a set of nodes whose masks cancel in their sum.
 type Group struct {
-	Members []string `json:",omitempty"` // sorted; dropped with the round's details
+	Members []string `json:",omitempty"` // sorted; dropped after KeepRounds
 	Size    uint32   // number of members
 
 	Threshold, HideAmong, Colluders uint32 // see audit.GroupTerms
-	// sets in which bit i stands for Members[i]: who shared its seeds, and whose update is accepted
+	// Sharers is the set of members that have shared their secrets, and Survivors the set of
+	// members whose update was accepted. Both are bitmasks in which bit i is Members[i].
 	Sharers, Survivors uint64
-	// fixed sets within the group; from the step input on, those whose members are all sharers
+	// Sets holds the fixed sets within the group, as bitmasks. From the input step on, it holds
+	// only the sets in which every member is a sharer.
 	Sets []uint64 `json:",omitempty"`
 
-	// the member that can be the largest part of the sum, and that part; only for people
+	// Heaviest is the member that can contribute the largest fraction of the sum, and SharePPM is
+	// that fraction in millionths. Both are for display only.
 	Heaviest string `json:",omitempty"`
 	SharePPM uint32 `json:",omitempty"`
-	// the place of Heaviest in Members, which outlasts them
+	// HeaviestAt is the index of Heaviest in Members. It is kept after Members is dropped.
 	HeaviestAt int `json:",omitempty"`
 
-	Viable    bool `json:",omitempty"` // its survivors reach the threshold, and are Whole
-	Confirmed bool `json:",omitempty"` // it was charged, and may be unmasked
-	Counted   bool `json:",omitempty"` // it is in the sum of the closed round
-	Failed    bool `json:",omitempty"` // its sum failed its check
+	Viable    bool `json:",omitempty"` // has enough survivors, and they satisfy Job.Whole
+	Confirmed bool `json:",omitempty"` // was charged, and may be unmasked
+	Counted   bool `json:",omitempty"` // is included in the sum of the closed round
+	Failed    bool `json:",omitempty"` // its sum failed the integrity check
 }
 
-// Names returns the members in a set, sorted.
+// Names returns the sorted names of the members whose bits are in set.
 func (g *Group) Names(set uint64) (names []string) {
 	for i, name := range g.Members {
 		if set>>i&1 == 1 {
@@ -75,7 +84,8 @@ func (g *Group) Names(set uint64) (names []string) {
 	return names
 }
 
-// Place returns the index of a node's group, and its index in that group. m may be nil.
+// Place returns the index of a node's group and the node's index within that group. ok is false if
+// the node is in no group. m may be nil.
 func (m *Masks) Place(node string) (group, member int, ok bool) {
 	if m == nil {
 		return 0, 0, false
@@ -88,14 +98,15 @@ func (m *Masks) Place(node string) (group, member int, ok bool) {
 	return 0, 0, false
 }
 
-// Totals counts the groups of a masked round, and the nodes that came as far as each step.
+// Totals counts the groups of a masked round and the nodes that reached each step.
 type Totals struct {
 	Groups, GroupsCounted       uint32
 	Members, Sharers, Survivors uint32
-	Viable, Confirmed, Counted  uint32 // survivors of such groups
+	Viable, Confirmed, Counted  uint32 // survivors in groups with that flag set
 }
 
-// Totals needs no details of the round. m may be nil.
+// Totals returns the round's counts of groups and nodes. It works even after the round's details
+// have been dropped. m may be nil.
 func (m *Masks) Totals() (t Totals) {
 	if m == nil {
 		return t
@@ -119,7 +130,7 @@ func (m *Masks) Totals() (t Totals) {
 
 func popcount(set uint64) uint32 { return uint32(bits.OnesCount64(set)) }
 
-// Bitmap encodes a flag for each group, as Charge and CloseRound have them.
+// Bitmap packs one flag per group into the bitmap format of the Charge and CloseRound commands.
 func Bitmap(flags []bool) []byte {
 	b := make([]byte, (len(flags)+7)/8)
 	for i, set := range flags {
@@ -130,15 +141,17 @@ func Bitmap(flags []bool) []byte {
 	return b
 }
 
-// isBitmap reports whether b has exactly the bytes of n bits, and no further bit set.
+// isBitmap reports whether b has exactly the length needed for n bits, and all padding bits are
+// zero.
 func isBitmap(b []byte, n int) bool {
 	return len(b) == (n+7)/8 && (n%8 == 0 || b[len(b)-1]>>(n%8) == 0)
 }
 
 func bit(b []byte, i int) bool { return b[i/8]>>(i%8)&1 == 1 }
 
-// Counts reports whether the round is closed with the node's update in its sum. A masked round may
-// accept an update and leave its group out. It is false once the round has lost its details.
+// Counts reports whether the round is closed and the node's update is included in its sum. A masked
+// round may accept an update but exclude its group from the sum. Counts returns false once the
+// round's details have been dropped.
 func (r *Round) Counts(node string) bool {
 	if _, accepted := r.Accepted[node]; !accepted || r.Phase != PhaseClosed {
 		return false
@@ -147,7 +160,8 @@ func (r *Round) Counts(node string) bool {
 	return !grouped || r.Masks.Groups[g].Counted
 }
 
-// Wants reports whether the round is open, invites the node, and has not gone on without it.
+// Wants reports whether the round is open, has invited the node, and has not moved to a later step
+// without it.
 func (r *Round) Wants(node string) bool {
 	if r.Phase != PhaseOpen {
 		return false
@@ -159,7 +173,7 @@ func (r *Round) Wants(node string) bool {
 	return ok && (r.Masks.Step == choirv1.Step_STEP_SHARES || r.Masks.Groups[g].Sharers>>i&1 == 1)
 }
 
-// edit returns a copy whose groups may be changed. m may be nil.
+// edit returns a copy of m whose groups may be modified. m may be nil.
 func (m *Masks) edit() *Masks {
 	if m == nil {
 		return nil
@@ -169,7 +183,7 @@ func (m *Masks) edit() *Masks {
 	return &own
 }
 
-// compact returns a copy without names and blobs. The counts stay. m may be nil.
+// compact returns a copy of m without node names and blobs, but with the counts. m may be nil.
 func (m *Masks) compact() *Masks {
 	if m = m.edit(); m != nil {
 		m.Keys, m.Shares, m.Confirmations, m.Time = Digest{}, Digest{}, Digest{}, 0
@@ -181,7 +195,8 @@ func (m *Masks) compact() *Masks {
 	return m
 }
 
-// checkGroups refuses a snapshot's round, with details, whose groups Apply could not have made.
+// checkGroups rejects a round in a snapshot if Apply could not have produced its groups. The round
+// must still have its details.
 func (r *Round) checkGroups() error {
 	if r.Masks == nil {
 		return nil
@@ -190,22 +205,24 @@ func (r *Round) checkGroups() error {
 	for _, g := range r.Masks.Groups {
 		if n := len(g.Members); n != int(g.Size) || n > secagg.MaxGroup ||
 			!slices.IsSorted(g.Members) || bits.Len64(g.Sharers) > n || g.Survivors&^g.Sharers != 0 {
-			return errors.New("a group is not a sorted list that holds its sharers and survivors")
+			return errors.New("a group is not sorted, or its size, sharers or survivors do not match " +
+				"its members")
 		}
 		if slices.ContainsFunc(g.Sets, func(set uint64) bool { return bits.Len64(set) > int(g.Size) }) {
-			return errors.New("a set has nodes outside its group")
+			return errors.New("a fixed set contains nodes outside its group")
 		}
 		for i, name := range g.Members {
 			_, accepted := r.Accepted[name]
 			if grouped[name] || !r.Invites(name) || accepted != (g.Survivors>>i&1 == 1) {
-				return errors.New("its groups overlap, leave its cohort, or have other survivors")
+				return errors.New("the groups overlap, contain nodes outside the cohort, or do not match the " +
+					"accepted updates")
 			}
 			grouped[name] = true
 		}
 		survivors += int(popcount(g.Survivors))
 	}
 	if survivors != len(r.Accepted) {
-		return errors.New("it holds updates of nodes without a group")
+		return errors.New("the round has updates from nodes that are in no group")
 	}
 	return nil
 }

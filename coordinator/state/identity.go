@@ -14,7 +14,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Roles of tokens, with the names that certificates use.
+// Token roles. They have the same names as the roles in certificates.
 const (
 	roleNode        = string(seal.RoleNode)
 	roleCoordinator = string(seal.RoleCoordinator)
@@ -29,7 +29,8 @@ const (
 	maxRecipient = 4096
 )
 
-// CheckName refuses a name that is not safe in file names and URLs. The error starts with the kind.
+// CheckName returns an error if a name is not safe to use in file names and URLs. The error starts
+// with kind, such as "job".
 func CheckName(kind, name string) error {
 	if err := Fit(name); err != nil {
 		return fmt.Errorf("%s name %w", kind, err)
@@ -37,10 +38,10 @@ func CheckName(kind, name string) error {
 	return nil
 }
 
-// Fit is CheckName without the kind in the error.
+// Fit is like [CheckName], but its error does not start with a kind.
 func Fit(name string) error { return setting.CheckName(name) }
 
-// genesis founds the federation. It can happen only once.
+// genesis creates the federation. It succeeds only once.
 func (t *transition) genesis(c *choirv1.Genesis) error {
 	if t.Cluster != "" {
 		return fmt.Errorf("federation %s %w", t.Cluster, ErrExists)
@@ -49,7 +50,8 @@ func (t *transition) genesis(c *choirv1.Genesis) error {
 		return err
 	}
 	if len(c.Root) == 0 || len(c.Coordinators) == 0 {
-		return fmt.Errorf("%w: genesis without root or coordinators", ErrFormat)
+		return fmt.Errorf("%w: genesis requires a root certificate and at least one coordinator",
+			ErrFormat)
 	}
 	t.Cluster, t.Root = c.Cluster, c.Root
 	record := &audit.Genesis{Cluster: c.Cluster, Root: c.Root, TimeMS: c.TimeMs}
@@ -60,7 +62,7 @@ func (t *transition) genesis(c *choirv1.Genesis) error {
 		}
 		if len(e.Chain) == 0 ||
 			slices.ContainsFunc(e.Chain, func(b []byte) bool { return len(b) == 0 }) {
-			return fmt.Errorf("%w: coordinator %s without certificates", ErrFormat, e.Name)
+			return fmt.Errorf("%w: coordinator %s has a missing or empty certificate", ErrFormat, e.Name)
 		}
 		t.Coordinators = append(t.Coordinators,
 			Coordinator{Name: e.Name, Address: e.Address, Chain: e.Chain})
@@ -72,7 +74,7 @@ func (t *transition) genesis(c *choirv1.Genesis) error {
 		func(a, b Coordinator) int { return cmp.Compare(a.Name, b.Name) })
 	for i, e := range t.Coordinators {
 		if i > 0 && t.Coordinators[i-1].Name == e.Name {
-			return fmt.Errorf("coordinator %s is named twice", e.Name)
+			return fmt.Errorf("coordinator %s is listed twice", e.Name)
 		}
 		record.Coordinators = append(record.Coordinators,
 			audit.Coordinator{Name: e.Name, Address: e.Address, Chain: e.Chain})
@@ -81,8 +83,8 @@ func (t *transition) genesis(c *choirv1.Genesis) error {
 	return nil
 }
 
-// announceEpoch replaces the public half of a coordinator's epoch key. The gRPC service has checked
-// who proposed it. Every node that uses the key checks its signature.
+// announceEpoch replaces a coordinator's public epoch key. It does not verify the key: the gRPC
+// service has authenticated the proposer, and every node checks the signature before using the key.
 func (t *transition) announceEpoch(c *choirv1.AnnounceEpoch) error {
 	k := c.GetKey()
 	i := slices.IndexFunc(t.Coordinators,
@@ -94,16 +96,18 @@ func (t *transition) announceEpoch(c *choirv1.AnnounceEpoch) error {
 		return err
 	}
 	if len(k.Signature) > maxText || len(k.Chain) > 0 {
-		return fmt.Errorf("%w: epoch key of %s with a signature of %d bytes and %d certificates",
+		return fmt.Errorf("%w: the epoch key of %s has a signature of %d bytes and %d certificates; "+
+			"expected a short signature and no certificates",
 			ErrFormat, k.Coordinator, len(k.Signature), len(k.Chain))
 	}
 	old := t.Coordinators[i].Epoch
 	if k.Epoch == old.Epoch && k.Recipient == old.Recipient &&
 		bytes.Equal(k.Signature, old.Signature) {
-		return nil // announced before
+		return nil // already announced
 	}
 	if k.Epoch <= old.Epoch {
-		return fmt.Errorf("epoch %d of %s does not follow %d", k.Epoch, k.Coordinator, old.Epoch)
+		return fmt.Errorf("epoch %d of %s is not later than its current epoch %d",
+			k.Epoch, k.Coordinator, old.Epoch)
 	}
 	t.Coordinators = slices.Clone(t.Coordinators)
 	e := &t.Coordinators[i]
@@ -117,9 +121,9 @@ func (t *transition) announceEpoch(c *choirv1.AnnounceEpoch) error {
 	return nil
 }
 
-// enrol binds a token to one key. A node may repeat the request with the same key until the token
-// expires; another key is an incident. A node whose certificate is too old to renew can return with
-// its old key and a new token.
+// enrol adds a node and binds the token to the node's key. A node may repeat the request with the
+// same key until the token expires; a request with another key is recorded as an incident. A node
+// whose certificate is too old to renew can enrol again with its old key and a new token.
 func (t *transition) enrol(c *choirv1.Enrol) error {
 	if err := cmp.Or(CheckName("node", c.Name), checkTime(c.TimeMs)); err != nil {
 		return err
@@ -136,20 +140,20 @@ func (t *transition) enrol(c *choirv1.Enrol) error {
 		if t.Nodes[c.Name].Revoked {
 			return fmt.Errorf("%w: node %s was revoked", ErrToken, c.Name)
 		}
-		return nil // enrolled before
+		return nil // already enrolled
 	}
 	old, again := t.Nodes[c.Name]
 	if again && (old.Revoked || !bytes.Equal(old.Key, c.PublicKey)) {
-		return fmt.Errorf("node %s %w, enrolled with another token", c.Name, ErrExists)
+		return fmt.Errorf("node %s %w and was enrolled with another token", c.Name, ErrExists)
 	}
 	for _, n := range t.Nodes {
 		if n.Revoked && bytes.Equal(n.Key, c.PublicKey) {
-			return fmt.Errorf("%w: its key was revoked", ErrToken)
+			return fmt.Errorf("%w: the node's key was revoked", ErrToken)
 		}
 	}
 	token := t.Tokens[c.TokenId]
 	t.Nodes = maps.Clone(t.Nodes)
-	old.Key, old.Token, old.Labels = c.PublicKey, c.TokenId, token.Labels // Spent stays
+	old.Key, old.Token, old.Labels = c.PublicKey, c.TokenId, token.Labels // keep Spent
 	t.Nodes[c.Name] = old
 	if !again {
 		t.Roster++
@@ -158,17 +162,17 @@ func (t *transition) enrol(c *choirv1.Enrol) error {
 	return nil
 }
 
-// checkKey refuses anything but an Ed25519 public key.
+// checkKey rejects a key that does not have the size of an Ed25519 public key.
 func checkKey(field string, key []byte) error {
 	if len(key) != ed25519.PublicKeySize {
-		return fmt.Errorf("%w: %s of %d bytes, want %d",
+		return fmt.Errorf("%w: %s has %d bytes; expected %d",
 			ErrFormat, field, len(key), ed25519.PublicKeySize)
 	}
 	return nil
 }
 
-// revokeNode ends a node's membership. The node is never invited again, but stays in the list: its
-// name is taken for ever.
+// revokeNode ends a node's membership. The node is never invited again, but it stays in Nodes, so
+// that its name cannot be reused.
 func (t *transition) revokeNode(c *choirv1.RevokeNode) error {
 	n, ok := t.Nodes[c.Name]
 	switch {
@@ -184,8 +188,8 @@ func (t *transition) revokeNode(c *choirv1.RevokeNode) error {
 	return nil
 }
 
-// revokePerson invalidates a person's certificate. The state need not know the certificate, because
-// only its holder ever presents it.
+// revokePerson revokes a person's certificate by its fingerprint. The state does not need the
+// certificate itself, because only its holder ever presents it.
 func (t *transition) revokePerson(c *choirv1.RevokePerson) error {
 	fingerprint, err := digest("fingerprint", c.Fingerprint)
 	if err != nil {
@@ -196,7 +200,8 @@ func (t *transition) revokePerson(c *choirv1.RevokePerson) error {
 	}
 	for _, v := range t.Coordinators {
 		if seal.Fingerprint(v.Chain[0]) == fingerprint.String() {
-			return fmt.Errorf("the certificate is of coordinator %s, which is removed, not revoked", v.Name)
+			return fmt.Errorf("the certificate belongs to coordinator %s; remove the coordinator instead "+
+				"of revoking its certificate", v.Name)
 		}
 	}
 	t.Revoked = put(t.Revoked, fingerprint.String(), true)

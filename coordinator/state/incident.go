@@ -9,8 +9,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// recordIncident records a node's first refusal in an attempt and counts the refused nodes.
-// A graver incident, such as two different signed updates, is recorded even after another one.
+// recordIncident records the first rejection of a node in an attempt, and counts the rejected
+// nodes. A more serious incident, such as two different signed updates, is recorded even if the
+// node already has one.
 func (t *transition) recordIncident(c *choirv1.RecordIncident) error {
 	j, r, err := t.editRound(c.Key, PhaseOpen, PhaseCut, PhaseCharged, PhaseClosed, PhaseAbandoned)
 	if err != nil {
@@ -20,10 +21,11 @@ func (t *transition) recordIncident(c *choirv1.RecordIncident) error {
 		return err
 	}
 	if !r.Invites(c.Node) {
-		return fmt.Errorf("incident of node %q, which is not in the cohort of round %d", c.Node, r.Number)
+		return fmt.Errorf("cannot record an incident for node %q, which is not in the cohort of round %d",
+			c.Node, r.Number)
 	}
 	if _, _, grouped := r.Masks.Place(c.Node); !grouped && audit.MaskingReason(c.Reason) {
-		return fmt.Errorf("%w: incident %s of node %s, which is in no group",
+		return fmt.Errorf("%w: incident %s does not apply to node %s, which is in no group",
 			ErrFormat, c.Reason, c.Node)
 	}
 	if c.Reason == audit.ReasonGroupSum {
@@ -44,15 +46,15 @@ func (t *transition) recordIncident(c *choirv1.RecordIncident) error {
 	return nil
 }
 
-// checkIncident refuses a reason that does not belong to a round, and an equivocation without its
-// two updates.
+// checkIncident rejects an incident whose reason does not apply to a round, and an equivocation
+// that does not name two different updates.
 func checkIncident(c *choirv1.RecordIncident) error {
 	if !audit.KnownReason(c.Reason) || c.Reason == audit.ReasonTokenReuse {
-		return fmt.Errorf("%w: incident reason %q", ErrFormat, c.Reason)
+		return fmt.Errorf("%w: unsupported incident reason %q", ErrFormat, c.Reason)
 	}
 	if c.Reason != audit.ReasonEquivocation {
 		if len(c.First)+len(c.Second) > 0 {
-			return fmt.Errorf("%w: incident %s names updates", ErrFormat, c.Reason)
+			return fmt.Errorf("%w: incident %s must not name updates", ErrFormat, c.Reason)
 		}
 		return nil
 	}
@@ -62,7 +64,7 @@ func checkIncident(c *choirv1.RecordIncident) error {
 		}
 	}
 	if bytes.Equal(c.First, c.Second) {
-		return fmt.Errorf("%w: an equivocation of one update with itself", ErrFormat)
+		return fmt.Errorf("%w: an equivocation must name two different updates", ErrFormat)
 	}
 	return nil
 }

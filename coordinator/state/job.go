@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Job states. A paused job opens no round until it is resumed. A job that has ended may be
+// Job states. A paused job opens no rounds until it is resumed. A job that has ended may be
 // continued.
 const (
 	JobRunning  = "running"
@@ -24,8 +24,8 @@ const (
 	JobFailed   = "failed"
 )
 
-// States that Job.Shown returns for running jobs. A queued job has not opened a round yet. A
-// resting job waits until it trains again. No job is stored with one of them.
+// Additional states that [Job.Shown] returns for running jobs. A queued job has not opened a round
+// yet. A resting job is idle and waits for its next run. Job.State never has these values.
 const (
 	JobQueued  = "queued"
 	JobResting = "resting"
@@ -34,99 +34,113 @@ const (
 // Job is a training job and its progress.
 type Job struct {
 	Name       string
-	Spec       []byte // choirv1.JobSpec
+	Spec       []byte // encoded choirv1.JobSpec
 	State      string
 	Reason     string
 	Trained    uint64 // number of the last closed training round
 	Model      Digest // blob of the current global model
 	Statistics Digest // blob of the federated statistics
-	Release    uint64 // version of its last release, published or not; 0 if none
+	Release    uint64 // version of the job's last release, published or not; 0 if none
 	Rounds     []*Round
 	Stopping   bool `json:",omitempty"` // the job stops when its open round ends
 
-	Dropped int `json:",omitempty"` // attempts before Rounds; see dropOldRounds
+	Dropped int `json:",omitempty"` // number of old attempts removed from Rounds
 
-	// blob of the strategy's state after the last closed training round
+	// Strategy is the blob of the strategy's state after the last closed training round.
 	Strategy Digest `json:",omitzero"`
-	Best     Best   `json:",omitzero"` // only in jobs that compare their rounds
-	// of the adaptive codec, for the next training round; empty until a round has set them
+	Best     Best   `json:",omitzero"` // set only if the job tracks its best round
+	// Steps holds the adaptive codec's quantisation step sizes for the next training round. It is
+	// empty until a round has set them.
 	Steps []int32 `json:",omitempty"`
-	// when a resting job trains again, in Unix milliseconds; 0: it does not rest
+	// Wakes is the time of an idle job's next run, in Unix milliseconds. It is 0 if the job is not
+	// idle.
 	Wakes  int64  `json:",omitempty"`
 	Served Digest `json:",omitzero"` // released model that this run must beat
-	// first model of this run, if it was made from another job's release
+	// From is the starting model of this run, if that was derived from another job's release.
 	From Digest `json:",omitzero"`
-	// release of another schema that was served at submission. The job need not beat it.
+	// Replaces is the version of a served release that the job cannot be compared with, for example
+	// because it has another schema. The job does not have to beat that release.
 	Replaces uint64 `json:",omitempty"`
-	// number of the last training round, if training ended early because models got no better
+	// Early is the number of the last training round if training stopped early, and 0 otherwise.
 	Early uint64 `json:",omitempty"`
-	// number of past training rounds whose models are kept. 0: all, in jobs that are older than
-	// this setting.
+	// Keep is the number of past training rounds whose models are kept. It is 0, meaning all, for
+	// jobs that predate this setting.
 	Keep uint32 `json:",omitempty"`
-	// attempts at the present round that max_attempts does not count: those before the job was
-	// continued, and those that invited a node whose budget was spent
+	// Forgiven is the number of attempts at the current round that do not count toward
+	// max_attempts: attempts made before the job was continued, and attempts that invited a node
+	// whose budget was spent.
 	Forgiven uint32 `json:",omitempty"`
 
-	// new attempts have numbers above this one. Nodes may have seen lower numbers before a restore.
+	// Past is a lower bound for attempt numbers: new attempts are numbered above it, because nodes
+	// may have seen the lower numbers before a restore.
 	Past uint32 `json:",omitempty"`
 
-	Terms    Digest       `json:",omitzero"`  // of its audit.JobTerms
-	Approved string       `json:",omitempty"` // officer whose approval holds
-	Halted   string       `json:",omitempty"` // who halted it and why, until an officer approves it
-	Limits   audit.Limits `json:",omitzero"`  // of the last approval
-	Renews   bool         `json:",omitempty"` // as in the scope of its terms
+	Terms    Digest       `json:",omitzero"`  // digest of the job's audit.JobTerms
+	Approved string       `json:",omitempty"` // officer whose approval is in force
+	Halted   string       `json:",omitempty"` // who halted the job and why; cleared by an approval
+	Limits   audit.Limits `json:",omitzero"`  // limits of the last approval
+	Renews   bool         `json:",omitempty"` // the terms allow collecting statistics again
 
-	// the rows that it reads, as a key of State.Tables; empty before protocol V5, and for queries
+	// Table identifies the rows that the job reads, as a key of State.Tables. It is empty for
+	// queries and before protocol V5.
 	Table string `json:",omitempty"`
-	// it neither starts from nor competes with a release that is not private; see AvoidsPlain
+	// PrivateOnly is true if the job neither starts from nor is compared with a non-private
+	// release. See State.AvoidsPlain.
 	PrivateOnly bool `json:",omitempty"`
-	// its last pause was a program's, because its file asks for more protection than it has
+	// PausedForProtection is true if the job was last paused automatically, because its job file
+	// requires stronger privacy protection than the job has.
 	PausedForProtection bool `json:",omitempty"`
 
-	Shadow Shadow `json:",omitzero"` // of Model
+	Shadow Shadow `json:",omitzero"` // rounded copy of Model that nodes train from
 
-	// of a query: the raft index of its submission. Statistics is then the blob of its answer.
+	// Asked is set only for a query, and is the Raft index at which it was submitted. Statistics is
+	// then the blob of the query's result.
 	Asked uint64 `json:",omitempty"`
 
-	// The following fields are for jobs with masks.
-	Fixed [][]string `json:",omitempty"` // sorted members of its fixed sets; see Whole
-	// names the present sets: 0 before the job's first round in sets, then 1, and after a regrouping
-	// the index of its audit record
+	// The following fields apply to masked jobs.
+	Fixed [][]string `json:",omitempty"` // the sorted members of each fixed set; see Whole
+	// Grouping identifies the current fixed sets. It is 0 before the job's first round with fixed
+	// sets and 1 from then on. After a regrouping, it is the index of that regrouping's audit
+	// record.
 	Grouping uint64 `json:",omitempty"`
-	// the Grouping that holds once the open round ends; 0 if it stays
+	// Regroups is the Grouping that takes effect when the open round ends, or 0 if no regrouping is
+	// pending.
 	Regroups uint64 `json:",omitempty"`
-	// its sets before the last regrouping, which form again if they can
+	// Former holds the fixed sets from before the last regrouping. They are formed again where
+	// possible.
 	Former [][]string `json:",omitempty"`
 
-	Voided uint64 `json:",omitempty"` // last round that is void, or that a failed run gave up
-	Voids  uint32 `json:",omitempty"` // void rounds in a row that count toward max_attempts
-	// a training round has closed since the last evaluation or release
+	Voided uint64 `json:",omitempty"` // last round that is void or that a failed run gave up
+	Voids  uint32 `json:",omitempty"` // consecutive void rounds, limited by max_attempts
+	// Unjudged is true if a training round has closed since the last evaluation or release.
 	Unjudged bool   `json:",omitempty"`
-	Final    string `json:",omitempty"` // why it cannot be continued, and the cure
-	// sorted nodes that spoilt a sum; they are not invited until the job is continued
+	Final    string `json:",omitempty"` // why the job cannot be continued, and what to do
+	// Broken lists the nodes that have corrupted a masked sum, sorted. They are not invited until
+	// the job is continued.
 	Broken []string `json:",omitempty"`
 
-	Onward int    `json:",omitempty"` // runs in a row that started from a model that was not released
+	Onward int    `json:",omitempty"` // consecutive runs that started from an unreleased model
 	Ending Ending `json:",omitzero"`
 
-	Plan   review.Plan    `json:",omitzero"`  // of the present run, or of the last while it rests
-	Review *review.Review `json:",omitempty"` // of the last evaluation round; may be nil
+	Plan   review.Plan    `json:",omitzero"`  // plan of the current or most recent run
+	Review *review.Review `json:",omitempty"` // from the last evaluation round; may be nil
 	Runs   Runs           `json:",omitzero"`
-	// the number from which the training rounds of that run count: of its statistics round, or of
-	// the round before it. It is 0 under the zero plan.
+	// Began is the round number that precedes the training rounds of that run: the number of its
+	// statistics round if it has one, or else of the previous round. It is 0 if Plan is zero.
 	Began uint64 `json:",omitempty"`
 
-	Update  *Update  `json:",omitempty"` // the pending one
-	Updated *Updated `json:",omitempty"` // nil until one has taken effect
-	// the schemas that updates have replaced, oldest first
+	Update  *Update  `json:",omitempty"` // pending job update; nil if there is none
+	Updated *Updated `json:",omitempty"` // nil until an update has taken effect
+	// OldSchemas lists the schemas that job updates have replaced, oldest first.
 	OldSchemas []OldSchema `json:",omitempty"`
 
-	// the code and arguments of Reason; nil before protocol V5. Use Why to read it.
+	// Cause holds the code and arguments of Reason. It is nil before protocol V5. Use Why to read
+	// it.
 	Cause *reasons.Reason `json:",omitempty"`
 
-	Tally tally.Job `json:",omitzero"` // its times and bytes; empty before protocol V4
+	Tally tally.Job `json:",omitzero"` // time and traffic totals; empty before protocol V4
 
-	parsed *parsedSpec // of Spec; see parsedSpec
+	parsed *parsedSpec // cached result of parsing Spec
 }
 
 // JobSpec decodes a job's specification.
@@ -138,8 +152,9 @@ func (j *Job) JobSpec() (*choirv1.JobSpec, error) {
 	return spec, nil
 }
 
-// MustSpec is JobSpec for jobs in a state. Their specifications were encoded when they were
-// submitted, or checked when a snapshot was read, so it panics if one cannot be decoded.
+// MustSpec is like JobSpec but panics if the specification cannot be decoded. That cannot happen
+// for a job in a State, whose specification was encoded on submission or checked when the snapshot
+// was read.
 func (j *Job) MustSpec() *choirv1.JobSpec {
 	spec, err := j.JobSpec()
 	if err != nil {
@@ -148,8 +163,8 @@ func (j *Job) MustSpec() *choirv1.JobSpec {
 	return spec
 }
 
-// storeRounds stores the job's specification after its rounds have changed. The job must be the
-// transition's own copy. Nothing that was parsed depends on the rounds, so that stays.
+// storeRounds stores the job's specification after its number of rounds has changed. The job must
+// be the transition's own copy. j.parsed stays valid, because it does not depend on the rounds.
 func (j *Job) storeRounds(spec *choirv1.JobSpec) (err error) {
 	if j.Spec, err = (proto.MarshalOptions{Deterministic: true}).Marshal(spec); err != nil {
 		return fmt.Errorf("%w: %v", ErrFormat, err)
@@ -157,8 +172,8 @@ func (j *Job) storeRounds(spec *choirv1.JobSpec) (err error) {
 	return nil
 }
 
-// Current returns the job's last round, or nil if it has none. Current, Active and Find accept a
-// nil Job, which stands for a deleted one.
+// Current returns the job's last round, or nil if it has none. Current, Active and Find may be
+// called on a nil Job, which represents a deleted job.
 func (j *Job) Current() *Round {
 	if j == nil || len(j.Rounds) == 0 {
 		return nil
@@ -174,7 +189,7 @@ func (j *Job) Active() *Round {
 	return nil
 }
 
-// Find returns one attempt at a round, or nil if the job does not have it.
+// Find returns the given attempt at a round, or nil if it is not in j.Rounds.
 func (j *Job) Find(number uint64, attempt uint32) *Round {
 	if j == nil {
 		return nil
@@ -197,13 +212,14 @@ func (j *Job) Closed(number uint64) *Round {
 	return nil
 }
 
-// Ended reports whether the job has ended. It can still be continued, unless it is Final.
+// Ended reports whether the job is stopped, finished, failed or nil (deleted). A job that has ended
+// can still be continued, unless Final is set.
 func (j *Job) Ended() bool {
 	return j == nil || j.State == JobStopped || j.State == JobFinished || j.State == JobFailed
 }
 
-// Shown returns the job's state for people: JobQueued before the first round, JobResting while the
-// job waits to train again, and State otherwise.
+// Shown returns the job's state for display: JobQueued before the first round, JobResting while the
+// job waits for its next run, and State otherwise.
 func (j *Job) Shown() string {
 	switch {
 	case j.State == JobRunning && j.Wakes > 0:
@@ -214,7 +230,8 @@ func (j *Job) Shown() string {
 	return j.State
 }
 
-// endJob ends a running job without an open round. Only the leader of the current term may do this.
+// endJob ends a running job that has no open round. Only the leader of the current term may do
+// this.
 func (t *transition) endJob(c *choirv1.EndJob) error {
 	j, err := t.editJob(c.Job)
 	if err != nil {
@@ -227,7 +244,7 @@ func (t *transition) endJob(c *choirv1.EndJob) error {
 		return err
 	}
 	if c.State != JobFinished && c.State != JobFailed {
-		return fmt.Errorf("%w: job state %q", ErrFormat, c.State)
+		return fmt.Errorf("%w: a job cannot be ended with state %q", ErrFormat, c.State)
 	}
 	if c.State == JobFailed {
 		t.fail(j, j.MustSpec(), c.TimeMs, reasonpb.Of(c))

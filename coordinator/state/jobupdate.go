@@ -18,42 +18,47 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// An update gives a recurring job another specification and other terms. It is pending until the
-// leader lets it take effect, between two runs. Then the job goes on as afterupdate.go says.
+// A job update replaces the specification and terms of a recurring job. It stays pending until the
+// leader applies it between two runs. afterupdate.go describes how the job continues from there.
 
-// Update is an update that has not taken effect. It never changes once it is in a state.
+// Update is a pending change to a recurring job's specification and terms. It is immutable once it
+// is part of a State.
 type Update struct {
-	Spec  []byte // choirv1.JobSpec, with the rounds of one run
+	Spec  []byte // encoded choirv1.JobSpec; its Rounds is the length of one run
 	Terms Digest
 
-	Renews   bool `json:",omitempty"` // as in the scope of its terms
-	Reshapes bool `json:",omitempty"` // the job's models and statistics do not fit it
-	Beyond   bool `json:",omitempty"` // an approval of the job's terms does not hold for it
-	Narrows  bool `json:",omitempty"` // the job's terms allow something that its own do not
-	Approved bool `json:",omitempty"` // the latest decision about the job approves it
-	// it ends a run under way: it strengthens the masks, or an operator has continued the job in the
-	// middle of a run
+	Renews   bool `json:",omitempty"` // the new terms allow collecting statistics again
+	Reshapes bool `json:",omitempty"` // the job's models and statistics become incompatible
+	Beyond   bool `json:",omitempty"` // an approval of the current terms does not cover it
+	Narrows  bool `json:",omitempty"` // the new terms forbid something that the current allow
+	Approved bool `json:",omitempty"` // the latest officer's decision approves this update
+	// Interrupts is true if the update ends a run in progress. That is the case if it strengthens
+	// secure aggregation, or if an operator has continued the job in the middle of a run.
 	Interrupts bool `json:",omitempty"`
-	// it switches the job to masks, and no operator has regrouped the job since
+	// NeedsRegrouping is true if the update switches the job to secure aggregation and no operator
+	// has regrouped the job yet.
 	NeedsRegrouping bool `json:",omitempty"`
 }
 
-// UpdateOf returns the part of an update that its command states.
+// UpdateOf returns an Update with only the fields that the command provides: Spec, Renews and
+// Reshapes.
 func UpdateOf(c *choirv1.SubmitJob) *Update {
-	spec, _ := proto.MarshalOptions{Deterministic: true}.Marshal(c.Spec) // the command was encoded
+	// cannot fail for a valid command
+	spec, _ := proto.MarshalOptions{Deterministic: true}.Marshal(c.Spec)
 	return &Update{Spec: spec, Renews: c.Renews, Reshapes: c.Reshapes}
 }
 
-// MustSpec is as Job.MustSpec.
+// MustSpec decodes the update's specification, like [Job.MustSpec].
 func (u *Update) MustSpec() *choirv1.JobSpec { return (&Job{Spec: u.Spec}).MustSpec() }
 
-// Binds reports whether an officer may have approved the job only because of this update, which may
-// be nil. The wider terms must not go on under that signature. So operators cannot take the update
-// back, it ends a run under way, and no round opens until it has taken effect.
+// Binds reports whether an officer has approved this update and it narrows the job's terms. The
+// officer may have approved the job only because of the update, so the job must not continue under
+// its wider terms. Operators therefore cannot withdraw such an update, it ends a run in progress,
+// and no round opens until it has taken effect. u may be nil.
 func (u *Update) Binds() bool { return u != nil && u.Approved && u.Narrows }
 
-// AwaitsRegrouping reports whether the update switches to masks, and lacks an operator's consent.
-// No round opens meanwhile. u may be nil.
+// AwaitsRegrouping reports whether the update switches the job to secure aggregation and still
+// needs an operator to confirm this by regrouping the job. No round opens until then. u may be nil.
 func (u *Update) AwaitsRegrouping() bool { return u != nil && u.NeedsRegrouping }
 
 // Specs returns the job's specification, and that of its pending update if it has one.
@@ -64,25 +69,28 @@ func (j *Job) Specs() []*choirv1.JobSpec {
 	return []*choirv1.JobSpec{j.MustSpec(), j.Update.MustSpec()}
 }
 
-// HasSettings reports whether an update would leave the job as it is.
+// HasSettings reports whether the job already has the settings in c, so that an update would change
+// nothing.
 func (j *Job) HasSettings(c *choirv1.SubmitJob) bool {
 	own := j.MustSpec()
 	own.Rounds = c.Spec.Rounds
 	return c.Renews == j.Renews && proto.Equal(own, c.Spec)
 }
 
-// HasUpdate reports whether an update is the job's pending one.
+// HasUpdate reports whether the job's pending update has the same settings as c.
 func (j *Job) HasUpdate(c *choirv1.SubmitJob) bool {
 	return j.Update != nil && c.Renews == j.Update.Renews && proto.Equal(j.Update.MustSpec(), c.Spec)
 }
 
-// restsAsPlanned reports whether a job rests after a run that was judged, and not before a retry.
+// restsAsPlanned reports whether a job is idle until its next scheduled run, as opposed to waiting
+// to retry a failed or held run.
 func (j *Job) restsAsPlanned() bool {
 	return j.Wakes > 0 && j.Ending.Owed > 0 && j.Ending.Failed+j.Ending.Held == 0
 }
 
-// Owed returns when the first run was due that a recurring job still owes, in Unix milliseconds. It
-// is 0 in the first run. A pending update with a longer every_ms puts that run off.
+// Owed returns the due time of a recurring job's oldest outstanding run, in Unix milliseconds. It
+// returns 0 during the job's first run. A pending update with a longer every_ms postpones the due
+// time.
 func (s *State) Owed(j *Job) int64 {
 	owed := cmp.Or(j.Ending.Owed, j.Wakes)
 	if j.Update == nil || !j.restsAsPlanned() || s.WhyUpdateWaits(j) != "" {
@@ -91,7 +99,8 @@ func (s *State) Owed(j *Job) int64 {
 	return max(owed, j.Wakes-int64(j.MustSpec().EveryMs)+int64(j.Update.MustSpec().EveryMs))
 }
 
-// updateJob gives a job a pending update. One with the job's own settings withdraws that.
+// updateJob sets a job's pending update. An update with the job's current settings withdraws the
+// pending update instead.
 func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	j, err := t.editJob(c.Spec.Name)
 	if err != nil {
@@ -102,9 +111,9 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 			j.Name, ErrState)
 	}
 	if j.Update.Binds() {
-		return fmt.Errorf("update job %s: %w: an officer has approved its pending update, which "+
-			"narrows its terms; let that take effect first, or ask an officer to run "+
-			"choir job approve %[1]s --without-update", j.Name, ErrState)
+		return fmt.Errorf("update job %s: %w: an officer has approved a pending update that narrows "+
+			"the job's terms; wait for it to take effect, or ask an officer to run choir job approve "+
+			"%[1]s --without-update", j.Name, ErrState)
 	}
 	if j.HasSettings(c) {
 		if j.Update != nil {
@@ -133,23 +142,27 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	return nil
 }
 
-// checkUpdate refuses terms that the job cannot get. was is nil if the log has none of it.
+// checkUpdate returns an error if the job cannot be updated to the new terms. was holds the current
+// terms, or is nil if the audit log has none for the job.
 func (j *Job) checkUpdate(was, terms *audit.JobTerms) error {
 	switch spec := j.MustSpec(); {
 	case j.Final != "":
-		return fmt.Errorf("it has ended for good: %s", j.Final)
+		return fmt.Errorf("the job has ended permanently: %s", j.Final)
 	case spec.EveryMs == 0:
-		return fmt.Errorf("it does not recur; submit a job of another name, with model: %s", spec.Model)
+		return fmt.Errorf("only a recurring job can be updated; submit a job with a new name and "+
+			"model: %s", spec.Model)
 	case was == nil:
-		return fmt.Errorf("it is too old to have terms; submit a job of another name, with model: %s",
+		return fmt.Errorf("the job was submitted by an older version of choir and has no recorded "+
+			"terms; submit a job with a new name and model: %s",
 			spec.Model)
 	case terms.Scope.Model != spec.Model:
-		return fmt.Errorf("its model is %s; keep that, or submit a job of another name", spec.Model)
+		return fmt.Errorf("an update cannot change the job's model; keep model: %s, or submit a job "+
+			"with a new name", spec.Model)
 	}
 	return cmp.Or(was.CheckUpdate(terms), terms.Check())
 }
 
-// termsOf returns a job's present terms, nil if the log has none.
+// termsOf returns a job's current terms, or nil if the audit log has none.
 func (s *State) termsOf(job string) (terms *audit.JobTerms) {
 	var pending *audit.JobTerms
 	for _, record := range s.TermRecords(job) {
@@ -167,8 +180,8 @@ func (s *State) termsOf(job string) (terms *audit.JobTerms) {
 	return terms
 }
 
-// termsNamed returns the terms that a decision must name: those of the pending update if it names
-// them, or else the job's.
+// termsNamed returns the digest of the terms that an officer's decision is checked against: those
+// of the pending update if the decision refers to them, and otherwise the job's current terms.
 func (j *Job) termsNamed(d *audit.Decision) Digest {
 	if j.Update != nil && d.Terms == j.Update.Terms {
 		return d.Terms
@@ -176,7 +189,7 @@ func (j *Job) termsNamed(d *audit.Decision) Digest {
 	return j.Terms
 }
 
-// applyDecisionToUpdate notes what a decision about the job means for its update.
+// applyDecisionToUpdate records whether an officer's decision approves the job's pending update.
 func (j *Job) applyDecisionToUpdate(d *audit.Decision) {
 	if j.Update != nil {
 		u := *j.Update
@@ -185,7 +198,8 @@ func (j *Job) applyDecisionToUpdate(d *audit.Decision) {
 	}
 }
 
-// interruptForUpdate lets a pending update end the run of a job that is being continued.
+// interruptForUpdate allows a pending update to end the current run of a job that is being
+// continued.
 func (j *Job) interruptForUpdate() {
 	if j.Update != nil && j.Wakes == 0 {
 		u := *j.Update
@@ -194,57 +208,58 @@ func (j *Job) interruptForUpdate() {
 	}
 }
 
-// UpdateAwaitsApproval reports whether the job goes on under its approved terms until an officer
-// approves its update.
+// UpdateAwaitsApproval reports whether the job's pending update needs an officer's approval. Until
+// then, the job continues under its approved terms.
 func (s *State) UpdateAwaitsApproval(j *Job) bool {
 	return j.Update != nil && j.Update.Beyond && !j.Update.Approved && j.Approved != "" &&
 		audit.NeedsApproval(s.Policy.Required, s.Ledger, j.Name)
 }
 
-// WhyUpdateWaits says what a job's pending update waits for besides the next run, and the cure. It
-// continues the words "the update waits", and is empty if there is nothing.
+// WhyUpdateWaits describes what a job's pending update is waiting for, other than the next run, and
+// what to do about it. The result completes a sentence that starts with "the update waits". It is
+// empty if nothing blocks the update.
 func (s *State) WhyUpdateWaits(j *Job) string {
 	switch why := s.whyUpdateIsBlocked(j); {
 	case why != "" && j.State == JobPaused:
-		return why + "; then choir job resume " + j.Name
+		return why + "; then run choir job resume " + j.Name
 	case why != "":
 		return why
 	case j.State == JobPaused:
-		return "until the job runs again: choir job resume " + j.Name
+		return "until the job is resumed; run choir job resume " + j.Name
 	case j.State != JobRunning || j.Stopping:
-		return "until the job runs again: choir job continue " + j.Name
+		return "until the job is continued; run choir job continue " + j.Name
 	}
 	return ""
 }
 
-// whyUpdateIsBlocked is WhyUpdateWaits for a job that runs.
+// whyUpdateIsBlocked is like WhyUpdateWaits, but assumes that the job is running.
 func (s *State) whyUpdateIsBlocked(j *Job) string {
 	smallest := max(secagg.MinGroup, (&Job{Spec: j.Update.Spec}).Declared().Masks.LeastSum())
 	switch {
 	case j.Update.AwaitsRegrouping():
-		return "for a regrouping, because earlier plain reports can be subtracted from masked sums: " +
-			"run choir job regroup " + j.Name
+		return "for a regrouping, because earlier unmasked reports could be subtracted from masked " +
+			"sums; run choir job regroup " + j.Name
 	case s.UpdateAwaitsApproval(j):
-		return "for an officer, because it goes beyond the approved terms, under which the job goes " +
-			"on: choir job approve " + j.Name
+		return "for an officer's approval, because it exceeds the approved terms, which stay in force " +
+			"until then; ask an officer to run choir job approve " + j.Name
 	case smallest > j.SmallestSet() &&
 		slices.ContainsFunc(j.Fixed, func(set []string) bool { return len(set) < smallest }):
-		return fmt.Sprintf("for fixed sets of %d nodes, and the job keeps its smaller ones; "+
-			"while it rests, see choir job regroup %s", smallest, j.Name)
+		return fmt.Sprintf("for fixed sets of at least %d nodes, but the job has smaller ones; between "+
+			"runs, use choir job regroup %s", smallest, j.Name)
 	case j.Update.Binds() && j.Active() == nil && !j.BetweenRuns():
-		return "for the job's first round, which must read the trainer's model; that needs " +
-			"choir job approve " + j.Name + " --without-update"
+		return "for the job's first round, which must read the trainer's model; to allow that round, " +
+			"ask an officer to run choir job approve " + j.Name + " --without-update"
 	}
 	return ""
 }
 
-// BetweenRuns reports whether a job has no run under way that an update must wait for. A run that
-// has closed no round may wait for ever under the old settings, so it does not count.
+// BetweenRuns reports whether a job has no run in progress that an update must wait for. A run that
+// has not closed any round is ignored, because it might never make progress under the old settings.
 func (j *Job) BetweenRuns() bool {
 	if j.Active() != nil || j.Wakes > 0 {
 		return j.Wakes > 0
 	}
-	if j.lastClosed() == nil { // only its own first round can name the model of a trainer's file
+	if j.lastClosed() == nil { // only the job's own first round can register a trainer's model
 		return !j.Declared().Family.Has(capability.Trainer) || !j.Statistics.IsZero()
 	}
 	return !j.runHasClosedRound() || j.Update.Binds() || j.Update != nil && j.Update.Interrupts
@@ -259,7 +274,7 @@ func (j *Job) runHasClosedRound() bool {
 	return closed != nil && closed.Number >= first
 }
 
-// lastClosed returns the job's last closed round, nil if it has none.
+// lastClosed returns the job's last closed round, or nil if it has none.
 func (j *Job) lastClosed() *Round {
 	for _, r := range slices.Backward(j.Rounds) {
 		if r.Phase == PhaseClosed {
@@ -269,21 +284,21 @@ func (j *Job) lastClosed() *Round {
 	return nil
 }
 
-// UpdateNeedsPlan reports whether the first run after a job's pending update must have a plan, as
-// only nodes of protocol V4 can follow. With a plan they drop what a strategy keeps on them, and
-// the run's rounds follow an unfinished one's.
+// UpdateNeedsPlan reports whether the first run after a job's pending update needs a non-zero plan,
+// which requires nodes with protocol V4. A plan makes nodes discard their local strategy state, and
+// numbers the run's rounds after those of an unfinished run.
 func (j *Job) UpdateNeedsPlan() bool {
 	var was, now struct{ Strategy, Compression json.RawMessage }
-	_ = json.Unmarshal(j.MustSpec().Algorithm, &was) // what is malformed differs
+	_ = json.Unmarshal(j.MustSpec().Algorithm, &was) // malformed JSON compares as different
 	_ = json.Unmarshal(j.Update.MustSpec().Algorithm, &now)
 	return j.Wakes == 0 || j.Update.Reshapes || !bytes.Equal(was.Strategy, now.Strategy) ||
 		!bytes.Equal(was.Compression, now.Compression)
 }
 
-// actionUpdate lets a pending update take effect. The leader proposes it; people cannot.
+// actionUpdate applies a job's pending update. Only the leader can propose it.
 const actionUpdate = "update"
 
-// BeginUpdate returns the command that lets a job's update take effect, and its next run be due.
+// BeginUpdate returns the command that applies a job's pending update and makes its next run due.
 // time is the leader's clock in Unix milliseconds.
 func BeginUpdate(job string, time int64, term uint64) *choirv1.Command {
 	return &choirv1.Command{Body: &choirv1.Command_ControlJob{ControlJob: &choirv1.ControlJob{
@@ -291,13 +306,14 @@ func BeginUpdate(job string, time int64, term uint64) *choirv1.Command {
 	}}}
 }
 
-// beginUpdate gives a job the specification and the terms of its update. A private job keeps to its
-// calendar: if the update ends a run that has closed a round, that was the period's run.
+// beginUpdate replaces a job's specification and terms with those of its pending update. A private
+// job keeps its schedule: if the update ends a run that has closed a round, that run counts as the
+// one run of the current period.
 func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	u := j.Update
 	if u == nil || c.Term != t.term || t.WhyUpdateWaits(j) != "" || !j.BetweenRuns() ||
 		j.Declared().Privacy.Protects() && c.TimeMs < j.Wakes {
-		return fmt.Errorf("begin the update of job %s: %w", j.Name, ErrStale)
+		return fmt.Errorf("apply the update of job %s: %w", j.Name, ErrStale)
 	}
 	if err := checkTime(c.TimeMs); err != nil {
 		return err
@@ -334,7 +350,7 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	j.Voids, j.Unjudged, j.Steps = 0, false, nil
 	j.restartFrom(j.Model)
 	if old := schemaDigest(was); old != schemaDigest(spec) {
-		j.Review = nil // it counts what the old schema left out
+		j.Review = nil // its counts refer to the old schema
 		j.OldSchemas = append(slices.Clip(j.OldSchemas), OldSchema{old, served.Version})
 	}
 	if u.Reshapes {

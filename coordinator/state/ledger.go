@@ -12,8 +12,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Prices computes the prices of a job that passed CheckSpec, empty without protection. This
-// takes floats, so the coordinator that receives the job does it, and Apply sees only integers.
+// Prices computes a job's privacy costs and budget as integers. They are empty for a job without
+// differential privacy. spec must have passed [CheckSpec]. The computation uses floating point, so
+// the coordinator that receives the job performs it, and Apply sees only the integers.
 func Prices(spec *choirv1.JobSpec) (*choirv1.Prices, error) {
 	s, err := jobspec.Settings(spec)
 	if err != nil {
@@ -23,14 +24,15 @@ func Prices(spec *choirv1.JobSpec) (*choirv1.Prices, error) {
 	return &choirv1.Prices{Entry: entry, Round: round, Budget: budget}, nil
 }
 
-// recordTerms records the terms of a new job, which opens its account if it is private.
+// recordTerms records the terms of a new job. For a private job, this also opens its account in the
+// ledger.
 func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
 	terms := j.termsFor(c)
 	if err := terms.Check(); err != nil {
 		return fmt.Errorf("job %s: %w", j.Name, err)
 	}
 	if _, masked := terms.Masking(); masked && c.Prices == nil {
-		return fmt.Errorf("%w: job %s has masks and no terms", ErrFormat, j.Name)
+		return fmt.Errorf("%w: job %s uses secure aggregation, but has no terms", ErrFormat, j.Name)
 	}
 	if c.Prices != nil { // older logs have no terms
 		j.Terms, j.Renews = terms.Digest(), terms.Scope.Renews
@@ -39,7 +41,8 @@ func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
 	return nil
 }
 
-// termsFor returns the terms of a job that has a command's specification.
+// termsFor returns the terms that result from a SubmitJob command. j must have the command's
+// specification.
 func (j *Job) termsFor(c *choirv1.SubmitJob) *audit.JobTerms {
 	terms := j.Stated()
 	terms.By, terms.Budget = c.By, c.Prices.GetBudget()
@@ -48,13 +51,14 @@ func (j *Job) termsFor(c *choirv1.SubmitJob) *audit.JobTerms {
 	return terms
 }
 
-// Stated returns the part of a job's terms that its specification states.
+// Stated returns the part of a job's terms that is determined by its specification.
 func (j *Job) Stated() *audit.JobTerms {
 	spec, d := j.MustSpec(), j.Declared()
 	terms := &audit.JobTerms{Job: j.Name, Spec: sha256.Sum256(j.Spec), Purpose: spec.Purpose,
 		Rounds: spec.Rounds, MinimumCohort: spec.MinimumCohort, Privacy: d.Terms}
 	if m := d.Masks; m.On {
-		// numbers out of range stay so, and never read as plain
+		// Clamp instead of truncating, so that an out-of-range value stays out of range and is
+		// never mistaken for an unmasked job.
 		clamp := func(n, minimum int) uint32 { return uint32(min(max(n, minimum), math.MaxInt32)) }
 		terms.Masks = audit.Masks{HideAmong: clamp(m.HideAmong, 1), Colluders: clamp(m.Colluders, 0)}
 		terms.FixedGroups = d.FixedGroups
@@ -63,14 +67,15 @@ func (j *Job) Stated() *audit.JobTerms {
 	return terms
 }
 
-// Epsilon is the most that a row has spent in a job, at the job's delta. It holds against
-// everybody, and is only for people.
+// Epsilon returns the largest privacy loss that any row has incurred in a job, at the job's delta.
+// The guarantee does not rely on trusting any other party. The value is for display only.
 func (s *State) Epsilon(j *Job) float64 {
 	epsilon, _ := s.Epsilons(j)
 	return epsilon
 }
 
-// Epsilons returns Epsilon and, for a job with shared noise, the same if peers are honest.
+// Epsilons returns the result of Epsilon and, for a job with shared noise, the epsilon that applies
+// if the other nodes are honest.
 func (s *State) Epsilons(j *Job) (epsilon, honestPeers float64) {
 	a := s.Ledger.Accounts[j.Name]
 	if a == nil || len(a.Paid) == 0 {
@@ -84,12 +89,14 @@ func (s *State) Epsilons(j *Job) (epsilon, honestPeers float64) {
 	return a.Epsilon(a.Entry, a.Round, p.Delta), honestPeers
 }
 
-// Refuses says which cap a node would pass with a round of the job's present run, empty if none.
+// Refuses describes the privacy limit that a node would exceed by participating in the given round
+// of the job's current run. It returns "" if there is none.
 func (j *Job) Refuses(l audit.Ledger, node string, round uint64) string {
 	return l.RefusesKind(j.Name, node, round, round == j.Began)
 }
 
-// BudgetSpent says why the ledger lets a job open no further round, empty if it does.
+// BudgetSpent returns the reason why the privacy budget allows no further round of a job, or "" if
+// it allows one. Apply stores the result in the job's reason, so the text must not be reworded.
 func (s *State) BudgetSpent(j *Job) string {
 	if s.Ledger.Accounts[j.Name] == nil {
 		return ""
@@ -118,8 +125,9 @@ func (s *State) HasNewModel(j *Job) bool {
 	return j.Trained > last.Round
 }
 
-// writeOff charges a private job for the rounds that may have run after a backup. A job that had
-// ended early may have been continued.
+// writeOff charges a private job, after a restore, for the rounds that may have run since the
+// backup. This includes a job that had ended before its last round, because it may have been
+// continued.
 func (t *transition) writeOff(j *Job) {
 	spec := j.MustSpec()
 	if t.Ledger.Accounts[j.Name] == nil ||
@@ -133,8 +141,9 @@ func (t *transition) writeOff(j *Job) {
 	t.record(r)
 }
 
-// On returns the state as it judges rounds that open on a day, which decides the windows of jobs.
-// Otherwise they open on the last date in the audit log.
+// On returns a copy of the state whose ledger checks rounds as if they opened on the given day,
+// which determines each job's privacy window. By default, the ledger uses the last date in the
+// audit log.
 func (s *State) On(day dp.Day) *State {
 	then := *s
 	then.Ledger = s.Ledger.On(day)

@@ -12,10 +12,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// MaxMasked is the largest cohort of a masked round, whose groups have to fit into one command.
+// MaxMasked is the maximum cohort size of a masked round. The limit exists because the round's
+// groups must fit in one command.
 const MaxMasked = 1 << 14
 
-// maxCohort is the largest cohort of a job.
+// maxCohort returns the maximum cohort size for a job.
 func maxCohort(d jobspec.Declared) uint64 {
 	if d.Masks.On {
 		return MaxMasked
@@ -23,7 +24,7 @@ func maxCohort(d jobspec.Declared) uint64 {
 	return fedavg.MaxUpdates
 }
 
-// newMasks returns the Masks of a round that opens, nil if the job has none.
+// newMasks returns the initial Masks of an opening round, or nil if the job is not masked.
 func (j *Job) newMasks(c *choirv1.OpenRound) *Masks {
 	d := j.Declared()
 	if !d.Masks.On {
@@ -34,12 +35,13 @@ func (j *Job) newMasks(c *choirv1.OpenRound) *Masks {
 		Whole: j.Grouping > 0 && d.WholeGroups(c.Kind, c.Key.Round)}
 }
 
-// countingRules has the rules in which masked rounds differ from plain ones: which of the accepted
-// updates count. Each method checks one command, and changes the round, which editRound returned.
+// countingRules holds the rules that differ between masked and unmasked rounds, namely which of the
+// accepted updates are included in the sum. Each method validates one command and modifies the
+// round, which must be a copy that editRound returned.
 type countingRules interface {
 	accept(Batch) error
 	cut() error
-	// charge returns the nodes whose updates coordinators may read from now on
+	// charge returns the nodes whose updates the coordinators may read from now on.
 	charge(*choirv1.Charge) ([]string, error)
 	close(*choirv1.CloseRound) error
 }
@@ -51,7 +53,7 @@ func (t *transition) countingRules(j *Job, r *Round, spec *choirv1.JobSpec) coun
 	return maskedRules{t, j, r, spec}
 }
 
-// plainRules rounds count every accepted update.
+// plainRules implements countingRules for unmasked rounds, which include every accepted update.
 type plainRules struct {
 	r       *Round
 	minimum uint32
@@ -61,29 +63,31 @@ func (plainRules) accept(Batch) error { return nil }
 
 func (p plainRules) cut() error {
 	if p.r.Count < p.minimum {
-		return fmt.Errorf("%w: %d updates, the minimum cohort is %d", ErrCohort, p.r.Count, p.minimum)
+		return fmt.Errorf("%w: the round has %d updates, but the minimum cohort is %d",
+			ErrCohort, p.r.Count, p.minimum)
 	}
 	return nil
 }
 
 func (p plainRules) charge(c *choirv1.Charge) ([]string, error) {
 	if len(c.Confirmations)+len(c.Confirmed) > 0 {
-		return nil, fmt.Errorf("%w: confirmations in a round without masks", ErrFormat)
+		return nil, fmt.Errorf("%w: confirmations are not allowed in an unmasked round", ErrFormat)
 	}
 	return slices.Sorted(maps.Keys(p.r.Accepted)), nil
 }
 
 func (p plainRules) close(c *choirv1.CloseRound) error {
 	if len(c.Counted)+len(c.Sets) > 0 {
-		return fmt.Errorf("%w: groups in a round without masks", ErrFormat)
+		return fmt.Errorf("%w: groups are not allowed in an unmasked round", ErrFormat)
 	}
 	if len(p.r.Batches) == 1 && p.r.Sum != p.r.Batches[0].Sum {
-		return fmt.Errorf("%w: sum %v is not that of the round's only batch", ErrFormat, p.r.Sum)
+		return fmt.Errorf("%w: sum %v differs from the sum of the round's only batch", ErrFormat, p.r.Sum)
 	}
 	return nil
 }
 
-// maskedRules rounds count the survivors of the groups that were unmasked.
+// maskedRules implements countingRules for masked rounds, which include only the survivors of the
+// groups that were unmasked.
 type maskedRules struct {
 	t    *transition
 	j    *Job
@@ -91,7 +95,7 @@ type maskedRules struct {
 	spec *choirv1.JobSpec
 }
 
-// editMasked is editRound for a command that ends a step of an open masked round.
+// editMasked is like editRound, for a command that ends step s of an open masked round.
 func (t *transition) editMasked(
 	key *choirv1.RoundKey, term uint64, s choirv1.Step,
 ) (maskedRules, error) {
@@ -100,16 +104,17 @@ func (t *transition) editMasked(
 	case err != nil:
 		return maskedRules{}, err
 	case r.Masks == nil:
-		return maskedRules{}, fmt.Errorf("%w: groups in a round without masks", ErrFormat)
+		return maskedRules{}, fmt.Errorf("%w: groups are not allowed in an unmasked round", ErrFormat)
 	case r.Term != term:
-		return maskedRules{}, fmt.Errorf("groups by the plan of term %d, not %d: %w", term, r.Term,
+		return maskedRules{}, fmt.Errorf("the groups are from term %d, but the round was planned in "+
+			"term %d: %w", term, r.Term,
 			ErrStale)
 	}
 	m := maskedRules{t, j, r, j.MustSpec()}
 	return m, m.checkStep(s)
 }
 
-// checkStep refuses a command that belongs to another step.
+// checkStep returns an error if the round is not at step s.
 func (m maskedRules) checkStep(s choirv1.Step) error {
 	if now := m.r.Masks.Step; now != s {
 		return fmt.Errorf("round %d attempt %d of job %s is at %v, not %v: %w",
@@ -118,17 +123,19 @@ func (m maskedRules) checkStep(s choirv1.Step) error {
 	return nil
 }
 
-// advance begins a step, if the nodes that go on reach the minimum cohort.
+// advance moves the round to step s if the number of remaining nodes reaches the minimum cohort.
+// what describes these nodes in the error.
 func (m maskedRules) advance(s choirv1.Step, nodes uint32, what string) error {
 	if nodes < m.spec.MinimumCohort {
-		return fmt.Errorf("%w: %d %s, the minimum cohort is %d",
+		return fmt.Errorf("%w: there are %d %s, but the minimum cohort is %d",
 			ErrCohort, nodes, what, m.spec.MinimumCohort)
 	}
 	m.r.Masks.Step = s
 	return nil
 }
 
-// fixGroups ends the step keys, and with it over-selection: the round now wants all members.
+// fixGroups ends the keys step by assigning nodes to groups. This also ends over-selection: from
+// now on, the round's goal is the number of group members.
 func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 	m, err := t.editMasked(c.Key, c.Term, choirv1.Step_STEP_KEYS)
 	if err != nil {
@@ -156,11 +163,12 @@ func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 			return fmt.Errorf("node %s of group %d was revoked: %w", members[k], i+1, ErrStale)
 		}
 		if m.groupsAreSets() && !sets.allow(members) {
-			return fmt.Errorf("%w: group %d changes a fixed group of the job", ErrFormat, i+1)
+			return fmt.Errorf("%w: group %d would change one of the job's fixed sets", ErrFormat, i+1)
 		}
 		share := c.Groups[i].GetShare()
 		if share != nil && (share.Ppm > 1e6 || !slices.Contains(members, share.Node)) {
-			return fmt.Errorf("%w: group %d has no member with such a share", ErrFormat, i+1)
+			return fmt.Errorf("%w: the largest weight share in group %d is above 100%% or names a node "+
+				"outside the group", ErrFormat, i+1)
 		}
 		g := record.Groups[i]
 		own.Groups = append(own.Groups, Group{Members: members, Size: uint32(len(members)),
@@ -170,7 +178,7 @@ func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 			Sets: c.Groups[i].Sets})
 		for _, set := range c.Groups[i].Sets {
 			if !sets.allow(own.Groups[i].Names(set)) {
-				return fmt.Errorf("%w: group %d changes a fixed set of the job", ErrFormat, i+1)
+				return fmt.Errorf("%w: group %d would change one of the job's fixed sets", ErrFormat, i+1)
 			}
 		}
 	}
@@ -179,7 +187,7 @@ func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 	return m.advance(choirv1.Step_STEP_SHARES, r.Goal, "nodes in groups")
 }
 
-// fixSharers ends the step shares. The round now wants the updates of all sharers.
+// fixSharers ends the shares step. From now on, the round's goal is the number of sharers.
 func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 	m, err := t.editMasked(c.Key, c.Term, choirv1.Step_STEP_SHARES)
 	if err != nil {
@@ -190,7 +198,7 @@ func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 		return err
 	}
 	if len(c.Sharers) != len(own.Groups) {
-		return fmt.Errorf("%w: sharers of %d groups, want %d",
+		return fmt.Errorf("%w: sharers are listed for %d groups; expected %d",
 			ErrFormat, len(c.Sharers), len(own.Groups))
 	}
 	sets, known := m.j.setsByNode(), len(m.j.Fixed)
@@ -198,15 +206,16 @@ func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 		g := &own.Groups[i]
 		switch {
 		case bits.Len64(set) > len(g.Members):
-			return fmt.Errorf("%w: group %d has sharers that are no members", ErrFormat, i+1)
+			return fmt.Errorf("%w: group %d has sharers that are not among its members", ErrFormat, i+1)
 		case set != 0 && popcount(set) < g.Threshold:
-			return fmt.Errorf("%w: group %d has %d sharers, its threshold is %d",
+			return fmt.Errorf("%w: group %d has %d sharers, but its threshold is %d",
 				ErrCohort, i+1, popcount(set), g.Threshold)
 		case m.groupsAreSets() && !sets.allow(g.Names(set)):
-			return fmt.Errorf("%w: group %d is a fixed group, and not whole", ErrCohort, i+1)
+			return fmt.Errorf("%w: group %d is a fixed set, but some of its members are missing",
+				ErrCohort, i+1)
 		}
 		g.Sharers, g.Sets = set, setsWithin(g.Sets, set)
-		for _, within := range g.Sets { // their sums open without a further step
+		for _, within := range g.Sets { // fix them now: their sums are revealed without another step
 			m.j.addFixedSet(sets, g.Names(within))
 		}
 	}
@@ -217,7 +226,8 @@ func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 	return m.advance(choirv1.Step_STEP_INPUT, r.Goal, "sharers")
 }
 
-// accept makes the nodes of a batch survivors. A batch has one sum, so it holds one group.
+// accept marks the nodes of a batch as survivors. A batch has a single sum, so all its nodes must
+// be in the same group.
 func (m maskedRules) accept(b Batch) error {
 	if err := m.checkStep(choirv1.Step_STEP_INPUT); err != nil {
 		return err
@@ -227,7 +237,8 @@ func (m maskedRules) accept(b Batch) error {
 	for _, node := range b.Nodes {
 		i, ok := slices.BinarySearch(g.Members, node)
 		if !ok || g.Sharers>>i&1 == 0 {
-			return fmt.Errorf("%w: a batch holds sharers of one group, and node %s is none",
+			return fmt.Errorf("%w: a batch must contain only sharers from one group, and node %s is not "+
+				"one of them",
 				ErrFormat, node)
 		}
 		g.Survivors |= 1 << i
@@ -251,7 +262,8 @@ func (m maskedRules) charge(c *choirv1.Charge) (nodes []string, err error) {
 		return nil, err
 	}
 	if !isBitmap(c.Confirmed, len(own.Groups)) {
-		return nil, fmt.Errorf("%w: confirmed is no bitmap of %d groups", ErrFormat, len(own.Groups))
+		return nil, fmt.Errorf("%w: confirmed is not a valid bitmap for %d groups",
+			ErrFormat, len(own.Groups))
 	}
 	record := &audit.GroupsConfirmed{Job: m.j.Name, Round: m.r.Number, Attempt: m.r.Attempt,
 		Confirmations: own.Confirmations, Survivors: make([]uint64, len(own.Groups))}
@@ -262,7 +274,8 @@ func (m maskedRules) charge(c *choirv1.Charge) (nodes []string, err error) {
 			continue
 		}
 		if !g.Viable {
-			return nil, fmt.Errorf("%w: group %d has too few survivors, or is fixed and not whole",
+			return nil, fmt.Errorf("%w: group %d has too few survivors, or is a fixed set with "+
+				"missing members",
 				ErrCohort, i+1)
 		}
 		survivors := g.Names(g.Survivors)
@@ -277,11 +290,11 @@ func (m maskedRules) charge(c *choirv1.Charge) (nodes []string, err error) {
 		"updates in confirmed groups")
 }
 
-// close reduces the round's count and weight to those of the counted groups.
+// close reduces the round's Count and Weight to cover only the groups that are included in the sum.
 func (m maskedRules) close(c *choirv1.CloseRound) error {
 	r, own := m.r, m.r.Masks
 	if !isBitmap(c.Counted, len(own.Groups)) {
-		return fmt.Errorf("%w: counted is no bitmap of %d groups", ErrFormat, len(own.Groups))
+		return fmt.Errorf("%w: counted is not a valid bitmap for %d groups", ErrFormat, len(own.Groups))
 	}
 	record := &audit.GroupsCounted{Job: m.j.Name, Round: r.Number, Attempt: r.Attempt}
 	for i := range own.Groups {
@@ -290,7 +303,8 @@ func (m maskedRules) close(c *choirv1.CloseRound) error {
 		case !g.Counted:
 			record.LeftOut = append(record.LeftOut, g.Names(g.Survivors)...)
 		case !g.Confirmed || g.Failed:
-			return fmt.Errorf("%w: group %d did not confirm, or its sum failed its check", ErrFormat, i+1)
+			return fmt.Errorf("%w: group %d was not confirmed, or its sum failed the integrity check",
+				ErrFormat, i+1)
 		default:
 			record.Groups = append(record.Groups, uint32(i+1))
 		}
@@ -307,8 +321,8 @@ func (m maskedRules) close(c *choirv1.CloseRound) error {
 	return m.advance(own.Step, r.Count, "updates in counted groups")
 }
 
-// failGroup records once that the sum of a node's group failed its check. The sum does not tell
-// which member is at fault, so the incident names the group.
+// failGroup records, at most once, that the sum of a node's group failed the integrity check. The
+// sum does not reveal which member caused the failure, so the incident names the group.
 func (t *transition) failGroup(j *Job, r *Round, node string) error {
 	i, _, _ := r.Masks.Place(node)
 	switch g := &r.Masks.Groups[i]; {

@@ -5,8 +5,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// measure adds the measurement of a command that was applied to its job's tally. old has the jobs
-// from before the command.
+// measure adds the time and traffic measurements of an applied command to its job's Tally. old
+// holds the jobs from before the command.
 func (t *transition) measure(old map[string]*Job, c *choirv1.Command) {
 	m, name := c.Measurement, tally.JobOf(c)
 	was := old[name]
@@ -36,5 +36,6 @@ func (t *transition) measure(old map[string]*Job, c *choirv1.Command) {
 	}
 }
 
-// isActive reports whether a job has an open round, or is to open one or to publish.
+// isActive reports whether a job has an open round, or is about to open one or to publish a
+// release.
 func (j *Job) isActive() bool { return j.Active() != nil || j.State == JobRunning && j.Wakes == 0 }

@@ -15,7 +15,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// requestJoin stores a machine's request to become a coordinator. The same machine may repeat it.
+// requestJoin stores a machine's request to become a coordinator. The same machine may repeat the
+// request.
 func (t *transition) requestJoin(c *choirv1.RequestJoin) error {
 	if err := cmp.Or(
 		CheckName("coordinator", c.Name), checkText("address", c.Address, maxText), checkTime(c.TimeMs),
@@ -24,7 +25,8 @@ func (t *transition) requestJoin(c *choirv1.RequestJoin) error {
 		return err
 	}
 	if bytes.Equal(c.PublicKey, c.IssuerKey) {
-		return fmt.Errorf("%w: coordinator %s has one key for itself and its issuer", ErrFormat, c.Name)
+		return fmt.Errorf("%w: coordinator %s must use different keys for its identity and its issuing "+
+			"certificate", ErrFormat, c.Name)
 	}
 	fresh, err := t.useToken(tokenUse{c.TokenId, c.SecretHash, roleCoordinator, c.Name, c.PublicKey,
 		c.TimeMs})
@@ -46,12 +48,13 @@ func (t *transition) requestJoin(c *choirv1.RequestJoin) error {
 	return nil
 }
 
-// repeatJoin answers a repeated request. It refuses the request if the coordinator was removed
-// since.
+// repeatJoin handles a repeated join request. It rejects the request if the coordinator has since
+// been removed.
 func (t *transition) repeatJoin(c *choirv1.RequestJoin) error {
 	if j, ok := t.Joins[c.Name]; ok && j.Token == c.TokenId {
 		if j.Address != c.Address || !bytes.Equal(j.IssuerKey, c.IssuerKey) {
-			return fmt.Errorf("%w: coordinator %s asked with another address or issuer key before",
+			return fmt.Errorf("%w: coordinator %s already requested to join with a different address or "+
+				"issuer key",
 				ErrToken, c.Name)
 		}
 		return nil
@@ -59,10 +62,10 @@ func (t *transition) repeatJoin(c *choirv1.RequestJoin) error {
 	if v, ok := t.Coordinator(c.Name); ok && v.hasKey(c.PublicKey) {
 		return nil
 	}
-	return fmt.Errorf("%w: coordinator %s was removed since", ErrToken, c.Name)
+	return fmt.Errorf("%w: coordinator %s has since been removed", ErrToken, c.Name)
 }
 
-// hasKey reports whether the coordinator's certificate is for the key.
+// hasKey reports whether the coordinator's certificate has the given public key.
 func (c Coordinator) hasKey(key []byte) bool {
 	leaf, err := x509.ParseCertificate(c.Chain[0])
 	if err != nil {
@@ -72,8 +75,8 @@ func (c Coordinator) hasKey(key []byte) bool {
 	return ok && bytes.Equal(own, key)
 }
 
-// checkUnused refuses a name or an address that a coordinator has, or a name that a request to join
-// has.
+// checkUnused returns an error if a coordinator already has the name or address, or a pending join
+// request has the name.
 func (t *transition) checkUnused(name, address string) error {
 	for _, v := range t.Coordinators {
 		if v.Name == name || v.Address == address {
@@ -81,22 +84,23 @@ func (t *transition) checkUnused(name, address string) error {
 		}
 	}
 	if _, ok := t.Joins[name]; ok {
-		return fmt.Errorf("coordinator %s asks to join with another token: it %w", name, ErrExists)
+		return fmt.Errorf("a join request from coordinator %s with another token %w", name, ErrExists)
 	}
 	return nil
 }
 
-// approveCoordinator makes an applicant a voter. The root must have certified its two keys.
+// approveCoordinator accepts a join request and makes the coordinator a voter. The root must have
+// certified both of its keys.
 func (t *transition) approveCoordinator(c *choirv1.ApproveCoordinator) error {
 	if v, ok := t.Coordinator(c.Name); ok {
 		if slices.EqualFunc(v.Chain, c.Chain, bytes.Equal) && bytes.Equal(v.Issuer, c.Issuer) {
-			return nil // approved before
+			return nil // already approved
 		}
 		return fmt.Errorf("coordinator %s %w", c.Name, ErrExists)
 	}
 	j, ok := t.Joins[c.Name]
 	if !ok {
-		return fmt.Errorf("coordinator %q did not ask to join", c.Name)
+		return fmt.Errorf("coordinator %q has not requested to join", c.Name)
 	}
 	if err := checkTime(c.TimeMs); err != nil {
 		return err
@@ -120,9 +124,9 @@ func (t *transition) approveCoordinator(c *choirv1.ApproveCoordinator) error {
 	return nil
 }
 
-// checkCertificates checks that the root certified the name and both keys of a request, and that
-// the certificates are valid at the time of the command. The auditor checks the record by the same
-// rule.
+// checkCertificates verifies that the root has certified the name and both keys of a join request,
+// and that the certificates are valid at the time of the command. Audit verification applies the
+// same rule to the record.
 func (t *transition) checkCertificates(c *choirv1.ApproveCoordinator, j Join) error {
 	root, err := x509.ParseCertificate(t.Root)
 	if err != nil {
@@ -133,13 +137,14 @@ func (t *transition) checkCertificates(c *choirv1.ApproveCoordinator, j Join) er
 		return err
 	}
 	if t.Revoked[seal.Fingerprint(c.Chain[0])] || t.Revoked[seal.Fingerprint(c.Issuer)] {
-		return fmt.Errorf("its certificate: %w", seal.ErrRevoked)
+		return fmt.Errorf("coordinator certificate: %w", seal.ErrRevoked)
 	}
 	return nil
 }
 
-// removeCoordinator ends a coordinator's vote and removes its epoch keys and certificates. The last
-// coordinator cannot be removed. The leader checks whether enough of the others are running.
+// removeCoordinator removes a voter, drops its epoch keys and revokes its certificates. The last
+// coordinator cannot be removed. It is the leader's task to check that enough other coordinators
+// are running.
 func (t *transition) removeCoordinator(c *choirv1.RemoveCoordinator) error {
 	i := slices.IndexFunc(t.Coordinators, func(v Coordinator) bool { return v.Name == c.Name })
 	switch {
@@ -163,19 +168,20 @@ func (t *transition) removeCoordinator(c *choirv1.RemoveCoordinator) error {
 	return nil
 }
 
-// moveCoordinator gives the only coordinator another address. Its keys and certificates stay, so
-// nodes take the new roster by the usual rule. One of several cannot move: the others could not
-// reach it to agree.
+// moveCoordinator changes the address of the only coordinator. Its keys and certificates do not
+// change, so nodes accept the new roster under the usual rule. A coordinator cannot move if there
+// are others, because they could not reach it to agree on the change.
 func (t *transition) moveCoordinator(c *choirv1.MoveCoordinator) error {
 	if err := cmp.Or(checkText("address", c.Address, maxText), checkTime(c.TimeMs)); err != nil {
 		return err
 	}
 	if len(t.Coordinators) != 1 || t.Coordinators[0].Name != c.Name {
-		return fmt.Errorf("move coordinator %q: %w: it is not the only one", c.Name, ErrState)
+		return fmt.Errorf("move coordinator %q: %w: a coordinator can move only if it is the "+
+			"federation's only one", c.Name, ErrState)
 	}
 	moved := t.Coordinators[0]
 	if moved.Address == c.Address {
-		return nil // moved before
+		return nil // already moved
 	}
 	moved.Address = c.Address
 	t.Coordinators, t.Voters = []Coordinator{moved}, t.index

@@ -10,22 +10,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Policy is what officers have decided for the whole federation.
+// Policy holds the officers' decisions that apply to the whole federation.
 type Policy struct {
-	Required       bool   // every job needs an approval
-	Epsilon, Delta string // the ledger's cap, for people; empty: none
-	Decided        uint64 // number of the last decision of any kind
+	Required       bool   // every job requires an officer's approval
+	Epsilon, Delta string // the ledger's privacy cap, for display; empty if there is none
+	Decided        uint64 // sequence number of the last decision of any kind
 
-	Masks audit.Masks `json:",omitzero"` // the least that each round needs; zero allows plain updates
+	Masks audit.Masks `json:",omitzero"` // minimum masking settings; zero allows unmasked jobs
 }
 
-// NextDecision is the number that an officer's next decision must have.
+// NextDecision returns the sequence number that the next decision by an officer must have.
 func (s *State) NextDecision() uint64 {
 	return audit.NextDecision(s.Policy.Decided, s.Restored.number())
 }
 
-// LacksMasks says why the policy lets a job open no round, and names the cure. It is empty if the
-// job's masks suffice.
+// LacksMasks returns an explanation and a fix if the policy forbids a job's rounds because its
+// secure aggregation settings are too weak. It returns "" if the settings are sufficient.
 func (s *State) LacksMasks(j *Job) string {
 	minimum := s.Policy.Masks
 	if minimum == (audit.Masks{}) {
@@ -35,12 +35,13 @@ func (s *State) LacksMasks(j *Job) string {
 	if has.Meets(minimum) {
 		return ""
 	}
-	return fmt.Sprintf("an officer requires masks, and the job has %v; submit a job with privacy: "+
-		"{updates: masked, hide_among: %d, colluders: %d}", has,
+	return fmt.Sprintf("an officer requires stronger secure aggregation settings than the job has "+
+		"(%v); submit a job with privacy: {updates: masked, hide_among: %d, colluders: %d}", has,
 		max(has.HideAmong, minimum.HideAmong), max(has.Colluders, minimum.Colluders))
 }
 
-// permitRounds refuses a job that needs a round, now or when it recurs, which the policy forbids.
+// permitRounds returns an error if the policy forbids a job's rounds and the job still needs a
+// round, either now or in a later run.
 func (s *State) permitRounds(j *Job, spec *choirv1.JobSpec) error {
 	why := cmp.Or(s.ForbidsQuery(j), s.LacksMasks(j))
 	if _, _, more := j.Next(spec); why != "" && (more || spec.EveryMs > 0) {
@@ -49,12 +50,12 @@ func (s *State) permitRounds(j *Job, spec *choirv1.JobSpec) error {
 	return nil
 }
 
-// decisionNeeds returns the oldest protocol version that can read the record of a decision.
+// decisionNeeds returns the oldest protocol version that supports a decision's audit record.
 func decisionNeeds(c *choirv1.Decide) uint32 {
 	if c == nil {
 		return protocol.Oldest
 	}
-	record, _ := audit.Decode(c.Record) // decide refuses what is malformed
+	record, _ := audit.Decode(c.Record) // decide rejects a malformed record
 	if d, ok := record.(*audit.Decision); ok && (d.DecidesMasks() || d.Limits != audit.Limits{}) {
 		return protocol.ScopedApprovals.Version()
 	}
@@ -66,9 +67,9 @@ func (t *transition) decide(c *choirv1.Decide) error {
 	record, err := audit.Decode(c.Record)
 	d, ok := record.(*audit.Decision)
 	if err != nil || !ok {
-		return fmt.Errorf("%w: no record of a decision", ErrFormat)
+		return fmt.Errorf("%w: the record is not a valid decision", ErrFormat)
 	}
-	j := &Job{} // a policy names none
+	j := &Job{} // a policy decision names no job
 	if d.Job != "" {
 		if j, err = t.editJob(d.Job); err != nil {
 			return err
@@ -77,12 +78,12 @@ func (t *transition) decide(c *choirv1.Decide) error {
 	officer, known := t.Officers[Digest(sha256.Sum256(d.Key)).String()]
 	err = d.Check(t.Cluster, t.NextDecision(), j.termsNamed(d), known && !officer.Replaced)
 	if err != nil {
-		return fmt.Errorf("decision refused: %w", err)
+		return fmt.Errorf("decision rejected: %w", err)
 	}
 	if d.Limits != (audit.Limits{}) {
 		added, _ := t.replayTerms(d.Job)
 		if err := d.CheckLimits(added); err != nil {
-			return fmt.Errorf("decision refused: %w", err)
+			return fmt.Errorf("decision rejected: %w", err)
 		}
 	}
 	t.beginOversight()
@@ -106,7 +107,8 @@ func (t *transition) decide(c *choirv1.Decide) error {
 	return nil
 }
 
-// requireOfficer makes every job need an approval. It needs no signature: it allows nothing.
+// requireOfficer makes an officer's approval mandatory for every job. The command needs no
+// signature, because it only adds a restriction.
 func (t *transition) requireOfficer(c *choirv1.RequireOfficer) error {
 	if _, ok := t.Coordinator(c.Coordinator); !ok {
 		return fmt.Errorf("coordinator %q does not exist", c.Coordinator)
@@ -119,24 +121,26 @@ func (t *transition) requireOfficer(c *choirv1.RequireOfficer) error {
 	return nil
 }
 
-// beginOversight precedes each change of the policy, and records the protocol before the first.
-// Until then permitRelease refuses nothing, and older programs can read the log.
+// beginOversight must be called before each change to the policy. Before the first change, it
+// records the protocol version in the audit log. This is not done earlier because permitRelease
+// rejects nothing without a policy, and older versions of choir can then still read the log.
 func (t *transition) beginOversight() {
 	if t.Policy == (Policy{}) {
 		t.recordProtocol()
 	}
 }
 
-// recordProtocol tells the verifier which rules hold from here on.
+// recordProtocol records the protocol version in the audit log, so that a verifier applies the
+// right rules to the following records.
 func (t *transition) recordProtocol() {
 	if protocol.ProtocolRecords.In(t.Speaks()) {
 		t.record(&audit.ProtocolAdopted{Version: t.Speaks()})
 	}
 }
 
-// permitRelease is the rule for every way in which a model reaches more nodes: training,
-// recurrence, push, rollback and promotion. The job that made the model must not be halted, and
-// must be approved if the policy asks for that.
+// permitRelease checks whether a release may be distributed to more nodes. It applies to every way
+// of doing so: a first or recurring run, a push, a rollback and a promotion. The job that made the
+// model must not be halted, and must be approved if the policy requires that.
 func (s *State) permitRelease(r Release) error {
 	if !protocol.ReleasePermits.In(s.Speaks()) {
 		return nil
@@ -148,15 +152,15 @@ func (s *State) permitRelease(r Release) error {
 	} else if why == "" {
 		return nil
 	}
-	fix := "an officer allows it with choir job approve " + r.Job
+	fix := "ask an officer to run choir job approve " + r.Job
 	if s.Jobs[r.Job] == nil {
-		fix = "the job is deleted, so push the model and have an officer approve the push"
+		fix = "the job was deleted, so push the model and ask an officer to approve the push"
 	}
 	return fmt.Errorf("release %s: %w: its job %s %s; %s", r.Model, ErrState, r.Job, why, fix)
 }
 
-// jobWithDecisions returns a job with what officers decided about it. Of a deleted job only the log
-// knows.
+// jobWithDecisions returns a job including the officers' decisions about it. For a deleted job, it
+// reconstructs the decisions from the audit log.
 func (s *State) jobWithDecisions(job string) *Job {
 	j := s.Jobs[job]
 	if j == nil {

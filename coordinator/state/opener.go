@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// CheckRemoval refuses to remove the last coordinator that can open the shares of a round that is
-// being unmasked. Such a round cannot be tried again, and might wait for ever.
+// CheckRemoval returns an error if the coordinator is the only one left that can decrypt the shares
+// of a round that is being unmasked. Such a round cannot be retried, and might never finish.
 func (s *State) CheckRemoval(coordinator string) error {
 	for _, job := range slices.Sorted(maps.Keys(s.Jobs)) {
 		r := s.Jobs[job].Active()
@@ -15,8 +15,8 @@ func (s *State) CheckRemoval(coordinator string) error {
 			continue
 		}
 		if keys := s.RoundKeys(r); len(keys) == 1 && keys[0].Coordinator == coordinator {
-			return fmt.Errorf("%w: only %s can unmask round %d of job %s; try again when that round "+
-				"is over, or end it: choir job stop %[4]s", ErrState, coordinator, r.Number, job)
+			return fmt.Errorf("%w: only %s can unmask round %d of job %s; try again when that round has "+
+				"ended, or end it with choir job stop %[4]s", ErrState, coordinator, r.Number, job)
 		}
 	}
 	return nil

@@ -18,9 +18,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// maxCandidates is the maximum number of models in an evaluation round. The limit exists because
-// the round's close carries two histograms for each model. 8 are the variants of two models;
-// protocol V2 adds further variants and the served model.
+// maxCandidates returns the maximum number of models in an evaluation round. The limit exists
+// because the CloseRound command carries two histograms per model. A limit of 8 covers the variants
+// of two models; protocol V2 adds more variants and the served model.
 func (t *transition) maxCandidates() int {
 	if protocol.SmallVariants.In(t.Speaks()) {
 		return 16
@@ -36,12 +36,12 @@ func (j *Job) Next(spec *choirv1.JobSpec) (key *choirv1.RoundKey, kind choirv1.R
 	}
 	number, attempt := uint64(0), j.Past+1
 	if len(spec.Schema) == 0 || len(spec.StartStatistics) > 0 {
-		// no columns, or the statistics of a release
+		// Skip the statistics round: the job has no columns, or reuses a release's statistics.
 		number = 1
 	}
 	if last := j.Current(); last != nil {
 		number, attempt = last.Number+1, j.Past+1
-		// An abandoned evaluation is not repeated if the job got more training rounds since.
+		// An abandoned evaluation round is not repeated if training rounds have been added since.
 		again := last.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE || last.Number > spec.Rounds
 		if last.Phase == PhaseAbandoned && again && !j.isRoundConsumed(last) {
 			number, attempt = last.Number, max(last.Attempt, j.Past)+1
@@ -63,8 +63,9 @@ func (j *Job) Next(spec *choirv1.JobSpec) (key *choirv1.RoundKey, kind choirv1.R
 	return &choirv1.RoundKey{Job: j.Name, Round: number, Attempt: attempt}, kind, true
 }
 
-// openRound draws the cohort from the available nodes with enough budget, and reserves that budget.
-// In a private job its record charges them.
+// openRound opens a round. It draws the cohort from the available nodes that have enough budget,
+// and reserves that budget. In a private job, the round's audit record also charges these nodes in
+// the ledger.
 func (t *transition) openRound(c *choirv1.OpenRound) error {
 	j, err := t.editJob(c.GetKey().GetJob())
 	if err != nil {
@@ -72,13 +73,14 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	}
 	spec := j.MustSpec()
 	key, kind, ok := j.Next(spec)
-	t.recordDate(c.TimeMs) // approvals end by the log's date
+	t.recordDate(c.TimeMs) // approvals expire according to the audit log's date
 	switch {
 	case !ok || !proto.Equal(key, c.Key) || kind != c.Kind || c.Roster != t.Roster:
 		return fmt.Errorf("open round %d attempt %d of job %s: %w",
 			c.Key.Round, c.Key.Attempt, j.Name, ErrStale)
-	case c.Term != t.term: // the leader that planned it no longer leads
-		return fmt.Errorf("open by the plan of term %d in term %d: %w", c.Term, t.term, ErrStale)
+	case c.Term != t.term: // the round was planned by a former leader
+		return fmt.Errorf("open a round planned in term %d, but the current term is %d: %w",
+			c.Term, t.term, ErrStale)
 	case t.ForbidsQuery(j) != "":
 		return t.permitRounds(j, spec)
 	case t.AwaitsApproval(j):
@@ -87,12 +89,13 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		return fmt.Errorf("open a round of job %s: %w: an approved update narrows its terms, and must "+
 			"take effect first", j.Name, ErrStale)
 	case j.Update.AwaitsRegrouping():
-		return fmt.Errorf("open a round of job %s: %w: its switch to masks waits for a regrouping",
+		return fmt.Errorf("open a round of job %s: %w: the job must be regrouped before it switches to "+
+			"secure aggregation",
 			j.Name, ErrStale)
 	case t.LacksMasks(j) != "":
 		return t.permitRounds(j, spec)
 	case len(c.NoiseSeed) > 0:
-		return fmt.Errorf("%w: a noise seed without a mechanism", ErrFormat)
+		return fmt.Errorf("%w: a noise seed is set, but no mechanism uses it", ErrFormat)
 	}
 	if err := j.beginSets(c); err != nil {
 		return err
@@ -117,7 +120,7 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	}
 	if kind == choirv1.RoundKind_ROUND_KIND_TRAIN && r.Model != j.Model ||
 		kind == choirv1.RoundKind_ROUND_KIND_EVALUATE && r.Candidates[0] != j.Model {
-		return fmt.Errorf("open round %d of job %s: its model is not the job's: %w",
+		return fmt.Errorf("open round %d of job %s: the model is not the job's current model: %w",
 			r.Number, j.Name, ErrStale)
 	}
 	if r.Strategy, err = optionalDigest("strategy_state", c.StrategyState); err != nil {
@@ -125,7 +128,7 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	}
 	if want := (kind == choirv1.RoundKind_ROUND_KIND_TRAIN); want && r.Strategy != j.Strategy ||
 		!want && !r.Strategy.IsZero() {
-		return fmt.Errorf("open round %d of job %s: its strategy's state is not the job's: %w",
+		return fmt.Errorf("open round %d of job %s: the strategy state is not the job's current one: %w",
 			r.Number, j.Name, ErrStale)
 	}
 	r.Steps = j.stepsFor(r)
@@ -136,7 +139,8 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		return fmt.Errorf("open round %d of job %s: %w", r.Number, j.Name, err)
 	}
 	if t.AwaitsSets(j, r.Cohort) {
-		return fmt.Errorf("open round %d of job %s while another job forms sets of its nodes: %w",
+		return fmt.Errorf("open round %d of job %s: another job is forming fixed sets from the same "+
+			"nodes: %w",
 			r.Number, j.Name, ErrStale)
 	}
 	if len(spec.Algorithm) > 0 {
@@ -162,14 +166,14 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	return t.adopt(j, r, c)
 }
 
-// startsWith reports whether the job begins with this round because it has no statistics round. The
-// round then names the job's first model.
+// startsWith reports whether this round is the first of a job that has no statistics round. Such a
+// round provides the job's initial model.
 func (j *Job) startsWith(spec *choirv1.JobSpec, kind choirv1.RoundKind) bool {
 	return len(spec.Schema) == 0 && kind == choirv1.RoundKind_ROUND_KIND_TRAIN && j.Model.IsZero()
 }
 
-// roundModels checks the models of a round: a training round has one, an evaluation round has
-// candidates, and a statistics round has none.
+// roundModels validates and returns the models of an opening round: a training round has one model,
+// an evaluation round has candidates, and a statistics round has neither.
 func (t *transition) roundModels(c *choirv1.OpenRound) (Digest, []Digest, error) {
 	m, err := optionalDigest("model", c.Model)
 	if err != nil {
@@ -182,34 +186,35 @@ func (t *transition) roundModels(c *choirv1.OpenRound) (Digest, []Digest, error)
 			return m, nil, err
 		}
 		if slices.Contains(ds, d) {
-			return m, nil, fmt.Errorf("%w: candidate %v is named twice", ErrFormat, d)
+			return m, nil, fmt.Errorf("%w: candidate %v is listed twice", ErrFormat, d)
 		}
 		ds = append(ds, d)
 	}
 	train, evaluate := c.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN,
 		c.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE
 	if train == m.IsZero() || evaluate == (len(ds) == 0) || len(ds) > t.maxCandidates() {
-		return m, nil, fmt.Errorf("%w: a %v round with model %v and %d candidates",
+		return m, nil, fmt.Errorf("%w: a %v round cannot have model %v and %d candidates",
 			ErrFormat, c.Kind, m, len(ds))
 	}
 	return m, ds, nil
 }
 
-// Eligible returns the names of the nodes that a job may invite, sorted: they are not revoked and
-// match its labels. They need not be available.
+// Eligible returns the sorted names of the nodes that a job may invite: those that are not revoked
+// and match the job's label conditions. They need not be available.
 func (s *State) Eligible(spec *choirv1.JobSpec) []string {
 	return slices.DeleteFunc(s.NodeNames(), func(name string) bool { return !s.Nodes[name].May(spec) })
 }
 
-// May reports whether a job may invite the node: it is not revoked and matches the job's labels.
+// May reports whether a job may invite the node, which requires that the node is not revoked and
+// matches the job's label conditions.
 func (n Node) May(spec *choirv1.JobSpec) bool {
 	return !n.Revoked && !slices.ContainsFunc(spec.Where, func(m *choirv1.LabelMatch) bool {
 		return !slices.Contains(m.Values, n.Labels[m.Label])
 	})
 }
 
-// Budget reports whether the node has budget left for a round of the job, and whether some of that
-// is not reserved for other rounds.
+// Budget checks the node against the job's budget_rounds. left is true if the node has budget for
+// another round. unreserved is true if that budget is not already reserved by other open rounds.
 func (n Node) Budget(spec *choirv1.JobSpec, kind choirv1.RoundKind) (left, unreserved bool) {
 	if kind != choirv1.RoundKind_ROUND_KIND_TRAIN || spec.BudgetRounds == 0 {
 		return true, true
@@ -217,13 +222,15 @@ func (n Node) Budget(spec *choirv1.JobSpec, kind choirv1.RoundKind) (left, unres
 	return n.Spent < spec.BudgetRounds, n.Spent+n.Reserved < spec.BudgetRounds
 }
 
-// cohort draws the nodes to invite: the number that the job asks for, or all if it has no goal.
+// cohort draws the nodes to invite: the number that the job requests, or all available nodes if it
+// has no goal.
 func (t *transition) cohort(
 	j *Job, spec *choirv1.JobSpec, kind choirv1.RoundKind, c *choirv1.OpenRound,
 ) ([]string, error) {
 	names := t.NodeNames()
 	if !isBitmap(c.Available, len(names)) {
-		return nil, fmt.Errorf("%w: the availability bitmap of %d bytes is not one of %d nodes",
+		return nil, fmt.Errorf("%w: the availability bitmap has %d bytes, which is not valid for "+
+			"%d nodes",
 			ErrFormat, len(c.Available), len(names))
 	}
 	var free []string
@@ -249,7 +256,7 @@ func (t *transition) cohort(
 			return nil, fmt.Errorf("%w: %d of %d nodes have some left, the minimum cohort is %d",
 				ErrBudget, left, eligible, minimum)
 		}
-		return nil, fmt.Errorf("%w: %d available with budget, the minimum cohort is %d",
+		return nil, fmt.Errorf("%w: %d are available and have budget left, but the minimum cohort is %d",
 			ErrCohort, len(free), minimum)
 	}
 	want := cohortSize(spec, j.Declared())
@@ -263,9 +270,9 @@ func (t *transition) cohort(
 	return fedavg.Cohort(c.Seed, free, want), nil
 }
 
-// Invite is the maximum number of nodes that a round invites: the goal and the job's
-// over-selection, so that the round need not wait for nodes that stay away. It is at most
-// fedavg.MaxUpdates, the limit of a sum, or MaxMasked.
+// Invite returns the maximum number of nodes that a round invites. This is the goal plus the job's
+// over-selection, so that the round need not wait for nodes that do not respond. It is at most
+// fedavg.MaxUpdates, the limit for one sum, or [MaxMasked] for a masked job.
 func Invite(spec *choirv1.JobSpec) int { return cohortSize(spec, jobspec.Declare(spec)) }
 
 func cohortSize(spec *choirv1.JobSpec, d jobspec.Declared) int {
@@ -277,7 +284,8 @@ func cohortSize(spec *choirv1.JobSpec, d jobspec.Declared) int {
 	return int(min(uint64(spec.Goal)+more, limit))
 }
 
-// planDigest is the digest of everything about a round that a node has to trust.
+// planDigest returns the digest of a round's plan, which covers every setting of the round that a
+// node relies on.
 func planDigest(cluster string, j *Job, r *Round) Digest {
 	var w canon.Writer
 	w.String("choir/plan/v1")
@@ -328,9 +336,9 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 	return sha256.Sum256(w.Buf)
 }
 
-// compact drops details that are too old for receipts. It keeps those of rounds closed within the
-// last KeepRounds rounds. Since a round may have many abandoned attempts, it keeps the details of
-// only the last KeepRounds attempts.
+// compact returns a copy of rounds without the details that are too old to be needed for receipts.
+// It keeps the details of rounds that closed within the last KeepRounds rounds. A round may have
+// many abandoned attempts, so their details are kept only for the last KeepRounds attempts.
 func compact(rounds []*Round, number uint64) []*Round {
 	rounds = slices.Clone(rounds)
 	for i, r := range rounds {
@@ -348,8 +356,8 @@ func compact(rounds []*Round, number uint64) []*Round {
 	return rounds
 }
 
-// dropHistograms drops the histograms and sums, by far the largest part of a round. The figures
-// computed from them stay.
+// dropHistograms drops the histograms and sums, which are by far the largest part of a round. The
+// metrics computed from them are kept.
 func (r *Round) dropHistograms() {
 	r.Evaluation = slices.Clone(r.Evaluation)
 	for k := range r.Evaluation {

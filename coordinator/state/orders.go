@@ -13,17 +13,19 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// orderSkew is how far the signer's clock may be from the proposer's. Certificates are judged at
-// the order's time, so it must not be freely chosen.
+// orderSkew is the maximum difference between the clock of the person who signs an erasure or
+// recall order and that of the coordinator. Certificates are validated at the order's time, so the
+// signer must not be free to choose that time.
 const orderSkew = time.Hour
 
-// NextOrder is the number that the next order must have.
+// NextOrder returns the sequence number that the next erasure or recall order must have.
 func (s *State) NextOrder() uint64 { return s.Orders.Next(s.Restored.number()) }
 
 // NodeKey returns the public key of a node, revoked or not. It is nil if the node never enrolled.
 func (s *State) NodeKey(name string) []byte { return s.Nodes[name].Key }
 
-// OrderSecrets returns the blobs that orders still need: some member has not answered.
+// OrderSecrets returns the secret blobs of the orders that at least one non-revoked node has not
+// confirmed yet. These blobs must be kept.
 func (s *State) OrderSecrets() (ids []Digest) {
 	for _, o := range s.Orders {
 		waits := func(node string) bool {
@@ -36,18 +38,19 @@ func (s *State) OrderSecrets() (ids []Digest) {
 	return ids
 }
 
-// giveOrder applies a person's signed order.
+// giveOrder applies an erasure or recall order that a person has signed.
 func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 	record, err := audit.Decode(c.Record)
 	o, ok := record.(*audit.Order)
 	if err != nil || !ok {
-		return fmt.Errorf("%w: no record of an order", ErrFormat)
+		return fmt.Errorf("%w: the record is not a valid erasure or recall order", ErrFormat)
 	}
 	if err := checkTime(c.TimeMs); err != nil {
 		return err
 	}
 	if skew := orderSkew.Milliseconds(); o.TimeMS < c.TimeMs-skew || o.TimeMS > c.TimeMs+skew {
-		return errors.New("order refused: your clock and the coordinator's differ by over an hour")
+		return errors.New("order rejected: your clock differs from the coordinator's by more " +
+			"than an hour")
 	}
 	root, err := x509.ParseCertificate(t.Root)
 	if err != nil {
@@ -63,7 +66,7 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 		err = t.Orders.CheckRepeat(o)
 	}
 	if err != nil {
-		return fmt.Errorf("order refused: %w", err)
+		return fmt.Errorf("order rejected: %w", err)
 	}
 	t.recordDate(c.TimeMs)
 	t.record(o)
@@ -74,14 +77,17 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 	return nil
 }
 
-// SiftConfirmations is Orders.Sift under the protocol in force.
+// SiftConfirmations returns the confirmations in a batch that are valid and new, like
+// audit.Orders.Sift. It also rejects confirmations that the current protocol version does not
+// support.
 func (s *State) SiftConfirmations(batch []audit.Confirmation) ([]audit.Confirmation, error) {
 	var early error
 	batch = slices.DeleteFunc(slices.Clone(batch), func(c audit.Confirmation) bool {
 		if c.Gaps == "" || protocol.ConfirmationGaps.In(s.Speaks()) {
 			return false
 		}
-		early = fmt.Errorf("confirmation of order %d by node %.64q: its gaps need protocol 4", c.Order,
+		early = fmt.Errorf("confirmation of order %d by node %.64q: reporting gaps requires protocol 4",
+			c.Order,
 			c.Node)
 		return true
 	})
@@ -89,13 +95,13 @@ func (s *State) SiftConfirmations(batch []audit.Confirmation) ([]audit.Confirmat
 	return fresh, cmp.Or(early, refused)
 }
 
-// confirmOrders records the confirmations of a batch that are genuine and new. Several coordinators
-// may have got the same one.
+// confirmOrders records the confirmations in a batch that are authentic and new. Duplicates are
+// normal, because several coordinators may have received the same confirmation.
 func (t *transition) confirmOrders(c *choirv1.ConfirmOrders) error {
 	record, err := audit.Decode(c.Record)
 	batch, ok := record.(*audit.OrdersConfirmed)
 	if err != nil || !ok || len(batch.Confirmations) == 0 {
-		return fmt.Errorf("%w: no record of confirmations", ErrFormat)
+		return fmt.Errorf("%w: the record is not a valid, non-empty list of confirmations", ErrFormat)
 	}
 	fresh, refused := t.SiftConfirmations(batch.Confirmations)
 	if len(fresh) == 0 {
@@ -108,12 +114,12 @@ func (t *transition) confirmOrders(c *choirv1.ConfirmOrders) error {
 	return nil
 }
 
-// checkOrders refuses orders in a snapshot that Apply could not have made.
+// checkOrders rejects orders in a snapshot that Apply could not have produced.
 func (s *State) checkOrders() error {
 	for i, o := range s.Orders {
 		if o.Order == nil || o.Leaf >= s.Log.Size() ||
 			i > 0 && s.Orders[i-1].Order.Number >= o.Order.Number {
-			return fmt.Errorf("the order in place %d is missing or out of place", i)
+			return fmt.Errorf("the erasure or recall order at index %d is missing or out of sequence", i)
 		}
 	}
 	return nil

@@ -16,18 +16,24 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// packedHeader starts a packed snapshot. The compressed rest has the number of audit records; each
-// record after its length; the state as JSON, without records and jobs; and one JSON object for
-// each job. It is written and read job by job, because after years a coordinator has no memory for
-// everything at once.
+// packedHeader is the first line of a packed snapshot. The rest is compressed with gzip and
+// contains, in order:
+//
+//   - the number of audit records;
+//   - each record, preceded by its length;
+//   - the state as JSON, without the records and jobs;
+//   - one JSON object per job.
+//
+// Jobs are written and read one at a time, because after years of operation the whole encoded state
+// may not fit in memory.
 const packedHeader = "choir state 2\n"
 
-// maxRecord is the maximum size of an audit record. It is generous: commands are smaller, and a
-// record describes one command.
+// maxRecord is the maximum size of an audit record in bytes. The limit is generous: a record
+// describes one command, and commands are much smaller.
 const maxRecord = 1 << 20
 
-// Write writes a snapshot for a replica. It is packed if all coordinators can read that, and in the
-// format of Encode otherwise.
+// Write writes a snapshot of the state. It uses the compressed format if all coordinators can read
+// it, and the format of [State.Encode] otherwise.
 func (s *State) Write(w io.Writer) error {
 	if !protocol.CompactState.In(s.Speaks()) {
 		b, err := s.Encode()
@@ -51,7 +57,7 @@ func (s *State) Write(w io.Writer) error {
 }
 
 func (s *State) pack(w *bufio.Writer) error {
-	// w remembers its first error, and Flush returns it
+	// Write errors can be ignored here: w keeps the first one, and Flush returns it.
 	length := func(n uint64) { _, _ = w.Write(binary.AppendUvarint(w.AvailableBuffer(), n)) }
 	length(s.Log.Size())
 	for i := range s.Log.Size() {
@@ -73,7 +79,8 @@ func (s *State) pack(w *bufio.Writer) error {
 	return nil
 }
 
-// Read reads a snapshot that Write or Encode wrote. It refuses the same snapshots as Decode.
+// Read reads a snapshot written by [State.Write] or [State.Encode]. It performs the same checks as
+// [Decode].
 func Read(r io.Reader) (*State, error) {
 	in := bufio.NewReader(r)
 	if start, _ := in.Peek(len(packedHeader)); string(start) != packedHeader {
@@ -109,11 +116,12 @@ func unpack(r *bufio.Reader) (*State, error) {
 		return nil, unexpectedEnd(err)
 	}
 	if s.Protocol > protocol.Current {
-		return nil, fmt.Errorf("protocol %d, this program speaks %d: %w",
+		return nil, fmt.Errorf("the snapshot uses protocol %d, but this version of choir supports only "+
+			"up to %d: %w",
 			s.Protocol, protocol.Current, ErrNewer)
 	}
 	if s.Jobs == nil {
-		return nil, errors.New("a table is missing")
+		return nil, errors.New("the snapshot has no map of jobs")
 	}
 	for {
 		j, err := decodeStrict[Job](d)
@@ -141,7 +149,7 @@ func readLog(r *bufio.Reader) (audit.Log, error) {
 			return audit.Log{}, unexpectedEnd(err)
 		}
 		if size > maxRecord {
-			return audit.Log{}, fmt.Errorf("an audit record of %d bytes", size)
+			return audit.Log{}, fmt.Errorf("an audit record is too large: %d bytes", size)
 		}
 		record := make([]byte, size)
 		if _, err := io.ReadFull(r, record); err != nil {
@@ -152,8 +160,8 @@ func readLog(r *bufio.Reader) (audit.Log, error) {
 	return log.Log(), nil
 }
 
-// unexpectedEnd turns io.EOF into io.ErrUnexpectedEOF, for places where a complete snapshot goes
-// on.
+// unexpectedEnd converts io.EOF to io.ErrUnexpectedEOF, for reads at which a complete snapshot
+// cannot end.
 func unexpectedEnd(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -161,8 +169,8 @@ func unexpectedEnd(err error) error {
 	return err
 }
 
-// decodeStrict decodes the next JSON value. If the value has keys that this program does not know,
-// the error is ErrNewer.
+// decodeStrict decodes the next JSON value. If the value has unknown keys, the error wraps
+// ErrNewer.
 func decodeStrict[T any](d *json.Decoder) (*T, error) {
 	var b json.RawMessage
 	if err := d.Decode(&b); err != nil {

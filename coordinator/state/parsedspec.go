@@ -6,8 +6,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// parsedSpec is what the JSON inside a job's specification says. It follows from the specification
-// alone, so snapshots leave it out. It never changes, and all versions of a job share it.
+// parsedSpec holds the parsed form of the JSON inside a job's specification. It is derived from the
+// specification, so snapshots omit it. It is immutable and shared by all copies of a job.
 type parsedSpec struct {
 	declared jobspec.Declared
 	task     task.Task
@@ -17,8 +17,8 @@ func parseSpec(spec *choirv1.JobSpec) *parsedSpec {
 	return &parsedSpec{jobspec.Declare(spec), jobspec.Task(spec)}
 }
 
-// parsedSpec returns what was parsed when the job was submitted or restored from a snapshot. It
-// parses the specification of a job that a program has made itself.
+// parsedSpec returns the result that was cached when the job was submitted or read from a snapshot.
+// For a Job that was constructed directly, it parses the specification on each call.
 func (j *Job) parsedSpec() *parsedSpec {
 	if j.parsed == nil {
 		return parseSpec(j.MustSpec())
@@ -26,15 +26,16 @@ func (j *Job) parsedSpec() *parsedSpec {
 	return j.parsed
 }
 
-// Declared returns what the job's family and protection declare. Its type is internal to choir, and
-// may change.
+// Declared returns the capabilities and requirements of the job's model family and privacy
+// protection. The result's type is internal to choir and may change.
 func (j *Job) Declared() jobspec.Declared { return j.parsedSpec().declared.Since(j.Began) }
 
-// task returns what the job's model is asked.
+// task returns the job's prediction task, which defines its metrics.
 func (j *Job) task() task.Task { return j.parsedSpec().task }
 
-// UsesSyntheticRows reports whether the job's gates compare its variants on synthetic rows.
+// UsesSyntheticRows reports whether the job's quality gates compare its variants on synthetic rows.
 func UsesSyntheticRows(spec *choirv1.JobSpec) bool { return jobspec.Declare(spec).Synthetic }
 
-// Mechanism names a job's noise in the charges of its rounds.
+// Mechanism returns the name of a job's noise mechanism, as used in the Charge commands of its
+// rounds.
 func Mechanism(spec *choirv1.JobSpec) string { return jobspec.Declare(spec).Protection.Noise }

@@ -9,24 +9,26 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// During a masked round its cohort may announce keys for the next one. The cut names their groups,
-// and the next round can open with them, at the step shares.
+// During a masked round, the cohort may already announce its keys for the next round. The CutRound
+// command records the resulting groups, and the next round can then open with them, directly at the
+// shares step.
 
-// noteAhead records the keys that a cut names for the next round.
+// noteAhead records the keys for the next round that a CutRound command provides.
 func (r *Round) noteAhead(c *choirv1.CutRound) (err error) {
 	if len(c.Ahead) == 0 && c.AheadMs == 0 {
 		return nil
 	}
 	if r.Masks == nil || r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN {
-		return fmt.Errorf("%w: only a masked training round prepares the next", ErrFormat)
+		return fmt.Errorf("%w: only a masked training round can prepare keys for the next round",
+			ErrFormat)
 	}
 	r.Masks.AheadAt = c.AheadMs
 	r.Masks.Ahead, err = digest("ahead", c.Ahead)
 	return err
 }
 
-// Preparer returns the round whose keys an attempt may adopt, or nil. Keys serve one input, so only
-// the first attempt at the next round has one.
+// Preparer returns the previous round if it has prepared keys that the given attempt may use, and
+// nil otherwise. Keys may mask only one input, so only the first attempt at a round can use them.
 func (j *Job) Preparer(key *choirv1.RoundKey, kind choirv1.RoundKind) *Round {
 	if key.Round == 0 || key.Attempt != j.Past+1 || kind != choirv1.RoundKind_ROUND_KIND_TRAIN {
 		return nil
@@ -39,10 +41,11 @@ func (j *Job) Preparer(key *choirv1.RoundKey, kind choirv1.RoundKind) *Round {
 	return last
 }
 
-// Adopted reports whether the round opened with groups that the round before had prepared.
+// Adopted reports whether the round opened with groups that were prepared during the previous
+// round.
 func (r *Round) Adopted() bool { return r != nil && r.Masks != nil && r.Masks.Adopted }
 
-// adopt fixes the groups of a round that has just opened, if the command has any.
+// adopt assigns the prepared groups to a round that has just opened, if the command includes any.
 func (t *transition) adopt(j *Job, r *Round, c *choirv1.OpenRound) error {
 	if c.Adopt == nil {
 		return nil
@@ -53,7 +56,8 @@ func (t *transition) adopt(j *Job, r *Round, c *choirv1.OpenRound) error {
 		return fmt.Errorf("%w: these groups were not prepared for round %d attempt %d",
 			ErrFormat, r.Number, r.Attempt)
 	case !slices.Equal(r.Cohort, last.Cohort) || r.Goal < r.Invited:
-		return fmt.Errorf("%w: round %d does not want exactly the nodes that have prepared it",
+		return fmt.Errorf("%w: round %d must invite, and wait for, exactly the nodes that prepared "+
+			"its keys",
 			ErrCohort, r.Number)
 	}
 	r.Masks.Adopted = true

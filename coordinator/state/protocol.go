@@ -16,13 +16,13 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// Speaks returns the protocol version that the coordinators have agreed on. The next log entry
-// follows its rules.
+// Speaks returns the protocol version that the coordinators have agreed on. The next log entry is
+// applied under the rules of this version.
 func (s *State) Speaks() uint32 { return protocol.Of(s.Protocol) }
 
-// fieldFeatures has the feature that introduced each field of a command. Fields that are not listed
-// belong to the oldest version. So does adopt_protocol, which brings later versions into force. A
-// new field needs a line here, or TestNewFieldsHaveAVersion fails.
+// fieldFeatures maps each command field to the protocol feature that introduced it. Fields that are
+// not listed belong to the oldest version. So does adopt_protocol, which activates later versions.
+// Every new field must be added here, or TestNewFieldsHaveAVersion fails.
 var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.JobSpec.protocol":        protocol.NodeRequirements,
 	"choir.v1.JobSpec.present_percent": protocol.NodeRequirements,
@@ -282,19 +282,19 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.Reason.text":        protocol.ReasonCodes,
 }
 
-// Needs returns the oldest protocol version that has all fields of a command. An older program
-// stops at a log entry with unknown fields. So nobody may propose the command before all
-// coordinators speak that version.
+// Needs returns the oldest protocol version that supports all fields of a command. An older version
+// of choir stops at a log entry with unknown fields, so the command must not be proposed until all
+// coordinators support that version.
 func Needs(c *choirv1.Command) uint32 {
 	spec := c.GetSubmitJob().GetSpec()
 	needed := max(fieldsNeed(c.ProtoReflect()), SpecNeeds(spec), decisionNeeds(c.GetDecide()))
-	if jobspec.DisablesStudent(spec) { // nodes of any version can do without
+	if jobspec.DisablesStudent(spec) { // only coordinators need this version; nodes do not
 		return max(needed, protocol.PredictionGates.Version())
 	}
 	return needed
 }
 
-// SpecNeeds returns the oldest protocol version that nodes must speak for a job.
+// SpecNeeds returns the oldest protocol version that nodes must support to run a job.
 func SpecNeeds(s *choirv1.JobSpec) uint32 {
 	base := max(SchemaNeeds(s.GetSchema()), algorithmNeeds(s.GetAlgorithm()))
 	later := max(
@@ -302,7 +302,7 @@ func SpecNeeds(s *choirv1.JobSpec) uint32 {
 		protocol.ImportedModels.NeededIf(s.GetImported()),
 		protocol.LargeJobs.NeededIf(len(s.GetAlgorithm()) > maxAlgorithmBytes),
 	)
-	if later > protocol.Oldest { // without the student's layers, or released logs would not replay
+	if later > protocol.Oldest { // ignore the student's layers, or existing logs would not replay
 		return max(base, later)
 	}
 	label := task.LabelKind(s.GetSchema())
@@ -318,7 +318,7 @@ func SpecNeeds(s *choirv1.JobSpec) uint32 {
 func algorithmNeeds(settings []byte) uint32 {
 	var s fedavg.Settings
 	if len(settings) == 0 || json.Unmarshal(settings, &s) != nil {
-		return protocol.Oldest // malformed settings are refused elsewhere
+		return protocol.Oldest // malformed settings are rejected elsewhere
 	}
 	return jobspec.Needs(&s)
 }
@@ -338,7 +338,7 @@ func SchemaNeeds(schema []byte) uint32 {
 		}
 	}
 	if len(schema) == 0 || json.Unmarshal(schema, &s) != nil {
-		// a malformed schema is refused elsewhere
+		// A malformed schema is rejected elsewhere.
 		return protocol.Oldest
 	}
 	version := protocol.RichInputs.NeededIf(s.Image != nil)
@@ -377,8 +377,9 @@ func fieldsNeed(m protoreflect.Message) uint32 {
 	return needed
 }
 
-// Understands refuses an encoded command that some coordinator could not read. Such a command comes
-// from a newer program, or has fields of a protocol version that is not in force yet.
+// Understands returns an error if some coordinator might be unable to read an encoded command. Such
+// a command comes from a newer version of choir, or has fields of a protocol version that is not in
+// force yet.
 func (s *State) Understands(command []byte) error {
 	c, err := DecodeCommand(command)
 	if err != nil {
@@ -389,7 +390,8 @@ func (s *State) Understands(command []byte) error {
 
 func (s *State) checkProtocol(c *choirv1.Command) error {
 	if n := Needs(c); n > s.Speaks() {
-		return fmt.Errorf("%w: it needs protocol %d, and the coordinators have agreed on %d",
+		return fmt.Errorf("%w: the command requires protocol %d, but the coordinators have agreed on "+
+			"protocol %d",
 			ErrProtocol, n, s.Speaks())
 	}
 	return nil
@@ -399,11 +401,13 @@ func (s *State) checkProtocol(c *choirv1.Command) error {
 // did before protocol.OpaqueSpecs.
 func (s *State) checksSpecContents() bool { return !protocol.OpaqueSpecs.In(s.Speaks()) }
 
-// adoptProtocol brings a protocol version into force after all voters have said that they speak it.
-// If the voters have changed since, the leader has to ask again.
+// adoptProtocol activates a protocol version after all voters have confirmed that they support it.
+// If the voters have changed since then, the command is rejected and the leader must query them
+// again.
 func (t *transition) adoptProtocol(c *choirv1.AdoptProtocol) error {
 	if c.Version <= t.Speaks() || c.Voters != t.RosterVersion() {
-		return fmt.Errorf("adopt protocol %d: it is in force, or the voters have changed since they were asked", c.Version)
+		return fmt.Errorf("adopt protocol %d: it is already in force, or the voters have changed since "+
+			"they confirmed it", c.Version)
 	}
 	if !protocol.TableHistory.In(t.Speaks()) && protocol.TableHistory.In(c.Version) {
 		t.indexTables()
@@ -415,8 +419,8 @@ func (t *transition) adoptProtocol(c *choirv1.AdoptProtocol) error {
 	return nil
 }
 
-// writtenByNewer reports whether this program can decode a command but not judge it: the command
-// has a newer protocol version, or JSON with unknown keys.
+// writtenByNewer reports whether this version of choir can decode a command but cannot apply it
+// correctly, because the command has a newer protocol version or contains JSON with unknown keys.
 func writtenByNewer(c *choirv1.Command) bool {
 	if c.GetAdoptProtocol().GetVersion() > protocol.Current {
 		return true
@@ -427,7 +431,8 @@ func writtenByNewer(c *choirv1.Command) bool {
 		hasNewKeys(spec.GetAlgorithm(), &fedavg.Settings{})
 }
 
-// hasNewKeys reports whether valid JSON for a type has keys that the type does not know.
+// hasNewKeys reports whether b is valid JSON for the type of into, but has keys that the type does
+// not define.
 func hasNewKeys(b []byte, into any) bool {
 	if len(b) == 0 || json.Unmarshal(b, into) != nil {
 		return false

@@ -14,17 +14,19 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// IsQuery reports whether the job asks a question about rows. It then has a statistics round, and
-// nothing after it. j may be nil.
+// IsQuery reports whether the job is a query, which computes aggregates over the nodes' rows
+// instead of training. A query has only a statistics round. j may be nil.
 func (j *Job) IsQuery() bool { return j != nil && j.Asked > 0 }
 
-// ListedJobs returns the sorted names of the jobs that lists show: all but queries that have ended.
+// ListedJobs returns the sorted names of the jobs to show in job lists: all jobs except queries
+// that have ended.
 func (s *State) ListedJobs() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Jobs)),
 		func(name string) bool { return s.Jobs[name].IsQuery() && s.Jobs[name].Ended() })
 }
 
-// ForbidsQuery says why the policy forbids a job that is a query, empty if it does not.
+// ForbidsQuery returns the reason why the policy forbids a query. It returns "" if the job is
+// allowed or is not a query. The leader stores the result as the reason why the query failed.
 func (s *State) ForbidsQuery(j *Job) string {
 	const undoes = ", which exact answers would undo; no query runs while that holds"
 	switch {
@@ -37,21 +39,23 @@ func (s *State) ForbidsQuery(j *Job) string {
 	return ""
 }
 
-// checkQuery refuses a query that would do more than ask, or whose terms lack its question.
+// checkQuery rejects a query that has training settings or whose terms do not include its question.
 func (t *transition) checkQuery(c *choirv1.SubmitJob) error {
 	asks := jobspec.IsQuery(c.Spec)
 	switch {
 	case asks != (c.Reads.GetQuestion() != ""), asks && c.Prices == nil:
-		return fmt.Errorf("%w: the terms of a query, and only those, have a question", ErrFormat)
+		return fmt.Errorf("%w: the terms must include a question if and only if the job is a query",
+			ErrFormat)
 	case c.Update && (asks || t.Jobs[c.Spec.Name].IsQuery()):
-		return fmt.Errorf("%w: a query has no updates", ErrFormat)
+		return fmt.Errorf("%w: a query cannot be updated", ErrFormat)
 	case asks:
 		return checkQuerySpec(c.Spec)
 	}
 	return nil
 }
 
-// checkQuerySpec refuses all settings but those that say which nodes to ask, and for how long.
+// checkQuerySpec rejects a query with settings other than those that select its nodes and set its
+// time limits.
 func checkQuerySpec(s *choirv1.JobSpec) error {
 	allowed := &choirv1.JobSpec{Name: s.Name, Model: s.Name, Query: s.Query, Purpose: s.Purpose,
 		Schema: s.Schema, SchemaBlob: s.SchemaBlob,
@@ -60,12 +64,12 @@ func checkQuerySpec(s *choirv1.JobSpec) error {
 		Where: s.Where, MinimumCohort: s.MinimumCohort, PresentPercent: s.PresentPercent,
 		MaxAttempts: s.MaxAttempts, WaitMs: s.WaitMs, DurationMs: s.DurationMs, LongestMs: s.LongestMs}
 	if len(s.Schema) == 0 || !proto.Equal(s, allowed) {
-		return fmt.Errorf("%w: query %s has no schema, or settings of training", ErrFormat, s.Name)
+		return fmt.Errorf("%w: query %s must have a schema and no training settings", ErrFormat, s.Name)
 	}
 	return nil
 }
 
-// queryReads is Reads for a query.
+// queryReads implements Reads for a query.
 func queryReads(spec *choirv1.JobSpec) (*choirv1.Reads, error) {
 	j, err := jobspec.Parse(spec, nil)
 	if err != nil {
@@ -75,11 +79,11 @@ func queryReads(spec *choirv1.JobSpec) (*choirv1.Reads, error) {
 		j.Query.Columns()), nil
 }
 
-// keptQueries is the number of ended queries that keep their answers.
+// keptQueries is the number of ended queries whose results are kept.
 const keptQueries = 20
 
-// dropOldQueries deletes all but the newest queries that have ended. The audit log keeps them.
-// t.Jobs must be the transition's own.
+// dropOldQueries deletes all ended queries except the newest keptQueries. Their audit records
+// remain. t.Jobs must be the transition's own copy.
 func (t *transition) dropOldQueries() {
 	ended := slices.DeleteFunc(slices.Collect(maps.Values(t.Jobs)),
 		func(j *Job) bool { return !j.IsQuery() || !j.Ended() || j.Active() != nil })

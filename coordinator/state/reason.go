@@ -10,10 +10,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Replaying the log must reproduce every text that Apply stores. So Apply uses only codes with a
-// frozen sentence, and the plain texts that it passes to them must not be reworded either.
+// Replaying the Raft log must reproduce every text that Apply stores. Apply therefore uses only
+// reason codes whose sentence is frozen in package reasons, and the literal texts that it passes to
+// them must not be reworded either.
 
-// MaxReason is the maximum length of the reason for an end, in bytes.
+// MaxReason is the maximum length, in bytes, of the reason why a job or round ended.
 const MaxReason = 4096
 
 // Why returns the job's stored reason with its code, or nil if it has none.
@@ -24,7 +25,7 @@ func (j *Job) Why() *reasons.Reason {
 	return &reasons.Reason{Code: j.Cause.Code, Args: j.Cause.Args, Text: j.Reason}
 }
 
-// setReason replaces a job's reason. nil clears it.
+// setReason replaces a job's reason. A nil r clears it.
 func (t *transition) setReason(j *Job, r *reasons.Reason) {
 	j.Reason, j.Cause = r.Sentence(), nil
 	if r != nil && protocol.ReasonCodes.In(t.Speaks()) {
@@ -32,11 +33,11 @@ func (t *transition) setReason(j *Job, r *reasons.Reason) {
 	}
 }
 
-// checkReason bounds the reason of a command. It accepts any code, so that the result does not
-// depend on the codes that a program knows.
+// checkReason checks the size of a command's reason. It accepts any reason code, so that the result
+// does not depend on which codes this version of choir defines.
 func checkReason(c reasonpb.Message) error {
 	if size := proto.Size(c.GetCause()); size > MaxReason {
-		return fmt.Errorf("%w: cause of %d bytes, want at most %d", ErrFormat, size, MaxReason)
+		return fmt.Errorf("%w: cause has %d bytes, but the limit is %d", ErrFormat, size, MaxReason)
 	}
 	return checkText("reason", c.GetReason(), MaxReason)
 }

@@ -12,12 +12,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A recall takes a model out of use for good. It reaches every release with that file, ends the
-// jobs that train from its weights, and releases an earlier model in its place. A copy under
-// another name is another file, and nodes know only files. So it leaves the nodes by an order of
-// its own; until then, nothing new may use it.
+// A recall order permanently withdraws a model. It applies to every release with the same model
+// file, ends the jobs that train from its weights, and releases an earlier model instead. A copy of
+// the model under another name is a different file, and nodes identify models only by file.
+// Removing such a copy from the nodes therefore takes its own recall order; until then, no new job
+// or release may use it.
 
-// Blobs returns the blob of each variant.
+// Blobs returns the blob digest of each variant.
 func (r Release) Blobs() (blobs [][32]byte) {
 	for _, v := range r.Variants {
 		blobs = append(blobs, v.Blob)
@@ -25,17 +26,19 @@ func (r Release) Blobs() (blobs [][32]byte) {
 	return blobs
 }
 
-// RecallOf returns the order that recalled a model file or its weights, nil if none did.
+// RecallOf returns the order that recalled one of the given model files or their weights, or nil if
+// there is none.
 func (s *State) RecallOf(blobs ...[32]byte) *audit.Order {
 	return cmp.Or(s.Orders.Recalling("", 0, blobs...), s.recallOfCopy(blobs...))
 }
 
-// WhyRecalled names a recall for people.
+// WhyRecalled describes a recall order. Apply stores the result in the state and the audit log, so
+// the text must not be reworded.
 func WhyRecalled(o *audit.Order) string {
 	return fmt.Sprintf("%s recalled release %d of %s", o.By, o.Version, o.Model)
 }
 
-// checkRecall checks a recall against the release that it names.
+// checkRecall validates a recall order against the release that it names.
 func (s *State) checkRecall(o *audit.Order) error {
 	var of *audit.Released
 	if r, ok := s.Release(o.Model, o.Version); ok {
@@ -43,15 +46,16 @@ func (s *State) checkRecall(o *audit.Order) error {
 	}
 	err := s.Orders.CheckRecall(o, of, s.Restored.number())
 	earlier := s.Orders.Recalling(o.Model, o.Version, o.Blobs...)
-	if err == nil && earlier != nil && len(s.Weights) == 0 { // the rule before protocol V4
-		return fmt.Errorf("order %d has recalled the release already", earlier.Number)
+	if err == nil && earlier != nil && len(s.Weights) == 0 { // this rule applied before protocol V4
+		return fmt.Errorf("the release was already recalled by order %d", earlier.Number)
 	}
 	return err
 }
 
-// recall carries out a recall that was just recorded. oldest is the least protocol of the nodes.
+// recall carries out a recall order that was just recorded. oldest is the lowest protocol version
+// among the nodes.
 func (t *transition) recall(o *audit.Order, oldest uint32) error {
-	first := uint64(0) // all that descends from the model comes after this release
+	first := uint64(0) // first recalled release; all models derived from it are later
 	for _, r := range t.Releases[o.Model] {
 		if r.Recalled == 0 && o.Recalls(r.Model, r.Version, r.Blobs()...) {
 			r.Recalled, r.Deleted, first = o.Number, true, cmp.Or(first, r.Version)
@@ -68,7 +72,7 @@ func (t *transition) recall(o *audit.Order, oldest uint32) error {
 	return t.fallBack(o, first, oldest)
 }
 
-// recalledBy returns the number of the order that recalled a release, 0 if none did.
+// recalledBy returns the number of the order that recalled a release, or 0 if it was not recalled.
 func (s *State) recalledBy(model string, version uint64) uint64 {
 	if r, ok := s.Release(model, version); ok && version > 0 {
 		return r.Recalled
@@ -76,9 +80,9 @@ func (s *State) recalledBy(model string, version uint64) uint64 {
 	return 0
 }
 
-// fallBack moves nodes off a recalled model by rollbacks, which nodes of every protocol take. Older
-// nodes cannot read every release, so they may need a rollback of their own. That comes first, and
-// the other nodes pass over it.
+// fallBack moves nodes off a recalled model by adding rollback releases, which nodes of every
+// protocol version support. Older nodes cannot read every release, so they may need a separate
+// rollback. That rollback is added first, and newer nodes skip it.
 func (t *transition) fallBack(o *audit.Order, before uint64, oldest uint32) error {
 	next, ok := t.Newest(o.Model)
 	moves := next.Recalled == o.Number || t.recalledBy(o.Model, next.Canary.After) == o.Number
@@ -102,21 +106,23 @@ func (t *transition) fallBack(o *audit.Order, before uint64, oldest uint32) erro
 	return t.republish(next)
 }
 
-// replacement returns the newest release before a recalled one that nodes of a protocol can get.
+// replacement returns the newest release with a version below before that can be rolled back to,
+// and that nodes with protocol version speaks can use.
 func (t *transition) replacement(model string, before uint64, speaks uint32) (Release, bool) {
 	return t.newest(model, func(r Release) bool {
 		return r.Version < before && protocol.Of(r.Protocol) <= speaks && t.canRollBackTo(r)
 	})
 }
 
-// canRollBackTo reports whether a release went to all nodes, has its files, is no copy of a
-// recalled one, and officers allow it.
+// canRollBackTo reports whether a release can replace a recalled one: it must not be a canary,
+// deleted or a copy of a recalled release, and the officers' decisions must allow it.
 func (t *transition) canRollBackTo(r Release) bool {
 	return !r.Deleted && !r.IsCanary() && t.recallOfCopy(r.Blobs()...) == nil &&
 		t.permitRelease(r) == nil
 }
 
-// strandsNodes reports whether a recall leaves nodes of a protocol without a later release.
+// strandsNodes reports whether a recall leaves nodes with protocol version speaks without a later
+// release to switch to.
 func (s *State) strandsNodes(o *audit.Order, speaks uint32) bool {
 	last, _ := s.newest(o.Model, func(r Release) bool {
 		return protocol.Of(r.Protocol) <= speaks &&
@@ -130,9 +136,9 @@ func (t *transition) republish(r Release) error {
 	return t.addRelease(r)
 }
 
-// trainsFrom reports whether a job's next round would use a recalled model, or one trained from it
-// since the job's last release. A resting job does not: it goes on from the served release.
-// After a failed run it may go on from its own model.
+// trainsFrom reports whether a job's next round would use a recalled model, or a model trained from
+// it since the job's last release. An idle job normally would not, because it continues from the
+// served release. After a failed run, however, it may continue from its own model.
 func (s *State) trainsFrom(j *Job, o *audit.Order) bool {
 	spec := j.MustSpec()
 	switch {
@@ -148,7 +154,8 @@ func (s *State) trainsFrom(j *Job, o *audit.Order) bool {
 	return spec.EveryMs == 0 && s.recalledBy(spec.Model, j.Release) == o.Number
 }
 
-// endRecalled ends a job for good.
+// endRecalled permanently ends a job whose model derives from a recalled one. The reason is stored
+// in the state and the audit log, so its text must not be reworded.
 func (t *transition) endRecalled(name string, o *audit.Order) error {
 	why := WhyRecalled(o) + ", which this job's model comes from; submit a new job"
 	if r := t.Jobs[name].Active(); r != nil {
@@ -168,8 +175,9 @@ func (t *transition) endRecalled(name string, o *audit.Order) error {
 	return nil
 }
 
-// endIfRecalled ends a job that has come to a recalled model again, as by the same updates.
-// It follows a command about the job, and passes on its refusal.
+// endIfRecalled ends a job whose current model is a recalled one, for example because the same
+// updates have reproduced it. It runs after a command about the job. refused is that command's
+// error, and is returned unchanged if it is not nil.
 func (t *transition) endIfRecalled(name string, refused error) error {
 	j := t.Jobs[name]
 	if refused != nil || j.Ended() || j.Wakes > 0 {
@@ -181,7 +189,7 @@ func (t *transition) endIfRecalled(name string, refused error) error {
 	return nil
 }
 
-// checkStart refuses a new job that starts from a recalled model.
+// checkStart rejects a new job that starts from a recalled model.
 func (s *State) checkStart(spec *choirv1.JobSpec, model Digest) error {
 	blobs := [][32]byte{model}
 	if r, ok := s.Release(spec.Start.GetModel(), spec.Start.GetVersion()); ok {
@@ -194,8 +202,8 @@ func (s *State) checkStart(spec *choirv1.JobSpec, model Digest) error {
 	return nil
 }
 
-// Ends reports whether the release was meant for a node and is recalled. The node then gets no
-// earlier release.
+// Ends reports whether the release was intended for the node and has been recalled. In that case,
+// the node is not offered any earlier release.
 func (r Release) Ends(node string) bool {
 	return r.Recalled > 0 && r.Withheld() == "" && r.Gets(node)
 }

@@ -12,41 +12,43 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A job with every_ms never finishes. After its release it rests, and then trains again from the
-// served model. A resting job is still a running one, so it can be paused, resumed and stopped like
-// any other.
+// A recurring job, one with every_ms, never finishes. After each run it is idle (shown as
+// "resting") and then trains again from the served model. An idle job is still in state running, so
+// it can be paused, resumed and stopped like any other job.
 
-// actionRetrain makes a resting job train again. The leader proposes it when the time has come;
-// people cannot.
+// actionRetrain starts the next run of an idle job. Only the leader can propose it, and does so
+// when the run is due.
 const actionRetrain = "again"
 
 // actionRetrainUnreleased replaces actionRetrain in the audit record of a run that starts from the
-// job's last model, although that was not released.
+// job's last model even though that model was not released.
 const actionRetrainUnreleased = "onward"
 
-// actionRest is the action in the audit record of a job that starts to rest.
+// actionRest is the action in the audit record of a job that becomes idle.
 const actionRest = "rest"
 
-// Again returns the command that makes a resting job train again. time is the leader's clock in
-// Unix milliseconds.
+// Again returns the command that starts the next run of an idle recurring job. time is the leader's
+// clock in Unix milliseconds.
 func Again(job string, time int64, term uint64) *choirv1.Command {
 	return &choirv1.Command{Body: &choirv1.Command_ControlJob{ControlJob: &choirv1.ControlJob{
 		Job: job, Action: actionRetrain, TimeMs: time, Term: term,
 	}}}
 }
 
-// beginRest makes a job rest until every_ms after from, a time in Unix milliseconds.
+// beginRest makes a job idle and schedules its next run for every_ms after from, a time in Unix
+// milliseconds.
 func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason *reasons.Reason) {
 	j.Wakes, j.Runs.MayTry = from+int64(spec.EveryMs), false
 	t.setReason(j, reason)
-	if j.Runs.Due > 0 { // a trial keeps the job's rhythm, unless that leaves the nodes no rest
+	if j.Runs.Due > 0 { // after a trial, keep the schedule but give the nodes a minimum break
 		j.Wakes = min(j.Wakes, max(j.Runs.Due, from+int64(spec.EveryMs/4)))
 	}
 	t.record(&audit.JobControlled{Job: j.Name, Action: actionRest, Spec: sha256.Sum256(j.Spec)})
 }
 
-// runNow makes a resting job's next run due now, for an operator who has new rows. It reports
-// whether it could. Before protocol V4 no run has an Ending, so old logs keep their refusals.
+// runNow makes an idle job's next run due immediately, for example because new rows have arrived.
+// It reports whether that was allowed. Before protocol V4 no run has an Ending, so replaying an old
+// log still rejects the request.
 func (s *State) runNow(j *Job) bool {
 	if j.Wakes == 0 || j.Ending.Time == 0 || j.hasFixedSchedule() || s.HeldByRecall(j) {
 		return false
@@ -55,16 +57,17 @@ func (s *State) runNow(j *Job) bool {
 	return true
 }
 
-// hasFixedSchedule reports whether a job may not run more often than its terms say. Budgets count
-// periods, and masked sums of runs in quick succession differ by the rows of few nodes.
+// hasFixedSchedule reports whether a job must not run more often than its terms allow. Privacy
+// budgets are calculated per period, and the masked sums of runs in quick succession would differ
+// by the rows of only a few nodes.
 func (j *Job) hasFixedSchedule() bool { return j.Approved != "" || j.Declared().Guarded() }
 
-// retrain starts the next rounds of a resting job.
+// retrain starts the next run of an idle job.
 func (t *transition) retrain(j *Job, c *choirv1.ControlJob) error {
 	plan := review.PlanOf(c.Plan)
 	if j.State != JobRunning || j.Wakes == 0 || c.Term != t.term ||
 		plan.Trial && !j.Runs.MayTry || !plan.Trial && c.TimeMs < j.Wakes {
-		return fmt.Errorf("train job %s again: %w", j.Name, ErrStale)
+		return fmt.Errorf("retrain job %s: %w", j.Name, ErrStale)
 	}
 	if err := t.checkPlan(j, plan); err != nil {
 		return err
@@ -95,7 +98,7 @@ func (t *transition) retrain(j *Job, c *choirv1.ControlJob) error {
 	if plan.Trial {
 		j.Runs.Due = j.Wakes
 	}
-	// A run that failed in its statistics round has left none.
+	// A run that failed in its statistics round left no statistics, so start from scratch.
 	if j.Statistics.IsZero() && len(c.Baseline.GetStatistics()) == 0 && len(spec.Schema) > 0 &&
 		(j.Began > 0 || plan != review.Plan{}) {
 		plan.Anew = true
@@ -121,9 +124,9 @@ func (t *transition) retrain(j *Job, c *choirv1.ControlJob) error {
 	return nil
 }
 
-// chooseStart gives a run its first model, and returns the action that the audit log records. That
-// model is usually the newest release's. The strategy's state belongs to the last round's model. If
-// the release has another model, the strategy starts without state.
+// chooseStart sets the starting model of a run, usually that of the newest release, and returns the
+// action for the audit log. The strategy's state belongs to the last round's model, so it is
+// discarded if the run starts from a different model.
 func (t *transition) chooseStart(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) string {
 	if j.startsWithoutBaseline(b) {
 		return j.startWithoutBaseline()
@@ -140,11 +143,11 @@ func (t *transition) chooseStart(j *Job, spec *choirv1.JobSpec, b *choirv1.Basel
 	return actionRetrain
 }
 
-// keepsUnreleasedModel reports whether a job keeps a model that did not beat its own release. A job
-// with a window does: its runs are short and noised, so good ones often lose, and a job that
-// discards them can stay at a poor release for ever. It starts over after losing for a whole
-// window, so that a spoilt model does not last. A rollback is a newer release, so it makes the job
-// start over, too.
+// keepsUnreleasedModel reports whether a job continues from a model that did not beat the job's own
+// release. A private job with a window does so: its runs are short and noisy, so good runs often
+// lose, and discarding them could leave a poor release in place indefinitely. After losing for a
+// whole window, the job restarts from the release, so that a bad model does not persist. A rollback
+// is a newer release, so it also causes a restart.
 func (s *State) keepsUnreleasedModel(j *Job, spec *choirv1.JobSpec) bool {
 	r, ok := s.Baseline(spec)
 	if !ok || r.Version != j.Release || j.Declared().Privacy.Window == 0 || j.Statistics.IsZero() ||
@@ -155,8 +158,8 @@ func (s *State) keepsUnreleasedModel(j *Job, spec *choirv1.JobSpec) bool {
 	return j.Onward+1 < runs
 }
 
-// servedModel returns the float32 model of the job's newest release that nodes can serve, zero if
-// there is none.
+// servedModel returns the float32 model of the job's newest release that nodes can serve, or zero
+// if there is none.
 func (s *State) servedModel(j *Job, spec *choirv1.JobSpec) Digest {
 	if r, ok := s.served(j, spec); ok {
 		return r.Variants[0].Blob
@@ -169,7 +172,8 @@ func (s *State) served(j *Job, spec *choirv1.JobSpec) (Release, bool) {
 	return s.newest(spec.Model, func(r Release) bool { return r.Job == j.Name && !r.Deleted })
 }
 
-// checkDeletable refuses to delete the release from which a job with every_ms trains again.
+// checkDeletable returns an error if a release must not be deleted because a recurring job or a
+// canary depends on it.
 func (s *State) checkDeletable(r Release) error {
 	if protocol.ServedBaselines.In(s.Speaks()) {
 		return s.checkNoBaseline(r)
@@ -180,20 +184,21 @@ func (s *State) checkDeletable(r Release) error {
 	}
 	spec := j.MustSpec()
 	if last, _ := s.served(j, spec); spec.EveryMs > 0 && last.Version == r.Version {
-		return fmt.Errorf("delete release %d of %s: %w: job %s trains on from it; wait for its next release, or delete the job first",
+		return fmt.Errorf("delete release %d of %s: %w: job %s continues training from it; wait for "+
+			"the job's next release, or delete the job first",
 			r.Version, r.Model, ErrState, j.Name)
 	}
 	return nil
 }
 
-// restingUntil says until when a job rests, empty if it does not rest. It gives no time before an
-// update, because the leader decides when that begins.
+// restingUntil describes when an idle job runs next, or returns "" if the job is not idle. It gives
+// no time if an update is pending, because the leader decides when that run starts.
 func (s *State) restingUntil(j *Job) string {
 	if j.Wakes == 0 || j.State != JobRunning {
 		return ""
 	}
 	if j.Update != nil && s.WhyUpdateWaits(j) == "" {
-		return "its next run applies an update"
+		return "the next run applies a pending update"
 	}
-	return "goes on at " + time.UnixMilli(j.Wakes).UTC().Format("2006-01-02 15:04 MST")
+	return "next run at " + time.UnixMilli(j.Wakes).UTC().Format("2006-01-02 15:04 MST")
 }

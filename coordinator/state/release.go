@@ -25,8 +25,8 @@ const (
 	VariantStudentInt8 = model.VariantStudentInt8
 )
 
-// Gate returns how much worse than the float32 model a variant may be, in millionths of the label's
-// first figure, such as the AUC.
+// Gate returns a variant's quality gate: how much worse than the float32 model the variant may be,
+// in millionths of the task's primary metric, such as the AUC.
 func Gate(spec *choirv1.JobSpec, variant string) (ppm int64, err error) {
 	switch variant {
 	case VariantFloat32:
@@ -38,12 +38,12 @@ func Gate(spec *choirv1.JobSpec, variant string) (ppm int64, err error) {
 	case VariantStudent, VariantStudentInt8:
 		return spec.GateStudentPpm, nil
 	}
-	return 0, fmt.Errorf("%w: variant %q", ErrFormat, variant)
+	return 0, fmt.Errorf("%w: unknown variant %q", ErrFormat, variant)
 }
 
-// publishRelease publishes the variants that are within their gates and withholds the others. It
-// applies the gates here, in exact integers, to the committed evaluation round or to the evaluation
-// on the job's public set.
+// publishRelease publishes the variants that pass their quality gates and withholds the others. The
+// gates are checked here, in exact integer arithmetic, against the committed evaluation round or
+// the evaluation on the job's public set.
 func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	j, err := t.editJob(c.Job)
 	if err != nil {
@@ -52,7 +52,8 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	spec := j.MustSpec()
 	model, ok := j.releasableModel(spec, c.Round)
 	spent := t.BudgetSpent(j)
-	// only the leader hears of the nodes' own budgets
+	// Only the leader learns when the nodes' own budgets are spent, so the command carries that
+	// reason.
 	if c.Spent != "" && j.Declared().Privacy.Protects() {
 		if err := checkText("reason", c.Spent, MaxReason); err != nil {
 			return err
@@ -68,13 +69,14 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		return err
 	}
 	if !bytes.Equal(c.Variants[0].Blob, model[:]) {
-		return fmt.Errorf("%w: a release starts with the float32 model of round %d", ErrFormat, c.Round)
+		return fmt.Errorf("%w: the first variant of a release must be the float32 model of round %d",
+			ErrFormat, c.Round)
 	}
 	measured, served, err := t.variantEvaluations(j, spec, c)
 	if err != nil {
 		return err
 	}
-	if j.Limits.Until != 0 { // older logs date no releases
+	if j.Limits.Until != 0 { // older logs have no timestamp records for releases
 		t.recordDate(c.TimeMs)
 	}
 	j.Unjudged = false
@@ -88,7 +90,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 			return nil
 		}
 	} else {
-		t.recordEvaluators(j, spec, 0, measured[0].Nodes) // for a recurring job that may follow
+		t.recordEvaluators(j, spec, 0, measured[0].Nodes) // for use by a later recurring job
 	}
 	rel := Release{Model: spec.Model, Version: t.nextRelease(spec.Model), Job: j.Name, Round: c.Round,
 		Index: t.index, Protocol: spec.Protocol, MadeUp: j.Declared().Synthetic,
@@ -100,7 +102,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	if label := task.LabelKind(spec.Schema); label != schemas.Boolean {
 		rel.Label = label
 	}
-	if spec.Examples.GetOutputs() > 1 { // as jobspec.Task has it
+	if spec.Examples.GetOutputs() > 1 { // same rule as in jobspec.Task
 		rel.Label = schemas.Category
 	}
 	for i, v := range c.Variants {
@@ -136,20 +138,21 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	return nil
 }
 
-// checkVariants requires a list of distinct variants that starts with float32. A variant must not
-// say whether it is published: Apply decides that.
+// checkVariants requires a list of distinct variants that starts with float32. Published and Reason
+// must be unset, because Apply decides them.
 func checkVariants(vs []*choirv1.Variant) error {
 	if len(vs) == 0 || vs[0].Name != VariantFloat32 {
-		return fmt.Errorf("%w: a release starts with its float32 model", ErrFormat)
+		return fmt.Errorf("%w: the first variant of a release must be float32", ErrFormat)
 	}
 	for i, v := range vs {
 		switch {
 		case slices.ContainsFunc(vs[:i], func(o *choirv1.Variant) bool { return o.Name == v.Name }):
-			return fmt.Errorf("%w: variant %s is named twice", ErrFormat, v.Name)
+			return fmt.Errorf("%w: variant %s is listed twice", ErrFormat, v.Name)
 		case v.Bytes == 0:
-			return fmt.Errorf("%w: variant %s has no bytes", ErrFormat, v.Name)
+			return fmt.Errorf("%w: variant %s has a size of 0 bytes", ErrFormat, v.Name)
 		case v.Published || v.Reason != "":
-			return fmt.Errorf("%w: variant %s says whether it is published; its gate decides",
+			return fmt.Errorf("%w: variant %s must not set published or reason; its quality gate "+
+				"decides them",
 				ErrFormat, v.Name)
 		}
 	}
@@ -163,12 +166,14 @@ func (t *transition) variantEvaluations(
 ) (own []Evaluation, served Evaluation, err error) {
 	if !bytes.Equal(c.Validation, spec.Validation) {
 		return nil, served,
-			fmt.Errorf("%w: publish job %s: not measured on its public set", ErrFormat, j.Name)
+			fmt.Errorf("%w: publish job %s: the variants were not evaluated on the job's public set",
+				ErrFormat, j.Name)
 	}
 	if !j.Declared().NodesEvaluate {
 		if (c.Served == nil) != j.Served.IsZero() {
 			return nil, served,
-				fmt.Errorf("%w: publish job %s: is the served model measured, too?", ErrFormat, j.Name)
+				fmt.Errorf("%w: publish job %s: the served model's evaluation must be included if and only "+
+					"if a model is served", ErrFormat, j.Name)
 		}
 		if c.Served != nil {
 			if served, err = t.readEvaluation(j.task(), c.Served, 0, 0); err != nil {
@@ -183,11 +188,13 @@ func (t *transition) variantEvaluations(
 	if !ok || !proto.Equal(c.Evaluation, r.Key(j.Name)) || w.Round != c.Round ||
 		len(w.Variants) != len(c.Variants) {
 		return nil, served,
-			fmt.Errorf("publish job %s: no evaluation round measured these variants: %w", j.Name, ErrStale)
+			fmt.Errorf("publish job %s: these variants were not evaluated in an evaluation round: %w",
+				j.Name, ErrStale)
 	}
 	for i, v := range c.Variants {
 		if !bytes.Equal(v.Blob, w.Variants[i][:]) || v.Evaluation != nil {
-			return nil, served, fmt.Errorf("publish job %s: variant %s is not what round %d evaluated: %w",
+			return nil, served, fmt.Errorf("publish job %s: variant %s differs from the one that round %d "+
+				"evaluated: %w",
 				j.Name, v.Name, r.Number, ErrStale)
 		}
 	}
@@ -199,7 +206,8 @@ func (t *transition) publicEvaluations(
 	labelTask task.Task, c *choirv1.PublishRelease,
 ) ([]Evaluation, error) {
 	if c.Evaluation != nil {
-		return nil, fmt.Errorf("%w: a release measured on a public set names an evaluation round",
+		return nil, fmt.Errorf("%w: a release evaluated on a public set must not name an "+
+			"evaluation round",
 			ErrFormat)
 	}
 	out := make([]Evaluation, len(c.Variants))
@@ -216,7 +224,8 @@ func (t *transition) publicEvaluations(
 	return out, nil
 }
 
-// applyGate decides whether a variant is published.
+// applyGate decides whether a variant passes its quality gate and is published. The variant's
+// Reason is stored in the state and the audit log, so these texts must not be reworded.
 func (t *transition) applyGate(
 	j *Job, spec *choirv1.JobSpec, v *choirv1.Variant, float, own Evaluation,
 ) (Variant, error) {
@@ -252,7 +261,8 @@ func (t *transition) applyGate(
 	return w, nil
 }
 
-// gateReason says why a variant is not published.
+// gateReason explains why a variant failed its quality gate. The result is stored in the state and
+// the audit log, so these texts must not be reworded.
 func (t *transition) gateReason(metric string, own, float, ppm int64) string {
 	if !protocol.AllLabelKinds.In(t.Speaks()) {
 		return fmt.Sprintf("%s %d millionths against %d of float32, the gate is %d", metric, own,
@@ -263,7 +273,8 @@ func (t *transition) gateReason(metric string, own, float, ppm int64) string {
 		decimal(ppm))
 }
 
-// decimal writes millionths with four digits after the point, cut off.
+// decimal formats a value in millionths as a decimal number, truncated to four decimal places. The
+// result is part of stored texts, so the format must not change.
 func decimal(millionths int64) string {
 	return fmt.Sprintf("%d.%04d", millionths/1e6, max(millionths%1e6, 0)/100)
 }

@@ -11,12 +11,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// tracksRunOutcomes reports whether the state remembers who stands behind releases, and how runs
-// end.
+// tracksRunOutcomes reports whether the protocol in force records the Backers of models and the
+// outcomes of runs.
 func (s *State) tracksRunOutcomes() bool { return protocol.RunOutcomes.In(s.Speaks()) }
 
 // decideRelease decides whether a recurring job's run replaces the served release. It returns the
-// run's outcome and, unless that is RunReleased, the rule that has held it back.
+// run's outcome and, unless that is RunReleased, the reason why the model was not released.
 func (t *transition) decideRelease(
 	j *Job, spec *choirv1.JobSpec, now int64, served, own Evaluation,
 ) (outcome string, why *reasons.Reason) {
@@ -27,7 +27,7 @@ func (t *transition) decideRelease(
 		return RunHeld, why
 	}
 	why = j.whyNotReleased(j.task(), served, own)
-	if why == nil && j.Plan.Margin > 0 && !j.Served.IsZero() { // unless the review decides
+	if why == nil && j.Plan.Margin > 0 && !j.Served.IsZero() { // the review below may overrule this
 		why = reasons.New(reasons.TooFewReviews)
 	}
 	m, reviewed := j.WinnerReview(spec)
@@ -40,20 +40,22 @@ func (t *transition) decideRelease(
 	return RunReleased, nil
 }
 
-// notReleased returns the reason of a run that releases nothing.
+// notReleased wraps why in the reason for a run that produced no release.
 func notReleased(why *reasons.Reason) *reasons.Reason {
 	return reasons.New(reasons.NotReleased, why)
 }
 
-// compareMetrics states the first metric of the served model and of the new one.
+// compareMetrics returns a reason that shows the primary metric of the served model and of the new
+// model.
 func compareMetrics(labelTask task.Task, served, own Evaluation) *reasons.Reason {
 	return reasons.New(reasons.NotBetter, labelTask.Figures()[0].Title,
 		decimal(served.primaryMetric(labelTask)),
 		decimal(own.primaryMetric(labelTask)))
 }
 
-// whyNotReleased says why a newly trained model is not released, empty if it is. Measured on the
-// same rows, the model is no better than the served one, or it lacks the figure to compare.
+// whyNotReleased returns the reason why the metrics do not justify releasing a newly trained model,
+// or nil if they do. Either the model has no primary metric, or it is no better than the served
+// model on the same rows.
 func (j *Job) whyNotReleased(labelTask task.Task, served, own Evaluation) *reasons.Reason {
 	switch {
 	case j.Served.IsZero():
@@ -66,9 +68,10 @@ func (j *Job) whyNotReleased(labelTask task.Task, served, own Evaluation) *reaso
 	return nil
 }
 
-// whyNotByReview says why a review keeps a model from being released, empty if it does not.
-// byFigures is what the figures alone say. They decide if the review lacks over a quarter of the
-// judging nodes or rows, as when nodes have an older program.
+// whyNotByReview returns the reason why the review, the nodes' row-by-row comparison of the two
+// models, prevents a release. It returns nil if the model may be released. byFigures is the result
+// of comparing only the metrics. It is used if the review misses more than a quarter of the
+// evaluating nodes or rows, for example because nodes run an older version.
 func (j *Job) whyNotByReview(
 	m review.Model, served, own Evaluation, byFigures *reasons.Reason,
 ) *reasons.Reason {
@@ -90,18 +93,19 @@ func (j *Job) whyNotByReview(
 	return nil
 }
 
-// isSignificantlyWorse reports whether a model's first figure is below the served one's by more
-// than chance. An error never is: the review's loss has judged it, and the sums of two models are
-// in different units if their statistics differ.
+// isSignificantlyWorse reports whether a model's primary metric is below that of the served model
+// by more than sampling noise. It always returns false for error metrics, where lower is better:
+// the review has already compared the loss, and the sums of two models are in different units if
+// their statistics differ.
 func isSignificantlyWorse(labelTask task.Task, served, own Evaluation) bool {
 	before, after := served.counts(), own.counts()
 	return !labelTask.Figures()[0].Lower &&
 		!labelTask.Within(&before, &after, noiseTolerance(own.effectiveSampleSize()))
 }
 
-// effectiveSampleSize returns the number of examples that the first figure's precision depends on.
-// For an AUC these are the examples of the rarer answer (Birnbaum and Klose, "Bounds for the
-// variance of the Mann-Whitney statistic", 1957).
+// effectiveSampleSize returns the number of examples that determines the precision of the primary
+// metric. For an AUC, this is the number of examples in the rarer class (Birnbaum and Klose,
+// "Bounds for the variance of the Mann-Whitney statistic", 1957).
 func (e *Evaluation) effectiveSampleSize() int64 {
 	if len(e.Positives) == 0 {
 		return e.Examples
@@ -113,8 +117,8 @@ func (e *Evaluation) effectiveSampleSize() int64 {
 	return min(positives, e.Examples-positives)
 }
 
-// describeMissedMargin describes a loss that misses a margin, which is in tenths of a standard
-// error.
+// describeMissedMargin describes a loss that misses the required margin, given in tenths of a
+// standard error. Apply stores the result in the job's reason, so these texts must not be reworded.
 func describeMissedMargin(margin int32) string {
 	switch {
 	case margin > 0:
@@ -125,13 +129,14 @@ func describeMissedMargin(margin int32) string {
 	return "not lower"
 }
 
-// minTolerance is how far the first figure may fall on any number of rows, in millionths. The
-// histograms of an AUC are no finer.
+// minTolerance is the decrease in the primary metric that is tolerated regardless of the number of
+// rows, in millionths. The histograms from which an AUC is computed cannot resolve smaller
+// differences.
 const minTolerance = 2000
 
-// noiseTolerance returns how far the first figure may fall by chance on so many rows, in
-// millionths. It is 1/(2√n), the largest standard error of a share. Two models that read the same
-// rows differ by less.
+// noiseTolerance returns how far the primary metric may decrease by sampling noise on n rows, in
+// millionths. It is 1/(2√n), the largest possible standard error of a proportion. The noise in the
+// difference between two models evaluated on the same rows is smaller than that.
 func noiseTolerance(rows int64) int64 {
 	return max(new(big.Int).Sqrt(big.NewInt(25e10/max(rows, 1))).Int64(), minTolerance)
 }

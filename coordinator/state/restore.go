@@ -11,14 +11,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Restoration describes the restores of the federation from backups.
+// Restoration records the times that the federation was restored from a backup.
 type Restoration struct {
-	Numbers []uint64 // numbers of all restores, ascending
-	// audit record of the last one; it convinces nodes to accept the new coordinator
+	Numbers []uint64 // sequence numbers of all restores, ascending
+	// Record is the audit record of the last restore. Nodes verify it before they accept the new
+	// coordinator.
 	Record []byte
 }
 
-// number returns the number of the last restore, 0 if there was none.
+// number returns the sequence number of the last restore, or 0 if there was none.
 func (r Restoration) number() uint64 {
 	if len(r.Numbers) == 0 {
 		return 0
@@ -26,8 +27,9 @@ func (r Restoration) number() uint64 {
 	return r.Numbers[len(r.Numbers)-1]
 }
 
-// LostIn returns the number of the restore that lost an attempt, 0 if no restore did. The log does
-// not know the attempt. If the result is 0, the attempt may still come.
+// LostIn returns the number of the restore in which an attempt was lost, for an attempt number that
+// is not in the log. It returns 0 if no restore lost the attempt, in which case it may still be
+// opened.
 func (s *State) LostIn(attempt uint32) uint64 {
 	for _, number := range s.Restored.Numbers {
 		if number > audit.RestoreOf(attempt) {
@@ -37,14 +39,14 @@ func (s *State) LostIn(attempt uint32) uint64 {
 	return 0
 }
 
-// restoreCluster replaces all coordinators by a new one. The root has signed this. Nobody can open
-// updates that were sealed to the lost coordinators, so open rounds are abandoned. Attempts and
-// releases get higher numbers than any that nodes may remember.
+// restoreCluster replaces all coordinators with a single new one, as authorised by the root's
+// signature. Updates encrypted to the lost coordinators can no longer be decrypted, so open rounds
+// are abandoned. Later attempts and releases get higher numbers than any that nodes may have seen.
 func (t *transition) restoreCluster(c *choirv1.RestoreCluster) error {
 	record, err := audit.Decode(c.Record)
 	r, ok := record.(*audit.Restored)
 	if err != nil || !ok {
-		return fmt.Errorf("%w: no record of a restore", ErrFormat)
+		return fmt.Errorf("%w: the record is not a valid restore record", ErrFormat)
 	}
 	root, err := x509.ParseCertificate(t.Root)
 	if err != nil {
@@ -55,7 +57,7 @@ func (t *transition) restoreCluster(c *choirv1.RestoreCluster) error {
 		return fmt.Errorf("restore federation %s: %w", t.Cluster, err)
 	}
 	if t.index != audit.EntryOf(r.Number) {
-		return fmt.Errorf("%w: restore %d is entry %d, not %d",
+		return fmt.Errorf("%w: restore %d must be log entry %d, but is entry %d",
 			ErrFormat, r.Number, audit.EntryOf(r.Number), t.index)
 	}
 	for _, v := range t.Coordinators {
@@ -80,13 +82,14 @@ func (t *transition) restoreCluster(c *choirv1.RestoreCluster) error {
 }
 
 // restoreJob abandons a job's open round without counting it as a failed attempt. New attempts get
-// higher numbers than any that nodes may have seen.
+// higher numbers than any that nodes may have seen. The reason is stored in the state and the audit
+// log, so its text must not be reworded.
 func (t *transition) restoreJob(name string, restore uint64) error {
 	j, err := t.editJob(name)
 	if err != nil {
 		return err
 	}
-	j.dropApproval() // a later halt may be lost
+	j.dropApproval() // an officer may have halted the job after the backup
 	t.writeOff(j)
 	if r := j.Active(); r != nil {
 		j.Forgiven = r.Attempt
@@ -103,8 +106,8 @@ func (t *transition) restoreJob(name string, restore uint64) error {
 	return nil
 }
 
-// revokeCertificates revokes a former coordinator's certificates. It can then come back only with
-// new ones from the root.
+// revokeCertificates revokes a former coordinator's certificates. The coordinator can then rejoin
+// only with new certificates from the root.
 func (t *transition) revokeCertificates(gone Coordinator) {
 	t.Revoked = put(t.Revoked, seal.Fingerprint(gone.Chain[0]), true)
 	if len(gone.Issuer) > 0 {

@@ -7,8 +7,9 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// Withheld says why no variant of the release was published, empty if one was. All variants are
-// compared with float32, so float32 itself is published whenever it has an AUC.
+// Withheld returns the reason why no variant of the release was published, or "" if at least one
+// was. All variants are compared with float32, so float32 itself is published whenever it has a
+// primary metric, such as an AUC.
 func (r Release) Withheld() string {
 	for _, v := range r.Variants {
 		if v.Published {
@@ -18,7 +19,8 @@ func (r Release) Withheld() string {
 	return r.Variants[0].Reason
 }
 
-// Notes say how the training of a job has ended, and what to do if it ended too soon or went wrong.
+// Notes returns messages that describe how a job's training ended, with advice if it ended too
+// early or went wrong.
 func (j *Job) Notes() (notes []string) {
 	spec := j.MustSpec()
 	stops := spec.MinGainPpm > 0
@@ -32,18 +34,18 @@ func (j *Job) Notes() (notes []string) {
 	if r := j.Closed(j.Trained); len(curve) == 0 && r != nil && r.Masks != nil && r.Masks.Blind {
 		trend = stopping.Unmeasured
 	}
-	longer := fmt.Sprintf("train on with choir job continue %s --rounds %d", j.Name,
+	longer := fmt.Sprintf("continue training with choir job continue %s --rounds %d", j.Name,
 		max(len(curve)+1, 10))
 	early := stops && j.Early > 0 && trend != stopping.Unmeasured
 	switch {
 	case early && j.hasPlateaued(spec):
 		notes = append(notes, fmt.Sprintf(
-			"training stopped with round %d, because its last %d rounds brought no gain",
+			"training stopped after round %d because the last %d rounds did not improve the model",
 			j.Early, spec.Patience))
 	case early:
 		notes = append(notes, fmt.Sprintf(
-			"training stopped with round %d, because too few nodes have budget_rounds left", j.Early))
-		longer = "submit a job with more budget_rounds and start: " + spec.Model
+			"training stopped after round %d because too few nodes have budget_rounds left", j.Early))
+		longer = "submit a job with a higher budget_rounds and with start: " + spec.Model
 	}
 	if trend == stopping.Improving && (j.Wakes > 0 || j.Early > 0 && j.hasPlateaued(spec)) ||
 		trend == stopping.Unmeasured && !stops || trend == stopping.Settled {
@@ -52,8 +54,8 @@ func (j *Job) Notes() (notes []string) {
 	return append(notes, trend.Note(evidence, longer))
 }
 
-// SchemaNotes says so if nodes serve a model from before an update of the job's schema. The job's
-// counts of what its schema leaves out are then not about that model.
+// SchemaNotes returns a note if nodes still serve a model from before the job's schema was updated.
+// The job's counts of rows that its schema does not cover then do not apply to that model.
 func (s *State) SchemaNotes(j *Job) []string {
 	r, ok := s.Baseline(j.MustSpec())
 	first := r
@@ -63,8 +65,8 @@ func (s *State) SchemaNotes(j *Job) []string {
 	if !ok || !j.hadOtherSchema(first.Version) || s.IsRecalled(r) {
 		return nil
 	}
-	return []string{fmt.Sprintf("nodes serve release %d, which is from before the update of the "+
-		"job's schema; they answer by the old schema until a run is released", r.Version)}
+	return []string{fmt.Sprintf("nodes serve release %d, which predates the update of the job's "+
+		"schema; predictions use the old schema until a new run is released", r.Version)}
 }
 
 // Made returns the job's last release, published or not.
@@ -75,8 +77,8 @@ func (s *State) Made(j *Job) (Release, bool) {
 	return s.Release(j.MustSpec().Model, j.Release)
 }
 
-// Result returns the outcome of a job: the version that it published, 0 if none, and the reason for
-// its state.
+// Result returns the version that a job has published, or 0 if none, and the reason for the job's
+// current state.
 func (s *State) Result(j *Job) (published uint64, reason string) {
 	if made, ok := s.Made(j); ok && made.Withheld() == "" {
 		published = made.Version
@@ -84,7 +86,7 @@ func (s *State) Result(j *Job) (published uint64, reason string) {
 	return published, s.Why(j).String()
 }
 
-// Why returns the reason of Result with its code, or nil if there is none.
+// Why returns the same reason as Result, including its code. It returns nil if there is no reason.
 func (s *State) Why(j *Job) *reasons.Reason {
 	own, release := s.reasonAfterRecall(j)
 	made, ok := s.Made(j)

@@ -13,7 +13,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// ActionKeep changes how many past rounds' models a job keeps.
+// ActionKeep is the ControlJob action that changes how many models from past rounds a job keeps.
 const ActionKeep = "keep"
 
 // modelsToKeep returns the number of past models that a new job keeps. Before protocol V2 it is 0:
@@ -29,7 +29,7 @@ func (t *transition) modelsToKeep(spec *choirv1.JobSpec) uint32 {
 // back.
 func (t *transition) setKeep(j *Job, c *choirv1.ControlJob) error {
 	if c.KeepModels < 1 || c.KeepModels > 1e6 {
-		return fmt.Errorf("%w: job %s is to keep %d models, want 1 to 1000000",
+		return fmt.Errorf("%w: job %s cannot keep %d models; expected 1 to 1000000",
 			ErrFormat, j.Name, c.KeepModels)
 	}
 	if t.by.person != nil && j.Keep != c.KeepModels { // older logs have no such record
@@ -51,7 +51,8 @@ func (j *Job) Kept() (rounds []*Round) {
 	return rounds
 }
 
-// Models returns the model files that the job keeps: its present and best model, and those of Kept.
+// Models returns the model files that the job keeps: its current model, its best model, and the
+// models of the rounds that Kept returns.
 func (j *Job) Models() []Digest {
 	ids := []Digest{j.Model, j.Best.Model}
 	for _, r := range j.Kept() {
@@ -60,8 +61,8 @@ func (j *Job) Models() []Digest {
 	return slices.DeleteFunc(ids, Digest.IsZero)
 }
 
-// deleteJob deletes a job that has ended. Its name stays taken, because nodes remember which of its
-// rounds they have done.
+// deleteJob deletes a job that has ended. Its name cannot be reused, because nodes record by job
+// name which rounds they have completed.
 func (t *transition) deleteJob(c *choirv1.DeleteJob) error {
 	j, ok := t.Jobs[c.Job]
 	if !ok {
@@ -73,8 +74,8 @@ func (t *transition) deleteJob(c *choirv1.DeleteJob) error {
 	t.Jobs, t.Deleted = maps.Clone(t.Jobs), put(t.Deleted, j.Name, true)
 	delete(t.Jobs, j.Name)
 	if protocol.FixedSets.In(t.Speaks()) && !j.Declared().Guarded() {
-		// No update weakens a job's protection, so it has always been plain, and nodes may go on
-		// reporting on its releases.
+		// An update never weakens a job's protection, so this job has always been unprotected, and
+		// nodes may continue to report metrics for its releases.
 		t.editReleasesOf(j, func(r *Release) { r.WasPlain = true })
 	}
 	if protocol.PrivateLineage.In(t.Speaks()) && t.AvoidsPlain(j.MustSpec()) {
@@ -85,7 +86,7 @@ func (t *transition) deleteJob(c *choirv1.DeleteJob) error {
 	return nil
 }
 
-// editReleasesOf changes each release of a job.
+// editReleasesOf calls change on a copy of each release of a job, and stores the copies.
 func (t *transition) editReleasesOf(j *Job, change func(*Release)) {
 	model := j.MustSpec().Model
 	rs := slices.Clone(t.Releases[model])

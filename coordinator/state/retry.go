@@ -10,42 +10,45 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A recurring job does not give up. If a run fails, or too few nodes judge it, the job rests for a
-// short pause that doubles up to every_ms, and tries again. Only a recall, an officer's halt, spent
-// budget_rounds and a masked sum that must not be repeated (see Outlasts) end it.
+// A recurring job keeps retrying. If a run fails, or too few nodes evaluate it, the job waits and
+// tries again, with an exponential backoff of at most every_ms. It ends only because of a recall,
+// an officer's halt, spent budget_rounds, or a masked sum that must not be repeated (see Outlasts).
 
 // Outcomes of a recurring job's run.
 const (
 	RunReleased  = "released"
-	RunLost      = "lost"      // its model was judged, and is not good enough
-	RunOvertaken = "overtaken" // a person has changed what is served, or has yet to decide
-	RunHeld      = "held"      // too few of the nodes behind the served release judged it
+	RunLost      = "lost"      // the model was evaluated and was not good enough
+	RunOvertaken = "overtaken" // a person changed the served release, or must decide on it
+	RunHeld      = "held"      // too few of the model's Backers evaluated the new model
 	RunFailed    = "failed"
 )
 
-// Ending says how the last run of a recurring job has ended. It is empty before protocol V4.
+// Ending describes how the last run of a recurring job ended. It is empty before protocol V4.
 type Ending struct {
 	Outcome string `json:",omitempty"`
-	// the leader's clock then, and when the first run was due that is still owed, in Unix
-	// milliseconds. Held and failed runs leave Owed as it is.
+	// Time is the leader's clock when the run ended, and Owed is the due time of the oldest
+	// outstanding run, both in Unix milliseconds. Held and failed runs do not advance Owed.
 	Time, Owed int64 `json:",omitempty"`
 
-	Failed, Held uint32 `json:",omitempty"` // such runs in a row
-	// the job rests in the middle of a failed run. With Resumes it will finish that run, and not
-	// begin another; only private jobs do.
+	Failed, Held uint32 `json:",omitempty"` // numbers of consecutive failed and held runs
+	// Interrupted is true if the job is idle because a run failed part of the way through. Resumes
+	// is true if the job will finish that run instead of starting a new one; only private jobs do
+	// so.
 	Interrupted, Resumes bool `json:",omitempty"`
 }
 
-// maxFirstRetryDelay is the longest pause before the first retry.
+// maxFirstRetryDelay is the maximum delay before the first retry.
 const maxFirstRetryDelay = time.Minute
 
-// retryDelay returns how long a job rests after so many runs in a row, in milliseconds.
+// retryDelay returns how long a job waits before a retry, in milliseconds. runs is the number of
+// consecutive failed or held runs.
 func retryDelay(spec *choirv1.JobSpec, runs uint32) int64 {
 	every := int64(spec.EveryMs)
 	return min(min(maxFirstRetryDelay.Milliseconds(), every/8)<<min(runs-1, 30), every)
 }
 
-// finishRun makes a job rest after a run that has reached its end.
+// finishRun records the outcome of a run that completed all its rounds, and schedules the job's
+// next run.
 func (t *transition) finishRun(
 	j *Job, spec *choirv1.JobSpec, now int64, outcome string, reason *reasons.Reason,
 ) {
@@ -62,8 +65,8 @@ func (t *transition) finishRun(
 	j.retryAt(now+retryDelay(spec, j.Ending.Held), j.Runs.Due)
 }
 
-// retryAt makes a job rest until a time. After a trial it owes no run before the next ordinary one
-// is due, and keeps to that time.
+// retryAt schedules a job's next run for time at. After a trial, due is the time of the next
+// scheduled run, and the job does not run before then.
 func (j *Job) retryAt(at, due int64) {
 	j.Wakes = max(at, due)
 	if due > j.Ending.Time {
@@ -73,8 +76,9 @@ func (j *Job) retryAt(at, due int64) {
 
 func (e Ending) overdueSince(now int64) int64 { return min(cmp.Or(e.Owed, now), now) }
 
-// fail ends a job, or only its run if it recurs. now is the leader's clock in Unix milliseconds.
-// Older logs and final failures have none.
+// fail ends a job as failed. For a recurring job it ends only the current run and schedules a
+// retry. now is the leader's clock in Unix milliseconds. It is 0 in older logs and for permanent
+// failures, which end a recurring job too.
 func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reasons.Reason) {
 	if now <= 0 || spec.EveryMs == 0 {
 		t.end(j, JobFailed, reason)
@@ -83,12 +87,13 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reas
 	e := &j.Ending
 	e.Failed, e.Time, e.Owed = e.Failed+1, now, e.overdueSince(now)
 	pause := retryDelay(spec, e.Failed)
-	if j.Wakes == 0 { // otherwise the run could not even begin
+	if j.Wakes == 0 { // otherwise the run failed before it started
 		e.Outcome, e.Held, e.Interrupted = RunFailed, 0, true
 		t.record(&audit.JobControlled{Job: j.Name, Action: audit.ActionFail,
 			Spec: sha256.Sum256(j.Spec)})
-		// A private job's budget has one run in each period. So within the period it only finishes
-		// that run, and not even that with shared noise, where every attempt is charged.
+		// A private job's budget covers one run per period. Within the period, the job can
+		// therefore only finish the failed run. With shared noise it cannot even do that, because
+		// every attempt is charged.
 		if a := t.Ledger.Accounts[j.Name]; a != nil {
 			e.Resumes = pause < int64(spec.EveryMs) && !a.Shared && !j.hasOnlyVoidRounds(spec)
 			if !e.Resumes {
@@ -97,7 +102,7 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reas
 		}
 	}
 	due := j.Runs.Due
-	if j.Runs.MayTry { // a trial could not begin
+	if j.Runs.MayTry { // a trial failed to start
 		due = j.Wakes
 	}
 	j.retryAt(now+pause, due)
@@ -109,7 +114,7 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reas
 	}
 }
 
-// resumeRun lets a private job finish its failed run.
+// resumeRun resumes the failed run of a private job.
 func (t *transition) resumeRun(j *Job) {
 	j.Wakes, j.Ending.Interrupted, j.Ending.Resumes = 0, false, false
 	t.setReason(j, nil)
@@ -120,16 +125,17 @@ func (t *transition) resumeRun(j *Job) {
 	t.record(&audit.JobControlled{Job: j.Name, Action: audit.ActionRetry, Spec: sha256.Sum256(j.Spec)})
 }
 
-// dropFailedRun takes the rest of a failed run out of spec, before the next run is added. An
-// abandoned round's number is used up, because nodes may have answered it for another model. Only
-// the statistics of round 0 are tried again, unless they are void.
+// dropFailedRun removes the remaining rounds of a failed run from spec, before the next run is
+// added. The number of an abandoned round is not reused, because nodes may already have sent
+// updates under that number for a different model. Only the statistics round 0 is retried, unless
+// it is void.
 func (j *Job) dropFailedRun(spec *choirv1.JobSpec) {
 	if !j.Ending.Interrupted {
 		return
 	}
 	spec.Rounds, j.Forgiven, j.Voids, j.Unjudged = 0, 0, 0, false
 	j.Ending.Interrupted = false
-	j.restartFrom(j.Model) // the strategy's state may be what was lost or has diverged
+	j.restartFrom(j.Model) // discard the strategy's state, which may be lost or diverged
 	switch last := j.Current(); {
 	case last == nil:
 	case last.Phase == PhaseAbandoned && last.Number == 0:
@@ -141,13 +147,14 @@ func (j *Job) dropFailedRun(spec *choirv1.JobSpec) {
 	}
 }
 
-// isRoundConsumed reports whether an abandoned round gets no further attempt.
+// isRoundConsumed reports whether an abandoned round must not be attempted again.
 func (j *Job) isRoundConsumed(r *Round) bool {
 	return r.isVoid() || r.Number > 0 && r.Number <= j.Voided
 }
 
-// retryNow ends the pause after a failed run, for an operator who has removed the cause. It reports
-// whether it could: a private job must wait for its next period.
+// retryNow makes the retry of a failed run due immediately, after an operator has fixed the cause.
+// It reports whether that was allowed: a private job that cannot resume its run must wait for its
+// next period.
 func (s *State) retryNow(j *Job) bool {
 	if j.Wakes == 0 || j.Ending.Failed == 0 || s.Ledger.Accounts[j.Name] != nil && !j.Ending.Resumes {
 		return false

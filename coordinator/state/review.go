@@ -9,9 +9,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Reviewable returns which of an evaluation round's candidates a review covers: the float32 models
-// of the last and of the best round, and then the served model. It is empty if the job has no
-// reviews. sets says whether the round begins the job's fixed sets.
+// Reviewable returns the indexes of the evaluation round's candidates that are included in the
+// review, in which nodes compare models row by row. These are the float32 models of the last round
+// and of the best round, followed by the served model. The result is empty if the job does not
+// support reviews. sets is true if the round enables fixed sets for the job.
 func (j *Job) Reviewable(
 	spec *choirv1.JobSpec, candidates []Digest, sets bool,
 ) (reviewed []uint32, againstServed bool) {
@@ -32,23 +33,25 @@ func (j *Job) Reviewable(
 	return reviewed, againstServed
 }
 
-// openReview notes the models that a round reviews. The leader may go without a review.
+// openReview records which candidates a round reviews. The leader may omit the review.
 func (j *Job) openReview(spec *choirv1.JobSpec, r *Round, c *choirv1.OpenRound) error {
 	if len(c.Reviewed) == 0 {
 		return nil
 	}
 	r.Reviewed, r.AgainstServed = j.Reviewable(spec, r.Candidates, c.Sets)
 	if !slices.Equal(c.Reviewed, r.Reviewed) {
-		return fmt.Errorf("%w: the reviewed candidates of round %d are not %v", ErrFormat, r.Number,
+		return fmt.Errorf("%w: the reviewed candidates of round %d must be %v", ErrFormat, r.Number,
 			r.Reviewed)
 	}
 	return nil
 }
 
-// closeReview keeps the review of a closing round. An evaluation round without one leaves none.
+// closeReview stores the review of a closing round in the job. An evaluation round without a review
+// clears the previous one.
 func (j *Job) closeReview(spec *choirv1.JobSpec, r *Round, c *choirv1.CloseRound) error {
 	if c.Review != nil && len(r.Reviewed) == 0 {
-		return fmt.Errorf("%w: a review, which round %d did not ask for", ErrFormat, r.Number)
+		return fmt.Errorf("%w: the command has a review, but round %d did not request one",
+			ErrFormat, r.Number)
 	}
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE {
 		return nil
@@ -63,8 +66,9 @@ func (j *Job) closeReview(spec *choirv1.JobSpec, r *Round, c *choirv1.CloseRound
 	return nil
 }
 
-// WinnerPlace returns the index in Review.Models of the Winner, and whether the last model there is
-// the served one. ok is false unless the run's evaluation round has closed with a review.
+// WinnerPlace returns the index in Review.Models of the model that [Job.Winner] returns, and
+// whether the last entry in Review.Models is the served model. ok is false unless the run's
+// evaluation round has closed with a review.
 func (j *Job) WinnerPlace(spec *choirv1.JobSpec) (at int, againstServed, ok bool) {
 	w, _, ok := j.Winner(spec)
 	if !ok || j.Review == nil {
@@ -75,8 +79,8 @@ func (j *Job) WinnerPlace(spec *choirv1.JobSpec) (at int, againstServed, ok bool
 	return max(at, 0), r.AgainstServed, at >= 0 && len(r.Reviewed) == len(j.Review.Models)
 }
 
-// WinnerReview returns how the Winner did in the review, if there is one. Its Nodes are 0 if it was
-// not compared with a served model.
+// WinnerReview returns the review results for the model that [Job.Winner] returns, and false if
+// there is no review. The result's Nodes is 0 if the model was not compared with a served model.
 func (j *Job) WinnerReview(spec *choirv1.JobSpec) (review.Model, bool) {
 	at, _, ok := j.WinnerPlace(spec)
 	if !ok {

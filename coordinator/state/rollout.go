@@ -13,30 +13,30 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Nodes only take newer versions. So taking a release back means to release an earlier model again,
-// under the next version.
+// Nodes install only newer versions. A rollback therefore releases an earlier model again under the
+// next version number.
 //
-// A release may go to a share of the nodes first: a canary. The other nodes keep the release before
-// until the canary is promoted, or replaced by a newer release.
+// A release may first go to only some of the nodes, as a canary. The other nodes keep the previous
+// release until the canary is promoted or replaced by a newer release.
 
-// Canary says which nodes get a release. The zero value stands for all nodes.
+// Canary determines which nodes receive a release. The zero value means all nodes.
 type Canary struct {
-	Percent uint32 // share of the nodes that get it
-	After   uint64 // release that the other nodes keep
-	Last    Digest // highest ticket of the nodes that get it
+	Percent uint32 // percentage of the nodes that receive the release
+	After   uint64 // version that the other nodes keep
+	Last    Digest // a node receives the release if its canaryTicket is at most this
 }
 
-// maxCanaryPercent is the largest share of the nodes in a canary, in percent.
+// maxCanaryPercent is the maximum percentage of the nodes that can receive a canary.
 const maxCanaryPercent = 99
 
-// minCanaryNodes is the smallest number of nodes in a canary, if the fleet has more. What one node
-// says about its predictions is not shown to anybody.
+// minCanaryNodes is the minimum number of nodes that receive a canary, provided that there are more
+// nodes than that. Feedback from a single node is never shown.
 const minCanaryNodes = 2
 
-// IsCanary reports whether only some nodes get the release.
+// IsCanary reports whether only some nodes receive the release.
 func (r Release) IsCanary() bool { return r.Canary != (Canary{}) }
 
-// Gets reports whether the release is for a node.
+// Gets reports whether a node receives the release.
 func (r Release) Gets(node string) bool {
 	if !r.IsCanary() {
 		return true
@@ -45,9 +45,9 @@ func (r Release) Gets(node string) bool {
 	return bytes.Compare(ticket[:], r.Canary.Last[:]) <= 0
 }
 
-// canaryTicket is a node's ticket in the draw of a canary. Canaries that follow the same release
-// have the same tickets. So a job that releases one canary after the other gives them to the same
-// nodes, and never to all.
+// canaryTicket returns the pseudo-random hash by which nodes are selected for a canary. It is the
+// same for all canaries that follow the same release. A job that releases several canaries in a row
+// therefore sends them to the same nodes, and never reaches all nodes this way.
 func canaryTicket(model string, after uint64, node string) Digest {
 	var w canon.Writer
 	w.String("choir/canary/v1")
@@ -57,8 +57,8 @@ func canaryTicket(model string, after uint64, node string) Digest {
 	return sha256.Sum256(w.Buf)
 }
 
-// drawCanary draws the nodes that get the next release of a model first. If there is no release yet
-// that they could keep instead, all nodes get it.
+// drawCanary selects the nodes that receive the next release of a model first. If there is no
+// earlier release for the other nodes to keep, all nodes receive it.
 func (s *State) drawCanary(model, job string, percent uint32) Canary {
 	before, ok := s.newest(model, func(r Release) bool { return !r.IsCanary() })
 	if percent == 0 || !ok {
@@ -77,9 +77,10 @@ func (s *State) drawCanary(model, job string, percent uint32) Canary {
 	return c
 }
 
-// canaryCandidates returns the nodes that a canary is drawn from: those that took part in its job.
-// A pushed model's job may have none, so the jobs of earlier releases add theirs, newest first,
-// until there are enough. Failing that, it returns all nodes. It leaves out revoked ones.
+// canaryCandidates returns the nodes from which a canary is drawn: those that participated in its
+// job. The job of a pushed model may have no participants, so those of earlier releases' jobs are
+// added, newest first, until there are enough. If there are still too few, it returns all nodes.
+// Revoked nodes are always excluded.
 func (s *State) canaryCandidates(model, job string) (names []string) {
 	revoked := func(name string) bool { return s.Nodes[name].Revoked }
 	jobs := []string{job}
@@ -96,8 +97,8 @@ func (s *State) canaryCandidates(model, job string) (names []string) {
 	return slices.DeleteFunc(s.NodeNames(), revoked)
 }
 
-// recentTrainers returns the nodes whose updates counted in the job's last rounds. They have rows
-// that a model of the job can be judged by.
+// recentTrainers returns the nodes whose updates were accepted in the job's recent rounds. These
+// nodes have rows on which the job's model can be evaluated.
 func (s *State) recentTrainers(job string) (names []string) {
 	j := s.Jobs[job]
 	if j == nil {
@@ -112,7 +113,7 @@ func (s *State) recentTrainers(job string) (names []string) {
 	return slices.Sorted(maps.Keys(of))
 }
 
-// newest returns the newest published release of a model that fits.
+// newest returns the newest published release of a model for which fits returns true.
 func (s *State) newest(model string, fits func(Release) bool) (Release, bool) {
 	for _, r := range slices.Backward(s.Releases[model]) {
 		if r.Withheld() == "" && fits(r) {
@@ -127,13 +128,13 @@ func (s *State) Newest(model string) (Release, bool) {
 	return s.newest(model, func(Release) bool { return true })
 }
 
-// rollBack releases the model of an earlier release again.
+// rollBack publishes the model of an earlier release again, under a new version.
 func (t *transition) rollBack(c *choirv1.RollBack) error {
 	if err := checkText("by", c.By, maxText); err != nil {
 		return err
 	}
 	if c.CanaryPercent > maxCanaryPercent {
-		return fmt.Errorf("%w: canary of %d%% of the nodes, want 1%% to %d%%, or 0 for all nodes",
+		return fmt.Errorf("%w: the canary is %d%% of the nodes; expected 1%% to %d%%, or 0 for all nodes",
 			ErrFormat, c.CanaryPercent, maxCanaryPercent)
 	}
 	old, ok := t.Release(c.Model, c.Version)
@@ -144,8 +145,8 @@ func (t *transition) rollBack(c *choirv1.RollBack) error {
 		return fmt.Errorf("roll %s back to release %d: %w: %s", c.Model, c.Version, ErrState, why)
 	}
 	if c.CanaryPercent > 0 && t.Ledger.Accounts[old.Job] != nil {
-		return fmt.Errorf("roll %s back to release %d: %w: a canary needs evaluations by nodes, "+
-			"and job %s is private", c.Model, c.Version, ErrState, old.Job)
+		return fmt.Errorf("roll %s back to release %d: %w: a canary requires nodes to report "+
+			"evaluations, but job %s is differentially private", c.Model, c.Version, ErrState, old.Job)
 	}
 	again := old
 	again.Version, again.Index, again.From, again.By = t.nextRelease(c.Model), t.index, c.Version, c.By
@@ -153,48 +154,50 @@ func (t *transition) rollBack(c *choirv1.RollBack) error {
 	return t.addRelease(again)
 }
 
-// whyNoRollback says why a release cannot be released again, empty if it can.
+// whyNoRollback returns the reason why a release cannot be rolled back to, or "" if it can.
 func (t *transition) whyNoRollback(old Release) string {
 	newest, ok := t.Newest(old.Model)
 	same := ok && !newest.Deleted && newest.Variants[0].Blob == old.Variants[0].Blob
 	switch why := old.Withheld(); {
 	case old.Recalled > 0:
-		return "it was recalled"
+		return "that release was recalled"
 	case t.recallOfCopy(old.Blobs()...) != nil:
-		return "it has the weights of a recalled release"
+		return "that release has the same weights as a recalled release"
 	case old.Deleted:
-		return "its files are deleted"
+		return "the files of that release were deleted"
 	case why != "":
-		return "it was not published: " + why
+		return "that release was not published: " + why
 	case same && newest.IsCanary():
-		return fmt.Sprintf("release %d has that model and goes to some nodes first", newest.Version)
+		return fmt.Sprintf("release %d, the current canary, already has the same model", newest.Version)
 	case same && !t.mayBeSuperseded(newest):
-		return fmt.Sprintf("release %d is the newest and has that model", newest.Version)
+		return fmt.Sprintf("the newest release, %d, already has the same model", newest.Version)
 	}
 	return ""
 }
 
-// mayBeSuperseded reports whether a release is older than the last restore. Nodes may then serve a
-// later one that the backup lacks, and only a higher version brings them back.
+// mayBeSuperseded reports whether a release predates the last restore. Nodes may then be serving a
+// later release that is missing from the backup, and only a release with a higher version can
+// replace it.
 func (s *State) mayBeSuperseded(r Release) bool {
 	return protocol.RestoredRollbacks.In(s.Speaks()) &&
 		r.Version <= audit.NumbersAfter(s.Restored.number())
 }
 
-// promoteRelease gives a canary to all nodes.
+// promoteRelease rolls a canary out to all nodes.
 func (t *transition) promoteRelease(c *choirv1.PromoteRelease) error {
 	if err := checkText("by", c.By, maxText); err != nil {
 		return err
 	}
 	r, ok := t.Newest(c.Model)
 	if !ok || r.Version != c.Version || !r.IsCanary() {
-		return fmt.Errorf("promote release %d of %s: %w: it is no canary", c.Version, c.Model, ErrState)
+		return fmt.Errorf("promote release %d of %s: %w: it is not the current canary",
+			c.Version, c.Model, ErrState)
 	}
 	if r.Recalled > 0 || t.recallOfCopy(r.Blobs()...) != nil {
 		return fmt.Errorf("promote release %d of %s: %w: it was recalled", c.Version, c.Model, ErrState)
 	}
 	if r.Deleted {
-		return fmt.Errorf("promote release %d of %s: %w: its files are deleted", c.Version, c.Model,
+		return fmt.Errorf("promote release %d of %s: %w: its files were deleted", c.Version, c.Model,
 			ErrState)
 	}
 	if err := t.permitRelease(r); err != nil {
@@ -207,7 +210,7 @@ func (t *transition) promoteRelease(c *choirv1.PromoteRelease) error {
 	return nil
 }
 
-// addRelease adds a release and its records to the log.
+// addRelease adds a release to the state and its records to the audit log.
 func (t *transition) addRelease(r Release) error {
 	if err := t.permitRelease(r); err != nil {
 		return err
@@ -233,7 +236,7 @@ func (r Release) record() *audit.Released {
 	return record
 }
 
-// replaceRelease replaces a release by a changed copy.
+// replaceRelease replaces the stored release that has the same model and version as r.
 func (t *transition) replaceRelease(r Release) {
 	rs := slices.Clone(t.Releases[r.Model])
 	rs[slices.IndexFunc(rs, func(o Release) bool { return o.Version == r.Version })] = r
@@ -241,7 +244,7 @@ func (t *transition) replaceRelease(r Release) {
 	t.Releases[r.Model] = rs
 }
 
-// percent is the share of the nodes that get the release.
+// percent returns the percentage of the nodes that receive the release.
 func (r Release) percent() uint32 {
 	if !r.IsCanary() {
 		return 100

@@ -16,21 +16,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// EarlierRoot is a root that was replaced.
+// EarlierRoot is a root certificate that has been replaced by a rotation.
 type EarlierRoot struct {
 	Root  []byte // certificate, DER
-	Cross []byte // cross certificate of the next root, issued by this one
-	// the certificates that it issued for people and nodes are void
+	Cross []byte // cross certificate for the next root, issued by this root
+	// Retired is true if the certificates that this root issued to people and nodes are no longer
+	// valid.
 	Retired bool `json:",omitempty"`
 }
 
 // Officer describes an officer's key.
 type Officer struct {
-	Name     string `json:",omitempty"` // empty if the genesis named the key
-	Replaced bool   `json:",omitempty"` // another key replaced it, and it no longer counts
+	Name     string `json:",omitempty"` // empty if the key was set when the federation was created
+	Replaced bool   `json:",omitempty"` // the key was replaced and is no longer valid
 }
 
-// FoundingRoot returns the certificate of the first root.
+// FoundingRoot returns the federation's initial root certificate.
 func (s *State) FoundingRoot() []byte {
 	if len(s.Roots) > 0 {
 		return s.Roots[0].Root
@@ -38,8 +39,8 @@ func (s *State) FoundingRoot() []byte {
 	return s.Root
 }
 
-// Crosses returns the cross certificates, newest first. They go at the end of each certificate
-// chain, for readers that may know only an earlier root.
+// Crosses returns the cross certificates, newest first. They are appended to each certificate chain
+// for verifiers that trust only an earlier root.
 func (s *State) Crosses() (out [][]byte) {
 	for _, r := range slices.Backward(s.Roots) {
 		out = append(out, r.Cross)
@@ -47,7 +48,8 @@ func (s *State) Crosses() (out [][]byte) {
 	return out
 }
 
-// Shown returns a coordinator's certificate chain with the cross certificates.
+// Shown returns the certificate chain that a coordinator presents, including the cross
+// certificates.
 func (s *State) Shown(c Coordinator) [][]byte {
 	if len(s.Roots) == 0 {
 		return c.Chain
@@ -61,14 +63,15 @@ func (s *State) Retired(fingerprint string) bool {
 		func(r EarlierRoot) bool { return r.Retired && seal.Fingerprint(r.Root) == fingerprint })
 }
 
-// CountsOfficer reports whether the key belongs to an officer and was not replaced. key is the
-// SHA-256 of the public key.
+// CountsOfficer reports whether a key belongs to an officer and has not been replaced. key is the
+// SHA-256 digest of the public key.
 func (s *State) CountsOfficer(key []byte) bool {
 	o, ok := s.Officers[hex.EncodeToString(key)]
 	return ok && !o.Replaced
 }
 
-// OfficerKeys returns the SHA-256 of each officer's public key that was not replaced, sorted.
+// OfficerKeys returns the sorted SHA-256 digests of the officers' public keys, excluding replaced
+// keys.
 func (s *State) OfficerKeys() (out [][]byte) {
 	for _, print := range slices.Sorted(maps.Keys(s.Officers)) {
 		if key, err := hex.DecodeString(print); err == nil && !s.Officers[print].Replaced {
@@ -78,7 +81,7 @@ func (s *State) OfficerKeys() (out [][]byte) {
 	return out
 }
 
-// pinOfficers adds the officers that the genesis names.
+// pinOfficers adds the officers' keys that the genesis command lists.
 func (t *transition) pinOfficers(keys [][]byte, record *audit.Genesis) error {
 	for i, key := range keys {
 		d, err := digest("officer's key", key)
@@ -86,7 +89,7 @@ func (t *transition) pinOfficers(keys [][]byte, record *audit.Genesis) error {
 			return err
 		}
 		if i > 0 && bytes.Compare(keys[i-1], key) >= 0 {
-			return fmt.Errorf("%w: officers' keys are not a sorted set", ErrFormat)
+			return fmt.Errorf("%w: the officers' keys must be sorted and unique", ErrFormat)
 		}
 		t.Officers = put(t.Officers, d.String(), Officer{})
 		record.Officers = append(record.Officers, d)
@@ -94,19 +97,19 @@ func (t *transition) pinOfficers(keys [][]byte, record *audit.Genesis) error {
 	return nil
 }
 
-// rotateRoot replaces the root. Signatures of both roots authorize this. The auditor checks the
-// record by the same rule.
+// rotateRoot replaces the root certificate. Both the old and the new root must have signed the
+// change. Audit verification applies the same rule to the record.
 func (t *transition) rotateRoot(c *choirv1.RotateRoot) error {
 	if bytes.Equal(c.Root, t.Root) && len(t.Roots) > 0 &&
 		bytes.Equal(t.Roots[len(t.Roots)-1].Cross, c.Cross) {
-		return nil // rotated before
+		return nil // already rotated
 	}
 	old, err := digest("old", c.Old)
 	if err := cmp.Or(err, checkTime(c.TimeMs)); err != nil {
 		return err
 	}
 	if present := sha256.Sum256(t.Root); old != present {
-		return fmt.Errorf("rotate root: %w: the present root is %x, not %v", ErrState, present, old)
+		return fmt.Errorf("rotate root: %w: the current root is %x, not %v", ErrState, present, old)
 	}
 	present, err := x509.ParseCertificate(t.Root)
 	if err != nil {
@@ -128,7 +131,7 @@ func (t *transition) rotateRoot(c *choirv1.RotateRoot) error {
 		EarlierRoot{Root: t.Root, Cross: c.Cross, Retired: c.Retire})
 	t.Root, t.Voters = c.Root, t.index
 	t.Coordinators = slices.Clone(t.Coordinators)
-	for i, e := range c.Coordinators { // CheckRotation made sure that both lists match
+	for i, e := range c.Coordinators { // CheckRotation verified that the two lists match
 		t.Coordinators[i].Chain, t.Coordinators[i].Issuer = e.Chain, e.Issuer
 	}
 	if c.Retire {
@@ -155,8 +158,8 @@ func (t *transition) coordinatorKeys() (map[string]audit.Keys, error) {
 	return out, nil
 }
 
-// revokeUnusedTokens revokes the tokens that nobody has used. They name the retired root, so their
-// holders would trust anybody who presents it.
+// revokeUnusedTokens revokes the tokens that have not been used. They identify the federation by
+// the retired root, so their holders would trust anybody who presents that root.
 func (t *transition) revokeUnusedTokens() {
 	t.Tokens = maps.Clone(t.Tokens)
 	for id, token := range t.Tokens {
@@ -167,8 +170,8 @@ func (t *transition) revokeUnusedTokens() {
 	}
 }
 
-// renewCoordinator gives a coordinator new certificates from the present root. Its old ones are
-// revoked.
+// renewCoordinator replaces a coordinator's certificates with new ones issued by the current root,
+// and revokes the old ones.
 func (t *transition) renewCoordinator(c *choirv1.RenewCoordinator) error {
 	e := certifiedOf(c.Coordinator)
 	i := slices.IndexFunc(t.Coordinators, func(v Coordinator) bool { return v.Name == e.Name })
@@ -177,7 +180,7 @@ func (t *transition) renewCoordinator(c *choirv1.RenewCoordinator) error {
 	}
 	was := t.Coordinators[i]
 	if slices.EqualFunc(was.Chain, e.Chain, bytes.Equal) && bytes.Equal(was.Issuer, e.Issuer) {
-		return nil // renewed before
+		return nil // already renewed
 	}
 	if err := checkTime(c.TimeMs); err != nil {
 		return err
@@ -192,7 +195,7 @@ func (t *transition) renewCoordinator(c *choirv1.RenewCoordinator) error {
 	}
 	if err == nil && (t.Revoked[seal.Fingerprint(e.Chain[0])] ||
 		t.Revoked[seal.Fingerprint(e.Issuer)]) {
-		err = fmt.Errorf("its certificate: %w", seal.ErrRevoked)
+		err = fmt.Errorf("new certificate: %w", seal.ErrRevoked)
 	}
 	if err != nil {
 		return fmt.Errorf("renew coordinator %s: %w", e.Name, err)
@@ -210,7 +213,7 @@ func (t *transition) renewCoordinator(c *choirv1.RenewCoordinator) error {
 	return nil
 }
 
-// admitOfficer adds an officer's key. The root has signed this.
+// admitOfficer adds an officer's key, as authorised by the root's signature.
 func (t *transition) admitOfficer(c *choirv1.AdmitOfficer) error {
 	key, err := digest("officer's key", c.Key)
 	if err != nil {
@@ -224,7 +227,7 @@ func (t *transition) admitOfficer(c *choirv1.AdmitOfficer) error {
 		Signature: c.Signature}
 	if o, ok := t.Officers[key.String()]; ok && !o.Replaced &&
 		(replaces.IsZero() || t.Officers[replaces.String()].Replaced) {
-		return nil // admitted before
+		return nil // already admitted
 	}
 	root, err := x509.ParseCertificate(t.Root)
 	if err != nil {

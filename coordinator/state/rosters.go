@@ -10,7 +10,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// PresentRoster returns the list of coordinators, unsigned.
+// PresentRoster returns the current list of coordinators, without signatures.
 func (s *State) PresentRoster() audit.Roster {
 	r := audit.Roster{Cluster: s.Cluster, Version: s.RosterVersion()}
 	for _, v := range s.Coordinators {
@@ -20,8 +20,8 @@ func (s *State) PresentRoster() audit.Roster {
 	return r
 }
 
-// extendChain adds the present roster to the chain, unless it is there. The founders' roster needs
-// no link, because no node has an older one.
+// extendChain appends the current roster to RosterChain, unless it is already there. The initial
+// roster needs no link, because no node can have an older roster.
 func (t *transition) extendChain(resignation []byte) {
 	n := len(t.RosterChain)
 	if !protocol.RosterChain.In(t.Speaks()) || t.Voters == 0 ||
@@ -32,20 +32,22 @@ func (t *transition) extendChain(resignation []byte) {
 		audit.RosterLink{Roster: t.PresentRoster(), Resignation: resignation})
 }
 
-// signRoster adds the signature of one of its coordinators to a roster in the chain.
+// signRoster adds a signature to a roster in RosterChain. The signer must be one of the
+// coordinators in that roster.
 func (t *transition) signRoster(c *choirv1.SignRoster) error {
 	i := slices.IndexFunc(t.RosterChain,
 		func(l audit.RosterLink) bool { return l.Roster.Version == c.Version })
 	if i < 0 {
-		return fmt.Errorf("roster %d is not in the chain", c.Version)
+		return fmt.Errorf("roster %d is not in the roster chain", c.Version)
 	}
 	r := t.RosterChain[i].Roster
 	sig := audit.Signature{Signer: c.Signer, Signature: c.Signature}
 	if !r.Accepts(sig) {
-		return fmt.Errorf("roster %d lists no %q with the key that signed", c.Version, c.Signer)
+		return fmt.Errorf("roster %d has no coordinator %q whose key matches the signature",
+			c.Version, c.Signer)
 	}
 	if r.SignatureOf(c.Signer) != nil {
-		return nil // signed before
+		return nil // already signed
 	}
 	r.Signatures = append(slices.Clone(r.Signatures), sig)
 	slices.SortStableFunc(r.Signatures,

@@ -15,7 +15,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// editNodes changes the named nodes' budgets.
+// editNodes calls change on a copy of each named node, and stores the copies.
 func (t *transition) editNodes(names []string, change func(*Node)) {
 	t.Nodes = maps.Clone(t.Nodes)
 	for _, name := range names {
@@ -25,8 +25,8 @@ func (t *transition) editNodes(names []string, change func(*Node)) {
 	}
 }
 
-// editRound returns a job and its last round, as copies that may be changed. The round must be the
-// attempt that key names, in one of the phases.
+// editRound returns modifiable copies of a job and its last round. It returns ErrStale unless that
+// round is the attempt that key identifies and is in one of the given phases.
 func (t *transition) editRound(key *choirv1.RoundKey, phases ...string) (*Job, *Round, error) {
 	j, err := t.editJob(key.GetJob())
 	if err != nil {
@@ -41,14 +41,16 @@ func (t *transition) editRound(key *choirv1.RoundKey, phases ...string) (*Job, *
 	return j, j.editLastRound(), nil
 }
 
-// cutRound ends the collection of updates. Only updates committed before it count.
+// cutRound ends the collection of updates. Only updates that were committed before this command
+// count.
 func (t *transition) cutRound(c *choirv1.CutRound) error {
 	j, r, err := t.editRound(c.Key, PhaseOpen)
 	if err != nil {
 		return err
 	}
 	if r.Term != c.Term {
-		return fmt.Errorf("cut by the plan of term %d, not %d: %w", c.Term, r.Term, ErrStale)
+		return fmt.Errorf("cut a round in term %d that was planned in term %d: %w",
+			c.Term, r.Term, ErrStale)
 	}
 	if err := t.countingRules(j, r, j.MustSpec()).cut(); err != nil {
 		return err
@@ -62,19 +64,21 @@ func (t *transition) cutRound(c *choirv1.CutRound) error {
 	return nil
 }
 
-// charge books the cost of a round before any of its results are released. Nodes whose updates
-// can be read spend the budget that they had reserved; the others get it back.
+// charge charges a round to the nodes' budgets before any of its results are revealed. Nodes whose
+// updates the coordinators can read spend the budget that they had reserved. The reservations of
+// the other nodes are released.
 func (t *transition) charge(c *choirv1.Charge) error {
 	j, r, err := t.editRound(c.Key, PhaseCut)
 	if err != nil {
 		return err
 	}
 	if r.Term != c.Term {
-		return fmt.Errorf("charge by the plan of term %d, not %d: %w", c.Term, r.Term, ErrStale)
+		return fmt.Errorf("charge a round in term %d that was planned in term %d: %w",
+			c.Term, r.Term, ErrStale)
 	}
 	spec := j.MustSpec()
 	if want := j.Declared().Protection.Noise; c.Mechanism != want {
-		return fmt.Errorf("%w: mechanism %q, want %s", ErrFormat, c.Mechanism, want)
+		return fmt.Errorf("%w: the mechanism is %q; expected %s", ErrFormat, c.Mechanism, want)
 	}
 	nodes, err := t.countingRules(j, r, spec).charge(c)
 	if err != nil {
@@ -98,7 +102,8 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 		return err
 	}
 	if r.Term != c.Term {
-		return fmt.Errorf("close by the plan of term %d, not %d: %w", c.Term, r.Term, ErrStale)
+		return fmt.Errorf("close a round in term %d that was planned in term %d: %w",
+			c.Term, r.Term, ErrStale)
 	}
 	if r.Sum, err = digest("sum", c.Sum); err != nil {
 		return err
@@ -123,7 +128,8 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 	r.CutPPM, r.ErasedPPM = c.CutPpm, c.ErasedPpm
 	if lost := max(r.CutPPM, r.ErasedPPM); lost > 1e6 || lost > 0 &&
 		r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN {
-		return fmt.Errorf("%w: %d millionths of a %v round's coordinates were cut or erased",
+		return fmt.Errorf("%w: invalid fraction of clipped or zeroed coordinates, %d millionths, for a "+
+			"%v round",
 			ErrFormat, lost, r.Kind)
 	}
 	if r.Next, err = optionalDigest("model", c.Model); err != nil {
@@ -140,7 +146,7 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 	wantModel := r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE && !j.IsQuery()
 	wantStatistics := r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS
 	if r.Next.IsZero() == wantModel || statistics.IsZero() == wantStatistics {
-		return fmt.Errorf("%w: close of a %v round with model %v and statistics %v",
+		return fmt.Errorf("%w: a %v round cannot close with model %v and statistics %v",
 			ErrFormat, r.Kind, r.Next, statistics)
 	}
 	if wantModel {
@@ -158,14 +164,15 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 		return err
 	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && protocol.CompactState.In(t.Speaks()) {
-		r.dropHistograms() // AUC is computed, and gates use only evaluation rounds
+		r.dropHistograms() // the AUC is already computed, and gates use only evaluation rounds
 	}
 	t.roundEnded(j, r)
 	return nil
 }
 
-// roundEnded does what follows the end of a round: the round no longer needs its epoch keys, and
-// the job stops if it was asked to. r must be a copy that editRound returned.
+// roundEnded cleans up after a round has ended. It releases the round's epoch keys, applies a
+// pending regrouping, and stops the job if that was requested. r must be a copy that editRound
+// returned.
 func (t *transition) roundEnded(j *Job, r *Round) {
 	r.Epochs = nil
 	t.forgetEpochs()
@@ -174,12 +181,13 @@ func (t *transition) roundEnded(j *Job, r *Round) {
 	t.stopIfRequested(j)
 }
 
-// strategyState returns the blob of the strategy's state for the next round. The algorithm decides
-// whether there is one. A job in the old form has none.
+// strategyState returns the blob of the strategy's state for the next round, or zero if the
+// algorithm keeps no state. A legacy job never has any.
 func strategyState(spec *choirv1.JobSpec, r *Round, c *choirv1.CloseRound) (Digest, error) {
 	if len(c.StrategyState) > 0 &&
 		(jobspec.IsLegacy(spec) || r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN) {
-		return Digest{}, fmt.Errorf("%w: strategy state, but the strategy keeps none", ErrFormat)
+		return Digest{}, fmt.Errorf("%w: a strategy state is not allowed for this job or round",
+			ErrFormat)
 	}
 	return optionalDigest("strategy_state", c.StrategyState)
 }
@@ -199,8 +207,8 @@ func closedRecord(j *Job, r *Round, statistics, strategy Digest) *audit.RoundClo
 	return record
 }
 
-// evaluatedModels returns how many models the nodes of a round evaluate: a training round's model,
-// or each candidate.
+// evaluatedModels returns the number of models that the nodes evaluate in a round: one in a
+// training round, and every candidate in an evaluation round.
 func (r *Round) evaluatedModels() int {
 	switch r.Kind {
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
@@ -211,19 +219,21 @@ func (r *Round) evaluatedModels() int {
 	return 0
 }
 
-// evaluations reads the sums of a round's evaluations.
+// evaluations validates and converts the summed evaluations of a round.
 func (t *transition) evaluations(
 	j *Job, spec *choirv1.JobSpec, r *Round, sums []*choirv1.EvaluationSum,
 ) ([]Evaluation, error) {
 	if want := r.evaluatedModels(); len(sums) != want {
-		return nil, fmt.Errorf("%w: %d evaluations, want %d", ErrFormat, len(sums), want)
+		return nil, fmt.Errorf("%w: the command has %d evaluations; expected %d",
+			ErrFormat, len(sums), want)
 	}
 	labelTask, out := j.task(), make([]Evaluation, len(sums))
 	for i, s := range sums {
 		evaluated := s.Examples != 0 || len(s.Reported) > 0
 		err := j.Declared().Check(capability.Setting("examples", evaluated, capability.Evaluations))
 		if err != nil {
-			return nil, fmt.Errorf("%w: an evaluation by nodes, which the job's protection hides", ErrFormat)
+			return nil, fmt.Errorf("%w: the job's privacy protection does not allow evaluations by nodes",
+				ErrFormat)
 		}
 		if out[i], err = t.readEvaluation(labelTask, s, r.Count, spec.MinimumCohort); err != nil {
 			return nil, err
@@ -232,7 +242,8 @@ func (t *transition) evaluations(
 	return out, nil
 }
 
-// abandonRound ends an attempt without a result. The job or its run fails after the last one.
+// abandonRound ends an attempt without a result. If it was the last allowed attempt, the job fails,
+// or only its run if the job is recurring.
 func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 	j, r, err := t.editRound(c.Key, PhaseOpen, PhaseCut, PhaseCharged)
 	if err != nil {
@@ -240,7 +251,8 @@ func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 	}
 	spec := j.MustSpec()
 	if r.Term != c.Term {
-		return fmt.Errorf("abandon by the plan of term %d, not %d: %w", c.Term, r.Term, ErrStale)
+		return fmt.Errorf("abandon a round in term %d that was planned in term %d: %w",
+			c.Term, r.Term, ErrStale)
 	}
 	if err := cmp.Or(checkReason(c), j.checkAbandon(r, c)); err != nil {
 		return err
@@ -260,16 +272,18 @@ func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 	return err
 }
 
-// countAttempt counts an abandoned attempt toward max_attempts, unless it is forgiven.
+// countAttempt counts an abandoned attempt toward max_attempts, unless the attempt is exempt (see
+// Job.Forgiven).
 func (t *transition) countAttempt(
 	j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound,
 ) {
-	// An honest node is invited in vain once; a lying one must not keep the job from failing.
+	// An honest node reports a spent budget only once. Limit these exemptions to the number of
+	// nodes, so that a Byzantine node cannot prevent the job from failing.
 	if c.Waits || c.Spent && j.Declared().Privacy.Protects() &&
 		int64(r.Attempt-j.Past) <= int64(len(t.Nodes)) {
 		j.Forgiven = max(j.Forgiven, j.Past) + 1
 	}
-	if r.Adopted() { // such groups may fail where fresh ones would not; only a first attempt has them
+	if r.Adopted() { // prepared groups may fail where new ones would not; first attempt only
 		j.Forgiven = max(j.Forgiven, r.Attempt)
 	}
 	if tries := r.Attempt - max(j.Forgiven, j.Past); tries >= spec.MaxAttempts {

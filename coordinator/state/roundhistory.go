@@ -7,14 +7,15 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// A recurring job never ends, so it drops its oldest rounds whenever a run begins. The audit log
-// has all of them.
+// A recurring job never ends, so its oldest rounds are dropped from the state whenever a run
+// starts. The audit log keeps all of them.
 
-// keepAttempts is how many attempts at rounds outlast the beginning of a run. A default run of
-// trees has at most about 400.
+// keepAttempts is the number of recent attempts that are kept when a run starts. A run of a tree
+// model with default settings has at most about 400.
 const keepAttempts = 512
 
-// dropOldRounds keeps the rounds whose models are kept, and all attempts at a round or none.
+// dropOldRounds drops the attempts before the last keepAttempts. It keeps the rounds whose models
+// are kept, and never drops only some of the attempts at a round.
 func (t *transition) dropOldRounds(j *Job) {
 	if !protocol.EndlessJobs.In(t.Speaks()) || len(j.Rounds) <= keepAttempts {
 		return
@@ -27,19 +28,21 @@ func (t *transition) dropOldRounds(j *Job) {
 	j.Rounds, j.Dropped = slices.Clone(j.Rounds[n:]), j.Dropped+n
 }
 
-// Attempts returns how many attempts at rounds the job has ever opened.
+// Attempts returns the total number of attempts that the job has opened, including dropped ones.
 func (j *Job) Attempts() int { return j.Dropped + len(j.Rounds) }
 
-// HasDropped reports whether a round is older than all that the job still has. j may be nil.
+// HasDropped reports whether a round is so old that it has been dropped from j.Rounds. j may be
+// nil.
 func (j *Job) HasDropped(round uint64) bool {
 	return j != nil && j.Dropped > 0 && round < j.Rounds[0].Number
 }
 
-// DroppedNotes says how many rounds the job no longer lists, if any.
+// DroppedNotes returns a note on how many attempts have been dropped from j.Rounds, or nil if none
+// have.
 func (j *Job) DroppedNotes() []string {
 	if j.Dropped == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("attempts before round %d, which only the audit log keeps: %d",
+	return []string{fmt.Sprintf("attempts before round %d that are listed only in the audit log: %d",
 		j.Rounds[0].Number, j.Dropped)}
 }

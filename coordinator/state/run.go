@@ -13,15 +13,15 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Each run of a recurring job has a plan, which the leader chooses. Apply only keeps it within
-// bounds, so that later programs may choose otherwise. A run with the zero plan reads all rows,
-// and is one that nodes of every protocol can do.
+// The leader chooses a plan for each run of a recurring job. Apply checks only that the plan is
+// within bounds, so that later versions of choir can choose plans differently. A run with the zero
+// plan reads all rows and works with nodes of every protocol version.
 
-// Runs is what a recurring job remembers of its runs, for the plans of the next.
+// Runs holds the history of a recurring job's runs that is needed to plan the next ones.
 type Runs struct {
-	Trials int   `json:",omitempty"` // since the last ordinary run
-	Due    int64 `json:",omitempty"` // in a trial: when the next ordinary run is due
-	MayTry bool  `json:",omitempty"` // it rests, and a trial may cut that short
+	Trials int   `json:",omitempty"` // number of trials since the last scheduled run
+	Due    int64 `json:",omitempty"` // during a trial: due time of the next scheduled run
+	MayTry bool  `json:",omitempty"` // the job is idle, and a trial may start right away
 
 	review.Memory
 }
@@ -32,16 +32,17 @@ const (
 	maxReasonBytes = 512  // in bytes
 )
 
-// RunsByPlan reports whether a job's runs may have plans. A private job's follow the calendar, and
-// only nodes can tell which of their rows are the newest.
+// RunsByPlan reports whether a job's runs may have non-zero plans. This requires a recurring job
+// with a schema whose models are evaluated by nodes: a private job runs on a fixed schedule, and
+// only nodes can determine which of their rows are the newest.
 func (s *State) RunsByPlan(j *Job) bool {
 	spec := j.MustSpec()
 	return protocol.RunPlans.In(s.Speaks()) && spec.EveryMs > 0 && len(spec.Schema) > 0 &&
 		j.Declared().NodesEvaluate
 }
 
-// PastOf returns what the plan of a job's next run follows from. Its type is internal to choir, and
-// may change.
+// PastOf returns the history from which the leader plans a job's next run. The result's type is
+// internal to choir and may change.
 func (s *State) PastOf(j *Job) review.Past {
 	spec := j.MustSpec()
 	served, _ := s.Baseline(spec)
@@ -50,7 +51,7 @@ func (s *State) PastOf(j *Job) review.Past {
 		Grows:    !j.Declared().Family.Has(capability.Gradients)}
 }
 
-// checkPlan refuses a plan that a job may not have.
+// checkPlan returns an error if a plan is invalid or not allowed for the job.
 func (s *State) checkPlan(j *Job, p review.Plan) (err error) {
 	valid := func(w review.Window) bool {
 		return w == review.Window{} || w.At > 0 && w.Newest >= 1 && w.Newest <= 1e6
@@ -59,21 +60,25 @@ func (s *State) checkPlan(j *Job, p review.Plan) (err error) {
 	case p == review.Plan{}:
 		return nil
 	case !s.RunsByPlan(j):
-		err = fmt.Errorf("%w: it is private, has public validation rows or has no schema", ErrFormat)
+		err = fmt.Errorf("%w: a job cannot have a plan if it is private, uses public validation rows "+
+			"or has no schema", ErrFormat)
 	case !valid(p.Train) || !valid(p.Judge):
-		err = fmt.Errorf("%w: a window wants a time, and 1 to 1000000 millionths of the rows", ErrFormat)
+		err = fmt.Errorf("%w: a row window must have a time and cover 1 to 1000000 millionths of "+
+			"the rows", ErrFormat)
 	case p.Margin < -maxMargin || p.Margin > maxMargin || len(p.Why) > maxReasonBytes:
-		err = fmt.Errorf("%w: a margin of %d tenths and a reason of %d bytes, want at most %d and %d",
+		err = fmt.Errorf("%w: the margin is %d tenths of a standard error and the reason has %d bytes; "+
+			"the limits are %d and %d",
 			ErrFormat, p.Margin, len(p.Why), maxMargin, maxReasonBytes)
 	case p.Anew && !j.MayRenew():
-		err = fmt.Errorf("%w: its terms allow no new statistics", ErrState)
+		err = fmt.Errorf("%w: the job's terms do not allow collecting new statistics", ErrState)
 	default:
 		return nil
 	}
 	return fmt.Errorf("plan a run of job %s: %w", j.Name, err)
 }
 
-// numberRun gives a run its rounds. They follow all that the job has opened.
+// numberRun assigns round numbers to a new run, above all that the job has used. It updates
+// spec.Rounds and returns the value for Job.Began.
 func (t *transition) numberRun(j *Job, spec *choirv1.JobSpec, p review.Plan) (began uint64) {
 	if p == (review.Plan{}) {
 		spec.Rounds = t.lastRound(j, spec) + spec.EveryRounds
@@ -82,21 +87,21 @@ func (t *transition) numberRun(j *Job, spec *choirv1.JobSpec, p review.Plan) (be
 	if last := j.Current(); last != nil {
 		began = last.Number
 		if last.Masks != nil && (last.Attempt <= j.Past || last.Masks.Skipped) {
-			began += uint64(j.Past) // nodes may have unmasked rounds that a restore has lost
+			began += uint64(j.Past) // nodes may have unmasked rounds that were lost in a restore
 		}
 	}
 	if p.Anew || began == 0 {
 		began++
 	}
-	if began+spec.EveryRounds == spec.Rounds { // nodes and the log know a run by its specification
+	if began+spec.EveryRounds == spec.Rounds { // each run needs a distinct specification
 		began++
 	}
 	spec.Rounds = began + spec.EveryRounds
 	return began
 }
 
-// checkExtended checks a job that has got more rounds. A recurring job never ends, so the bound on
-// rounds holds for those that it gets at once.
+// checkExtended validates a job's specification after rounds were added. A recurring job never
+// ends, so for such a job the limit on rounds applies only to the rounds added at one time.
 func (s *State) checkExtended(j *Job, spec *choirv1.JobSpec, added uint64) error {
 	if protocol.EndlessJobs.In(s.Speaks()) && spec.EveryMs > 0 {
 		spec = proto.CloneOf(spec)
@@ -105,7 +110,8 @@ func (s *State) checkExtended(j *Job, spec *choirv1.JobSpec, added uint64) error
 	return checkRunnable(spec, j.Declared(), s.checksSpecContents())
 }
 
-// beginRun makes a job follow a plan. The job has the model and statistics to train on from.
+// beginRun starts a run under plan p. The job must already have the model and statistics from which
+// the run continues.
 func (t *transition) beginRun(j *Job, spec *choirv1.JobSpec, p review.Plan, began uint64) {
 	r := &j.Runs
 	if p.Trial {
@@ -118,7 +124,7 @@ func (t *transition) beginRun(j *Job, spec *choirv1.JobSpec, p review.Plan, bega
 		return
 	}
 	j.Plan, j.Began, j.Forgiven = p, began, 0
-	j.Strategy = Digest{} // nodes drop their part of it when Began changes
+	j.Strategy = Digest{} // nodes discard their strategy state too when Began changes
 	record := &audit.RunPlanned{Job: j.Name, Began: began, Anew: p.Anew, Trial: p.Trial,
 		Train: audit.Window(p.Train), Judge: audit.Window(p.Judge), Margin: int64(p.Margin), Why: p.Why}
 	if p.Anew {
@@ -128,15 +134,17 @@ func (t *transition) beginRun(j *Job, spec *choirv1.JobSpec, p review.Plan, bega
 	t.record(record)
 }
 
-// keepsWeights reports whether a job's network was given its first weights. It keeps its present
-// ones in a run anew, because the nodes' rows may never teach it as much.
+// keepsWeights reports whether a job's network started from weights that were supplied to it. Such
+// a job keeps its current weights even in a run from scratch, because the nodes' rows may not be
+// enough to learn them again.
 func (s *State) keepsWeights(j *Job, spec *choirv1.JobSpec) bool {
 	family := j.Declared().Family
 	return family.Has(capability.Gradients) && (s.pretrained(spec) || family.Has(capability.Trainer))
 }
 
-// pretrained reports whether a job starts from weights that may have learnt from other rows than
-// its own. That is not so if an earlier job of its model has trained them from nothing.
+// pretrained reports whether a job starts from weights that may have been trained on other data
+// than its own. That is not the case if an earlier job for the same model trained them from
+// scratch.
 func (s *State) pretrained(spec *choirv1.JobSpec) bool {
 	if len(spec.StartModel) == 0 {
 		return false
@@ -150,7 +158,7 @@ func (s *State) pretrained(spec *choirv1.JobSpec) bool {
 	return first.Start.GetVersion() >= r.Version || s.pretrained(first)
 }
 
-// resetModel drops a job's statistics and its model.
+// resetModel discards a job's statistics and, unless keepsWeights is true, its model.
 func (t *transition) resetModel(j *Job, spec *choirv1.JobSpec) {
 	var weights Digest
 	if t.keepsWeights(j, spec) {
@@ -160,7 +168,8 @@ func (t *transition) resetModel(j *Job, spec *choirv1.JobSpec) {
 	j.Statistics, j.From, j.Steps = Digest{}, Digest{}, nil
 }
 
-// firstRound returns the number of the present run's first round, 0 if it has the zero plan.
+// firstRound returns the number of the current run's first round, or 0 if the run has the zero
+// plan.
 func (j *Job) firstRound() uint64 {
 	if j.Began == 0 || j.Plan.Anew {
 		return j.Began
@@ -168,7 +177,8 @@ func (j *Job) firstRound() uint64 {
 	return j.Began + 1
 }
 
-// endRun makes a job rest whose model was judged. why is empty if the model was released.
+// endRun makes a job idle after its model was evaluated, and records the result for planning later
+// runs. why is nil if the model was released.
 func (t *transition) endRun(j *Job, spec *choirv1.JobSpec, now int64, why *reasons.Reason) {
 	t.beginRest(j, spec, now, why)
 	if !t.RunsByPlan(j) {

@@ -9,26 +9,28 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Shadow is the rounded copy of a job's model that nodes train from, under the adaptive codec.
-// Trees are their own shadow. It is zero if nodes fetch the model whole.
+// Shadow is the rounded copy of a job's model that nodes train from when the job uses the adaptive
+// codec. Nodes update their copy by downloading small differences. For tree models, the shadow is
+// the model itself. Shadow is zero if nodes download the whole model.
 type Shadow struct {
-	Blob Digest // its model file
-	// the last differences that led to it, oldest first. Together they are smaller than the file.
+	Blob Digest // the shadow's model file
+	// Chain holds the most recent differences that led to this shadow, oldest first. Their total
+	// size is less than that of the model file.
 	Chain []Difference `json:",omitempty"`
 }
 
-// Difference leads from one shadow to the next.
+// Difference is a patch that turns one shadow into the next.
 type Difference struct {
-	From  Digest // the shadow, or the model, that it applies to
+	From  Digest // the shadow or model to which the patch applies
 	Blob  Digest
 	Bytes uint64
 }
 
-// Start returns the blob that the nodes of a training round train from.
+// Start returns the blob of the model that the nodes of a training round start from.
 func (r *Round) Start() Digest { return cmp.Or(r.Shadow, r.Model) }
 
-// Between returns the differences that lead from one shadow to a later one, nil if the chain does
-// not hold both.
+// Between returns the differences that lead from one shadow to a later one, or nil if the chain
+// does not contain both.
 func (s Shadow) Between(from, to Digest) []Difference {
 	end := len(s.Chain)
 	if to != s.Blob {
@@ -49,7 +51,7 @@ func lastFrom(chain []Difference, id Digest) int {
 	return -1
 }
 
-// Blobs lists the shadow's file and its differences.
+// Blobs returns the blobs of the shadow's model file and of its differences.
 func (s Shadow) Blobs() (ids []Digest) {
 	for _, d := range s.Chain {
 		ids = append(ids, d.Blob)
@@ -60,8 +62,8 @@ func (s Shadow) Blobs() (ids []Digest) {
 	return ids
 }
 
-// advanceShadow gives a job the shadow that a closing round has made. c is nil if the round made
-// none.
+// advanceShadow updates the job's shadow to the one that a closing round produced. c is nil if the
+// round produced none.
 func (j *Job) advanceShadow(r *Round, c *choirv1.Shadow) error {
 	training := r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN
 	if c == nil {
@@ -77,7 +79,8 @@ func (j *Job) advanceShadow(r *Round, c *choirv1.Shadow) error {
 	}
 	if !training || file.IsZero() || c.DifferenceBytes == 0 ||
 		max(c.Bytes, c.DifferenceBytes) > 1<<40 {
-		return fmt.Errorf("%w: a shadow of %d bytes and a difference of %d after a %v round",
+		return fmt.Errorf("%w: a shadow of %d bytes with a difference of %d bytes is not valid after a "+
+			"%v round",
 			ErrFormat, c.Bytes, c.DifferenceBytes, r.Kind)
 	}
 	r.DifferenceBytes = c.DifferenceBytes
@@ -86,7 +89,8 @@ func (j *Job) advanceShadow(r *Round, c *choirv1.Shadow) error {
 	return nil
 }
 
-// smallerThanFile returns the longest end of a chain that is smaller than the file it leads to.
+// smallerThanFile returns the longest suffix of a chain whose total size is less than file, the
+// size of the full model file.
 func smallerThanFile(chain []Difference, file uint64) []Difference {
 	start, sum := len(chain), uint64(0)
 	for start > 0 && len(chain)-start < shadow.MaxChain && sum+chain[start-1].Bytes < file {
@@ -99,8 +103,8 @@ func smallerThanFile(chain []Difference, file uint64) []Difference {
 	return chain[start:]
 }
 
-// restartFrom makes a job go on from another model than its last round's. What followed from that
-// one is dropped.
+// restartFrom makes a job continue from the given model instead of its last round's. It discards
+// the strategy state and the shadow, which belong to the previous model.
 func (j *Job) restartFrom(model Digest) {
 	j.Model, j.Strategy, j.Shadow = model, Digest{}, Shadow{}
 }

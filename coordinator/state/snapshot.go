@@ -16,12 +16,12 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// snapshotHeader starts a snapshot. It has the version of the format and the digest of the JSON
-// that follows.
+// snapshotHeader is the first line of a snapshot. It holds the format version and the digest of the
+// JSON that follows.
 const snapshotHeader = "choir state 1 %x\n"
 
-// Encode returns the state as JSON with sorted keys, after a line with its digest. Equal states
-// have equal bytes on all replicas.
+// Encode returns the state as JSON with sorted keys, preceded by a line with its digest. Equal
+// states have identical encodings on all replicas.
 func (s *State) Encode() ([]byte, error) {
 	body, err := json.Marshal(s)
 	if err != nil {
@@ -34,16 +34,17 @@ func encodeHeader(body []byte) []byte {
 	return fmt.Appendf(nil, snapshotHeader, sha256.Sum256(body))
 }
 
-// formatPattern finds the version of the format in the first line of a snapshot.
+// formatPattern extracts the format version from the first line of a snapshot.
 var formatPattern = regexp.MustCompile(`^choir state ([0-9]{1,9}) `)
 
-// Decode decodes what Encode returned. It refuses any damage, and a state that breaks a rule that
-// Apply relies on. It computes the audit log's root again. The error is ErrNewer for another
-// format, unknown fields and a protocol version that this program does not speak.
+// Decode decodes the output of [State.Encode]. It rejects damaged data, and a state that violates
+// an invariant that Apply relies on. It recomputes the audit log's root hash. The error wraps
+// ErrNewer if the snapshot has another format version, unknown fields, or a protocol version that
+// this version of choir does not support.
 func Decode(b []byte) (*State, error) {
 	line, body, _ := bytes.Cut(b, []byte("\n"))
 	if m := formatPattern.FindSubmatch(line); m != nil && string(m[1]) != "1" {
-		return nil, fmt.Errorf("decode state: format %s, want 1: %w", m[1], ErrNewer)
+		return nil, fmt.Errorf("decode state: the format version is %s; expected 1: %w", m[1], ErrNewer)
 	}
 	if !bytes.Equal(append(line, '\n'), encodeHeader(body)) {
 		return nil, errors.New("decode state: the snapshot is damaged")
@@ -58,11 +59,12 @@ func Decode(b []byte) (*State, error) {
 		return nil, fmt.Errorf("decode state: %w", err)
 	}
 	if s.Protocol > protocol.Current {
-		return nil, fmt.Errorf("decode state: protocol %d, this program speaks %d: %w",
+		return nil, fmt.Errorf("decode state: the snapshot uses protocol %d, but this version of choir "+
+			"supports only up to %d: %w",
 			s.Protocol, protocol.Current, ErrNewer)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("decode state: something follows the state")
+		return nil, errors.New("decode state: unexpected data after the state")
 	}
 	if err := s.check(); err != nil {
 		return nil, fmt.Errorf("decode state: %w", err)
@@ -70,11 +72,11 @@ func Decode(b []byte) (*State, error) {
 	return s, nil
 }
 
-// check refuses a state that Apply could not have made, as far as Apply relies on it. It
-// computes again what snapshots leave out: the ledger's running sums, and the parsed jobs.
+// check verifies the invariants that Apply relies on. It also recomputes the data that snapshots
+// omit: the ledger's running sums and the parsed job specifications.
 func (s *State) check() error {
 	if s.Tokens == nil || s.Nodes == nil || s.Jobs == nil || s.Releases == nil {
-		return errors.New("a table is missing")
+		return errors.New("the snapshot has no map of tokens, nodes, jobs or releases")
 	}
 	for i, c := range s.Coordinators {
 		if i > 0 && s.Coordinators[i-1].Name >= c.Name {
@@ -107,7 +109,7 @@ func (s *State) check() error {
 
 func (s *State) checkJob(name string, j *Job) error {
 	if j == nil || j.Name != name {
-		return errors.New("it is missing, or has another name")
+		return errors.New("the job is missing or stored under another name")
 	}
 	spec, err := j.JobSpec()
 	if err != nil {
@@ -116,18 +118,20 @@ func (s *State) checkJob(name string, j *Job) error {
 	j.parsed = parseSpec(spec)
 	if j.Update != nil {
 		if _, err := (&Job{Name: name, Spec: j.Update.Spec}).JobSpec(); err != nil {
-			return fmt.Errorf("its update: %w", err)
+			return fmt.Errorf("pending update: %w", err)
 		}
 	}
 	if j.Stopping && j.Active() == nil {
-		return errors.New("it is to stop when its open round ends, and has none")
+		return errors.New("the job is marked as stopping, but has no open round")
 	}
 	if j.Dropped < 0 || j.Dropped > 0 && len(j.Rounds) == 0 {
-		return fmt.Errorf("it has dropped %d rounds, and keeps %d", j.Dropped, len(j.Rounds))
+		return fmt.Errorf("inconsistent numbers of rounds: %d dropped and %d kept",
+			j.Dropped, len(j.Rounds))
 	}
 	for i, r := range j.Rounds {
 		if r == nil || !r.Over() && i < len(j.Rounds)-1 || r.Accepted == nil && i == len(j.Rounds)-1 {
-			return fmt.Errorf("its round in place %d is missing, not the last, or without its details", i)
+			return fmt.Errorf("the round at index %d is missing, is open but not the last, or is the last "+
+				"but has no details", i)
 		}
 		if err := s.checkRound(r); err != nil {
 			return fmt.Errorf("round %d attempt %d: %w", r.Number, r.Attempt, err)
@@ -143,7 +147,7 @@ func (s *State) checkRound(r *Round) error {
 	enrolled := func(name string) bool { _, ok := s.Nodes[name]; return ok }
 	strangers := slices.ContainsFunc(r.Cohort, func(name string) bool { return !enrolled(name) })
 	if strangers || !slices.IsSorted(r.Cohort) || r.Incidents == nil {
-		return errors.New("its cohort is not a sorted list of nodes")
+		return errors.New("the cohort is not a sorted list of enrolled nodes")
 	}
 	leftOut := uint32(0)
 	t := r.Masks.Totals()
@@ -151,15 +155,16 @@ func (s *State) checkRound(r *Round) error {
 		leftOut = t.Survivors - t.Counted
 	}
 	if int(r.Count+leftOut) != len(r.Accepted) {
-		return fmt.Errorf("it counts %d updates and holds %d", r.Count, len(r.Accepted))
+		return fmt.Errorf("the round's count is %d, but it has %d accepted updates",
+			r.Count, len(r.Accepted))
 	}
 	for name := range r.Accepted {
 		if !r.Invites(name) {
-			return fmt.Errorf("it counts node %s, which is not in its cohort", name)
+			return fmt.Errorf("the round has an update from node %s, which is not in its cohort", name)
 		}
 	}
 	if want := r.evaluatedModels(); r.Phase == PhaseClosed && len(r.Evaluation) != want {
-		return fmt.Errorf("it has %d evaluations, want %d", len(r.Evaluation), want)
+		return fmt.Errorf("the round has %d evaluations; expected %d", len(r.Evaluation), want)
 	}
 	return r.checkGroups()
 }

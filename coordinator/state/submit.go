@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// submitJob adds a job in state running.
+// submitJob adds a running job, or updates an existing job if the command is an update.
 func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	if c.Spec == nil {
 		return errNoSpec
@@ -32,10 +32,12 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 		return fmt.Errorf("job %s %w", c.Spec.Name, ErrExists)
 	}
 	if t.Deleted[c.Spec.Name] {
-		return fmt.Errorf("job %s was deleted, and its name %w", c.Spec.Name, ErrExists)
+		return fmt.Errorf("job %s was deleted, and its name cannot be reused: it %w",
+			c.Spec.Name, ErrExists)
 	}
 	if p := c.Spec.Protocol; p > t.Speaks() {
-		return fmt.Errorf("job %s: %w: it needs protocol %d, and the coordinators have agreed on %d",
+		return fmt.Errorf("job %s: %w: the job requires protocol %d, but the coordinators have agreed "+
+			"on protocol %d",
 			c.Spec.Name, ErrProtocol, p, t.Speaks())
 	}
 	if err := t.checkQuery(c); err != nil {
@@ -69,14 +71,14 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	if err := t.permitRounds(t.Jobs[c.Spec.Name], c.Spec); err != nil {
 		return err
 	}
-	if c.Prices != nil { // older logs have no dates
+	if c.Prices != nil { // older logs have no timestamp records
 		t.recordDate(c.TimeMs)
 	}
 	t.record(&audit.JobSubmitted{Job: c.Spec.Name, Spec: sha256.Sum256(spec)})
 	if err := t.recordTerms(t.Jobs[c.Spec.Name], c); err != nil {
 		return err
 	}
-	if !statistics.IsZero() { // otherwise the first round names the model
+	if !statistics.IsZero() { // otherwise the first round records the model
 		t.record(&audit.StartModel{Job: c.Spec.Name, Blob: model, Model: c.Spec.Start.GetModel(),
 			Version: c.Spec.Start.GetVersion(), By: c.By})
 	}
@@ -86,8 +88,8 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	return nil
 }
 
-// startingModel returns the model that a job starts from, which a release or an operator gave, and
-// its statistics. Both are zero if the job begins with a new model.
+// startingModel returns the model that a job starts from, taken from a release or supplied by an
+// operator, and the model's statistics. Both are zero if the job trains from scratch.
 func startingModel(c *choirv1.SubmitJob, d jobspec.Declared) (model, statistics Digest, err error) {
 	spec := c.Spec
 	if spec.Start == nil && len(spec.StartModel)+len(spec.StartStatistics) == 0 {
@@ -99,7 +101,7 @@ func startingModel(c *choirv1.SubmitJob, d jobspec.Declared) (model, statistics 
 	if model, err = digest("start_model", spec.StartModel); err != nil {
 		return model, statistics, err
 	}
-	if spec.Start == nil && len(spec.StartStatistics) == 0 { // a round gathers them, if there are rows
+	if spec.Start == nil && len(spec.StartStatistics) == 0 { // a round collects statistics if needed
 		bare := capability.Part{Key: "start_model", Name: "start_model without start_statistics",
 			Needs: capability.Trainer}
 		if err := d.Check(bare); err != nil {
@@ -109,7 +111,8 @@ func startingModel(c *choirv1.SubmitJob, d jobspec.Declared) (model, statistics 
 	}
 	statistics, err = digest("start_statistics", spec.StartStatistics)
 	if err == nil && (spec.Start != nil && spec.Start.Version == 0 || len(spec.Schema) == 0) {
-		err = fmt.Errorf("%w: a start from no version of a release, or without a schema", ErrFormat)
+		err = fmt.Errorf("%w: starting from a model requires a schema, and starting from a release "+
+			"requires its version", ErrFormat)
 	}
 	return model, statistics, err
 }

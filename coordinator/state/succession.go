@@ -8,23 +8,25 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// CheckSuccession says why a node cannot take over another's account. known is true if the log has
-// that succession already.
+// CheckSuccession returns an error if a node cannot take over another node's privacy account. known
+// is true if the audit log already contains this succession.
 func (s *State) CheckSuccession(r *audit.Succeeded) (known bool, err error) {
 	err = r.Check(s.Cluster, s.Ledger,
 		func(node string) ([]byte, bool) { return s.Nodes[node].Key, s.Nodes[node].Revoked })
 	if err != nil {
-		return false, fmt.Errorf("%w: node %.64s cannot succeed %.64s: %w", ErrState, r.Node, r.From, err)
+		return false, fmt.Errorf("%w: node %.64s cannot be the successor of %.64s: %w",
+			ErrState, r.Node, r.From, err)
 	}
 	return slices.Contains(s.Ledger.Successions, r.Succession), nil
 }
 
-// succeedNode passes a node's account to its successor. A final ledger also retires the old name.
+// succeedNode transfers a node's privacy account to its successor. If the old node has signed its
+// final ledger, the old node is also revoked.
 func (t *transition) succeedNode(c *choirv1.SucceedNode) error {
 	record, _ := audit.Decode(c.Record)
 	r, ok := record.(*audit.Succeeded)
 	if !ok {
-		return fmt.Errorf("%w: not the record of a succession", ErrFormat)
+		return fmt.Errorf("%w: the record is not a valid succession", ErrFormat)
 	}
 	if err := checkTime(c.TimeMs); err != nil {
 		return err

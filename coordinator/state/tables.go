@@ -12,18 +12,20 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// Two jobs on one table read the same rows, so the sums of one can be subtracted from those of the
-// other. From protocol V5 on, the state therefore remembers for each table which nodes have sent
-// plain reports, and which fixed sets have been summed. Both outlive the jobs.
+// Two jobs on the same table read the same rows, so the sums of one job can be subtracted from
+// those of the other. From protocol V5 on, the state therefore records for each table which nodes
+// have sent unmasked reports and which fixed sets have been summed. This information is kept even
+// after the jobs are deleted.
 
-// TableReports says in what form nodes have reported on one table. It never changes once it is in a
-// state.
+// TableReports records how nodes have reported on one table: unmasked, or in fixed sets. It is
+// immutable once it is part of a State.
 type TableReports struct {
-	Plain []string   `json:",omitempty"` // sorted nodes that were in a round without masks or noise
+	Plain []string   `json:",omitempty"` // nodes that have reported without masks or noise, sorted
 	Sets  [][]string `json:",omitempty"` // the latest fixed set of each node that has one
 }
 
-// tableKey names the rows that a job reads: its table, or its model if a trainer has its own data.
+// tableKey identifies the rows that a job reads: by its table, or by its model if an external
+// trainer has its own data. The key is stored in the state, so its format must not change.
 func tableKey(s audit.Scope) string {
 	if s.IsZero() || s.Question != "" {
 		return ""
@@ -31,8 +33,8 @@ func tableKey(s audit.Scope) string {
 	return cmp.Or(s.Table, "model "+s.Model)
 }
 
-// PlainReporters returns the nodes whose rows of a job's table have been reported without masks,
-// also by a predecessor. j may be nil.
+// PlainReporters returns the nodes whose rows in a job's table have been reported without secure
+// aggregation or noise, either by the node itself or by a predecessor. j may be nil.
 func (s *State) PlainReporters(j *Job) map[string]bool {
 	if j == nil {
 		return nil
@@ -45,8 +47,8 @@ func (s *State) PlainReporters(j *Job) map[string]bool {
 	return found
 }
 
-// notePlainReports records that coordinators may read the reports of some nodes, if the job is
-// neither masked nor private.
+// notePlainReports records that the coordinators can read the reports of the given nodes, if the
+// job is neither masked nor private.
 func (t *transition) notePlainReports(j *Job, nodes []string) {
 	if j.Table == "" || j.Declared().Guarded() {
 		return
@@ -59,8 +61,8 @@ func (t *transition) notePlainReports(j *Job, nodes []string) {
 	}
 }
 
-// shareSets records the sets that a job has just formed, and gives them to the other masked jobs on
-// its table. A job with an open round gets them when that round ends.
+// shareSets records the fixed sets that a job has just formed, and copies them to the other masked
+// jobs on the same table. A job with an open round receives them when that round ends.
 func (t *transition) shareSets(j *Job, formed [][]string) {
 	if j.Table == "" || len(formed) == 0 || !j.Declared().NeedsSets() {
 		return
@@ -68,22 +70,22 @@ func (t *transition) shareSets(j *Job, formed [][]string) {
 	t.noteSets(j.Table, formed)
 	for _, name := range slices.Sorted(maps.Keys(t.Jobs)) {
 		if o := t.Jobs[name]; name != j.Name && o.Table == j.Table && o.Active() == nil {
-			o, _ = t.editJob(name) // it exists
+			o, _ = t.editJob(name) // cannot fail: the job exists
 			t.inheritSets(o)
 		}
 	}
 }
 
-// noteSets adds sets to a table, in place of those that they overlap.
+// noteSets adds fixed sets to a table, replacing any existing sets that overlap them.
 func (t *transition) noteSets(key string, sets [][]string) {
 	table := t.Tables[key]
 	table.Sets = append(disjointFrom(table.Sets, sets), sets...)
 	t.Tables = put(t.Tables, key, table)
 }
 
-// inheritSets gives a masked job the sets of its table, except for nodes that have a set in the
-// job, and for the sets that its last regrouping has dissolved. The job must be the transition's
-// own copy.
+// inheritSets copies the fixed sets of a table to a masked job on that table. It skips sets that
+// overlap one of the job's own sets, and sets that the job's last regrouping dissolved. The job
+// must be the transition's own copy.
 func (t *transition) inheritSets(j *Job) {
 	sets := t.Tables[j.Table].Sets
 	if len(sets) == 0 || !j.Declared().NeedsSets() {
@@ -94,9 +96,10 @@ func (t *transition) inheritSets(j *Job) {
 		func(set []string) bool { return slices.Equal(dissolved[set[0]], set) })...)
 }
 
-// WhySetsUnfit says why a job opens no round until it is regrouped, and is empty if its sets are
-// fit. They may be too small if they come from another job. And a set exposes members that have
-// sent no plain reports, if these are too few since the others have.
+// WhySetsUnfit returns the reason why a job cannot open a round until it is regrouped, or "" if its
+// fixed sets are safe to use. A set inherited from another job may be too small. A set is also
+// unsafe if some members have sent unmasked reports and too few have not, because subtracting those
+// reports would expose the remaining members.
 func (s *State) WhySetsUnfit(j *Job) string {
 	if len(j.Fixed) == 0 || j.Table == "" || !j.Declared().NeedsSets() {
 		return ""
@@ -106,11 +109,11 @@ func (s *State) WhySetsUnfit(j *Job) string {
 		hidden := slices.DeleteFunc(slices.Clone(set), func(node string) bool { return plain[node] })
 		switch {
 		case len(set) < smallest:
-			return fmt.Sprintf("its thresholds need fixed sets of %d nodes, and another job on its "+
-				"table has formed smaller ones", smallest)
+			return fmt.Sprintf("the job's secure aggregation settings require fixed sets of at least %d "+
+				"nodes, but another job on the same table has formed smaller ones", smallest)
 		case len(hidden) > 0 && len(hidden) < smallest:
-			return fmt.Sprintf("its fixed set would expose %s, because the other members have sent "+
-				"plain reports of the same rows", strings.Join(hidden, ", "))
+			return fmt.Sprintf("a fixed set would expose the data of %s, because its other members have "+
+				"sent unmasked reports on the same rows", strings.Join(hidden, ", "))
 		}
 	}
 	return ""
@@ -127,8 +130,8 @@ func disjointFrom(sets, others [][]string) [][]string {
 	})
 }
 
-// AwaitsSets reports whether a round with these sorted nodes must wait, because the open round of
-// another job on the same table may put one of them into a new set.
+// AwaitsSets reports whether a round with the given nodes must wait, because an open round of
+// another job on the same table may assign one of them to a new fixed set. nodes must be sorted.
 func (s *State) AwaitsSets(j *Job, nodes []string) bool {
 	if j.Table == "" || !j.Declared().NeedsSets() {
 		return false
@@ -152,13 +155,14 @@ func (j *Job) withoutSet(nodes []string) []string {
 	return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return sets[node] != nil })
 }
 
-// indexTables fills Tables and each job's Table from the audit log, when protocol V5 is adopted.
-// Jobs from before protocol V3 name no table, and the sets of deleted jobs are not recovered.
+// indexTables populates Tables and each job's Table from the audit log when protocol V5 is adopted.
+// Jobs from before protocol V3 have no table in their terms, and the fixed sets of deleted jobs are
+// not recovered.
 func (t *transition) indexTables() {
 	terms, pending := map[string]*audit.JobTerms{}, map[string]*audit.JobTerms{}
 	plain := map[string]map[string]bool{} // by table
 	for i := range t.Log.Size() {
-		record, _ := audit.Decode(t.Log.Record(i)) // Apply has encoded it
+		record, _ := audit.Decode(t.Log.Record(i)) // cannot fail: Apply encoded the record
 		switch r := record.(type) {
 		case *audit.JobTerms:
 			terms[r.Job] = r
@@ -179,7 +183,7 @@ func (t *transition) indexTables() {
 		if terms[name] == nil {
 			continue
 		}
-		j, _ := t.editJob(name) // it exists
+		j, _ := t.editJob(name) // cannot fail: the job exists
 		j.Table = tableKey(terms[name].Scope)
 		if j.Table != "" && len(j.Fixed) > 0 && j.Declared().NeedsSets() {
 			t.noteSets(j.Table, j.Fixed)
@@ -203,7 +207,7 @@ func notePlainBatch(plain map[string]map[string]bool, terms *audit.JobTerms, b *
 	}
 }
 
-// indexJob gives a new job its table, and that table's sets.
+// indexJob sets a new job's Table and copies that table's fixed sets to the job.
 func (t *transition) indexJob(j *Job, scope audit.Scope) {
 	if protocol.TableHistory.In(t.Speaks()) {
 		j.Table = tableKey(scope)

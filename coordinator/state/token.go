@@ -11,21 +11,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Token admits one node or several, or lets one machine ask to become a coordinator.
+// Token is an enrolment token. It admits one or more nodes, or allows one machine to request to
+// join as a coordinator.
 type Token struct {
 	SecretHash Digest
 	Expires    int64 // Unix milliseconds
 	Role       string
 	Labels     map[string]string
-	Node       string // name of the node or coordinator that used it; not set if Uses is
+	Node       string // name of the node or coordinator that used it; empty if Uses is set
 	Key        []byte // public key of that node or coordinator
-	Incident   bool   // somebody used it again with another key
+	Incident   bool   // the token was reused with another key
 	Revoked    bool   `json:",omitempty"`
-	Uses       uint32 `json:",omitempty"` // number of nodes that it admits; 0: one
-	Admitted   uint32 `json:",omitempty"` // number of nodes that it has admitted, if Uses is set
+	Uses       uint32 `json:",omitempty"` // maximum number of nodes to admit; 0 means one
+	Admitted   uint32 `json:",omitempty"` // number of nodes admitted so far, if Uses is set
 }
 
-// createToken adds a token. The state has only a hash of its secret.
+// createToken adds a token. The state stores only a hash of the token's secret.
 func (t *transition) createToken(c *choirv1.CreateToken) error {
 	if err := CheckName("token", c.Id); err != nil {
 		return err
@@ -38,10 +39,12 @@ func (t *transition) createToken(c *choirv1.CreateToken) error {
 		return fmt.Errorf("token %s %w", c.Id, ErrExists)
 	}
 	if c.Role != roleNode && c.Role != roleCoordinator {
-		return fmt.Errorf("token for role %q: only nodes and coordinators come by token", c.Role)
+		return fmt.Errorf("cannot create a token for role %q: tokens are only for nodes and coordinators",
+			c.Role)
 	}
 	if c.Uses == 1 || c.Uses > MaxUses || c.Uses > 0 && c.Role != roleNode {
-		return fmt.Errorf("%w: a %s's token for %d uses, want a node's for 2 to %d, or none given for one", ErrFormat, c.Role, c.Uses, MaxUses)
+		return fmt.Errorf("%w: a %s token cannot have %d uses; a node token can have 2 to %d, and a "+
+			"single-use token must not set uses", ErrFormat, c.Role, c.Uses, MaxUses)
 	}
 	for _, k := range slices.Sorted(maps.Keys(c.Labels)) {
 		if err := cmp.Or(checkText("label", k, maxText),
@@ -59,34 +62,34 @@ func (t *transition) createToken(c *choirv1.CreateToken) error {
 // tokenUse is an attempt to use a token.
 type tokenUse struct {
 	id     string
-	secret []byte // hash
+	secret []byte // hash of the token's secret
 	role   string
 	name   string
 	key    []byte
 	time   int64 // Unix milliseconds
 }
 
-// useToken binds a token to the name and key that use it first. fresh is false if the same name and
-// key used it before.
+// useToken validates a token and binds it to the first name and key that use it. fresh is false if
+// the same name and key have used it before.
 func (t *transition) useToken(u tokenUse) (fresh bool, err error) {
 	token, ok := t.Tokens[u.id]
 	switch {
 	case !ok:
-		return false, fmt.Errorf("%w: it is not known", ErrToken)
+		return false, fmt.Errorf("%w: the token is unknown", ErrToken)
 	case !bytes.Equal(token.SecretHash[:], u.secret):
-		return false, fmt.Errorf("%w: its secret is wrong", ErrToken)
+		return false, fmt.Errorf("%w: the token's secret is wrong", ErrToken)
 	case token.Role != u.role:
-		return false, fmt.Errorf("%w: it is for a %s, not for a %s", ErrToken, token.Role, u.role)
+		return false, fmt.Errorf("%w: the token is for a %s, not for a %s", ErrToken, token.Role, u.role)
 	case token.Revoked:
-		return false, fmt.Errorf("%w: it was revoked", ErrToken)
+		return false, fmt.Errorf("%w: the token was revoked", ErrToken)
 	case u.time > token.Expires:
-		return false, fmt.Errorf("%w: it has expired", ErrToken)
+		return false, fmt.Errorf("%w: the token has expired", ErrToken)
 	case token.Uses > 0:
 		return t.useFleetToken(u, token)
 	case token.Node != "" && !bytes.Equal(token.Key, u.key):
 		return false, t.tokenReused(u, token)
 	case token.Node != "" && token.Node != u.name:
-		return false, fmt.Errorf("%w: it was used by %s %s", ErrToken, u.role, token.Node)
+		return false, fmt.Errorf("%w: the token was already used by %s %s", ErrToken, u.role, token.Node)
 	case token.Node == u.name:
 		return false, nil
 	}
@@ -95,23 +98,24 @@ func (t *transition) useToken(u tokenUse) (fresh bool, err error) {
 	return true, nil
 }
 
-// useFleetToken admits one more node with a token for several. Each node must have its own key, so
-// a copy of a node's directory on another machine is not admitted.
+// useFleetToken admits another node with a multi-use token. Each node must have its own key, so a
+// copy of a node's directory on another machine is rejected.
 func (t *transition) useFleetToken(u tokenUse, token Token) (fresh bool, err error) {
 	for name, n := range t.Nodes {
 		if bytes.Equal(n.Key, u.key) && name != u.name {
-			return false, fmt.Errorf("%w: its key is that of node %s, and each node makes its own",
+			return false, fmt.Errorf("%w: this key already belongs to node %s; each node must generate "+
+				"its own key",
 				ErrToken, name)
 		}
 	}
 	switch n, known := t.Nodes[u.name]; {
 	case known && !bytes.Equal(n.Key, u.key):
-		return false, fmt.Errorf("node %s %w, with another key", u.name, ErrExists)
+		return false, fmt.Errorf("node %s %w with a different key", u.name, ErrExists)
 	case known && n.Token == u.id:
 		return false, nil
 	}
 	if token.Admitted >= token.Uses {
-		return false, fmt.Errorf("%w: it has admitted %d nodes, and is for no more",
+		return false, fmt.Errorf("%w: the token has reached its limit of %d nodes",
 			ErrToken, token.Admitted)
 	}
 	token.Admitted++
@@ -119,8 +123,8 @@ func (t *transition) useFleetToken(u tokenUse, token Token) (fresh bool, err err
 	return true, nil
 }
 
-// tokenReused records an incident when a used token comes with another key. It does so once per
-// token.
+// tokenReused returns the error for a used token that is presented with another key. The first time
+// this happens for a token, it also records an incident.
 func (t *transition) tokenReused(u tokenUse, token Token) error {
 	if !token.Incident {
 		token.Incident = true
@@ -129,11 +133,12 @@ func (t *transition) tokenReused(u tokenUse, token Token) error {
 			Second: u.key})
 		t.incident = true
 	}
-	return fmt.Errorf("%w: it was used by %s %s with another key", ErrToken, u.role, token.Node)
+	return fmt.Errorf("%w: the token was already used by %s %s with another key",
+		ErrToken, u.role, token.Node)
 }
 
-// revokeToken invalidates a token and drops the request to join that used it. Nodes that enrolled
-// with the token stay; they are revoked by name.
+// revokeToken revokes a token and drops any pending join request that used it. Nodes that enrolled
+// with the token remain members, and must be revoked separately.
 func (t *transition) revokeToken(c *choirv1.RevokeToken) error {
 	token, ok := t.Tokens[c.Id]
 	switch {

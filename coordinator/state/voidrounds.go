@@ -12,36 +12,42 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Once a masked round is charged, nodes may have unmasked it. Another attempt with one node fewer
-// would give away that node's update, so the round's number is used up, however the round ends.
+// Once a masked round is charged, nodes may have unmasked its sum. Another attempt with one node
+// fewer would reveal that node's update, so the round's number is never used again, regardless of
+// how the round ends. Such a round is called void if it produces no model.
 
 // Passed returns the number of the last training round that is closed or void.
 func (j *Job) Passed() uint64 { return max(j.Trained, j.Voided) }
 
-// checkAbandon refuses flags of an abandonment that the round does not allow.
+// checkAbandon rejects an AbandonRound command whose flags are not allowed for the round.
 func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
 	switch charged := r.Phase == PhaseCharged; {
 	case c.Waits && (charged || c.Skip ||
 		len(j.WholeIn(r.Kind, r.Number))+len(jobspec.Encoders(j.MustSpec())) == 0):
-		return fmt.Errorf("%w: only a job with fixed groups waits for them, before the charge",
+		return fmt.Errorf("%w: waits is allowed only for a job with fixed sets or encoders, before the "+
+			"round is charged",
 			ErrFormat)
 	case c.Skip && (r.Masks == nil || j.Past == 0 || charged):
-		return fmt.Errorf("%w: only a masked round is skipped, after a restore and before the charge",
+		return fmt.Errorf("%w: skip is allowed only for a masked round after a restore, before the "+
+			"round is charged",
 			ErrFormat)
 	case c.Wrapped && (r.Masks == nil || !charged):
-		return fmt.Errorf("%w: only the sum of a masked round wraps, after the charge", ErrFormat)
+		return fmt.Errorf("%w: wrapped is allowed only for a masked round that has been charged",
+			ErrFormat)
 	}
 	return nil
 }
 
-// Outlasts reports whether a job goes on if it abandons a masked round that nodes may have
-// unmasked. A sum that would repeat may only be taken over the same fixed sets, in another run.
+// Outlasts reports whether a job can continue after abandoning a masked round that nodes may have
+// unmasked. If the next round would sum the same values again, the job can continue only with the
+// same fixed sets and in a later run.
 func (j *Job) Outlasts(r *Round) bool {
 	return !r.Masks.Repeats || r.Masks.Whole && j.MustSpec().EveryMs > 0
 }
 
-// consumeRound does what follows the abandonment of a round that nodes may have unmasked. The round
-// is void. If the next round would repeat the sum, the run fails or the job ends.
+// consumeRound handles the abandonment of a round that nodes may have unmasked, and marks the round
+// as void. If the next round would repeat the same sum, the run fails or the job ends. Final is
+// stored in the state and the audit log, so its text must not be reworded.
 func (t *transition) consumeRound(
 	j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound,
 ) error {
@@ -57,7 +63,8 @@ func (t *transition) consumeRound(
 		return nil
 	}
 	r.Masks.Void, r.Masks.Skipped, r.Masks.Wrapped = true, c.Skip, c.Wrapped
-	// A restore forgives. A round with steps may have wrapped, which the next, exact one cannot.
+	// Do not count a round that was lost in a restore. Do not count a round with quantisation steps
+	// either: its sum may have overflowed, which cannot happen in the exact round that follows.
 	if !c.Skip && r.Attempt > j.Forgiven && len(r.Steps) == 0 {
 		j.Voids++
 	}
@@ -65,7 +72,7 @@ func (t *transition) consumeRound(
 	t.record(&audit.RoundVoid{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Skipped: c.Skip})
 	onlyVoid := reasons.New(reasons.NoRoundClosed, r.Number, why)
 	switch {
-	case r.Masks.Repeats: // a restore has no clock
+	case r.Masks.Repeats: // TimeMs is 0 if a restore abandoned the round
 		t.fail(j, spec, cmp.Or(c.TimeMs, r.Masks.Time),
 			reasons.New(reasons.RoundVoid, r.Number, why))
 	case j.Voids >= spec.MaxAttempts:
@@ -83,11 +90,13 @@ func (t *transition) consumeRound(
 	return nil
 }
 
+// moreRoundsHint returns advice on how to add rounds. Apply stores the result in the state and the
+// audit log, so the text must not be reworded.
 func (j *Job) moreRoundsHint() string {
 	return fmt.Sprintf("add rounds with choir job continue %s --rounds N", j.Name)
 }
 
-// voidNotes says how many rounds a finished job lost.
+// voidNotes returns a note on how many rounds of a finished job were void, or nil if none were.
 func (j *Job) voidNotes() []string {
 	void := 0
 	for _, r := range j.Rounds {
@@ -98,12 +107,12 @@ func (j *Job) voidNotes() []string {
 	if void == 0 || j.State != JobFinished || j.Early > 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("void rounds, which trained nothing: %d; %s", void,
+	return []string{fmt.Sprintf("void rounds (they produced no model): %d; %s", void,
 		j.moreRoundsHint())}
 }
 
-// hasOnlyVoidRounds reports whether the job's training rounds are used up, and void ones left it no
-// new model.
+// hasOnlyVoidRounds reports whether the job has no training rounds left, and has no new model
+// because its rounds were void.
 func (j *Job) hasOnlyVoidRounds(spec *choirv1.JobSpec) bool {
 	last := j.Current()
 	return last != nil && last.isVoid() && last.Number >= spec.Rounds && !j.Unjudged
@@ -111,7 +120,8 @@ func (j *Job) hasOnlyVoidRounds(spec *choirv1.JobSpec) bool {
 
 func (r *Round) isVoid() bool { return r.Masks != nil && r.Masks.Void }
 
-// requiredVoidRound returns the job's last round if that is void and its run cannot do without it.
+// requiredVoidRound returns the job's last round if it is void and the run cannot continue without
+// its result. Otherwise it returns nil.
 func (j *Job) requiredVoidRound() *Round {
 	if r := j.Current(); r != nil && r.isVoid() && r.Masks.Repeats {
 		return r
@@ -119,8 +129,9 @@ func (j *Job) requiredVoidRound() *Round {
 	return nil
 }
 
-// planAfterVoidRound gives a run a plan if it needs one for its numbers: to gather statistics in a
-// round other than 0, or to pass all rounds that a restore has lost.
+// planAfterVoidRound makes a run's plan non-zero if the run needs new round numbers: to collect
+// statistics in a round other than 0, or to skip the rounds that were lost in a restore. p.Why is
+// stored in the state and the audit log, so its text must not be reworded.
 func (j *Job) planAfterVoidRound(p *review.Plan) {
 	r := j.requiredVoidRound()
 	if r != nil && (r.Number == 0 || r.Masks.Skipped) && *p == (review.Plan{}) {
@@ -128,16 +139,18 @@ func (j *Job) planAfterVoidRound(p *review.Plan) {
 	}
 }
 
-// checkContinue refuses to continue a job that would repeat a masked sum.
+// checkContinue returns an error if a job cannot be continued as requested, for example because it
+// would repeat a masked sum.
 func (j *Job) checkContinue(spec *choirv1.JobSpec, rounds uint64) error {
 	switch {
 	case j.Final != "":
 		return fmt.Errorf("continue job %s: %w: %s", j.Name, ErrState, j.Final)
 	case rounds > 0 && j.requiredVoidRound() != nil:
-		return fmt.Errorf("continue job %s: %w: its run cannot do without round %d, which is void; "+
-			"continue it without --rounds", j.Name, ErrState, j.Current().Number)
+		return fmt.Errorf("continue job %s: %w: the current run needs the result of round %d, which is "+
+			"void; continue the job without --rounds", j.Name, ErrState, j.Current().Number)
 	case rounds == 0 && j.Wakes == 0 && j.hasOnlyVoidRounds(spec):
-		return fmt.Errorf("continue job %s: %w: its last rounds are void, and it has no new model; %s",
+		return fmt.Errorf("continue job %s: %w: the job has no new model, because its last rounds were "+
+			"void; %s",
 			j.Name, ErrState, j.moreRoundsHint())
 	}
 	return nil

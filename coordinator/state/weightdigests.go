@@ -10,15 +10,17 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A model is known by its weights, whatever its name. Apply reads no files, so a command that names
-// a new model file says which weights it holds. The audit log gets them all. The state keeps those
-// that recalls need, and so does not grow by the models of rounds.
+// A model is identified by its weights, regardless of its name. Apply reads no files, so a command
+// that introduces a model file also carries the digest of its weights. The audit log records all of
+// these digests. The state keeps only those that recalls need, so it does not grow with every
+// round's model.
 
-// WeightsOf returns the digest of the weights in the file of a release, or in a job's first model.
-// It is zero if they are not known.
+// WeightsOf returns the digest of the weights in a release's model file or a job's initial model.
+// It returns zero if the digest is unknown.
 func (s *State) WeightsOf(blob [32]byte) Digest { return s.Weights[Digest(blob).String()] }
 
-// RecallOfWeights returns the first order that recalled a file with these weights, nil if none did.
+// RecallOfWeights returns the first order that recalled a file with these weights, or nil if there
+// is none.
 func (s *State) RecallOfWeights(weights Digest) *audit.Order {
 	for _, o := range s.Orders {
 		if s.recallsWeights(o.Order, weights) {
@@ -28,7 +30,8 @@ func (s *State) RecallOfWeights(weights Digest) *audit.Order {
 	return nil
 }
 
-// recallOfCopy returns an order that recalled the weights of one of the files, nil if none did.
+// recallOfCopy returns an order that recalled the weights in one of the files, or nil if there is
+// none.
 func (s *State) recallOfCopy(blobs ...[32]byte) (o *audit.Order) {
 	for _, blob := range blobs {
 		o = cmp.Or(o, s.RecallOfWeights(s.WeightsOf(blob)))
@@ -36,7 +39,7 @@ func (s *State) recallOfCopy(blobs ...[32]byte) (o *audit.Order) {
 	return o
 }
 
-// sharesWeights reports whether an order recalls the weights of a file.
+// sharesWeights reports whether a recall order covers a file with the same weights as blob.
 func (s *State) sharesWeights(o *audit.Order, blob Digest) bool {
 	return s.recallsWeights(o, s.WeightsOf(blob))
 }
@@ -46,14 +49,14 @@ func (s *State) recallsWeights(o *audit.Order, weights Digest) bool {
 		slices.ContainsFunc(o.Blobs, func(b [32]byte) bool { return s.WeightsOf(b) == weights })
 }
 
-// recordWeights records those weights that the state does not have. With keep it has them
-// afterwards. c may be nil.
+// recordWeights adds the weight digests in c that are not yet in the state to the audit log. If
+// keep is true, it also stores them in the state. c may be nil.
 func (t *transition) recordWeights(c *choirv1.Weights, keep bool) error {
 	if c == nil {
 		return nil
 	}
 	if len(c.Files) == 0 {
-		return fmt.Errorf("%w: weights of no file", ErrFormat)
+		return fmt.Errorf("%w: the list of weight digests is empty", ErrFormat)
 	}
 	record, fresh := &audit.Weights{}, map[string]Digest{}
 	for _, f := range c.Files {
@@ -67,7 +70,8 @@ func (t *transition) recordWeights(c *choirv1.Weights, keep bool) error {
 			fresh[blob.String()] = weights
 			record.Files = append(record.Files, audit.FileWeights{Blob: blob, Weights: weights})
 		case known != weights:
-			return fmt.Errorf("%w: model file %v had other weights before", ErrFormat, blob)
+			return fmt.Errorf("%w: model file %v was recorded with different weights before",
+				ErrFormat, blob)
 		}
 	}
 	if len(fresh) == 0 {

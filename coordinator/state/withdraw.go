@@ -7,12 +7,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Withdrawal reads the record of a withdrawal, and checks that its node signed it.
+// Withdrawal decodes the record with which a node leaves the federation, and verifies the node's
+// signature.
 func (s *State) Withdrawal(b []byte) (*audit.Withdrawn, error) {
 	record, err := audit.Decode(b)
 	r, ok := record.(*audit.Withdrawn)
 	if err != nil || !ok {
-		return nil, fmt.Errorf("%w: the record is no withdrawal", ErrFormat)
+		return nil, fmt.Errorf("%w: the record is not a valid withdrawal", ErrFormat)
 	}
 	return r, r.Check(s.Cluster, s.Nodes[r.Node].Key)
 }

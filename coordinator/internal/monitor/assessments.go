@@ -9,22 +9,24 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Assessments keeps each model's last assessment. Making one is most of an overview's work, and a
-// node has a new figure once a day at most. It is safe for concurrent use.
+// Assessments caches the last live-metrics assessment of each model. Computing one is most of the
+// work of an overview, and a node reports a new metric at most once a day. It is safe for
+// concurrent use.
 type Assessments struct {
 	seed    maphash.Seed
-	byModel sync.Map // of assessed
+	byModel sync.Map // model name to cachedAssessment
 }
 
 type cachedAssessment struct {
-	inputs uint64 // their hash
+	inputs uint64 // hash of the assessment's inputs
 	livequality.Assessment
 }
 
 // NewAssessments returns an empty cache.
 func NewAssessments() *Assessments { return &Assessments{seed: maphash.MakeSeed()} }
 
-// of is livequality.Assess. Callers share the result, and must not change it.
+// of returns the result of livequality.Assess, from the cache if the inputs have not changed.
+// Callers share the result and must not modify it.
 func (c *Assessments) of(
 	model string, metric *choirv1.Figure, promised bool, today uint32,
 	nodes []livequality.NodeReport,

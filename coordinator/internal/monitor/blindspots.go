@@ -13,25 +13,26 @@ import (
 )
 
 const (
-	tooFewOutcomes = "too few recent outcomes"
-	noRelease      = "it has no release"
+	tooFewOutcomes = "too few recent predictions with a known outcome"
+	noRelease      = "the model has no release"
 )
 
-// whyNoReports says why a node tells nothing about its rows, or "".
+// whyNoReports returns the reason why a node reports no metrics about its rows, or "" if it reports
+// them.
 func whyNoReports(n Node) string {
 	switch {
 	case n.Condition != nil:
 		return n.Condition.Withheld
 	case n.LastContactMs == 0:
-		return "not heard yet"
+		return "not connected yet"
 	}
-	return "just started, or too old a version"
+	return "just started, or runs a version that is too old"
 }
 
-// reasonCounts counts nodes by the reason why they tell nothing.
+// reasonCounts counts the nodes that report no metrics, by reason.
 type reasonCounts map[string]int
 
-// String names the commonest reasons. It is empty without any.
+// String lists the most common reasons. It returns "" if there are none.
 func (t reasonCounts) String() string {
 	const maxShown = 4
 	reasons := slices.SortedFunc(maps.Keys(t),
@@ -51,16 +52,16 @@ func (t reasonCounts) String() string {
 	if len(parts) == 0 {
 		return ""
 	}
-	return "no figures from " + strings.Join(parts, ", ")
+	return "no metrics from " + strings.Join(parts, ", ")
 }
 
-// blindSpots says in a few lines what the coordinators cannot see.
+// blindSpots returns a few lines that describe what the coordinators cannot monitor.
 func (a *assessor) blindSpots(models []*choirv1.ModelOverview) (lines []string) {
 	if down := a.unreachable(); len(down) > 0 {
-		lines = append(lines, "the last reports of nodes that called "+overview.Names(down))
+		lines = append(lines, "the latest reports of nodes that were connected to "+overview.Names(down))
 	}
 	if why := WhyNoMetrics(a.State); why != "" {
-		return append(lines, "nodes tell nothing of quality, drift or imports: "+why)
+		return append(lines, "nodes report no live metrics, drift or imports: "+why)
 	}
 	unreported := reasonCounts{}
 	for _, n := range a.Nodes {
@@ -69,11 +70,12 @@ func (a *assessor) blindSpots(models []*choirv1.ModelOverview) (lines []string) 
 		}
 	}
 	if len(unreported) > 0 {
-		lines = append(lines, "quality, drift and imports: "+unreported.String())
+		lines = append(lines, "live metrics, drift and imports: "+unreported.String())
 	}
-	byReason, silence := map[string][]string{}, "no node tells of 50 recent outcomes"
+	byReason, silence := map[string][]string{}, "no node reports at least 50 recent predictions "+
+		"with a known outcome"
 	if !slices.ContainsFunc(a.Nodes, func(n Node) bool { return whyNoReports(n) == "" }) {
-		silence = "no node tells figures"
+		silence = "no node reports metrics"
 	}
 	for _, m := range models {
 		if m.Live == nil && m.Release > 0 {
@@ -83,7 +85,7 @@ func (a *assessor) blindSpots(models []*choirv1.ModelOverview) (lines []string) 
 		}
 	}
 	for _, why := range slices.Sorted(maps.Keys(byReason)) {
-		lines = append(lines, fmt.Sprintf("live quality of %s: %s", overview.Names(byReason[why]), why))
+		lines = append(lines, fmt.Sprintf("live metrics of %s: %s", overview.Names(byReason[why]), why))
 	}
 	return lines
 }

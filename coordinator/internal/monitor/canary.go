@@ -8,11 +8,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// canaryDecisionTimeout is how long a canary may gather feedback before it needs a decision.
+// canaryDecisionTimeout is how long a canary may collect feedback before an alert asks an operator
+// to promote it or roll it back.
 const canaryDecisionTimeout = 7 * day
 
-// WhyNoCanaryCounts says why the coordinators cannot compare a canary with the release before,
-// however long they wait. It returns "" if nodes of both releases may send counts.
+// WhyNoCanaryCounts returns the reason why the coordinators will never be able to compare a canary
+// with the previous release. It returns "" if nodes on both releases can send canary counts, the
+// feedback that the comparison uses.
 func WhyNoCanaryCounts(s *state.State, r state.Release, nodes []Node) string {
 	if why := WhyNoMetrics(s); why != "" {
 		return "nodes send no canary counts: " + why
@@ -20,7 +22,7 @@ func WhyNoCanaryCounts(s *state.State, r state.Release, nodes []Node) string {
 	before, _ := s.Release(r.Model, r.Canary.After)
 	for _, one := range []state.Release{r, before} {
 		if why := whyProtected(s, one); why != "" {
-			return fmt.Sprintf("nodes send no canary counts of release %d: %s", one.Version, why)
+			return fmt.Sprintf("nodes send no canary counts for release %d: %s", one.Version, why)
 		}
 	}
 	for _, version := range []uint64{r.Version, r.Canary.After} {
@@ -34,14 +36,15 @@ func WhyNoCanaryCounts(s *state.State, r state.Release, nodes []Node) string {
 	return ""
 }
 
-// MissingCanaryCounts says how many nodes withhold their counts and why, or "" if none does.
+// MissingCanaryCounts describes how many nodes withhold their canary counts, and why. It returns ""
+// if no node does.
 func MissingCanaryCounts(nodes []Node) string {
 	withheld, _ := countWithholding(nodes, func(string) bool { return true })
 	return withheld.String()
 }
 
-// countWithholding counts the selected nodes that serve predictions: by reason those that withhold
-// metrics, and the others.
+// countWithholding counts the selected nodes that serve predictions. withheld counts the nodes that
+// withhold their metrics, by reason, and others is the number of remaining nodes.
 func countWithholding(
 	nodes []Node, selected func(node string) bool,
 ) (withheld reasonCounts, others int) {
@@ -58,25 +61,26 @@ func countWithholding(
 	return withheld, others
 }
 
-// checkCanary raises an alert for a canary that cannot be evaluated, or that has waited too long.
-// It counts from the first of the canaries that have followed each other.
+// checkCanary raises an alert for a canary that cannot be evaluated or has waited too long for a
+// decision. If several canaries followed each other, the wait is measured from the first of them.
 func (a *assessor) checkCanary(r state.Release) {
 	if !r.IsCanary() || r.Deleted {
 		return
 	}
 	problem := WhyNoCanaryCounts(a.State, r, a.Nodes)
-	fix := fmt.Sprintf("choir model promote %s --force", r.Model)
+	fix := fmt.Sprintf("run choir model promote %s --force", r.Model)
 	if problem == "" {
 		began := a.Dates.releaseTime(a.firstAfter(r.Model, r.Canary.After, state.Release.IsCanary))
 		if began == 0 || a.since(began) < canaryDecisionTimeout {
 			return
 		}
-		problem = fmt.Sprintf("the other nodes have waited with release %d for %s", r.Canary.After,
+		problem = fmt.Sprintf("the other nodes have stayed on release %d for %s", r.Canary.After,
 			overview.FormatDuration(a.since(began)))
-		fix = fmt.Sprintf("choir model promote %s, with --force if it cannot be judged", r.Model)
+		fix = fmt.Sprintf("run choir model promote %s (add --force if the canary cannot be evaluated)",
+			r.Model)
 	}
 	if kept, _ := a.State.Release(r.Model, r.Canary.After); !kept.Deleted {
-		fix += fmt.Sprintf("; or choir model rollback %s --to %d", r.Model, kept.Version)
+		fix += fmt.Sprintf("; or run choir model rollback %s --to %d", r.Model, kept.Version)
 	}
 	a.add(&choirv1.Concern{Kind: overview.Canary, Model: r.Model, Job: r.Job, Cure: fix,
 		Text: fmt.Sprintf("release %d of %s is a canary; %s", r.Version, r.Model, problem)})

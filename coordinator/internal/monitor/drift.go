@@ -12,15 +12,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// drift collects what nodes say about one column.
+// drift collects the nodes' drift reports for one column.
 type drift struct {
 	nodes, models     []string
-	descriptionCounts map[string]int // how often each description was told
+	descriptionCounts map[string]int // number of reports with each description
 	job               string
 }
 
-// checkColumns makes one concern of each column that has drifted from a release, or is far from a
-// job's statistics.
+// checkColumns raises one alert for each column that has drifted since a release, or whose values
+// on some nodes are far from a job's statistics.
 func (a *assessor) checkColumns() {
 	byColumn := map[string]*drift{}
 	note := func(n Node, column, model, job, how string) {
@@ -54,12 +54,14 @@ func (a *assessor) checkColumns() {
 	a.addDrifts(byColumn)
 }
 
-// outlierAlertDays is how long a column that is far from the federation's needs a person. If nobody
-// has corrected it by then, the shop does differ, and only its job's status goes on naming it.
+// outlierAlertDays is the number of days for which a column raises an alert if its values on a node
+// are far from those of the federation. If nobody has corrected the data by then, the difference is
+// assumed to be real, and only the job's status still mentions it.
 const outlierAlertDays = 30
 
-// watchedJobs returns the model of each plain job that is under way, or has made a newest release.
-// It leaves out protected models.
+// watchedJobs maps job names to model names. It includes the jobs that have not ended or that made
+// their model's newest release. It omits masked and private jobs, and models whose metrics are
+// protected.
 func (a *assessor) watchedJobs() map[string]string {
 	models := map[string]string{}
 	for name, j := range a.State.Jobs {
@@ -90,8 +92,9 @@ func (a *assessor) addDrifts(byColumn map[string]*drift) {
 		c := &choirv1.Concern{Kind: overview.Drift,
 			Text: fmt.Sprintf("column %s of %s has drifted on %s: %s", column, overview.Names(d.models),
 				overview.Nodes(d.nodes), how),
-			Cure: nodeStatusHint + "; if a caller or an export has changed, as to another unit, mend it, " +
-				"and replace wrong imports; if the values are right, " + retrainHint(a.State.Jobs[d.job])}
+			Cure: nodeStatusHint + "; if a calling application or an export has changed (for example its " +
+				"unit), correct it and replace the affected imports; if the values are " +
+				"correct, " + retrainHint(a.State.Jobs[d.job])}
 		if len(d.models) == 1 {
 			c.Model, c.Job = d.models[0], d.job
 		}

@@ -11,8 +11,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// checkExcluded names the nodes that take no part in a running job although it may invite them. A
-// node's reason may depend on its rows, so it appears only where the node's figures may.
+// checkExcluded raises alerts for nodes that are eligible for a running job but do not participate
+// in it. A node's reason may reveal something about its rows, so it is shown only if the node's
+// metrics may be shown too.
 func (a *assessor) checkExcluded(j *state.Job, model string) {
 	o, found := a.Outlooks[j.Name], nodeProblems{}
 	for _, d := range o.Excluded {
@@ -23,9 +24,9 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 		}
 		one := nodeProblem{kind: overview.Excluded, model: model, job: j.Name,
 			text: "excluded from job " + j.Name,
-			fix: "choir node status on the node says why; remove the cause, such as by importing " +
-				"rows with the job's schema (choir data import --schema SCHEMA FILE); to go on " +
-				"without the node: choir cluster revoke NODE"}
+			fix: "run choir node status on the node to see the cause, and fix it, for example by " +
+				"importing rows with the job's schema (choir data import --schema SCHEMA FILE); to continue " +
+				"without the node, run choir cluster revoke NODE"}
 		if whyNoReports(a.Nodes[i]) == "" && !j.Declared().Guarded() {
 			one.text += ": " + reasonpb.Of(d).String()
 		}
@@ -35,17 +36,21 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 	withoutSet := func(nodes []string, fix string) {
 		if len(nodes) > 0 {
 			a.add(&choirv1.Concern{Kind: overview.Excluded, Model: model, Job: j.Name,
-				Text: overview.Nodes(nodes) + ": in no fixed set of job " + j.Name + ", so its " +
-					"evaluations, statistics, counts and trees lack these rows", Cure: fix}, nodes...)
+				Text: overview.Nodes(nodes) + ": not in any fixed set of job " + j.Name +
+					", so the job's evaluations, statistics, counts and trees do not include their rows",
+				Cure: fix}, nodes...)
 		}
 	}
-	withoutSet(o.WithoutSet, "choir job regroup "+j.Name+", which first says what that reveals")
-	withoutSet(o.Exposed, fmt.Sprintf("add nodes until %d that have never trained without masks can "+
-		"form a set; in a set with the others, their plain reports would expose these", j.SmallestSet()))
+	withoutSet(o.WithoutSet, "run choir job regroup "+j.Name+
+		", which first explains what regrouping would reveal")
+	withoutSet(o.Exposed, fmt.Sprintf("add nodes until %d nodes that have never trained without "+
+		"secure aggregation can form a fixed set; in a set with the other nodes, the earlier unmasked "+
+		"reports of those nodes would expose the listed nodes' data", j.SmallestSet()))
 }
 
-// checkNeverStarted names the absent nodes that a running job has always had to do without. A job
-// with a goal samples its nodes, so it misses only those that have never called.
+// checkNeverStarted raises an alert for offline nodes that a running job could use but that have
+// never trained. A job with a goal samples its nodes, so for such a job only nodes that have never
+// connected are reported.
 func (a *assessor) checkNeverStarted() {
 	if a.isStarting() {
 		return
@@ -62,11 +67,11 @@ func (a *assessor) checkNeverStarted() {
 			return a.State.Nodes[n.Name].May(spec) && (spec.Goal == 0 || n.LastContactMs == 0)
 		}
 		away := !n.Present && !n.Resting && a.since(n.LastContactMs) > startGrace
-		silent := a.offlineFor(n) > weekend // that has its own alert
+		silent := a.offlineFor(n) > weekend // such a node already has an offline alert
 		if n.NeverTrained && away && !silent && slices.ContainsFunc(specs, misses) {
 			found.add(n, nodeProblem{kind: overview.Excluded,
-				text: "not running, and absent from every training round since enrolment",
-				fix:  "start the node; to go on without it: choir cluster revoke NODE"})
+				text: "not running, and has missed every training round since enrolment",
+				fix:  "start the node; to continue without it, run choir cluster revoke NODE"})
 		}
 	}
 	a.addNodeProblems(found)

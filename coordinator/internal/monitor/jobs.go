@@ -14,16 +14,17 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// minFailedRuns in a row raise an alert. Fewer do only if the next try is more than quickRetry
-// away, as in a private job: a recurring job often recovers by itself.
+// A recurring job often recovers by itself, so it raises an alert only after minFailedRuns
+// consecutive failed runs. Fewer failures raise an alert if the retry delay is longer than
+// quickRetry, as it is for a private job.
 const (
 	minFailedRuns = 3
 	quickRetry    = 5 * time.Minute
 )
 
-// checkJob adds at most one concern about a job's progress, one about its update and one about its
-// schema, and those about nodes that it excludes. A job that a person has paused, stopped or halted
-// has none.
+// checkJob raises the alerts for a job: at most one each about its progress, its pending update and
+// its schema, plus alerts about the nodes that it excludes. A job that a person has paused, stopped
+// or halted raises no alerts.
 func (a *assessor) checkJob(j *state.Job) {
 	s, spec := a.State, j.MustSpec()
 	if j.IsQuery() {
@@ -41,29 +42,30 @@ func (a *assessor) checkJob(j *state.Job) {
 	}
 	if j.State == state.JobFinished && !a.isSuperseded(j, spec.Model) {
 		if made, ok := s.Made(j); ok && made.Withheld() != "" {
-			add(overview.Stalled, "has released nothing: "+made.Withheld(), fmt.Sprintf(
-				"%s, and run choir job continue %s --rounds 1; or choir job delete %[2]s",
+			add(overview.Stalled, "has published no release: "+made.Withheld(), fmt.Sprintf(
+				"%s, then run choir job continue %s --rounds 1; or run choir job delete %[2]s",
 				addValidationRows, j.Name))
 		}
 	}
 	if j.State == state.JobPaused && j.PausedForProtection && !a.isSuperseded(j, spec.Model) {
-		fix := "submit a job of another name with that protection; or undo the edit, and run " +
-			"choir job resume " + j.Name
+		fix := "submit a job with that protection under a new name; or undo the change to the job file " +
+			"and run choir job resume " + j.Name
 		if j.Update != nil {
-			fix = "its update waits " + s.WhyUpdateWaits(j)
+			fix = "the job's update waits " + s.WhyUpdateWaits(j)
 		}
-		add(overview.Stalled, "is paused, because its file asks for more protection than it has", fix)
+		add(overview.Stalled, "is paused because its job file requires stronger privacy protection "+
+			"than the job has", fix)
 	}
 	if j.State != state.JobRunning || j.Stopping {
 		return
 	}
 	a.checkExcluded(j, spec.Model)
 	stall := a.stallOf(j)
-	approve := "an officer runs choir job approve " + j.Name
+	approve := "ask an officer to run choir job approve " + j.Name
 	switch unapproved, due := s.WhyUnapproved(j, a.Now), a.dueSince(j); {
 	case s.LacksMasks(j) != "":
-		add(overview.Job, "can open no round: "+s.LacksMasks(j),
-			"choir job stop "+j.Name+", and submit one with masks")
+		add(overview.Job, "cannot start a round: "+s.LacksMasks(j),
+			"run choir job stop "+j.Name+", then submit a job with secure aggregation")
 	case unapproved != "":
 		add(overview.Approval, unapproved, approve)
 	case j.Ending.Failed >= minFailedRuns,
@@ -73,30 +75,33 @@ func (a *assessor) checkJob(j *state.Job) {
 			failed = "has failed " + format.Count(j.Ending.Failed, "run") + " in a row"
 		}
 		add(overview.Job, failed+a.reasonSuffix(j),
-			"remove the cause, which choir job show "+j.Name+" explains; the job tries again by itself")
+			"run choir job show "+j.Name+
+				" to see the cause, and fix it; the job retries automatically")
 	case stall != nil:
 		add(overview.Stalled, stall.text, stall.fix, stall.nodes...)
 	case due > 0 && a.since(due) > weekend:
 		add(overview.Overdue, "has been overdue for "+overview.FormatDuration(a.since(due))+a.reasonSuffix(j),
-			fmt.Sprintf("give it what it waits for, which choir job show %s explains, or run "+
-				"choir job stop %[1]s", j.Name))
+			fmt.Sprintf("run choir job show %s to see what the job is waiting for, or run choir job "+
+				"stop %[1]s", j.Name))
 	}
 	if s.UpdateAwaitsApproval(j) {
-		add(overview.Approval, "has an update that waits for an officer's approval", approve)
+		add(overview.Approval, "has an update that is waiting for an officer's approval", approve)
 	}
 	if left := describeUncovered(j.Review); left != "" && spec.EveryMs > 0 && j.Update == nil {
 		add(overview.Schema, "has a schema that does not cover the nodes' rows: "+left,
-			"if the values are right, add them to the schema that the job's file names, and run "+
-				"choir job update "+j.Name+" JOBFILE; choir data schema on a node lists its values")
+			"if the values are correct, add them to the schema named in the job file and run choir "+
+				"job update "+j.Name+" JOBFILE; to list a node's values, run choir data schema on "+
+				"the node")
 	}
 }
 
-// A column that a job cannot use in so many rows, and in one of so many, needs a person: new
-// categories stay on their nodes until somebody puts them into the job's schema.
+// A column raises an alert if the job's schema does not cover its values in at least
+// minUncoveredRows rows and in at least one of every uncoveredOneIn rows. Somebody must then add
+// the new categories to the schema, because nodes never send them.
 const minUncoveredRows, uncoveredOneIn = 30, 100
 
-// describeUncovered words what a job's schema loses of the columns that need a person. r may be
-// nil.
+// describeUncovered describes the rows and values that a job's schema does not cover, for the
+// columns that exceed the alert thresholds. r may be nil.
 func describeUncovered(r *review.Review) string {
 	if r == nil {
 		return ""
@@ -123,11 +128,12 @@ func (a *assessor) reasonSuffix(j *state.Job) string {
 	return ""
 }
 
-// dueSince returns from when a job owes a judged model, or in its first run the next round. A
-// person who lets it go on starts that time anew. It is 0 if that is unknown.
+// dueSince returns the time, in Unix milliseconds, since which a job's next evaluated model has
+// been due. During the job's first run it returns the time of the last round instead. Resuming or
+// continuing the job resets this time. It returns 0 if the time is unknown.
 func (a *assessor) dueSince(j *state.Job) int64 {
 	moved := a.Dates.progressed[j.Name]
-	if moved > 0 { // the round may have closed at the end of its day
+	if moved > 0 { // only the day is known, so assume the end of that day
 		moved += day.Milliseconds() - moved%day.Milliseconds()
 	}
 	return max(cmp.Or(a.State.Owed(j), moved), a.Dates.resumed[j.Name])
@@ -148,9 +154,9 @@ func (a *assessor) isSuperseded(j *state.Job, model string) bool {
 }
 
 func fixForEndedJob(j *state.Job) string {
-	giveUp := "submit a new job for its model, or give it up: choir job delete " + j.Name
+	giveUp := "submit a new job for the model, or remove this job with choir job delete " + j.Name
 	if j.Final != "" || j.State != state.JobFailed {
 		return giveUp
 	}
-	return "remove the cause and run choir job continue " + j.Name + "; or " + giveUp
+	return "fix the cause and run choir job continue " + j.Name + "; or " + giveUp
 }

@@ -16,20 +16,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// modelView is a model's overview, and what it is made from.
+// modelView holds a model's overview and the data that it is computed from.
 type modelView struct {
 	*choirv1.ModelOverview
-	release      state.Release // version 0 if there is none
-	job          *state.Job    // that makes its next release, or else made the last; may be nil
+	release      state.Release // has version 0 if the model has no release
+	job          *state.Job    // makes the next release, or else made the last one; may be nil
 	series       []livequality.NodeReport
-	unreported   reasonCounts // nodes that should have it and tell no figures, by reason
+	unreported   reasonCounts // nodes that should serve the model but report no metrics
 	degradations []livequality.Degradation
 }
 
-// isUnmeasured reports whether the live figures are all of earlier releases.
+// isUnmeasured reports whether all live metrics were measured on earlier releases than the current
+// one.
 func (v *modelView) isUnmeasured() bool { return v.LiveRelease > 0 && v.LiveRelease < v.Release }
 
-// models describes each model that has a release or a job under way, and adds their concerns.
+// models returns an overview of each model that has a release or an unfinished job, and raises the
+// alerts for these models.
 func (a *assessor) models() (out []*choirv1.ModelOverview) {
 	views := a.modelViews()
 	for _, n := range a.Nodes {
@@ -97,13 +99,14 @@ func (a *assessor) modelViews() map[string]*modelView {
 	return views
 }
 
-// metricOf returns the first metric of a release's task, without a value.
+// metricOf returns the primary metric of a release's task, with no value set.
 func metricOf(r state.Release) *choirv1.Figure {
 	f := r.Task().Figures()[0]
 	return &choirv1.Figure{Key: f.Key, Title: f.Title, Lower: f.Lower}
 }
 
-// validationMetric returns a release's first metric, or nil if it was not measured on real rows.
+// validationMetric returns a release's primary validation metric, or nil if the release was not
+// evaluated on real rows.
 func validationMetric(r state.Release) *choirv1.Figure {
 	e := r.Variants[0].Evaluation
 	if r.MadeUp || e.Examples == 0 {
@@ -118,7 +121,8 @@ func validationMetric(r state.Release) *choirv1.Figure {
 	return metric
 }
 
-// addNode adds a node to the models that it should have, and its figures to theirs.
+// addNode counts a node in the view of each model that it should serve, and adds the node's live
+// metrics to these views.
 func (a *assessor) addNode(n Node, views map[string]*modelView) {
 	reported := n.Condition.GetModels()
 	for _, m := range reported {
@@ -147,23 +151,23 @@ func (a *assessor) addNode(n Node, views map[string]*modelView) {
 			v.unreported[why]++
 		case at >= 0 && slices.ContainsFunc(reported[at].Days, a.isRecent):
 		case u.Version != v.Release && a.isProtected(u.Model, u.Version):
-			v.unreported["it holds a protected release"]++
+			v.unreported["serves a protected release"]++
 		case at < 0 && len(reported) == livequality.MaxModels:
-			v.unreported[fmt.Sprintf("it tells of %d models at most", livequality.MaxModels)]++
+			v.unreported[fmt.Sprintf("reports on at most %d models", livequality.MaxModels)]++
 		default:
 			v.unreported[tooFewOutcomes]++
 		}
 	}
 }
 
-// isRecent reports whether what a node saw on a day still stands for it. A day after tomorrow comes
-// from a clock that is ahead, and would never grow old.
+// isRecent reports whether a node's report from the given day is still current. A day later than
+// tomorrow is rejected: it comes from a clock that is ahead, and such a report would never expire.
 func (a *assessor) isRecent(day uint32) bool {
 	today := livequality.DayOf(a.Now)
 	return day <= today+1 && day+livequality.RecentDays > today
 }
 
-// addLiveQuality adds the live quality to a view. It changes nothing else.
+// addLiveQuality adds the live metrics to v. It modifies nothing but v.
 func (a *assessor) addLiveQuality(v *modelView) {
 	if v.Release == 0 {
 		v.Blind = noRelease
@@ -184,15 +188,15 @@ func (a *assessor) addLiveQuality(v *modelView) {
 	v.Live, v.LiveRows, v.LiveNodes = found.Live, found.Rows, found.Nodes
 	v.Curve, v.degradations, v.Blind = found.Curve, found.Degradations, v.unreported.String()
 	if v.Live == nil && v.Blind == "" {
-		v.Blind = "no node serves it and tells figures"
+		v.Blind = "no node that serves the model reports metrics"
 	}
 	if len(v.Curve) > 0 {
 		v.Releases = a.releasesSince(v.Model, int64(v.Curve[0].Day)*day.Milliseconds())
 	}
 }
 
-// releasesSince returns the newest published releases from a Unix time on, oldest first. They begin
-// with the one that was the newest at that time.
+// releasesSince returns the releases published since a time in Unix milliseconds, oldest first. The
+// list starts with the release that was current at that time, but holds at most the newest 200.
 func (a *assessor) releasesSince(model string, ms int64) (points []*choirv1.ReleasePoint) {
 	const limit = 200
 	for _, r := range slices.Backward(a.State.Releases[model]) {
@@ -214,36 +218,37 @@ func (a *assessor) addDegradation(v *modelView, degradation livequality.Degradat
 		Job: v.Job, Text: fmt.Sprintf("model %s: %s", v.Model, degradation.Text)}
 	if !degradation.Fleet {
 		c.Text += " on " + overview.Nodes(degradation.Nodes)
-		c.Cure = "ask the owner what has changed in the rows or their labels; " + nodeStatusHint
+		c.Cure = "ask the node owner what has changed in the rows or their labels; " + nodeStatusHint
 		a.add(c, degradation.Nodes...)
 		return
 	}
-	c.Cure = "check the nodes' exports; if the world has changed, " + retrainHint(v.job)
+	c.Cure = "check the nodes' exports; if the cause is concept drift, " + retrainHint(v.job)
 	if v.isUnmeasured() {
 		c.Text += fmt.Sprintf(" (release %d)", v.LiveRelease)
-		c.Cure = fmt.Sprintf("check the nodes' exports; the next rows will tell whether release %d "+
-			"does better", v.Release)
+		c.Cure = fmt.Sprintf("check the nodes' exports; new rows will show whether release %d "+
+			"performs better", v.Release)
 	} else if before, ok := a.rollbackTarget(v.release); ok {
-		c.Cure += fmt.Sprintf("; if release %d is at fault: choir model rollback %s --to %d",
+		c.Cure += fmt.Sprintf("; if release %d is the cause, run choir model rollback %s --to %d",
 			v.Release, v.Model, before.Version)
 	}
 	c.Text += "; it affects " + overview.Nodes(degradation.Nodes)
 	a.add(c, degradation.Nodes...)
 }
 
-// retrainHint says how a job's model comes to learn from the newest rows. j may be nil.
+// retrainHint returns advice on how to get a job's model trained on the newest rows. j may be nil.
 func retrainHint(j *state.Job) string {
 	switch {
 	case j.Ended() || j.MustSpec().EveryMs == 0:
-		return "train anew with choir job submit FILE; its job needs a new name, and this model's in " +
-			"the key model"
+		return "retrain with choir job submit FILE; in the file, give the job a new name and set model " +
+			"to this model's name"
 	case j.State == state.JobPaused:
 		return "run choir job resume " + j.Name
 	}
-	return "the next runs of job " + j.Name + " learn it"
+	return "the next runs of job " + j.Name + " will train on the new data"
 }
 
-// rollbackTarget returns the newest release with another model that a rollback can bring back.
+// rollbackTarget returns the newest earlier release that has a different model file from r and can
+// be rolled back to.
 func (a *assessor) rollbackTarget(r state.Release) (state.Release, bool) {
 	for _, old := range slices.Backward(a.State.Releases[r.Model]) {
 		if old.Version < cmp.Or(r.From, r.Version) && !old.Deleted && old.Withheld() == "" &&
@@ -254,7 +259,8 @@ func (a *assessor) rollbackTarget(r state.Release) (state.Release, bool) {
 	return state.Release{}, false
 }
 
-// firstAfter returns the first published release after a version that fits; version 0 if none.
+// firstAfter returns the first published release after version for which fits returns true. If
+// there is none, the result has version 0.
 func (a *assessor) firstAfter(
 	model string, version uint64, fits func(state.Release) bool,
 ) state.Release {

@@ -1,12 +1,14 @@
-// Package monitor turns what the coordinators know into the overview: how each model does, what
-// needs a person, and what cannot be seen.
+// Package monitor computes the overview that choir status and the web console show: how each model
+// performs, the current alerts, and what cannot be monitored. The coordinator collects its [Facts]
+// and calls [Assess]:
 //
 //	report := monitor.Assess(monitor.Facts{State: s, Now: now, Nodes: nodes, …})
-//	report.Overview.Concerns // worst first
+//	report.Overview.Concerns // the alerts, most severe first
 //
-// It remembers no concerns, so each ends when its cause does. A job that cannot work, or that
-// excludes a node, raises one at once. A node that is merely off gets a weekend's time.
-// docs/how-to/monitor.md lists the thresholds.
+// Alerts are not stored, so each one disappears as soon as its cause does. A job that cannot make
+// progress, or that excludes a node, raises an alert immediately. A node that is merely switched
+// off raises one only after the length of a long weekend. docs/how-to/monitor.md lists the
+// thresholds.
 package monitor
 
 import (
@@ -22,57 +24,61 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// weekend lasts from Friday evening to early on Tuesday.
+	// weekend is the time from Friday evening to early Tuesday morning.
 	weekend = 84 * time.Hour
-	// startGrace is the time that nodes get to connect after they or the coordinator have restarted.
+	// startGrace is how long nodes are given to connect after they or the coordinator have
+	// restarted.
 	startGrace = time.Minute
-	// maxNamedNodes is the number of nodes that a concern lists.
+	// maxNamedNodes is the maximum number of node names that an alert lists.
 	maxNamedNodes = 20
 )
 
-// Facts are what an overview follows from.
+// Facts holds the inputs from which an overview is computed.
 type Facts struct {
 	State       *state.State
 	Dates       Dates
 	Now         time.Time
-	Started     time.Time // of this coordinator
+	Started     time.Time // when this coordinator started
 	Replicas    []*choirv1.ReplicaStatus
-	Nodes       []Node                    // that are not revoked, by name
-	Assessments *Assessments              // of earlier overviews
-	Outlooks    map[string]rounds.Outlook // of the running jobs, by name
-	// WhyWaits says what a running job waits for. It may ask other coordinators.
+	Nodes       []Node                    // nodes that are not revoked, sorted by name
+	Assessments *Assessments              // cache shared with earlier overviews
+	Outlooks    map[string]rounds.Outlook // one for each running job, by job name
+	// WhyWaits describes what a running job is waiting for. It may query other coordinators.
 	WhyWaits func(*state.Job) string
 }
 
-// Node is a node with its uptake of all models, and its condition if it tells one.
+// Node holds a node's status, including which release of each model it serves. Condition is the
+// node's monitoring report, or nil if it has sent none.
 type Node struct {
 	*choirv1.NodeStatus
 	Condition *choirv1.Condition
-	// NeverTrained says that training rounds have closed since its enrolment, all without it.
+	// NeverTrained is true if training rounds have closed since the node enrolled, but it
+	// participated in none of them.
 	NeverTrained bool
 }
 
-// Report is the overview, and what it says about single nodes.
+// Report holds the overview and the details for individual nodes.
 type Report struct {
 	Overview *choirv1.Overview
 	nodes    []Node
 	findings []finding
 }
 
-// finding is a concern with all its nodes, sorted.
+// finding is an alert together with the full, sorted list of affected nodes.
 type finding struct {
 	*choirv1.Concern
 	nodes []string
 }
 
-// assessor holds the facts, and the findings so far.
+// assessor holds the inputs of an overview and the alerts raised so far.
 type assessor struct {
 	Facts
 	findings  []finding
-	protected map[release]bool // what isProtected has said
+	protected map[release]bool // cached results of isProtected
 }
 
-// Assess makes the overview. It removes from the nodes' conditions what may not be shown.
+// Assess computes the overview. It modifies the conditions in facts.Nodes, removing any data that
+// must not be shown.
 func Assess(facts Facts) *Report {
 	a := &assessor{Facts: facts, protected: map[release]bool{}}
 	out := &choirv1.Overview{Cluster: a.State.Cluster, TimeMs: a.Now.UnixMilli()}
@@ -102,11 +108,12 @@ func Assess(facts Facts) *Report {
 	return &Report{Overview: out, nodes: a.Nodes, findings: a.findings}
 }
 
-// Nodes returns the nodes that are not revoked, by name. Their conditions may be shown.
+// Nodes returns the nodes that are not revoked, sorted by name. Their conditions are redacted and
+// safe to show.
 func (r *Report) Nodes() []Node { return r.nodes }
 
-// Node returns what may be shown of a node's condition, and the concerns that include the node. The
-// condition is nil if the node tells none, or is revoked.
+// Node returns a node's redacted condition and the alerts that affect the node. The condition is
+// nil if the node has reported none or is revoked.
 func (r *Report) Node(name string) (reported *choirv1.Condition, concerns []*choirv1.Concern) {
 	if i := slices.IndexFunc(r.nodes, func(n Node) bool { return n.Name == name }); i >= 0 {
 		reported = r.nodes[i].Condition
@@ -119,7 +126,7 @@ func (r *Report) Node(name string) (reported *choirv1.Condition, concerns []*cho
 	return reported, concerns
 }
 
-// add records a concern and its sorted nodes.
+// add records an alert and the nodes that it affects, which must be sorted.
 func (a *assessor) add(c *choirv1.Concern, nodes ...string) {
 	c.Nodes, c.NodeCount = slices.Clone(nodes[:min(len(nodes), maxNamedNodes)]), uint32(len(nodes))
 	a.findings = append(a.findings, finding{c, nodes})
@@ -131,22 +138,23 @@ func (a *assessor) since(ms int64) time.Duration { return a.Now.Sub(time.UnixMil
 func (a *assessor) checkCluster() {
 	all := overview.CoordinatorAlerts(a.Replicas, a.Now)
 	if root, err := x509.ParseCertificate(a.State.Root); err == nil {
-		all = append(all, overview.CertificateAlert("the root", root.NotAfter, a.Now,
+		all = append(all, overview.CertificateAlert("the root certificate", root.NotAfter, a.Now,
 			overview.CertificateWarningPeriod,
-			"choir cluster rotate-root --root-key OLD --new-root-key NEW")...)
+			"run choir cluster rotate-root --root-key OLD --new-root-key NEW")...)
 	}
 	for name, join := range a.State.Joins {
 		all = append(all, &choirv1.Concern{Kind: overview.Approval,
-			Text: "coordinator " + name + " at " + join.Address + " asks to join",
-			Cure: "choir cluster approve " + name + " --root-key FILE, or refuse it: " +
-				"choir token revoke " + join.Token})
+			Text: "coordinator " + name + " at " + join.Address + " has requested to join",
+			Cure: "run choir cluster " +
+				"approve " + name + " --root-key FILE, or reject the request with choir " +
+				"token revoke " + join.Token})
 	}
 	for _, c := range all {
 		a.add(c)
 	}
 }
 
-// unreachable lists the coordinators that do not answer.
+// unreachable returns the names of the coordinators that do not respond.
 func (a *assessor) unreachable() (names []string) {
 	for _, r := range a.Replicas {
 		if r.State == overview.Unreachable {

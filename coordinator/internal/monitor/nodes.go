@@ -19,24 +19,27 @@ import (
 )
 
 const (
-	// blockedTimeout is how long a node may fail to take a release.
+	// blockedTimeout is how long a node may fail to install a release before an alert is raised.
 	blockedTimeout = day
-	// A node renews its certificate 3.5 days before the end, or when it is switched on.
+	// certificateNotice is how long before a node's certificate expires an alert is raised.
+	// Normally a node renews its certificate 3.5 days before expiry, or when it is next switched
+	// on.
 	certificateNotice = day
-	// maxAlertsPerKind bounds the concerns of one kind, whose causes nodes word freely.
+	// maxAlertsPerKind limits the number of alerts of one kind. Nodes describe causes in free text,
+	// so there could otherwise be one alert per node.
 	maxAlertsPerKind = 8
 
-	nodeStatusHint = "choir node status on the node says more"
+	nodeStatusHint = "run choir node status on the node for details"
 )
 
-// nodeProblem is what is wrong with a node. Nodes with equal troubles share a concern.
+// nodeProblem describes a problem with a node. Nodes with the same problem share one alert.
 type nodeProblem struct {
 	kind, model, job string
-	text, fix        string // text follows the nodes and a colon
-	worse            bool   // it refuses a release as worse than its own
+	text, fix        string // text is shown after the node names and a colon
+	worse            bool   // the node rejects a release as worse than its current one
 }
 
-// nodeProblems has the nodes of each trouble, sorted.
+// nodeProblems maps each problem to the sorted names of the nodes that have it.
 type nodeProblems map[nodeProblem][]string
 
 func (t nodeProblems) add(n Node, one nodeProblem) {
@@ -51,7 +54,7 @@ func (a *assessor) checkNodes() {
 	var longest time.Duration
 	for _, n := range a.Nodes {
 		a.checkFiles(n, found)
-		if d := a.offlineFor(n); d > weekend { // what follows may have ended long ago
+		if d := a.offlineFor(n); d > weekend { // the node's last report is too old for the checks below
 			silent, longest = append(silent, n.Name), max(longest, d)
 			continue
 		}
@@ -60,12 +63,12 @@ func (a *assessor) checkNodes() {
 		if (n.Present || n.Resting) && n.CertificateExpiresMs > 0 &&
 			-a.since(n.CertificateExpiresMs) < certificateNotice {
 			found.add(n, nodeProblem{kind: overview.Certificate,
-				text: "the certificate ends within a day, and was not renewed",
-				fix:  "check the node's clock and disk; its log says why the renewal fails"})
+				text: "the certificate expires within a day and has not been renewed",
+				fix:  "check the node's clock and disk; the node's log shows why the renewal fails"})
 		}
 	}
-	// A node that keeps a release which suits it better needs nobody. If that one ages, its live
-	// figures fall.
+	// If only a minority of nodes keep an older release that performs better on their rows, no
+	// alert is needed. If that release becomes outdated, their live metrics will show it.
 	maps.DeleteFunc(found, func(t nodeProblem, nodes []string) bool {
 		return t.worse && 2*len(nodes) < len(a.Nodes)
 	})
@@ -73,8 +76,9 @@ func (a *assessor) checkNodes() {
 	a.addNodeProblems(found)
 }
 
-// offlineFor returns how long a node has not called, apart from a rest that it has announced. A
-// node that no coordinator remembers may have enrolled until its token's end.
+// offlineFor returns the time since a node last contacted a coordinator. It returns 0 if the node
+// has announced that it is outside its training hours and is not overdue. If no coordinator has a
+// record of any contact, the node is assumed to have enrolled just before its token expired.
 func (a *assessor) offlineFor(n Node) time.Duration {
 	if n.LastContactMs == 0 {
 		return a.since(max(a.Started.UnixMilli(), a.State.Tokens[n.Token].Expires))
@@ -95,10 +99,11 @@ func (a *assessor) addOffline(nodes []string, longest time.Duration) {
 		span, node = overview.FormatDuration(longest), nodes[0]
 	}
 	c := &choirv1.Concern{Kind: overview.Silent, Critical: 2*len(nodes) > len(a.Nodes),
-		Text: overview.Nodes(nodes) + ": silent for " + span,
-		Cure: "check the machine and its line; if it is gone for good: choir cluster revoke " + node}
+		Text: overview.Nodes(nodes) + ": offline for " + span,
+		Cure: "check the machine and its network connection; if it is permanently gone, run choir " +
+			"cluster revoke " + node}
 	if down := a.unreachable(); len(down) > 0 {
-		c.Text += ", unless " + overview.Names(down) + " has heard more"
+		c.Text += ", unless there was later contact with " + overview.Names(down) + " (unreachable)"
 	}
 	a.add(c, nodes...)
 }
@@ -106,38 +111,40 @@ func (a *assessor) addOffline(nodes []string, longest time.Duration) {
 func (a *assessor) checkFiles(n Node, found nodeProblems) {
 	if why := reasonpb.Trouble(n.Report); why.Is(reasons.SawFork) {
 		found.add(n, nodeProblem{kind: overview.Fork, text: why.String(),
-			fix: "save the evidence with choir node head FILE on the node, and tell the privacy " +
-				"officer; docs/how-to/backup.md says how to check and end a fork"})
+			fix: "save the evidence by running choir node head FILE on the node, and notify the privacy " +
+				"officer; docs/how-to/backup.md explains how to verify and resolve a fork"})
 	}
 	if damage := n.Report.GetDamage(); damage != "" {
 		found.add(n, nodeProblem{kind: overview.Damage, text: damage,
-			fix: "choir node status on the node names the cure, such as choir data repair"})
+			fix: "run choir node status on the node to see the fix, such as choir data repair"})
 	}
 	if n.Condition.GetDiskLow() {
-		found.add(n, nodeProblem{kind: overview.Disk, text: "less than a tenth of the disk is free",
-			fix: "make room on the machine; choir data list there shows the imports"})
+		found.add(n, nodeProblem{kind: overview.Disk, text: "less than 10% of the disk is free",
+			fix: "free disk space on the machine; run choir data list there to see the imports"})
 	}
 }
 
-// checkImports judges as of the node's last call: one that is off cannot tell of its imports.
+// checkImports checks a node's imports as of its last contact, because an offline node cannot
+// report newer ones.
 func (a *assessor) checkImports(n Node, found nodeProblems) {
 	for _, t := range n.Condition.GetTables() {
 		switch {
 		case a.isRefused(t):
 			found.add(n, nodeProblem{kind: overview.Import,
-				text: fmt.Sprintf("the last import into %s was refused (%s)", t.Table, t.Refusal),
-				fix: "mend the export and run choir data import on the node again; it says what is " +
-					"wrong, and when --as-is takes the file"})
+				text: fmt.Sprintf("the last import into %s was rejected (%s)", t.Table, t.Refusal),
+				fix: "correct the export and run choir data import on the node again; the command explains " +
+					"what is wrong and whether --as-is would accept the file"})
 		case livequality.IsOverdue(t, time.UnixMilli(n.LastContactMs)):
 			found.add(n, nodeProblem{kind: overview.Import,
 				text: "imports into " + t.Table + " have stopped",
-				fix:  "check the export, and the timer that runs choir data import on the node"})
+				fix:  "check the export and the scheduled task that runs choir data import on the node"})
 		}
 	}
 }
 
-// isRefused reports whether a refusal needs a person. A second run of one night's import does not.
-// Nor does an old one where other rows keep coming, since no further file may ever end it.
+// isRefused reports whether a rejected import should raise an alert. It should not if the same file
+// was merely imported twice in one night. Nor should an old rejection if rows have arrived in other
+// ways since, because there may never be another import that clears it.
 func (a *assessor) isRefused(t *choirv1.TableCondition) bool {
 	repeated := t.Refusal == string(importlog.ImportedBefore) &&
 		t.RefusedMs-t.ImportedMs < (day/2).Milliseconds()
@@ -148,7 +155,7 @@ func (a *assessor) isRefused(t *choirv1.TableCondition) bool {
 func (a *assessor) checkRollout(n Node, found nodeProblems) {
 	why := reasonpb.Trouble(n.Report)
 	if why != nil && (why.Is(reasons.SawFork) || why.Sentence() == n.Report.Damage) {
-		return // it has that concern
+		return // checkFiles has already raised this alert
 	}
 	for _, u := range n.Uptake {
 		if u.State != rollout.Blocked {
@@ -156,13 +163,14 @@ func (a *assessor) checkRollout(n Node, found nodeProblems) {
 		}
 		meant := func(r state.Release) bool { return r.Version <= u.Due && r.Gets(n.Name) }
 		one := nodeProblem{kind: overview.Blocked, model: u.Model,
-			text: fmt.Sprintf("release %d of %s is not taken: %s", u.Due, u.Model, u.Reason),
-			fix:  "remove the cause; " + nodeStatusHint}
+			text: fmt.Sprintf("release %d of %s is not installed: %s", u.Due, u.Model, u.Reason),
+			fix:  "fix the cause; " + nodeStatusHint}
 		missed := a.firstAfter(u.Model, u.Version, meant)
-		if reasonpb.Of(u).Is(reasons.DoesWorse) { // may be random, so it takes a second release
+		if reasonpb.Of(u).Is(reasons.DoesWorse) { // may be chance, so wait for a second release
 			missed = a.firstAfter(u.Model, missed.Version, meant)
 			one.worse = true
-			one.fix = "check the nodes' rows and labels; if they are right, give them a model of their own"
+			one.fix = "check the nodes' rows and labels; if they are correct, train a separate model for " +
+				"these nodes"
 			if missed.Version == 0 {
 				continue
 			}
@@ -173,7 +181,8 @@ func (a *assessor) checkRollout(n Node, found nodeProblems) {
 	}
 }
 
-// addNodeProblems makes concerns of the commonest troubles of each kind, and one of the others.
+// addNodeProblems raises an alert for each of the most common problems of each kind, and one
+// summary alert for the remaining problems of that kind.
 func (a *assessor) addNodeProblems(found nodeProblems) {
 	byCount := slices.SortedFunc(maps.Keys(found), func(x, y nodeProblem) int {
 		return cmp.Or(cmp.Compare(len(found[y]), len(found[x])), cmp.Compare(x.text, y.text))
@@ -191,7 +200,7 @@ func (a *assessor) addNodeProblems(found nodeProblems) {
 	for kind, nodes := range others {
 		nodes = sortedSet(nodes)
 		a.add(&choirv1.Concern{Kind: kind, Cure: nodeStatusHint, Text: overview.Nodes(nodes) + ": " +
-			format.Count(reported[kind]-maxAlertsPerKind, "more concern") + " of this kind"}, nodes...)
+			format.Count(reported[kind]-maxAlertsPerKind, "more alert") + " of this kind"}, nodes...)
 	}
 }
 

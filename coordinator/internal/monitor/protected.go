@@ -9,33 +9,36 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Live figures are exact, so they would undo masks and noise. Polls tell nodes when to send none.
-// The overview applies the same rules to the figures that it has, which may be older than a rule.
+// Live metrics are exact, so they would defeat secure aggregation and differential privacy. The
+// response to a poll instructs a node when not to send them. The overview applies the same rules to
+// the metrics it already has, because these may have been sent before a rule took effect.
 
-// WhyNoMetrics says which decision of an officer forbids all figures about rows, or "".
+// WhyNoMetrics describes the officer's decision that forbids all metrics about the nodes' rows. It
+// returns "" if there is no such decision.
 func WhyNoMetrics(s *state.State) string {
 	switch {
 	case s.Policy.Epsilon != "":
 		return "an officer has capped epsilon"
 	case s.Policy.Masks != audit.Masks{}:
-		return "an officer requires masks"
+		return "an officer requires secure aggregation"
 	}
 	return ""
 }
 
-// whyProtected says why no figures about a release may leave a node, or "".
+// whyProtected returns the reason why nodes must not send metrics about a release, or "" if they
+// may.
 func whyProtected(s *state.State, r state.Release) string {
 	switch j := s.Jobs[r.Job]; {
 	case j == nil && !r.WasPlain:
-		return "its job is deleted, and may have been masked or private"
+		return "the release's job was deleted and may have been masked or private"
 	case j != nil && j.Declared().Guarded():
-		return "its job is masked or private"
+		return "the release's job is masked or private"
 	}
 	return ""
 }
 
-// isProtected reports whether a node that holds a version of a model may tell nothing about it.
-// Version 0 means that it holds none.
+// isProtected reports whether a node that holds the given version of a model must not report
+// metrics about the model. Version 0 means that the node holds no release.
 func isProtected(s *state.State, model string, held uint64) bool {
 	newest, ok := s.Newest(model)
 	if !ok || whyProtected(s, newest) != "" {
@@ -48,7 +51,8 @@ func isProtected(s *state.State, model string, held uint64) bool {
 	return !ok || whyProtected(s, r) != ""
 }
 
-// ProtectedModels lists the protected ones among the models that a node holds or is offered.
+// ProtectedModels returns the sorted names of the models, among those that a node holds or is
+// offered, for which the node must not report metrics.
 func ProtectedModels(
 	s *state.State, held map[string]uint64, offered []*choirv1.ReleaseRef,
 ) (models []string) {
@@ -66,7 +70,8 @@ func ProtectedModels(
 	return slices.Compact(models)
 }
 
-// redact removes from a node's condition what the node would not send today.
+// redact removes any data from a node's condition that the node would not send under the current
+// rules.
 func (a *assessor) redact(n Node) {
 	c := n.Condition
 	if c == nil {
@@ -76,7 +81,7 @@ func (a *assessor) redact(n Node) {
 	for _, m := range n.Report.GetModels() {
 		held[m.Model] = m.Version
 		if m.VerifiedOnly && c.Withheld == "" {
-			c.Withheld = "its rows are protected"
+			c.Withheld = "the node's rows are protected"
 		}
 	}
 	c.Withheld = cmp.Or(WhyNoMetrics(a.State), c.Withheld)
@@ -87,7 +92,8 @@ func (a *assessor) redact(n Node) {
 		func(m *choirv1.ModelCondition) bool { return a.isProtected(m.Model, held[m.Model]) })
 }
 
-// isProtected answers each question once. Most nodes hold the same releases.
+// isProtected caches the results of the function isProtected, because most nodes hold the same
+// releases.
 func (a *assessor) isProtected(model string, held uint64) bool {
 	protected, known := a.protected[release{model, held}]
 	if !known {

@@ -16,42 +16,45 @@ import (
 const addValidationRows = "import more rows on the nodes, so that their validation rows include " +
 	"each label value"
 
-// stall says why a running job cannot start a round or cannot release.
+// stall describes why a running job cannot start a round or publish a release.
 type stall struct {
-	text, fix string // text follows the job's name
+	text, fix string // text is shown after the job's name
 	nodes     []string
 }
 
-// stallOf returns nil for a job that works, or rests after a run that was evaluated.
+// stallOf returns the reason why a job is stalled. It returns nil if the job is making progress, or
+// is idle after a run that was evaluated.
 func (a *assessor) stallOf(j *state.Job) *stall {
 	o := a.Outlooks[j.Name]
 	switch {
 	case o.Update != "" && j.Update.AwaitsRegrouping():
-		return &stall{text: "opens no round before its switch to masks",
-			fix: "choir job regroup " + j.Name + ", which first says what that reveals"}
+		return &stall{text: "cannot start a round until it has switched to secure aggregation",
+			fix: "run choir job regroup " + j.Name + ", which first explains what regrouping would reveal"}
 	case o.Update != "":
-		return &stall{text: o.Update, fix: "give the update what it waits for"}
+		return &stall{text: o.Update, fix: "resolve what the update is waiting for"}
 	case o.NoSet != "":
-		return &stall{text: "cannot release: " + o.NoSet, fix: rounds.FixForNoSet}
+		return &stall{text: "cannot publish a release: " + o.NoSet, fix: rounds.FixForNoSet}
 	case a.State.WhySetsUnfit(j) != "":
-		return &stall{text: "opens no round: " + a.State.WhySetsUnfit(j),
-			fix: "choir job regroup " + j.Name + ", which first says what that reveals"}
-	case o.Budget != "" && j.MustSpec().EveryMs > 0: // other jobs end by themselves
+		return &stall{text: "cannot start a round: " + a.State.WhySetsUnfit(j),
+			fix: "run choir job regroup " + j.Name + ", which first explains what regrouping would reveal"}
+	// a job that does not recur ends when its budget is spent
+	case o.Budget != "" && j.MustSpec().EveryMs > 0:
 		return &stall{text: "cannot start a round: " + o.Budget,
-			fix: "wait until spent days leave its window, or run choir job stop " + j.Name}
+			fix: "wait until the days whose budget is spent have left the job's window, or run choir " +
+				"job stop " + j.Name}
 	case j.Wakes == 0:
 		return a.tooFewNodes(j)
 	case j.Update != nil && o.NextRun <= a.Now.UnixMilli() && o.Quorum == "":
-		return nil // a run with other settings is about to begin
+		return nil // a run with the updated settings is about to start
 	case a.isOnHold(j):
 		_, reason := a.State.Result(j)
-		return &stall{text: "starts no run: " + reason, fix: "remove the cause" + thenRun(j)}
+		return &stall{text: "cannot start a run: " + reason, fix: "fix the cause" + thenRun(j)}
 	case o.Quorum != "" && a.isRunDue(j):
-		return a.unlessStarting(&stall{text: "cannot release: " + o.Quorum, nodes: o.Missing,
-			fix: "start the missing nodes; the job then tries again by itself"})
+		return a.unlessStarting(&stall{text: "cannot publish a release: " + o.Quorum, nodes: o.Missing,
+			fix: "start the missing nodes; the job then retries automatically"})
 	case j.Ending.Outcome == state.RunHeld && a.isRunDue(j):
-		return &stall{text: "cannot release: " + j.Why().String(), nodes: o.Missing,
-			fix: "start the missing nodes, or " + addValidationRows + "; the job tries again by itself"}
+		return &stall{text: "cannot publish a release: " + j.Why().String(), nodes: o.Missing,
+			fix: "start the missing nodes, or " + addValidationRows + "; the job retries automatically"}
 	case j.Ending.Outcome == state.RunLost && !j.Plan.Trial && a.wasNotEvaluated(j):
 		_, reason := a.State.Result(j)
 		return &stall{text: "could not evaluate its last run: " + reason,
@@ -60,34 +63,37 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 	return nil
 }
 
-// tooFewNodes is stallOf for a run that is under way.
+// tooFewNodes returns a stall if too few nodes are available for the job's current run, and nil
+// otherwise.
 func (a *assessor) tooFewNodes(j *state.Job) *stall {
 	o := a.Outlooks[j.Name]
 	if o.Available >= o.Needed {
 		return nil
 	}
-	text := fmt.Sprintf("cannot start a round: it needs %s, and %d can take part",
+	text := fmt.Sprintf("cannot start a round: it needs %s, but only %d can participate",
 		format.Count(o.Needed, "node"), o.Available)
-	fix := "start the missing nodes; if they run, choir job show " + j.Name + " says why they " +
-		"take no part"
+	fix := "start the missing nodes; if they are already running, run choir job show " + j.Name +
+		" to see why they do not participate"
 	switch {
 	case o.WholeSets:
-		text = fmt.Sprintf("cannot release: it needs %d nodes in complete fixed sets, and has %d",
+		text = fmt.Sprintf("cannot publish a release: it needs %d nodes in complete fixed sets, "+
+			"but has %d",
 			o.Needed, o.Available)
 		fix += "; if they are gone permanently, see choir job regroup " + j.Name
 	case o.Available+len(o.Missing) < o.Needed:
-		fix = "enrol more nodes that the job may invite"
+		fix = "enrol more nodes that are eligible for the job"
 		if !j.Declared().Masks.On || o.Needed > j.SmallestSet() {
 			fix += "; or run choir job stop " + j.Name + ", and submit a job with a lower minimum_cohort"
 		}
 	}
 	if len(o.Missing) > 0 {
-		text += "; it lacks " + overview.Nodes(o.Missing)
+		text += "; missing: " + overview.Nodes(o.Missing)
 	}
 	return a.unlessStarting(&stall{text, fix, o.Missing})
 }
 
-// unlessStarting returns nil if absent nodes may be about to connect to a new coordinator process.
+// unlessStarting returns s, or nil if this coordinator has just started and the missing nodes may
+// be about to connect.
 func (a *assessor) unlessStarting(s *stall) *stall {
 	awaited := func(n Node) bool {
 		_, missing := slices.BinarySearch(s.nodes, n.Name)
@@ -101,12 +107,12 @@ func (a *assessor) unlessStarting(s *stall) *stall {
 
 func (a *assessor) isStarting() bool { return a.Now.Sub(a.Started) < startGrace }
 
-// isRunDue reports whether an ordinary run is due. After a trial, none is.
+// isRunDue reports whether a scheduled run is due. No run is due directly after a trial.
 func (a *assessor) isRunDue(j *state.Job) bool { return j.Ending.Owed <= a.Now.UnixMilli() }
 
-// isOnHold reports whether the served release keeps a resting job from training. Such a job skips
-// its run, records a reason, and moves Wakes past the run that it owes. Failed and held runs do
-// that too, and so does an update of a private job.
+// isOnHold reports whether the served release prevents an idle job from training. Such a job skips
+// its run, records a reason, and moves Wakes past the time when the run was due. The reason must be
+// checked too, because failed runs, held runs and updates of private jobs also move Wakes.
 func (a *assessor) isOnHold(j *state.Job) bool {
 	e := j.Ending
 	skipped := e.Owed > 0 && j.Wakes > max(e.Owed, a.Now.UnixMilli()) && e.Failed+e.Held == 0 &&
@@ -114,9 +120,10 @@ func (a *assessor) isOnHold(j *state.Job) bool {
 	return skipped || a.State.HeldByRecall(j)
 }
 
-// wasNotEvaluated reports whether a lost run's model has no metric, rather than a worse one.
+// wasNotEvaluated reports whether a run's model went unreleased because it had no metric, rather
+// than because its metric was worse.
 func (a *assessor) wasNotEvaluated(j *state.Job) bool {
-	if j.Served.IsZero() { // with nothing to beat, it is released and then withheld
+	if j.Served.IsZero() { // with no release to beat, a release is made but withheld
 		made, ok := a.State.Made(j)
 		return ok && made.Withheld() != ""
 	}
@@ -129,10 +136,10 @@ func (a *assessor) wasNotEvaluated(j *state.Job) bool {
 	return len(metrics) == 0 || metrics[0] == task.Unknown
 }
 
-// thenRun ends a fix that takes effect with a job's next run.
+// thenRun returns the last part of a fix that takes effect only with the job's next run.
 func thenRun(j *state.Job) string {
-	if j.Approved != "" || j.Declared().Guarded() { // it keeps its calendar
-		return "; the alert ends with the job's next run"
+	if j.Approved != "" || j.Declared().Guarded() { // such a job cannot run ahead of schedule
+		return "; the alert clears with the job's next run"
 	}
 	return "; then run choir job continue " + j.Name
 }

@@ -8,13 +8,14 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Dates says when things happened, in Unix milliseconds. The state has few times, but the audit log
-// dates each day and each person's act. So a date may be early, by less than a day.
+// Dates holds the times of events, in Unix milliseconds. The state stores few times, so they are
+// derived from the audit log, which has a timestamp for each day and for each action by a person. A
+// time may therefore be too early, by less than a day.
 type Dates struct {
 	releases   map[release]int64
-	progressed map[string]int64 // by job: the last round of its first run
-	resumed    map[string]int64 // by job: when a person last started it, or let it go on
-	ended      map[string]int64 // by job
+	progressed map[string]int64 // by job: the latest round of its first run
+	resumed    map[string]int64 // by job: when a person last started or resumed it
+	ended      map[string]int64 // by job: when it ended
 }
 
 type release struct {
@@ -22,23 +23,24 @@ type release struct {
 	version uint64
 }
 
-// releaseTime returns when a release was made, 0 if that is unknown.
+// releaseTime returns the time when a release was made, or 0 if it is unknown.
 func (d Dates) releaseTime(r state.Release) int64 {
-	if r.From == 0 && r.Time > 0 { // a rollback has the time of its model
+	if r.From == 0 && r.Time > 0 { // in a rollback, Time is that of the original release
 		return r.Time
 	}
 	return d.releases[release{r.Model, r.Version}]
 }
 
-// Timeline reads dates from the audit log, each record once. It is safe for concurrent use.
+// Timeline derives [Dates] from the audit log incrementally, reading each record only once. It is
+// safe for concurrent use.
 type Timeline struct {
 	mu    sync.Mutex // guards the fields below
-	read  uint64     // number of records
-	now   int64      // the last date among them
-	dates Dates      // its maps never change once they have been returned
+	read  uint64     // number of records read so far
+	now   int64      // latest timestamp in the records read
+	dates Dates      // its maps are never modified after they have been returned
 }
 
-// Dates returns the dates up to a state, or up to a later one that it has seen.
+// Dates returns the dates as of state s, or as of a later state if an earlier call has passed one.
 func (c *Timeline) Dates(s *state.State) Dates {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -48,17 +50,18 @@ func (c *Timeline) Dates(s *state.State) Dates {
 	d := c.dates
 	c.dates = Dates{cloneTimes(d.releases), cloneTimes(d.progressed), cloneTimes(d.resumed),
 		cloneTimes(d.ended)}
-	rounds := false // most records are rounds, which matter only in a first run
+	rounds := false // most records are about rounds, and those matter only in a job's first run
 	for _, j := range s.Jobs {
 		rounds = rounds || !j.Ended() && s.Owed(j) == 0
 	}
 	for ; c.read < s.Log.Size(); c.read++ {
 		raw := s.Log.Record(c.read)
-		switch kind := audit.Kind(raw[1]); kind { // follows the version; both are below 128
+		// byte 0 is the version, byte 1 the kind; both are below 128
+		switch kind := audit.Kind(raw[1]); kind {
 		case audit.KindDated, audit.KindActed, audit.KindReleased, audit.KindJobSubmitted,
 			audit.KindJobControlled, audit.KindDecision, audit.KindJobEnded, audit.KindRoundClosed:
 			if rounds || kind != audit.KindRoundClosed {
-				record, _ := audit.Decode(raw) // Apply has encoded it
+				record, _ := audit.Decode(raw) // cannot fail: state.Apply encoded the record
 				c.apply(record)
 			}
 		}
