@@ -81,7 +81,8 @@ func (a *assessor) redact(n Node) {
 	for _, m := range n.Report.GetModels() {
 		held[m.Model] = m.Version
 		if m.VerifiedOnly && c.Withheld == "" {
-			c.Withheld = "the node's rows are protected"
+			// Use the text that nodes send, because reasons are counted by their text.
+			c.Withheld = "its rows are protected"
 		}
 	}
 	c.Withheld = cmp.Or(WhyNoMetrics(a.State), c.Withheld)
