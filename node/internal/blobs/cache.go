@@ -1,10 +1,11 @@
-// Package blobs gets the models, statistics and schemas that tasks name, with as little traffic as
-// it can.
+// Package blobs downloads and caches the models, statistics and schemas that a node's tasks refer
+// to, using as little traffic as possible. Fetcher gets a task's blobs, and Cache stores them on
+// disk.
 //
-// A node keeps what it has fetched for a job until the job ends: the model that it last trained
-// from with what came along, and the candidates of the last evaluation. The next model may then
-// come as differences, or without its frozen tensors. Files are named by their blob ids. One that
-// is damaged, or had no room, is fetched again.
+// Until a job ends, the node caches the model that it last trained from, the other blobs of that
+// task, and the candidates of the last evaluation. The next model can then be downloaded as a diff,
+// or without its frozen tensors. Files are named by blob id. A file that is damaged, or was not
+// cached for lack of disk space, is downloaded again.
 package blobs
 
 import (
@@ -23,15 +24,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Cache is the blobs and unfinished transfers in a node's directory. It is safe for concurrent use.
+// Cache stores blobs and unfinished transfers in a node's directory. It is safe for concurrent use.
 type Cache struct {
 	dir       string
 	box       *seal.Box
-	resumable partial.Dir // has transfers and catalogues; zero if they are not kept
+	resumable partial.Dir // holds transfers and catalogues; zero if they are not persisted
 }
 
-// NewCache returns the cache in a node's directory. Unless it keeps transfers, they begin again
-// after a restart.
+// NewCache returns the cache in a node's directory. If keepTransfers is false, unfinished transfers
+// start from scratch after a restart.
 func NewCache(dir string, box *seal.Box, keepTransfers bool) *Cache {
 	c := &Cache{dir: dir, box: box}
 	if keepTransfers {
@@ -40,13 +41,14 @@ func NewCache(dir string, box *seal.Box, keepTransfers bool) *Cache {
 	return c
 }
 
-// Owners of transfers.
+// Names of the subdirectories that hold unfinished transfers.
 const (
-	taskTransfers   = "task"   // the task under way
-	maskedTransfers = "masked" // the upload of a masked payload, which may run beside a task
+	taskTransfers   = "task"   // for the current task
+	maskedTransfers = "masked" // for a masked upload, which may run concurrently with a task
 )
 
-// Transfers returns the directory of one owner's transfers, such as a release's.
+// Transfers returns the directory for the unfinished transfers that belong to owner, such as a
+// release.
 func (c *Cache) Transfers(owner string) partial.Dir {
 	return c.resumable.Sub("transfers").Sub(owner)
 }
@@ -63,14 +65,16 @@ func (c *Cache) keptDir() string { return filepath.Join(c.dir, "kept") }
 
 func jobDir(job string) string { return hex.EncodeToString([]byte(job)) }
 
-// Directories of a job's kept blobs, and the file that names the model last trained from.
+// Names of the directories for a job's cached blobs, and of the file that identifies the model that
+// the node last trained from.
 const (
 	keptTraining   = "training"
 	keptCandidates = "candidates"
 	baseFile       = "base"
 )
 
-// kept returns one directory of a job's kept blobs.
+// kept returns one of the directories for a job's cached blobs. part is keptTraining or
+// keptCandidates.
 func (c *Cache) kept(job, part string) partial.Dir {
 	return partial.In(filepath.Join(c.keptDir(), jobDir(job), part), c.box)
 }
@@ -83,7 +87,7 @@ func (c *Cache) keptFor(t *choirv1.Task) partial.Dir {
 	return c.kept(t.Key.GetJob(), keptTraining)
 }
 
-// Jobs returns the names of the jobs with kept blobs.
+// Jobs returns the names of the jobs that have cached blobs.
 func (c *Cache) Jobs() (jobs []string) {
 	entries, _ := os.ReadDir(c.keptDir())
 	for _, e := range entries {
@@ -94,7 +98,8 @@ func (c *Cache) Jobs() (jobs []string) {
 	return jobs
 }
 
-// Find returns a blob that any job has kept, and its directory. body is nil if there is none.
+// Find looks for a blob in the caches of all jobs and returns its content and directory. body is
+// nil if the blob is not cached.
 func (c *Cache) Find(id []byte) (body []byte, in partial.Dir) {
 	for _, job := range c.Jobs() {
 		for _, part := range []string{keptTraining, keptCandidates} {
@@ -107,8 +112,8 @@ func (c *Cache) Find(id []byte) (body []byte, in partial.Dir) {
 	return nil, partial.Dir{}
 }
 
-// recordBase records the model that a task trains from: its id, and how many bytes at its end no
-// round changes.
+// recordBase records the id of the model that a task trains from, and the size in bytes of the
+// frozen tensors at the end of its file.
 func (c *Cache) recordBase(t *choirv1.Task, file []byte, job *jobspec.Job) {
 	frozen := 0
 	if job != nil {
@@ -117,7 +122,7 @@ func (c *Cache) recordBase(t *choirv1.Task, file []byte, job *jobspec.Job) {
 	c.keptFor(t).Write(baseFile, 0, binary.AppendUvarint(slices.Clone(t.Model), uint64(frozen)))
 }
 
-// base returns what recordBase last recorded for a job. id is nil if there is nothing.
+// base returns the values that recordBase last recorded for a job. id is nil if there is no record.
 func (c *Cache) base(job string) (id []byte, frozen uint64) {
 	b, _ := c.kept(job, keptTraining).Peek(baseFile)
 	if len(b) <= 32 {
@@ -127,8 +132,8 @@ func (c *Cache) base(job string) (id []byte, frozen uint64) {
 	return b[:32], frozen
 }
 
-// baseOf returns the id of the model from which differences may lead to a task's, nil if there is
-// none.
+// baseOf returns the id of the cached model to which diffs can be applied to obtain the task's
+// model. It returns nil if there is no such model.
 func (c *Cache) baseOf(t *choirv1.Task) (id []byte) {
 	if t.Shadowed {
 		id, _ = c.base(t.Key.GetJob())
@@ -136,7 +141,8 @@ func (c *Cache) baseOf(t *choirv1.Task) (id []byte) {
 	return id
 }
 
-// FrozenTensors returns the bytes that all models of a job end with, as far as the node knows.
+// FrozenTensors returns the frozen tensors, with which every model file of a job ends. It returns
+// nil if the job has none or they are not cached.
 func (c *Cache) FrozenTensors(job string) []byte {
 	id, frozen := c.base(job)
 	if frozen == 0 {

@@ -13,11 +13,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// smallCandidateBytes is the size in bytes up to which a round trip for each candidate matters.
+// smallCandidateBytes is the maximum size of a candidate that is prefetched. For larger candidates,
+// an extra round trip is negligible.
 const smallCandidateBytes = 1 << 20
 
-// prefetchCandidates writes the candidates after a task's first to the disk, all in one round trip.
-// Fetch finds them there, and fetches whatever is missing.
+// prefetchCandidates concurrently downloads all of a task's candidates except the first to disk, so
+// that they cost a single round trip. Fetch later reads them from disk and downloads whatever is
+// missing.
 func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task, job *jobspec.Job) {
 	var (
 		wg          sync.WaitGroup
@@ -25,7 +27,7 @@ func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task, job *
 		done, total uint64
 	)
 	disk := f.Cache.Transfers(taskTransfers)
-	f.Progress.Computing() // the first download has ended
+	f.Progress.Computing() // the first download has finished
 	f.Progress.Downloading(0, 0)
 	for i, id := range t.Candidates[:min(len(t.Candidates), fedavg.MaxParts)] {
 		same := func(other []byte) bool { return bytes.Equal(other, id) }
@@ -41,14 +43,14 @@ func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task, job *
 			done, total = done+uint64(more), total+uint64(moreTotal)
 			f.Progress.Downloading(done, total)
 		}
-		wg.Go(func() { _ = f.Client.Prefetch(ctx, p) }) // Fetch reports what fails again
+		wg.Go(func() { _ = f.Client.Prefetch(ctx, p) }) // Fetch retries and reports errors
 	}
 	wg.Wait()
 }
 
-// has reports whether a blob of a task needs no download.
+// has reports whether the download of a task's blob can be skipped.
 func (f *Fetcher) has(t *choirv1.Task, id []byte) bool {
-	if len(id) != 32 { // Fetch refuses it
+	if len(id) != 32 { // Fetch rejects the invalid id
 		return true
 	}
 	kept, _ := f.Cache.Find(id)

@@ -18,12 +18,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A schema that lists a catalogue has megabytes. Tasks name it as a blob, and the header of each
-// round's model repeats it. A node keeps both on disk, so that it fetches them once for a job.
+// catalogues returns the directory that caches large schemas and model headers. A schema that lists
+// an item catalogue can be megabytes in size. Tasks refer to it as a blob, and the header of each
+// round's model repeats it. Caching both means that they are downloaded once per job.
 
 func (f *Fetcher) catalogues() partial.Dir { return f.Cache.resumable.Sub("catalogues") }
 
-// withSchema returns a copy of a task whose job has its whole schema.
+// withSchema returns a copy of the task in which the job's full schema is filled in from its blob.
 func (f *Fetcher) withSchema(ctx context.Context, t *choirv1.Task) (*choirv1.Task, error) {
 	name := hex.EncodeToString(t.Job.SchemaBlob)
 	schema := f.catalogues().Read(name)
@@ -32,7 +33,7 @@ func (f *Fetcher) withSchema(ctx context.Context, t *choirv1.Task) (*choirv1.Tas
 		schema, err = f.Client.Fetch(ctx, f.downloadForTask(t.Job.SchemaBlob))
 		f.Progress.Computing()
 		if err != nil {
-			return t, fmt.Errorf("schema of job %s: %w", t.Job.Name, err)
+			return t, fmt.Errorf("fetch the schema of job %s: %w", t.Job.Name, err)
 		}
 		f.saveCatalogue(name, schema)
 	}
@@ -41,11 +42,11 @@ func (f *Fetcher) withSchema(ctx context.Context, t *choirv1.Task) (*choirv1.Tas
 	return whole, nil
 }
 
-// maxCatalogues is the number of files that a node keeps, two for a job.
+// maxCatalogues is the maximum number of files in the catalogues directory. Each job uses two.
 const maxCatalogues = 16
 
-// fetchAfterHeader fetches the model of a task. It lets the download resume after the header of the
-// job's last model. Should that differ, the download begins again.
+// fetchAfterHeader downloads a task's model, reusing the cached header of the job's previous model
+// as the start of the file. If the header has changed, the download starts from scratch.
 func (f *Fetcher) fetchAfterHeader(
 	ctx context.Context, t *choirv1.Task, d *transport.Download,
 ) ([]byte, error) {
@@ -64,7 +65,8 @@ func (f *Fetcher) fetchAfterHeader(
 	return body, err
 }
 
-// saveCatalogue saves a file, and removes the oldest ones.
+// saveCatalogue saves a file in the catalogues directory and evicts the oldest files beyond
+// maxCatalogues.
 func (f *Fetcher) saveCatalogue(name string, body []byte) {
 	disk := f.catalogues()
 	var files []os.FileInfo

@@ -15,11 +15,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// minDerivedBytes is the size of a first model that is worth a round trip for its statistics.
+// minDerivedBytes is the minimum size of an initial model that the node computes instead of
+// downloading. Computing the model costs an extra round trip for the statistics.
 const minDerivedBytes = 32 << 10
 
-// derive makes a model of a job with the codec as its coordinator did, which saves the download. It
-// returns nil unless the result has the id: a coordinator of another version may compute otherwise.
+// derive computes a model locally in the same way as the coordinator did, which saves the download.
+// It applies only to jobs with the adaptive codec. It returns nil if the result does not match id,
+// since a coordinator of another version may compute a different model.
 func (f *Fetcher) derive(ctx context.Context, t *choirv1.Task, id []byte, job *jobspec.Job) []byte {
 	if job == nil || !job.Adaptive {
 		return nil
@@ -41,7 +43,8 @@ func (f *Fetcher) derive(ctx context.Context, t *choirv1.Task, id []byte, job *j
 	return body
 }
 
-// firstModel returns the model that follows from the job's seed, or nil if the task has another.
+// firstModel computes the initial model from the job's seed. It returns nil if the task uses a
+// different model or the model should be downloaded instead.
 func (f *Fetcher) firstModel(ctx context.Context, t *choirv1.Task, job *jobspec.Job) *model.Model {
 	size := 4 * int64(job.Network.Size())
 	if t.Key.GetRound() != 1 || len(t.Job.StartModel) > 0 || size < minDerivedBytes ||
@@ -51,7 +54,8 @@ func (f *Fetcher) firstModel(ctx context.Context, t *choirv1.Task, job *jobspec.
 	if job.Schema == nil {
 		return job.InitialModel(t.Job, nil, nil)
 	}
-	body, err := f.Client.Fetch(ctx, f.downloadForTask(t.Statistics)) // not kept: the model has them
+	// not cached: the model includes them
+	body, err := f.Client.Fetch(ctx, f.downloadForTask(t.Statistics))
 	if err != nil {
 		return nil
 	}
@@ -62,7 +66,8 @@ func (f *Fetcher) firstModel(ctx context.Context, t *choirv1.Task, job *jobspec.
 	return job.InitialModel(t.Job, statistics, nil)
 }
 
-// isDerived reports whether a node tries to make a task's candidate from the one before.
+// isDerived reports whether the node tries to compute candidate i of a task by quantising candidate
+// i-1.
 func isDerived(t *choirv1.Task, i int, job *jobspec.Job) bool {
 	if job == nil || !job.Adaptive || i < 1 {
 		return false
@@ -72,13 +77,14 @@ func isDerived(t *choirv1.Task, i int, job *jobspec.Job) bool {
 	return name == model.VariantInt8 || name == model.VariantStudentInt8
 }
 
-// int8Candidate returns the int8 form of the candidate before id, or nil if id is no such variant.
+// int8Candidate quantises the candidate that precedes id to int8. It returns nil if id is not an
+// int8 variant or cannot be derived.
 func (f *Fetcher) int8Candidate(t *choirv1.Task, id []byte, job *jobspec.Job) *model.Model {
 	i := slices.IndexFunc(t.Candidates, func(c []byte) bool { return bytes.Equal(c, id) })
 	if !isDerived(t, i, job) {
 		return nil
 	}
-	// quantising takes a further copy of the parameters
+	// Quantisation needs a second copy of the parameters.
 	if f.CheckSize(2*4*int64(job.Network.Size())) != nil {
 		return nil
 	}

@@ -10,21 +10,21 @@ import (
 	"choir.example/internal/platform/shred"
 )
 
-// Forget removes the blobs of a job that has ended. If that fails, the next poll names the job
-// again.
+// Forget removes the cached blobs of a job that has ended. If the removal fails, the next poll
+// reports the job again and it is retried.
 func (c *Cache) Forget(job string) { _ = os.RemoveAll(filepath.Join(c.keptDir(), jobDir(job))) }
 
-// DestroyBlob overwrites and removes all copies of a blob, unfinished ones too.
+// DestroyBlob overwrites and removes all copies of a blob, including partial downloads.
 func (c *Cache) DestroyBlob(id [32]byte) error {
 	name := hex.EncodeToString(id[:])
 	return errors.Join(c.destroy("transfers/*/"+name), c.destroy("kept/*/*/"+name))
 }
 
-// DestroyJob overwrites and removes the kept blobs of a job.
+// DestroyJob overwrites and removes the cached blobs of a job.
 func (c *Cache) DestroyJob(job string) error { return c.destroy("kept/" + jobDir(job) + "/*/*") }
 
 func (c *Cache) destroy(pattern string) (err error) {
-	names, _ := fs.Glob(os.DirFS(c.dir), pattern) // the patterns are well formed
+	names, _ := fs.Glob(os.DirFS(c.dir), pattern) // Glob fails only on malformed patterns
 	for _, name := range names {
 		err = errors.Join(err, shred.File(filepath.Join(c.dir, name)))
 	}

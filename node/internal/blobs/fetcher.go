@@ -14,37 +14,40 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Fetcher gets the blobs of one task at a time. Fill in the exported fields first.
+// Fetcher gets the blobs of one task at a time. Set the exported fields before use.
 type Fetcher struct {
 	Cache     *Cache
 	Client    *transport.Client
 	Releases  releases
 	Progress  progress
-	CheckSize func(bytes int64) error // refuses a large file before its first byte
+	CheckSize func(bytes int64) error // rejects a file that is too large before it is downloaded
 	Log       *slog.Logger
-	// KeepAll keeps the blobs of every job. Otherwise only those are kept that differences need.
+	// KeepAll enables caching for every job. If it is false, only jobs that need cached blobs to
+	// apply diffs are cached.
 	KeepAll bool
 
-	task         *choirv1.Task // under way, once it has its schema
-	schemaInBlob bool          // its schema is a blob
+	task         *choirv1.Task // the current task, set once its schema is complete
+	schemaInBlob bool          // whether the current task's schema is a separate blob
 }
 
-// releases knows the node's saved and recalled releases, which tasks may name, too.
+// releases gives access to the node's saved and recalled releases, since a task may refer to the
+// blob of a release.
 type releases interface {
-	// SavedBlob returns a blob if it is the saved release of a model, otherwise nil.
+	// SavedBlob returns the blob's content if it is the model's saved release, and nil otherwise.
 	SavedBlob(model string, id [32]byte) []byte
-	// RefuseRecalled returns an error for a blob of a recalled release, and destroys its copies.
+	// RefuseRecalled returns an error if the blob belongs to a recalled release. In that case it
+	// also destroys all copies of the blob.
 	RefuseRecalled(id [32]byte) error
 }
 
-// progress hears how far a task's downloads are.
+// progress receives progress reports for a task's downloads.
 type progress interface {
 	Downloading(done, total uint64)
-	Computing() // a download has ended
+	Computing() // called when a download has finished
 }
 
-// Begin drops the transfers of other tasks, and returns the task with its job's whole schema. After
-// an error it returns t. Call End when the task is done.
+// Begin discards the unfinished transfers of other tasks and returns the task with the job's full
+// schema filled in. On error it returns t unchanged. Call End when the task is done.
 func (f *Fetcher) Begin(ctx context.Context, t *choirv1.Task) (_ *choirv1.Task, err error) {
 	chain := transport.ChainFile(f.Cache.baseOf(t))
 	f.Cache.TransfersFor(t).KeepOnly(append(transfersOf(t), chain)...)
@@ -58,10 +61,10 @@ func (f *Fetcher) Begin(ctx context.Context, t *choirv1.Task) (_ *choirv1.Task, 
 	return t, nil
 }
 
-// End forgets the task.
+// End clears the current task.
 func (f *Fetcher) End() { f.task, f.schemaInBlob = nil, false }
 
-// transfersOf returns the names of the files that a task can use.
+// transfersOf returns the names of the transfer files that may belong to a task.
 func transfersOf(t *choirv1.Task) []string {
 	names := transport.UploadFiles()
 	ids := [][]byte{t.Job.GetSchemaBlob(), t.Model, t.Statistics, t.StrategyState}
@@ -71,7 +74,7 @@ func transfersOf(t *choirv1.Task) []string {
 	return names
 }
 
-// Fetch returns a blob that the task under way needs for its job.
+// Fetch returns the content of a blob that the current task needs.
 func (f *Fetcher) Fetch(ctx context.Context, id []byte, job *jobspec.Job) ([]byte, error) {
 	defer f.Progress.Computing()
 	if f.task == nil || !f.KeepAll && !job.Adaptive && !shadow.IsAppendOnly(job.Algorithm) {
@@ -80,14 +83,15 @@ func (f *Fetcher) Fetch(ctx context.Context, id []byte, job *jobspec.Job) ([]byt
 	return f.fetchCached(ctx, f.task, id, job)
 }
 
-// downloadForTask begins a download that the node reports as its progress.
+// downloadForTask prepares a download whose progress is reported as the progress of the current
+// task.
 func (f *Fetcher) downloadForTask(id []byte) *transport.Download {
 	f.Progress.Downloading(0, 0)
 	return &transport.Download{ID: id, Disk: f.Cache.Transfers(taskTransfers), CheckSize: f.CheckSize,
 		Progress: f.Progress.Downloading}
 }
 
-// fetchWhole fetches a blob of the task under way.
+// fetchWhole downloads a blob of the current task without using diffs.
 func (f *Fetcher) fetchWhole(ctx context.Context, d *transport.Download) ([]byte, error) {
 	if t := f.task; f.schemaInBlob && bytes.Equal(d.ID, t.Model) {
 		return f.fetchAfterHeader(ctx, t, d)
@@ -95,8 +99,9 @@ func (f *Fetcher) fetchWhole(ctx context.Context, d *transport.Download) ([]byte
 	return f.Client.Fetch(ctx, d)
 }
 
-// fetchCached returns a blob of a task: from the disk, by differences, derived, or whole. It then
-// keeps the blob in place of older ones.
+// fetchCached returns a task's blob. It tries the cache, diffs, the saved release and local
+// computation before it falls back to a full download. It then caches the blob in place of older
+// ones.
 func (f *Fetcher) fetchCached(
 	ctx context.Context, t *choirv1.Task, id []byte, job *jobspec.Job,
 ) (body []byte, err error) {
@@ -132,11 +137,11 @@ func (f *Fetcher) fetchCached(
 	if isModel || len(t.Candidates) > 0 {
 		to.KeepOnly(transfersOf(t)...)
 	}
-	// twice the size leaves room for the update
+	// Require twice the blob's size, to leave disk space for the update.
 	if diskspace.Check(f.Cache.dir, 2*uint64(len(body))) == nil && to != from {
 		to.LinkOrWrite(hex.EncodeToString(id), body, from)
 	}
-	// checked last, because a recall may come during the download
+	// Check this last, because the release may be recalled during the download.
 	if err := f.Releases.RefuseRecalled([32]byte(id)); err != nil {
 		return nil, err
 	}
@@ -146,8 +151,8 @@ func (f *Fetcher) fetchCached(
 	return body, nil
 }
 
-// fetchByDiffs makes a task's model from the one that the node trained from before. It returns nil
-// if the model must be fetched whole.
+// fetchByDiffs builds a task's model by applying diffs to the model that the node last trained
+// from. It returns nil if the model must be downloaded in full.
 func (f *Fetcher) fetchByDiffs(ctx context.Context, t *choirv1.Task) []byte {
 	base := f.Cache.baseOf(t)
 	if len(base) != len(t.Model) {
@@ -168,10 +173,10 @@ func (f *Fetcher) fetchByDiffs(ctx context.Context, t *choirv1.Task) []byte {
 		file, err = shadow.Apply(file, chain)
 	}
 	if err == nil && !transport.HasID(file, t.Model) {
-		err = errors.New("they give another model than the task names")
+		err = errors.New("the result of applying the diffs does not match the task's model")
 	}
 	if err != nil {
-		f.Log.Warn("differences not used; fetching the whole model", "job", t.Key.GetJob(),
+		f.Log.Warn("cannot use model diffs; downloading the full model", "job", t.Key.GetJob(),
 			"round", t.Key.GetRound(), "error", err)
 		return nil
 	}

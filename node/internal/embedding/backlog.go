@@ -1,6 +1,7 @@
-// Package embedding encodes the texts of a node's tables, each once, and has the store cache their
-// vectors. It works in the background, and for whoever needs vectors before the background has
-// come to them.
+// Package embedding encodes the texts in a node's tables with pretrained text encoders and caches
+// the vectors in the store, so that each text is encoded once. Worker.Run encodes in the
+// background. Worker.Finish and Worker.Encode encode on demand, for callers that need vectors
+// sooner.
 package embedding
 
 import (
@@ -18,33 +19,34 @@ import (
 	"choir.example/node/store"
 )
 
-// Encoders are those that a node has.
+// Encoders gives access to the node's text encoders.
 type Encoders interface {
 	// Have reports whether the node has an encoder's file.
 	Have(digest string) bool
 	// IsWanted reports whether a job or a release needs an encoder.
 	IsWanted(digest string) bool
-	// Acquire returns an encoder, which is valid until release.
+	// Acquire returns an encoder, which is valid until release is called.
 	Acquire(ctx context.Context, digest string) (_ vectors.Encoder, release func(), _ error)
 }
 
 // Worker encodes texts. It is safe for concurrent use.
 type Worker struct {
-	// Pause is called before each text, to let predictions go first. It may be nil.
+	// Pause is called before each text is encoded, to give predictions priority. It may be nil.
 	Pause func()
 
 	tables   *store.Tables
 	encoders Encoders
 	log      *slog.Logger
-	sem      chan struct{} // holds one element while a block is encoded, so that none is twice
+	sem      chan struct{} // held while a block is encoded, so that no block is encoded twice
 }
 
-// New returns a worker for some tables.
+// New returns a Worker for the given tables.
 func New(tables *store.Tables, encoders Encoders, log *slog.Logger) *Worker {
 	return &Worker{tables: tables, encoders: encoders, log: log, sem: make(chan struct{}, 1)}
 }
 
-// Want makes a table cache the vectors that a schema needs. It returns their encodings.
+// Want configures a table to cache the vectors that a schema needs, and returns the encodings of
+// those vectors.
 func Want(
 	ctx context.Context, table *store.Store, schema *schemas.Schema,
 ) ([]vectorcache.Encoding, error) {
@@ -62,7 +64,8 @@ func Want(
 	})
 }
 
-// needed returns the encodings of a schema for which a table has texts.
+// needed returns the encodings in schema whose columns are stored as text in a table with the
+// schema own.
 func needed(own, schema *schemas.Schema) []vectorcache.Encoding {
 	return slices.DeleteFunc(vectorcache.Encodings(schema),
 		func(e vectorcache.Encoding) bool { return !hasTexts(own, e) })
@@ -73,14 +76,16 @@ func hasTexts(own *schemas.Schema, e vectorcache.Encoding) bool {
 		func(c schemas.Column) bool { return c.Name == e.Column && c.KeepsText() })
 }
 
-// IsWanted reports whether a table caches all vectors that a schema needs, so that Run makes them.
+// IsWanted reports whether a table is configured to cache all vectors that a schema needs. If so,
+// Run computes them.
 func IsWanted(table *store.Store, schema *schemas.Schema) bool {
 	cached := table.Encodings()
 	return !slices.ContainsFunc(needed(table.Schema(), schema),
 		func(e vectorcache.Encoding) bool { return !slices.ContainsFunc(cached, e.Same) })
 }
 
-// SmallBacklog is the number of rows that a task encodes however long that takes.
+// SmallBacklog is the maximum number of unencoded rows that a task encodes regardless of its
+// timeout.
 const SmallBacklog = 2048
 
 // Remaining returns the number of rows that are still to be encoded for a schema.
@@ -94,12 +99,12 @@ func Remaining(table *store.Store, schema *schemas.Schema) (rows int) {
 	return rows
 }
 
-// ErrBacklogTooLong says that a backlog would take too long.
+// ErrBacklogTooLong is returned if encoding the remaining texts would exceed the timeout.
 var ErrBacklogTooLong = errors.New("too many texts are not encoded yet")
 
-// Finish encodes what a schema needs of a table. It returns ErrBacklogTooLong as soon as its pace
-// shows that this takes longer than timeout, unless only a SmallBacklog is left. What it has done
-// stays.
+// Finish encodes the remaining texts of a table that a schema needs. It returns ErrBacklogTooLong
+// as soon as the estimated total time exceeds timeout, unless at most SmallBacklog rows are left.
+// Vectors that were already computed stay cached.
 func (w *Worker) Finish(
 	ctx context.Context, table *store.Store, schema *schemas.Schema, timeout time.Duration,
 ) error {
@@ -116,7 +121,7 @@ func (w *Worker) Finish(
 	for _, e := range wanted {
 		err := w.encodeTable(ctx, table, e, func(rows int) error {
 			done += rows
-			// The first rows also pay for loading the encoder.
+			// Do not extrapolate from the first rows, whose time includes loading the encoder.
 			if all-done > SmallBacklog && done >= SmallBacklog/8 &&
 				float64(time.Since(start))*float64(all)/float64(done) > float64(timeout) {
 				return ErrBacklogTooLong
@@ -130,7 +135,7 @@ func (w *Worker) Finish(
 	return nil
 }
 
-// await waits for an encoder that is on its way, whether or not any text needs it.
+// await waits until an encoder has been downloaded, even if no text needs encoding.
 func (w *Worker) await(ctx context.Context, digest string) error {
 	if w.encoders.Have(digest) {
 		return nil
@@ -142,7 +147,8 @@ func (w *Worker) await(ctx context.Context, digest string) error {
 	return err
 }
 
-// encodeTable encodes the blocks that need it. After each it tells next how many rows that had.
+// encodeTable encodes all blocks that have unencoded texts. After each block it calls next with the
+// block's number of training and validation rows.
 func (w *Worker) encodeTable(
 	ctx context.Context, table *store.Store, e vectorcache.Encoding, next func(rows int) error,
 ) error {
@@ -152,7 +158,7 @@ func (w *Worker) encodeTable(
 	var rows store.Batch
 	for _, i := range blocks {
 		if sn.Read(i, &rows) != nil {
-			continue // a round that needs a damaged block says so
+			continue // a round that needs the damaged block reports the error
 		}
 		if _, err := w.Encode(ctx, sn, i, &rows, e); err != nil {
 			return err
@@ -164,11 +170,12 @@ func (w *Worker) encodeTable(
 	return sn.Err()
 }
 
-// ErrNotSaved matches the error of Encode if its vectors can be used, but are not cached.
-var ErrNotSaved = errors.New("the vectors of its texts were not saved")
+// ErrNotSaved is wrapped in the error from Encode if the returned vectors are usable but could not
+// be cached.
+var ErrNotSaved = errors.New("the text vectors could not be saved")
 
 // Encode returns the vectors for the training and validation rows of block i, which the caller has
-// read. It encodes and saves those that the store lacks.
+// read into rows. It computes and caches any vectors that are missing from the store.
 func (w *Worker) Encode(
 	ctx context.Context, sn *store.Snapshot, i int, rows *store.Batch, e vectorcache.Encoding,
 ) (vectorcache.Block, error) {
@@ -206,8 +213,9 @@ func (w *Worker) encodeTexts(
 	if len(texts) == 0 {
 		return nil
 	}
-	if !w.encoders.Have(e.Digest) { // others would wait for its download, too
-		return fmt.Errorf("column %s needs the encoder %s, which is not here yet", e.Column, e.Encoder)
+	if !w.encoders.Have(e.Digest) { // waiting for the download would block other callers
+		return fmt.Errorf("column %s needs encoder %s, which has not been downloaded yet",
+			e.Column, e.Encoder)
 	}
 	encoder, release, err := w.encoders.Acquire(ctx, e.Digest)
 	if err != nil {
@@ -223,7 +231,8 @@ func (w *Worker) encodeTexts(
 		}
 		vector, cut := encoder.Round(text)
 		if len(vector) != textvalue.RoundedLen(e.Dim) {
-			return fmt.Errorf("column %s: the vectors of %s do not have %d numbers", e.Column, e.Encoder,
+			return fmt.Errorf("column %s: the vectors of encoder %s do not have %d dimensions",
+				e.Column, e.Encoder,
 				e.Dim)
 		}
 		into[vectorcache.KeyOf(text)] = vectorcache.Vector{Rounded: vector,

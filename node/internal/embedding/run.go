@@ -17,25 +17,25 @@ import (
 )
 
 const (
-	checkInterval = 5 * time.Second // for new rows and encodings
+	checkInterval = 5 * time.Second // between checks for new rows and encodings
 	retryDelay    = time.Minute
 )
 
-// Run encodes the tables' texts while the schedule lets the node train, and drops the vectors of
-// encoders that the node has let go, until ctx ends.
+// Run encodes the tables' texts whenever the schedule allows training, and deletes the vectors of
+// encoders that the node has removed. It returns when ctx is done.
 func (w *Worker) Run(ctx context.Context, when *schedule.Schedule) {
 	for ctx.Err() == nil {
 		wait := checkInterval
-		tables, _ := w.tables.All() // the node's status names the others
+		tables, _ := w.tables.All() // the node's status reports tables that fail to open
 		for _, table := range tables {
 			err := w.syncTable(ctx, table, when)
 			if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrErased) &&
 				!errors.Is(err, schedule.ErrPaused) {
-				w.log.Warn("texts not encoded", "table", table.Schema().Name, "error", err)
+				w.log.Warn("failed to encode texts", "table", table.Schema().Name, "error", err)
 				wait = retryDelay
 			}
 		}
-		_ = pause.For(ctx, wait) // ctx ends the loop
+		_ = pause.For(ctx, wait) // the loop condition checks ctx
 	}
 }
 
@@ -74,22 +74,24 @@ func progress(table *store.Store, e vectorcache.Encoding) vectorcache.Progress {
 	return p
 }
 
-// Status describes the kept texts of a table. It is for the node's owner alone.
+// Status describes the stored texts of a table. It is shown only to the node owner.
 type Status struct {
 	Table   string    `json:"table"`
 	Encoded []Encoded `json:"encoded,omitempty"`
-	// rows from before these columns kept texts, which have only hashes
+	// HashedRows counts the rows that were imported before HashedColumns stored texts. These rows
+	// contain only hashes.
 	HashedRows    int      `json:"hashed_rows,omitempty"`
 	HashedColumns []string `json:"hashed_columns,omitempty"`
 }
 
-// Encoded says how far one column is encoded.
+// Encoded describes the encoding progress of one column.
 type Encoded struct {
 	vectorcache.Encoding
 	vectorcache.Progress
 }
 
-// Statuses describes the tables that have vectors, or rows that an encoder cannot read.
+// Statuses returns the status of each table that has cached vectors, or rows with only hashes,
+// which an encoder cannot use.
 func Statuses(tables []*store.Store) (all []Status) {
 	for _, table := range tables {
 		s := Status{Table: table.Schema().Name}
@@ -98,7 +100,7 @@ func Statuses(tables []*store.Store) (all []Status) {
 		}
 		for _, e := range table.Encodings() {
 			p := progress(table, e)
-			if slices.Contains(s.HashedColumns, e.Column) { // those rows have nothing to encode
+			if slices.Contains(s.HashedColumns, e.Column) { // hashed rows have no text to encode
 				p.Rows = max(p.Rows-s.HashedRows, 0)
 				p.Left = min(p.Left, p.Rows)
 			}
@@ -111,19 +113,19 @@ func Statuses(tables []*store.Store) (all []Status) {
 	return all
 }
 
-// Lines words the status, with the cure.
+// Lines formats the status for display, including the fix for rows that have only hashes.
 func (s Status) Lines() (lines []string) {
 	for _, e := range s.Encoded {
 		line := fmt.Sprintf("column %s of table %s: %d of %s encoded with %s", e.Column, s.Table,
 			e.Rows-e.Left, format.Count(e.Rows, "row"), e.Encoder)
 		if e.Cut > 0 {
-			line += fmt.Sprintf("; it read only the beginning of %s", format.Count(e.Cut, "long text"))
+			line += fmt.Sprintf("; %s truncated", format.Count(e.Cut, "long text"))
 		}
 		lines = append(lines, line)
 	}
 	if s.HashedRows > 0 {
-		lines = append(lines, fmt.Sprintf("table %s has only hashes of %s in %s, which jobs with an "+
-			"encoder leave out; import their files again, which gives them their texts", s.Table,
+		lines = append(lines, fmt.Sprintf("table %s stores only hashes of %s in %s, which jobs with an "+
+			"encoder skip; import the files again to store the texts", s.Table,
 			strings.Join(s.HashedColumns, ", "), format.Count(s.HashedRows, "row")))
 	}
 	return lines

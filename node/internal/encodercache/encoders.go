@@ -1,12 +1,14 @@
-// Package encodercache keeps the pretrained text encoders that a node's jobs and releases name.
+// Package encodercache downloads and caches the pretrained text encoders that a node's jobs and
+// releases use.
 //
-//	k.Want(encodercache.Job("intent"), encodercache.Digests(schema)...) // Run fetches them
+//	k.Want(encodercache.Job("intent"), encodercache.Digests(schema)...) // Run downloads them
 //	e, release, err := k.Acquire(ctx, digest)
 //	defer release()
 //
-// An encoder is one file, named by its digest. The node fetches it from coordinators, once and in
-// the background, verifies it, and maps it while it is in use. The file has published weights and
-// nothing of the node's, so it is not sealed. It is removed when nothing has wanted it for an hour.
+// An encoder is one file, named by its digest. The node downloads it from the coordinators once, in
+// the background, verifies it, and memory-maps it while it is in use. The file is not encrypted,
+// because it contains only published weights and none of the node's data. It is removed after no
+// job or release has needed it for an hour.
 package encodercache
 
 import (
@@ -30,66 +32,67 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Deps are the collaborators of a Cache.
+// Deps holds the dependencies of a Cache.
 type Deps struct {
 	Copy func(context.Context, *transport.Copy) error
-	// Reserve counts an encoder's working memory against the node's, or refuses it. 0 bytes free it.
-	// It may be nil.
+	// Reserve charges an encoder's working memory to the node's memory budget, or returns an error
+	// if it does not fit. Reserving 0 bytes frees the reservation. Reserve may be nil.
 	Reserve func(digest string, bytes int64) error
-	// Lanes is the number of texts that predictions may encode at once, at least 1. Other work has as
-	// many again.
+	// Lanes is the maximum number of texts that are encoded concurrently for predictions, at least
+	// 1. All other work has a separate limit of the same size.
 	Lanes int
 	Now   func() time.Time
 	Log   *slog.Logger
 }
 
-// Cache has a node's encoders. It is safe for concurrent use.
+// Cache manages a node's encoders. It is safe for concurrent use.
 type Cache struct {
 	Deps
 	dir      string
-	stateDir partial.Dir   // has wantedFile
-	wake     chan struct{} // tells Run to look again; buffers one
+	stateDir partial.Dir   // contains wantedFile
+	wake     chan struct{} // wakes Run; has capacity 1
 
-	mu      sync.Mutex // guards the fields below, and those of the entries
+	mu      sync.Mutex // guards the fields below and the fields of each entry
 	wanted  map[Owner][]string
-	entries map[string]*entry // by digest
-	changed chan struct{}     // closed and replaced when a file comes, goes or fails
+	entries map[string]*entry // keyed by encoder digest
+	changed chan struct{}     // closed and replaced when a file is added, removed or fails to download
 }
 
-// entry is an encoder that is wanted, or has a file.
+// entry is the state of an encoder that is needed or has a file on disk.
 type entry struct {
 	digest  string
-	loading sync.Mutex // held while the file is verified or mapped; taken before Cache.mu
+	loading sync.Mutex // held while the file is being verified or mapped; acquire before Cache.mu
 
-	present       bool        // the file was whole when it got its name
-	verified      os.FileInfo // of the file when its digest was last checked; nil if it was not
-	checked       time.Time   // when that was
-	scratch       int64       // bytes to encode one text; 0 before the first mapping
+	present       bool        // the download completed and the file has its final name
+	verified      os.FileInfo // file info at the last digest check; nil if never checked
+	checked       time.Time   // time of the last digest check
+	scratch       int64       // bytes needed to encode one text; 0 until first mapped
 	reserved      bool
-	mapped        *mapping // nil while it is idle
+	mapped        *mapping // nil while the encoder is idle
 	used          time.Time
-	unwantedSince time.Time // since when nothing wants it; zero while something does
+	unwantedSince time.Time // when the encoder stopped being needed; zero while it is needed
 
-	stop        context.CancelFunc // ends the download; nil without one
-	done, total int64              // bytes of the download
-	failure     error              // of the last download
+	stop        context.CancelFunc // cancels the download; nil if none is running
+	done, total int64              // download progress in bytes
+	failure     error              // error of the last download
 }
 
-// Owner names what needs an encoder.
+// Owner identifies a job or release that needs an encoder.
 type Owner string
 
 const jobPrefix, releasePrefix, offerPrefix = "job ", "model ", "next release of "
 
-// Job is a job that the node's tables suit, until it ends.
+// Job returns the Owner for a running job that matches one of the node's tables.
 func Job(name string) Owner { return Owner(jobPrefix + name) }
 
-// Release is the release of a model that is in use.
+// Release returns the Owner for the release of a model that the node currently serves.
 func Release(model string) Owner { return Owner(releasePrefix + model) }
 
-// Offer is a release of a model that is not in use yet.
+// Offer returns the Owner for a release that has been offered to the node but is not served yet.
 func Offer(model string) Owner { return Owner(offerPrefix + model) }
 
-// Digests returns the encoders that a job's or release's schema names. The schema may be nil.
+// Digests returns the digests of the encoders that the schema of a job or release uses. The schema
+// may be nil.
 func Digests(s *schemas.Schema) (digests []string) {
 	for c := range vectors.Columns(s) {
 		if c.Digest != "" && !slices.Contains(digests, c.Digest) {
@@ -99,14 +102,14 @@ func Digests(s *schemas.Schema) (digests []string) {
 	return digests
 }
 
-// Names in the node's directory.
+// File and directory names within the node's directory.
 const (
 	Dir        = "encoders"
-	wantedFile = "wanted" // the encoders of each owner, except for offers
+	wantedFile = "wanted" // lists the encoders that each Owner needs, except for offers
 	partSuffix = ".part"
 )
 
-// Open returns the keeper of the encoders in a node's directory. It reads none of them yet.
+// Open returns the encoder cache in a node's directory. It does not read the encoder files yet.
 func Open(dir string, box *seal.Box, deps Deps) *Cache {
 	dir = filepath.Join(dir, Dir)
 	k := &Cache{Deps: deps, dir: dir, stateDir: partial.In(dir, box), wake: make(chan struct{}, 1),
@@ -117,7 +120,8 @@ func Open(dir string, box *seal.Box, deps Deps) *Cache {
 			e.present = e.present || !part
 		}
 	}
-	_ = json.Unmarshal(k.stateDir.Read(wantedFile), &k.wanted) // tasks and saved releases tell again
+	// if lost, rebuilt from tasks and saved releases
+	_ = json.Unmarshal(k.stateDir.Read(wantedFile), &k.wanted)
 	for _, digests := range k.wanted {
 		for _, digest := range digests {
 			k.entry(digest)
@@ -140,7 +144,7 @@ func (k *Cache) entry(digest string) *entry {
 	return k.entries[digest]
 }
 
-// Want says which encoders an owner needs from now on. Run fetches those that are missing.
+// Want replaces the set of encoders that an owner needs. Run downloads any that are missing.
 func (k *Cache) Want(by Owner, digests ...string) {
 	digests = slices.DeleteFunc(slices.Clone(digests), func(d string) bool { return !isDigest(d) })
 	k.mu.Lock()
@@ -158,7 +162,7 @@ func (k *Cache) Want(by Owner, digests ...string) {
 	if !isOffer(by) {
 		persistent := maps.Clone(k.wanted)
 		maps.DeleteFunc(persistent, func(o Owner, _ []string) bool { return isOffer(o) })
-		text, _ := json.Marshal(persistent) // strings always encode
+		text, _ := json.Marshal(persistent) // encoding strings cannot fail
 		k.stateDir.Write(wantedFile, 0, text)
 	}
 	k.notify()
@@ -166,20 +170,21 @@ func (k *Cache) Want(by Owner, digests ...string) {
 
 func isOffer(o Owner) bool { return strings.HasPrefix(string(o), offerPrefix) }
 
-// WantedBy returns the encoders that an owner needs. The caller must not change them.
+// WantedBy returns the digests of the encoders that an owner needs. The caller must not modify the
+// slice.
 func (k *Cache) WantedBy(o Owner) []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.wanted[o]
 }
 
-// Jobs returns the jobs that want an encoder.
+// Jobs returns the names of the jobs that need an encoder.
 func (k *Cache) Jobs() []string { return k.namesWithPrefix(jobPrefix) }
 
-// Models returns the models whose releases want an encoder.
+// Models returns the names of the models whose current releases need an encoder.
 func (k *Cache) Models() []string { return k.namesWithPrefix(releasePrefix) }
 
-// Offers returns the models whose offers want an encoder.
+// Offers returns the names of the models whose offered releases need an encoder.
 func (k *Cache) Offers() []string { return k.namesWithPrefix(offerPrefix) }
 
 func (k *Cache) namesWithPrefix(prefix string) (names []string) {
@@ -193,7 +198,7 @@ func (k *Cache) namesWithPrefix(prefix string) (names []string) {
 	return names
 }
 
-// owners returns who wants an encoder, sorted. k.mu must be held.
+// owners returns the sorted owners that need an encoder. k.mu must be held.
 func (k *Cache) owners(digest string) (all []Owner) {
 	for owner, digests := range k.wanted {
 		if slices.Contains(digests, digest) {
@@ -211,15 +216,16 @@ func (k *Cache) IsWanted(digest string) bool {
 	return len(k.owners(digest)) > 0
 }
 
-// Have reports whether an encoder's file is here. Its next use may still find it damaged.
+// Have reports whether an encoder's file has been downloaded. The file may still turn out to be
+// damaged when it is next used.
 func (k *Cache) Have(digest string) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.entries[digest] != nil && k.entries[digest].present
 }
 
-// Changed returns a channel that is closed when an encoder comes, goes or fails to come, or when
-// another is wanted. A nil keeper never changes.
+// Changed returns a channel that is closed when an encoder is added, is removed or fails to
+// download, or when the set of needed encoders changes. If k is nil, it returns a nil channel.
 func (k *Cache) Changed() <-chan struct{} {
 	if k == nil {
 		return nil
@@ -229,7 +235,7 @@ func (k *Cache) Changed() <-chan struct{} {
 	return k.changed
 }
 
-// notify wakes all who wait for a change. k.mu must be held.
+// notify wakes Run and all goroutines that wait on Changed. k.mu must be held.
 func (k *Cache) notify() {
 	close(k.changed)
 	k.changed = make(chan struct{})
@@ -239,25 +245,26 @@ func (k *Cache) notify() {
 	}
 }
 
-// Status describes an encoder for the node's owner.
+// Status describes an encoder for the node owner.
 type Status struct {
-	Digest  string  `json:"digest"`            // as jobs name it
-	Bytes   int64   `json:"bytes"`             // of its file; 0 if that is not known yet
-	Fetched int64   `json:"fetched"`           // bytes that are here
-	Ready   bool    `json:"ready"`             // the whole file is here
-	Mapped  bool    `json:"mapped"`            // its weights are in use
-	For     []Owner `json:"for,omitempty"`     // what needs it; without any it is removed soon
-	Trouble string  `json:"trouble,omitempty"` // why its last download failed
+	Digest  string `json:"digest"`  // identifies the encoder in jobs
+	Bytes   int64  `json:"bytes"`   // file size; 0 if not known yet
+	Fetched int64  `json:"fetched"` // bytes downloaded so far
+	Ready   bool   `json:"ready"`   // the download is complete
+	Mapped  bool   `json:"mapped"`  // the weights are memory-mapped
+	// jobs and releases that need it; if none, it is removed soon
+	For     []Owner `json:"for,omitempty"`
+	Trouble string  `json:"trouble,omitempty"` // error of the last download
 }
 
 // String describes the encoder in one line.
 func (s Status) String() string {
-	has, use := memory.FormatSize(s.Bytes), "; nothing needs it, so it is removed within an hour"
+	has, use := memory.FormatSize(s.Bytes), "; unused, will be removed within an hour"
 	switch {
 	case s.Trouble != "":
-		has = "not fetched (" + s.Trouble + ")"
+		has = "not downloaded (" + s.Trouble + ")"
 	case !s.Ready:
-		has = fmt.Sprintf("%d of %d bytes fetched", s.Fetched, s.Bytes)
+		has = fmt.Sprintf("%d of %d bytes downloaded", s.Fetched, s.Bytes)
 	case !s.Mapped:
 		has += ", idle"
 	}

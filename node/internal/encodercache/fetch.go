@@ -19,13 +19,14 @@ import (
 	"choir.example/node/internal/transport"
 )
 
-// Pauses after a download has failed. They double, since each try may cost the whole file.
+// Backoff limits for failed downloads. The delay doubles, since each attempt may transfer the whole
+// file.
 const (
 	minBackoff = time.Second
 	maxBackoff = time.Hour
 )
 
-// fetch downloads an encoder until it is here, or ctx ends.
+// fetch downloads an encoder, retrying until it succeeds or ctx is done.
 func (k *Cache) fetch(ctx context.Context, e *entry) {
 	for wait := minBackoff; ; wait = min(2*wait, maxBackoff) {
 		info, err := k.download(ctx, e)
@@ -40,17 +41,17 @@ func (k *Cache) fetch(ctx context.Context, e *entry) {
 		k.notify()
 		k.mu.Unlock()
 		if err == nil {
-			k.Log.Info("encoder fetched", "digest", e.digest, "bytes", info.Size())
+			k.Log.Info("encoder downloaded", "digest", e.digest, "bytes", info.Size())
 			return
 		}
-		k.Log.Warn("encoder not fetched; trying again", "digest", e.digest, "error", err)
+		k.Log.Warn("encoder download failed; retrying", "digest", e.digest, "error", err)
 		if pause.For(ctx, wait) != nil {
 			return
 		}
 	}
 }
 
-// download completes an encoder's unfinished file, verifies it, and gives it its name.
+// download resumes an encoder's partial file, verifies the result and renames it to its final name.
 func (k *Cache) download(ctx context.Context, e *entry) (os.FileInfo, error) {
 	if err := osfile.MkdirAll(k.dir); err != nil {
 		return nil, err
@@ -74,14 +75,14 @@ func (k *Cache) copyRest(ctx context.Context, e *entry, path string) error {
 		return err
 	}
 	defer f.Close()
-	id, _ := hex.DecodeString(e.digest) // Want has checked it
+	id, _ := hex.DecodeString(e.digest) // validated by Want
 	c, admitted := &transport.Copy{ID: id, To: f}, false
 	if c.Written, err = f.Seek(0, io.SeekEnd); err != nil {
 		return err
 	}
 	c.Progress = func(done, total int64) error {
 		if total > textencoder.MaxBytes {
-			return fmt.Errorf("it has %d bytes, and an encoder has at most %d", total, textencoder.MaxBytes)
+			return fmt.Errorf("the encoder has %d bytes; the maximum is %d", total, textencoder.MaxBytes)
 		}
 		k.mu.Lock()
 		e.done, e.total = done, total
@@ -101,9 +102,10 @@ func (k *Cache) copyRest(ctx context.Context, e *entry, path string) error {
 	return errors.Join(f.Truncate(c.Written), f.Sync())
 }
 
-var errDigestMismatch = errors.New("the file does not have its digest")
+var errDigestMismatch = errors.New("the file does not match its digest")
 
-// verifyDigest reads a file, and returns what it was like before that.
+// verifyDigest checks that a file matches digest. It returns the file info from before the file was
+// read.
 func verifyDigest(path, digest string) (os.FileInfo, error) {
 	f, err := osfile.Open(path)
 	if err != nil {
@@ -137,7 +139,7 @@ func (k *Cache) verify(e *entry) error {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !isSame(info, e.verified) { // what is mapped may be another file
+	if !isSame(info, e.verified) { // the mapping may be of a file that has since been replaced
 		e.unmap()
 	}
 	e.verified, e.checked = info, k.Now()
@@ -147,18 +149,18 @@ func (k *Cache) verify(e *entry) error {
 // discard removes a damaged file, so that Run fetches it again, and returns ErrMissing. e.loading
 // must be held.
 func (k *Cache) discard(e *entry, why error) error {
-	k.Log.Warn("an encoder's file is damaged; fetching it again", "file", k.path(e), "error", why)
+	k.Log.Warn("encoder file is damaged; downloading it again", "file", k.path(e), "error", why)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	e.unmap()
-	_ = os.Remove(k.path(e)) // the download replaces it, too
+	_ = os.Remove(k.path(e)) // if this fails, the download replaces the file anyway
 	e.present, e.verified, e.done = false, nil, 0
 	k.notify()
 	return ErrMissing
 }
 
-// Progress returns how many bytes of some encoders are here, and how many they have, as far as that
-// is known.
+// Progress returns the number of bytes downloaded so far and the total size of the given encoders.
+// Sizes that are not known yet count as 0.
 func (k *Cache) Progress(digests ...string) (done, total int64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

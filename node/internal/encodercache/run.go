@@ -11,15 +11,15 @@ import (
 
 const (
 	checkInterval = time.Minute
-	idleTimeout   = 10 * time.Minute // without a text, until the weights are let go
-	// unusedTTL is how long a file outlasts the last thing that wanted it. A job's release comes
-	// after its end, and the next job often follows soon.
+	idleTimeout   = 10 * time.Minute // an encoder that is idle for this long is unmapped
+	// unusedTTL is how long a file is kept after it was last needed. A job's release is published
+	// only after the job ends, and the next job often follows soon.
 	unusedTTL      = time.Hour
 	verifyInterval = 24 * time.Hour
 )
 
-// Run fetches the encoders that are wanted, lets idle ones go, and removes those that nothing
-// needs, until ctx ends.
+// Run downloads needed encoders, unmaps idle ones and removes unused ones. It returns when ctx is
+// done.
 func (k *Cache) Run(ctx context.Context) {
 	var downloads sync.WaitGroup
 	defer downloads.Wait()
@@ -41,7 +41,8 @@ func (k *Cache) Run(ctx context.Context) {
 	}
 }
 
-// verifyIfDue reads a wanted file after a start, and then daily. Predictions go on meanwhile.
+// verifyIfDue verifies the file of a needed encoder after startup and then daily. The daily check
+// does not block predictions.
 func (k *Cache) verifyIfDue(e *entry) {
 	k.mu.Lock()
 	first := e.verified == nil
@@ -62,11 +63,12 @@ func (k *Cache) verifyIfDue(e *entry) {
 	e.loading.Lock()
 	defer e.loading.Unlock()
 	if k.Have(e.digest) {
-		_ = k.verify(e) // it has logged the damage
+		_ = k.verify(e) // verify logs any damage
 	}
 }
 
-// maintain does what is due for one encoder.
+// maintain unmaps an encoder if it is idle, downloads it if it is needed, and removes it if it has
+// been unused for unusedTTL.
 func (k *Cache) maintain(ctx context.Context, e *entry, downloads *sync.WaitGroup) {
 	e.loading.Lock()
 	defer e.loading.Unlock()
@@ -86,7 +88,7 @@ func (k *Cache) maintain(ctx context.Context, e *entry, downloads *sync.WaitGrou
 		e.unwantedSince = now
 	}
 	if e.reserved && !inUse {
-		_, e.reserved = k.Reserve(e.digest, 0), false // to free memory never fails
+		_, e.reserved = k.Reserve(e.digest, 0), false // freeing memory never fails
 		k.notify()
 	}
 	switch {
@@ -110,19 +112,19 @@ func (k *Cache) startDownload(ctx context.Context, e *entry, downloads *sync.Wai
 	})
 }
 
-// drop removes an encoder that nothing needs. k.mu must be held.
+// drop removes an unused encoder. k.mu must be held.
 func (k *Cache) drop(e *entry) {
 	e.unmap()
-	_, _ = os.Remove(k.path(e)), os.Remove(k.path(e)+partSuffix) // the next start finds what stays
+	_, _ = os.Remove(k.path(e)), os.Remove(k.path(e)+partSuffix) // the next start cleans up leftovers
 	if e.present {
-		k.Log.Info("encoder removed, because nothing needs it", "digest", e.digest)
+		k.Log.Info("removed unused encoder", "digest", e.digest)
 	}
 	e.present = false
 	delete(k.entries, e.digest)
 	k.notify()
 }
 
-// Close lets all weights go. Those in use go when they are released.
+// Close unmaps all encoders. An encoder that is in use is unmapped when its last user releases it.
 func (k *Cache) Close() {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -18,7 +18,8 @@ import (
 	"choir.example/node/internal/refusal"
 )
 
-// ErrMissing says that an encoder's file is not here. If it is wanted, it is on its way.
+// ErrMissing is returned if the node does not have an encoder's file. If a job or release needs the
+// encoder, Run is downloading it.
 var ErrMissing = usererr.WithKind(errors.New("the node does not have the encoder yet"),
 	fs.ErrNotExist)
 
@@ -27,12 +28,13 @@ type mapping struct {
 	file                *mapfile.File
 	encoder             *textencoder.Encoder
 	users               int
-	predictions, others chan struct{} // each holds an element for a text that is being encoded
+	predictions, others chan struct{} // semaphores that limit the texts encoded concurrently
 }
 
-// Acquire returns an encoder until release is called. It waits for the download of one that is
-// wanted, and returns ErrMissing for any other. It fails if the download does, or if the node lacks
-// the memory. The encoder returns an empty vector if its file turns out to be damaged.
+// Acquire returns an encoder, which is valid until release is called. If the file is missing,
+// Acquire waits for the download if a job or release needs the encoder, and otherwise returns
+// ErrMissing. It returns an error if the download fails or the node lacks memory. The encoder
+// returns an empty vector if its file turns out to be damaged.
 func (k *Cache) Acquire(
 	ctx context.Context, digest string,
 ) (_ vectors.Encoder, release func(), _ error) {
@@ -50,8 +52,8 @@ func (k *Cache) Acquire(
 	}
 }
 
-// Check returns nil if an encoder can be used now, and ErrMissing while it is on its way. It does
-// not wake an idle one.
+// Check returns nil if an encoder can be used now, and ErrMissing while it is being downloaded. It
+// does not map an idle encoder again.
 func (k *Cache) Check(digest string) error {
 	k.mu.Lock()
 	e := k.entries[digest]
@@ -67,8 +69,8 @@ func (k *Cache) Check(digest string) error {
 	return err
 }
 
-// EncodeRows replaces the texts in the rows of a prediction by their vectors, and returns how many
-// texts were cut. It waits for no download, and for no other work.
+// EncodeRows replaces the texts in the rows of a prediction request with their vectors, and returns
+// the number of truncated texts. It does not wait for downloads or for background encoding.
 func (k *Cache) EncodeRows(s *schemas.Schema, rows []schemas.Row) (cut int, _ error) {
 	set := vectors.Set{}
 	for _, digest := range Digests(s) {
@@ -111,7 +113,7 @@ func (k *Cache) use(digest string, predicts bool) (_ vectors.Encoder, release fu
 	return h, release, nil
 }
 
-// load returns an entry's mapping with one more user.
+// load returns an entry's mapping, creating it if necessary, and increments its reference count.
 func (k *Cache) load(e *entry) (*mapping, error) {
 	e.loading.Lock()
 	defer e.loading.Unlock()
@@ -146,7 +148,8 @@ func (k *Cache) load(e *entry) (*mapping, error) {
 	return m, nil
 }
 
-// isUnmodified reports whether a file looks as it did when it was verified.
+// isUnmodified reports whether a file has the same identity, size and modification time as when it
+// was verified.
 func (k *Cache) isUnmodified(e *entry) bool {
 	info, err := os.Stat(k.path(e))
 	k.mu.Lock()
@@ -158,7 +161,7 @@ func isSame(a, b fs.FileInfo) bool {
 	return b != nil && os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
-// open maps a verified file.
+// open memory-maps a verified encoder file.
 func (k *Cache) open(e *entry) (m *mapping, err error) {
 	m = &mapping{users: 1, predictions: make(chan struct{}, k.lanes()),
 		others: make(chan struct{}, k.lanes())}
@@ -179,8 +182,8 @@ func (k *Cache) open(e *entry) (m *mapping, err error) {
 
 func (k *Cache) lanes() int { return max(k.Lanes, 1) }
 
-// reserve counts an encoder's working memory for as long as it is wanted, so that no refusal
-// depends on whether it happens to be idle.
+// reserve reserves an encoder's working memory for as long as the encoder is needed. Whether other
+// work fits in memory therefore does not depend on whether the encoder happens to be idle.
 func (k *Cache) reserve(e *entry) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -197,19 +200,20 @@ func (k *Cache) release(e *entry, m *mapping) {
 	defer k.mu.Unlock()
 	e.used = k.Now()
 	if m.users--; m.users == 0 && e.mapped != m {
-		_ = m.file.Close() // nothing can be done about it
+		_ = m.file.Close() // a failure to unmap cannot be handled
 	}
 }
 
-// unmap lets an entry's weights go, once their last user is done. k.mu must be held.
+// unmap unmaps an entry's weights, or leaves that to the last user if they are in use. k.mu must be
+// held.
 func (e *entry) unmap() {
 	if e.mapped != nil && e.mapped.users == 0 {
-		_ = e.mapped.file.Close() // nothing can be done about it
+		_ = e.mapped.file.Close() // a failure to unmap cannot be handled
 	}
 	e.mapped = nil
 }
 
-// handle is an encoder in one user's hands.
+// handle is one caller's reference to a mapped encoder.
 type handle struct {
 	cache   *Cache
 	entry   *entry
@@ -217,7 +221,7 @@ type handle struct {
 	lanes   chan struct{}
 }
 
-var errUnreadable = errors.New("the disk does not deliver it")
+var errUnreadable = errors.New("the file cannot be read from disk")
 
 func (h *handle) Round(text string) (vector textvalue.Rounded, cut bool) {
 	h.lanes <- struct{}{}

@@ -9,13 +9,14 @@ import (
 	"choir.example/node/store"
 )
 
-// Mark is a point in the order in which a table first got its rows. The zero Mark precedes all.
+// Mark is a position in the order in which rows first arrived in a table. The zero Mark precedes
+// all rows.
 type Mark struct {
-	Arrived int64  `json:"arrived"` // in seconds since 1970
-	Place   uint64 `json:"place"`   // tells apart the rows of one second
+	Arrived int64  `json:"arrived"` // Unix time in seconds
+	Place   uint64 `json:"place"`   // orders the rows that arrived in the same second
 }
 
-// EndOf returns the mark after all rows that arrived before a time.
+// EndOf returns the mark that follows all rows that arrived before t.
 func EndOf(t time.Time) Mark { return Mark{t.Unix() - 1, math.MaxUint64 - 1} }
 
 // Compare orders marks by time.
@@ -23,7 +24,7 @@ func (m Mark) Compare(o Mark) int {
 	return cmp.Or(cmp.Compare(m.Arrived, o.Arrived), cmp.Compare(m.Place, o.Place))
 }
 
-// LastArrival returns the mark of the row that came last.
+// LastArrival returns the mark of the most recently arrived row.
 func (r *Reader) LastArrival() (last Mark, _ error) {
 	for block, version := range r.order.blocks {
 		rows := r.countIn(block, trainAndValidation) + r.countIn(block, store.Held)
@@ -41,9 +42,9 @@ func (r *Reader) LastArrival() (last Mark, _ error) {
 	return last, nil
 }
 
-// Arrivals calls do with the training and validation rows that came after a mark and before a time:
-// all, or the newest if there are more than maxRows. A row that replaces another is not new. has is
-// as in Validation.
+// Arrivals calls do with the training and validation rows that arrived after the given mark and
+// before the given time. If there are more than maxRows, it uses only the newest. A row that
+// replaces an existing row does not count as a new arrival. See Validation for the meaning of has.
 func (r *Reader) Arrivals(
 	after Mark, before time.Time, maxRows int, do func(rows []schemas.Row, has [][]int32) error,
 ) error {
@@ -57,16 +58,16 @@ func (r *Reader) Arrivals(
 	return s.each(true, do)
 }
 
-// OrderCache is what readers have learnt of the order of a table's blocks. It holds no values. The
-// zero value is empty.
+// OrderCache caches the time order of a table's blocks between readers. It holds no row values. The
+// zero value is an empty cache.
 type OrderCache struct {
 	table *store.Store
-	from  *store.Snapshot // closed; its Err tells whether rows have gone since
+	from  *store.Snapshot // already closed; its Err reports whether rows have since been removed
 	order *timeOrder
 }
 
-// Incremental is Background for a caller that comes back. The reader keeps in a layout what it
-// learns, so the next one reads only the blocks that have changed.
+// Incremental is like Background, for callers that read a table repeatedly. It caches the block
+// order in l, so that the next reader reads only the blocks that have changed.
 func (p *Pool) Incremental(
 	table *store.Store, schema *schemas.Schema, l *OrderCache,
 ) (*Reader, error) {
@@ -82,18 +83,20 @@ func (p *Pool) Incremental(
 	return r, nil
 }
 
-// Stored is some training and validation rows as the table has them, whatever the reader's schema.
+// Stored is a selection of training and validation rows in the table's own schema, regardless of
+// the reader's schema.
 type Stored struct{ s *rows }
 
-// StoredAfter returns the rows that came after a mark: all, or the newest if there are more than
-// maxRows.
+// StoredAfter returns the rows that arrived after a mark. If there are more than maxRows, it
+// returns only the newest.
 func (r *Reader) StoredAfter(after Mark, maxRows int) (Stored, error) {
 	s, err := r.newest(filter{part: trainAndValidation, from: earliest, first: after.Arrived,
 		firstPosition: after.Place + 1, until: noDeadline, raw: true}, maxRows)
 	return Stored{s}, err
 }
 
-// StoredUntil returns the rows of the training window that had come by the second of a mark.
+// StoredUntil returns the rows of the training window that arrived in or before the second given by
+// last.
 func (r *Reader) StoredUntil(last Mark) (Stored, error) {
 	from, err := r.startOf(r.train)
 	if err != nil {
@@ -106,7 +109,8 @@ func (r *Reader) StoredUntil(last Mark) (Stored, error) {
 // Len returns the number of rows.
 func (s Stored) Len() int { return s.s.n }
 
-// Each calls do with each row, which is valid during the call. It calls pause before each block.
+// Each calls do with each row. The row is valid only during the call. Each calls pause before it
+// reads a block.
 func (s Stored) Each(pause func() error, do func(schemas.Row)) error {
 	for block, n := range s.s.counts {
 		if n == 0 {
@@ -120,7 +124,7 @@ func (s Stored) Each(pause func() error, do func(schemas.Row)) error {
 	return nil
 }
 
-// newest is count for at most maxRows of the newest rows.
+// newest is like count but selects at most the newest maxRows rows.
 func (r *Reader) newest(f filter, maxRows int) (*rows, error) {
 	s, err := r.count(f)
 	if err == nil && s.n > maxRows {

@@ -1,11 +1,12 @@
-// Package examples turns a table's rows into what a job learns from, within a budget of memory.
-// Examples that fit are kept between rounds. Others are read from the store again for each pass, a
-// window at a time. docs/explanation/memory.md says what that means for each way of learning.
+// Package examples converts a table's rows into the examples that a job trains and evaluates on,
+// within the node's memory budget. Examples that fit in memory are cached between rounds. Otherwise
+// they are streamed from the store on each pass, one window at a time. See
+// docs/explanation/memory.md for the effect on each training method.
 //
 //	pool := examples.NewPool(budget)
 //	r, err := pool.Round(table, schema)     // one snapshot
 //	defer r.Close()
-//	sums, err := r.Evaluate(stats, judge, predictor, outputs)
+//	sums, err := r.Evaluate(stats, task, predictor, outputs)
 //	err = r.Train(stats, &work, false)
 package examples
 
@@ -20,31 +21,35 @@ import (
 
 const (
 	mib = 1 << 20
-	// MinMemory is the smallest budget: the program, a small model, and some megabytes of rows.
+	// MinMemory is the smallest memory budget. It covers the program, a small model and a few
+	// megabytes of rows.
 	MinMemory = 48 * mib
-	// programMemory is what a node needs without rows and models, with room for its garbage.
+	// programMemory is the memory that a node needs apart from rows and models, including headroom
+	// for garbage collection.
 	programMemory = 32 * mib
-	// minRowMemory is the part of that room which rows keep, however large the models are.
+	// minRowMemory is the memory that stays available for rows however large the models are. It is
+	// taken from the headroom in programMemory.
 	minRowMemory = 20 * mib
-	// nonGoMemory is the memory of a node that Go's runtime does not count, and a margin.
+	// nonGoMemory is the memory that Go's runtime does not account for, plus a safety margin.
 	nonGoMemory = 12 * mib
-	// fallbackMemory is the budget where the system does not say how much memory it has. A process
-	// with 32 bits has no more by default, because it must also map its store.
+	// fallbackMemory is the default budget if the system does not report its memory size. It also
+	// caps the default for a 32-bit process, which needs address space to map its store.
 	fallbackMemory = 1 << 30
 
-	// DefaultMaxRows is the default limit of rows in a round.
+	// DefaultMaxRows is the default limit on the number of rows in a round.
 	DefaultMaxRows = fedavg.MaxExamples
 )
 
-// Budget bounds what a node's rounds and comparisons use, over all its tables and jobs.
+// Budget limits the memory and rows that a node uses for rounds and model comparisons, across all
+// tables and jobs.
 type Budget struct {
-	Memory   int64 // bytes of the whole process
-	Explicit bool  // whether the owner chose Memory; if not, what cannot stream may exceed it
-	MaxRows  int   // most rows of a part in a round
+	Memory   int64 // limit for the whole process, in bytes
+	Explicit bool  // the node owner set Memory; if false, work that cannot stream may exceed it
+	MaxRows  int   // maximum number of rows per split in a round
 }
 
-// NewBudget returns the budget for a size such as "64MiB" and a number of rows. An empty size is
-// half of the machine's or container's memory, and 0 rows are DefaultMaxRows.
+// NewBudget returns the budget for a memory size such as "64MiB" and a row limit. An empty size
+// means half of the machine's or container's memory, and 0 rows means DefaultMaxRows.
 func NewBudget(size string, rows int) (b Budget, err error) {
 	b = Budget{Explicit: size != "", MaxRows: cmp.Or(rows, DefaultMaxRows)}
 	if b.Explicit {
@@ -65,69 +70,74 @@ func NewBudget(size string, rows int) (b Budget, err error) {
 func parseSize(text string) (int64, error) {
 	size, err := memory.ParseSize(text)
 	if err == nil && size < MinMemory {
-		return 0, fmt.Errorf("want at least %s, which the program and a small model need",
+		return 0, fmt.Errorf("expected at least %s, which choir and a small model need",
 			memory.FormatSize(MinMemory))
 	}
 	return size, err
 }
 
-// SoftLimit is the limit for Go's runtime that keeps the process within the budget.
+// SoftLimit returns the Go runtime memory limit that keeps the process within the budget.
 func (b Budget) SoftLimit() int64 { return b.Memory - nonGoMemory }
 
-// forRows is the most memory for rows and examples. Rounds, which run one at a time, get three
-// quarters. The node's comparisons, which may run beside a round, get the rest.
+// forRows returns the maximum memory for rows and examples. Rounds, which run one at a time, get
+// three quarters of it. Model comparisons, which may run concurrently with a round, get the rest.
 func (b Budget) forRows() int64 { return (b.Memory - programMemory) / 8 * 5 }
 
-// ForPersonalization is the most memory that the training of a personal model claims.
+// ForPersonalization returns the maximum memory for training a personal model.
 func (b Budget) ForPersonalization() int64 { return b.forModels() / 4 }
 
-// MemoryError says that something cannot stream, and does not fit into the budget.
+// MemoryError is returned for work that does not fit in the memory budget and cannot be streamed.
 type MemoryError struct {
 	text string
-	// Public are what others may know. They are empty if they follow from the node's rows.
+	// Public gives the required and available memory in a form that may leave the node. It is empty
+	// if the sizes depend on the node's rows.
 	Public string
 }
 
 func (e *MemoryError) Error() string { return e.text }
 
-// memoryError returns the error for something that needs so many bytes, and would fit a budget of
-// enough.
+// memoryError returns the error for work, described by what, that needs need bytes. enough is the
+// smallest budget that would suffice, and otherwise is an alternative fix.
 func (b Budget) memoryError(what string, need, enough int64, otherwise string) *MemoryError {
 	if !b.Explicit {
-		return &MemoryError{text: fmt.Sprintf("%s: about %s, too much for this machine; %s", what,
+		return &MemoryError{text: fmt.Sprintf("%s: about %s needed, which is too much for this "+
+			"machine; %s", what,
 			memory.FormatSize(need), otherwise)}
 	}
-	return &MemoryError{text: fmt.Sprintf("%s: about %s; with the program and its other work that "+
-		"is %s, too much for this node's memory of %s; set memory: %[3]s in its configuration, "+
-		"or %[5]s", what, memory.FormatSize(need), memory.FormatSize(enough), memory.FormatSize(b.Memory), otherwise)}
+	return &MemoryError{text: fmt.Sprintf("%s: about %s needed, or %s including choir and its other "+
+		"work, which exceeds this node's memory budget of %s; set memory: %[3]s in the node's "+
+		"configuration, or %[5]s",
+		what, memory.FormatSize(need), memory.FormatSize(enough), memory.FormatSize(b.Memory), otherwise)}
 }
 
-// forModels is the memory for all models together: served, loading and in training.
+// forModels returns the total memory for models that are being served, loaded or trained.
 func (b Budget) forModels() int64 { return (b.Memory - programMemory) / 16 * 11 }
 
-// minMemoryFor returns the least memory whose share for models is so many bytes.
+// minMemoryFor returns the smallest budget that leaves the given number of bytes for models.
 func minMemoryFor(models int64) int64 { return programMemory + (models/11+1)*16 }
 
-// rowsBeside is forRows while models take so many bytes.
+// rowsBeside is like forRows, but accounts for models that use the given number of bytes.
 func (b Budget) rowsBeside(models int64) int64 {
 	return min(b.forRows(), minRowMemory+max(b.forModels()-models, 0))
 }
 
-// checkModel refuses work on a model that takes so many bytes, while others are held for masked
-// rounds or served.
+// checkModel returns an error if work on a model does not fit in the budget. bytes is the memory
+// that the work needs, held is the memory held for masked rounds, and served is the memory of the
+// served models.
 func (b Budget) checkModel(bytes, held, served int64) error {
 	what := "the model and its update"
 	bytes += held + served
 	if held > 0 {
-		what += ", with " + memory.FormatSize(held) + " for updates that wait for their masks"
+		what += ", including " + memory.FormatSize(held) + " for updates that are waiting to be masked"
 	}
 	if served > 0 && bytes-served <= b.forModels() {
-		what += ", with " + memory.FormatSize(served) + " for the models that the node serves"
+		what += ", including " + memory.FormatSize(served) + " for the models that the node serves"
 	}
 	enough, has := minMemoryFor(bytes), b.Memory
-	if fits, available := memory.Fits(programMemory + bytes); !fits { // no setting helps
+	if fits, available := memory.Fits(programMemory + bytes); !fits { // a larger budget would not help
 		b.Explicit, enough, has = false, programMemory+bytes, available
-		what += " (the node can get " + memory.FormatSize(available) + ", and the program takes " +
+		what += " (the node has " + memory.FormatSize(available) +
+			" available, of which choir itself uses " +
 			memory.FormatSize(programMemory) + ")"
 	} else if !b.Explicit || bytes <= b.forModels() {
 		return nil
@@ -142,8 +152,8 @@ func formatShortage(enough, has int64) string {
 		memory.FormatSize(has))
 }
 
-// HistoryRows is the number of a table's newest rows from which predictions know what customers
-// have; 0 means all. Several recommenders share it.
+// HistoryRows returns how many of a table's newest rows are used to look up customers' item
+// histories for predictions. 0 means all rows. The node's recommenders share this limit.
 func (b Budget) HistoryRows() int {
 	if !b.Explicit {
 		return 0
@@ -151,7 +161,8 @@ func (b Budget) HistoryRows() int {
 	return int(min(b.forRows()/2/holdingBytes, allRows))
 }
 
-// RecentPredictionBytes is the memory for predictions that wait for feedback; 0 means no limit.
+// RecentPredictionBytes returns the memory limit for predictions that await feedback. 0 means no
+// limit.
 func (b Budget) RecentPredictionBytes() int64 {
 	if !b.Explicit {
 		return 0
@@ -159,7 +170,7 @@ func (b Budget) RecentPredictionBytes() int64 {
 	return b.forRows() / 4
 }
 
-// RequestBytes is the memory for the requests that the prediction server works on; 0 means no
+// RequestBytes returns the memory limit for the prediction server's in-flight requests. 0 means no
 // limit.
 func (b Budget) RequestBytes() int64 {
 	if !b.Explicit {
@@ -168,5 +179,6 @@ func (b Budget) RequestBytes() int64 {
 	return b.forRows() / 4
 }
 
-// holdingBytes is what data.Holdings needs for a row, if an owner has about five.
+// holdingBytes is the memory that schemas.Holdings needs per row, assuming about five rows per row
+// owner.
 const holdingBytes = 40

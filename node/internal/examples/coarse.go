@@ -7,17 +7,20 @@ import (
 	"choir.example/node/store"
 )
 
-// Coarse makes windows, bands and limits cut the rows only between cells. So two sums over the
-// same table have the same rows, or differ by whole cells.
+// Coarse makes the reader round the boundaries of windows, age bands and row limits to cells, which
+// are fixed-size runs of consecutive rows. Two sums over the same table then cover either the same
+// rows or differ by whole cells, so subtracting them does not isolate a single row.
 //
-// Cells count from the oldest row, so they stay as rows arrive. The newest takes the remainder.
+// Cells are counted from the oldest row, so their boundaries do not move as rows arrive. The newest
+// cell also includes any remaining rows.
 func (r *Reader) Coarse() { r.coarse = true }
 
-// cellRows are the rows in a cell. Larger cells would blur a change that small shops saw yesterday.
+// cellRows is the number of rows per cell in each split. Larger cells would hide recent changes in
+// the data of small nodes.
 var cellRows = map[store.Part]int{store.Train: 40, store.Validation: 10, trainAndValidation: 50}
 
-// inCells returns how many of all rows a coarse reader takes, if it wants so many of the newest.
-// If no cut lies between minRows and maxRows, it takes maxRows, whatever it wants.
+// inCells rounds wanted, a number of newest rows out of all, to a cell boundary. If no boundary
+// lies between minRows and maxRows, it returns maxRows regardless of wanted.
 func inCells(part store.Part, all, wanted, minRows, maxRows int) int {
 	cell := cellRows[part]
 	minRows = max(minRows, cell)
@@ -31,7 +34,8 @@ func inCells(part store.Part, all, wanted, minRows, maxRows int) int {
 	return n
 }
 
-// inCells returns the newest rows of a part that a coarse reader takes in place of s.
+// inCells returns the selection that a coarse reader uses instead of s: the newest rows of the same
+// split, rounded to a cell boundary.
 func (s *rows) inCells(minRows, maxRows int) (*rows, error) {
 	f := filter{part: s.part, from: earliest, until: noDeadline}
 	all, err := s.count(f)
@@ -48,14 +52,16 @@ func (s *rows) inCells(minRows, maxRows int) (*rows, error) {
 	return s.count(f)
 }
 
-// coarseBandEnd returns how many of all rows are in a band or a newer one. The older ones follow
-// from the number of cells alone, so the bands of a set do not tell its members' exact sizes.
+// coarseBandEnd returns how many of all rows are in the given age band or a newer one. The sizes of
+// the older bands depend only on the number of cells, so the band totals of a fixed set do not
+// reveal its members' exact row counts.
 func coarseBandEnd(part store.Part, all, band int) int {
 	cells := all / cellRows[part]
 	return all - (cells-shareOf(cells, review.BandEnd(band)))*cellRows[part]
 }
 
-// coarseBandStarts is bandStarts for the validation rows of a coarse reader. It is always exact.
+// coarseBandStarts is like bandStarts, for the validation rows of a coarse reader. Its result is
+// always exact rather than estimated from a sample.
 func (r *Reader) coarseBandStarts() ([]stamp, error) {
 	all, err := r.count(filter{part: store.Validation, from: earliest, until: noDeadline})
 	if err != nil {
@@ -75,8 +81,9 @@ func (r *Reader) coarseBandStarts() ([]stamp, error) {
 	return starts, err
 }
 
-// coarseAges returns the ages of so many rows, of which some are new. Rows count as new by whole
-// cells, or else the times of windows would tell when each row arrived.
+// coarseAges returns the Ages of a table with all rows, of which recent are new. New rows are
+// counted in whole cells; otherwise, windows with different start times would reveal when each row
+// arrived.
 func coarseAges(all, recent int) (a Ages) {
 	newer, cell := 0, cellRows[trainAndValidation]
 	for band := range a.Bands {

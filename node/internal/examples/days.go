@@ -10,20 +10,22 @@ import (
 	"choir.example/node/store"
 )
 
-// ErrNoKey says that a table cannot serve a job with a window.
-var ErrNoKey = errors.New("a job with a window needs a key, or a row that is exported again " +
-	"would get a new budget; give a column of the table key: true, and import the rows again")
+// ErrNoKey is returned if a private job has a window but the table has no key column.
+var ErrNoKey = errors.New("a job with a window requires a key column, because otherwise a " +
+	"re-exported row would get a new privacy budget; set key: true on a column of the table and " +
+	"import the rows again")
 
-// dayFilter chooses the rows whose keys first reached the node within a window.
+// dayFilter selects the rows whose keys first reached the node within a private job's window of
+// days.
 type dayFilter struct {
 	place   protect.DayIndex
 	keys    *schemas.Keys
-	user    int  // place of the user in a job's row; -1 if each row is a unit
-	counted bool // whether the counts of blocks are known
+	user    int  // offset of the user column in a job's row; -1 for row-level privacy
+	counted bool // whether the per-block row counts are known
 }
 
-// rowsIn returns the rows of a private job within a window. Rows from before the table had its key
-// are left out: a refusal would tell of them.
+// rowsIn returns the rows within a private job's window. Rows that were imported before the table
+// had a key are skipped silently, because an error would reveal that they exist.
 func (r *Reader) rowsIn(place protect.DayIndex, user string) (*rows, error) {
 	d := &dayFilter{place: place, keys: schemas.NewKeys(r.snapshot.Schema()), user: -1}
 	if d.keys == nil {
@@ -44,7 +46,7 @@ func (r *Reader) rowsIn(place protect.DayIndex, user string) (*rows, error) {
 	return s, nil
 }
 
-// contains reports whether a row of the table is in the window.
+// contains reports whether a row has a key and first reached the node within the window.
 func (d *dayFilter) contains(row schemas.Row, m *store.Meta) bool {
 	if d.place(time.Unix(m.FirstSeen, 0)) < 0 {
 		return false
@@ -53,12 +55,13 @@ func (d *dayFilter) contains(row schemas.Row, m *store.Meta) bool {
 	return keyed
 }
 
-// split gives the user of a job's row another id on each day. So each day of a user is counted,
-// sampled and clipped by itself, and no history reaches into another day. If a user were clipped
-// across days, removing one day could move the gradient by twice the clip.
+// split rewrites the user id in a job's row so that each user has a different id on each day. Each
+// user-day is then counted, sampled and clipped separately, and no history spans several days. If a
+// user were clipped across days, removing one day could change the gradient by twice the clipping
+// norm.
 //
-// Ids are integers below 2^51. The mantissa keeps the id and the exponent takes the day, so no two
-// pairs meet. Models do not read the column.
+// Ids are integers below 2^51. The new value stores the id in the mantissa and the day in the
+// exponent, so different (id, day) pairs never collide. Models do not read this column.
 func (d *dayFilter) split(row schemas.Row, m *store.Meta) {
 	if d.user >= 0 {
 		row[d.user] = math.Ldexp(0x1.8p52+row[d.user], d.place(time.Unix(m.FirstSeen, 0)))

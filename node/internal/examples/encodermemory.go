@@ -5,10 +5,11 @@ import (
 	"choir.example/node/internal/refusal"
 )
 
-// ReserveEncoder counts an encoder's working memory as that of a served model, or refuses it. Its
-// weights are mapped, and do not count. 0 bytes free the memory.
+// ReserveEncoder charges an encoder's working memory to the budget like a served model, or returns
+// an error if it does not fit. The weights are memory-mapped and are not charged. Reserving 0 bytes
+// frees the reservation.
 func (p *Pool) ReserveEncoder(digest string, bytes int64) error {
-	name := "encoder " + digest // no model's name has a space
+	name := "encoder " + digest // cannot collide: model names contain no spaces
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.served, name)
@@ -18,7 +19,7 @@ func (p *Pool) ReserveEncoder(digest string, bytes int64) error {
 	case p.budget.Fits(all):
 		p.served[name] = bytes
 	default:
-		short := p.budget.ModelMemoryError("the encoder's working memory with the served models", all,
+		short := p.budget.ModelMemoryError("the encoder's working memory and the served models", all,
 			"use a smaller encoder")
 		return refusal.New(short.Error(), reasons.EncoderTooLarge, short.Public)
 	}

@@ -10,8 +10,8 @@ import (
 
 const allRows = 1<<31 - 1
 
-// Limit is the number of a part's rows that a round uses: the newest. A recommender trains on all,
-// because counts must be whole.
+// Limit returns the maximum number of rows of a split that a round uses. The newest rows are
+// preferred. A recommender trains on all rows, because its counts must be complete.
 func (b Budget) Limit(schema *schemas.Schema, part store.Part) int {
 	switch {
 	case part != store.Train:
@@ -22,8 +22,9 @@ func (b Budget) Limit(schema *schemas.Schema, part store.Part) int {
 	return b.MaxRows
 }
 
-// DescribeLimits says which rows of a table the node leaves out, and what sets the limit.
-// Predictions know the histories of so many rows, or with 0 of all.
+// DescribeLimits returns one message for each limit that makes the node skip rows of a table,
+// naming the setting responsible. historyRows is the number of rows that predictions use for
+// customer histories; 0 means all.
 func (b Budget) DescribeLimits(table *store.Store, historyRows int) (cuts []string) {
 	sn := table.Snapshot()
 	defer sn.Close()
@@ -33,25 +34,26 @@ func (b Budget) DescribeLimits(table *store.Store, historyRows int) (cuts []stri
 	}
 	cut := func(who string, maxRows, n int, rows, why string) {
 		if n > maxRows {
-			cuts = append(cuts, fmt.Sprintf("%s use the newest %d of the %d %s of %s; %s", who, maxRows, n,
+			cuts = append(cuts, fmt.Sprintf("%s use only the newest %d of the %d %s of %s; %s",
+				who, maxRows, n,
 				rows, schema.Name, why))
 		}
 	}
-	why := "round_rows in the node's configuration sets the limit"
+	why := "the limit is set by round_rows in the node's configuration"
 	cut("rounds", b.Limit(schema, store.Train), sn.Count(store.Train), "training rows", why)
 	if b.MaxRows >= fedavg.MaxExamples {
-		why = "no round can evaluate more"
+		why = "this is the maximum that a round can evaluate"
 	}
 	cut("rounds", b.Limit(schema, store.Validation), sn.Count(store.Validation), "validation rows",
 		why)
 	if historyRows > 0 && schemas.NewHoldings(schema, nil) != nil {
-		cut("histories in predictions", historyRows, countAll(sn), "rows",
-			"memory in the node's configuration sets the limit")
+		cut("customer histories for predictions", historyRows, countAll(sn), "rows",
+			"the limit is set by memory in the node's configuration")
 	}
 	return cuts
 }
 
-// countAll counts the rows of all parts.
+// countAll counts the rows of all splits.
 func countAll(sn *store.Snapshot) (n int) {
 	for _, part := range store.Parts() {
 		n += sn.Count(part)

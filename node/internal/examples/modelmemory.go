@@ -6,25 +6,27 @@ import (
 	"slices"
 )
 
-// Models share one part of a budget that the owner has named. Served models hold their memory for
-// long, so work that does not fit beside them is refused. Tasks, loading and training alone claim
-// memory for a while, and wait for each other. So no refusal depends on when something ran.
+// If the node owner has set a memory budget, all models share a fixed part of it. Served models
+// hold their memory for a long time, so work that does not fit alongside them is rejected. Tasks,
+// model loading and local training claim memory only temporarily, and wait for each other. Whether
+// work is rejected therefore never depends on timing.
 
-// Served returns the bytes that count for a served model, and for all others.
+// Served returns the memory in bytes that is charged to the given served model, and to all other
+// served models.
 func (p *Pool) Served(model string) (own, others int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.served[model], p.allServed() - p.served[model]
 }
 
-// Serve sets the bytes that count for a served model.
+// Serve sets the memory in bytes that is charged to a served model.
 func (p *Pool) Serve(model string, bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.served[model] = bytes
 }
 
-// allServed returns the bytes of all served models. p.mu must be held.
+// allServed returns the total memory of all served models. p.mu must be held.
 func (p *Pool) allServed() (bytes int64) {
 	for _, one := range p.served {
 		bytes += one
@@ -32,8 +34,8 @@ func (p *Pool) allServed() (bytes int64) {
 	return bytes
 }
 
-// CheckModel refuses work on a model that takes so many bytes, beside the served models and the
-// bytes that are held for masked rounds.
+// CheckModel returns an error if work that needs the given number of bytes does not fit in the
+// budget alongside the served models and the held bytes of masked rounds.
 func (p *Pool) CheckModel(bytes, held int64) error {
 	served := int64(0)
 	if p.budget.Explicit {
@@ -42,36 +44,41 @@ func (p *Pool) CheckModel(bytes, held int64) error {
 	return p.budget.checkModel(bytes, held, served)
 }
 
-// Fits reports whether models of so many bytes in all are within the budget.
+// Fits reports whether models with the given total size in bytes fit in the budget.
 func (b Budget) Fits(models int64) bool { return !b.Explicit || models <= b.forModels() }
 
-// ModelMemoryError returns the error for models of so many bytes in all, which do not fit.
+// ModelMemoryError returns the error for models whose total size in bytes exceeds the budget. what
+// describes the models, and otherwise suggests an alternative to raising the budget.
 func (b Budget) ModelMemoryError(what string, models int64, otherwise string) *MemoryError {
 	short := b.memoryError(what, models, minMemoryFor(models), otherwise)
 	short.Public = formatShortage(minMemoryFor(models), b.Memory)
 	return short
 }
 
-// IsLarge reports whether so many bytes are too many to keep uncounted, or to leave to the garbage
-// collector.
+// IsLarge reports whether an allocation of the given size is large enough that it must be charged
+// to the budget and freed promptly, rather than left to the garbage collector.
 func (b Budget) IsLarge(bytes int64) bool { return b.Explicit && bytes > b.forModels()/16 }
 
-// Collect returns unused memory to the system after work on so many bytes, if they are large.
+// Collect returns unused memory to the operating system if IsLarge(bytes) is true. Call it after
+// work that used that much memory.
 func (b Budget) Collect(bytes int64) {
 	if b.IsLarge(bytes) {
 		debug.FreeOSMemory()
 	}
 }
 
-// claim is memory for work on a model.
+// claim is a temporary memory reservation for work on a model.
 type claim struct {
 	bytes int64
-	yield func() // asks the work to end; may be nil
+	yield func() // asks the work to stop; may be nil
 }
 
-// Claim waits until so many bytes fit beside the other claims, or until there are none. Claims are
-// granted in order. yield, which may be nil, is called when a later claim waits for this one; it
-// must not block. The caller checks first that the bytes fit at all, and calls done once.
+// Claim reserves memory for work on a model. It blocks until the bytes fit alongside the other
+// claims, or until there are no other claims. Claims are granted in order.
+//
+// yield, which may be nil, is called when a later claim is waiting for this one. It must not block.
+// The caller must first check that the bytes fit in the budget at all, and must call done exactly
+// once.
 func (p *Pool) Claim(ctx context.Context, bytes int64, yield func()) (done func(), _ error) {
 	if !p.budget.Explicit {
 		return func() {}, nil
@@ -93,8 +100,9 @@ func (p *Pool) Claim(ctx context.Context, bytes int64, yield func()) (done func(
 	return func() { p.end(c) }, nil
 }
 
-// grant adds a claim if it may run now. Claims run together only if rows keep their whole share, so
-// that the order of a round's examples does not depend on what else runs.
+// grant adds a claim if it can run now, and reports whether it did. Claims run concurrently only if
+// that does not reduce the memory for rows, so that the order of a round's examples does not depend
+// on other work.
 func (p *Pool) grant(c *claim) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,7 +137,7 @@ func (p *Pool) end(c *claim) {
 	}
 }
 
-// modelBytes returns what models take now. p.mu must be held.
+// modelBytes returns the memory that served models and claims currently use. p.mu must be held.
 func (p *Pool) modelBytes() int64 {
 	bytes := p.allServed()
 	for _, c := range p.claims {
@@ -138,7 +146,8 @@ func (p *Pool) modelBytes() int64 {
 	return bytes
 }
 
-// forRows is the memory for rows and examples beside the present models.
+// forRows returns the memory available for rows and examples, given the memory that models
+// currently use.
 func (p *Pool) forRows() int64 {
 	if !p.budget.Explicit {
 		return p.budget.forRows()

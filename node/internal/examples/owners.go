@@ -9,32 +9,34 @@ import (
 	"choir.example/internal/platform/memory"
 )
 
-// ownerReader reads rows so that all rows of an owner are in one window, in their order. Histories
-// and clipping by user need that. A window has the owners whose hashes lie in a range, and costs a
-// scan of the table. If all rows fit, there is one window.
+// ownerReader reads rows in windows so that all rows of one row owner are in the same window, in
+// their stored order. Histories and per-user clipping require this. Each window contains the owners
+// whose hashes lie in one range, and costs a full table scan. If all rows fit in memory, there is a
+// single window.
 type ownerReader struct {
 	*rows
 	w           *window
-	singleOwner bool     // whether the window is known to be full with the rows of one owner
-	offset      int      // of the owner in a row
-	hashes      []uint64 // of the window's rows
+	singleOwner bool     // the window is known to be filled by a single owner's rows
+	offset      int      // offset of the owner column in a row
+	hashes      []uint64 // owner hash of each row in the window
 	mine        []bool
-	share       float64 // of the hashes that a window begins with
+	share       float64 // fraction of the hash space that a new window covers
 
-	// pick chooses owners; nil chooses all.
+	// pick selects the owners to read. If it is nil, all owners are read.
 	pick func(owner uint64) bool
-	// With cut, an owner keeps only the first rows, as many as a window holds. Without it, more rows
-	// are an error.
+	// truncate drops those rows of an owner that do not fit in one window. If it is false, the
+	// window is enlarged instead, or reading fails if there is not enough memory.
 	truncate bool
 
 	seed, from uint64 // from is the first hash of the next window
 	done       bool
 }
 
-// ownerRowBytes is what owners, gathering and holdings need beside each row.
+// ownerRowBytes is the per-row memory overhead for owner hashes, gathered histories and
+// schemas.Holdings.
 const ownerRowBytes = 80
 
-// histories returns the rows by the owners of their histories.
+// histories returns a reader that groups the rows by the owner column of the schema's histories.
 func (s *rows) histories() (*ownerReader, error) {
 	all, by := countAll(s.snapshot), ""
 	maxRows, place := int(min(s.maxBytes/2/(s.rowBytes()+ownerRowBytes), int64(all))), -1
@@ -45,8 +47,8 @@ func (s *rows) histories() (*ownerReader, error) {
 			by = c.By
 			place, _ = s.schema.Place(by)
 		case maxRows < all:
-			if err := s.checkRows("histories by "+by+" and by "+c.By+" need all", all,
-				"gather all histories by one column"); err != nil {
+			if err := s.checkRows("histories grouped by both "+by+" and "+c.By+" require loading all", all,
+				"group all histories by the same column"); err != nil {
 				return nil, err
 			}
 			maxRows = all
@@ -55,7 +57,8 @@ func (s *rows) histories() (*ownerReader, error) {
 	return s.byOwner(place, maxRows, float64(all)), nil
 }
 
-// checkRows returns an error unless so many rows may be in memory, beyond the budget.
+// checkRows returns an error unless n rows may be loaded at once even though they exceed the memory
+// for rows. This is allowed only if the budget is not explicit and the machine has enough memory.
 func (s *rows) checkRows(what string, n int, otherwise string) error {
 	b, need := s.pool.budget, int64(n)*(s.rowBytes()+ownerRowBytes)
 	if fits, _ := memory.Fits(need); fits && !b.Explicit {
@@ -65,7 +68,8 @@ func (s *rows) checkRows(what string, n int, otherwise string) error {
 	return b.memoryError(fmt.Sprintf("%s %d rows at once", what, n), need, enough, otherwise)
 }
 
-// byOwner prepares windows of so many rows, for about expected rows in all.
+// byOwner returns an ownerReader whose windows hold up to maxRows rows. place is the offset of the
+// owner column, and expected is the estimated total number of rows.
 func (s *rows) byOwner(place, maxRows int, expected float64) *ownerReader {
 	o := &ownerReader{rows: s, w: newWindow(max(maxRows, 1), s.values), offset: place, share: 1}
 	if expected > float64(maxRows) {
@@ -74,7 +78,8 @@ func (s *rows) byOwner(place, maxRows int, expected float64) *ownerReader {
 	return o
 }
 
-// targetFill is how full a window should get. A fuller one loses a quarter of its owners.
+// targetFill is the fraction of a window's capacity that the reader aims to fill. If a window
+// overflows, a quarter of its owners are deferred to the next window.
 const targetFill = .9
 
 // begin starts a pass. The seed decides which owners share a window.
@@ -122,18 +127,18 @@ func (o *ownerReader) fill() error {
 	return nil
 }
 
-// widen reads the window again with room for an owner of so many rows.
+// widen reads the window again, enlarged to hold an owner with n rows.
 func (o *ownerReader) widen(n int) error {
-	if err := o.checkRows("the history of one owner needs", n,
-		"leave the owner empty in rows that are nobody's"); err != nil {
+	if err := o.checkRows("the history of one customer requires loading", n,
+		"leave the owner column empty in rows that belong to no customer"); err != nil {
 		return err
 	}
 	o.w = newWindow(n, o.values)
 	return o.fill()
 }
 
-// narrow makes room in a full window, for a row with the hash h. It returns the new end of the
-// range, which is the old one if all rows have one owner.
+// narrow frees space in a full window for a row with hash h by shrinking the window's hash range.
+// It returns the new end of the range, which is unchanged if all rows have the same owner.
 func (o *ownerReader) narrow(h, to uint64) uint64 {
 	bottom, top := min(h, o.hashes[0]), max(h, o.hashes[0])
 	if !o.singleOwner {
@@ -154,7 +159,7 @@ func (o *ownerReader) narrow(h, to uint64) uint64 {
 			tags = tags[1:]
 		}
 		if h <= to {
-			o.w.add(all[i]) // it moves to the front, or stays
+			o.w.add(all[i]) // safe in place: rows only move towards the front
 			o.hashes[kept], o.mine[kept] = h, o.mine[i]
 			kept++
 		}
@@ -163,8 +168,8 @@ func (o *ownerReader) narrow(h, to uint64) uint64 {
 	return to
 }
 
-// gathered gathers the window's histories, and returns the rows that were asked for. The window is
-// spent afterwards.
+// gathered fills in the histories of the window's rows and returns the selected rows. The window
+// must be refilled before it is used again.
 func (o *ownerReader) gathered() []schemas.Row {
 	all := o.w.rows
 	o.schema.Gather(all)
@@ -177,12 +182,13 @@ func (o *ownerReader) gathered() []schemas.Row {
 	return kept
 }
 
-// ownerID tells owners apart. A row without one is an owner of its own, by its number.
+// ownerID returns a unique id for an owner value. A row without an owner is treated as its own
+// owner, identified by its row number.
 func ownerID(value float64, number uint64) uint64 {
 	switch {
 	case math.IsNaN(value):
 		return 0x7ff8<<48 | number
-	case value == 0: // of either sign
+	case value == 0: // +0 or -0
 		return 0
 	}
 	return math.Float64bits(value)

@@ -10,41 +10,41 @@ import (
 	"choir.example/node/store"
 )
 
-// Pool shares a budget among a node's tables, jobs and models. It keeps the examples of each
-// table's last round while there is room, and drops them when rows are erased or expire. It is safe
-// for concurrent use, with one Round at a time.
+// Pool shares a memory budget among a node's tables, jobs and models. It caches the examples of
+// each table's last round while memory allows, and drops them when rows are erased or expire. It is
+// safe for concurrent use, but only one reader from Round may be active at a time.
 type Pool struct {
-	// Backlog encodes the texts that readers find without vectors. It may be nil.
+	// Backlog encodes texts for which a reader finds no cached vector. It may be nil.
 	Backlog *embedding.Worker
 
 	budget Budget
 
-	sem   chan struct{} // holds one element while a claim waits; the others queue for it
-	freed chan struct{} // signals that a claim has ended; buffers one
+	sem   chan struct{} // held by the first waiting claim; later claims queue on it
+	freed chan struct{} // signals that a claim has ended; has capacity 1
 
-	mu     sync.Mutex // guards the fields below, and the bytes of kept examples
+	mu     sync.Mutex // guards the fields below and tableCache.bytes
 	caches map[*store.Store]*tableCache
-	served map[string]int64 // bytes, by model
+	served map[string]int64 // memory in bytes, keyed by model name
 	claims []*claim
 }
 
-// tableCache are the examples of a table, for one schema with statistics.
+// tableCache holds a table's cached examples for one schema and one set of statistics.
 type tableCache struct {
 	key      string
 	revision uint64
 	changes  bool // whether the table changed since the last training with this key
 	sets     map[store.Part]*exampleSet
-	cache    fedavg.Cache // of the training examples
-	streamed bool         // whether the cache is a source's, which outlasts changes of the rows
-	tallied  bool         // whether bytes include that cache
+	cache    fedavg.Cache // derived from the training examples
+	streamed bool         // cache belongs to a streaming source, so it survives row changes
+	tallied  bool         // bytes includes the size of a tally's cache
 
-	order *timeOrder // outlasts changes of the key and the rows
+	order *timeOrder // survives changes to the key and the rows
 
 	bytes int64
-	stop  func() bool // ends the wait for an erasure
+	stop  func() bool // unregisters the erasure callback
 }
 
-// NewPool returns a pool without examples.
+// NewPool returns an empty pool.
 func NewPool(b Budget) *Pool {
 	return &Pool{budget: b, caches: map[*store.Store]*tableCache{}, served: map[string]int64{},
 		sem: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
@@ -53,7 +53,7 @@ func NewPool(b Budget) *Pool {
 // Budget returns the pool's budget.
 func (p *Pool) Budget() Budget { return p.budget }
 
-// Bytes returns the size of the examples that the pool keeps.
+// Bytes returns the total size of the cached examples.
 func (p *Pool) Bytes() (bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -63,7 +63,8 @@ func (p *Pool) Bytes() (bytes int64) {
 	return bytes
 }
 
-// Round returns a reader of the table's present rows, in terms of a job's schema.
+// Round returns a reader for a round. It reads the table's current rows, converted to the job's
+// schema.
 func (p *Pool) Round(table *store.Store, schema *schemas.Schema) (*Reader, error) {
 	r, err := p.reader(table, schema, p.forRows()/4*3)
 	if err != nil {
@@ -89,14 +90,15 @@ func (p *Pool) Round(table *store.Store, schema *schemas.Schema) (*Reader, error
 	return r, nil
 }
 
-// Background is Round for the node's own comparisons. The reader has a smaller share of the budget,
-// and the pool keeps nothing of it.
+// Background is like Round, but for the node's own model comparisons. The reader gets a smaller
+// share of the budget, and the pool does not cache its examples.
 func (p *Pool) Background(table *store.Store, schema *schemas.Schema) (*Reader, error) {
 	return p.reader(table, schema, p.forRows()/4)
 }
 
-// reserve records that a round is about to hold so many bytes, of which some stay. It drops the
-// examples of other tables if all would be too much.
+// reserve records that a round is about to allocate stay bytes that remain cached and passing bytes
+// that are temporary. If the total would exceed the reader's limit, it evicts the examples of other
+// tables.
 func (r *Reader) reserve(stay, passing int64) {
 	p := r.pool
 	p.mu.Lock()
@@ -115,7 +117,8 @@ func (r *Reader) reserve(stay, passing int64) {
 	}
 }
 
-// cacheFor returns what is kept for the reader's rows with these statistics.
+// cacheFor returns the cache for the reader's rows and the given statistics, clearing it first if
+// it is stale.
 func (r *Reader) cacheFor(stats *schemas.Statistics) *tableCache {
 	key := string(r.digest[:]) + string(stats.Encode()) +
 		fmt.Sprint(r.limits, r.minRows, r.train, r.eval, r.arrived, r.second.digest, r.excludeTrained,
@@ -133,7 +136,7 @@ func (r *Reader) cacheFor(stats *schemas.Statistics) *tableCache {
 	return k
 }
 
-// release drops what is kept of the reader's table.
+// release drops the cached examples of the reader's table.
 func (r *Reader) release() {
 	k := r.cache
 	k.key, k.sets, k.cache = "", map[store.Part]*exampleSet{}, fedavg.Cache{}

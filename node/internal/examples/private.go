@@ -7,26 +7,29 @@ import (
 	"choir.example/internal/job/protect"
 )
 
-// Private has the rows of a private job. Their number and size decide only how they are read, and
-// never whether: nothing here fails for lack of memory, and no limit of rows applies.
+// Private reads the rows of a differentially private job. The number and size of the rows affect
+// only how they are read, never whether they are read: no method fails for lack of memory, and no
+// row limit applies.
 //
-// A user counts with the first MaxRowsPerUser rows. That number follows from the budget and the
-// schema, so what a user adds still depends on nobody else's rows. Rows that are read at once are
-// no more, so the rule holds for them, too.
+// Each user contributes at most the first MaxRowsPerUser rows. That limit depends only on the
+// budget and the schema, so one user's contribution does not depend on other users' rows. The same
+// rule holds when all rows are read at once, which happens only if their total is within the limit.
 type Private struct {
 	*rows
 	privacy    fedavg.Privacy
 	maxPerUser int
 }
 
-// MaxRowsPerUser is the number of a user's rows that a private job of a schema uses.
+// MaxRowsPerUser returns the maximum number of rows per user that a private job with the reader's
+// schema uses.
 func (r *Reader) MaxRowsPerUser() int {
 	each := r.rowBytes() + ownerRowBytes + 4*int64(r.schema.Features()) + 4
 	return int(min(max(r.maxBytes/8*7/each, 1), 1<<30))
 }
 
-// Private returns the rows of a private job that are of some days. The error wraps
-// store.ErrUnstableSplit if an import does not suit it, or is ErrNoKey.
+// Private returns the rows for a private job, restricted to the given days unless days is nil. The
+// error wraps store.ErrUnstableSplit if an import's split is unsuitable for private jobs. It is
+// ErrNoKey if days is set and the table has no key.
 func (r *Reader) Private(p fedavg.Privacy, days protect.DayIndex) (_ *Private, err error) {
 	if err := r.snapshot.CheckStableSplit(); err != nil {
 		return nil, err
@@ -45,7 +48,8 @@ func (r *Reader) Private(p fedavg.Privacy, days protect.DayIndex) (_ *Private, e
 	return &Private{s, p, r.MaxRowsPerUser()}, nil
 }
 
-// users returns windows of whole users, for about a share of them.
+// users returns a reader whose windows contain complete users. share is the expected fraction of
+// users that will be selected.
 func (p *Private) users(share float64) *ownerReader {
 	place, _ := p.schema.Place(p.privacy.User)
 	o := p.byOwner(place, min(p.maxPerUser, p.n), share*float64(p.n))
@@ -64,7 +68,7 @@ func eachUserWindow(o *ownerReader, do func([]schemas.Row)) error {
 	return nil
 }
 
-// Enter returns the node's noised count and statistics.
+// Enter returns the noised count and statistics with which the node enters a private job.
 func (p *Private) Enter(rng protect.RandSource) (protect.NoisedStats, error) {
 	sums, err := protect.NewSums(p.privacy, p.schema), error(nil)
 	if p.privacy.User != "" {
@@ -79,7 +83,8 @@ func (p *Private) Enter(rng protect.RandSource) (protect.NoisedStats, error) {
 	return sums.Noised(rng), nil
 }
 
-// Count returns the noised number of units for a round of a job with a window.
+// Count returns the noised number of privacy units (rows or users) for one round of a job with a
+// window.
 func (p *Private) Count(round uint64, rng protect.RandSource) (_ protect.NoisedStats, err error) {
 	units := p.n
 	if user := p.privacy.User; user != "" {
@@ -90,7 +95,7 @@ func (p *Private) Count(round uint64, rng protect.RandSource) (_ protect.NoisedS
 	return protect.NoisedCount(p.privacy, units, round, rng), err
 }
 
-// Train makes the work that of DP-SGD on these rows.
+// Train configures work to run DP-SGD on these rows.
 func (p *Private) Train(
 	e protect.NoisedStats, a *fedavg.Algorithm, stats *schemas.Statistics, work *fedavg.Work,
 	rng protect.RandSource,
@@ -100,7 +105,8 @@ func (p *Private) Train(
 		var all []schemas.Row
 		var err error
 		if user != "" {
-			err = eachUserWindow(p.users(1), func(rows []schemas.Row) { all = rows }) // in one window
+			// all rows fit in one window
+			err = eachUserWindow(p.users(1), func(rows []schemas.Row) { all = rows })
 		} else {
 			err = p.inOrder(p.n, func(rows []schemas.Row) error { all = rows; return nil })
 		}
@@ -117,11 +123,11 @@ func (p *Private) Train(
 	return nil
 }
 
-// adder takes sampled examples, see model.Private.
+// adder receives sampled examples. See model.Private.
 type adder = func(x, y []float32, units [][]int32)
 
-// drawRows samples block by block. Each row has a draw of its own, so these are the rows that one
-// sample of all would have.
+// drawRows samples the rows one block at a time. Each row is drawn independently, so the result is
+// the same as sampling from all rows at once.
 func (p *Private) drawRows(stats *schemas.Statistics, sample func(int) []int32) func(adder) error {
 	width := stats.Schema().Features()
 	w := newWindow(family.ChunkRows(max(width, 2*p.values)), p.values)
@@ -155,7 +161,8 @@ func (p *Private) drawRows(stats *schemas.Statistics, sample func(int) []int32) 
 	}
 }
 
-// drawUsers reads the users of a step, with all their rows.
+// drawUsers returns a function that samples the users for one training step and reads all their
+// rows.
 func (p *Private) drawUsers(
 	stats *schemas.Statistics, sample func() func(uint64) bool,
 ) func(adder) error {

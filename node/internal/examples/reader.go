@@ -20,12 +20,12 @@ import (
 	"choir.example/node/store"
 )
 
-// ErrNoRows says that a table has no training rows.
+// ErrNoRows is returned if a table has no training rows.
 var ErrNoRows = errors.New("there are no training rows")
 
-// Reader reads one snapshot of a table, in terms of a schema. How it holds examples follows from
-// the budget and the rows alone, so a seed gives the same model whatever else the node does. It is
-// not for concurrent use.
+// Reader reads one snapshot of a table, converted to a given schema. Whether it caches or streams
+// examples depends only on the budget and the rows, so the same seed gives the same model
+// regardless of other work on the node. It is not safe for concurrent use.
 type Reader struct {
 	pool     *Pool
 	table    *store.Store
@@ -33,11 +33,11 @@ type Reader struct {
 	schema   *schemas.Schema
 	conversion
 	second   conversion // see Intersect
-	values   int        // of a row
+	values   int        // number of values per row
 	gathers  bool
-	maxBytes int64 // bytes
+	maxBytes int64 // memory limit for rows and examples
 	cache    *tableCache
-	shared   bool               // whether kept is the pool's
+	shared   bool               // whether cache is registered in the pool
 	limits   map[store.Part]int // see Limit
 	minRows  map[store.Part]int // see SetMinRows
 
@@ -52,27 +52,29 @@ type Reader struct {
 	batch store.Batch
 
 	encoded []encodedColumn
-	watched func() context.Context // returns that of Watch, which ends encoding; may be nil
+	// returns the context from Watch, which cancels encoding; may be nil
+	watched func() context.Context
 }
 
-// conversion puts a table's rows in terms of a schema.
+// conversion converts a table's rows to another schema.
 type conversion struct {
-	digest    [32]byte       // of that schema
-	terms     *schemas.Terms // nil if the table has it
+	digest    [32]byte       // digest of the target schema
+	terms     *schemas.Terms // nil if no conversion is needed
 	converted schemas.Row
 }
 
-// isLossy reports whether the schema may leave out rows.
+// isLossy reports whether the conversion may skip rows.
 func (c *conversion) isLossy() bool { return c.terms != nil && !c.terms.Keep() }
 
-// exampleSet has the examples of a part: as features, or else as rows, or else not at all.
+// exampleSet holds the cached examples of one split, either as features (x and y) or as rows.
+// Streamed examples have no exampleSet.
 type exampleSet struct {
 	x, y       []float32
 	ownedItems [][]int32 // see task.LeaveOut
 	rows       []schemas.Row
 }
 
-// reader takes a snapshot of a table.
+// reader returns a Reader for a new snapshot of a table, limited to room bytes.
 func (p *Pool) reader(table *store.Store, schema *schemas.Schema, room int64) (*Reader, error) {
 	sn := table.Snapshot()
 	r := &Reader{pool: p, table: table, snapshot: sn, maxBytes: room, order: &timeOrder{}}
@@ -97,9 +99,10 @@ func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 	switch own := r.snapshot.Schema(); {
 	case own == nil:
 		return nil, &ReadError{store.ErrNoSchema}
-	case own.Digest() == other.digest && schema.Inputs() != textvalue.Inputs: // which skip hashes
+	// text inputs need a conversion, to skip hashed rows
+	case own.Digest() == other.digest && schema.Inputs() != textvalue.Inputs:
 	case store.Misfit(own, schema) != "":
-		return nil, &ReadError{fmt.Errorf("the table has rows of another schema than %s: %s",
+		return nil, &ReadError{fmt.Errorf("the table's rows do not match schema %s: %s",
 			schema.Name, store.Misfit(own, schema))}
 	default:
 		other.terms, other.converted = schemas.NewTerms(own, schema), make(schemas.Row, other.values)
@@ -107,23 +110,25 @@ func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 	return other, nil
 }
 
-// Intersect makes two readers of a snapshot use only the rows that both of their schemas keep.
+// Intersect restricts two readers of the same snapshot to the rows that both of their schemas
+// accept.
 func (r *Reader) Intersect(other *Reader) {
 	r.second, other.second = other.conversion, r.conversion
 }
 
-// Close ends the snapshot.
+// Close closes the snapshot.
 func (r *Reader) Close() { r.snapshot.Close() }
 
-// Err returns store.ErrErased if rows were erased or have expired since the snapshot. Whatever was
-// computed from the reader must then be dropped.
+// Err returns store.ErrErased if rows have been erased or have expired since the snapshot was
+// taken. Any results computed from the reader must then be discarded.
 func (r *Reader) Err() error { return r.snapshot.Err() }
 
-// Snapshot returns the reader's snapshot, to learn of erasures without keeping its examples.
+// Snapshot returns the reader's snapshot, which lets a caller detect erasures without retaining the
+// reader's examples.
 func (r *Reader) Snapshot() *store.Snapshot { return r.snapshot }
 
-// Watch returns a context that also ends as soon as Err is not nil. The reader stops encoding texts
-// when it ends.
+// Watch returns a copy of ctx that is also cancelled as soon as Err returns an error. The reader
+// stops encoding texts when that context is done.
 func (r *Reader) Watch(ctx context.Context) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	r.watched = func() context.Context { return ctx }
@@ -134,7 +139,7 @@ func (r *Reader) Watch(ctx context.Context) (_ context.Context, stop func()) {
 	}
 }
 
-// Count returns how many rows of a part a round uses.
+// Count returns the number of rows of a split that a round uses.
 func (r *Reader) Count(part store.Part) (int, error) {
 	s, err := r.rowsOf(part, r.windowOf(part), r.rowLimit(part))
 	if err != nil {
@@ -143,7 +148,7 @@ func (r *Reader) Count(part store.Part) (int, error) {
 	return s.n, nil
 }
 
-// Limit makes the round use only the newest rows of a part, at most maxRows.
+// Limit restricts the round to the newest maxRows rows of a split.
 func (r *Reader) Limit(part store.Part, maxRows int) {
 	if r.limits == nil {
 		r.limits = map[store.Part]int{}
@@ -162,7 +167,7 @@ func (r *Reader) windowOf(part store.Part) review.Window {
 	return r.eval
 }
 
-// used returns the rows of a part that a round uses.
+// used returns the rows of a split that a round uses.
 func (r *Reader) used(part store.Part) (*rows, error) {
 	s, err := r.rowsOf(part, r.windowOf(part), r.rowLimit(part))
 	if err == nil && part == store.Train && s.n == 0 {
@@ -171,9 +176,9 @@ func (r *Reader) used(part store.Part) (*rows, error) {
 	return s, err
 }
 
-// Statistics sums up the first training rows, at most maxRows. Of more rows than the usual limit,
-// and in a run with a window, it takes every few, because the first may be those of one year or one
-// class.
+// Statistics sums the statistics of at most maxRows training rows, normally the first ones. If
+// there are more than DefaultMaxRows rows, or the run has a window, it uses evenly spaced rows
+// instead, because the first rows may all be from one year or one class.
 func (r *Reader) Statistics(maxRows int64) (sums []int64, summed int64, err error) {
 	s, err := r.used(store.Train)
 	if err != nil {
@@ -201,8 +206,8 @@ func (r *Reader) Statistics(maxRows int64) (sums []int64, summed int64, err erro
 	return sums, summed, err
 }
 
-// Train gives a work the training examples and their cache. A tally reads examples in their order,
-// and keeps something about each.
+// Train sets the training examples and their cache in work. tally is true if the model learns from
+// a tally, which reads the examples in order and caches some state for each.
 func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool) error {
 	k := r.cacheFor(stats)
 	s, err := r.used(store.Train)
@@ -211,16 +216,16 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	}
 	room, each := r.maxBytes/8*5, 4*int64(stats.Schema().Features())+8
 	if r.gathers {
-		room = r.maxBytes / 8 * 3 // beside a window
+		room = r.maxBytes / 8 * 3 // leave memory for a window of histories
 	}
 	if tally {
 		each += each/2 + 16 + 4*int64(r.schema.Classes())
 	}
 	kept, n, changes := k.sets[store.Train], int64(s.n), k.changes
-	k.changes = false // the next round may find the table as it is now
+	k.changes = false // the table may not change again before the next round
 	switch {
 	case kept != nil:
-	case n*each <= room && !(tally && changes): // only a source's cache outlasts changes
+	case n*each <= room && !(tally && changes): // only a streaming source's cache survives row changes
 		r.reserve(n*each, r.scanBytes())
 		kept, err = s.matrix(stats, false)
 	case n*(r.rowBytes()+4) <= room && !tally:
@@ -250,7 +255,7 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	return nil
 }
 
-// scanBytes is the size of the window through which a pass in order reads.
+// scanBytes returns the window size in bytes for a sequential pass.
 func (r *Reader) scanBytes() int64 {
 	if r.gathers {
 		return r.maxBytes / 2
@@ -258,7 +263,8 @@ func (r *Reader) scanBytes() int64 {
 	return min(r.maxBytes/8, inOrderBytes)
 }
 
-// Evaluate measures a predictor with so many outputs on the validation rows.
+// Evaluate evaluates a predictor on the validation rows. outputs is the predictor's number of
+// outputs.
 func (r *Reader) Evaluate(
 	stats *schemas.Statistics, judge task.Task, p task.Predictor, outputs int,
 ) (sum model.Evaluation, err error) {
@@ -270,7 +276,7 @@ func (r *Reader) Evaluate(
 		}
 		n, room := int64(s.n), r.maxBytes/4
 		bytes := n*(4*int64(stats.Schema().Features())+28) + min(4*n*int64(outputs), 16*mib)
-		if r.gathers { // beside a window, and with the items that owners have
+		if r.gathers { // leave memory for a window of histories and for the owners' items
 			room, bytes = r.maxBytes/8, bytes+8*int64(r.snapshot.Count(store.Train))
 		}
 		if bytes > room {
@@ -290,8 +296,8 @@ func (r *Reader) Evaluate(
 	return task.Evaluate(judge, p, outputs, v.x, v.y, v.ownedItems...), nil
 }
 
-// Validation calls do with the validation rows, a window at a time, and with the items that each
-// row's owner had already.
+// Validation calls do with the validation rows, one window at a time. For each row, has lists the
+// items that the row's owner already had before that row.
 func (r *Reader) Validation(do func(rows []schemas.Row, has [][]int32)) error {
 	s, err := r.used(store.Validation)
 	if err != nil {
@@ -303,7 +309,7 @@ func (r *Reader) Validation(do func(rows []schemas.Row, has [][]int32)) error {
 	})
 }
 
-// Each calls do with the rows of a part that a round uses, a window at a time.
+// Each calls do with the rows of a split that a round uses, one window at a time.
 func (r *Reader) Each(part store.Part, do func(rows []schemas.Row) error) error {
 	s, err := r.used(part)
 	if err != nil {
@@ -338,7 +344,7 @@ func (r *Reader) Digest(h hash.Hash) error {
 	return nil
 }
 
-// matrix returns the features of the rows. held is as in each.
+// matrix returns the features and labels of the rows. See each for the meaning of held.
 func (s *rows) matrix(stats *schemas.Statistics, held bool) (*exampleSet, error) {
 	width, at := stats.Schema().Features(), 0
 	m := &exampleSet{x: make([]float32, s.n*width), y: make([]float32, s.n)}
@@ -371,5 +377,6 @@ func (s *rows) copied() (*exampleSet, error) {
 	return &exampleSet{rows: w.rows}, err
 }
 
-// MaxErasureRetries is how often a node begins a piece of work whose rows are erased meanwhile.
+// MaxErasureRetries is the maximum number of times that a node starts a piece of work if concurrent
+// erasures keep interrupting it.
 const MaxErasureRetries = 20

@@ -11,32 +11,33 @@ import (
 	"choir.example/node/store"
 )
 
-// rows are some rows of a snapshot, in terms of a job's schema.
+// rows is a selection of a snapshot's rows, converted to a job's schema.
 type rows struct {
 	*Reader
 	selection
 	days *dayFilter // nil unless a private job has a window
 
-	stamped bool  // whether read sets at, also if the filter does not need it
-	at      stamp // of the row that read passes on
-	// With tag, tags has its result for each of the rows that each or inOrder passes on.
+	stamped bool  // makes read set at even if the filter does not need it
+	at      stamp // stamp of the current row during read
+	// If tag is set, tags holds its result for each row that each or inOrder passes to its
+	// callback.
 	tag  func(stamp) uint8
 	tags []uint8
 
-	block, index int   // of the row that read passes on
-	asTexts      bool  // whether withVectors leaves rows as they are
-	encodeErr    error // of withVectors
+	block, index int   // position of the current row during read
+	asTexts      bool  // makes withVectors leave texts unencoded
+	encodeErr    error // first error from withVectors
 }
 
-// filter says which rows of a table are wanted.
+// filter selects rows of a table.
 type filter struct {
-	part  store.Part // or both; empty: those of a private job
-	from  stamp      // of the oldest
-	first int64      // the first arrival
-	until int64      // the last arrival
-	raw   bool       // also those that the job's schema leaves out, and in the table's terms
+	part  store.Part // a split or trainAndValidation; empty selects a private job's rows
+	from  stamp      // stamp of the oldest selected row
+	first int64      // earliest selected arrival time
+	until int64      // latest selected arrival time
+	raw   bool       // do not convert rows to the job's schema, or skip rows that it rejects
 
-	firstPosition uint64 // of the rows with the first arrival
+	firstPosition uint64 // minimum position among the rows whose arrival time equals first
 }
 
 const (
@@ -48,19 +49,19 @@ func (f filter) isRestricted() bool {
 	return f.from != earliest || f.first > 0 || f.until != noDeadline
 }
 
-// precedes reports whether a row came before the filter's first.
+// precedes reports whether a row arrived before the start of the filter's range.
 func (f filter) precedes(arrived int64, place uint64) bool {
 	return arrived < f.first || arrived == f.first && place < f.firstPosition
 }
 
-// selection is a filter with the counts of its rows.
+// selection is a filter together with the number of rows that match it.
 type selection struct {
 	filter
-	counts []int32 // by block
-	n      int     // their sum
+	counts []int32 // matching rows per block
+	n      int     // sum of counts
 }
 
-// selectionKey is what decides a selection.
+// selectionKey is the cache key of a selection.
 type selectionKey struct {
 	schema           [32]byte
 	also             [32]byte
@@ -72,10 +73,11 @@ type selectionKey struct {
 	coarse           bool
 }
 
-// maxSelections is the number of selections that a table remembers. A round needs up to six.
+// maxSelections is the maximum number of cached selections per table. A round needs up to six.
 const maxSelections = 16
 
-// rowsOf returns the rows of a part in a window: all, or the newest if there are more than maxRows.
+// rowsOf returns the rows of a split within a window. If there are more than maxRows, it returns
+// only the newest.
 func (r *Reader) rowsOf(part store.Part, w review.Window, maxRows int) (*rows, error) {
 	c := selectionKey{r.digest, r.second.digest, 0, part, w, max(r.minRows[part], 1), maxRows,
 		r.excludeTrained, r.coarse}
@@ -114,7 +116,8 @@ func (r *Reader) rowsOf(part store.Part, w review.Window, maxRows int) (*rows, e
 	return s, nil
 }
 
-// count returns the rows of a filter. It reads only the blocks that it must.
+// count returns the rows that match a filter. It reads a block only if the block's metadata is not
+// enough to count its matches.
 func (r *Reader) count(f filter) (*rows, error) {
 	s := &rows{Reader: r, selection: selection{filter: f, counts: make([]int32, r.snapshot.Blocks())}}
 	lossy := (r.isLossy() || r.second.isLossy()) && !f.raw
@@ -147,7 +150,7 @@ func (r *Reader) count(f filter) (*rows, error) {
 	return s, nil
 }
 
-// countIn returns the number of a block's rows in the part of a filter.
+// countIn returns the number of a block's rows that are in the split given by a filter's part.
 func (r *Reader) countIn(block int, part store.Part) int {
 	switch {
 	case part == "" && !r.snapshot.TrainsPrivately(block), r.wasTrainedOn(block, part):
@@ -158,8 +161,9 @@ func (r *Reader) countIn(block int, part store.Part) int {
 	return r.snapshot.CountIn(block, part)
 }
 
-// read calls each for the rows of a block that it needs: its own, and those from which histories
-// are gathered. A row is valid during the call.
+// read calls each for the selected rows of a block, with mine set to true. If the schema has
+// histories, it also calls each for the other rows, with mine set to false. A row is valid only
+// during the call.
 func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 	if s.part == "" && !s.snapshot.TrainsPrivately(block) {
 		return nil
@@ -211,12 +215,13 @@ func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 	return nil
 }
 
-// ReadError says that the store did not give its rows.
+// ReadError is returned if rows cannot be read from the store.
 type ReadError struct{ error }
 
 func (e *ReadError) Unwrap() error { return e.error }
 
-// inOrder calls do with the rows in their order, without histories, at most maxRows at a time.
+// inOrder calls do with the rows in stored order, at most maxRows at a time. It does not fill in
+// histories.
 func (s *rows) inOrder(maxRows int, do func([]schemas.Row) error) error {
 	w, failed := newWindow(min(maxRows, s.n), s.values), error(nil)
 	flush := func() {
@@ -245,8 +250,8 @@ func (s *rows) inOrder(maxRows int, do func([]schemas.Row) error) error {
 	return failed
 }
 
-// each calls do with all rows and their histories, a window at a time. If held is set, do also gets
-// the items that each row's owner had already.
+// each calls do with all rows, including their histories, one window at a time. If held is true, do
+// also receives the items that each row's owner already had.
 func (s *rows) each(held bool, do func(rows []schemas.Row, has [][]int32) error) error {
 	if !s.gathers {
 		return s.inOrder(s.rowsThatFit(min(s.maxBytes/8, inOrderBytes)),
@@ -272,13 +277,13 @@ func (s *rows) each(held bool, do func(rows []schemas.Row, has [][]int32) error)
 	return nil
 }
 
-// inOrderBytes is the size of a window if the order of rows does not matter.
+// inOrderBytes is the window size for passes that do not shuffle or group rows.
 const inOrderBytes = 2 * mib
 
-// rowBytes is the size of a row in a window.
+// rowBytes returns the memory that one row uses in a window.
 func (r *Reader) rowBytes() int64 { return 8*int64(r.values) + 24 }
 
-// rowsThatFit returns how many rows fit into so many bytes, but at least one.
+// rowsThatFit returns how many rows fit in the given number of bytes. The result is at least 1.
 func (r *Reader) rowsThatFit(bytes int64) int { return int(min(max(bytes/r.rowBytes(), 1), 1<<30)) }
 
 // window holds copies of rows, up to a fixed number.
@@ -302,7 +307,7 @@ func (w *window) add(row schemas.Row) bool {
 	return w.full()
 }
 
-// errMiscounted says that a pass found other rows than the snapshot counts.
+// errMiscounted returns the error for a pass that did not find the expected n rows.
 func errMiscounted(n int) error {
-	return &ReadError{fmt.Errorf("a pass over the table did not find its %d rows", n)}
+	return &ReadError{fmt.Errorf("a scan of the table did not find the expected %d rows", n)}
 }

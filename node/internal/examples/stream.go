@@ -8,23 +8,24 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// stream is the model.Source of rows that stay in the store. A random pass takes blocks from all
-// over the table into a window, and shuffles that (Xu et al. 2022, "In-Database Machine Learning
-// with CorgiPile"). Unlike there, every stretch of the table gives each window its share of blocks.
-// So a table that is sorted by time or label trains like a shuffled one.
+// stream is a model.Source that streams rows from the store. A shuffled pass loads blocks from
+// across the table into a window and shuffles the window (Xu et al. 2022, "In-Database Machine
+// Learning with CorgiPile"). Unlike CorgiPile, it stratifies the blocks, so that each window gets
+// an equal share from every region of the table. A table that is sorted by time or label therefore
+// trains like a shuffled one.
 type stream struct {
 	*rows
 	stats  *schemas.Statistics
 	width  int
 	owners *ownerReader // nil unless the schema has histories
-	w      *window      // otherwise
+	w      *window      // used if owners is nil
 
-	rng    *rand.Rand    // nil in the rows' own order
-	blocks []int32       // that this pass has not read
-	left   []schemas.Row // of the window
+	rng    *rand.Rand    // nil for a pass in stored order
+	blocks []int32       // blocks not yet read in this pass
+	left   []schemas.Row // unread rows of the current window
 }
 
-// shuffleBytes is the largest window of a random pass. It holds some hundred blocks.
+// shuffleBytes is the maximum window size for a shuffled pass. It holds a few hundred blocks.
 const shuffleBytes = 16 * mib
 
 func (s *rows) stream(stats *schemas.Statistics) (_ *stream, err error) {
@@ -37,7 +38,8 @@ func (s *rows) stream(stats *schemas.Statistics) (_ *stream, err error) {
 
 func (s *stream) Len() int { return s.n }
 
-// Room leaves a tally's cache what the window does not need.
+// Room returns the memory available for a tally's cache, which is the part that the window does not
+// use.
 func (s *stream) Room() int64 { return s.maxBytes / 2 }
 
 func (s *stream) Begin(rng *rand.Rand) {
@@ -68,7 +70,8 @@ func (s *stream) Begin(rng *rand.Rand) {
 	}
 }
 
-// spread orders blocks for so many windows: each gets one of every run of that many blocks.
+// spread orders blocks for the given number of windows. It divides the blocks into consecutive runs
+// of that length and assigns one random block from each run to each window.
 func spread(blocks []int32, windows int, rng *rand.Rand) []int32 {
 	shuffle := func(b []int32) { rng.Shuffle(len(b), func(i, j int) { b[i], b[j] = b[j], b[i] }) }
 	for run := range slices.Chunk(blocks, windows) {
@@ -80,14 +83,15 @@ func spread(blocks []int32, windows int, rng *rand.Rand) []int32 {
 		for i := first; i < len(blocks); i += windows {
 			order = append(order, blocks[i])
 		}
-		shuffle(order[from:]) // a window may end before or after these
+		shuffle(order[from:]) // actual window boundaries may not align with these groups
 	}
 	return order
 }
 
 func (s *stream) Read(x, y []float32) error {
 	if len(x) != len(y)*s.width {
-		return fmt.Errorf("read %d values and %d labels of rows with %d features", len(x), len(y),
+		return fmt.Errorf("cannot read %d values and %d labels from rows with %d features",
+			len(x), len(y),
 			s.width)
 	}
 	for len(y) > 0 {

@@ -9,15 +9,15 @@ import (
 	"choir.example/node/store"
 )
 
-// stamp is a row's place in the order of time. No two rows have the same, and other rows that come
-// or change leave it as it is.
+// stamp is a row's position in time order. Stamps are unique, and a row's stamp does not change
+// when other rows are added or modified.
 type stamp struct {
-	time     int64  // its own if that is plausible, else arrived; in seconds since 1970
-	arrived  int64  // when the node first had the row
-	position uint64 // of its block, and in that
+	time     int64  // Unix seconds: the row's own time if plausible, otherwise arrived
+	arrived  int64  // when the row first reached the node
+	position uint64 // the block's position and the row's index in the block
 }
 
-// The stamps of all rows lie between these.
+// Lower and upper bounds for the stamps of all rows.
 var (
 	earliest = stamp{time: math.MinInt64}
 	latest   = stamp{time: math.MaxInt64}
@@ -37,29 +37,30 @@ func (a stamp) next() stamp { return stamp{a.time, a.arrived, a.position + 1} }
 
 func newestFirst(a, b stamp) int { return b.compare(a) }
 
-// span has the bounds of the stamps in a block.
+// span holds the bounds of the stamps in a block.
 type span struct {
 	oldest, newest stamp
-	first, last    int64 // arrivals
-	estimated      bool  // some are those of earlier rows
+	first, last    int64 // earliest and latest arrival times
+	estimated      bool  // some arrival times were taken from earlier rows
 }
 
-// timeOrder is what a node knows about the order of a table's rows in time. It has nothing for
-// single rows, and a change of the table costs only a read of the changed blocks.
+// timeOrder is a block-level index of a table's rows by time. It stores nothing per row, and after
+// the table changes only the changed blocks need to be read.
 type timeOrder struct {
-	column     string // with the times; empty if there is none
-	offset     int    // of that column in a row
+	column     string // name of the time column; empty if there is none
+	offset     int    // offset of the time column in a row
 	revision   uint64
 	blocks     []store.BlockVersion
-	spans      map[store.BlockVersion]span // of the blocks that were needed
+	spans      map[store.BlockVersion]span // computed on demand
 	starts     map[windowKey]windowStart
-	selections map[selectionKey]*selection // in these blocks
-	// Later arrivals come from a wrong clock. It is 0 while the clock is not set.
+	selections map[selectionKey]*selection // cached; valid only for these blocks
+	// horizon is the latest plausible arrival time. Later times come from an incorrect clock. It is
+	// 0 while the system clock is not set.
 	horizon int64
-	before  map[int]int64 // by block: the last plausible arrival before it, if that was needed
+	before  map[int]int64 // last plausible arrival before each block; computed on demand
 }
 
-// follow drops what does not hold for a snapshot.
+// follow updates the index for a new snapshot and drops cached entries that are no longer valid.
 func (o *timeOrder) follow(sn *store.Snapshot) {
 	column, place, schema := "", 0, sn.Schema()
 	for i := range schema.Columns {
@@ -77,7 +78,7 @@ func (o *timeOrder) follow(sn *store.Snapshot) {
 		horizon = now + day
 	}
 	switch {
-	case o.spans == nil || o.column != column || o.horizon-horizon > day: // the clock was put back
+	case o.spans == nil || o.column != column || o.horizon-horizon > day: // the clock was set back
 		*o = timeOrder{starts: map[windowKey]windowStart{}}
 	case horizon-o.horizon <= day && o.revision == sn.Revision() && slices.Equal(o.blocks, blocks):
 		return
@@ -106,16 +107,16 @@ const (
 	minPlausibleTime = 1_009_843_200
 )
 
-// arrivalOf returns when the node first had a row, and whether a clock that was right says so.
+// arrivalOf returns when a row first reached the node, and whether that time is plausible.
 func (o *timeOrder) arrivalOf(m *store.Meta) (at int64, plausible bool) {
 	at = m.Arrived
-	if m.FirstSeen > day { // else a restore has lost it
+	if m.FirstSeen > day { // otherwise FirstSeen was lost in a restore
 		at = min(m.FirstSeen, at)
 	}
 	return at, o.horizon == 0 || at >= minPlausibleTime && at <= o.horizon
 }
 
-// lastArrival returns the last plausible arrival among rows, 0 if there is none.
+// lastArrival returns the last plausible arrival time among rows, or 0 if there is none.
 func (o *timeOrder) lastArrival(rows []store.Meta) int64 {
 	for i := len(rows) - 1; i >= 0; i-- {
 		if at, plausible := o.arrivalOf(&rows[i]); plausible {
@@ -125,7 +126,8 @@ func (o *timeOrder) lastArrival(rows []store.Meta) int64 {
 	return 0
 }
 
-// arrivalBefore returns the last plausible arrival before row i of a block, 0 if there is none.
+// arrivalBefore returns the last plausible arrival time before row i of a block, or 0 if there is
+// none.
 func (r *Reader) arrivalBefore(block int, rows *store.Batch, i int) int64 {
 	o := r.order
 	if _, plausible := o.arrivalOf(&rows.Meta[0]); plausible {
@@ -137,7 +139,7 @@ func (r *Reader) arrivalBefore(block int, rows *store.Batch, i int) int64 {
 	}
 	var earlier store.Batch
 	for b := block - 1; b >= 0 && at == 0 && !known; b-- {
-		if r.snapshot.Read(b, &earlier) == nil { // whoever needs its rows reports the damage
+		if r.snapshot.Read(b, &earlier) == nil { // a damaged block is reported when its rows are needed
 			at = o.lastArrival(earlier.Meta)
 		}
 		if at == 0 {
@@ -148,11 +150,15 @@ func (r *Reader) arrivalBefore(block int, rows *store.Batch, i int) int64 {
 	return at
 }
 
-// stampOf returns the stamp of row i of a block. A time near 1970 is a counter or a placeholder,
-// and one that follows the arrival by more than any zone is wrong. Unlike expiry, the order trusts
-// other old times: those of an archive must not count as today's. A row that arrived by a wrong
-// clock follows the one that was stored before it. Feedback is no older than its arrival, since its
-// time may be that of something else, such as the customer's first visit.
+// stampOf returns the stamp of row i of a block. It uses the row's own time, with these exceptions:
+//
+//   - A time near 1970 is a counter or a placeholder, and is ignored. Other old times are trusted,
+//     unlike in expiry, because archived rows must not count as recent.
+//   - A time that is later than the arrival by more than any time zone offset is wrong, and is
+//     ignored.
+//   - A row with an implausible arrival time gets the arrival time of the row stored before it.
+//   - A feedback row is never older than its arrival, since its time column may refer to something
+//     else, such as the customer's first visit.
 func (r *Reader) stampOf(block int, rows *store.Batch, i int) stamp {
 	o, m := r.order, &rows.Meta[i]
 	at, plausible := o.arrivalOf(m)
@@ -176,7 +182,7 @@ func (r *Reader) stampOf(block int, rows *store.Batch, i int) stamp {
 	return s
 }
 
-// spanOf returns the span of a block that has rows.
+// spanOf returns the span of a non-empty block.
 func (r *Reader) spanOf(block int) (span, error) {
 	version := r.order.blocks[block]
 	s, known := r.order.spans[version]
@@ -203,17 +209,18 @@ func (r *Reader) spanOf(block int) (span, error) {
 	return s, nil
 }
 
-// maxSampleStamps is the most stamps that are in memory at once.
+// maxSampleStamps is the maximum number of stamps held in memory at once.
 const maxSampleStamps = 1 << 15
 
-// sample has evenly spaced stamps of the rows within some bounds.
+// sample holds the stamps of evenly spaced rows within a range of stamps.
 type sample struct {
 	stamps []stamp // newest first
-	inside int     // rows within the bounds; as many as stamps if the sample is complete
-	newer  int     // rows after the bounds
+	inside int     // number of rows in the range; equals len(stamps) if the sample is complete
+	newer  int     // number of rows after the range
 }
 
-// sample reads the blocks that may have rows from one stamp up to another, without that one.
+// sample returns a sample of the stamps in the range [from, to). It reads only the blocks that
+// overlap the range.
 func (s *rows) sample(from, to stamp) (m sample, err error) {
 	stride := 1
 	take := func(_ schemas.Row, mine bool) {
@@ -254,13 +261,13 @@ func (s *rows) sample(from, to stamp) (m sample, err error) {
 	return m, nil
 }
 
-// index returns where the nth newest of the rows within the bounds is in the sample, roughly.
+// index returns the approximate index in the sample of the nth newest row in the range.
 func (m sample) index(n int) int {
 	return int(int64(n-1) * int64(len(m.stamps)) / int64(m.inside))
 }
 
-// nth returns the stamp of the nth newest row, counted from 1. Each pass narrows the bounds around
-// it some 40 times (Floyd and Rivest 1975, "Expected time bounds for selection").
+// nth returns the stamp of the nth newest row, counting from 1. Each pass narrows the search range
+// by a factor of about 40 (Floyd and Rivest 1975, "Expected time bounds for selection").
 func (s *rows) nth(n int) (stamp, error) {
 	outerFrom, outerTo, err := s.bounds(n)
 	for from, to := outerFrom, outerTo; err == nil; {
@@ -290,8 +297,8 @@ func (s *rows) nth(n int) (stamp, error) {
 	return stamp{}, err
 }
 
-// bounds returns what the spans say about the nth newest row. In a table that is nearly in the
-// order of time, that leaves a few blocks to read.
+// bounds uses the block spans to find a range of stamps that contains the nth newest row. If the
+// table is nearly sorted by time, the range covers only a few blocks.
 func (s *rows) bounds(n int) (from, to stamp, _ error) {
 	type end struct {
 		stamp

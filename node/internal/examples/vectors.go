@@ -16,7 +16,7 @@ import (
 type encodedColumn struct {
 	vectorcache.Encoding
 	from, to int
-	block    vectorcache.Block // of the rows that read passes on; nil until one is needed
+	block    vectorcache.Block // vectors of the block being read; loaded on demand
 }
 
 func encodedColumns(schema *schemas.Schema) (all []encodedColumn) {
@@ -27,8 +27,8 @@ func encodedColumns(schema *schemas.Schema) (all []encodedColumn) {
 	return all
 }
 
-// withVectors replaces the texts by their vectors in the row that read has just passed on. Only
-// rows that become examples pay for that. If it fails, read returns the error.
+// withVectors replaces the texts in the current row of read with their vectors. It is a separate
+// step so that only rows that become examples incur the cost. If it fails, read returns the error.
 func (s *rows) withVectors(row schemas.Row) schemas.Row {
 	for i := 0; i < len(s.encoded) && s.encodeErr == nil && !s.asTexts; i++ {
 		s.encodeErr = s.putVector(&s.encoded[i], row)
@@ -52,22 +52,25 @@ func (s *rows) putVector(e *encodedColumn, row schemas.Row) (err error) {
 	}
 	v, has := e.block[key]
 	if !has {
-		return fmt.Errorf("a text of column %s has no vector", e.Column)
+		return fmt.Errorf("a text in column %s has no vector", e.Column)
 	}
 	textvalue.PutVector(row[e.from:e.to], v.Rounded)
 	return nil
 }
 
-// encodeBlock encodes the texts that came after the last look of the background.
+// encodeBlock encodes the texts in the current block that the background worker has not encoded
+// yet.
 func (s *rows) encodeBlock(e vectorcache.Encoding) (vectorcache.Block, error) {
 	if s.pool.Backlog == nil {
-		return nil, fmt.Errorf("column %s needs the encoder %s, which is not here", e.Column, e.Encoder)
+		return nil, fmt.Errorf("column %s needs encoder %s, which the node does not have",
+			e.Column, e.Encoder)
 	}
 	ctx := context.Background()
 	if s.watched != nil {
 		ctx = s.watched()
 	}
-	_, _ = embedding.Want(ctx, s.table, s.schema) // without it they are only not saved
+	// on failure, the vectors are still computed but not cached
+	_, _ = embedding.Want(ctx, s.table, s.schema)
 	block, err := s.pool.Backlog.Encode(ctx, s.snapshot, s.block, &s.batch, e)
 	if errors.Is(err, embedding.ErrNotSaved) {
 		return block, nil
@@ -75,15 +78,16 @@ func (s *rows) encodeBlock(e vectorcache.Encoding) (vectorcache.Block, error) {
 	return block, err
 }
 
-// HasLargeBacklog reports whether more than a small backlog of the table's texts lacks the vectors
-// that a schema needs.
+// HasLargeBacklog reports whether more than embedding.SmallBacklog of the table's rows still lack
+// the vectors that a schema needs.
 func (r *Reader) HasLargeBacklog(schema *schemas.Schema) bool {
 	return len(encodedColumns(schema)) > 0 &&
 		embedding.Remaining(r.table, schema) > embedding.SmallBacklog
 }
 
-// Owners counts the owners of the training rows that a round uses, up to maxRows. A row without an
-// owner counts as one. It takes the table's owner, which a job's schema may lack.
+// Owners counts the distinct row owners among the training rows that a round uses, up to maxRows. A
+// row without an owner counts as one owner. It uses the table's owner column, which the job's
+// schema may not include.
 func (r *Reader) Owners(maxRows int) (int, error) {
 	s, err := r.used(store.Train)
 	if err != nil {

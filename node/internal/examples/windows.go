@@ -10,20 +10,22 @@ import (
 	"choir.example/node/store"
 )
 
-// SetWindows makes the reader use only the training rows of one window, and the validation rows of
-// another. Histories still come from all rows. Private ignores it.
+// SetWindows restricts the training rows to the window train, and the validation rows to the window
+// judge. Histories are still built from all rows. Private ignores both windows.
 //
-// A window begins at one point in the order of time, for both parts. So rows that come later but
-// are older, such as a backfill, stay outside. A window with too few rows of a part begins earlier
-// for that part: see SetMinRows.
+// A window starts at the same point in time order for both splits. Rows that arrive later but have
+// older times, such as a backfill, therefore stay outside it. If a window has too few rows of a
+// split, it starts earlier for that split; see SetMinRows.
 func (r *Reader) SetWindows(train, judge review.Window) {
 	r.train, r.eval, r.since = train, judge, judge.At
 }
 
-// NewSince makes Ages count new rows from another time than that of the judging window.
+// NewSince makes Ages count rows as new from the given Unix time in milliseconds, instead of from
+// the time of the evaluation window.
 func (r *Reader) NewSince(ms int64) { r.since = ms }
 
-// SetMinRows makes windows hold so many rows of a part, if the table has them. The default is 1.
+// SetMinRows sets the minimum number of rows of a split that a window contains, provided that the
+// table has enough. The default is 1.
 func (r *Reader) SetMinRows(part store.Part, rows int) {
 	if r.minRows == nil {
 		r.minRows = map[store.Part]int{}
@@ -31,34 +33,34 @@ func (r *Reader) SetMinRows(part store.Part, rows int) {
 	r.minRows[part] = rows
 }
 
-// ArrivedSince makes the reader leave out the validation rows that the node had before a time,
-// whatever SetMinRows says. It is not for a coarse reader.
+// ArrivedSince makes the reader skip validation rows that arrived before t, regardless of
+// SetMinRows. It must not be used with a coarse reader.
 func (r *Reader) ArrivedSince(t time.Time) { r.arrived = max(t.Unix(), 0) }
 
-// ExcludeTrained makes the reader leave out the validation rows that private jobs train on.
+// ExcludeTrained makes the reader skip validation rows that private jobs train on.
 func (r *Reader) ExcludeTrained() { r.excludeTrained = true }
 
 func (r *Reader) wasTrainedOn(block int, part store.Part) bool {
 	return r.excludeTrained && part == store.Validation && r.snapshot.TrainsPrivately(block)
 }
 
-// windowKey is a window in terms of the store.
+// windowKey is a review.Window with its time converted to seconds, as the store records it.
 type windowKey struct {
-	at     int64 // seconds
+	at     int64 // Unix time in seconds
 	newest uint32
 }
 
-// windowStart is where a window begins.
+// windowStart is the stamp at which a window starts.
 type windowStart struct {
 	stamp
-	settled bool // rows have arrived after the window's time, so further ones do not move it
+	settled bool // the start is final, because rows have arrived after the window's time
 }
 
-// maxWindowStarts is the number of windows whose starts a table remembers. A run needs two.
+// maxWindowStarts is the maximum number of cached window starts per table. A run needs two.
 const maxWindowStarts = 32
 
-// startOf returns the stamp with which a window begins. It counts the table's rows, whichever of
-// them a job's schema leaves out.
+// startOf returns the stamp at which a window starts. It counts all of the table's rows, including
+// those that the job's schema skips.
 func (r *Reader) startOf(w review.Window) (stamp, error) {
 	if w.All() {
 		return earliest, nil
@@ -78,7 +80,7 @@ func (r *Reader) startOf(w review.Window) (stamp, error) {
 		}
 		first, last = min(first, span.first), max(last, span.last)
 	}
-	until := max(key.at, first) // a node without rows at that time takes its first import
+	until := max(key.at, first) // if the node had no rows at that time, use its first import
 	had, err := r.count(filter{part: trainAndValidation, from: earliest, until: until, raw: true})
 	if err != nil || had.n == 0 {
 		return earliest, err
@@ -88,7 +90,7 @@ func (r *Reader) startOf(w review.Window) (stamp, error) {
 		return earliest, err
 	}
 	if then := (stamp{time: key.at}); first > key.at && r.order.column != "" && then.before(s.stamp) {
-		s.stamp = then // and all rows that say they are from after that time
+		s.stamp = then // also include all rows whose own time is after the window's time
 	}
 	if len(r.order.starts) >= maxWindowStarts {
 		clear(r.order.starts)
@@ -97,13 +99,13 @@ func (r *Reader) startOf(w review.Window) (stamp, error) {
 	return s.stamp, nil
 }
 
-// shareOf returns so many millionths of some rows, rounded up.
+// shareOf returns a fraction of rows, given in millionths, rounded up.
 func shareOf(rows int, millionths uint32) int {
 	return int((int64(rows)*int64(millionths) + review.WholePPM - 1) / review.WholePPM)
 }
 
-// bandStarts returns the stamps with which the bands of age begin. They are exact in a table of up
-// to maxSampleStamps rows, and otherwise come from one sample.
+// bandStarts returns the stamps at which the age bands start. They are exact for a table of up to
+// maxSampleStamps rows, and are otherwise estimated from one sample.
 func (r *Reader) bandStarts() ([]stamp, error) {
 	if r.bands != nil {
 		return r.bands, nil
@@ -135,11 +137,12 @@ func bandOf(starts []stamp, at stamp) int {
 	return band
 }
 
-// Ages are counts of the training and validation rows that a job's schema keeps.
+// Ages holds counts, by age, of the training and validation rows that a job's schema accepts.
 type Ages struct {
 	Bands  [review.Bands]int64
-	Window int64 // in the window of training
-	New    int64 // that arrived after the time of the judging window; all if there is none
+	Window int64 // rows in the training window
+	// rows that arrived after the evaluation window's time; all rows if there is no window
+	New int64
 }
 
 // Ages counts rows by their age.
@@ -198,15 +201,15 @@ func (s *rows) byBand() (bands [review.Bands]int64, _ error) {
 	return bands, nil
 }
 
-// Chunk has some validation rows. It is valid during the call that gets it.
+// Chunk is a batch of validation rows. It is valid only during the callback that receives it.
 type Chunk struct {
 	Rows       []schemas.Row
-	OwnedItems [][]int32 // the items that each row's owner had already; nil if the label is no item
+	OwnedItems [][]int32 // items that each row's owner already had; nil unless the label is an item
 }
 
-// ByAge calls do with the validation rows of all ages, up to the round's limit. Each call has some
-// rows of one band. The rows that are judged are those of Evaluate. Their order is the same each
-// time.
+// ByAge calls do with the validation rows of all ages, up to the round's row limit. Each call
+// receives rows from a single age band. inEvalWindow is true for the rows that Evaluate uses. The
+// order of the rows is deterministic.
 func (r *Reader) ByAge(do func(band int, inEvalWindow bool, c Chunk) error) error {
 	starts, err := r.bandStarts()
 	if err != nil {
@@ -220,7 +223,7 @@ func (r *Reader) ByAge(do func(band int, inEvalWindow bool, c Chunk) error) erro
 	if err != nil {
 		return err
 	}
-	s.tag = func(at stamp) uint8 { // twice the band, and 1 more if the row is too old to be judged
+	s.tag = func(at stamp) uint8 { // 2*band, plus 1 if the row precedes the evaluation window
 		tag := uint8(2 * bandOf(starts, at))
 		if at.before(inEvalWindow.from) {
 			tag++
@@ -252,8 +255,8 @@ func (r *Reader) ByAge(do func(band int, inEvalWindow bool, c Chunk) error) erro
 	})
 }
 
-// EachInEvalWindow calls do with the training and validation rows of the judging window, some at a
-// time and without histories or vectors. They are valid during the call.
+// EachInEvalWindow calls do with batches of the training and validation rows in the evaluation
+// window, without histories or text vectors. The rows are valid only during the call.
 func (r *Reader) EachInEvalWindow(do func(rows []schemas.Row) error) error {
 	s, err := r.rowsOf(trainAndValidation, r.eval, allRows)
 	if err != nil {

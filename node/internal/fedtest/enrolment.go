@@ -12,12 +12,13 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// registrar certifies every key that comes with a valid token, and the same key again on request.
+// registrar is a mock enrolment service. It certifies any key that comes with a valid token, and
+// certifies the same key again if the request is repeated.
 type registrar struct {
 	p    *Federation
-	Keys map[string][]byte // by token id
-	Lose int               // how many answers are lost after the key was bound
-	Busy int               // calls that it has no time for
+	Keys map[string][]byte // public keys, keyed by token id
+	Lose int               // number of responses to drop after the key is bound to the token
+	Busy int               // number of calls to reject as overloaded
 }
 
 func (r *registrar) Enrol(
@@ -43,15 +44,16 @@ func (r *registrar) Enrol(
 
 func (p *Federation) Registrar(name string) *registrar { return p.LosingRegistrar(name, 0) }
 
-// LosingRegistrar sets Lose before it serves, for a node that is calling already.
+// LosingRegistrar starts a registrar that drops its first lose responses. It sets Lose before
+// serving, which is safe even if a node is already calling.
 func (p *Federation) LosingRegistrar(name string, lose int) *registrar {
 	r := &registrar{p: p, Keys: map[string][]byte{}, Lose: lose}
 	p.Coordinator(name, &Service{OnEnrol: r.Enrol})
 	return r
 }
 
-// Renewer returns a handler that checks name, key, signature and time of a renewal, like a
-// coordinator.
+// Renewer returns a handler that checks the name, key, signature and time of a renewal request, as
+// a coordinator does.
 func (p *Federation) Renewer(
 	key []byte, life time.Duration,
 ) func(*choirv1.RenewRequest) (*choirv1.EnrolReply, error) {

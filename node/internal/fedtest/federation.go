@@ -1,5 +1,5 @@
-// Package fedtest has mock coordinators for the tests of a node and its parts. They run over an
-// in-memory network, with real certificates, and answer whatever a test makes them answer.
+// Package fedtest provides mock coordinators for testing a node and its components. They run on an
+// in-memory network with real certificates, and each test defines their responses. Start with New.
 package fedtest
 
 import (
@@ -24,12 +24,12 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// Federation has the keys of a federation and an in-memory network for good and bad
-// coordinators and one node.
+// Federation holds a test federation's keys and an in-memory network that connects one node to
+// honest or malicious coordinators.
 type Federation struct {
 	T    testing.TB
 	Root *seal.Root
-	Past *seal.Lineage // that led to root; nil if it is the first
+	Past *seal.Lineage // the chain of roots leading to Root; nil before the first rotation
 	Log  *logBuffer
 
 	mu   sync.Mutex // guards wire: a coordinator may start while the node dials
@@ -59,7 +59,7 @@ func (p *Federation) Key() ed25519.PrivateKey {
 // Public returns the public half of a key.
 func Public(key ed25519.PrivateKey) ed25519.PublicKey { return key.Public().(ed25519.PublicKey) }
 
-// Certify makes a credential for any role.
+// Certify creates a credential with the given role and name.
 func (p *Federation) Certify(role seal.Role, name string) *seal.Credential {
 	p.T.Helper()
 	key := p.Key()
@@ -76,7 +76,7 @@ func (p *Federation) Certify(role seal.Role, name string) *seal.Credential {
 	return &seal.Credential{Chain: chain, Key: key}
 }
 
-// Issuer returns what a coordinator certifies nodes with.
+// Issuer returns the issuing certificate and key with which the named coordinator certifies nodes.
 func (p *Federation) Issuer(name string) *seal.Issuer {
 	p.T.Helper()
 	key := p.Key()
@@ -87,15 +87,15 @@ func (p *Federation) Issuer(name string) *seal.Issuer {
 	return &seal.Issuer{Certificate: cert, Key: key}
 }
 
-// Identity returns the identity of an enrolled node that knows these addresses.
+// Identity returns the identity of an enrolled node with the given coordinator addresses.
 func (p *Federation) Identity(name string, addresses ...string) *identity.Identity {
 	cred := p.Certify(seal.RoleNode, name)
 	return &identity.Identity{Name: name, Key: cred.Key, Chain: cred.Chain, Root: p.Root.Certificate(),
 		Addresses: addresses}
 }
 
-// Serve makes a service available at an address with a credential, which may be foreign or not a
-// coordinator's.
+// Serve serves s at an address with the given credential. The credential may belong to another
+// federation or have a role other than coordinator.
 func (p *Federation) Serve(address string, cred *seal.Credential, root *seal.Root, s *Service) {
 	l := bufconn.Listen(1 << 20)
 	p.mu.Lock()
@@ -130,7 +130,7 @@ func (p *Federation) Serve(address string, cred *seal.Credential, root *seal.Roo
 	})
 }
 
-// Coordinator makes a service available as a coordinator of this federation, and returns its
+// Coordinator serves s as a coordinator of this federation and returns the coordinator's
 // credential.
 func (p *Federation) Coordinator(name string, s *Service) *seal.Credential {
 	cred := p.Certify(seal.RoleCoordinator, name)
@@ -160,7 +160,7 @@ func (p *Federation) Rotate() {
 	p.Root, p.Past = next, &l
 }
 
-// Token returns a node's token that is valid for an hour.
+// Token returns a node enrolment token that is valid for an hour.
 func (p *Federation) Token(addresses ...string) *seal.Token {
 	p.T.Helper()
 	token, err := seal.NewToken(seal.RoleNode, p.Root.Fingerprint(), addresses, nil,
@@ -187,8 +187,8 @@ func (p *Federation) Dial(ctx context.Context, address string) (net.Conn, error)
 	return l.DialContext(ctx)
 }
 
-// Enrolled returns the identity in a directory, with its trust and clock open. If there is none, it
-// makes one for node-01 that knows these addresses.
+// Enrolled loads the identity in a directory and calls OpenTrust and OpenClock on it. If there is
+// no identity, it first creates one for node-01 with the given coordinator addresses.
 func (p *Federation) Enrolled(dir string, addresses ...string) *identity.Identity {
 	p.T.Helper()
 	box := Box(p.T, dir).Sub("identity")
@@ -206,7 +206,7 @@ func (p *Federation) Enrolled(dir string, addresses ...string) *identity.Identit
 	return id
 }
 
-// Must returns v, and panics on an error.
+// Must returns v, or panics if err is not nil.
 func Must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)

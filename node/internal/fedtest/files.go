@@ -22,7 +22,7 @@ func FlipBit(t testing.TB, path string) {
 	nodetest.WriteFile(t, path, b)
 }
 
-// Box returns the data key of a node's directory. It makes one if there is none.
+// Box returns the data key of a node's directory, creating it if necessary.
 func Box(t testing.TB, dir string) *seal.Box {
 	t.Helper()
 	box, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
@@ -32,7 +32,8 @@ func Box(t testing.TB, dir string) *seal.Box {
 	return box
 }
 
-// Corrupt flips a bit in a file of a node's directory, and in its spare if it has one.
+// Corrupt flips a bit in a file in a node's directory, and in the file's spare copy if there is
+// one.
 func Corrupt(t testing.TB, dir, name string) {
 	t.Helper()
 	FlipBit(t, filepath.Join(dir, name))

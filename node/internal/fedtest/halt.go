@@ -13,7 +13,7 @@ import (
 // arrives.
 type Halt struct{ Stopped atomic.Bool }
 
-// haltedConn is a connection to such a coordinator.
+// haltedConn is a connection whose reads block while its Halt is stopped.
 type haltedConn struct {
 	net.Conn
 	of     *Halt
@@ -32,7 +32,7 @@ func (c *haltedConn) Read(b []byte) (int, error) {
 
 func (c *haltedConn) Close() error { return c.close() }
 
-// Over returns a dialer whose connections to one address the halt can stop.
+// Over wraps a dialer so that h controls its connections to the given address.
 func (h *Halt) Over(dial rpc.Dialer, address string) rpc.Dialer {
 	return func(ctx context.Context, to string) (net.Conn, error) {
 		conn, err := dial(ctx, to)

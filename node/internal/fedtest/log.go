@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// logBuffer records the log.
+// logBuffer collects log output. It is safe for concurrent use.
 type logBuffer struct {
 	mu  sync.Mutex // guards buf
 	buf bytes.Buffer
@@ -24,7 +24,7 @@ func (l *logBuffer) String() string {
 	return l.buf.String()
 }
 
-// Count returns the number of lines with all of the texts.
+// Count returns the number of log lines that contain all of the given strings.
 func (l *logBuffer) Count(texts ...string) (n int) {
 	for line := range strings.Lines(l.String()) {
 		all := true

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// MetricsPage returns the page that Prometheus reads.
+// MetricsPage returns a registry's metrics in the Prometheus text format.
 func MetricsPage(registry prometheus.Gatherer) string {
 	w := httptest.NewRecorder()
 	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(w,

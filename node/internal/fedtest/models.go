@@ -12,7 +12,7 @@ import (
 	"choir.example/node/store"
 )
 
-// Quantised returns an int8 model of the toy schema.
+// Quantised returns an int8 model for the toy schema.
 func Quantised(t testing.TB) *model.Model {
 	m := nodetest.Model(t, "toy", 1)
 	m.Params, m.Variant = nil, "int8"
@@ -29,7 +29,7 @@ func Quantised(t testing.TB) *model.Model {
 	return m
 }
 
-// Members returns a file of rows whose label is whether the visitor is a member.
+// Members returns CSV text with n rows, in which the label equals the member column.
 func Members(n int) string {
 	var b strings.Builder
 	b.WriteString(nodetest.Header)
@@ -39,7 +39,8 @@ func Members(n int) string {
 	return b.String()
 }
 
-// GoodAndBadModel returns a model that knows members, and one that takes everybody else for them.
+// GoodAndBadModel returns a model that is trained on the rows from Members, and a copy that
+// predicts the opposite label.
 func GoodAndBadModel(t *testing.T) (good, bad *model.Model) {
 	t.Helper()
 	s := storetest.New(t, t.TempDir(), 0)
@@ -60,13 +61,14 @@ func GoodAndBadModel(t *testing.T) (good, bad *model.Model) {
 	}
 	bad = nodetest.Model(t, "toy", 1)
 	copy(bad.Params, good.Params)
-	for i := range 5 { // weights and bias of the output
+	for i := range 5 { // negate the output layer's weights and bias
 		bad.Params[len(bad.Params)-1-i] *= -1
 	}
 	return good, bad
 }
 
-// Customers makes a table with a row of each customer 1, 2, … that is so many hours old.
+// Customers creates a table with one row for each of the customers 1, 2, and so on. hours gives the
+// age of each row in hours.
 func Customers(t *testing.T, tables *store.Tables, hours ...time.Duration) *store.Store {
 	t.Helper()
 	table, err := tables.SetSchema("", nodetest.ParseSchema(t, `{"name":"c","unit":"row",

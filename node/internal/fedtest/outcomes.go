@@ -7,7 +7,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Header is the header of the update that a test delivers.
+// Header returns the header of the update that tests deliver for a node.
 func Header(node string) fedavg.Header {
 	return fedavg.Header{Cluster: "test", Job: "job", Round: 3, Attempt: 1, Node: node}
 }
@@ -24,7 +24,7 @@ func RefusalFor(h fedavg.Header, update [32]byte) audit.Refusal {
 		Node: h.Node, Update: update, Index: 9, Reason: "too late"}
 }
 
-// Signature signs a body in a signer's name.
+// Signature signs body with cred and attributes the signature to signer.
 func Signature(cred *seal.Credential, signer, domain string, body []byte) []*choirv1.Signature {
 	return []*choirv1.Signature{{Signer: signer, Signature: seal.Sign(cred.Key, domain, body)}}
 }

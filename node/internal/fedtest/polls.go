@@ -10,12 +10,13 @@ import (
 
 // PollRecorder records a node's polls.
 type PollRecorder struct {
-	mu       sync.Mutex // guards said
+	mu       sync.Mutex // guards requests
 	requests []*choirv1.PollRequest
-	Later    chan *choirv1.Task // ends a poll that is held; may be nil
+	Later    chan *choirv1.Task // a task sent here is returned by the pending long poll; may be nil
 }
 
-// Service returns a coordinator that gives out the tasks, one in each poll, and then holds polls.
+// Service returns a coordinator that returns one of the tasks per poll. After that, polls block
+// until their wait time elapses.
 func (p *PollRecorder) Service(tasks ...*choirv1.Task) *Service {
 	return &Service{OnPoll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply,
 		error) {

@@ -16,26 +16,26 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Publisher returns releases and their files, like the coordinators of a federation.
+// Publisher serves releases and their files, as the coordinators of a federation do.
 type Publisher struct {
 	Coordinators   map[string]*seal.Credential // the coordinators, by name
 	Releases       map[string]*audit.Released
 	Blobs          map[string][]byte
-	Asked, Fetched int                // releases and files
-	From           uint64             // release that the next ones bring back
-	Window         *choirv1.RowWindow // of the releases, for training and judging
-	History        []audit.Record     // if set, the one log under which its records are proved
+	Asked, Fetched int                // number of release requests and blob requests
+	From           uint64             // earlier release that the served releases restore
+	Window         *choirv1.RowWindow // training and evaluation window of the releases
+	History        []audit.Record     // if set, Prove builds its log from these records
 }
 
-// NewPublisher returns a publisher without coordinators and releases.
+// NewPublisher returns a Publisher with no coordinators and no releases.
 func NewPublisher() *Publisher {
 	return &Publisher{Coordinators: map[string]*seal.Credential{},
 		Releases: map[string]*audit.Released{},
 		Blobs:    map[string][]byte{}}
 }
 
-// Open adds coordinators to a federation that serve the publisher's releases. Their names are their
-// addresses.
+// Open adds the named coordinators to a federation and makes them serve the publisher's releases.
+// Each name is also the coordinator's address.
 func (s *Publisher) Open(p *Federation, names ...string) *Publisher {
 	for _, name := range names {
 		s.Coordinators[name] = p.Coordinator(name, s.Service())
@@ -51,8 +51,8 @@ func (s *Publisher) Add(t testing.TB, m *model.Model, version uint64) *audit.Rel
 	return rel
 }
 
-// Prove proves that a short log has a record. The named coordinators sign the log's head, or all if
-// there are no names.
+// Prove returns an inclusion proof for a record in a short audit log. The named coordinators sign
+// the log head. If no names are given, all coordinators sign it.
 func (s *Publisher) Prove(record audit.Record, signers ...string) audit.Proof {
 	log := audit.NewLog([][]byte{audit.Encode(&audit.NodeRevoked{Node: "x"}), audit.Encode(record),
 		audit.Encode(&audit.NodeRevoked{Node: "y"})})
@@ -73,12 +73,12 @@ func (s *Publisher) Prove(record audit.Record, signers ...string) audit.Proof {
 	}
 	p, err := log.Prove(uint64(leaf), h)
 	if err != nil {
-		panic(err) // it is in the log
+		panic(err) // unreachable: the record is in the log
 	}
 	return p
 }
 
-// ReleaseReply is the reply of an honest coordinator.
+// ReleaseReply returns an honest coordinator's response to a request for a release.
 func (s *Publisher) ReleaseReply(rel *audit.Released) *choirv1.Release {
 	out := &choirv1.Release{Model: rel.Model, Version: rel.Version, Proof: s.Prove(rel).Encode(),
 		From: s.From, TrainWindow: s.Window, JudgeWindow: s.Window}
@@ -110,7 +110,7 @@ func (s *Publisher) Service() *Service {
 	}
 }
 
-// AddAs publishes a model's file as another variant.
+// AddAs publishes a model's file under the given variant name.
 func (s *Publisher) AddAs(t testing.TB, m *model.Model, variant string) audit.Variant {
 	body, id := nodetest.Encode(t, m)
 	s.Blobs[string(id[:])] = body
@@ -123,7 +123,7 @@ func (s *Publisher) AddFile(body []byte) audit.Variant {
 	return audit.Variant{Name: "float32", Blob: id, Published: true}
 }
 
-// Ref names a release.
+// Ref returns a reference to a release.
 func Ref(model string, version uint64) *choirv1.ReleaseRef {
 	return &choirv1.ReleaseRef{Model: model, Version: version}
 }

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// RosterOf returns a roster of members, signed by some of them.
+// RosterOf returns an encoded roster of members, signed by the named signers.
 func RosterOf(version uint64, members map[string]*seal.Credential, signers ...string) []byte {
 	r := audit.Roster{Cluster: "test", Version: version}
 	for _, name := range []string{"c1", "c2", "c3", "c4", "c5"} {
@@ -29,12 +29,12 @@ func RosterOf(version uint64, members map[string]*seal.Credential, signers ...st
 	return r.Encode()
 }
 
-// RosterServer is a coordinator that shows a chain of rosters and tells the time.
+// RosterServer is a mock coordinator that serves a chain of rosters and its signed time.
 type RosterServer struct {
 	choirv1.UnimplementedRostersServer
 	Cred       *seal.Credential
 	Chain      []*choirv1.RosterLink
-	Off        time.Duration // error of its clock
+	Off        time.Duration // offset added to the server's clock
 	OtherNonce bool
 }
 
@@ -59,7 +59,7 @@ func (w *RosterServer) poll(
 	return Hold(ctx, req)
 }
 
-// ServeRosters makes a roster server available at an address.
+// ServeRosters serves w at an address.
 func (p *Federation) ServeRosters(address string, w *RosterServer) {
 	config := seal.ServerTLS(w.Cred, seal.LineageFrom(p.Root.Certificate()), time.Now, []string{"h2"},
 		func(seal.Identity) error { return nil })
@@ -73,7 +73,7 @@ func (p *Federation) ServeRosters(address string, w *RosterServer) {
 	p.T.Cleanup(server.Stop)
 }
 
-// coordinatorCreds has credentials of coordinators, by name.
+// coordinatorCreds maps coordinator names to credentials.
 type coordinatorCreds map[string]*seal.Credential
 
 func (p *Federation) CoordinatorCreds() coordinatorCreds {
@@ -93,7 +93,7 @@ func (c coordinatorCreds) Link(version uint64, members string) *choirv1.RosterLi
 	return &choirv1.RosterLink{Roster: RosterOf(version, some, strings.Fields(members)...)}
 }
 
-// DecodedRoster decodes a valid roster.
+// DecodedRoster decodes a roster and panics if it is invalid.
 func DecodedRoster(b []byte) audit.Roster {
 	r, err := audit.DecodeRoster(b)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Service is a coordinator whose replies a test chooses. Calls without a function are
-// unimplemented.
+// Service is a mock coordinator whose responses are defined by a test. An RPC whose handler is nil
+// returns Unimplemented.
 type Service struct {
 	choirv1.UnimplementedNodesServer
 	choirv1.UnimplementedEnrolmentServer
@@ -27,7 +27,7 @@ type Service struct {
 	OnBlob    func(*choirv1.BlobRequest, choirv1.Nodes_GetBlobServer) error
 	OnRelease func(*choirv1.ReleaseRequest) (*choirv1.Release, error)
 	Masking   choirv1.MaskingServer
-	Register  func(*grpc.Server) // registers further services
+	Register  func(*grpc.Server) // registers additional gRPC services
 	Orders    choirv1.OrdersServer
 }
 
@@ -112,7 +112,7 @@ func Drain(stream choirv1.Nodes_UploadServer) (*choirv1.UploadHeader, []byte, er
 		}
 	}
 	if _, err := stream.Recv(); !errors.Is(err, io.EOF) {
-		return h, envelope, fmt.Errorf("more than was announced: %v", err)
+		return h, envelope, fmt.Errorf("the upload is larger than its header declared: %v", err)
 	}
 	return h, envelope, nil
 }
@@ -122,12 +122,12 @@ func Acknowledge(n uint64) *choirv1.UploadReply {
 	return &choirv1.UploadReply{Body: &choirv1.UploadReply_Acknowledged{Acknowledged: n}}
 }
 
-// OutcomeReply ends an upload with an outcome.
+// OutcomeReply returns the final response of an upload, which carries its outcome.
 func OutcomeReply(out *choirv1.Outcome) *choirv1.UploadReply {
 	return &choirv1.UploadReply{Body: &choirv1.UploadReply_Outcome{Outcome: out}}
 }
 
-// Hold answers a poll after the maximum wait, without work.
+// Hold responds to a poll without a task after the requested wait time.
 func Hold(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
 	_ = pause.For(ctx, time.Duration(r.WaitMs)*time.Millisecond)
 	return &choirv1.PollReply{}, nil
@@ -151,8 +151,8 @@ func Chunks(
 	}
 }
 
-// CountingCoordinator adds a coordinator that answers uploads with a receipt, and sends their
-// digests to a channel.
+// CountingCoordinator adds a coordinator that responds to each upload with a receipt and sends the
+// update's digest to got.
 func (p *Federation) CountingCoordinator(name string, got chan<- [32]byte) *Service {
 	s := &Service{}
 	cred := p.Coordinator(name, s)

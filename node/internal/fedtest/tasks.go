@@ -21,7 +21,7 @@ func (p *Federation) StatisticsTask(cred *seal.Credential, coordinator string) *
 	}
 }
 
-// ToyJob returns a job of one round for the toy schema.
+// ToyJob returns a one-round job for the toy schema.
 func ToyJob(t testing.TB) *choirv1.JobSpec {
 	algorithm, err := jobspec.Encode(&fedavg.Settings{
 		Architecture: model.Architecture{Name: "mlp", Hidden: []int{4}},
@@ -38,7 +38,7 @@ func ToyJob(t testing.TB) *choirv1.JobSpec {
 	}
 }
 
-// WithSettings changes a task's job in what it says of training.
+// WithSettings returns a function that applies change to the training settings of a task's job.
 func WithSettings(change func(*fedavg.Settings)) func(*choirv1.Task) {
 	return func(t *choirv1.Task) {
 		s, err := jobspec.Settings(t.Job)
@@ -52,7 +52,7 @@ func WithSettings(change func(*fedavg.Settings)) func(*choirv1.Task) {
 	}
 }
 
-// EpochKey returns a signed epoch key. change may be nil.
+// EpochKey returns a signed epoch key. If change is not nil, it is applied after signing.
 func EpochKey(
 	t testing.TB, cred *seal.Credential, cluster, name string, change func(*choirv1.EpochKey),
 ) *choirv1.EpochKey {

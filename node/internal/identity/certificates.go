@@ -11,7 +11,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Trusted returns the root by which the node verifies others.
+// Trusted returns the root certificate against which the node verifies its peers.
 func (id *Identity) Trusted() *x509.Certificate {
 	if id.Roots == nil {
 		return id.Root
@@ -33,7 +33,8 @@ func (id *Identity) Coordinator(chain [][]byte, now time.Time) (seal.Identity, e
 		return who, ClockError(err, now)
 	}
 	if who.Role != seal.RoleCoordinator {
-		return who, fmt.Errorf("it is certified for %s %s: %w", who.Role, who.Name, seal.ErrRole)
+		return who, fmt.Errorf("the certificate was issued to %s %s: %w",
+			who.Role, who.Name, seal.ErrRole)
 	}
 	return who, id.Roster.Check(who)
 }
@@ -46,22 +47,23 @@ func (id *Identity) CheckCertificate(chain [][]byte, now time.Time) error {
 	}
 	if who.Role != seal.RoleNode || who.Name != id.Name ||
 		!who.Key.Equal(id.Key.Public().(ed25519.PublicKey)) {
-		return fmt.Errorf("the certificate is for %s %s", who.Role, who.Name)
+		return fmt.Errorf("the certificate does not match this node; it was issued to %s %s",
+			who.Role, who.Name)
 	}
 	return nil
 }
 
-// renewalGracePeriod is how long an expired certificate can be renewed. After that the node needs a
-// new token.
+// renewalGracePeriod is how long after expiry a certificate can still be renewed. After that the
+// node needs a new token.
 const renewalGracePeriod = 30 * 24 * time.Hour
 
-// NeedsReenrolment reports whether the certificate has expired for too long to be renewed.
+// NeedsReenrolment reports whether the certificate expired too long ago to be renewed.
 func (id *Identity) NeedsReenrolment(now time.Time) bool {
 	leaf, err := x509.ParseCertificate(id.Chain[0])
 	return err == nil && now.Sub(leaf.NotAfter) > renewalGracePeriod
 }
 
-// Issued returns when the newest certificate of a chain was made.
+// Issued returns the latest NotBefore time of the certificates in a chain.
 func Issued(chain [][]byte) (t time.Time) {
 	for _, der := range chain {
 		if c, err := x509.ParseCertificate(der); err == nil && c.NotBefore.After(t) {
@@ -71,7 +73,7 @@ func Issued(chain [][]byte) (t time.Time) {
 	return t
 }
 
-// NewestStart is issued for parsed certificates.
+// NewestStart is like Issued, for parsed certificates.
 func NewestStart(certificates []*x509.Certificate) (t time.Time) {
 	for _, c := range certificates {
 		if c.NotBefore.After(t) {
@@ -81,13 +83,14 @@ func NewestStart(certificates []*x509.Certificate) (t time.Time) {
 	return t
 }
 
-// ReceiptOf returns a receipt if a majority of the node's roster has signed for its withdrawal.
+// ReceiptOf verifies a proof of the node's withdrawal and returns the encoded withdrawal receipt. A
+// majority of the node's roster must have signed the proof.
 func (id *Identity) ReceiptOf(proof []byte, now time.Time) ([]byte, error) {
 	p, err := audit.DecodeProof(proof)
 	if err != nil {
 		return nil, err
 	}
-	roster, _ := id.Roster.Latest() // an empty one verifies nothing
+	roster, _ := id.Roster.Latest() // verification fails with an empty roster
 	r := audit.WithdrawalReceipt{Root: id.Trusted().Raw, Coordinators: roster.Coordinators, Proof: p,
 		TimeMS: now.UnixMilli()}
 	w, err := r.Verify(seal.Fingerprint(r.Root))
@@ -95,7 +98,7 @@ func (id *Identity) ReceiptOf(proof []byte, now time.Time) ([]byte, error) {
 		err = w.Check(roster.Cluster, id.Public())
 	}
 	if err != nil {
-		return nil, fmt.Errorf("its proof is wrong: %w", ClockError(err, now))
+		return nil, fmt.Errorf("invalid withdrawal proof: %w", ClockError(err, now))
 	}
 	return r.Encode(), nil
 }

@@ -18,37 +18,38 @@ func ClockError(err error, now time.Time) error {
 	if !errors.Is(err, seal.ErrExpired) {
 		return err
 	}
-	return fmt.Errorf("%w; this machine's clock says %s, set it if that is wrong", err,
+	return fmt.Errorf("%w; this machine's clock reads %s; correct it if that is wrong", err,
 		now.UTC().Format("2006-01-02 15:04:05 MST"))
 }
 
 const (
 	clockFile = "clock"
-	// clockTolerance is how far two clocks may differ and still agree. Certificates are backdated by
-	// five minutes.
+	// clockTolerance is the maximum difference at which two clocks are considered to agree.
+	// Certificates are backdated by five minutes.
 	clockTolerance = 2 * time.Minute
 )
 
-// ClocksAgree reports whether two clocks agree.
+// ClocksAgree reports whether two times differ by at most clockTolerance.
 func ClocksAgree(a, b time.Time) bool { return a.Sub(b).Abs() <= clockTolerance }
 
-// Clock is the node's time. That is the machine's, unless a majority of the coordinators has told
-// another, or it precedes something that the node has verified. The node never sets the machine's
-// clock.
+// Clock provides the node's time. It follows the machine's clock, with two exceptions. If a
+// majority of the coordinators has reported a different time, it uses that time. It also never
+// falls below a lower bound that the node has verified, such as the start of a certificate's
+// validity. The node never sets the machine's clock.
 type Clock struct {
-	now     func() time.Time    // the machine's
-	suspect atomic.Bool         // the coordinators should be asked
-	file    sealedfile.Mirrored // keeps the last borrowed time
+	now     func() time.Time    // the machine's clock
+	suspect atomic.Bool         // the time should be checked with the coordinators
+	file    sealedfile.Mirrored // stores the last time obtained from the coordinators
 
 	mu sync.Mutex // guards the fields below
-	// the latest of: the program's build, the node's and its roster's certificates,
-	// the last borrowed time
+	// floor is a lower bound on the time. It is the latest of the build time, the issue times of
+	// the node's and the roster's certificates, and the last time obtained from the coordinators.
 	floor  clockReading
-	synced clockReading // zero while the machine's clock counts
+	synced clockReading // the coordinators' time; zero while the machine's clock is used
 }
 
-// clockReading is a time that goes on with the running time, whatever happens to the machine's
-// clock.
+// clockReading is a time that advances with the monotonic clock, so changes to the machine's wall
+// clock do not affect it.
 type clockReading struct{ was, taken time.Time }
 
 func (r clockReading) now() time.Time { return r.was.Add(time.Since(r.taken)) }
@@ -60,11 +61,12 @@ func newClock(now func() time.Time, floor time.Time) *Clock {
 	return c
 }
 
-// persistIn reads the last borrowed time from a directory, and saves later ones there.
+// persistIn loads the last time obtained from the coordinators from dir, and makes the clock save
+// later ones there.
 func (c *Clock) persistIn(dir string, box *seal.Box) error {
 	c.file = sealedfile.MirroredIn(dir, clockFile, box)
 	plain, ok, err := readReplaceable(c.file,
-		"removed; the node asks for the time when it doubts its own")
+		"removed; the node requests the time from the coordinators if its own clock seems wrong")
 	if err != nil {
 		return err
 	}
@@ -77,7 +79,7 @@ func (c *Clock) persistIn(dir string, box *seal.Box) error {
 	return nil
 }
 
-// RaiseFloor raises the lower bound.
+// RaiseFloor raises the clock's lower bound to t, if t is later.
 func (c *Clock) RaiseFloor(t time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,7 +88,7 @@ func (c *Clock) RaiseFloor(t time.Time) {
 	}
 }
 
-// Now returns the time.
+// Now returns the node's current time.
 func (c *Clock) Now() time.Time {
 	now := c.now()
 	c.mu.Lock()
@@ -100,15 +102,16 @@ func (c *Clock) Now() time.Time {
 	return now
 }
 
-// CheckSkew doubts the clock if one coordinator's time differs. 0 is no time.
+// CheckSkew marks the clock as suspect if it disagrees with a time reported by one coordinator. 0
+// means that no time was reported.
 func (c *Clock) CheckSkew(unixMS int64) {
 	if c != nil && unixMS != 0 && !ClocksAgree(c.Now(), time.UnixMilli(unixMS)) {
 		c.suspect.Store(true)
 	}
 }
 
-// ExplainError doubts the clock if a certificate is not valid by it, and adds the time to the
-// error.
+// ExplainError handles an error about an expired or not yet valid certificate: it marks the clock
+// as suspect and adds the current time to the error. Other errors are returned unchanged.
 func (c *Clock) ExplainError(err error) error {
 	if c == nil || !errors.Is(err, seal.ErrExpired) {
 		return err
@@ -117,8 +120,9 @@ func (c *Clock) ExplainError(err error) error {
 	return ClockError(err, c.Now())
 }
 
-// Sync takes the time of a majority. If the machine agrees, its clock counts again, even below
-// the bound: so nodes recover after the coordinators' own clocks were ahead.
+// Sync adopts the time reported by a majority of the coordinators. If the machine's clock agrees
+// with it, the machine's clock is used again, even if it is below the lower bound. This lets nodes
+// recover after the coordinators' own clocks were ahead.
 func (c *Clock) Sync(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,8 +132,9 @@ func (c *Clock) Sync(t time.Time) error {
 		return c.file.Remove()
 	}
 	if t.Add(clockTolerance).Before(c.floor.was) {
-		return fmt.Errorf("their time is before %s, which this node has verified; "+
-			"set this machine's clock, or theirs", c.floor.was.UTC().Format(time.DateTime))
+		return fmt.Errorf("the coordinators' time is earlier than %s, which this node has verified to "+
+			"be in the past; correct this machine's clock or the coordinators' clocks",
+			c.floor.was.UTC().Format(time.DateTime))
 	}
 	c.synced = (clockReading{t, time.Now()})
 	if t.After(c.floor.was) {
@@ -140,7 +145,8 @@ func (c *Clock) Sync(t time.Time) error {
 	return c.file.Write(text)
 }
 
-// builtAt returns the time of the commit from which this program was built, zero if unknown.
+// builtAt returns the time of the commit from which the binary was built, or the zero time if it is
+// unknown.
 func builtAt() time.Time {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -155,11 +161,11 @@ func builtAt() time.Time {
 	return t
 }
 
-// MarkSuspect notes that the coordinators should be asked for the time.
+// MarkSuspect records that the time should be checked with the coordinators.
 func (c *Clock) MarkSuspect() { c.suspect.Store(true) }
 
-// IsSuspect reports whether the coordinators should be asked for the time.
+// IsSuspect reports whether the time should be checked with the coordinators.
 func (c *Clock) IsSuspect() bool { return c.suspect.Load() }
 
-// Machine returns the machine's own time.
+// Machine returns the uncorrected time of the machine's clock.
 func (c *Clock) Machine() time.Time { return c.now() }

@@ -9,8 +9,8 @@ import (
 	"choir.example/node/internal/refusal"
 )
 
-// readReplaceable reads a file that gives nothing away if it is forgotten. It removes a lost one,
-// with a note of what happens then.
+// readReplaceable reads a file whose loss does not weaken security. If all copies are damaged, it
+// removes them and records a repair, with then as the description.
 func readReplaceable(f sealedfile.Mirrored, then string) (plain []byte, found bool, err error) {
 	plain, found, err = f.Read()
 	if errors.Is(err, sealedfile.ErrLost) {
@@ -23,8 +23,9 @@ func readReplaceable(f sealedfile.Mirrored, then string) (plain []byte, found bo
 	return plain, found, nil
 }
 
-// readTrustFile reads a file that says whom the node trusts. A lost one stays as it is, so that the
-// node knows of the loss at its next start, too.
+// readTrustFile reads a file that determines which coordinators the node trusts. If all copies are
+// damaged, it returns the error as lost and leaves them in place, so that the node detects the loss
+// again at its next start.
 func readTrustFile(f sealedfile.Mirrored) (plain []byte, found bool, lost, err error) {
 	plain, found, err = f.Read()
 	if errors.Is(err, sealedfile.ErrLost) {
@@ -36,19 +37,19 @@ func readTrustFile(f sealedfile.Mirrored) (plain []byte, found bool, lost, err e
 	return plain, found, nil, nil
 }
 
-// LostTrust says that the node has lost its roster or its roots, and is nil if it has both. To
-// learn them from whoever answers would let a removed coordinator or a replaced root back in. So
-// only a new token ends this.
+// LostTrust returns an error if the node has lost its roster or its root certificates, and nil
+// otherwise. Only a new token can restore them, because accepting them from any server that
+// responds would let a removed coordinator or a replaced root regain trust.
 func (id *Identity) LostTrust() *refusal.Error {
 	lost := id.Roster.loss()
 	if lost == nil {
 		return nil
 	}
-	return refusal.New(fmt.Sprintf("%v, so the node cannot tell which coordinators to trust, and "+
-		"takes no tasks, releases or orders; get a new token from an operator, and start the node "+
-		"with choir node --join-file FILE", lost),
+	return refusal.New(fmt.Sprintf("%v, so the node cannot determine which coordinators to trust "+
+		"and accepts no tasks, releases, recalls or erasure orders; get a new token from an operator "+
+		"and start the node with choir node --join-file FILE", lost),
 		reasons.LostRoster)
 }
 
-// TrustFiles returns the names of the sealed files that say whom the node trusts.
+// TrustFiles returns the names of the encrypted files that determine whom the node trusts.
 func TrustFiles() []string { return []string{rootsFile, officersFile, rosterFile} }

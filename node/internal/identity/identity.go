@@ -1,8 +1,9 @@
-// Package identity is what a node knows about itself and whom it trusts: its key and certificate,
-// the federation's roots, the roster of coordinators, the officers' keys and the time. All of it is
-// kept in sealed files of the node's directory.
+// Package identity stores a node's own identity and its trust state: its key and certificate, the
+// federation's root certificates, the roster of coordinators, the officers' keys and the clock. All
+// of these are kept in encrypted files in the node's directory. Load reads an Identity.
 //
-// The package verifies what it is shown and calls nobody. Package membership asks the coordinators.
+// The package verifies the data that it is given and makes no network calls. Package membership
+// contacts the coordinators.
 package identity
 
 import (
@@ -20,32 +21,34 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Identity is the node's membership in its federation, kept sealed. The key is saved before it is
-// certified, so that a token can be used again if its answer was lost.
+// Identity holds the node's credentials in its federation. It is stored encrypted. The key is saved
+// before it is certified, so that enrolment can be retried with the same token if the response is
+// lost.
 type Identity struct {
 	Name      string
 	Key       ed25519.PrivateKey
 	Chain     [][]byte // empty until enrolled
 	Root      *x509.Certificate
-	Addresses []string // of coordinators
+	Addresses []string // coordinator addresses
 
-	Roster *Roster // trusted coordinators; not in the file, like the next fields
-	Roots  *Roots  // newer roots
+	Roster *Roster // trusted coordinators; this and the fields below are stored separately
+	Roots  *Roots  // roots received since enrolment
 	Clock  *Clock
-	// cache of verified coordinators; nil: no cache
+	// verified caches verified coordinator certificates. If it is nil, nothing is cached.
 	verified *seal.Known
 }
 
-// File is the name of the identity in a node's directory.
+// File is the name of the identity file in a node's directory.
 const File = "identity"
 
-// Exists reports whether a directory may have an identity. It needs no key.
+// Exists reports whether a directory has an identity file. It does not decrypt or validate the
+// file.
 func Exists(dir string) bool { return sealedfile.Mirrored{Dir: dir, Name: File}.Exists() }
 
 // Public returns the node's public key.
 func (id *Identity) Public() ed25519.PublicKey { return id.Key.Public().(ed25519.PublicKey) }
 
-// Save writes the identity, without what it has learnt.
+// Save writes the identity file. The roster, newer roots and clock are stored separately.
 func (id *Identity) Save(dir string, box *seal.Box) error {
 	var w canon.Writer
 	w.Uint(1)
@@ -67,14 +70,15 @@ func (id *Identity) Save(dir string, box *seal.Box) error {
 	return sealedfile.MirroredIn(dir, File, box).Write(w.Buf)
 }
 
-// Load returns nil if there is no identity.
+// Load reads the identity in a node's directory. It returns nil if there is no identity.
 func Load(dir string, box *seal.Box) (*Identity, error) {
 	b, found, err := sealedfile.Mirrored{Dir: dir, Name: File, Box: box, Private: true}.Read()
 	switch {
 	case errors.Is(err, sealedfile.ErrLost):
-		return nil, fmt.Errorf("identity in %s: %w: it is damaged, or was sealed under other keys "+
-			"than those beside it; put back a copy of %s, or start again with an empty directory, "+
-			"another name and a new token, and restore a data backup", dir, seal.ErrSealed,
+		return nil, fmt.Errorf("identity in %s: %w: the file is damaged or was encrypted with "+
+			"different keys from those in that directory; restore a copy of %s, or start again with an "+
+			"empty directory, a different name and a new token, and then restore a data backup",
+			dir, seal.ErrSealed,
 			filepath.Join(dir, File))
 	case err != nil:
 		return nil, fmt.Errorf("read identity: %w", err)
@@ -106,7 +110,7 @@ func Load(dir string, box *seal.Box) (*Identity, error) {
 	return id, nil
 }
 
-// CheckName checks that a directory belongs to the configured node.
+// CheckName returns an error if the identity in dir does not have the configured node name.
 func (id *Identity) CheckName(dir, name string) error {
 	if id.Name != name {
 		return fmt.Errorf("directory %s belongs to node %s, not %s; use that name or another directory",
@@ -115,7 +119,7 @@ func (id *Identity) CheckName(dir, name string) error {
 	return nil
 }
 
-// OpenTrust reads the roster and the roots that an enrolled node has learnt.
+// OpenTrust loads the roster and the root certificates that an enrolled node has saved.
 func (id *Identity) OpenTrust(dir string, box *seal.Box, log *slog.Logger) (err error) {
 	id.verified = &seal.Known{}
 	if id.Roster, err = openRoster(dir, box); err != nil {
@@ -124,12 +128,13 @@ func (id *Identity) OpenTrust(dir string, box *seal.Box, log *slog.Logger) (err 
 	if id.Roots, err = openRoots(dir, id.Root, box, log); err != nil {
 		return err
 	}
-	// Without its roots the node takes no roster either: a replaced root could sign a restore.
+	// If the roots are lost, the node accepts no roster either, because a replaced root could sign
+	// a restore.
 	id.Roster.lost = cmp.Or(id.Roster.lost, id.Roots.lost)
 	return nil
 }
 
-// OpenClock gives the identity its clock. machine is the machine's own.
+// OpenClock initialises id.Clock. machine returns the time of the machine's clock.
 func (id *Identity) OpenClock(dir string, box *seal.Box, machine func() time.Time) error {
 	id.Clock = newClock(machine, Issued(id.Chain))
 	return id.Clock.persistIn(dir, box)

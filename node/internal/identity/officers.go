@@ -14,11 +14,11 @@ import (
 
 const officersFile = "officers"
 
-// maxOfficers is the maximum number of keys that the node accepts.
+// maxOfficers is the maximum number of officer keys that the node accepts.
 const maxOfficers = 64
 
-// Officers are the fingerprints of the officers' keys, from the token at first and then from the
-// coordinators. It is not safe for concurrent use.
+// Officers holds the fingerprints of the officers' keys. They come from the enrolment token
+// initially and from the coordinators afterwards. It is not safe for concurrent use.
 type Officers struct {
 	file  sealedfile.Mirrored
 	log   *slog.Logger
@@ -30,7 +30,7 @@ type Officers struct {
 func OpenOfficers(dir string, box *seal.Box, log *slog.Logger) (*Officers, error) {
 	o := &Officers{file: sealedfile.MirroredIn(dir, officersFile, box), log: log}
 	plain, found, err := readReplaceable(o.file,
-		"learnt again from the coordinators, so a change of officers meanwhile went unnoticed")
+		"fetched again from the coordinators, so any change of officers in the meantime was not detected")
 	if err != nil {
 		return nil, err
 	}
@@ -45,18 +45,18 @@ func OpenOfficers(dir string, box *seal.Box, log *slog.Logger) (*Officers, error
 	return o, nil
 }
 
-// SaveOfficers saves the keys with which a node enrols.
+// SaveOfficers saves the officer keys that a node receives at enrolment.
 func SaveOfficers(dir string, box *seal.Box, keys [][]byte) error {
 	return sealedfile.MirroredIn(dir, officersFile, box).Write([]byte(joinKeys(keys, "\n")))
 }
 
-// Update saves the keys that a coordinator names, and warns if they have changed.
+// Update saves the officer keys reported by a coordinator, and logs a warning if they have changed.
 func (o *Officers) Update(keys [][]byte) {
 	if o.known && slices.EqualFunc(keys, o.keys, bytes.Equal) || len(keys) > maxOfficers {
 		return
 	}
 	if err := o.file.Write([]byte(joinKeys(keys, "\n"))); err != nil {
-		o.log.Error("officers' keys not saved", "error", err)
+		o.log.Error("failed to save the officers' keys", "error", err)
 		return
 	}
 	if o.known {
@@ -67,7 +67,7 @@ func (o *Officers) Update(keys [][]byte) {
 	o.known, o.keys = true, keys
 }
 
-// joinKeys writes each key in hexadecimal digits, followed by end.
+// joinKeys concatenates the keys in hexadecimal, each followed by end.
 func joinKeys(keys [][]byte, end string) string {
 	var b strings.Builder
 	for _, key := range keys {

@@ -8,20 +8,20 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// LaterRestoreError refuses a restore whose number this node already knows from another
-// coordinator.
+// LaterRestoreError is returned for a restore of the federation if the node already follows a
+// restore by another coordinator with the same or a higher number.
 type LaterRestoreError struct{ restored, Followed uint64 }
 
 func (e *LaterRestoreError) Error() string {
-	return fmt.Sprintf("a coordinator restored the federation as restore %d, but this node "+
-		"follows restore %d by another coordinator; if the former is newer, repeat it with "+
-		"--number %d",
+	return fmt.Sprintf("a coordinator restored the federation with restore number %d, but this node "+
+		"already follows restore %d by another coordinator; if the first of these restores is more "+
+		"recent, repeat it with --number %d",
 		e.restored, e.Followed, e.Followed+1)
 }
 
-// Restore trusts the coordinator of a restore instead of the present roster, if the present root
-// signed the restore and it is newer than the roster. by is the key of the coordinator that
-// showed the record.
+// Restore replaces the current roster with the coordinator named in a restore record, provided that
+// the current root signed the record and it is newer than the roster. by is the key of the
+// coordinator that sent the record.
 func (b *Roster) Restore(
 	record []byte, by ed25519.PublicKey, id *Identity, now time.Time,
 ) error {
@@ -31,7 +31,7 @@ func (b *Roster) Restore(
 	}
 	restored, ok := r.(*audit.Restored)
 	if !ok {
-		return fmt.Errorf("the answer is another record: %v", r.Kind())
+		return fmt.Errorf("expected a restore record, got %v", r.Kind())
 	}
 	if err := restored.Verify(id.Trusted()); err != nil {
 		return ClockError(err, now)

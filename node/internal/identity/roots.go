@@ -14,10 +14,10 @@ import (
 
 const rootsFile = "roots"
 
-// Roots keeps the roots that the node has learnt since it enrolled. Each root is certified by
-// the one before. Coordinators show all of them at each handshake, so the node can catch up with
-// several rotations at once. Only the newest root is trusted: the key of an older one cannot lead
-// the node back.
+// Roots stores the root certificates that the node has received since it enrolled. Each root is
+// certified by its predecessor. Coordinators present all of them in every handshake, so the node
+// can catch up on several rotations at once. Only the newest root is trusted, so the key of an
+// older root cannot be used to roll the node back.
 type Roots struct {
 	file sealedfile.Mirrored
 	log  *slog.Logger
@@ -27,7 +27,7 @@ type Roots struct {
 	lost  error // see Identity.LostTrust
 }
 
-// openRoots reads the roots learnt since enrolment.
+// openRoots loads the roots that the node has received since enrolment.
 func openRoots(
 	dir string, enrolled *x509.Certificate, box *seal.Box, log *slog.Logger,
 ) (*Roots, error) {
@@ -51,7 +51,7 @@ func openRoots(
 		return nil, fmt.Errorf("roots %s: %w", b.file.Path(), err)
 	}
 	if _, ok := known.Find(seal.Fingerprint(enrolled.Raw)); ok {
-		// otherwise they are from before the node enrolled again
+		// Otherwise the saved roots predate the node's latest enrolment, and are ignored.
 		b.roots = known
 	}
 	return b, nil
@@ -64,14 +64,14 @@ func (b *Roots) current() *x509.Certificate {
 	return b.roots.Present()
 }
 
-// Lineage returns all roots that the node knows.
+// Lineage returns the current root and all saved earlier roots.
 func (b *Roots) Lineage() seal.Lineage {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.roots
 }
 
-// Knows reports whether a fingerprint belongs to a present or past root.
+// Knows reports whether a fingerprint belongs to the current root or an earlier one.
 func (b *Roots) Knows(fingerprint string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -79,7 +79,7 @@ func (b *Roots) Knows(fingerprint string) bool {
 	return ok
 }
 
-// Learn saves new roots that a coordinator with a verified certificate has shown.
+// Learn saves any new roots presented by a coordinator whose certificate has been verified.
 func (b *Roots) Learn(shown []*x509.Certificate, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -87,20 +87,22 @@ func (b *Roots) Learn(shown []*x509.Certificate, now time.Time) {
 	if next.Len() == b.roots.Len() {
 		return
 	}
-	if b.lost != nil { // enough to tell the coordinators of the loss
+	if b.lost != nil { // keep them in memory only, so that the node can connect and report the loss
 		b.roots = next
 		return
 	}
 	if err := b.save(next); err != nil {
-		b.log.Error("new root not saved", "root", seal.Fingerprint(next.Present().Raw), "error", err)
-		return // the next handshake shows it again
+		b.log.Error("failed to save the new root certificate",
+			"root", seal.Fingerprint(next.Present().Raw), "error", err)
+		return // retried at the next handshake
 	}
 	b.log.Warn("the federation has a new root, certified by the old one",
 		"was", seal.Fingerprint(b.roots.Present().Raw), "is", seal.Fingerprint(next.Present().Raw))
 	b.roots = next
 }
 
-// Recover replaces lost roots by some that the owner vouches for. It keeps those that are not lost.
+// Recover replaces lost roots with roots that the node owner has vouched for by supplying a new
+// token. It does nothing if the roots are not lost.
 func (b *Roots) Recover(roots seal.Lineage) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -111,7 +113,7 @@ func (b *Roots) Recover(roots seal.Lineage) error {
 		return err
 	}
 	b.roots, b.lost = roots, nil
-	sealedfile.RecordRepair(b.file.Dir, rootsFile, "learnt again with a new token")
+	sealedfile.RecordRepair(b.file.Dir, rootsFile, "recovered with a new token")
 	return nil
 }
 

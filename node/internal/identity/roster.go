@@ -15,22 +15,23 @@ import (
 
 const rosterFile = "roster"
 
-// ErrNotListed says that a coordinator is not in the node's roster.
-var ErrNotListed = errors.New("its key is not in the list of coordinators")
+// ErrNotListed is returned for a coordinator that is not in the node's roster.
+var ErrNotListed = errors.New("its key is not in the roster of coordinators")
 
-// Roster keeps the newest roster, a list of coordinators that a majority of them signed. The
-// node refuses all other coordinators, even if the root certified them. Before the first roster it
-// accepts every coordinator with a certificate. A nil Roster has no roster.
+// Roster stores the newest roster, which is the list of coordinators signed by a majority of them.
+// The node rejects all other coordinators, even if the root certified them. Until it has a roster,
+// it accepts every coordinator with a valid certificate. A nil *Roster behaves as if there were no
+// roster yet.
 type Roster struct {
 	file sealedfile.Mirrored
 
-	SawUnlisted atomic.Bool // a coordinator outside the roster was refused
-	SawNewKey   atomic.Bool // one was refused for the first time
+	SawUnlisted atomic.Bool // set when a coordinator outside the roster is rejected
+	SawNewKey   atomic.Bool // set when a coordinator's key is rejected for the first time
 
 	mu       sync.Mutex // guards the fields below
 	current  *audit.Roster
 	lost     error    // see Identity.LostTrust
-	unlisted []string // keys that were refused since the roster came, at most MaxAddresses
+	unlisted []string // keys rejected since the last roster update; at most MaxAddresses
 }
 
 func openRoster(dir string, box *seal.Box) (*Roster, error) {
@@ -48,19 +49,19 @@ func openRoster(dir string, box *seal.Box) (*Roster, error) {
 	return b, nil
 }
 
-// Version returns the version of the roster, 0 if there is none.
+// Version returns the roster's version, or 0 if there is no roster.
 func (b *Roster) Version() uint64 {
 	r, _ := b.Latest()
 	return r.Version
 }
 
-// Addresses returns where the roster's coordinators are.
+// Addresses returns the addresses of the roster's coordinators.
 func (b *Roster) Addresses() []string {
 	r, _ := b.Latest()
 	return AddressesOf(r)
 }
 
-// AddressesOf returns where a roster's coordinators are.
+// AddressesOf returns the addresses of a roster's coordinators.
 func AddressesOf(r audit.Roster) (addresses []string) {
 	for _, c := range r.Coordinators {
 		addresses = append(addresses, c.Address)
@@ -81,9 +82,9 @@ func (b *Roster) Latest() (r audit.Roster, ok bool) {
 	return *b.current, true
 }
 
-// Update replaces the roster by a newer one and reports whether it did. A majority of the new
-// coordinators must have signed it, and a majority of the old ones, too, so that removed
-// coordinators cannot speak for the others.
+// Update replaces the roster with a newer one and reports whether it did. Majorities of both the
+// new and the old coordinators must have signed the new roster, so that removed coordinators cannot
+// issue a roster on their own.
 func (b *Roster) Update(encoded []byte, id *Identity, now time.Time) (bool, error) {
 	next, err := audit.DecodeRoster(encoded)
 	if err != nil {
@@ -113,7 +114,8 @@ func (b *Roster) Advance(next audit.Roster) error {
 	return b.save(next)
 }
 
-// Recover replaces a lost roster by one that the owner vouches for. It keeps one that is not lost.
+// Recover replaces a lost roster with one that the node owner has vouched for by supplying a new
+// token. It does nothing if the roster is not lost.
 func (b *Roster) Recover(next audit.Roster) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -124,7 +126,7 @@ func (b *Roster) Recover(next audit.Roster) error {
 		return err
 	}
 	b.current, b.lost = &next, nil
-	sealedfile.RecordRepair(b.file.Dir, rosterFile, "learnt again with a new token")
+	sealedfile.RecordRepair(b.file.Dir, rosterFile, "recovered with a new token")
 	return nil
 }
 
@@ -137,7 +139,7 @@ func (b *Roster) loss() error {
 	return b.lost
 }
 
-// save is advance for a caller that holds b.mu.
+// save is like Advance, but b.mu must be held.
 func (b *Roster) save(next audit.Roster) error {
 	if b.lost != nil {
 		return b.lost
@@ -149,7 +151,7 @@ func (b *Roster) save(next audit.Roster) error {
 	return nil
 }
 
-// Check refuses a coordinator that is not in the roster.
+// Check returns an error if a coordinator is not in the roster.
 func (b *Roster) Check(who seal.Identity) error {
 	if b == nil {
 		return nil
@@ -167,11 +169,12 @@ func (b *Roster) Check(who seal.Identity) error {
 	return nil
 }
 
-// ErrBrokenChain says that no signatures lead from the node's roster to a newer one.
+// ErrBrokenChain is returned if no chain of signatures leads from the node's roster to a newer one.
 var ErrBrokenChain = errors.New("if the coordinators were replaced, start this node with " +
-	"--join-file and a new token; it keeps its data")
+	"--join-file and a new token; the node keeps its data")
 
-// BrokenChain returns ErrBrokenChain for two versions of the roster.
+// BrokenChain returns an error that wraps ErrBrokenChain and names the offered and current roster
+// versions.
 func BrokenChain(next, held uint64) error {
 	return fmt.Errorf("roster %d is not signed by a majority of roster %d; %w", next, held,
 		ErrBrokenChain)

@@ -9,10 +9,11 @@ import (
 
 const tokenFile = "last-token"
 
-// LoadToken returns the last token that the owner gave, or an empty one.
+// LoadToken returns the last token that the node owner supplied, or an empty token if there is
+// none.
 func LoadToken(dir string, box *seal.Box) (*seal.Token, error) {
 	file := sealedfile.MirroredIn(dir, tokenFile, box)
-	text, ok, err := readReplaceable(file, "removed; the node needs no token while it is a member")
+	text, ok, err := readReplaceable(file, "removed; an enrolled node does not need a token")
 	if err != nil || !ok {
 		return &seal.Token{}, err
 	}
@@ -23,7 +24,7 @@ func LoadToken(dir string, box *seal.Box) (*seal.Token, error) {
 	return token, nil
 }
 
-// SaveToken keeps a token for LoadToken.
+// SaveToken saves a token so that LoadToken can return it.
 func SaveToken(dir string, box *seal.Box, token *seal.Token) error {
 	return sealedfile.MirroredIn(dir, tokenFile, box).Write([]byte(token.String()))
 }

@@ -9,13 +9,14 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// chainEnd returns the last roster in a coordinator's chain if signatures lead to it: from the held
-// roster, from a later restore, or from a later roster that the owner's token pins. The caller
-// checks its certificates. An empty chain ends in version 0.
+// chainEnd verifies a coordinator's chain of rosters and returns the last one. Signatures must link
+// it to the roster that the node holds, to a later restore, or to a later roster pinned by the node
+// owner's token. The caller must check the returned roster's certificates. An empty chain yields a
+// roster with version 0.
 func chainEnd(held audit.Roster, t reply, token *seal.Token) (end audit.Roster, err error) {
 	trusted, linked := []audit.Roster{held}, true
 	if restored := restoredRoster(held, t); restored.Version > held.Version {
-		restored.Version-- // so that its own link, which its coordinator signed, follows it
+		restored.Version-- // so that the restored coordinator's own signed roster counts as its successor
 		trusted[0] = restored
 	}
 	for _, l := range t.catchUp.Chain {
@@ -35,17 +36,19 @@ func chainEnd(held audit.Roster, t reply, token *seal.Token) (end audit.Roster, 
 	return end, identity.BrokenChain(end.Version, held.Version)
 }
 
-// maxSkipped is how many trusted rosters a link may pass over. It bounds the work for a long chain.
+// maxSkipped is the maximum number of trusted rosters that a link in the chain may skip. It bounds
+// the work for a long chain.
 const maxSkipped = 8
 
 func followsAny(link audit.RosterLink, trusted []audit.Roster) bool {
 	return slices.ContainsFunc(trusted[max(0, len(trusted)-1-maxSkipped):], link.Follows)
 }
 
-// restoredRoster returns the roster of the restore that a coordinator names, or one of version 0.
-// The root may have been rotated since, but one from before the held roster has no say.
+// restoredRoster returns the roster from the restore record in a coordinator's reply, or a roster
+// with version 0 if there is no valid record. The record may be signed by a root that has since
+// been rotated, but not by one older than the root that certified the held roster.
 func restoredRoster(held audit.Roster, t reply) audit.Roster {
-	record, _ := audit.Decode(t.catchUp.Restored) // most replies have none
+	record, _ := audit.Decode(t.catchUp.Restored) // most replies have no restore record
 	restored, ok := record.(*audit.Restored)
 	if !ok || held.Version == 0 {
 		return audit.Roster{}

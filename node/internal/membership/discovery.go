@@ -22,33 +22,33 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// discovery asks coordinators that the node need not trust yet for rosters and the time. The two go
-// together: the roster says whose time counts, and the time whether a roster's certificates are
-// valid.
+// discovery requests rosters and the current time from coordinators that the node may not trust
+// yet. The two depend on each other: the roster determines whose time is trusted, and the time
+// determines whether a roster's certificates are valid.
 type discovery struct {
 	id    *identity.Identity
 	deps  Deps
-	token *seal.Token // the last one that the owner gave; empty if there is none
+	token *seal.Token // the last token that the node owner supplied; empty if there is none
 }
 
-// openDiscovery needs the identity's clock.
+// openDiscovery returns a discovery for an identity whose clock is already open.
 func openDiscovery(id *identity.Identity, deps Deps) (*discovery, error) {
 	token, err := identity.LoadToken(deps.Dir, deps.Box)
 	return &discovery{id: id, deps: deps, token: token}, err
 }
 
-var errUnconfirmedRoster = errors.New("most coordinators that the node's token names have not " +
-	"confirmed the roster")
+var errUnconfirmedRoster = errors.New("the roster has not been confirmed by a majority of the " +
+	"coordinators in the node's token")
 
-// reply is what one coordinator answered in a search.
+// reply is one coordinator's response during a search.
 type reply struct {
 	address   string
-	peerCerts []*x509.Certificate // in the handshake; nil if there was none
-	who       seal.Identity       // without a key unless the federation certified it at some time
-	roots     seal.Lineage        // those of the node, and their successors
+	peerCerts []*x509.Certificate // from the TLS handshake; nil if there was no handshake
+	who       seal.Identity       // has a key only if the federation has ever certified the peer
+	roots     seal.Lineage        // the node's roots plus any successors that the peer presented
 
-	catchUp    *choirv1.CatchUpReply // nil unless its time is signed
-	receivedAt time.Time             // when the reply came, in running time
+	catchUp    *choirv1.CatchUpReply // nil unless the time in it has a valid signature
+	receivedAt time.Time             // when the reply arrived, by the monotonic clock
 }
 
 // now returns the coordinator's time.
@@ -56,18 +56,19 @@ func (t reply) now() time.Time {
 	return time.UnixMilli(t.catchUp.TimeMs).Add(time.Since(t.receivedAt))
 }
 
-// searchResult is the result of a search.
+// searchResult summarises what a search found and how much traffic it used.
 type searchResult struct {
-	reached            bool // somebody shook hands
-	bytes              int  // that it cost, roughly
+	reached            bool // at least one TLS handshake took place
+	bytes              int  // approximate network traffic
 	clockMoved         bool
 	rosterErr, timeErr error
-	// addresses of unlisted coordinators that name a restore, or are too old to say
+	// mayBeRestored lists the addresses of coordinators outside the roster that report a restore,
+	// or whose version is too old to report one.
 	mayBeRestored []string
 }
 
-// search asks at some addresses, and at those in the rosters that it finds. It saves a newer roster
-// and sets the clock if the answers prove them.
+// search queries the given addresses, and then the addresses in any rosters that it finds. It saves
+// a newer roster and sets the clock if the responses can be verified.
 func (d *discovery) search(
 	ctx context.Context, addresses []string, timeoutFor func(time.Duration) time.Duration,
 ) (f searchResult) {
@@ -106,11 +107,12 @@ func (d *discovery) mayBeRestored(t reply) bool {
 	return t.catchUp == nil || len(t.catchUp.Restored) > 0
 }
 
-// verify takes what the replies prove. It returns addresses of further coordinators, and whether
-// the search is done.
+// verify adopts the time and any newer roster that the replies prove. It returns further
+// coordinator addresses to query, and whether the search is complete.
 func (d *discovery) verify(replies []reply, f *searchResult) (more []string, done bool) {
 	held, _ := d.id.Roster.Latest()
-	for _, c := range held.Coordinators { // they sign each head that the node verifies
+	// safe to trust: these coordinators sign every log head that the node verifies
+	for _, c := range held.Coordinators {
 		d.id.Clock.RaiseFloor(identity.Issued(c.Chain))
 	}
 	timed := d.syncTime(held, replies, f)
@@ -132,13 +134,13 @@ func (d *discovery) verify(replies []reply, f *searchResult) (more []string, don
 	return more, (done || timed) && !d.id.Clock.IsSuspect()
 }
 
-// adoptRoster saves the end of a chain if its certificates are valid now.
+// adoptRoster saves the last roster of a chain if its certificates are currently valid.
 func (d *discovery) adoptRoster(
 	next audit.Roster, from reply, replies []reply, f *searchResult,
 ) error {
 	at := from.now()
 	if now := d.id.Clock.Now(); d.id.Roster.Version() > 0 && now.After(at) {
-		at = now // a new roster may not turn the clock back to revive its own certificates
+		at = now // a new roster must not set the clock back to make its expired certificates valid
 	}
 	if err := next.Verify(from.roots.Present(), at); err != nil {
 		return identity.ClockError(err, d.id.Clock.Now())
@@ -158,9 +160,9 @@ func (d *discovery) adoptRoster(
 	return d.id.Roster.Advance(next)
 }
 
-// answeredAtMajority reports whether a roster's coordinators answered at most of the addresses with
-// which the node enrolled. Without that, one coordinator could give a node a roster of itself
-// alone.
+// answeredAtMajority reports whether members of a roster responded at a majority of the addresses
+// with which the node enrolled. Without this check, a single coordinator could give a node a roster
+// that lists only itself.
 func (d *discovery) answeredAtMajority(r audit.Roster, replies []reply) bool {
 	names := map[string]bool{}
 	for _, t := range replies {
@@ -171,7 +173,8 @@ func (d *discovery) answeredAtMajority(r audit.Roster, replies []reply) bool {
 	return len(names) > len(d.id.Addresses)/2
 }
 
-// syncTime sets a doubted clock by a majority of a roster, and reports whether it did.
+// syncTime sets a suspect clock to the time of a majority of a roster's coordinators, and reports
+// whether it did.
 func (d *discovery) syncTime(r audit.Roster, replies []reply, f *searchResult) bool {
 	c := d.id.Clock
 	if !c.IsSuspect() || len(r.Coordinators) == 0 {
@@ -185,13 +188,14 @@ func (d *discovery) syncTime(r audit.Roster, replies []reply, f *searchResult) b
 	f.timeErr = err
 	if !identity.ClocksAgree(was, c.Now()) {
 		f.clockMoved = true
-		d.deps.Log.Warn("the node takes the time from a majority of the coordinators",
+		d.deps.Log.Warn("using the time reported by a majority of the coordinators",
 			"clock", c.Machine(), "taken", c.Now())
 	}
 	return !c.IsSuspect()
 }
 
-// query calls one address. Whatever fails, the reply then has no catchUp.
+// query requests rosters and the time from one address. After any failure, the reply's catchUp is
+// nil.
 func (d *discovery) query(
 	ctx context.Context, address string, timeoutFor func(time.Duration) time.Duration,
 ) (t reply) {
@@ -223,8 +227,8 @@ func (d *discovery) query(
 	return t
 }
 
-// verifyHandshake checks a handshake at the time at which its certificates were made, because the
-// node's own time is in question. Before enrolment the token names the root.
+// verifyHandshake verifies a handshake as of the time when its certificates were issued, because
+// the node's own clock may be wrong. Before enrolment, it uses the root pinned by the token.
 func (d *discovery) verifyHandshake(cs tls.ConnectionState) (reply, error) {
 	t := reply{peerCerts: cs.PeerCertificates}
 	made := func() time.Time { return identity.NewestStart(t.peerCerts) }
@@ -241,8 +245,8 @@ func (d *discovery) verifyHandshake(cs tls.ConnectionState) (reply, error) {
 	return t, err
 }
 
-// majorityTime returns the median of the times on which a majority of a roster agrees. A
-// coordinator counts once, and only if its certificate is valid at the time that it tells.
+// majorityTime returns the median of the times on which a majority of a roster agrees. Each
+// coordinator counts once, and only if its certificate is valid at the time that it reports.
 func majorityTime(r audit.Roster, replies []reply) (time.Time, error) {
 	timeByName := map[string]time.Time{}
 	for _, t := range replies {
@@ -259,6 +263,6 @@ func majorityTime(r audit.Roster, replies []reply) (time.Time, error) {
 			return times[majority/2], nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("no %d of the %d coordinators tell the same time; "+
-		"check that they run, and their clocks", majority, len(r.Coordinators))
+	return time.Time{}, fmt.Errorf("fewer than %d of the %d coordinators report the same time; "+
+		"check that they are running and that their clocks are correct", majority, len(r.Coordinators))
 }

@@ -22,15 +22,15 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// enrolment is one use of a token.
+// enrolment holds the state of one attempt to use a token.
 type enrolment struct {
 	id    *identity.Identity
 	token *seal.Token
 	deps  Deps
 }
 
-// Enrol makes a node a member of the token's federation, or lets an enrolled node keep the token.
-// node.Enrol says what may be repeated.
+// Enrol enrols a node in the token's federation. If the node is already enrolled, Enrol saves the
+// token for finding newer coordinators. See node.Enrol for when it is safe to repeat the call.
 func Enrol(ctx context.Context, name string, token *seal.Token, deps Deps) error {
 	id, err := identity.Load(deps.Dir, deps.Box)
 	if err != nil {
@@ -67,8 +67,9 @@ func Enrol(ctx context.Context, name string, token *seal.Token, deps Deps) error
 	return err
 }
 
-// syncTime asks the coordinators for the time, and reports whether the clock has moved. It asks
-// again while no majority answers, since coordinators may be starting, or stalled for a moment.
+// syncTime requests the time from the coordinators and reports whether the clock was adjusted. It
+// retries a few times if no majority responds, since coordinators may be starting or briefly
+// stalled.
 func (e *enrolment) syncTime(ctx context.Context, d *discovery) bool {
 	const tries = 4
 	for try := 1; ; try++ {
@@ -79,8 +80,8 @@ func (e *enrolment) syncTime(ctx context.Context, d *discovery) bool {
 	}
 }
 
-// openClock makes the enrolment tell the time by the identity's clock. It returns the discovery
-// that can set that clock.
+// openClock opens the identity's clock and makes the enrolment use it. It returns a discovery that
+// can set that clock.
 func (e *enrolment) openClock() (*discovery, error) {
 	if err := e.id.OpenClock(e.deps.Dir, e.deps.Box, e.deps.Now); err != nil {
 		return nil, err
@@ -89,7 +90,8 @@ func (e *enrolment) openClock() (*discovery, error) {
 	return openDiscovery(e.id, e.deps)
 }
 
-// defaultTimeout is the patience of a node that does not run, and so has not measured its line.
+// defaultTimeout returns base unchanged. It is used before the node is running, when there are no
+// measurements of the connection by which to scale timeouts.
 func defaultTimeout(base time.Duration) time.Duration { return base }
 
 // join enrols with a token and saves the result.
@@ -104,7 +106,7 @@ func (e *enrolment) join(ctx context.Context) error {
 	if err := e.enrol(ctx); err != nil {
 		return fmt.Errorf("enrol %s: %w", e.id.Name, err)
 	}
-	if first { // later the node warns of other officers than those that it knows
+	if first { // on re-enrolment, keep the saved officers so that the node warns of any change
 		if err := identity.SaveOfficers(e.deps.Dir, e.deps.Box, e.token.Officers); err != nil {
 			return err
 		}
@@ -118,9 +120,10 @@ func (e *enrolment) join(ctx context.Context) error {
 	return nil
 }
 
-// enrol uses the token. If the coordinators are busy, it waits and tries again, because a whole
-// fleet may start at once. With Deps.Waiting it also waits for coordinators that do not answer. The
-// wait depends on the node's key, so that nodes do not all return together.
+// enrol sends the enrolment request. It retries with backoff if the coordinators are busy, because
+// a whole fleet may start at once. If Deps.Waiting is set, it also retries if they are unreachable.
+// The delay has jitter derived from the node's key, so that nodes do not all retry at the same
+// time.
 func (e *enrolment) enrol(ctx context.Context) error {
 	logged := ""
 	for wait := time.Second; ; wait = min(2*wait, 30*time.Second) {
@@ -150,16 +153,16 @@ func (e *enrolment) enrol(ctx context.Context) error {
 	}
 }
 
-// isRefusal reports whether the token, the name or the clock is at fault, so that the answers of
-// further coordinators would not help.
+// isRefusal reports whether an error is caused by the token, the node's name or the clock, in which
+// case trying other coordinators would not help.
 func isRefusal(err error) bool {
 	return rpc.HasCode(err, codes.PermissionDenied) || rpc.HasCode(err, codes.AlreadyExists) ||
 		rpc.HasCode(err, codes.InvalidArgument) || errors.Is(err, seal.ErrExpired) ||
 		errors.Is(err, seal.ErrUnfitToken)
 }
 
-// isUnavailable reports whether a coordinator could not be reached, or cannot answer yet. A server
-// with a wrong certificate is not absent.
+// isUnavailable reports whether a coordinator could not be reached or is not ready. A server with
+// an invalid certificate does not count as unavailable.
 func isUnavailable(err error) bool {
 	if u, ok := errors.AsType[*rpc.NoResponseError](err); ok {
 		return u.Unwrap() == nil || errors.Is(u, rpc.ErrClosed)
@@ -167,8 +170,8 @@ func isUnavailable(err error) bool {
 	return rpc.HasCode(err, codes.Unavailable) || rpc.HasCode(err, codes.DeadlineExceeded)
 }
 
-// enrolOnce asks the token's coordinators, one after the other. If none enrols the node, it reports
-// whether one of them was absent.
+// enrolOnce tries each of the token's coordinators in turn. If none enrols the node, absent reports
+// whether any of them was unavailable.
 func (e *enrolment) enrolOnce(ctx context.Context) (absent bool, _ error) {
 	req := &choirv1.EnrolRequest{
 		TokenId: e.token.ID, TokenSecret: e.token.Secret, Name: e.id.Name,
@@ -183,7 +186,7 @@ func (e *enrolment) enrolOnce(ctx context.Context) (absent bool, _ error) {
 			return false, nil
 		}
 		absent = absent || isUnavailable(err)
-		if text := err.Error(); !logged[text] { // coordinators give the same reason: report it once
+		if text := err.Error(); !logged[text] { // report identical errors only once
 			logged[text], errs = true, append(errs, fmt.Errorf("%s: %w", address, err))
 		}
 	}
@@ -206,7 +209,8 @@ func (e *enrolment) enrolAt(ctx context.Context, address string, req *choirv1.En
 	}
 	root := present.Load()
 	if !bytes.Equal(reply.Root, root.Raw) {
-		return usererr.WithKind(errors.New("the reply's root is neither the token's nor a successor"),
+		return usererr.WithKind(errors.New("the root in the coordinator's response is neither the "+
+			"token's root nor one of its successors"),
 			seal.ErrUnfitToken)
 	}
 	e.id.Root, e.id.Roots = root, nil
@@ -217,9 +221,9 @@ func (e *enrolment) enrolAt(ctx context.Context, address string, req *choirv1.En
 	return nil
 }
 
-// pinned returns the TLS configuration for enrolment. The handshake shows the present root of the
-// token's federation. If the node already knows a root, the present one must be the same or a
-// successor.
+// pinned returns the TLS configuration for enrolment. The handshake stores the current root of the
+// token's federation in present. If the node already has a root, the current root must be that root
+// or one of its successors.
 func (e *enrolment) pinned(present *atomic.Pointer[x509.Certificate]) *tls.Config {
 	config := seal.PinnedTLS(e.token.Root, e.deps.Now, "h2",
 		func(l seal.Lineage) { present.Store(l.Present()) })
@@ -242,9 +246,9 @@ func (e *enrolment) pinned(present *atomic.Pointer[x509.Certificate]) *tls.Confi
 
 func foreignToken(id *identity.Identity, token *seal.Token) error {
 	return usererr.WithKind(fmt.Errorf("this directory belongs to a node of federation %s (root "+
-		"%.16s), and the token is of another (root %.16s); use another directory; if only the "+
-		"federation's root has changed, start the node without the token to learn the new "+
-		"one: %w",
+		"%.16s), but the token is for a different federation (root %.16s); use another directory, or, "+
+		"if only the federation's root has changed, start the node without the token so that it "+
+		"receives the new root: %w",
 		id.Root.Subject.CommonName, seal.Fingerprint(id.Trusted().Raw), token.Root, seal.ErrForeign),
 		seal.ErrUnfitToken)
 }

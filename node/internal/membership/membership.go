@@ -1,8 +1,8 @@
-// Package membership keeps a node a member of its federation. It enrols the node, renews its
-// certificate, follows changes of the roster and restores, borrows the coordinators' time when the
-// machine's clock is wrong, and withdraws the node.
+// Package membership maintains a node's membership of its federation. Enrol enrols the node. A
+// Member renews the node's certificate, follows roster changes and restores, obtains the time from
+// the coordinators when the machine's clock is wrong, and withdraws the node.
 //
-// Package identity keeps and verifies what is learnt here.
+// Package identity verifies and stores the data that this package receives.
 package membership
 
 import (
@@ -18,21 +18,21 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Deps are the node's directory and its way to the world.
+// Deps holds the node's directory and the other dependencies of Enrol and Open.
 type Deps struct {
 	Dir  string
-	Box  *seal.Box // seals the identity
+	Box  *seal.Box // encrypts the identity files
 	Log  *slog.Logger
 	Dial rpc.Dialer
-	Now  func() time.Time // for Enrol the machine's clock, for Open the identity's
+	Now  func() time.Time // the machine's clock for Enrol; the identity's clock for Open
 	Rand io.Reader
-	// Waiting hears why Enrol tries again, and ends the wait by an error. If it is nil, Enrol waits
-	// only for coordinators that are busy.
+	// Waiting is called with the reason each time that Enrol is about to retry. If it returns an
+	// error, Enrol stops. If Waiting is nil, Enrol retries only when the coordinators are busy.
 	Waiting func(why error) error
 }
 
-// Member follows the coordinators of an enrolled node. Only Err and Withdraw are safe for
-// concurrent use; the other methods belong to the goroutine that polls.
+// Member keeps an enrolled node's certificate, roster and clock up to date. Only Err and Withdraw
+// are safe for concurrent use; call the other methods only from the polling goroutine.
 type Member struct {
 	id     *identity.Identity
 	client *transport.Client
@@ -41,13 +41,14 @@ type Member struct {
 	discovery *discovery
 	searches  transport.Backoff
 	renewal   renewal
-	refusal   atomic.Pointer[refusal.Error] // why the node does not follow a roster
-	// version of a roster that a poll brought in vain. Polls name it, so that it is not sent again.
+	refusal   atomic.Pointer[refusal.Error] // why the node rejected the latest roster
+	// declinedRoster is the version of a roster that the node received in a poll and rejected.
+	// Polls report this version so that the coordinators do not send it again.
 	declinedRoster uint64
 	lastWarning    string
 }
 
-// Open returns the member of an identity whose trust and clock are open.
+// Open returns a Member for an identity on which OpenTrust and OpenClock have been called.
 func Open(id *identity.Identity, c *transport.Client, deps Deps) (*Member, error) {
 	d, err := openDiscovery(id, deps)
 	if err != nil {

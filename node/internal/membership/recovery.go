@@ -8,21 +8,21 @@ import (
 	"choir.example/privacy/audit"
 )
 
-var errNotPinned = errors.New("no coordinator shows the root and the roster that the token " +
-	"names; check that they run, or make a new token")
+var errNotPinned = errors.New("no coordinator presents the root and the roster that the token " +
+	"specifies; check that the coordinators are running, or create a new token")
 
-// recoverTrust gives a node that has lost its roster or its roots those that its token pins. The
-// token must be new and valid: an old one may pin coordinators that were removed since.
+// recoverTrust restores a lost roster or lost roots to those pinned by the node's token. The token
+// must be new and valid, because an old token may pin coordinators that have since been removed.
 func (d *discovery) recoverTrust(ctx context.Context, isNew bool) error {
 	if !isNew {
-		return errors.New("the node has had this token before; make a new token")
+		return errors.New("the node has already used this token; create a new token")
 	}
 	now := d.id.Clock.Now()
 	if err := d.token.Check(now); err != nil {
 		return err
 	}
 	blank := *d.id
-	blank.Roster = nil // coordinators send no roster that the node has
+	blank.Roster = nil // otherwise coordinators omit the rosters that the node already has
 	probe := discovery{id: &blank, deps: d.deps, token: d.token}
 	ask := func(ctx context.Context, at string) reply { return probe.query(ctx, at, defaultTimeout) }
 	for t := range transport.InquireAll(ctx, d.token.Addresses, ask) {

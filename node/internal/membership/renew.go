@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// The first pause after a failed renewal. A node whose certificate has expired does not wait long
-// for coordinators that may be starting together with it.
+// Initial retry delays after a failed renewal. A node whose certificate has expired retries sooner,
+// since the coordinators may be starting at the same time as the node.
 const (
 	renewRetry        = time.Minute
 	expiredRenewRetry = 2 * time.Second
@@ -28,7 +28,7 @@ type renewal struct {
 	due    time.Time
 	pace   transport.Backoff
 	root   *x509.Certificate
-	warned time.Time // last warning that the root expires soon
+	warned time.Time // time of the last warning that the root expires soon
 }
 
 const (
@@ -44,12 +44,14 @@ func (m *Member) WarnOfRootExpiry() {
 		return
 	}
 	m.renewal.warned = now
-	m.deps.Log.Warn("the federation's root expires soon; its operator must rotate it", "expires",
+	m.deps.Log.Warn("the federation's root certificate expires soon; the operator must rotate it",
+		"expires",
 		root.NotAfter)
 }
 
-// RenewIfDue renews the certificate if it is due or the federation has a new root. It also runs
-// after each failed call. It first catches up with rosters and the time.
+// RenewIfDue renews the certificate if renewal is due or the federation has a new root. It first
+// updates the roster and the time if they may be out of date. The node also calls it after each
+// failed call to a coordinator.
 func (m *Member) RenewIfDue(ctx context.Context) {
 	m.catchUpIfDue(ctx)
 	if m.renewal.root == m.id.Trusted() && m.deps.Now().Before(m.renewal.due) {
@@ -59,8 +61,8 @@ func (m *Member) RenewIfDue(ctx context.Context) {
 	m.renewal.root = m.id.Trusted()
 }
 
-// renewDue returns when to renew a certificate: after half of its lifetime, which leaves days for
-// more tries.
+// renewDue returns when to renew a certificate, which is halfway through its lifetime. This leaves
+// days for retries.
 func renewDue(leaf *x509.Certificate) time.Time {
 	return leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore) / 2)
 }
@@ -81,7 +83,7 @@ func (m *Member) renew(ctx context.Context) (again time.Time) {
 	}
 	if err != nil {
 		if ctx.Err() == nil {
-			m.deps.Log.Warn("certificate not renewed", "expires", leaf.NotAfter, "error", err)
+			m.deps.Log.Warn("failed to renew the certificate", "expires", leaf.NotAfter, "error", err)
 		}
 		reached, first := m.client.Handshakes() > handshakes, renewRetry
 		if now.After(leaf.NotAfter) && rpc.HasCode(err, codes.Unavailable) {
@@ -107,7 +109,7 @@ func (m *Member) saveCertificate(chain [][]byte) error {
 	return nil
 }
 
-// requestRenewal asks the coordinators, one after the other, for a new certificate.
+// requestRenewal requests a new certificate from each coordinator in turn until one succeeds.
 func (m *Member) requestRenewal(ctx context.Context, now time.Time) ([][]byte, error) {
 	req := &choirv1.RenewRequest{
 		Name: m.id.Name, TimeMs: now.UnixMilli(), Chain: m.client.Certificate(),
@@ -125,8 +127,8 @@ func (m *Member) requestRenewal(ctx context.Context, now time.Time) ([][]byte, e
 	return nil, errors.Join(errs...)
 }
 
-// renewalAt asks one coordinator. The call presents no certificate, because the old one may have
-// expired.
+// renewalAt requests a new certificate from one coordinator. The connection presents no client
+// certificate, because the old one may have expired.
 func (m *Member) renewalAt(
 	ctx context.Context, address string, req *choirv1.RenewRequest,
 ) ([][]byte, error) {
@@ -146,5 +148,5 @@ func (m *Member) renewalAt(
 	return reply.Chain, m.id.CheckCertificate(reply.Chain, m.deps.Now())
 }
 
-// RenewalDue returns when RenewIfDue has work again.
+// RenewalDue returns the time at which RenewIfDue should next be called.
 func (m *Member) RenewalDue() time.Time { return m.renewal.due }

@@ -14,19 +14,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// KnownRoster returns the newest version of the roster that polls need not bring.
+// KnownRoster returns the newest roster version that the node has accepted or rejected.
+// Coordinators need to send only newer rosters.
 func (m *Member) KnownRoster() uint64 { return max(m.id.Roster.Version(), m.declinedRoster) }
 
-// Err explains why the node cannot verify releases, nil if it can. It is safe for
+// Err returns the reason why the node cannot verify releases, or nil if it can. It is safe for
 // concurrent use.
 func (m *Member) Err() *refusal.Error {
 	return m.refusal.Load()
 }
 
-// IsStranded reports whether the node refuses the roster, and has met coordinators outside its own.
+// IsStranded reports whether the node has rejected the latest roster and has encountered
+// coordinators that are not in its own roster.
 func (m *Member) IsStranded() bool { return m.Err() != nil && m.id.Roster.SawUnlisted.Load() }
 
-// UpdateRoster takes a newer roster from the reply to a poll, by way of the chain if necessary.
+// UpdateRoster adopts a newer roster from a poll response. If the roster cannot be verified
+// directly, it fetches the chain of intermediate rosters.
 func (m *Member) UpdateRoster(ctx context.Context, reply *choirv1.PollReply) {
 	m.id.Clock.CheckSkew(reply.TimeMs)
 	if len(reply.Roster) == 0 {
@@ -47,14 +50,14 @@ func (m *Member) UpdateRoster(ctx context.Context, reply *choirv1.PollReply) {
 		m.Discover(ctx, m.client.Addresses())
 	}
 	if m.id.Roster.Version() == was {
-		offered, _ := audit.DecodeRoster(reply.Roster) // err says if it is malformed
+		offered, _ := audit.DecodeRoster(reply.Roster) // err already reports a malformed roster
 		m.declinedRoster = offered.Version
 		m.refuseRoster(err)
 	}
 }
 
-// catchUpIfDue searches for newer rosters and the time if something suggests that the node has lost
-// track of them.
+// catchUpIfDue searches for newer rosters and the current time if there are signs that the node's
+// are out of date.
 func (m *Member) catchUpIfDue(ctx context.Context) {
 	if m.id.Roster.SawNewKey.Swap(false) {
 		m.searches = transport.Backoff{}
@@ -72,10 +75,11 @@ func (m *Member) catchUpIfDue(ctx context.Context) {
 	}
 }
 
-// Discover asks at some addresses for rosters and the time, and makes the node use what it finds.
+// Discover requests rosters and the time from the given addresses, and adopts those that it can
+// verify.
 func (m *Member) Discover(ctx context.Context, addresses []string) {
 	was := m.id.Roster.Version()
-	m.declinedRoster = 0 // it may have more signatures by now
+	m.declinedRoster = 0 // the rejected roster may have more signatures by now
 	m.id.Roster.SawUnlisted.Store(false)
 	m.id.Roster.SawNewKey.Store(false)
 	found := m.discovery.search(ctx, addresses, m.client.Timeout)
@@ -90,7 +94,7 @@ func (m *Member) Discover(ctx context.Context, addresses []string) {
 	case found.rosterErr != nil:
 		m.refuseRoster(found.rosterErr)
 	case found.timeErr != nil:
-		m.warnOnce("time not taken from the coordinators", found.timeErr)
+		m.warnOnce("cannot obtain the time from the coordinators", found.timeErr)
 	}
 	if found.clockMoved {
 		m.resetConnections()
@@ -99,7 +103,7 @@ func (m *Member) Discover(ctx context.Context, addresses []string) {
 
 func (m *Member) rosterChanged(was uint64) {
 	if is := m.id.Roster.Version(); was > 0 && audit.RestoreBefore(is) > audit.RestoreBefore(was) {
-		m.deps.Log.Warn("the federation was restored: the old coordinators are not trusted any more",
+		m.deps.Log.Warn("the federation was restored; the old coordinators are no longer trusted",
 			"roster", is)
 	} else {
 		m.deps.Log.Info("the coordinators changed", "roster", is)
@@ -111,8 +115,8 @@ func (m *Member) rosterChanged(was uint64) {
 	m.resetConnections()
 }
 
-// resetConnections closes all connections, which were verified by another roster or time, and ends
-// the pauses after calls that may have failed for that reason.
+// resetConnections closes all connections, because they were verified against the previous roster
+// or time. It also resets the backoff of calls that may have failed for that reason.
 func (m *Member) resetConnections() {
 	m.client.Reset()
 	m.searches, m.renewal.pace = transport.Backoff{}, transport.Backoff{}
@@ -127,8 +131,8 @@ func (m *Member) refuseRoster(err error) {
 	case errors.Is(err, seal.ErrExpired):
 		public = reasons.RosterExpired
 	}
-	m.refusal.Store(refusal.New("the node refuses the coordinators' roster: "+err.Error(), public))
-	m.warnOnce("roster not taken", err)
+	m.refusal.Store(refusal.New("the node rejects the coordinators' roster: "+err.Error(), public))
+	m.warnOnce("roster rejected", err)
 }
 
 func (m *Member) warnOnce(message string, err error) {

@@ -9,11 +9,11 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// A token names the coordinators' addresses and pins their roster. So a new one leads a node to
-// coordinators that it cannot find or follow. A stale one, which a service may pass at every start,
-// pins no newer roster than the node has, and changes nothing.
+// A token lists the coordinators' addresses and pins their roster. A new token can therefore lead a
+// node to coordinators that it could not otherwise find or verify. A stale token, which a service
+// may pass at every start, has no effect, because its roster is no newer than the node's.
 
-// updateToken is Enrol for a node that is enrolled.
+// updateToken implements Enrol for a node that is already enrolled.
 func (e *enrolment) updateToken(ctx context.Context, name string) error {
 	if err := e.id.CheckName(e.deps.Dir, name); err != nil {
 		return err
@@ -31,30 +31,32 @@ func (e *enrolment) updateToken(ctx context.Context, name string) error {
 	}
 	d.token = e.token
 	if e.id.LostTrust() != nil {
-		if err := d.recoverTrust(ctx, isNew); err != nil { // the node can still answer predictions
-			e.deps.Log.Warn("the token does not restore the node's trust", "error", err)
+		// not fatal: the node can still serve predictions
+		if err := d.recoverTrust(ctx, isNew); err != nil {
+			e.deps.Log.Warn("cannot recover the lost roster or roots with this token", "error", err)
 			return nil
 		}
 	}
-	if isNew { // only now, so that a token that could not restore the trust yet stays new
+	if isNew { // saved only after recovery, so that the token can be retried if recovery failed
 		if err := identity.SaveToken(e.deps.Dir, e.deps.Box, e.token); err != nil {
 			return err
 		}
 	}
 	if !d.needsEnrolment(ctx) {
-		e.deps.Log.Info("this node is enrolled already; the token is not used, " +
-			"except to find newer coordinators")
+		e.deps.Log.Info("this node is already enrolled; the token is used only to find newer " +
+			"coordinators")
 		return nil
 	}
-	if err := e.token.Check(e.deps.Now()); err != nil { // the node can still answer predictions
+	// not fatal: the node can still serve predictions
+	if err := e.token.Check(e.deps.Now()); err != nil {
 		e.deps.Log.Warn("this node needs a new token", "error", identity.ClockError(err, e.deps.Now()))
 		return nil
 	}
 	return e.join(ctx)
 }
 
-// isOwnFederation reports whether the node knows a token's root, or a coordinator shows that it
-// comes before or after the node's.
+// isOwnFederation reports whether a token's root is one of the node's saved roots, or a coordinator
+// proves that it is a predecessor or successor of the node's root.
 func (d *discovery) isOwnFederation(ctx context.Context, token *seal.Token) bool {
 	if d.id.Roots.Knows(token.Root) {
 		return true
@@ -72,8 +74,9 @@ func (d *discovery) isOwnFederation(ctx context.Context, token *seal.Token) bool
 	return false
 }
 
-// needsEnrolment reports whether the node's certificate is too old to renew, or a restore has lost
-// the node. It asks nobody if the token has expired.
+// needsEnrolment reports whether the node's certificate is too old to renew, or the federation was
+// restored from a backup that does not include the node. It contacts no coordinator if the token
+// has expired.
 func (d *discovery) needsEnrolment(ctx context.Context) bool {
 	deps := d.deps
 	if d.token.Check(deps.Now()) != nil {

@@ -8,8 +8,9 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Withdraw tells one coordinator after the other, and returns the first receipt that holds. It
-// shows no certificate, because that is refused once the withdrawal is in the log.
+// Withdraw sends the node's withdrawal to each coordinator in turn and returns the first valid
+// receipt. It presents no client certificate, because coordinators reject the certificate once the
+// withdrawal is in the log.
 func (m *Member) Withdraw(ctx context.Context) (receipt []byte, failed error) {
 	w := &audit.Withdrawn{Cluster: m.id.Root.Subject.CommonName, Node: m.id.Name,
 		TimeMS: m.deps.Now().UnixMilli()}

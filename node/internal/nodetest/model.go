@@ -8,13 +8,13 @@ import (
 	"choir.example/model"
 )
 
-// Model returns a model of the toy schema, with parameters from a seed.
+// Model returns a model for the toy schema, with parameters initialised from a seed.
 func Model(t testing.TB, name string, seed uint64) *model.Model {
 	t.Helper()
 	return ModelOf(t, Schema(t), name, seed)
 }
 
-// ModelOf returns a model of a schema like the toy schema, with parameters from a seed.
+// ModelOf is like Model, for a schema that has the same layout as the toy schema.
 func ModelOf(t testing.TB, schema *schemas.Schema, name string, seed uint64) *model.Model {
 	t.Helper()
 	rows := []schemas.Row{{20, 100, 0, 1, 1}, {40, 5000, 1, 0, 0}, {60, 900, 2, 1, 1},
@@ -41,14 +41,14 @@ func Encode(t testing.TB, m *model.Model) (body []byte, id [32]byte) {
 	return body, blob.ID(body)
 }
 
-// Request asks for predictions of two rows of the toy schema.
+// Request is a prediction request for two rows of the toy schema.
 const Request = `{"id":"mine","inputs":[
 	{"name":"age","datatype":"INT32","shape":[2],"data":[30,null]},
 	{"name":"income","datatype":"FP64","shape":[2,1],"data":[100.5,20]},
 	{"name":"colour","datatype":"BYTES","shape":[2],"data":["red","blue"]},
 	{"name":"member","datatype":"BOOL","shape":[2],"data":[true,false]}]}`
 
-// OverflowingModel returns a model with finite parameters whose predictions are not.
+// OverflowingModel returns a model whose parameters are finite but whose predictions overflow.
 func OverflowingModel(t testing.TB) *model.Model {
 	m := Model(t, "toy", 1)
 	for i := range m.Params {

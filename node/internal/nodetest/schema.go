@@ -1,5 +1,5 @@
-// Package nodetest has the schema, rows, models and checks that tests of a node, its store and its
-// prediction server share.
+// Package nodetest provides the schemas, rows, models and assertions that are shared by the tests
+// of the node, its store and its prediction server.
 package nodetest
 
 import (
@@ -39,7 +39,7 @@ func ParseSchema(t testing.TB, text string) *schemas.Schema {
 // Header is the first line of a CSV file with the toy schema.
 const Header = "age,income,colour,member,y\n"
 
-// CSV returns a CSV file with n good rows.
+// CSV returns the text of a CSV file with n valid rows of the toy schema.
 func CSV(n int) string {
 	var b strings.Builder
 	b.WriteString(Header)
@@ -50,16 +50,16 @@ func CSV(n int) string {
 	return b.String()
 }
 
-// WantError fails the test unless err contains all texts.
+// WantError fails the test unless err is not nil and its message contains all of the texts.
 func WantError(t testing.TB, err error, texts ...string) {
 	t.Helper()
 	if err == nil {
-		t.Errorf("no error, want one that says %q", texts)
+		t.Errorf("got no error, want one that contains %q", texts)
 		return
 	}
 	for _, text := range texts {
 		if !strings.Contains(err.Error(), text) {
-			t.Errorf("error %q does not say %q", err, text)
+			t.Errorf("error %q does not contain %q", err, text)
 		}
 	}
 }
@@ -71,7 +71,8 @@ func WriteFile(t testing.TB, path string, body []byte) {
 	}
 }
 
-// GrownSchema returns the toy schema with larger ranges and a new first colour.
+// GrownSchema returns the toy schema with wider numeric ranges and an extra colour at the start of
+// the category list.
 func GrownSchema(t testing.TB) *schemas.Schema {
 	t.Helper()
 	s := Schema(t)
@@ -80,7 +81,7 @@ func GrownSchema(t testing.TB) *schemas.Schema {
 	return s
 }
 
-// LockPair returns a recipient and the identity that decrypts for it.
+// LockPair returns an age recipient and the matching identity for decryption.
 func LockPair(t *testing.T) (seal.Lock, seal.Unlock) {
 	t.Helper()
 	id, err := age.GenerateX25519Identity()
@@ -102,13 +103,13 @@ func ReadFiles(t *testing.T, dir string) map[string][]byte {
 		return err
 	})
 	if err != nil || len(out) == 0 {
-		t.Fatalf("%d files, %v", len(out), err)
+		t.Fatalf("read %d files, error: %v", len(out), err)
 	}
 	return out
 }
 
-// CopyFiles copies all files below a directory into another one, as a killed process would leave
-// them. It returns the other one.
+// CopyFiles copies all files below from into to, to simulate the state that a killed process leaves
+// behind. It returns to.
 func CopyFiles(t *testing.T, from, to string) string {
 	t.Helper()
 	for path, body := range ReadFiles(t, from) {

@@ -6,12 +6,12 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// SmallDisk returns a directory on a disk of size bytes.
+// SmallDisk returns a directory on a temporary file system with a capacity of size bytes.
 func SmallDisk(t *testing.T, size int) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := mountTmpfs(dir, size); err != nil {
-		tier.Unsupported(t, "a small disk cannot be mounted here (%v); as root it can", err)
+		tier.Unsupported(t, "cannot mount a small disk (%v); run the test as root", err)
 	}
 	t.Cleanup(func() {
 		if err := unmount(dir); err != nil {

@@ -31,15 +31,16 @@ const journalFile = "sent.log"
 // incomplete last line, which is dropped.
 type Journal struct {
 	path   string
-	noSync bool // do not wait for the disk
+	noSync bool // skip fsync
 
-	settling sync.Mutex // held by settle, which polls and sessions call
+	settling sync.Mutex // serialises settle, which both polls and masking sessions call
 
 	mu   sync.Mutex // guards the fields below
 	sent []Sent     // oldest first
-	// nil: the disk was full, and the file lacks entries; the next entry rewrites it
+	// file is nil if a write failed, such as on a full disk, and left the file incomplete. The next
+	// write then rewrites the whole file.
 	file  *os.File
-	lines int // in file
+	lines int // number of lines in file
 }
 
 func openJournal(dir string) (*Journal, error) {
@@ -48,15 +49,15 @@ func openJournal(dir string) (*Journal, error) {
 		return nil, err
 	}
 	if damaged {
-		sealedfile.RecordRepair(dir, journalFile, "its damaged lines were dropped")
+		sealedfile.RecordRepair(dir, journalFile, "damaged lines were dropped")
 	}
 	if err := j.rewrite(); !store.IsDiskFull(err) {
 		return j, err
 	}
-	return j, nil // keep the old file
+	return j, nil // the disk is full; keep the old file
 }
 
-// readJournal reports whether a complete line is damaged.
+// readJournal reads the journal in dir. damaged is true if a complete line could not be parsed.
 func readJournal(dir string) (j *Journal, damaged bool, _ error) {
 	j = &Journal{path: filepath.Join(dir, journalFile)}
 	b, err := os.ReadFile(j.path)
@@ -74,10 +75,10 @@ func readJournal(dir string) (j *Journal, damaged bool, _ error) {
 	return j, damaged, nil
 }
 
-// HasSentNoised reports whether the journal in a node's directory shows an update with noise, which
-// the node has paid for.
+// HasSentNoised reports whether the journal in a node's directory contains a noised update, which
+// means that the node has spent privacy budget.
 func HasSentNoised(dir string) bool {
-	b, _ := os.ReadFile(filepath.Join(dir, journalFile)) // Open reports a failure
+	b, _ := os.ReadFile(filepath.Join(dir, journalFile)) // Open reports read errors
 	return bytes.Contains(b, []byte(`"mechanism":"gaussian"`))
 }
 
@@ -89,11 +90,11 @@ func (j *Journal) rewrite() error {
 	}
 	closed := j.closeFile() // Windows does not replace an open file
 	if err := seal.WriteFile(j.path, kept); err != nil {
-		return fmt.Errorf("write what was sent: %w", err)
+		return fmt.Errorf("write journal of updates: %w", err)
 	}
 	file, err := os.OpenFile(j.path, os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
-		return fmt.Errorf("write what was sent: %w", err)
+		return fmt.Errorf("open journal of updates: %w", err)
 	}
 	j.file, j.lines = file, len(j.sent)
 	return closed
@@ -137,21 +138,21 @@ func (j *Journal) write(s Sent) error {
 		err = j.file.Sync()
 	}
 	if err != nil {
-		// the file may end with half a line
+		// Close the file so that the next write rewrites it, since it may end with a partial line.
 		return fmt.Errorf("write journal of updates: %w", errors.Join(err, j.closeFile()))
 	}
 	return nil
 }
 
-// isComplete reports whether the file has all entries.
+// isComplete reports whether all entries have been written to the file.
 func (j *Journal) isComplete() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.file != nil
 }
 
-// recordSending records an update before its first byte is sent. An update that is sent again keeps
-// its entry, even if it was counted.
+// recordSending records an update before its first byte is sent. An update that is resent keeps its
+// existing entry, even if it has already been counted.
 func (j *Journal) recordSending(
 	t *choirv1.Task, update [32]byte, envelope int, now time.Time, p Protection,
 ) error {
@@ -174,8 +175,8 @@ func (j *Journal) recordSending(
 	return j.write(s)
 }
 
-// recordAck records and returns the outcome of an update. A receipt stays valid, because
-// coordinators refuse every update of a round that ended long ago.
+// recordAck records and returns the outcome of an update. A later refusal does not overwrite a
+// recorded receipt, because coordinators reject every update for a round that ended long ago.
 func (j *Journal) recordAck(h fedavg.Header, update [32]byte, a *Ack) (outcome string, _ error) {
 	s, ok := j.find(h.Job, h.Round, h.Attempt, hex.EncodeToString(update[:]))
 	open := s.Outcome == OutcomePending || s.Outcome == OutcomeRefused
@@ -187,13 +188,14 @@ func (j *Journal) recordAck(h fedavg.Header, update [32]byte, a *Ack) (outcome s
 	default:
 		s.Outcome, s.Index = OutcomeCounted, a.Receipt.Index
 	}
-	if !ok || !open { // !ok: too old for the journal
+	if !ok || !open { // !ok means that the entry has already been evicted
 		return s.Outcome, nil
 	}
 	return s.Outcome, j.writeOutcome(s)
 }
 
-// writeOutcome leaves an outcome to the next entry if the disk is full.
+// writeOutcome writes an updated entry. A full disk is not an error: the outcome is then saved by
+// the next successful write.
 func (j *Journal) writeOutcome(s Sent) error {
 	if err := j.write(s); !store.IsDiskFull(err) {
 		return err
@@ -201,8 +203,8 @@ func (j *Journal) writeOutcome(s Sent) error {
 	return nil
 }
 
-// settle records how the round of a masked update with a receipt ended, and reports whether that is
-// a change. A reason may follow later.
+// settle records the final outcome of a masked update that already has a receipt, and reports
+// whether the outcome changed. A later call may add a reason.
 func (j *Journal) settle(key *choirv1.RoundKey, outcome, reason string) (changed bool, _ error) {
 	j.settling.Lock()
 	defer j.settling.Unlock()
@@ -214,10 +216,11 @@ func (j *Journal) settle(key *choirv1.RoundKey, outcome, reason string) (changed
 	return changed, j.writeOutcome(s)
 }
 
-// maxReceived is the most masked updates that a poll asks about.
+// maxReceived is the maximum number of masked updates whose outcome one poll requests.
 const maxReceived = 32
 
-// Received returns the latest attempts with a masked update whose end the node has not heard.
+// Received returns the most recent attempts in which the node's masked update has a receipt but no
+// final outcome yet.
 func (j *Journal) Received() (keys []*choirv1.RoundKey) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -229,8 +232,9 @@ func (j *Journal) Received() (keys []*choirv1.RoundKey) {
 	return keys
 }
 
-// LatestMasked returns the attempts of masked updates that have an outcome, and are the latest of
-// their job. Coordinators keep one decline for a job, which an older attempt must not replace.
+// LatestMasked returns, for each job, the attempt of the latest update if that update is masked and
+// has the given outcome. Older attempts are omitted because coordinators store only one decline per
+// job, which an older attempt must not replace.
 func (j *Journal) LatestMasked(outcome string) (keys []*choirv1.RoundKey) {
 	seen := map[string]bool{}
 	for _, s := range slices.Backward(j.All()) {
@@ -255,7 +259,8 @@ func (j *Journal) last(key *choirv1.RoundKey) (Sent, bool) {
 	return Sent{}, false
 }
 
-// LastSent returns when the node last sent an update in a round, if the journal still knows.
+// LastSent returns when the node last sent an update in a round. It returns false if the journal
+// has no such entry.
 func (j *Journal) LastSent(job string, round uint64) (time.Time, bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -267,7 +272,7 @@ func (j *Journal) LastSent(job string, round uint64) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// Has reports whether the node has begun to send an update in an attempt.
+// Has reports whether the node has started sending an update in an attempt.
 func (j *Journal) Has(key *choirv1.RoundKey) bool {
 	_, ok := j.last(key)
 	return ok
@@ -285,8 +290,9 @@ func (j *Journal) find(job string, round uint64, attempt uint32, update string) 
 	return j.sent[i], true
 }
 
-// Finished returns the last answered attempt of each job, latest last. It ignores updates from
-// before the federation was founded: they belong to another one.
+// Finished returns, for each job, the last attempt whose update has been acknowledged, oldest
+// first. It ignores updates sent before founded, the federation's creation time, because they
+// belong to a different federation.
 func (j *Journal) Finished(founded time.Time) (keys []*choirv1.RoundKey) {
 	for _, s := range j.All() {
 		if s.Outcome != OutcomePending && s.Time.After(founded) {
@@ -319,10 +325,11 @@ func (j *Journal) PlainJobs() (jobs []string) {
 	return jobs
 }
 
-// maxFinished is the maximum number of jobs in a poll.
+// maxFinished is the maximum number of finished attempts, one per job, that a poll reports.
 const maxFinished = 64
 
-// Finish records the last finished attempt of a job. The latest one is last.
+// Finish appends key to a list of finished attempts, replacing any earlier attempt of the same job,
+// and returns the list. It drops the oldest entries beyond maxFinished.
 func Finish(finished []*choirv1.RoundKey, key *choirv1.RoundKey) []*choirv1.RoundKey {
 	finished = slices.DeleteFunc(finished,
 		func(k *choirv1.RoundKey) bool { return k.GetJob() == key.GetJob() })

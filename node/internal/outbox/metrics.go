@@ -2,42 +2,45 @@ package outbox
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Metrics count what leaves the node.
+// Metrics holds the Prometheus metrics for the updates that leave the node.
 type Metrics struct {
 	sent, sentBytes  prometheus.Counter
-	updates          *prometheus.CounterVec // answered updates, by outcome
+	updates          *prometheus.CounterVec // acknowledged updates, by outcome
 	masked           prometheus.Counter
-	among, threshold prometheus.Gauge // of the last masked update
+	among, threshold prometheus.Gauge // group size and threshold of the last masked update
 }
 
-// NewMetrics registers the metrics.
+// NewMetrics creates the metrics and registers them with r.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		sent: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "choir_node_sent_updates_total", Help: "Updates that left this machine.",
 		}),
 		sentBytes: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "choir_node_sent_bytes_total", Help: "Bytes of sealed updates that left this machine.",
+			Name: "choir_node_sent_bytes_total", Help: "Bytes of encrypted updates that left this machine.",
 		}),
 		updates: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "choir_node_updates_total",
-			Help: "Updates of this node that coordinators answered: counted or refused. " +
-				"A masked one counts when its round ends, as counted or uncounted.",
+			Help: "Updates from this node that coordinators acknowledged, by outcome: counted or refused. " +
+				"A masked update is recorded when its round ends, as counted or uncounted.",
 		}, []string{"outcome"}),
 		masked: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "choir_node_masked_updates_total", Help: "Updates that left this machine masked.",
+			Name: "choir_node_masked_updates_total", Help: "Masked updates that left this machine.",
 		}),
 		among: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "choir_node_masked_among_nodes",
-			Help: "Nodes that masked together with this node's last masked update, itself included.",
+			Help: "Number of nodes, including this one, in the secure aggregation group of this node's " +
+				"last masked update.",
 		}),
 		threshold: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "choir_node_masked_threshold_nodes",
-			Help: "Fewest updates in a sum that can unmask this node's last masked update.",
+			Help: "Minimum number of updates that a sum containing this node's last masked update needs " +
+				"before it can be unmasked.",
 		}),
 	}
 	for _, outcome := range []string{OutcomeCounted, OutcomeRefused, OutcomeUncounted} {
-		m.updates.WithLabelValues(outcome) // start at 0, so that the first one is a change
+		// initialise to 0, so that the first increment shows as a change
+		m.updates.WithLabelValues(outcome)
 	}
 	r.MustRegister(m.sent, m.sentBytes, m.updates, m.masked, m.among, m.threshold)
 	return m

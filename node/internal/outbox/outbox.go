@@ -1,8 +1,10 @@
-// Package outbox takes a node's updates to the coordinators, and keeps account of them.
+// Package outbox delivers a node's updates to the coordinators and records their outcomes. Open
+// returns an Outbox.
 //
-// A payload is durable in the Spool before its first byte leaves, so that a restart sends the same
-// bytes. The Journal names it before that, too. The payload stays until a coordinator's signed
-// answer about exactly this update arrives.
+// A payload is written durably to the Spool before its first byte is sent, so that the node resends
+// the same bytes after a restart. It is also recorded in the Journal before it is sent. The payload
+// stays in the spool until a coordinator returns a signed receipt or refusal for exactly that
+// update.
 package outbox
 
 import (
@@ -17,7 +19,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Deps are the collaborators of an Outbox.
+// Deps holds the dependencies of an Outbox.
 type Deps struct {
 	ID      *identity.Identity
 	Client  *transport.Client
@@ -28,33 +30,35 @@ type Deps struct {
 	Now     func() time.Time
 }
 
-// provisionalState is what an update has left on the node, to be kept only if the update counts.
+// provisionalState is the local state that computing an update produced. It is kept only if the
+// update is counted.
 type provisionalState interface {
-	// DiscardAttempt is called for each refused update, before its payload is removed.
+	// DiscardAttempt is called for each rejected update, before its payload is removed.
 	DiscardAttempt(fedavg.Header) error
 }
 
-// Observer has the events of node.Observer that happen here. Any field may be nil.
+// Observer holds the node.Observer callbacks that the outbox invokes. Any field may be nil.
 type Observer struct {
 	Sending func(job string, round uint64, attempt uint32, payload []byte)
 	Receipt func(r audit.Receipt, payload []byte)
 	Refused func(r audit.Refusal)
 }
 
-// Outbox sends updates and settles their outcomes. Record, Resume and HasUnacked belong to the
-// goroutine of the task under way, or without one to the goroutine that polls. The rest is safe for
-// concurrent use.
+// Outbox sends updates and records their outcomes. Record, Resume and HasUnacked may be used only
+// by the goroutine that runs the current task, or by the polling goroutine if there is no task.
+// Everything else is safe for concurrent use.
 type Outbox struct {
 	Spool   *Spool
 	Journal *Journal
-	// HasUnacked says that the spool has updates to ask about. Resume clears it.
+	// HasUnacked is true if the spool contains updates whose outcomes still have to be requested.
+	// Resume clears it.
 	HasUnacked bool
 
 	deps Deps
 }
 
-// Open opens the spool and the journal in a node's directory. Unless they are durable, the spool is
-// in memory and the journal does not wait for the disk. Close releases them.
+// Open opens the spool and the journal in a node's directory. If durable is false, the spool is
+// kept in memory and the journal skips fsync. Call Close when done.
 func Open(dir string, dataKey *seal.Box, durable bool, deps Deps) (_ *Outbox, err error) {
 	o := &Outbox{deps: deps}
 	if o.Spool, err = openSpool(filepath.Join(dir, "spool"), dataKey.Sub("spool")); err != nil {

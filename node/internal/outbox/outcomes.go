@@ -14,8 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Record handles a signed answer: it informs the observer, updates the journal and removes the
-// payload.
+// Record handles a signed receipt or refusal: it notifies the observer, updates the journal and
+// removes the payload from the spool.
 func (o *Outbox) Record(h fedavg.Header, payload []byte, a *Ack) error {
 	switch {
 	case a.Receipt != nil:
@@ -42,15 +42,15 @@ func (o *Outbox) Record(h fedavg.Header, payload []byte, a *Ack) error {
 	return o.Spool.drop(h)
 }
 
-// Reuse gives up the memory of a recorded payload, unless an observer may have kept it.
+// Reuse recycles the buffer of a payload after Record, unless an observer may have retained it.
 func (o *Outbox) Reuse(payload []byte) {
 	if o.deps.Observe.Sending == nil && o.deps.Observe.Receipt == nil {
 		memory.Reuse(payload)
 	}
 }
 
-// Resume asks for the outcomes of updates in the spool. Pending ones stay there, and are sent again
-// with the next task of their attempt.
+// Resume requests the outcomes of the updates in the spool. Pending updates stay in the spool, and
+// are resent when the node next receives a task for their attempt.
 func (o *Outbox) Resume(ctx context.Context) error {
 	o.HasUnacked = false
 	names, err := o.Spool.Names()
@@ -69,10 +69,10 @@ func (o *Outbox) Resume(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case transport.IsPermanent(err): // the coordinators do not know the round yet
+		case transport.IsPermanent(err): // the coordinators have no record of the round yet
 		case err != nil:
 			o.HasUnacked = true
-			o.deps.Log.Warn("no answer yet about a spooled update", "job", h.Job, "round", h.Round,
+			o.deps.Log.Warn("cannot get the outcome of a spooled update yet", "job", h.Job, "round", h.Round,
 				"attempt", h.Attempt, "error", err)
 		case got != nil:
 			if err := o.Record(*h, payload, got); err != nil {
@@ -83,8 +83,8 @@ func (o *Outbox) Resume(ctx context.Context) error {
 	return nil
 }
 
-// spooled reads a payload from the spool. It returns nil if the payload cannot be read, and removes
-// it if it is damaged.
+// spooled reads a payload from the spool. It returns a nil header if the payload cannot be read,
+// and removes the payload if it is damaged.
 func (o *Outbox) spooled(name string) (*fedavg.Header, []byte, error) {
 	payload, err := o.Spool.read(name)
 	if err != nil && !errors.Is(err, seal.ErrSealed) {
@@ -101,19 +101,19 @@ func (o *Outbox) spooled(name string) (*fedavg.Header, []byte, error) {
 	if err == nil && h.Node == o.deps.ID.Name && spoolName(h) == name {
 		return &h, payload, nil
 	}
-	o.deps.Log.Error("spooled update is damaged and is removed", "file", name, "error", err)
+	o.deps.Log.Error("removing a damaged spooled update", "file", name, "error", err)
 	sealedfile.RecordRepair(filepath.Dir(o.Spool.dir), "spool/"+name,
-		"removed; its round may count without it")
+		"removed; the round may complete without this update")
 	return nil, nil, o.Spool.remove(name)
 }
 
-// SettleMasked records whether the sum of a round has a masked update that got a receipt.
+// SettleMasked records whether a masked update that has a receipt was included in its round's sum.
 func (o *Outbox) SettleMasked(key *choirv1.RoundKey, outcome, reason string) {
 	changed, err := o.Journal.settle(key, outcome, reason)
 	if changed {
 		o.deps.Metrics.recordOutcome(outcome)
 	}
 	if err != nil {
-		o.deps.Log.Warn("outcome of an update not saved", "error", err)
+		o.deps.Log.Warn("failed to save the outcome of an update", "error", err)
 	}
 }

@@ -8,17 +8,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// KindQuery is Sent.Kind of the answer to a query.
+// KindQuery is the Sent.Kind of a response to a query.
 const KindQuery = "query"
 
-// queryTTL is how long polls name a finished query. Its round ends much sooner.
+// queryTTL is how long polls keep reporting a query as finished. The query's round ends much
+// sooner.
 const queryTTL = time.Hour
 
-// Queries has the times at which a node took up queries, by name. Each query is a job of its own,
-// so without forgetting them every idle poll would carry dozens of names.
+// Queries maps query names to the times at which the node accepted them. Each query is a separate
+// job, so without expiry every idle poll would carry dozens of names.
 type Queries map[string]time.Time
 
-// Queries returns the queries that the node has answered.
+// Queries returns the queries to which the node has responded.
 func (j *Journal) Queries() Queries {
 	asked := Queries{}
 	for _, s := range j.All() {
@@ -29,10 +30,11 @@ func (j *Journal) Queries() Queries {
 	return asked
 }
 
-// QueryNames returns the names of the queries that the node has answered.
+// QueryNames returns the sorted names of the queries to which the node has responded.
 func (j *Journal) QueryNames() []string { return slices.Sorted(maps.Keys(j.Queries())) }
 
-// Expire forgets old queries, and removes them from a list of finished attempts.
+// Expire removes queries older than queryTTL from q and from a list of finished attempts, and
+// returns the list.
 func (q Queries) Expire(finished []*choirv1.RoundKey, now time.Time) []*choirv1.RoundKey {
 	for name, at := range q {
 		if now.Sub(at).Abs() > queryTTL {

@@ -13,21 +13,21 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Delivery is a spooled payload with all that its upload needs.
+// Delivery is a spooled payload together with the parameters of its upload.
 type Delivery struct {
 	Task       *choirv1.Task
-	TimeLeft   time.Duration // of the round
+	TimeLeft   time.Duration // time until the round ends
 	Header     fedavg.Header
 	Payload    []byte
 	To         []string // recipients, from VerifyTask
 	Protection Protection
-	Disk       partial.Dir // keeps a slow upload over a restart
+	Disk       partial.Dir // lets a slow upload resume after a restart
 	Progress   func(done, total uint64)
 }
 
-// Send sends a payload until a coordinator returns a signed answer, which the caller passes to
-// Record. It sends the same signed payload each time, to any coordinator. It gives up some time
-// after the round must have ended.
+// Send uploads a payload until a coordinator returns a signed receipt or refusal, which the caller
+// passes to Record. Every retry sends the same signed payload, to any coordinator. Send gives up
+// ackGracePeriod after the round's deadline.
 func (o *Outbox) Send(ctx context.Context, d Delivery) (*Ack, error) {
 	t, h := d.Task, d.Header
 	u := &transport.Upload{Key: t.Key, To: d.To, Resumes: protocol.ResumableUploads.In(t.Protocol),
@@ -52,12 +52,12 @@ func (o *Outbox) Send(ctx context.Context, d Delivery) (*Ack, error) {
 	return o.uploadUntilAcked(ctx, h, u)
 }
 
-// ackGracePeriod is how long after a round's end the node continues to ask for an answer. Without
-// one, it keeps the payload and asks again later.
+// ackGracePeriod is how long after a round ends the node keeps trying to get a receipt or refusal.
+// If it gets neither, it keeps the payload and requests the outcome later.
 const ackGracePeriod = time.Minute
 
-// settle asks for the outcome of a payload that was sent before a restart. It does not send the
-// payload again: the next task shows whether the round still runs.
+// settle requests the outcome of a payload that was sent before a restart. It does not resend the
+// payload, because only the next task shows whether the round is still running.
 func (o *Outbox) settle(
 	ctx context.Context, h fedavg.Header, payload []byte,
 ) (got *Ack, err error) {
@@ -70,7 +70,7 @@ func (o *Outbox) settle(
 	return got, err
 }
 
-// uploadUntilAcked repeats an upload until it brings a verified answer.
+// uploadUntilAcked retries an upload until it gets a verified receipt or refusal.
 func (o *Outbox) uploadUntilAcked(
 	ctx context.Context, h fedavg.Header, u *transport.Upload,
 ) (got *Ack, err error) {

@@ -5,33 +5,36 @@ import (
 	"time"
 )
 
-// Sent is an update that left this machine.
+// Sent is the journal entry for an update that left this machine.
 type Sent struct {
-	Job     string    `json:"job"`     // its name
-	Round   uint64    `json:"round"`   // of the job; 0 is the statistics round
-	Attempt uint32    `json:"attempt"` // at the round, from 1
+	Job     string    `json:"job"`     // job name
+	Round   uint64    `json:"round"`   // round number; 0 is the statistics round
+	Attempt uint32    `json:"attempt"` // attempt number within the round, starting at 1
 	Kind    string    `json:"kind"`    // statistics, train, evaluate or query
 	Time    time.Time `json:"time"`    // just before the first byte was sent
-	Bytes   int       `json:"bytes"`   // of the sealed envelope
-	// digest of the signed update in hex, as in receipts and records
+	Bytes   int       `json:"bytes"`   // size of the encrypted envelope
+	// Update is the hex digest of the signed update, as it appears in receipts and audit records.
 	Update string `json:"update"`
-	// plain: coordinators can read this node's update; masked: only a sum that has it
+	// Policy is "plain" if coordinators can read this update, or "masked" if they can read only a
+	// sum that includes it.
 	Policy string `json:"policy"`
-	// of a masked update: the number of nodes that masked together, and the fewest updates in a sum
-	// that can be unmasked; 0 if the node restarted before it sent the update
+	// For a masked update, Among is the number of nodes in its group, and Threshold is the minimum
+	// number of updates in a sum that can be unmasked. Both are 0 if the node restarted before it
+	// sent the update.
 	Among     int `json:"among,omitempty"`
 	Threshold int `json:"threshold,omitempty"`
-	// likewise: the node's largest possible share of that sum, colluders left out
+	// Share is the node's largest possible share of that sum, excluding colluders. It is set under
+	// the same conditions as Among.
 	Share     float64 `json:"share,omitempty"`
 	Mechanism string  `json:"mechanism"` // added noise: none or gaussian
-	// L2 norm to which the update was clipped; 0: not clipped
+	// Clip is the L2 norm to which the update was clipped. 0 means that it was not clipped.
 	Clip    float64 `json:"clip"`
-	Outcome string  `json:"outcome"` // one of the constants below
-	// position of the receipt or refusal in the coordinators' log
+	Outcome string  `json:"outcome"` // one of the Outcome constants
+	// Index is the position of the receipt or refusal in the coordinators' log.
 	Index  uint64 `json:"index"`
-	Reason string `json:"reason,omitempty"` // of a refusal, or why it is uncounted
+	Reason string `json:"reason,omitempty"` // why the update was rejected or not counted
 
-	Question string `json:"question,omitempty"` // of a query, in words
+	Question string `json:"question,omitempty"` // for a query, its human-readable description
 }
 
 // Outcomes of sent updates.
@@ -39,8 +42,8 @@ const (
 	OutcomePending = "pending"
 	OutcomeCounted = "counted"
 	OutcomeRefused = "refused"
-	// A masked update with a receipt is received until its round ends. It is then counted, or
-	// uncounted if its group or its attempt failed.
+	// A masked update that has a receipt has OutcomeReceived until its round ends. It then becomes
+	// OutcomeCounted, or OutcomeUncounted if its group or its attempt failed.
 	OutcomeReceived  = "received"
 	OutcomeUncounted = "uncounted"
 )
@@ -53,7 +56,7 @@ func (s *Sent) line() []byte {
 	return append(b, '\n')
 }
 
-// Protection is how an update is protected. See the fields of Sent.
+// Protection describes how an update is protected. See the corresponding fields of Sent.
 type Protection struct {
 	Noise            string
 	Clip             float64

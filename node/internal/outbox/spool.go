@@ -16,14 +16,15 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Spool keeps each signed payload until the node has a receipt or a signed refusal for it, even
-// over restarts. So the node always sends the same bytes.
+// Spool stores each signed payload until the node has a receipt or a signed refusal for it.
+// Payloads survive restarts, so the node always resends the same bytes.
 type Spool struct {
 	dir string
 	box *seal.Box
 
-	mu sync.Mutex // guards the contents of memory
-	// payloads by name, if they need not survive the process; nil: use files
+	mu sync.Mutex // guards the contents of the memory map
+	// memory holds the payloads by name if they need not survive a restart. If it is nil, payloads
+	// are stored in files.
 	memory map[string][]byte
 }
 
@@ -36,7 +37,7 @@ func openSpool(dir string, box *seal.Box) (*Spool, error) {
 	return s, s.sweep()
 }
 
-// sweep removes incomplete files that a crash left.
+// sweep removes incomplete files left by a crash.
 func (s *Spool) sweep() error {
 	entries, err := os.ReadDir(s.dir)
 	for _, e := range entries {
@@ -50,21 +51,22 @@ func (s *Spool) sweep() error {
 	return nil
 }
 
-// spoolName returns the file name for an attempt, which has one payload.
+// spoolName returns the file name for an attempt's payload. Each attempt has at most one.
 func spoolName(h fedavg.Header) string {
 	return fmt.Sprintf("%s.%d.%d", hex.EncodeToString([]byte(h.Job)), h.Round, h.Attempt)
 }
 
-// keepInMemory stores payloads in memory from now on. That is enough for a simulation: a killed
-// node gets its task again, unless the update was counted, and computes the same bytes. All updates
-// of such a node are counted in the end, so its strategy state can be committed without a receipt.
+// keepInMemory makes the spool store payloads in memory. This is sufficient for a simulation:
+// unless its update was counted, a killed node receives the same task again and computes the same
+// bytes. All updates of such a node are eventually counted, so its strategy state can be committed
+// without a receipt.
 func (s *Spool) keepInMemory() { s.memory = map[string][]byte{} }
 
 func (s *Spool) file(name string) sealedfile.File {
 	return sealedfile.File{Path: filepath.Join(s.dir, name), Box: s.box, Label: "spool|" + name}
 }
 
-// Put saves a payload, which must not change afterwards.
+// Put saves a payload. The caller must not modify it afterwards.
 func (s *Spool) Put(h fedavg.Header, payload []byte) error {
 	name := spoolName(h)
 	if s.memory == nil {
@@ -76,7 +78,7 @@ func (s *Spool) Put(h fedavg.Header, payload []byte) error {
 	return nil
 }
 
-// Get returns the payload of an attempt, nil if there is none.
+// Get returns the payload of an attempt, or nil if there is none.
 func (s *Spool) Get(h fedavg.Header) ([]byte, error) { return s.read(spoolName(h)) }
 
 func (s *Spool) read(name string) ([]byte, error) {
@@ -122,7 +124,8 @@ func (s *Spool) Names() ([]string, error) {
 	}
 	var names []string
 	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), ".") { // a session may be writing it
+		// skip temporary files, which a masking session may be writing
+		if !strings.HasPrefix(e.Name(), ".") {
 			names = append(names, e.Name())
 		}
 	}

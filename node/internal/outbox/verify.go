@@ -12,30 +12,33 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// headerOf checks a task and returns the header for its payload. The task's cluster must be the one
-// that certified the node.
+// headerOf validates a task and returns the header for its payload. The task must come from the
+// federation that certified the node.
 func headerOf(t *choirv1.Task, id *identity.Identity) (fedavg.Header, error) {
 	h := fedavg.Header{Cluster: t.Cluster, Job: t.Key.GetJob(), Round: t.Key.GetRound(),
 		Attempt: t.Key.GetAttempt(), Node: id.Name}
 	switch own := id.Trusted().Subject.CommonName; {
 	case t.Cluster != own:
-		return h, fmt.Errorf("task of round %d is from cluster %q, not %q: %w", h.Round, t.Cluster, own,
+		return h, fmt.Errorf("task of round %d is from federation %q, not %q: %w",
+			h.Round, t.Cluster, own,
 			seal.ErrForeign)
 	case t.Job == nil || h.Job == "" || t.Job.Name != h.Job:
-		return h, fmt.Errorf("task of round %d has no job name, or two different ones", h.Round)
+		return h, fmt.Errorf("task of round %d has a missing or inconsistent job name", h.Round)
 	case len(t.Plan) != len(h.Plan):
-		return h, fmt.Errorf("task of round %d: plan digest of %d bytes", h.Round, len(t.Plan))
+		return h, fmt.Errorf("task of round %d: the plan digest has an invalid length of %d bytes",
+			h.Round, len(t.Plan))
 	case len(t.Model) != 0 && len(t.Model) != len(h.Model):
-		return h, fmt.Errorf("task of round %d: model id of %d bytes", h.Round, len(t.Model))
+		return h, fmt.Errorf("task of round %d: the model id has an invalid length of %d bytes",
+			h.Round, len(t.Model))
 	}
 	copy(h.Plan[:], t.Plan)
 	copy(h.Model[:], t.Model)
 	return h, nil
 }
 
-// Recipients verifies the epoch keys in a task and returns those to seal an update to. A
-// coordinator's certificate of this federation must have signed each key. It leaves out
-// coordinators that are not in the roster.
+// Recipients verifies the epoch keys in a task and returns the recipients to which an update must
+// be encrypted. Each key must be signed by a certified coordinator of this federation. Coordinators
+// that are not in the roster are skipped.
 func (o *Outbox) Recipients(
 	cluster string, keys []*choirv1.EpochKey,
 ) ([]string, error) {
@@ -43,7 +46,8 @@ func (o *Outbox) Recipients(
 	for _, k := range keys {
 		who, err := o.deps.ID.Coordinator(k.Chain, o.deps.Now())
 		if errors.Is(err, identity.ErrNotListed) {
-			o.deps.Log.Warn("update not sealed to a coordinator", "coordinator", k.Coordinator, "error", err)
+			o.deps.Log.Warn("skipping a coordinator when encrypting the update",
+				"coordinator", k.Coordinator, "error", err)
 			continue
 		}
 		if err != nil {
@@ -64,7 +68,7 @@ func (o *Outbox) Recipients(
 	return out, nil
 }
 
-// Ack is a coordinator's signed answer about an update: a receipt or a refusal.
+// Ack is a coordinator's signed response to an update: either a receipt or a refusal.
 type Ack struct {
 	Receipt *audit.Receipt
 	Refusal *audit.Refusal
@@ -78,8 +82,8 @@ func (a *Ack) update() [32]byte {
 	return a.Refusal.Update
 }
 
-// verifyAck checks that a coordinator of this federation signed an outcome about this update. It
-// returns nil for a pending outcome.
+// verifyAck checks that an outcome refers to this update and was signed by a coordinator of this
+// federation. It returns nil for a pending outcome.
 func verifyAck(
 	id *identity.Identity, now time.Time, h fedavg.Header, update [32]byte, out *choirv1.Outcome,
 ) (*Ack, error) {
@@ -135,7 +139,8 @@ func verifySigned(
 	return seal.ErrSignature
 }
 
-// VerifyTask returns the header for a task's payload, and its recipients.
+// VerifyTask validates a task and returns the header for its payload and the recipients to which
+// the payload must be encrypted.
 func (o *Outbox) VerifyTask(t *choirv1.Task) (h fedavg.Header, to []string, err error) {
 	if h, err = headerOf(t, o.deps.ID); err == nil {
 		to, err = o.Recipients(t.Cluster, t.Keys)

@@ -1,6 +1,6 @@
-// Package partial keeps transfers and fetched blobs on disk, so that they survive a restart. The
-// files are only a cache: nothing is synced and no failure is reported, because what is lost or
-// torn is transferred again.
+// Package partial stores a node's unfinished transfers and downloaded blobs on disk, so that they
+// survive a restart. The files are only a cache: they are not synced and errors are not reported,
+// because lost or partially written data is simply transferred again.
 package partial
 
 import (
@@ -14,17 +14,17 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Dir is a directory of such files. A file is a row of sealed segments, each behind its big-endian
-// 32-bit length. The zero value keeps nothing.
+// Dir is a directory of cached files. Each file is a sequence of encrypted segments, each prefixed
+// with its length as a big-endian 32-bit integer. The zero Dir stores nothing.
 type Dir struct {
 	dir string
 	box *seal.Box
 }
 
-// In returns the directory at a path. It is created with its first file.
+// In returns the Dir at a path. The directory is created on the first write.
 func In(path string, box *seal.Box) Dir { return Dir{path, box} }
 
-// Sub returns a directory within p. It keeps nothing if p keeps nothing.
+// Sub returns a subdirectory of p. If p stores nothing, neither does the subdirectory.
 func (p Dir) Sub(name string) Dir {
 	if p.dir != "" {
 		p.dir = filepath.Join(p.dir, name)
@@ -38,8 +38,8 @@ func segmentLabel(name string, offset int) []byte {
 	return fmt.Appendf(nil, "transfer|%s|%d", name, offset)
 }
 
-// Write adds the bytes at an offset to a file that ends there. At offset 0 it replaces the file. It
-// reports whether the bytes are kept.
+// Write appends b to a file whose content is currently offset bytes long. If offset is 0, it
+// replaces the file. It reports whether the bytes were stored.
 func (p Dir) Write(name string, offset int, b []byte) bool {
 	if p.dir == "" || os.MkdirAll(p.dir, 0o700) != nil {
 		return false
@@ -59,7 +59,7 @@ func (p Dir) Write(name string, offset int, b []byte) bool {
 		segment = p.box.AppendSeal(segment[:4], segmentLabel(name, offset), part)
 		binary.BigEndian.PutUint32(segment, uint32(len(segment)-4))
 		if _, err := f.Write(segment); err != nil {
-			_, _ = f.Close(), os.Remove(f.Name()) // a full disk has better uses
+			_, _ = f.Close(), os.Remove(f.Name()) // free the space, since the disk may be full
 			return false
 		}
 		offset += len(part)
@@ -67,7 +67,8 @@ func (p Dir) Write(name string, offset int, b []byte) bool {
 	return true
 }
 
-// LinkOrWrite makes a file hold body. If another directory has that file already, both share it.
+// LinkOrWrite stores body under name. If the directory from already has that file, it creates a
+// hard link instead of writing a copy.
 func (p Dir) LinkOrWrite(name string, body []byte, from Dir) {
 	p.Remove(name)
 	if from.dir == "" || os.MkdirAll(p.dir, 0o700) != nil ||
@@ -83,7 +84,8 @@ func (p Dir) Remove(name string) {
 	}
 }
 
-// Read returns a file's contents up to its first damage, and cuts the file there.
+// Read returns a file's contents up to the first damaged segment, and truncates the file at that
+// point.
 func (p Dir) Read(name string) []byte {
 	body, damage := p.Peek(name)
 	if damage >= 0 {
@@ -92,18 +94,20 @@ func (p Dir) Read(name string) []byte {
 	return body
 }
 
-// Peek is read without a change to the file. damage is where that begins, or -1.
+// Peek is like Read but does not modify the file. damage is the file offset of the first damaged
+// segment, or -1 if there is none.
 func (p Dir) Peek(name string) (body []byte, damage int) {
 	damage = -1
 	if p.dir == "" {
 		return nil, damage
 	}
 	path := filepath.Join(p.dir, name)
-	if info, err := os.Stat(path); err == nil { // the last task's model may still be garbage
+	// the previous task's model may not have been garbage-collected yet
+	if info, err := os.Stat(path); err == nil {
 		memory.Release(int(min(info.Size(), memory.LargeBytes)))
 	}
 	file, _ := os.ReadFile(path)
-	rest, body := file, file[:0] // the contents move to the front
+	rest, body := file, file[:0] // decrypt in place, compacting towards the front
 	for len(rest) >= 4 && uint64(binary.BigEndian.Uint32(rest)) <= uint64(len(rest)-4) {
 		end := 4 + int(binary.BigEndian.Uint32(rest))
 		part, err := p.box.OpenInPlace(segmentLabel(name, len(body)), rest[4:end])
@@ -127,7 +131,7 @@ func (p Dir) Files() []os.DirEntry {
 	return entries
 }
 
-// KeepOnly removes all other files.
+// KeepOnly removes all files except the named ones.
 func (p Dir) KeepOnly(names ...string) {
 	for _, e := range p.Files() {
 		if !slices.Contains(names, e.Name()) {

@@ -1,4 +1,4 @@
-// Package storetest opens stores for tests outside the package store.
+// Package storetest opens and fills stores for tests in packages other than store.
 package storetest
 
 import (
@@ -36,13 +36,13 @@ func Tables(t testing.TB, dir string) *store.Tables {
 	return s
 }
 
-// New opens a store of the toy schema with n training rows.
+// New opens a store with the toy schema and n training rows.
 func New(t testing.TB, dir string, n int) *store.Store {
 	t.Helper()
 	return Fill(t, Open(t, dir), n)
 }
 
-// Fill gives a store the toy schema and n training rows.
+// Fill sets a store's schema to the toy schema and imports n training rows.
 func Fill(t testing.TB, s *store.Store, n int) *store.Store {
 	t.Helper()
 	if err := s.SetSchema(nodetest.Schema(t)); err != nil {
@@ -54,7 +54,7 @@ func Fill(t testing.TB, s *store.Store, n int) *store.Store {
 	return s
 }
 
-// Import imports the rows of a CSV file into one part.
+// Import imports CSV text into one split.
 func Import(t testing.TB, s *store.Store, part store.Part, csv string) {
 	t.Helper()
 	_, err := s.Import(t.Context(), strings.NewReader(csv), store.Source{Name: "good.csv", Part: part})
@@ -63,7 +63,7 @@ func Import(t testing.TB, s *store.Store, part store.Part, csv string) {
 	}
 }
 
-// WantCount checks the number of rows in a part.
+// WantCount checks the number of rows in a split.
 func WantCount(t testing.TB, s *store.Store, part store.Part, want int) {
 	t.Helper()
 	if n, err := s.Count(part); err != nil || n != want {
@@ -71,8 +71,9 @@ func WantCount(t testing.TB, s *store.Store, part store.Part, want int) {
 	}
 }
 
-// Rows returns the rows of all parts in their order, in a schema; nil is the store's own.
-// Tests of feedback need it, because the random id of a prediction decides its part.
+// Rows returns the rows of all splits in stored order, converted to schema. A nil schema means the
+// store's own. Feedback tests need all splits, because a prediction's random id determines the
+// split of its row.
 func Rows(s *store.Store, schema *schemas.Schema) (rows []schemas.Row, err error) {
 	sn := s.Snapshot()
 	defer sn.Close()
@@ -91,7 +92,7 @@ func Rows(s *store.Store, schema *schemas.Schema) (rows []schemas.Row, err error
 	return rows, err
 }
 
-// WantRows checks the number of rows in all parts.
+// WantRows checks the total number of rows in all splits.
 func WantRows(t testing.TB, s *store.Store, want int) {
 	t.Helper()
 	if rows, err := Rows(s, nil); err != nil || len(rows) != want {

@@ -1,4 +1,4 @@
-// Package texttest has a table of texts and a tiny encoder, for tests.
+// Package texttest provides a table with a text column and a tiny text encoder for tests.
 package texttest
 
 import (
@@ -17,10 +17,10 @@ import (
 	"choir.example/node/store"
 )
 
-// Hashes are the settings of a text that is only hashed.
+// Hashes is the JSON fragment of settings for a text column that stores only hashes.
 const Hashes = `"length":8,"buckets":100,"words":1`
 
-// Model returns an untrained model of a schema. It has the name toy.
+// Model returns an untrained model named "toy" for a schema.
 func Model(t testing.TB, schema *schemas.Schema) *model.Model {
 	t.Helper()
 	rows := []schemas.Row{make(schemas.Row, schema.Values())}
@@ -36,7 +36,8 @@ func Model(t testing.TB, schema *schemas.Schema) *model.Model {
 		Statistics: stats, Params: network.Initial(1)}
 }
 
-// Schema has an owner, a text with some settings, and a label.
+// Schema returns a schema with an owner column, a text column with the given JSON settings, and a
+// label.
 func Schema(t testing.TB, settings string) *schemas.Schema {
 	t.Helper()
 	return nodetest.ParseSchema(t, `{"name":"texts","unit":"row","label":"y","columns":[
@@ -44,7 +45,7 @@ func Schema(t testing.TB, settings string) *schemas.Schema {
 		{"name":"text","kind":"text",`+settings+`},{"name":"y","kind":"boolean"}]}`)
 }
 
-// Table makes a table keep its texts.
+// Table creates a table whose text column stores the texts, not only their hashes.
 func Table(t testing.TB, tables *store.Tables) *store.Store {
 	t.Helper()
 	table, err := tables.SetSchema("", Schema(t, `"encoder":"tiny"`))
@@ -54,7 +55,8 @@ func Table(t testing.TB, tables *store.Tables) *store.Store {
 	return table
 }
 
-// CSV returns the rows with some numbers. Each has an owner and a text of its own.
+// CSV returns CSV text with the rows numbered from (inclusive) to to (exclusive). Each row has a
+// unique owner and text.
 func CSV(from, to int) string {
 	var b strings.Builder
 	b.WriteString("who,text,y\n")
@@ -65,16 +67,17 @@ func CSV(from, to int) string {
 	return b.String()
 }
 
-// Encoders has the tiny encoder, and counts its work.
+// Encoders is a fake encoder cache that holds the tiny encoder and counts the texts that it
+// encodes.
 type Encoders struct {
-	Schema *schemas.Schema // of a job with that encoder
-	Set    vectors.Set     // does not count
-	Texts  atomic.Int64    // encoded so far
-	Gone   atomic.Bool     // whether the node has let the encoder go
-	Each   func()          // is called after each text; may be nil
+	Schema *schemas.Schema // schema of a job that uses the encoder
+	Set    vectors.Set     // direct access to the encoders, without counting
+	Texts  atomic.Int64    // number of texts encoded so far
+	Gone   atomic.Bool     // set to simulate that the node has removed the encoder
+	Each   func()          // called once for each text; may be nil
 }
 
-// NewEncoders returns encoders that have done nothing yet.
+// NewEncoders returns an Encoders that holds one tiny encoder.
 func NewEncoders(t testing.TB) *Encoders {
 	t.Helper()
 	e := &Encoders{Set: vectors.Set{}}
@@ -82,7 +85,7 @@ func NewEncoders(t testing.TB) *Encoders {
 	return e
 }
 
-// Add adds the encoder of a seed, and returns the schema of a job with it.
+// Add adds an encoder generated from a seed, and returns the schema of a job that uses it.
 func (e *Encoders) Add(t testing.TB, seed uint64) *schemas.Schema {
 	t.Helper()
 	encoder, file := encodertest.New(t, seed)
@@ -91,13 +94,13 @@ func (e *Encoders) Add(t testing.TB, seed uint64) *schemas.Schema {
 	return Schema(t, fmt.Sprintf(`"encoder":"tiny","digest":%q,"dim":%d`, digest, encodertest.Dim))
 }
 
-// Have reports whether the encoder is here.
+// Have reports whether the encoder exists and Gone is not set.
 func (e *Encoders) Have(digest string) bool { return e.Set[digest] != nil && !e.Gone.Load() }
 
-// IsWanted is Have.
+// IsWanted returns the same result as Have.
 func (e *Encoders) IsWanted(digest string) bool { return e.Have(digest) }
 
-// Acquire returns the encoder that counts.
+// Acquire returns the encoder, wrapped so that it counts texts in e.Texts.
 func (e *Encoders) Acquire(_ context.Context, digest string) (vectors.Encoder, func(), error) {
 	return counting{e, e.Set[digest]}, func() {}, nil
 }

@@ -20,29 +20,32 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// backend is what runs a job's models on a node: choir's own code, or the node's trainer.
+// backend runs a job's models on a node, using either choir's built-in code or the node's external
+// trainer.
 type backend interface {
-	// check refuses a job that it has no program or no examples for. schema may be nil.
+	// check returns an error if the backend lacks the trainer or the kind of examples that a job
+	// needs. schema may be nil.
 	check(w *Trainer, job *Spec, schema *schemas.Schema) error
-	// withDeadline limits the time of a task.
+	// withDeadline applies the backend's time limit for a task to ctx.
 	withDeadline(ctx context.Context, t *choirv1.Task) (context.Context, context.CancelFunc)
-	// stage is what the node reports while it computes.
+	// stage returns the stage that the node reports while it computes.
 	stage() choirv1.Stage
 	open(w *Trainer, t *choirv1.Task, s *ParsedJob, m *model.Model) (runner, error)
 }
 
-// runner has one model for a task.
+// runner trains and evaluates one model for a task.
 type runner interface {
 	predictor(ctx context.Context) func(x, out []float32) error
-	// evaluateOwn measures the model on the runner's own examples, in a job without a schema.
+	// evaluateOwn evaluates the model on the runner's own examples. It is used for jobs without a
+	// schema.
 	evaluateOwn(ctx context.Context) (model.Evaluation, error)
 	update(ctx context.Context, client *fedavg.Client, work fedavg.Work) (*fedavg.Update, error)
-	// trainMetrics returns the runner's own metrics of that update.
+	// trainMetrics returns the metrics that the runner reported for the last update.
 	trainMetrics() []trainermetrics.Metric
 	close()
 }
 
-// openRunner gives the model of a task to a new runner.
+// openRunner replaces the current runner with a new one for a task's model.
 func (w *Trainer) openRunner(t *choirv1.Task, s *ParsedJob, m *model.Model) (err error) {
 	w.closeRunner()
 	w.runner, err = s.spec.backend.open(w, t, s, m)
@@ -57,12 +60,14 @@ func (w *Trainer) closeRunner() {
 	}
 }
 
-// builtinBackend is the backend of choir's own models. With a model it is their runner.
+// builtinBackend is the backend for choir's built-in models. When its model is set, it is also
+// their runner.
 type builtinBackend struct{ model *model.Model }
 
 func (builtinBackend) check(_ *Trainer, job *Spec, schema *schemas.Schema) error {
 	if schema == nil {
-		return refusal.New(fmt.Sprintf("job %s trains on tensors, but this node has rows", job.Name),
+		return refusal.New(fmt.Sprintf("job %s trains on raw tensors, but this node has only table rows",
+			job.Name),
 			reasons.NoTensors)
 	}
 	return nil
@@ -85,7 +90,7 @@ func (builtinBackend) open(
 ) (runner, error) {
 	return builtinBackend{m}, capability.Check(family.Part(m.Network.Family()),
 		capability.Part{Name: "this job", Needs: capability.Native,
-			Instead: "evaluate it in a job of its own"})
+			Instead: "evaluate it in a separate job"})
 }
 
 func (r builtinBackend) predictor(context.Context) func(x, out []float32) error {
@@ -100,11 +105,12 @@ func (builtinBackend) evaluateOwn(context.Context) (model.Evaluation, error) {
 func (builtinBackend) update(
 	ctx context.Context, client *fedavg.Client, work fedavg.Work,
 ) (*fedavg.Update, error) {
-	work.Spend = true // each task decodes its own model
+	work.Spend = true // the parameters may be overwritten, since each task decodes its own copy
 	return client.Update(ctx, work)
 }
 
-// externalBackend is the backend of external models. With a session it is their runner.
+// externalBackend is the backend for external models. When its session is set, it is also their
+// runner.
 type externalBackend struct {
 	w       *Trainer
 	session *outside.Session
@@ -115,13 +121,14 @@ func (externalBackend) check(w *Trainer, job *Spec, schema *schemas.Schema) erro
 		return ErrNoTrainer
 	}
 	if schema == nil && !w.Programs.ownData {
-		return refusal.New(fmt.Sprintf("job %s has no schema, so the trainer would read data of its "+
-			"own, and trainer.tables_only is set", job.Name), reasons.TablesOnly)
+		return refusal.New(fmt.Sprintf("job %s has no schema, so the trainer would have to read its "+
+			"own data, which trainer.tables_only forbids", job.Name), reasons.TablesOnly)
 	}
 	return nil
 }
 
-// withDeadline leaves a little of the round, to tell the coordinators of a trainer that hangs.
+// withDeadline sets the deadline slightly before the end of the round, leaving time to report a
+// hung trainer to the coordinators.
 func (externalBackend) withDeadline(
 	ctx context.Context, t *choirv1.Task,
 ) (context.Context, context.CancelFunc) {
@@ -134,7 +141,7 @@ func (externalBackend) open(
 ) (runner, error) {
 	if len(t.Candidates) > 0 && t.Job.Imported &&
 		family.Part(m.Network.Family()).Has(capability.Native) {
-		return builtinBackend{m}, nil // a variant of the trainer's model
+		return builtinBackend{m}, nil // a variant of the external model that choir can run itself
 	}
 	if err := s.checkArchitecture(t.Model, m.Network); err != nil {
 		return nil, err
@@ -146,7 +153,7 @@ func (externalBackend) open(
 	}
 	session.SetSchema(s.Schema)
 	session.Settings = []byte(s.spec.Declared.Settings)
-	// older coordinators cannot read them
+	// Older coordinators cannot decode trainer metrics.
 	session.Reports = s.ReportsTrainerMetrics() && protocol.TrainerExchange.In(t.Protocol)
 	return externalBackend{w, session}, nil
 }
@@ -155,7 +162,7 @@ func (r externalBackend) trainMetrics() []trainermetrics.Metric { return r.sessi
 
 func (externalBackend) stage() choirv1.Stage { return choirv1.Stage_STAGE_TRAINER }
 
-// close also drops the client, which holds the model's memory.
+// close closes the session and drops the client, which holds the model's memory.
 func (r externalBackend) close() {
 	r.session.Close()
 	r.w.ownSlot.client = nil

@@ -15,16 +15,17 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Check refuses a task that this node cannot or may not do, before any work.
+// Check returns an error if this node is unable or not allowed to run a task. It is called before
+// any work starts.
 func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 	switch {
 	case t.Job == nil:
 		return nil, errors.New("the task has no job")
 	case t.Job.WeightCap < 1 || t.Job.WeightCap > fedavg.MaxWeight:
-		return nil, fmt.Errorf("job %s: weight_cap is %d, want 1 to %d", t.Job.Name, t.Job.WeightCap,
+		return nil, fmt.Errorf("job %s: weight_cap is %d; expected 1 to %d", t.Job.Name, t.Job.WeightCap,
 			fedavg.MaxWeight)
 	case rpc.KindName(t.Kind) == "unknown":
-		return nil, fmt.Errorf("this version does not know rounds of kind %v", t.Kind)
+		return nil, fmt.Errorf("this version of choir does not support rounds of kind %v", t.Kind)
 	}
 	s, err := w.parseJob(t.Spec)
 	if err != nil {
@@ -52,7 +53,7 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 		return s, err
 	}
 	if s.Schema == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
-		return s, fmt.Errorf("job %s has no schema to gather statistics of", t.Job.Name)
+		return s, fmt.Errorf("job %s has no schema, so statistics cannot be collected", t.Job.Name)
 	}
 	fits := func() error {
 		return refusalOf(w.Examples.CheckModel(memoryFor(t.Task, s), w.Sessions.HeldBytes(t.Job.Name)))
@@ -61,11 +62,11 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 		return s, err
 	}
 	w.wantEncoders(s.spec, s.Schema)
-	return s, cmp.Or(w.checkEncoders(s.spec), fits()) // an encoder takes memory, too
+	return s, cmp.Or(w.checkEncoders(s.spec), fits()) // check memory again, now including the encoders
 }
 
-// checkData explains why the node's data do not suit a job. schema is the job's, nil if it needs
-// tensors.
+// checkData returns an error if the node's data is unsuitable for a job. schema is the job's
+// schema, or nil if the job trains on raw tensors.
 func (w *Trainer) checkData(job *Spec, schema *schemas.Schema) error {
 	if err := job.backend.check(w, job, schema); err != nil || schema == nil {
 		return err
@@ -89,13 +90,14 @@ func (w *Trainer) countRows(schema *schemas.Schema, part store.Part) (int, error
 	return n, nil
 }
 
-// errNoExamples says that the node has no training examples.
-var errNoExamples = refusal.New("the node has no training examples; import some",
+// errNoExamples is returned if the node has no training examples.
+var errNoExamples = refusal.New("the node has no training examples; import training data",
 	reasons.NoExamples)
 
-// unreadable says that the node cannot read its own rows.
+// unreadable converts an error from reading the node's rows into a refusal.
 func unreadable(err error) error {
-	return refusal.New(err.Error()+"; choir node status says what to do", reasons.DataDamaged)
+	return refusal.New(err.Error()+"; run choir node status to see how to fix this",
+		reasons.DataDamaged)
 }
 
 // refusalOf turns an error about the node's rows or memory into a refusal.
@@ -119,7 +121,7 @@ func refusalOf(err error) error {
 	return err
 }
 
-// table returns the table of a schema.
+// table returns the node's table for a job's schema.
 func (w *Trainer) table(schema *schemas.Schema) (*store.Store, error) {
 	table, err := w.Tables.For(schema)
 	if errors.Is(err, store.ErrNoTable) {
@@ -130,8 +132,8 @@ func (w *Trainer) table(schema *schemas.Schema) (*store.Store, error) {
 	return table, nil
 }
 
-// checkTable refuses a job unless a table fits its schema. A node with one table of another name
-// says how that differs.
+// checkTable returns an error unless the node has a table that matches the job's schema. If the
+// node's only table has a different name, the error describes how its schema differs.
 func (w *Trainer) checkTable(job *Spec, schema *schemas.Schema) error {
 	table, err := w.table(schema)
 	if err != nil {
@@ -139,7 +141,7 @@ func (w *Trainer) checkTable(job *Spec, schema *schemas.Schema) error {
 		case damage != nil || len(all) > 1:
 			return err
 		case len(all) == 0:
-			return refusal.New(fmt.Sprintf("job %s is for schema %s, but this node has no data", job.Name,
+			return refusal.New(fmt.Sprintf("job %s uses schema %s, but this node has no data", job.Name,
 				schema.Name), reasons.NoData)
 		default:
 			table = all[0]
@@ -151,9 +153,9 @@ func (w *Trainer) checkTable(job *Spec, schema *schemas.Schema) error {
 	return w.Policy.AllowsSchema(table, schema)
 }
 
-// schemaMismatch refuses a job whose schema the node's does not fit.
+// schemaMismatch returns the refusal for a job whose schema does not match the node's table.
 func (w *Trainer) schemaMismatch(job *Spec, want *schemas.Schema, how string) error {
-	text := fmt.Sprintf("job %s is for schema %s, which this node's data do not match: %s",
+	text := fmt.Sprintf("job %s uses schema %s, which does not match this node's data: %s",
 		job.Name, want.Name, how)
 	how = job.guard.publicDifference(w, how)
 	if job.Declared.Masks.On {
@@ -162,8 +164,9 @@ func (w *Trainer) schemaMismatch(job *Spec, want *schemas.Schema, how string) er
 	return refusal.New(text, reasons.OtherSchema, how).Shortened()
 }
 
-// CheckFile refuses a model's file that does not fit into the node's memory. The job does not tell
-// how large a file's frozen tensors are, and they are copied out of it.
+// CheckFile returns an error if a model file of the given size does not fit in the node's memory.
+// It requires twice the size, because frozen tensors are copied out of the file and the job does
+// not state their size.
 func (w *Trainer) CheckFile(bytes int64) error {
 	return refusalOf(w.Examples.CheckModel(2*bytes, 0))
 }

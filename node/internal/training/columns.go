@@ -7,7 +7,7 @@ import (
 	"choir.example/node/internal/columncheck"
 )
 
-// countColumns returns the node's section about columns in a review.
+// countColumns returns the per-column data validation counts that the node contributes to a review.
 func (w *Trainer) countColumns(s *ParsedJob, stats *schemas.Statistics) ([]int64, error) {
 	counts, err := columncheck.CountExcluded(w.rows.Snapshot(), s.Schema)
 	if err != nil {
@@ -23,8 +23,9 @@ func (w *Trainer) countColumns(s *ParsedJob, stats *schemas.Statistics) ([]int64
 	return counts.Integers(), err
 }
 
-// watchColumns has the node's columns compared with a job's statistics, which are nil before it has
-// any. Nothing that a task does or tells depends on the outcome.
+// watchColumns passes a job's statistics to the column monitor, which compares the node's columns
+// with them. stats is nil if the job has no statistics yet. The result never affects what a task
+// computes or reports.
 func (w *Trainer) watchColumns(ctx context.Context, s *ParsedJob, stats *schemas.Statistics) {
 	if w.Columns != nil && s.Schema != nil {
 		w.Columns.Follow(ctx, columncheck.Job{Name: s.spec.Name, Model: s.spec.Model, Schema: s.Schema,

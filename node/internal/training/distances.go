@@ -9,16 +9,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// comparer measures how far the answers of variants are from those of their full models. It hears
-// the candidates in their order.
+// comparer measures how far the predictions of each variant are from those of its full model. It
+// must be given the candidates in order.
 type comparer struct {
 	layout        gate.Layout
-	full, current *gate.Recorder  // full is nil before each full model
-	distances     []gate.Distance // from full, so far
+	full, current *gate.Recorder  // full is nil when the next candidate is a full model
+	distances     []gate.Distance // distances from full of the variants seen so far
 	scalars       []int64
 }
 
-// wrap returns a predictor whose answers c hears. c may be nil.
+// wrap returns a predictor that records the predictions of p for c. If c is nil, it returns p.
 func (c *comparer) wrap(m *model.Model, p task.Predictor) task.Predictor {
 	if c == nil {
 		return p
@@ -27,7 +27,7 @@ func (c *comparer) wrap(m *model.Model, p task.Predictor) task.Predictor {
 	return c.current
 }
 
-// next ends a candidate.
+// next finishes the current candidate.
 func (c *comparer) next() {
 	if c.full == nil {
 		c.full = c.current
@@ -40,8 +40,8 @@ func (c *comparer) next() {
 	}
 }
 
-// compare is measure that also compares the model's answers. A reviewed model is asked twice,
-// because a review reads other rows, in another order.
+// compare is like evaluateModel, but also compares the model's predictions with those of its full
+// model. A reviewed model is run twice, because a review reads different rows in a different order.
 func (w *Trainer) compare(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, reviewed bool, r *reviewer,
 ) (e model.Evaluation, err error) {

@@ -13,8 +13,8 @@ import (
 	"choir.example/node/internal/refusal"
 )
 
-// wantEncoders has the node fetch the encoders of a job that its data suit, and then encode
-// its texts in the background.
+// wantEncoders starts downloading the encoders of a job that matches the node's data, and schedules
+// background encoding of the table's texts.
 func (w *Trainer) wantEncoders(job *Spec, schema *schemas.Schema) {
 	if w.Encoders == nil {
 		return
@@ -25,12 +25,12 @@ func (w *Trainer) wantEncoders(job *Spec, schema *schemas.Schema) {
 		return
 	}
 	if table, err := w.table(schema); err == nil && !embedding.IsWanted(table, schema) {
-		_, _ = embedding.Want(context.Background(), table, schema) // a later task tells what is wrong
+		_, _ = embedding.Want(context.Background(), table, schema) // a later task reports any error
 	}
 }
 
-// checkEncoders refuses a job while an encoder that the node wants for it is not usable. No task
-// waits for a download, because other jobs would wait for that task.
+// checkEncoders returns an error while an encoder that a job needs is not ready. Tasks never wait
+// for a download, because that would block other jobs.
 func (w *Trainer) checkEncoders(job *Spec) error {
 	if w.Encoders == nil {
 		return nil
@@ -38,9 +38,10 @@ func (w *Trainer) checkEncoders(job *Spec) error {
 	for _, digest := range w.Encoders.WantedBy(encodercache.Job(job.Name)) {
 		if err := w.Encoders.Check(digest); errors.Is(err, encodercache.ErrMissing) {
 			done, total := w.Encoders.Progress(digest)
-			text := "the node fetches the job's encoder, and takes part afterwards"
+			text := "the node is downloading the job's encoder and will participate when the download is " +
+				"complete"
 			if total > 0 {
-				text += fmt.Sprintf("; it has %s of %s", memory.FormatSize(done), memory.FormatSize(total))
+				text += fmt.Sprintf("; %s of %s downloaded", memory.FormatSize(done), memory.FormatSize(total))
 			}
 			return &refusal.Error{Text: text, Public: reasons.New(reasons.FetchesEncoder),
 				Preparing: true}

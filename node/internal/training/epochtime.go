@@ -6,25 +6,25 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// epochTimes remembers how long the node's last epoch of each job took, so that it trains only as
-// many epochs as there is time for.
+// epochTimes records the duration of the node's last epoch for each job, so that the node trains
+// only as many epochs as fit in the round.
 type epochTimes struct {
-	now   func() time.Time         // nil: ignore time
-	byJob map[string]time.Duration // by job
+	now   func() time.Time         // if nil, time limits are ignored
+	byJob map[string]time.Duration // duration of one epoch
 
 	taskStart  time.Time // when the task arrived
-	trainStart time.Time // when its training began
-	epochs     int       // number of epochs of this training
+	trainStart time.Time // when training started
+	epochs     int       // number of epochs in the current training
 }
 
-// maxEpochTimes is the maximum number of remembered jobs.
+// maxEpochTimes is the maximum number of jobs for which a duration is recorded.
 const maxEpochTimes = 64
 
-// trainingShare is the share of the remaining time that training may use. The rest is for the
-// upload, and in case an epoch takes longer.
+// trainingShare is the fraction of the round's remaining time that training may use. The rest is
+// reserved for the upload and for epochs that take longer than expected.
 const trainingShare = .8
 
-// begin records that a task arrived, by a clock that may be nil.
+// begin records the arrival time of a task. If now is nil, time limits are ignored.
 func (p *epochTimes) begin(now func() time.Time) {
 	p.now = now
 	if p.now != nil {
@@ -32,8 +32,9 @@ func (p *epochTimes) begin(now func() time.Time) {
 	}
 }
 
-// plan returns how many epochs to train now; 0 means as many as the job wants. If there is no time
-// for all, and the strategy accepts fewer, it returns as many as fit, but at least one.
+// plan returns the number of epochs to train; 0 means the number that the job specifies. If there
+// is not enough time for all epochs and the strategy accepts partial work, it returns as many as
+// fit, but at least one.
 func (p *epochTimes) plan(t *choirv1.Task, s *ParsedJob) int {
 	if p.now == nil {
 		return 0
@@ -48,7 +49,7 @@ func (p *epochTimes) plan(t *choirv1.Task, s *ParsedJob) int {
 	return p.epochs
 }
 
-// end records that the training ended.
+// end records the time per epoch of the training that has just finished.
 func (p *epochTimes) end(job string) {
 	if p.now == nil {
 		return

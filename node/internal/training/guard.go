@@ -14,24 +14,28 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// guard is what a job's protection does on a node. All that a round learns from rows passes it.
+// guard enforces a job's privacy protection on a node. Everything that a round computes from the
+// node's rows goes through it.
 type guard interface {
-	// admit refuses a job that the node cannot afford, or has too few rows for by what it has told.
+	// admit returns an error if the node lacks the privacy budget for a job, or if the row count
+	// that it has reported is too low.
 	admit(w *Trainer, job *Spec) error
-	// checkCount refuses a job that wants more rows than the node has.
+	// checkCount returns an error if a job requires more rows than the node has.
 	checkCount(w *Trainer, job *Spec, schema *schemas.Schema) error
-	// checkRows says why the node can do no round of a job with its present rows.
+	// checkRows returns an error if the node cannot participate in any round of a job with its
+	// current rows.
 	checkRows(w *Trainer, of Requirements) error
-	// publicDifference returns what coordinators may hear of a difference between two schemas.
+	// publicDifference returns the description of a schema mismatch that may be sent to the
+	// coordinators.
 	publicDifference(w *Trainer, difference string) string
-	// statePrefix begins the strategy's state of a job.
+	// statePrefix returns the prefix with which a job's saved strategy state must start.
 	statePrefix(job *Spec) []byte
 	compute(ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob) (*fedavg.Update, error)
-	// settle receives the outcome of a training, and returns the one that may be told.
+	// settle receives the error from training, if any, and returns the error that may be reported.
 	settle(ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob, outcome error) error
 }
 
-// admit refuses a job that the owner's policy or the job's guard does not allow.
+// admit returns an error if the node owner's policy or the job's guard does not allow a job.
 func (w *Trainer) admit(job *Spec) error {
 	if job.malformed != nil {
 		return job.malformed
@@ -70,8 +74,8 @@ func (plainGuard) checkCount(w *Trainer, job *Spec, schema *schemas.Schema) erro
 	return err
 }
 
-// checkRows is content with validation rows alone. Such a node evaluates, and declines the other
-// rounds one by one.
+// checkRows accepts a node that has only validation rows. Such a node participates in evaluation
+// rounds and declines the other rounds individually.
 func (plainGuard) checkRows(w *Trainer, of Requirements) error {
 	for _, part := range []store.Part{store.Train, store.Validation} {
 		if n, err := w.countRows(of.schema, part); err != nil || n > 0 {
@@ -88,9 +92,10 @@ func (plainGuard) publicDifference(w *Trainer, difference string) string {
 	return difference
 }
 
-// redactedDifference stands for a difference of schemas. A drafted schema's ranges and categories
-// may come from a single row, so only the owner of protected rows hears them.
-const redactedDifference = "choir node status on its machine names the difference"
+// redactedDifference replaces the description of a schema mismatch in messages to the coordinators.
+// The ranges and categories of an inferred schema may come from a single row, so if rows are
+// protected only the node owner may see them.
+const redactedDifference = "run choir node status on the node to see the difference"
 
 func (plainGuard) compute(
 	ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob,
@@ -118,9 +123,9 @@ func (plainGuard) settle(
 	return err
 }
 
-// ProtectsRows reports whether the node's rows are protected, by its policy or since its first
-// private or masked job. Then no refusal or report may tell of them, whatever job or model it is
-// about.
+// ProtectsRows reports whether the node's rows are protected, either by its policy or because it
+// has participated in a private or masked job. If so, no refusal or report may reveal anything
+// about the rows, for any job or model.
 func (w *Trainer) ProtectsRows() bool {
 	return w.Policy.Protects() || w.Ledger.ProtectsRows() || w.Policy.Masks().On || w.Records.Any()
 }

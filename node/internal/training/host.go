@@ -9,26 +9,27 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Host is where a trainer computes. A simulation lets many trainers share a few slots. The trainer
-// calls Take, Run, Computed and Return in this order.
+// Host provides the compute resources for a Trainer. In a simulation, it lets many trainers share a
+// few slots. The trainer calls Take, Run, Computed and Return, in that order.
 type Host interface {
 	// Take waits for a free slot.
 	Take(ctx context.Context) (*Slot, error)
-	// Run calls compute and waits for it.
+	// Run calls compute and waits for it to return.
 	Run(compute func())
-	// Computed receives the outcome of a task, and may read u until it returns. If substitute is not
-	// nil, the trainer returns its slot and uses the result of substitute instead.
+	// Computed receives the result of a task. u is valid only during the call. If substitute is not
+	// nil, the trainer releases its slot and uses the result of substitute instead.
 	Computed(t *choirv1.Task, u *fedavg.Update,
 		err error) (substitute func(context.Context) (*fedavg.Update, error))
 	// Return frees the slot.
 	Return()
 }
 
-// Tensors says how a node trains on its slot's examples in a round: for how many epochs, 0 for as
-// many as the job wants. If absent is not empty, the node declines for that reason.
+// Tensors controls how a node trains on its slot's examples in a round. It returns the number of
+// epochs, or 0 for the number that the job specifies. If absent is not empty, the node declines the
+// task with that reason.
 type Tensors func(job string, round uint64) (epochs int, absent string)
 
-// localHost is a machine that one node has to itself. It trains at low priority.
+// localHost is the Host for a node that does not share its slot. It trains at low CPU priority.
 type localHost struct{ slot *Slot }
 
 func (h localHost) Take(context.Context) (*Slot, error) { return h.slot, nil }
@@ -41,16 +42,18 @@ func (localHost) Computed(
 	return nil
 }
 
-// Slot is where a node trains: buffers that the next training reuses, and what the host supplies.
+// Slot is a node's training workspace. It holds the examples and trainer supplied by the Host, and
+// buffers that are reused between trainings.
 type Slot struct {
-	X, Y    []float32        // training examples, one after the other, and their targets
-	Trainer *outside.Program // replaces the node's own trainer; may be nil
+	X, Y    []float32        // training examples in row-major order, and their targets
+	Trainer *outside.Program // overrides the node's configured trainer; may be nil
 
 	client    *fedavg.Client
-	algorithm string // of client
+	algorithm string // identifies the algorithm for which client was created
 }
 
-// Saturated returns how many coordinates of the last update were outside the grid's range.
+// Saturated returns how many coordinates of the last update were outside the range of the
+// quantisation grid.
 func (p *Slot) Saturated() int {
 	if p.client == nil {
 		return 0

@@ -2,8 +2,9 @@ package training
 
 import "context"
 
-// Claim waits until a task's model fits beside the node's other work, and holds that memory until
-// done is called. It leaves it to Check to refuse a task that cannot fit.
+// Claim waits until a task's model fits in memory alongside the node's other work, and reserves
+// that memory until done is called. If the task can never fit, Claim returns at once, and Check
+// rejects the task.
 func (w *Trainer) Claim(ctx context.Context, t Task) (done func(), _ error) {
 	if !w.Examples.Budget().Explicit || t.Job == nil || t.Grouped {
 		return func() {}, nil

@@ -10,24 +10,28 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// paidFile has a job's last noised update, so that a further attempt at its round costs nothing.
+// paidFile returns the name of the file that caches a job's last noised update. Another attempt at
+// the same round reuses the update and spends no further privacy budget.
 func paidFile(job string) string { return "paid-" + jobFile(job) }
 
-// paidFor says which tasks an update answers.
+// paidFor returns the cache key of a noised update. Tasks with the same key can reuse the update.
 func paidFor(t *choirv1.Task) string {
 	tasks := fmt.Sprintf("%s %d %x %x", budget.AccountKey(t.Job), t.Key.Round, t.Model,
 		t.StrategyState)
-	if len(t.Steps) > 0 { // its integers mean nothing on another grid
+	if len(t.Steps) > 0 { // an update is valid only for its own quantisation grid
 		tasks += fmt.Sprint(t.Steps)
 	}
-	if t.Day != 0 { // rows that have left the window stay out
+	if t.Day != 0 { // never reuse an update that includes rows that have left the window
 		tasks += fmt.Sprint(" day ", t.Day)
 	}
 	return tasks
 }
 
-// savePaidUpdate saves an update with the strategy's memory, or no update with the text of an
-// error. A share of the noise serves one sum only: in two, the peers' shares would average out.
+// savePaidUpdate caches a noised update, with the strategy's state in rest. After a failed
+// training, update is empty and rest is the error text.
+//
+// Nothing is cached if nodes each add only a share of the noise. Such an update may be used in only
+// one sum, because across two sums the other nodes' noise would average out.
 func (w *Trainer) savePaidUpdate(t *choirv1.Task, s *ParsedJob, update, rest []byte) error {
 	if mechanism.SharesNoise(s.Privacy) {
 		return nil
@@ -39,7 +43,8 @@ func (w *Trainer) savePaidUpdate(t *choirv1.Task, s *ParsedJob, update, rest []b
 	return w.StrategyState.write(paidFile(t.Job.Name), b.Buf)
 }
 
-// paidUpdate returns the update of an earlier attempt at the task's round; nil if there was none.
+// paidUpdate returns the cached update from an earlier attempt at the task's round, or nil if there
+// is none.
 func (w *Trainer) paidUpdate(t *choirv1.Task, s *ParsedJob) (*fedavg.Update, error) {
 	body, err := w.StrategyState.read(paidFile(t.Job.Name))
 	r := canon.NewReader(body)

@@ -7,15 +7,17 @@ import (
 	"choir.example/internal/platform/shred"
 )
 
-// personalFile is where a node keeps its personal tensors of a job, and its trainer's other state.
+// personalFile returns the name of the file that holds the node's personal tensors for a job, and
+// any other state of its trainer.
 func personalFile(job string) string { return "personal-" + jobFile(job) }
 
-// previousPersonalFile holds the number of the round that the node trained last, in 8 bytes, and
-// then what personalFile held before that round.
+// previousPersonalFile returns the name of the file that holds the number of the last round trained
+// (8 bytes), followed by the contents of personalFile from before that round.
 func previousPersonalFile(job string) string { return "personal-previous-" + jobFile(job) }
 
-// loadPersonal returns the state that a round starts from; round 0 gets the latest. A round that
-// is repeated after a crash or a failed attempt starts from the same state as before.
+// loadPersonal returns the personal state from which a round starts, or the latest state if round
+// is 0. A round that is repeated after a crash or a failed attempt starts from the same state as
+// before.
 func (c *StrategyState) loadPersonal(job string, round uint64) ([]byte, error) {
 	if round > 0 {
 		previous, err := c.read(previousPersonalFile(job))
@@ -38,7 +40,7 @@ func (c *StrategyState) savePersonal(job string, round uint64, before, after []b
 	return c.write(personalFile(job), after)
 }
 
-// DestroyPersonal destroys the node's personal tensors of a job.
+// DestroyPersonal overwrites and removes the node's personal tensors for a job.
 func (w *Trainer) DestroyPersonal(job string) error {
 	return errors.Join(shred.File(w.StrategyState.file(previousPersonalFile(job)).Path),
 		shred.File(w.StrategyState.file(personalFile(job)).Path))

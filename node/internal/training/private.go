@@ -21,9 +21,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// privateGuard is the guard of a job with differential privacy. It reads its rows by
-// examples.Private alone, and they reach the outside only through package protect. No refusal
-// depends on them other than by the noised count, so checkCount leaves that to admit.
+// privateGuard is the guard of a differentially private job. It reads rows only through
+// examples.Private, and anything derived from them leaves the node only through package protect. A
+// refusal may depend on the rows only through the noised count, which admit checks, so checkCount
+// does nothing.
 type privateGuard struct{}
 
 func (privateGuard) checkCount(*Trainer, *Spec, *schemas.Schema) error { return nil }
@@ -34,12 +35,13 @@ func (privateGuard) checkRows(w *Trainer, of Requirements) error {
 
 func (privateGuard) publicDifference(*Trainer, string) string { return redactedDifference }
 
-// statePrefix keeps out state without noise, which an earlier job of the same name may have left.
+// statePrefix prevents the reuse of state without noise, which an earlier job with the same name
+// may have left.
 func (privateGuard) statePrefix(job *Spec) []byte {
 	return []byte(privatePrefix + budget.AccountKey(job.JobSpec))
 }
 
-// admit lets a node begin only a job that it can afford to the end.
+// admit allows a job only if the node's privacy budget covers all of its rounds.
 func (privateGuard) admit(w *Trainer, job *Spec) error {
 	if err := cmp.Or(mechanism.Check(job.privacy), job.Declared.CheckWindow(job.JobSpec)); err != nil {
 		return err
@@ -51,7 +53,7 @@ func (w *Trainer) budgetJob(job *Spec, p fedavg.Privacy) budget.Job {
 	return budget.Job{Spec: job.JobSpec, Declared: job.Declared, Privacy: p, Policy: w.Policy}
 }
 
-// today returns the day by the node's time.
+// today returns the current day according to the node's clock.
 func (w *Trainer) today() dp.Day {
 	if w.Now == nil {
 		return dp.DayOf(time.Now())
@@ -63,28 +65,30 @@ func (w *Trainer) today() dp.Day {
 // week.
 const maxWindowLagDays = 8
 
-// checkDay refuses a window that is far from the node's time. Privacy does not rest on this, since
-// the days that are read are the days that pay. It keeps a coordinator from spending the budget of
-// rows to come.
+// checkDay rejects a window that ends too far from the node's current day. The privacy guarantee
+// does not depend on this check, since budget is charged to exactly the days that are read. The
+// check prevents a coordinator from spending the budget of future rows.
 func (w *Trainer) checkDay(t *choirv1.Task, p fedavg.Privacy) error {
 	today := int64(w.today())
 	if p.Window == 0 || t.Day >= max(today-maxWindowLagDays, int64(p.Window)) && t.Day <= today+1 {
 		return nil
 	}
-	return fmt.Errorf("the window of job %s ends on %v, and today is %v; check this machine's clock "+
-		"and those of the coordinators", t.Job.Name, dp.Day(min(max(t.Day, 0), 1e6)), w.today())
+	return fmt.Errorf("the window of job %s ends on %v, but today is %v; check the clocks of this "+
+		"machine and of the coordinators", t.Job.Name, dp.Day(min(max(t.Day, 0), 1e6)), w.today())
 }
 
-// checkBudget refuses a further round on a day, if it would pass the owner's epsilon or the job's.
+// checkBudget returns an error if another round on the given day would exceed the node owner's
+// epsilon limit or the job's.
 func (w *Trainer) checkBudget(job *Spec, day dp.Day) error {
 	if job.malformed != nil {
-		return nil // admit refuses it
+		return nil // admit rejects malformed jobs
 	}
 	return w.Ledger.CheckRound(w.budgetJob(job, job.privacy), day)
 }
 
-// checkImports refuses a private job that the node's imports do not suit. The job's own schema has
-// its user as a required owner, so rows from before the table had that column are left out.
+// checkImports returns an error if the node's imports are unsuitable for a private job. It need not
+// check the user column: the job's schema makes that a required owner column, so rows imported
+// before the table had it are skipped.
 func (w *Trainer) checkImports(job *Spec, schema *schemas.Schema) error {
 	table, err := w.table(schema)
 	if err != nil {
@@ -96,7 +100,7 @@ func (w *Trainer) checkImports(job *Spec, schema *schemas.Schema) error {
 	return unusable(table.CheckStableSplit())
 }
 
-// unusable turns an error of the store into a refusal.
+// unusable converts a store error into a refusal.
 func unusable(err error) error {
 	switch {
 	case err == nil:
@@ -109,7 +113,7 @@ func unusable(err error) error {
 	return unreadable(err)
 }
 
-// privateRows returns the rows of a private job's round; nil without a schema.
+// privateRows returns the rows for a round of a private job, or nil if the job has no schema.
 func (w *Trainer) privateRows(t *choirv1.Task, s *ParsedJob) (*examples.Private, error) {
 	if s.Schema == nil {
 		return nil, nil
@@ -123,8 +127,8 @@ func (w *Trainer) privateRows(t *choirv1.Task, s *ParsedJob) (*examples.Private,
 	return rows, unusable(err)
 }
 
-// enter returns the node's noised count and statistics in a job. It draws and pays them the first
-// time.
+// enter returns the node's noised count and statistics for a job. The first call draws the noise
+// and charges the privacy budget.
 func (w *Trainer) enter(
 	t *choirv1.Task, s *ParsedJob, rows *examples.Private,
 ) (protect.NoisedStats, error) {
@@ -136,7 +140,7 @@ func (w *Trainer) enter(
 	}
 	e, fresh, err := w.Ledger.Enter(w.budgetJob(s.spec, s.Privacy), dp.Day(t.Day), draw)
 	if fresh {
-		err = w.admit(s.spec) // by the noised count
+		err = w.admit(s.spec) // check again, now with the noised count
 	}
 	return e, err
 }
@@ -145,7 +149,7 @@ func (privateGuard) compute(
 	ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob,
 ) (*fedavg.Update, error) {
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
-		return nil, errors.New("a private job measures nothing on a node's rows")
+		return nil, errors.New("a differentially private job cannot evaluate models on a node's rows")
 	}
 	rows, err := w.privateRows(t, s)
 	if err != nil {
@@ -174,7 +178,8 @@ func (privateGuard) compute(
 		fedavg.EncodeState(w.slot.client.Memory()))
 }
 
-// beginPrivate prepares DP-SGD. A round with a window counts its own units; its price covers that.
+// beginPrivate prepares work for DP-SGD. In a job with a window, each round draws its own noised
+// count, which is included in the round's privacy cost.
 func (w *Trainer) beginPrivate(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, e protect.NoisedStats, rows *examples.Private,
 	work *fedavg.Work,
@@ -201,9 +206,9 @@ func (w *Trainer) beginPrivate(
 	return w.openRunner(t, s, m)
 }
 
-// settle pays for a training before its outcome is stored or told, and returns that outcome. A
-// failure costs as much as an update, because it says something about the noised gradients. A
-// training that was stopped says nothing.
+// settle charges the privacy budget for a training before its outcome is stored or reported, and
+// returns that outcome. A failure costs as much as an update, because it reveals information about
+// the noised gradients. A cancelled training reveals nothing and is not charged.
 func (privateGuard) settle(
 	ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob, outcome error,
 ) error {

@@ -15,15 +15,16 @@ import (
 	"choir.example/node/internal/refusal"
 )
 
-// Programs are the processes of a node's trainer. Predictions have their own, so that they do not
-// wait for a round. Both are nil without a trainer.
+// Programs holds the processes of a node's external trainer. Predictions use a separate process, so
+// that they do not wait for a round. Both are nil if the node has no trainer.
 type Programs struct {
 	rounds, predictions *outside.Program
-	models              map[string]Programs // of models that have their own trainer
-	ownData             bool                // they may read data of their own
+	models              map[string]Programs // per-model trainers, by model name
+	ownData             bool                // whether trainers may read their own data
 }
 
-// OpenPrograms checks a configuration. It starts no process yet. dir is the node's directory.
+// OpenPrograms validates a trainer configuration and returns its programs without starting them.
+// dir is the node's directory.
 func OpenPrograms(cfg outside.Config, dir string) (Programs, error) {
 	if !cfg.IsSet() {
 		return Programs{}, cfg.Check()
@@ -37,10 +38,12 @@ func OpenPrograms(cfg outside.Config, dir string) (Programs, error) {
 	return p, cmp.Or(cfg.Check(), outside.RemoveStale(cfg.Files))
 }
 
-// MayReadOwnData reports whether the node takes jobs in which a trainer reads data of its own.
+// MayReadOwnData reports whether the node accepts jobs in which the trainer reads its own data
+// rather than the node's tables.
 func (p Programs) MayReadOwnData() bool { return p.ownData }
 
-// of returns the trainer of a model.
+// of returns the programs for a model: its own trainer if it has one, and otherwise the default
+// trainer.
 func (p Programs) of(model string) Programs {
 	if own, ok := p.models[model]; ok {
 		return own
@@ -48,7 +51,7 @@ func (p Programs) of(model string) Programs {
 	return p
 }
 
-// StopStarting ends the predictions that wait for a trainer to start.
+// StopStarting cancels the predictions that are waiting for a trainer to start.
 func (p Programs) StopStarting() {
 	if p.predictions != nil {
 		p.predictions.StopStarting()
@@ -58,7 +61,7 @@ func (p Programs) StopStarting() {
 	}
 }
 
-// Close ends all processes.
+// Close stops all trainer processes.
 func (p Programs) Close() error {
 	if p.rounds == nil {
 		return nil
@@ -70,22 +73,24 @@ func (p Programs) Close() error {
 	return err
 }
 
-// Describe tells the owner what the trainer can reach.
+// Describe returns a description for the node owner of what the trainer can access and which of its
+// metrics leave the node.
 func (p Programs) Describe() string {
 	text := p.describeUser() + p.describeMetrics()
 	for _, name := range slices.Sorted(maps.Keys(p.models)) {
-		text += fmt.Sprintf("; that of model %s %s", name, p.models[name].Describe())
+		text += fmt.Sprintf("; the trainer of model %s %s", name, p.models[name].Describe())
 	}
 	return text
 }
 
-// describeMetrics tells the owner what leaves the node on the trainer's word.
+// describeMetrics describes which trainer-reported metrics are sent to the coordinators, and which
+// are dropped.
 func (p Programs) describeMetrics() (text string) {
 	if p.rounds == nil {
 		return ""
 	}
 	if names := p.rounds.Metrics(); names != "" {
-		text += "; its metrics " + names + " go to the coordinators"
+		text += "; its metrics " + names + " are sent to the coordinators"
 	}
 	if dropped := p.rounds.Dropped(); dropped != "" {
 		text += "; " + dropped
@@ -103,20 +108,21 @@ func (p Programs) describeUser() string {
 	}
 	switch {
 	case !known:
-		return "has not said yet as which user it runs"
+		return "has not yet reported which user it runs as"
 	case user == os.Getuid():
 		return "runs as the node's user, and can read its keys"
 	case user == 0:
 		return "runs as root, and can read the node's keys"
 	}
-	return fmt.Sprintf("runs as user %d, apart from the node", user)
+	return fmt.Sprintf("runs as user %d, separate from the node's user", user)
 }
 
-// ErrNoTrainer refuses an external model.
+// ErrNoTrainer is returned for an external model if the node has no trainer.
 var ErrNoTrainer = refusal.New(
-	"the model is external, and the node's configuration names no trainer", reasons.NoTrainer)
+	"the model is external, but the node's configuration has no trainer", reasons.NoTrainer)
 
-// session hands an external model to a program, with the node's personal tensors.
+// session opens a session for an external model in a trainer program, and attaches the node's
+// personal tensors.
 func (w *Trainer) session(
 	p *outside.Program, m *model.Model, round uint64,
 ) (*outside.Session, error) {

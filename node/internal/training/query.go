@@ -17,18 +17,19 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Consent is what the owner has said about queries. The zero value answers none.
+// Consent holds the node owner's settings for queries. With the zero value, the node declines all
+// queries.
 type Consent struct {
-	Exact     bool // the configuration has queries: exact
-	NoReports bool // it has report: false
+	Exact     bool // the configuration sets queries: exact
+	NoReports bool // the configuration sets report: false
 }
 
-// AllowMetrics notes whether the officers' decisions let figures about rows leave nodes, as the
-// last poll told. It is safe for concurrent use.
+// AllowMetrics records whether the officers allow metrics about rows to leave nodes, as reported by
+// the last poll. It is safe for concurrent use.
 func (w *Trainer) AllowMetrics(allowed bool) { w.metricsAllowed.Store(allowed) }
 
-// AdmitQuery refuses a query unless this node may answer. It passes other jobs. No reason depends
-// on rows.
+// AdmitQuery returns an error if job is a query to which this node must not respond. It returns nil
+// for jobs that are not queries. The error never depends on the node's rows.
 func (w *Trainer) AdmitQuery(job *Spec) error {
 	switch {
 	case !job.Declared.Query:
@@ -47,19 +48,19 @@ func (w *Trainer) AdmitQuery(job *Spec) error {
 	return w.Policy.Allows(job.JobSpec, fedavg.Privacy{})
 }
 
-// checkQuery is Check for a query.
+// checkQuery implements Check for a query.
 func (w *Trainer) checkQuery(t Task, s *ParsedJob) error {
 	if err := w.AdmitQuery(t.Spec); err != nil {
 		return err
 	}
 	if t.Kind != choirv1.RoundKind_ROUND_KIND_STATISTICS {
-		return fmt.Errorf("query %s has a round of kind %v", t.Job.Name, t.Kind)
+		return fmt.Errorf("query %s has a round of unexpected kind %v", t.Job.Name, t.Kind)
 	}
 	return refusalOf(w.Examples.CheckModel(s.Query.Memory(), w.Sessions.HeldBytes(t.Job.Name)))
 }
 
-// runQuery counts all rows of a query's table that are not hidden. If rows are erased or expire
-// meanwhile, it starts again without them.
+// runQuery aggregates all rows of a query's table that are not hidden. If rows are erased or expire
+// while it runs, it starts again without them.
 func (w *Trainer) runQuery(ctx context.Context, s *ParsedJob) (u *fedavg.Update, err error) {
 	table, err := w.table(s.Schema)
 	if err != nil {
@@ -73,7 +74,7 @@ func (w *Trainer) runQuery(ctx context.Context, s *ParsedJob) (u *fedavg.Update,
 	return u, err
 }
 
-// unanswerable returns the refusal for a query that does not fit a table.
+// unanswerable returns the refusal for a query that does not match a table's schema.
 func unanswerable(table *schemas.Schema, err error) *refusal.Error {
 	if e, ok := errors.AsType[*query.UnknownError](err); ok {
 		return refusal.New(e.Error(), reasons.NoColumn, table.Name, fmt.Sprintf("%.60q", e.Word))
@@ -112,14 +113,14 @@ func (w *Trainer) runQueryOnce(
 	return &fedavg.Update{Scalars: tally.Scalars(), Weight: query.Weight}, rows.Err()
 }
 
-// Question returns a query's question in words, and "" for any other job.
+// Question returns a human-readable description of a query, or "" if the job is not a query.
 func (s *Spec) Question() string {
 	if !s.Declared.Query {
 		return ""
 	}
 	j, err := jobspec.Parse(s.JobSpec, nil)
 	if err != nil {
-		return "malformed" // such a query gets no answer
+		return "malformed" // the node declines such a query
 	}
 	return "table " + j.Schema.Name + ": " + j.Query.String()
 }

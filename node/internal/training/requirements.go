@@ -12,15 +12,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Requirements is what a job needs of the node's data.
+// Requirements describes the data and memory that a job needs on the node.
 type Requirements struct {
 	job    *Spec
-	schema *schemas.Schema // of the job; nil if it needs tensors
-	memory int64           // bytes that its model takes
-	terms  []byte          // as in the task
+	schema *schemas.Schema // the job's schema; nil if the job trains on raw tensors
+	memory int64           // bytes needed for the job's model
+	terms  []byte          // the job terms from the task
 }
 
-// checkExamples explains why the node cannot work for a job with its present data.
+// checkExamples returns an error if the node cannot participate in a job with its current data.
 func (w *Trainer) checkExamples(of Requirements) error {
 	if err := cmp.Or(w.admit(of.job), w.checkData(of.job, of.schema),
 		refusalOf(w.Examples.CheckModel(of.memory, 0))); err != nil || of.schema == nil {
@@ -30,8 +30,8 @@ func (w *Trainer) checkExamples(of Requirements) error {
 		w.checkBacklog(of.job, of.schema))
 }
 
-// memoryFor estimates what the model of a task takes. A statistics round already asks for what
-// training will take.
+// memoryFor estimates the memory in bytes for a task's model. For a statistics round, it returns
+// the memory that training will need later.
 func memoryFor(t *choirv1.Task, s *ParsedJob) int64 {
 	if s.Query != nil {
 		return s.Query.Memory()
@@ -42,8 +42,8 @@ func memoryFor(t *choirv1.Task, s *ParsedJob) int64 {
 	return footprint.Node(s.Algorithm, max(t.Key.GetRound(), 1))
 }
 
-// HeldBytes is the memory for a task's update and its payload in a session; 0 without masks. The
-// payload is made only after the training.
+// HeldBytes returns the memory that a secure aggregation session holds for a task's update and its
+// payload, or 0 for an unmasked job. The payload is created only after training.
 func HeldBytes(s *ParsedJob, t *choirv1.Task) (bytes int64) {
 	if s.Masks().On {
 		shape := s.ForTask(t).ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates))
@@ -55,7 +55,7 @@ func HeldBytes(s *ParsedJob, t *choirv1.Task) (bytes int64) {
 	return bytes
 }
 
-// RequirementsOf returns what a task's job needs of the node, for UnfitReason.
+// RequirementsOf returns the requirements of a task's job, to be passed to UnfitReason.
 func (w *Trainer) RequirementsOf(t Task) (Requirements, error) {
 	s, err := w.parseJob(t.Spec)
 	if err != nil {
@@ -67,13 +67,15 @@ func (w *Trainer) RequirementsOf(t Task) (Requirements, error) {
 // Job returns the name of the job.
 func (of Requirements) Job() string { return of.job.Name }
 
-// OutdatedBy reports whether a task shows that the job has been updated since.
+// OutdatedBy reports whether a task shows that the job has been updated since the requirements were
+// recorded.
 func (of Requirements) OutdatedBy(t Task) bool {
 	return of.Job() == t.Key.GetJob() && !bytes.Equal(of.terms, t.Terms)
 }
 
-// UnfitReason tells coordinators why the node's present data, budget or policy do not suit a job.
-// It returns nil if they do. It changes nothing.
+// UnfitReason returns the message for the coordinators that explains why the node's current data,
+// budget or policy is unsuitable for a job. It returns nil if the node can participate. It has no
+// side effects.
 func (w *Trainer) UnfitReason(of Requirements) *choirv1.Unfit {
 	spent := w.checkBudget(of.job, w.today())
 	why, unfit := errors.AsType[*refusal.Error](cmp.Or(spent, w.checkExamples(of)))

@@ -16,35 +16,38 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// reviewer gathers a node's review while the candidates of an evaluation round pass, one at a time.
+// reviewer accumulates the node's review as the candidates of an evaluation round are evaluated one
+// at a time.
 type reviewer struct {
 	own  review.NodeReview
-	unit *schemas.Statistics // of the first candidate
-	// each model's losses in the judging window, if they will be compared
+	unit *schemas.Statistics // statistics of the first candidate, which set the unit of all losses
+	// evalLosses holds each model's per-row losses in the evaluation window, if they will be
+	// compared with those of the served model.
 	evalLosses [][]float32
 
 	comparer comparer
 }
 
-// checkReviewed refuses a review that no leader asks for.
+// checkReviewed rejects a task whose review parameters no correct leader would send.
 func checkReviewed(t *choirv1.Task, s *ParsedJob) error {
 	n := len(t.Reviewed)
 	switch {
 	case n == 0 && !t.AgainstServed:
 		return nil
 	case s.Schema == nil || s.Masks().On && t.Grouping == 0:
-		return fmt.Errorf("job %s: a review needs a schema, and under masks fixed sets", t.Job.Name)
+		return fmt.Errorf("job %s: a review requires a schema and, with secure aggregation, fixed sets "+
+			"of nodes", t.Job.Name)
 	case n == 0 || n > review.MaxModels || t.Reviewed[0] != 0 || t.AgainstServed && n == 1 ||
 		!slices.IsSorted(t.Reviewed) || len(slices.Compact(slices.Clone(t.Reviewed))) < n ||
 		int64(t.Reviewed[n-1]) >= int64(len(t.Candidates)):
-		return fmt.Errorf("job %s: the %d reviewed models are not some of the %d candidates, in order",
+		return fmt.Errorf("job %s: the %d reviewed models are not an ordered subset of the %d candidates",
 			t.Job.Name, n, len(t.Candidates))
 	}
 	return nil
 }
 
-// review is measure that also reviews the model. It asks the model once about each validation row,
-// and evaluates it on those of the judging window.
+// review is like evaluateModel, but also adds the model to the node's review. It runs the model
+// once on each validation row, and returns the evaluation on the rows in the evaluation window.
 func (w *Trainer) review(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, r *reviewer,
 ) (e model.Evaluation, err error) {
@@ -88,7 +91,7 @@ func (w *Trainer) review(
 	return e, nil
 }
 
-// finishReview adds the counts of rows, and returns the update's scalars.
+// finishReview adds the row counts to the review and returns the update's scalars.
 func (w *Trainer) finishReview(ctx context.Context, s *ParsedJob, r *reviewer) ([]int64, error) {
 	ages, err := w.rows.Ages()
 	if err != nil {

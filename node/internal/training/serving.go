@@ -13,11 +13,12 @@ import (
 	"choir.example/node/internal/refusal"
 )
 
-// predictionTimeout is how long a trainer may take for a prediction. It may have to start first.
+// predictionTimeout is the time limit for a prediction by an external trainer. It includes the time
+// that the trainer may need to start.
 const predictionTimeout = 30 * time.Second
 
-// Runnable returns a released model in a form that predicts: in choir's own layers if it can be,
-// otherwise through the trainer, which must pass the probe.
+// Runnable prepares a released model for prediction. It uses choir's built-in layers if possible,
+// and otherwise the external trainer, which must pass probe.
 func (w *Trainer) Runnable(
 	m *model.Model, probe func(*outside.Session) error, log *slog.Logger,
 ) (*model.Model, error) {
@@ -38,19 +39,22 @@ func (w *Trainer) Runnable(
 		defer runtime.KeepAlive(&external)
 		ctx, cancel := context.WithTimeout(context.Background(), predictionTimeout)
 		defer cancel()
-		if err := s.Predict(ctx, x, out); err != nil { // its lines may show rows, so callers get none
+		// the trainer's output may contain rows, so it is only logged
+		if err := s.Predict(ctx, x, out); err != nil {
 			log.Warn("prediction failed", "model", name, "error", err)
-			return errors.New("the trainer failed; the node's log says why")
+			return errors.New("the trainer failed; see the node's log for details")
 		}
 		return nil
 	}
-	// requests may still use a release that was replaced
+	// Close the session only on garbage collection, since requests may still be using a replaced
+	// release.
 	runtime.AddCleanup(&external, (*outside.Session).Close, s)
 	return &served, nil
 }
 
-// ProbeNew wants one good answer before a release is served. A trainer that needs longer to start
-// goes on starting, and the release is tried again.
+// ProbeNew returns a probe that requires one successful prediction before a new release is served.
+// If the trainer is still starting when the probe times out, it continues to start and the release
+// is retried later.
 func ProbeNew(ctx context.Context) func(*outside.Session) error {
 	return func(s *outside.Session) error {
 		ctx, cancel := context.WithTimeout(ctx, predictionTimeout)
@@ -59,11 +63,13 @@ func ProbeNew(ctx context.Context) func(*outside.Session) error {
 	}
 }
 
-// savedProbeTimeout is how long a saved release may delay the node's start.
+// savedProbeTimeout is the maximum time by which probing a saved release may delay the node's
+// startup.
 const savedProbeTimeout = 10 * time.Second
 
-// ProbeSaved refuses a saved release on which the trainer fails. A trainer that is slow or not up
-// yet says nothing about the release, and a node without coordinators would not get it again.
+// ProbeSaved returns an error if the trainer fails on a saved release. A trainer that is slow or
+// has not started is not an error: it does not show that the release is bad, and a node that cannot
+// reach the coordinators could not fetch the release again.
 func ProbeSaved(s *outside.Session) error {
 	ctx, cancel := context.WithTimeout(context.Background(), savedProbeTimeout)
 	defer cancel()

@@ -9,27 +9,28 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Task is a task whose job has been read. Make it once, when the task arrives, and pass it along.
+// Task is a task together with its parsed job specification. Create it once with NewTask when the
+// task arrives, and pass it on.
 type Task struct {
 	*choirv1.Task
 	Spec *Spec
 }
 
-// NewTask reads a task's job. It refuses nothing; Trainer.Check does.
+// NewTask parses a task's job. It never fails; Trainer.Check reports any errors.
 func NewTask(t *choirv1.Task) Task {
 	s := readSpec(t.Job)
 	s.began, s.Declared = t.Began, s.Declared.Since(t.Began)
 	return Task{t, s}
 }
 
-// With returns the task for a copy of itself that differs only in its job's schema.
+// With returns a Task for whole, which must be a copy of t that differs only in the job's schema.
 func (t Task) With(whole *choirv1.Task) Task {
 	spec := *t.Spec
 	spec.JobSpec = whole.Job
 	return Task{whole, &spec}
 }
 
-// maxRoundMs is a week: no round takes longer.
+// maxRoundMs is the maximum duration of a round: one week, in milliseconds.
 const maxRoundMs = 7 * 24 * 3600 * 1000
 
 // TimeLeft returns how long the round had left when the task was sent.
@@ -37,14 +38,15 @@ func (t Task) TimeLeft() time.Duration {
 	return time.Duration(min(t.RemainingMs, maxRoundMs)) * time.Millisecond
 }
 
-// Spec is a job's specification with all that follows from it without compiling a model.
+// Spec is a job's specification, plus everything that can be derived from it without compiling a
+// model.
 type Spec struct {
 	*choirv1.JobSpec
 	Declared jobspec.Declared
 
-	began     uint64         // as in the task
-	privacy   fedavg.Privacy // all that the job states
-	malformed error          // why its settings cannot be read
+	began     uint64         // the task's Began field
+	privacy   fedavg.Privacy // the job's full privacy settings
+	malformed error          // error from parsing the job's settings
 	guard     guard
 	backend   backend
 }
@@ -70,8 +72,8 @@ func readSpec(job *choirv1.JobSpec) *Spec {
 // IsPrivate reports whether the job has differential privacy.
 func (s *Spec) IsPrivate() bool { return s.Declared.Privacy.Protects() }
 
-// Clip returns the norm to which the job clips updates, 0 if it does not.
+// Clip returns the norm to which the job clips updates, or 0 if it does not clip them.
 func (s *Spec) Clip() float64 { return s.privacy.Clip }
 
-// Stage returns what the node reports while it computes.
+// Stage returns the stage that the node reports while it computes.
 func (s *Spec) Stage() choirv1.Stage { return s.backend.stage() }

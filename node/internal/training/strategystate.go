@@ -18,34 +18,36 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// StrategyState is what strategies keep on the node between rounds, such as SCAFFOLD's c_i. It is
-// sealed, with a file for each job. New state from an update is saved in another file, named after
-// the attempt. It replaces the old state only if the attempt closes with the update counted.
+// StrategyState stores the state that strategies keep on the node between rounds, such as
+// SCAFFOLD's control variate c_i. Each job has one encrypted file. The new state from an update is
+// first saved as unsettled state, in a separate file named after the attempt. It replaces the old
+// state only if the attempt closes with the update counted.
 type StrategyState struct {
 	dir string
 	box *seal.Box
-	// by job: the attempt with new state that is not settled yet
+	// unsettled maps each job to the attempt whose new state has not been committed or discarded
+	// yet.
 	unsettled map[string]*choirv1.RoundKey
 
 	mu      sync.Mutex // held while state is written or dropped; guards the fields below
-	erasing bool       // between DropAll and its resume
-	stale   bool       // the present task may have read rows that are erased
+	erasing bool       // true from DropAll until its resume function is called
+	stale   bool       // the current task may have read rows that have since been erased
 }
 
-// OpenStrategyState opens the directory. Only one process may have it open.
+// OpenStrategyState opens the strategy state in a directory. Only one process may have it open.
 func OpenStrategyState(dir string, box *seal.Box) (*StrategyState, error) {
 	c := &StrategyState{dir: dir, box: box, unsettled: map[string]*choirv1.RoundKey{}}
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
-		return c, nil // created with the first state
+		return c, nil // the directory is created on the first write
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open what strategies keep: %w", err)
+		return nil, fmt.Errorf("open strategy state: %w", err)
 	}
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), ".") { // an incomplete file that a crash left
+		if strings.HasPrefix(e.Name(), ".") { // an incomplete file left by a crash
 			if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
-				return nil, fmt.Errorf("open what strategies keep: %w", err)
+				return nil, fmt.Errorf("open strategy state: %w", err)
 			}
 			continue
 		}
@@ -56,7 +58,8 @@ func OpenStrategyState(dir string, box *seal.Box) (*StrategyState, error) {
 	return c, nil
 }
 
-// attemptOfFile returns the attempt for a file name, nil if the file is a job's state.
+// attemptOfFile parses the attempt from the name of an unsettled state file. It returns nil for
+// other files.
 func attemptOfFile(name string) *choirv1.RoundKey {
 	job, attempt, _ := strings.Cut(name, ".")
 	key := &choirv1.RoundKey{}
@@ -77,14 +80,15 @@ func attemptFile(k *choirv1.RoundKey) string {
 	return fmt.Sprintf("%s.%d.%d", jobFile(k.Job), k.Round, k.Attempt)
 }
 
-// privatePrefix begins the state of a private job.
+// privatePrefix is the prefix of a private job's saved state.
 const privatePrefix = "private "
 
-// runPrefix follows in the state of a run with a plan. Coordinators begin each such run without
-// their part of the state, so a node's part of another run would not match.
+// runPrefix follows the guard's prefix in the saved state of a planned run. Coordinators reset
+// their part of the strategy state for each such run, so the node's state from another run would
+// not match.
 const runPrefix = "run "
 
-// statePrefixOf returns what the state of a job begins with.
+// statePrefixOf returns the prefix of a job's saved state.
 func statePrefixOf(job *Spec) []byte {
 	if job.began == 0 {
 		return job.guard.statePrefix(job)
@@ -92,7 +96,7 @@ func statePrefixOf(job *Spec) []byte {
 	return fmt.Appendf(job.guard.statePrefix(job), "%s%d ", runPrefix, job.began)
 }
 
-// load returns the state for a job: n vectors of a length. It returns nil if there is none.
+// load returns a job's state as n vectors of the given length, or nil if there is no state.
 func (c *StrategyState) load(job *Spec, n, length int) ([][]float32, error) {
 	body, err := c.read(jobFile(job.Name))
 	body, own := bytes.CutPrefix(body, statePrefixOf(job))
@@ -102,7 +106,7 @@ func (c *StrategyState) load(job *Spec, n, length int) ([][]float32, error) {
 	}
 	vectors, err := fedavg.DecodeState(body, n, length)
 	if err != nil {
-		return nil, fmt.Errorf("what the strategy of job %s keeps: %w", job.Name, err)
+		return nil, fmt.Errorf("decode strategy state of job %s: %w", job.Name, err)
 	}
 	return vectors, nil
 }
@@ -124,17 +128,20 @@ func (c *StrategyState) savePending(k *choirv1.RoundKey, job *Spec, vectors [][]
 
 func isNoised(state []byte) bool { return bytes.HasPrefix(state, []byte(privatePrefix)) }
 
-// BeginTask is called before a task reads rows.
+// BeginTask must be called before a task reads rows, so that state derived from erased rows is not
+// saved.
 func (c *StrategyState) BeginTask() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stale = c.erasing
 }
 
-// DropAll destroys the state of all jobs, because rows are about to be erased; strategies then
-// start from zero. Tasks that begin before resume is called save none. The state of private jobs
-// stays with their paid updates: it is noised, and dropping it would tell whether a customer had
-// rows. So do personal tensors, which are part of a model.
+// DropAll destroys the strategy state of all jobs before rows are erased. Strategies then start
+// from zero. Tasks that start before resume is called save no state.
+//
+// The state and cached updates of private jobs are kept: they are noised, and dropping them would
+// reveal whether a customer had rows. Personal tensors are also kept, because they are part of a
+// model.
 func (c *StrategyState) DropAll() (resume func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -146,7 +153,7 @@ func (c *StrategyState) DropAll() (resume func(), err error) {
 	for _, e := range entries {
 		if name := e.Name(); !strings.HasPrefix(name, personalFile("")) &&
 			!strings.HasPrefix(name, paidFile("")) && name[0] != '.' {
-			if state, _ := c.read(name); !isNoised(state) { // a damaged file goes, too
+			if state, _ := c.read(name); !isNoised(state) { // unreadable files are destroyed too
 				err = errors.Join(err, shred.File(filepath.Join(c.dir, name)))
 			}
 		}
@@ -167,7 +174,7 @@ func (c *StrategyState) UnsettledKeys() (keys []*choirv1.RoundKey) {
 	return keys
 }
 
-// Commit replaces a job's state by the unsettled one.
+// Commit replaces a job's state with its unsettled state.
 func (c *StrategyState) Commit(job string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,7 +196,7 @@ func (c *StrategyState) Discard(job string) error {
 	}
 	if err := os.Remove(filepath.Join(c.dir, attemptFile(k))); err != nil &&
 		!errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("forget for the strategy: %w", err)
+		return fmt.Errorf("discard strategy state: %w", err)
 	}
 	delete(c.unsettled, job)
 	return nil
@@ -197,22 +204,23 @@ func (c *StrategyState) Discard(job string) error {
 
 func (c *StrategyState) write(name string, body []byte) error {
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
-		return fmt.Errorf("keep for the strategy: %w", err)
+		return fmt.Errorf("save strategy state: %w", err)
 	}
 	return c.file(name).Write(body)
 }
 
-// read returns the contents of a file, nil if there is none. It removes a damaged one: a strategy
-// then starts from zero, and a paid update is paid again.
+// read returns the contents of a file, or nil if it does not exist. A damaged file is removed. The
+// strategy then starts from zero, and a lost noised update is recomputed and charged to the privacy
+// budget again.
 func (c *StrategyState) read(name string) ([]byte, error) {
 	body, _, err := c.file(name).Read()
 	if errors.Is(err, seal.ErrSealed) && shred.File(c.file(name).Path) == nil {
 		sealedfile.RecordRepair(filepath.Dir(c.dir), filepath.Join(filepath.Base(c.dir), name),
-			"removed; the node starts anew in that job")
+			"removed; the node's state for that job starts from scratch")
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read state of a strategy: %w; remove %s to start again without it", err,
+		return nil, fmt.Errorf("read strategy state: %w; remove %s to start again without it", err,
 			filepath.Join(c.dir, name))
 	}
 	return body, nil
@@ -222,10 +230,10 @@ func (c *StrategyState) file(name string) sealedfile.File {
 	return sealedfile.File{Path: filepath.Join(c.dir, name), Box: c.box, Label: "carry|" + name}
 }
 
-// Unsettled returns the attempt whose new state for a job is not settled yet, nil if there is none.
+// Unsettled returns the attempt that produced a job's unsettled state, or nil if there is none.
 func (c *StrategyState) Unsettled(job string) *choirv1.RoundKey { return c.unsettled[job] }
 
-// DiscardAttempt removes the unsettled state of an update that was refused.
+// DiscardAttempt removes the unsettled state of a rejected update.
 func (c *StrategyState) DiscardAttempt(h fedavg.Header) error {
 	if k := c.unsettled[h.Job]; k.GetRound() != h.Round || k.GetAttempt() != h.Attempt {
 		return nil

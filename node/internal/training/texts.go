@@ -18,21 +18,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maxEncodeWait bounds how long a large backlog of texts keeps the node from other jobs.
+// maxEncodeWait limits how long encoding a large backlog of texts may block the node's other jobs.
 const maxEncodeWait = time.Minute
 
-// encodeTexts encodes what the background has not come to, so that no round uses a part of the
-// rows. It refuses the task if that would take half of the round's time. Where rows are hidden, the
-// task takes as long as it must: a refusal would tell of them.
+// encodeTexts encodes the texts that the background worker has not encoded yet, so that no round
+// runs on only some of the rows. It declines the task if that would take longer than maxEncodeWait
+// or half of the round's remaining time. If the rows are protected there is no time limit, because
+// declining would reveal information about them.
 func (w *Trainer) encodeTexts(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, table *store.Store,
 ) error {
 	if w.Examples.Backlog == nil || !vectors.NeedsEncoder(s.Schema) {
 		return nil
 	}
-	// Only noised statistics read vectors.
+	// A statistics round needs the vectors only if the job is private.
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS && !s.spec.IsPrivate() {
-		_, _ = embedding.Want(ctx, table, s.Schema) // the next task tells what is wrong
+		_, _ = embedding.Want(ctx, table, s.Schema) // the next task reports any error
 		return nil
 	}
 	timeout, hidden := maxEncodeWait, w.hidesBacklog(s.spec)
@@ -44,7 +45,7 @@ func (w *Trainer) encodeTexts(
 	switch err := w.Examples.Backlog.Finish(ctx, table, s.Schema, timeout); {
 	case errors.Is(err, embedding.ErrBacklogTooLong):
 		return backlogError(s.spec, embedding.Remaining(table, s.Schema))
-	case errors.Is(err, embedding.ErrNotSaved) && hidden: // its readers encode what they need
+	case errors.Is(err, embedding.ErrNotSaved) && hidden: // readers encode missing vectors on demand
 		return nil
 	default:
 		return err
@@ -57,11 +58,11 @@ func (w *Trainer) hidesBacklog(job *Spec) bool {
 
 func backlogError(job *Spec, rows int) error {
 	return &refusal.Error{Public: reasons.New(reasons.EncodesTexts), Preparing: true,
-		Text: fmt.Sprintf("job %s needs the vectors of %d more texts; the node takes part when it has "+
-			"encoded them", job.Name, rows)}
+		Text: fmt.Sprintf("job %s needs %d more texts to be encoded; the node will participate when "+
+			"encoding is complete", job.Name, rows)}
 }
 
-// checkBacklog says that a job must wait for the background.
+// checkBacklog returns an error if a job must wait for background encoding to catch up.
 func (w *Trainer) checkBacklog(job *Spec, schema *schemas.Schema) error {
 	if !vectors.NeedsEncoder(schema) || w.hidesBacklog(job) {
 		return nil
@@ -76,18 +77,20 @@ func (w *Trainer) checkBacklog(job *Spec, schema *schemas.Schema) error {
 	return nil
 }
 
-// minOwners is the fewest owners, or rows without one, whose vectors an update without noise sums
-// up. The sum of fewer comes close to a single text's vector, which reveals the text.
+// minOwners is the minimum number of row owners whose text vectors an update without noise must
+// combine. A row without an owner counts as one owner. A sum over fewer would be close to the
+// vector of a single text, which reveals that text.
 const minOwners = 10
 
 func tooFewOwners(job *Spec, n int) error {
-	return refusal.New(fmt.Sprintf("job %s has an encoder and no privacy, so a round needs training "+
-		"rows of %d owners, or as many rows without one, but this node has %d; import more",
+	return refusal.New(fmt.Sprintf("job %s uses an encoder without differential privacy, so a round "+
+		"requires training rows of at least %d customers (a row without a customer counts as one), but "+
+		"this node has %d; import more rows",
 		job.Name, minOwners, n), reasons.TooFewOwners, minOwners)
 }
 
-// withHashedRowsHint adds the cure to a refusal for too few rows, if the job's encoder leaves out
-// rows that have only hashes. Where rows are hidden, only the node's owner hears of those.
+// withHashedRowsHint adds a suggested fix to a refusal for too few rows, if the job's encoder skips
+// rows that have only hashes. If the rows are protected, the hint is shown only to the node owner.
 func (w *Trainer) withHashedRowsHint(job *Spec, schema *schemas.Schema, tooFew error) error {
 	why, refused := errors.AsType[*refusal.Error](tooFew)
 	if !refused || !vectors.NeedsEncoder(schema) {
@@ -109,8 +112,9 @@ func (w *Trainer) withHashedRowsHint(job *Spec, schema *schemas.Schema, tooFew e
 	return &public
 }
 
-// checkOwners refuses a round of a plain job with an encoder, unless it has enough owners. Windows
-// widen to so many rows, but not to so many owners.
+// checkOwners rejects a round of a non-private job with an encoder unless its rows have at least
+// minOwners owners. A window is widened to contain that many rows, but they may belong to fewer
+// owners.
 func (w *Trainer) checkOwners(s *ParsedJob) error {
 	if !vectors.NeedsEncoder(s.Schema) {
 		return nil
@@ -122,7 +126,8 @@ func (w *Trainer) checkOwners(s *ParsedJob) error {
 	return err
 }
 
-// minTrainRows is the number of training rows that a round's window holds, if the table has them.
+// minTrainRows returns the minimum number of training rows in a round's window, provided that the
+// table has enough.
 func minTrainRows(t *choirv1.Task, s *ParsedJob) int {
 	minRows := int(min(t.Job.MinimumExamples, fedavg.MaxWeight))
 	if vectors.NeedsEncoder(s.Schema) {

@@ -20,7 +20,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// statistics sums up what preprocessing needs to know about the training rows.
+// statistics computes the sums over the training rows that preprocessing needs.
 func (w *Trainer) statistics(ctx context.Context, s *ParsedJob) (*fedavg.Update, error) {
 	w.watchColumns(ctx, s, nil)
 	sums, rows, err := w.rows.Statistics(s.spec.WeightCap)
@@ -33,9 +33,10 @@ func (w *Trainer) statistics(ctx context.Context, s *ParsedJob) (*fedavg.Update,
 	return &fedavg.Update{Scalars: sums, Weight: rows}, nil
 }
 
-// train trains on the model and the examples that begin puts into the work, and has measured. It
-// returns the difference on the job's grid, and what else the strategy sends. The job's guard
-// settles the outcome before anything is kept or told.
+// train runs local training. begin sets the model and the examples in the work, and returns the
+// model's evaluation before training. The returned update contains the delta on the job's
+// quantisation grid, and any other values that the strategy sends. The job's guard settles the
+// outcome before anything is saved or reported.
 func (w *Trainer) train(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 	begin func(*fedavg.Work) (model.Evaluation, error),
@@ -62,7 +63,7 @@ func (w *Trainer) train(
 	work.Epochs = cmp.Or(w.epochTimes.plan(t, s), work.Epochs)
 	u, err := w.runner.update(ctx, client, work)
 	if w.rows != nil && w.rows.Err() != nil {
-		return nil, w.rows.Err() // the outcome is dropped unseen, so it costs nothing
+		return nil, w.rows.Err() // the result is discarded unseen, so no privacy budget is spent
 	}
 	if err := s.spec.guard.settle(ctx, w, t, s, err); err != nil {
 		return nil, err
@@ -87,7 +88,7 @@ func NodeSeed(t *choirv1.Task, node string) uint64 {
 }
 
 // prepareFromRows prepares training on the node's rows, and evaluates the model on the validation
-// part.
+// split.
 func (w *Trainer) prepareFromRows(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, work *fedavg.Work,
 ) (before model.Evaluation, err error) {
@@ -102,8 +103,8 @@ func (w *Trainer) prepareFromRows(
 	return w.evaluateModel(ctx, t, s, m)
 }
 
-// evaluateModel evaluates a model on the validation part, or on the trainer's own data. The model
-// stays with the runner.
+// evaluateModel evaluates a model on the validation split, or on the trainer's own data. The model
+// stays loaded in the runner.
 func (w *Trainer) evaluateModel(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model,
 ) (e model.Evaluation, err error) {
@@ -116,8 +117,8 @@ func (w *Trainer) evaluateModel(
 	return w.runValidation(ctx, t, s, m, nil)
 }
 
-// runValidation evaluates the model that the runner has on the validation part. If c is not nil, it
-// gets the model's answers.
+// runValidation evaluates the runner's model on the validation split. If c is not nil, it records
+// the model's predictions.
 func (w *Trainer) runValidation(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, c *comparer,
 ) (e model.Evaluation, err error) {
@@ -129,13 +130,13 @@ func (w *Trainer) runValidation(
 	p := &task.Asking{Ask: w.runner.predictor(ctx)}
 	e, err = w.rows.Evaluate(m.Statistics, measured, c.wrap(m, p), m.Network.Outputs())
 	if !protocol.AllLabelKinds.In(t.Protocol) {
-		e.Sums = nil // an older coordinator cannot read them
+		e.Sums = nil // older coordinators cannot decode the sums
 	}
 	return updatecodec.EvaluationForProtocol(t.Protocol, measured, e), cmp.Or(err, p.Err())
 }
 
-// globalModel fetches the model to train. In protocol V1 a model of several classes has its
-// statistics in another blob.
+// globalModel fetches the model to train. In protocol V1, the statistics of a multiclass model are
+// in a separate blob.
 func (w *Trainer) globalModel(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 ) (*model.Model, error) {
@@ -158,7 +159,7 @@ func (w *Trainer) globalModel(
 	return m, s.checkArchitecture(t.Model, m.Network)
 }
 
-// prepareFromTensors prepares training on the slot's examples, which have no validation part, or
+// prepareFromTensors prepares training on the slot's examples, which have no validation split, or
 // on a trainer's own data.
 func (w *Trainer) prepareFromTensors(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, work *fedavg.Work,
@@ -175,7 +176,7 @@ func (w *Trainer) prepareFromTensors(
 	return none, w.openRunner(t, s, m)
 }
 
-// checkArchitecture refuses a model with another architecture than the job's.
+// checkArchitecture returns an error if a model's architecture differs from the job's.
 func (s *ParsedJob) checkArchitecture(id []byte, network *model.Network) error {
 	if !reflect.DeepEqual(network.Spec(), s.Network.Spec()) {
 		return fmt.Errorf("model %x does not have the job's architecture", id)
@@ -200,24 +201,25 @@ func (w *Trainer) fetchServerState(
 	}
 	state, err := fedavg.DecodeState(body, len(s.FirstState()), s.Size())
 	if err != nil {
-		return nil, fmt.Errorf("state %x of the strategy: %w", t.StrategyState, err)
+		return nil, fmt.Errorf("strategy state %x: %w", t.StrategyState, err)
 	}
 	return s.Shared(state), nil
 }
 
-// evaluate evaluates each candidate on the validation part.
+// evaluate evaluates each candidate on the validation split.
 func (w *Trainer) evaluate(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 ) (*fedavg.Update, error) {
 	if n := len(t.Candidates); n < 1 || n > fedavg.MaxParts {
-		return nil, fmt.Errorf("%d candidates to evaluate, want 1 to %d", n, fedavg.MaxParts)
+		return nil, fmt.Errorf("the task has %d candidates to evaluate; expected 1 to %d",
+			n, fedavg.MaxParts)
 	}
 	u, r := &fedavg.Update{}, &reviewer{}
 	if len(t.Reviewed) > 0 {
 		r.comparer.layout = s.Distances(len(t.Candidates))
 	}
 	for i := range t.Candidates {
-		w.closeRunner() // one model at a time
+		w.closeRunner() // keep only one model in memory
 		w.file = nil
 		memory.Release(4 * s.Network.Size())
 		e, err := w.evaluateCandidate(ctx, t, s, i, r)
@@ -237,8 +239,8 @@ func (w *Trainer) evaluate(
 	return u, err
 }
 
-// evaluateCandidate evaluates a candidate, and reviews it if the task says so. The last of several
-// may be a served model of an older schema.
+// evaluateCandidate evaluates a candidate, and also reviews it if the task requests that. If there
+// are several candidates, the last may be a served model with an older schema.
 func (w *Trainer) evaluateCandidate(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, i int, r *reviewer,
 ) (e model.Evaluation, err error) {
@@ -261,13 +263,14 @@ func (w *Trainer) evaluateCandidate(
 		return w.review(ctx, t, s, m, r)
 	}
 	if m.Schema.Digest() != s.Schema.Digest() {
-		return w.review(ctx, t, s, m, &reviewer{unit: r.unit}) // for its evaluation alone
+		// only the evaluation is used; the review is discarded
+		return w.review(ctx, t, s, m, &reviewer{unit: r.unit})
 	}
 	return w.evaluateModel(ctx, t, s, m)
 }
 
-// fetchModel fetches a model. If the model has a schema, it must be the job's, or if older is set
-// one that the job's rows suit.
+// fetchModel fetches and decodes a model. If the model has a schema, it must equal the job's. If
+// older is true, a schema that is compatible with the job's rows is also accepted.
 func (w *Trainer) fetchModel(
 	ctx context.Context, id []byte, schema *schemas.Schema, older bool,
 ) (*model.Model, error) {
@@ -292,8 +295,8 @@ func (w *Trainer) fetchModel(
 	return m, nil
 }
 
-// fetch returns a blob of the present task. It leaves the thread of low priority, which would have
-// to be woken for each chunk.
+// fetch returns a blob of the current task. It downloads in another goroutine, because the
+// low-priority training thread would have to be woken for each chunk.
 func (w *Trainer) fetch(ctx context.Context, id []byte) (body []byte, err error) {
 	var elsewhere sync.WaitGroup
 	elsewhere.Go(func() { body, err = w.Fetch(ctx, id, &w.lastJob.Job) })

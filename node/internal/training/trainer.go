@@ -1,12 +1,13 @@
-// Package training computes a node's updates from its own data: statistics, training and
-// evaluations.
+// Package training computes a node's updates from its own data for statistics, training and
+// evaluation rounds.
 //
 //	t := training.NewTask(task)
 //	err := trainer.Work(ctx, t, func(u *fedavg.Update, e updatecodec.Encoding) error { … })
 //
-// A job's guard decides what may leave the rows: plain numbers, or noised ones that the ledger has
-// paid for. Its backend runs the model: choir's own code, or the owner's trainer program. The
-// package fetches blobs through a function, and sends nothing.
+// Each job has a guard and a backend. The guard determines what may be derived from the rows: exact
+// values, or noised values that have been charged to the privacy ledger. The backend runs the
+// model, using either choir's built-in code or the node owner's trainer program. The package
+// fetches blobs through a callback and sends nothing itself.
 package training
 
 import (
@@ -38,15 +39,14 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Trainer works on tasks with the node's own data. It keeps features and buffers between rounds.
-// Fill in the exported fields first. One goroutine at a time may call Check, Work and
-// RequirementsOf.
+// Trainer runs tasks on the node's own data. It caches features and buffers between rounds. Set the
+// exported fields before use. Only one goroutine at a time may call Check, Work or RequirementsOf.
 type Trainer struct {
-	Name    string // of the node; its random seeds derive from the round's seed and this name
+	Name    string // the node's name; combined with the round's seed to derive the node's seeds
 	Key     ed25519.PublicKey
 	Policy  policy.Rules
 	Consent Consent
-	Now     func() time.Time // the node's time; nil: the machine's
+	Now     func() time.Time // the node's clock; if nil, the machine's clock is used
 
 	Tables        *store.Tables
 	Examples      *examples.Pool
@@ -56,49 +56,52 @@ type Trainer struct {
 	Columns       *columncheck.Watch  // may be nil
 	Encoders      *encodercache.Cache // may be nil
 	Records       *masking.Records    // may be nil
-	Sessions      *masking.Sessions   // their held updates take memory; may be nil
+	// their pending updates count against the memory budget; may be nil
+	Sessions *masking.Sessions
 
-	// Fetch returns a blob that a task of a job names.
+	// Fetch returns a blob to which a task of the job refers.
 	Fetch func(ctx context.Context, id []byte, job *jobspec.Job) ([]byte, error)
-	// called before each training step, to let predictions go first; may be nil
+	// Pause is called before each training step, to give predictions priority. It may be nil.
 	Pause     func()
 	Rand      protect.RandSource
-	Algorithm jobspec.Builder // nil: use the job's algorithm
-	Host      Host            // nil: the trainer has the machine to itself
-	Tensors   Tensors         // nil if the host's slots bring no examples
-	// EpochClock times epochs, so that a slow node trains fewer. If it is nil, time does not count.
+	Algorithm jobspec.Builder // if nil, the job's algorithm is used
+	Host      Host            // if nil, the trainer uses its own slot
+	Tensors   Tensors         // nil if the host's slots contain no examples
+	// EpochClock is used to time epochs, so that a slow node can train fewer of them. If it is nil,
+	// time limits are ignored.
 	EpochClock func() time.Time
 
 	metricsAllowed atomic.Bool // see AllowMetrics
 
-	busy       atomic.Bool // works on a task now
+	busy       atomic.Bool // a task is being computed
 	epochTimes epochTimes
 	lastJob    *ParsedJob // job of the last task
-	runner     runner     // has the model of the present task; may be nil
-	file       []byte     // whose memory that model shares, if it is external
+	runner     runner     // holds the current task's model; may be nil
+	file       []byte     // model file whose memory an external model shares
 	ownSlot    Slot
-	slot       *Slot            // of the present task
-	cache      fedavg.Cache     // of the slot's examples
-	rows       *examples.Reader // of the present task; nil if its job has no schema
-	source     *store.Snapshot  // that its update came from, until use returns
-	weightRows int64            // training rows of that source in a masked job; 0 if unknown
+	slot       *Slot            // slot of the current task
+	cache      fedavg.Cache     // derived from the slot's examples
+	rows       *examples.Reader // rows of the current task; nil if its job has no schema
+	// snapshot from which the update was computed; set until Work's callback returns
+	source     *store.Snapshot
+	weightRows int64 // number of training rows in source, for a masked job; 0 if unknown
 }
 
-// IsBusy reports whether the trainer computes now. It is safe for concurrent use.
+// IsBusy reports whether the trainer is computing an update. It is safe for concurrent use.
 func (w *Trainer) IsBusy() bool { return w.busy.Load() }
 
-// Source returns the rows that an update came from, while Work's use runs. It is nil for a job
-// without a schema.
+// Source returns the snapshot from which the current update was computed. It is valid only during
+// Work's callback, and is nil for a job without a schema.
 func (w *Trainer) Source() *store.Snapshot { return w.source }
 
-// ParsedJob is a job with its compiled model. Tasks of the same job share one.
+// ParsedJob is a job with its compiled model. Consecutive tasks of the same job share a ParsedJob.
 type ParsedJob struct {
 	jobspec.Job
-	key  string // equal for equal jobs
+	key  string // cache key; equal for identical jobs
 	spec *Spec
 }
 
-// parseJob parses a job unless it is the same as before.
+// parseJob parses a job, or returns the cached result if the job is the same as in the last call.
 func (w *Trainer) parseJob(job *Spec) (*ParsedJob, error) {
 	spec, err := proto.MarshalOptions{Deterministic: true}.Marshal(job.JobSpec)
 	if err != nil {
@@ -158,12 +161,13 @@ func (w *Trainer) Work(
 		return fmt.Errorf("round %d of job %s: %w", t.Key.GetRound(), t.Job.Name, err)
 	}
 	if w.Host == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && !s.Masks().On {
-		memory.Reuse(w.file) // it has the update, which only a masked round still needs
+		// the buffer holds the update, which only a masked round needs after this point
+		memory.Reuse(w.file)
 	}
 	return nil
 }
 
-// dropBuffers frees what training a large model took. The update has memory of its own.
+// dropBuffers frees the training buffers of a large model. The update does not share their memory.
 func (w *Trainer) dropBuffers(s *ParsedJob) {
 	if s.Query != nil {
 		return
@@ -174,8 +178,8 @@ func (w *Trainer) dropBuffers(s *ParsedJob) {
 	}
 }
 
-// compute makes a task's update from one snapshot of the job's table. If rows are erased or expire
-// meanwhile, it starts again without them.
+// compute computes a task's update from one snapshot of the job's table. If rows are erased or
+// expire while it runs, it starts again without them.
 func (w *Trainer) compute(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 ) (u *fedavg.Update, err error) {
@@ -227,13 +231,17 @@ func (w *Trainer) computeOnce(
 	return u, err
 }
 
-// minEvalRows is the fewest validation rows in a window. On fewer, a node could hardly ever call a
-// model worse. More would have small nodes judge by rows from long before a change.
+// minEvalRows is the minimum number of validation rows in a window. With fewer, a node could almost
+// never detect that a model is worse. With more, small nodes would have to evaluate on rows from
+// long before a concept drift.
 const minEvalRows = 5
 
-// applyWindows applies a task's windows. They hold the job's minimum_examples, which the table has.
-// In a private job, one row must not decide which others are read. Where rows are to stay hidden,
-// no choice of windows may pick single ones.
+// applyWindows applies a task's training and evaluation windows to the reader. The training window
+// is widened to the job's minimum_examples, which the table is known to have.
+//
+// Private jobs ignore the windows, because one row must not affect which other rows are read. If
+// the job is masked or the rows are protected, the windows are coarsened so that no choice of
+// windows can isolate a single row.
 func (w *Trainer) applyWindows(t *choirv1.Task, s *ParsedJob) error {
 	train, evalWindow := review.WindowOf(t.TrainWindow), review.WindowOf(t.JudgeWindow)
 	if err := cmp.Or(train.Check(), evalWindow.Check()); err != nil {

@@ -14,8 +14,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Weigh gives a masked update the node's public weight, while Work's use runs. That is one coarse
-// number for rounds of all kinds. A private job's weight stays: it is a noised count.
+// Weigh sets the weight of a masked update to the node's public weight, which is a coarse row count
+// used for all kinds of round. It must be called during Work's callback. The weight of a private
+// job is left unchanged, because it is already a noised count.
 func (w *Trainer) Weigh(
 	t Task, s *ParsedJob, round updatecodec.Round, u *fedavg.Update,
 ) (updatecodec.Round, error) {
@@ -23,7 +24,7 @@ func (w *Trainer) Weigh(
 		return round, nil
 	}
 	rows, atLeast := max(w.weightRows, round.ExactRows(u)), false
-	if w.weightRows == 0 { // only the update tells
+	if w.weightRows == 0 { // the row count is known only from the update
 		atLeast = rows >= t.Job.WeightCap || t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE
 	} else if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
 		rows = w.weightRows
@@ -35,11 +36,13 @@ func (w *Trainer) Weigh(
 	return round.SetPublicWeight(u, public, w.Policy.MaxShare > 0 && s.Schema != nil), nil
 }
 
-// countWeightRows counts the training rows of a masked task. It counts those outside its windows,
-// too: coordinators choose windows freely, so weights that followed them would count single rows.
+// countWeightRows counts the training rows for a masked task. It includes rows outside the task's
+// windows: coordinators can choose windows freely, so a weight that depended on them would let
+// coordinators count individual rows.
 //
-// weight_cap alone limits neither tallies nor evaluations. So if the owner bounds the node's share,
-// a tally reads no more rows than the cap, and an evaluation the same part of the validation rows.
+// weight_cap by itself limits neither tallies nor evaluations. If the node owner limits the node's
+// share, a tally therefore reads at most weight_cap rows, and an evaluation reads the same fraction
+// of the validation rows.
 func (w *Trainer) countWeightRows(t *choirv1.Task, s *ParsedJob) error {
 	if !s.Masks().On || s.spec.IsPrivate() {
 		return nil
@@ -57,9 +60,11 @@ func (w *Trainer) countWeightRows(t *choirv1.Task, s *ParsedJob) error {
 	return err
 }
 
-// boundWindows keeps an owner's bound on the node's share. Weights say how many rows the peers have
-// at least in a window: its share of theirs. So the node sums up no more than that share of its own
-// weight, however many rows it got since the window's time. A gradient counts by its weight alone.
+// boundWindows narrows a task's windows to enforce the node owner's limit on the node's share of a
+// sum. Each peer has at least the window's fraction of its weight in rows within the window. This
+// node therefore sums at most the same fraction of its own weight, however many rows it has
+// received since the window's time. Gradient rounds need no such limit, since a gradient
+// contributes only according to its weight.
 func (w *Trainer) boundWindows(
 	t *choirv1.Task, s *ParsedJob, train, evalWindow review.Window,
 ) (_, _ review.Window) {
@@ -73,7 +78,7 @@ func (w *Trainer) boundWindows(
 		share := int64(window.Newest) * min(t.Job.WeightCap, w.weightRows) / w.weightRows
 		return review.Window{At: math.MaxInt64, Newest: uint32(max(share, 1))}
 	}
-	// A review tells the window of the last training round.
+	// A review reports on the window of the last training round.
 	round := min(t.Key.Round, t.Job.Rounds)
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS || s.Counts(round) {
 		train = bound(train)
@@ -81,8 +86,9 @@ func (w *Trainer) boundWindows(
 	return train, bound(evalWindow)
 }
 
-// reportedRows returns the number of training rows by which a node meets a job's minimum_examples.
-// Under masks that is its public weight, or else refusals would count its rows.
+// reportedRows returns the number of training rows that is compared with a job's minimum_examples.
+// With secure aggregation it is rounded up to the node's public weight, because otherwise refusals
+// would reveal the exact row count.
 func (w *Trainer) reportedRows(job *Spec, schema *schemas.Schema, rows int) int64 {
 	if !job.Declared.Masks.On || rows < weight.Min {
 		return int64(rows)

@@ -10,8 +10,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A coordinator that failed is tried after all others for some time. That time doubles if it then
-// fails again, because each try may cost a handshake.
+// After a coordinator fails, it is tried last for a cooldown period. The period doubles if the
+// coordinator fails again afterwards, because each try may cost a TLS handshake.
 const (
 	FailureCooldown    = 30 * time.Second
 	maxFailureCooldown = time.Hour
@@ -20,15 +20,16 @@ const (
 // failure is a failed call to a coordinator.
 type failure struct {
 	address  string
-	at       time.Time // running time
+	at       time.Time // by the monotonic clock
 	cooldown time.Duration
 }
 
 func (f failure) isRecent() bool { return time.Since(f.at) < f.cooldown }
 
-// rankAddresses sorts addresses in an order that depends on the node, so that nodes spread over the
-// coordinators (rendezvous hashing; Thaler and Ravishankar 1998, "Using Name-Based Mappings to
-// Increase Hit Rates"). If a coordinator comes or goes, only its own nodes move.
+// rankAddresses sorts addresses in an order that depends on the node's name, so that nodes are
+// spread evenly over the coordinators (rendezvous hashing; Thaler and Ravishankar 1998, "Using
+// Name-Based Mappings to Increase Hit Rates"). If a coordinator is added or removed, only the nodes
+// that rank it first switch.
 func rankAddresses(node string, addresses []string) []string {
 	parent := seeds.Derive("choir/home/v1", 0, node, 0)
 	rank := func(address string) uint64 { return seeds.Derive("choir/home/v1", parent, address, 0) }
@@ -41,8 +42,8 @@ func firstAddresses(id *identity.Identity) []string {
 	return addressesFrom(id, id.Roster.Addresses())
 }
 
-// addressesFrom returns some preferred addresses, then the others in the roster, then those with
-// which the node enrolled.
+// addressesFrom returns the preferred addresses, then the other addresses in the roster, and then
+// the addresses with which the node enrolled.
 func addressesFrom(id *identity.Identity, preferred []string) (all []string) {
 	for _, some := range [][]string{preferred, id.Roster.Addresses(), id.Addresses} {
 		all = append(all, rankAddresses(id.Name, UnknownAddresses(some, all))...)
@@ -50,8 +51,8 @@ func addressesFrom(id *identity.Identity, preferred []string) (all []string) {
 	return all
 }
 
-// UnknownAddresses returns those that are not known yet, each once, and at most
-// identity.MaxAddresses.
+// UnknownAddresses returns the addresses that are not in known, without duplicates. It returns at
+// most identity.MaxAddresses.
 func UnknownAddresses(addresses, known []string) (out []string) {
 	for _, a := range addresses {
 		if a != "" && !slices.Contains(known, a) && !slices.Contains(out, a) &&
@@ -62,8 +63,8 @@ func UnknownAddresses(addresses, known []string) (out []string) {
 	return out
 }
 
-// PreferAdvised prefers the addresses that a coordinator recommends. They leave out coordinators
-// that cannot open the task's updates.
+// PreferAdvised makes the client try the upload addresses recommended by a coordinator first. The
+// recommendation omits coordinators that cannot decrypt the task's updates.
 func (c *Client) PreferAdvised(advised []*choirv1.UploadAddress) {
 	var named []string
 	for _, a := range advised {
@@ -74,7 +75,7 @@ func (c *Client) PreferAdvised(advised []*choirv1.UploadAddress) {
 	}
 }
 
-// Prefer makes the client try some addresses before all others that the identity has.
+// Prefer makes the client try the given addresses before the identity's other addresses.
 func (c *Client) Prefer(addresses []string) { c.UseOnly(addressesFrom(c.id, addresses)) }
 
 // UseOnly makes the client try exactly these addresses, in this order. There must be at least one.
@@ -83,7 +84,7 @@ func (c *Client) UseOnly(all []string) {
 	defer c.mu.Unlock()
 	c.addresses = slices.Clone(all)
 	gone := func(address string) bool { return !slices.Contains(c.addresses, address) }
-	c.disconnect(gone) // these are not used any more
+	c.disconnect(gone) // close connections to removed addresses
 	c.failed = slices.DeleteFunc(c.failed, func(f failure) bool { return gone(f.address) })
 }
 
@@ -94,8 +95,8 @@ func (c *Client) Addresses() []string {
 	return c.order()
 }
 
-// order puts addresses that failed lately last, the latest failure at the end. The caller holds
-// c.mu.
+// order returns the addresses, with those that failed recently moved to the end and the most recent
+// failure last. c.mu must be held.
 func (c *Client) order() []string {
 	var last []string
 	for _, f := range c.failed {
@@ -138,7 +139,7 @@ func (c *Client) recordSuccess(address string) {
 	c.clearFailure(address)
 }
 
-// clearFailure forgets the failure of an address. The caller holds c.mu.
+// clearFailure removes the recorded failure of an address. c.mu must be held.
 func (c *Client) clearFailure(address string) {
 	c.failed = slices.DeleteFunc(c.failed, func(f failure) bool { return f.address == address })
 }

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// GetRelease asks one coordinator after the other for a release, once each, until take accepts the
-// answer.
+// GetRelease requests a release from each coordinator in turn, once each, until take accepts a
+// response.
 func (c *Client) GetRelease(
 	ctx context.Context, ref *choirv1.ReleaseRef, head *choirv1.ProveHeadRequest,
 	take func(rel *choirv1.Release, address string) error,
@@ -28,7 +28,8 @@ func (c *Client) GetRelease(
 	})
 }
 
-// SyncOrders asks one coordinator after the other, once each, until take accepts the reply.
+// SyncOrders requests erasure and recall orders from each coordinator in turn, once each, until
+// take accepts a response.
 func (c *Client) SyncOrders(
 	ctx context.Context, req *choirv1.SyncOrdersRequest, take func(*choirv1.SyncOrdersReply) error,
 ) error {
@@ -46,7 +47,8 @@ func (c *Client) SyncOrders(
 	})
 }
 
-// inquireOrders is SyncOrders for a revoked node, whose certificate fails each handshake.
+// inquireOrders implements SyncOrders for a revoked node. It connects without a client certificate,
+// which would fail the handshake.
 func (c *Client) inquireOrders(
 	ctx context.Context, req *choirv1.SyncOrdersRequest, take func(*choirv1.SyncOrdersReply) error,
 ) (err error) {
@@ -75,8 +77,8 @@ func (c *Client) inquireOrders(
 	return err
 }
 
-// ProveHead asks one coordinator after the other, once each, until take accepts the reply. That is
-// nil if a coordinator does not know the call.
+// ProveHead requests a proof for a log head from each coordinator in turn, once each, until take
+// accepts a response. take receives nil if a coordinator does not implement the call.
 func (c *Client) ProveHead(
 	ctx context.Context, req *choirv1.ProveHeadRequest, take func(*choirv1.ProveHeadReply) error,
 ) error {
@@ -91,8 +93,9 @@ func (c *Client) ProveHead(
 	})
 }
 
-// ClaimSuccession asks one coordinator after the other, once each, until one accepts or refuses a
-// claim. isAnswer tells a refusal from a failed call.
+// ClaimSuccession sends a succession claim to each coordinator in turn, once each, until one
+// accepts or rejects it. isAnswer reports whether an error is a rejection rather than a failed
+// call.
 func (c *Client) ClaimSuccession(
 	ctx context.Context, req *choirv1.SucceedRequest, isAnswer func(error) bool,
 ) (reply *choirv1.SucceedReply, err error) {
@@ -112,8 +115,8 @@ func (c *Client) ClaimSuccession(
 	return reply, refusal
 }
 
-// GetLearnt asks which models have learnt from this node. A person waits for the answer, so it
-// tries each coordinator only once.
+// GetLearnt asks which models were trained on this node's updates. It tries each coordinator only
+// once, because a user is waiting for the result.
 func (c *Client) GetLearnt(ctx context.Context) (all *choirv1.LearntReply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout(CallTimeout))
 	defer cancel()

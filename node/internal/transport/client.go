@@ -1,10 +1,11 @@
-// Package transport carries a node's calls to the coordinators: polls, uploads, downloads and small
-// requests. A node only dials out. All coordinators can do the same, so a call that fails, or whose
-// coordinator falls silent, moves to the next one. Transfers resume where they stopped.
+// Package transport makes a node's calls to the coordinators: polls, uploads, downloads and small
+// requests. New returns a Client. A node only makes outgoing connections. Any coordinator can serve
+// any call, so a call that fails, or whose coordinator stops responding, fails over to the next
+// coordinator. Transfers resume where they stopped.
 //
-// All timeouts follow from what the client has measured of the line; node/DESIGN.md lists them. The
-// package verifies handshakes by the node's identity. It leaves the meaning of replies to its
-// callers.
+// All timeouts adapt to the client's measurements of the connection; node/DESIGN.md lists them. The
+// package verifies TLS handshakes against the node's identity, and leaves the interpretation of
+// responses to its callers.
 package transport
 
 import (
@@ -20,10 +21,10 @@ import (
 	"choir.example/node/internal/identity"
 )
 
-// CallTimeout is the time for a small request on a fast line.
+// CallTimeout is the timeout for a small request on a fast connection.
 const CallTimeout = 15 * time.Second
 
-// Client talks to the coordinators. It is safe for concurrent use, but only one goroutine may poll.
+// Client calls the coordinators. It is safe for concurrent use, but only one goroutine may poll.
 type Client struct {
 	id   *identity.Identity
 	log  *slog.Logger
@@ -31,43 +32,47 @@ type Client struct {
 	now  func() time.Time
 
 	ignoreSilence bool // see Options
-	plainPolls    bool // likewise
+	plainPolls    bool // see Options
 	inlined       atomic.Pointer[inlineModel]
 	path          netPath
-	probes        sync.WaitGroup // they end when their links close
-	jitters       atomic.Uint64  // counts the draws of jitter
+	probes        sync.WaitGroup // probe goroutines, which exit when their links close
+	jitters       atomic.Uint64  // number of jitter values drawn so far
 
 	reachability  reachability
 	OnPollFailure PollFailure // set before the first poll
-	// when the last task ended; only for the goroutine that polls, like the next fields
+	// lastTaskEnd is when the last task ended. Only the polling goroutine may use the fields in
+	// this group.
 	lastTaskEnd             time.Time
 	polled                  string // the last polled address
 	reported, conditionSent lastSent
 	polls                   route
 	tasks                   taskCache
-	supportsPipelining      bool // the coordinator of the last task does
+	supportsPipelining      bool // the coordinator that sent the last task supports pipelining
 
 	mu        sync.Mutex // guards the fields below
-	chain     [][]byte   // the node's certificate
+	chain     [][]byte   // the node's certificate chain
 	addresses []string   // in the order of rankAddresses, never empty
-	failed    []failure  // recent ones, one for each address, latest last
+	failed    []failure  // recent failures, at most one per address, latest last
 	links     map[string]*link
 }
 
-// Options are the settings and collaborators of a Client.
+// Options holds the settings and dependencies of a Client.
 type Options struct {
 	Log  *slog.Logger
 	Dial rpc.Dialer
-	Now  func() time.Time // the node's time
-	// most bytes a second in each direction, over all connections; 0: no limit
+	Now  func() time.Time // the node's clock
+	// Bandwidth is the limit in bytes per second for each direction, across all connections. 0
+	// means no limit.
 	Bandwidth float64
-	// never probe a quiet coordinator, because it shares its processor with the node
+	// IgnoreSilence disables liveness probes of a coordinator that has stopped sending. Set it if
+	// the coordinator shares its CPU with the node.
 	IgnoreSilence bool
-	// ask for whole tasks without enclosures, because many nodes share the memory and have no line
+	// PlainPolls makes polls request complete tasks, without inlined models. Set it if many nodes
+	// share one process's memory and there is no real network.
 	PlainPolls bool
 }
 
-// New returns a client. It uses the network only at the first call. Close releases it.
+// New returns a client. It does not connect until the first call. Call Close when done.
 func New(id *identity.Identity, o Options) *Client {
 	c := &Client{
 		id: id, log: o.Log, now: o.Now, chain: id.Chain,
@@ -90,13 +95,13 @@ func (c *Client) Certificate() [][]byte {
 func (c *Client) Leaf() *x509.Certificate {
 	leaf, err := x509.ParseCertificate(c.Certificate()[0])
 	if err != nil {
-		panic(err) // it was parsed before
+		panic(err) // unreachable: it has been parsed before
 	}
 	return leaf
 }
 
-// SetCertificate uses a new certificate from now on. It closes the connections made with the old
-// one.
+// SetCertificate replaces the node's certificate chain and closes the connections that were made
+// with the old one.
 func (c *Client) SetCertificate(chain [][]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -111,7 +116,8 @@ func (c *Client) disconnectAll() {
 	c.disconnect(func(string) bool { return true })
 }
 
-// disconnectIfSilent closes a connection with an unanswered probe. A router may have forgotten it.
+// disconnectIfSilent closes the connection to an address if a probe on it has had no response. A
+// router may have dropped the connection's state.
 func (c *Client) disconnectIfSilent(address string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -121,11 +127,12 @@ func (c *Client) disconnectIfSilent(address string) {
 	})
 }
 
-// disconnect closes some connections. The caller holds c.mu.
+// disconnect closes the connections to the addresses for which the predicate is true. c.mu must be
+// held.
 func (c *Client) disconnect(which func(address string) bool) {
 	for address, l := range c.links {
 		if which(address) {
-			_ = l.conn.Close() // ends its calls
+			_ = l.conn.Close() // cancels the connection's calls
 			delete(c.links, address)
 		}
 	}
@@ -147,7 +154,7 @@ func (c *Client) linkTo(address string) (*link, error) {
 	return l, nil
 }
 
-// Close closes all connections, and waits for their probes.
+// Close closes all connections and waits for their probes to exit.
 func (c *Client) Close() {
 	c.disconnectAll()
 	c.probes.Wait()

@@ -13,20 +13,21 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Copy is a blob on its way to a file, one chunk at a time. The caller verifies the file.
+// Copy is the state of a download that writes a blob directly to a file, one chunk at a time. The
+// caller must verify the file.
 type Copy struct {
 	ID      []byte
 	To      io.WriterAt
-	Written int64 // bytes that are written; Copy sets it back if the blob is shorter
-	// Progress hears of the blob's length before its first byte, and of each chunk. An error ends the
-	// copy.
+	Written int64 // bytes already written; reset to 0 if the blob turns out to be shorter
+	// Progress is called once the blob's length is known, and again after each chunk. If it returns
+	// an error, the copy stops.
 	Progress func(done, total int64) error
 
 	route   route
 	timeout *time.Timer
 }
 
-// Copy writes the rest of a blob. It resumes at any coordinator.
+// Copy downloads the rest of a blob to p.To. It can resume from any coordinator.
 func (c *Client) Copy(ctx context.Context, p *Copy) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -54,7 +55,7 @@ func (p *Copy) receive(ctx context.Context, w *watchdog) error {
 	case err != nil:
 		return err
 	case m.Total > maxBlob || m.Offset != uint64(p.Written):
-		return errors.New("the coordinator sent another blob than requested")
+		return errors.New("the coordinator sent a different blob from the one requested")
 	}
 	total := int64(m.Total)
 	if err := p.Progress(p.Written, total); err != nil {
@@ -62,7 +63,8 @@ func (p *Copy) receive(ctx context.Context, w *watchdog) error {
 	}
 	for {
 		if size := p.Written + int64(len(m.Data)); size > total || size == p.Written && size < total {
-			return fmt.Errorf("chunk of %d bytes after %d of %d", len(m.Data), p.Written, total)
+			return fmt.Errorf("unexpected chunk of %d bytes at offset %d of %d",
+				len(m.Data), p.Written, total)
 		}
 		if _, err := p.To.WriteAt(m.Data, p.Written); err != nil {
 			return Permanent(err)

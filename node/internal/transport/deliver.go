@@ -11,10 +11,11 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// SettleTimeout is how long GetOutcome tries on a fast line.
+// SettleTimeout is how long GetOutcome retries on a fast connection.
 const SettleTimeout = 30 * time.Second
 
-// Deliver repeats a sealed upload until accept takes a coordinator's outcome, or ctx ends.
+// Deliver retries an encrypted upload until accept returns nil for a coordinator's outcome, or ctx
+// is done.
 func (c *Client) Deliver(
 	ctx context.Context, u *Upload, accept func(*choirv1.Outcome) error,
 ) error {
@@ -24,17 +25,17 @@ func (c *Client) Deliver(
 			return accept(out)
 		}
 		if status.Code(err) == codes.InvalidArgument {
-			// try again: after the round there is a signed refusal
-			c.log.Warn("update refused without a signature", "job", u.Key.GetJob(),
+			// Keep retrying: once the round ends, the coordinator returns a signed refusal.
+			c.log.Warn("update rejected without a signed refusal", "job", u.Key.GetJob(),
 				"round", u.Key.GetRound(), "attempt", u.Key.GetAttempt(), "error", err)
-			_ = pause.For(ctx, MaxInitialBackoff) // try checks ctx
+			_ = pause.For(ctx, MaxInitialBackoff) // retry checks ctx
 		}
 		return err
 	})
 }
 
-// GetOutcome asks what became of an update until accept takes a coordinator's outcome. The error is
-// final if the coordinators do not know the round.
+// GetOutcome requests the outcome of an update, retrying until accept returns nil. It returns a
+// permanent error if the coordinators have no record of the round.
 func (c *Client) GetOutcome(
 	ctx context.Context, key *choirv1.RoundKey, update [32]byte, accept func(*choirv1.Outcome) error,
 ) error {

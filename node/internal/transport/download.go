@@ -19,39 +19,44 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// persistAfter is the time from which a transfer is worth keeping on disk, and how often a download
-// is written. On a fast line the disk sees nothing.
+// persistAfter is how long a transfer must run before it is saved to disk, and the interval between
+// saves of a download. Fast transfers are therefore never written to disk.
 const persistAfter = time.Second
 
 const (
-	// without data of a blob on a fast line, until it is fetched from another coordinator
+	// stallTimeout is how long a download on a fast connection may receive no data before it fails
+	// over to another coordinator.
 	stallTimeout = 5 * time.Second
-	FetchTimeout = 5 * time.Minute // without progress at any coordinator
+	// a download fails after this long without progress from any coordinator
+	FetchTimeout = 5 * time.Minute
 	maxBlob      = min(2<<30, math.MaxInt)
-	maxPrealloc  = 8 << 20 // bytes that are reserved on a coordinator's word alone
+	// maximum bytes allocated based only on the size that a coordinator declares
+	maxPrealloc = 8 << 20
 )
 
-// Download is a blob on its way. It resumes at any coordinator.
+// Download is the state of a blob download. It can resume from any coordinator.
 type Download struct {
-	ID        []byte
-	Base      []byte // if set, the download is the chain of differences from this blob to id
-	Tail      []byte // what the blob probably ends with; that is fetched only if it does not
-	Disk      partial.Dir
-	Progress  func(done, total uint64) // may be nil
-	CheckSize func(total int64) error  // refuses a large blob before its first byte; may be nil
+	ID       []byte
+	Base     []byte // if set, download the chain of diffs from this blob to ID instead
+	Tail     []byte // expected end of the blob, which is downloaded only if it turns out to differ
+	Disk     partial.Dir
+	Progress func(done, total uint64) // may be nil
+	// rejects a blob that is too large before it is stored; may be nil
+	CheckSize func(total int64) error
 
 	route       route
 	timeout     *time.Timer
 	body        []byte
-	maxReceived int // that body has had
-	written     int // to disk
+	maxReceived int // greatest length that body has reached
+	written     int // bytes saved to disk
 	wrote       time.Time
 }
 
-// Fetch returns a blob, whose id it verifies, or a chain, whose result the caller must verify.
+// Fetch downloads a blob and verifies it against its id. If d.Base is set, it returns a chain of
+// diffs instead, and the caller must verify the result of applying it.
 func (c *Client) Fetch(ctx context.Context, d *Download) ([]byte, error) {
 	if len(d.ID) != 32 {
-		return nil, fmt.Errorf("fetch blob: id of %d bytes", len(d.ID))
+		return nil, fmt.Errorf("fetch blob: the id has an invalid length of %d bytes", len(d.ID))
 	}
 	if d.body = c.takeInlined(d); d.body != nil {
 		return d.body, nil
@@ -77,7 +82,7 @@ func (c *Client) Fetch(ctx context.Context, d *Download) ([]byte, error) {
 	return d.body, nil
 }
 
-// File names the download on disk.
+// File returns the name of the download's file on disk.
 func (d *Download) File() string {
 	if d.Base != nil {
 		return ChainFile(d.Base)
@@ -106,10 +111,10 @@ func (d *Download) resume(ctx context.Context, w *watchdog) error {
 		return err
 	}
 	d.restart()
-	if resumed { // the beginning may have been wrong, which is not this coordinator's fault
+	if resumed { // the saved prefix may have been wrong, so retry with the same coordinator
 		return d.resume(ctx, w)
 	}
-	return errors.New("the coordinator sent another blob than requested")
+	return errors.New("the coordinator sent a different blob from the one requested")
 }
 
 // receive reads one stream to its end.
@@ -123,7 +128,8 @@ func (d *Download) receive(ctx context.Context, w *watchdog) error {
 	var total, received uint64
 	began := time.Now()
 	for first := true; first || uint64(len(d.body))+omit < total; first = false {
-		m := &choirv1.BlobChunk{Data: d.body[len(d.body):]} // so the chunk arrives in its place
+		// receive directly into the spare capacity of body
+		m := &choirv1.BlobChunk{Data: d.body[len(d.body):]}
 		err := stream.RecvMsg(m)
 		if errors.Is(err, io.EOF) {
 			return fmt.Errorf("stream ended after %d of %d bytes", len(d.body), total)
@@ -153,7 +159,8 @@ func (d *Download) receive(ctx context.Context, w *watchdog) error {
 	return nil
 }
 
-// addTail completes the blob with the end of its tail, and reports whether that is right.
+// addTail completes the blob with the last bytes of d.Tail, and reports whether the result matches
+// d.ID.
 func (d *Download) addTail(bytes int) bool {
 	whole := append(d.body, d.Tail[len(d.Tail)-bytes:]...)
 	d.Tail = nil
@@ -178,11 +185,12 @@ func (d *Download) add(chunk []byte, total uint64) error {
 	case total > maxBlob:
 		return fmt.Errorf("blob of %d bytes is too large", total)
 	case size > total || len(chunk) == 0 && size < total:
-		return fmt.Errorf("chunk of %d bytes after %d of %d", len(chunk), len(d.body), total)
+		return fmt.Errorf("unexpected chunk of %d bytes at offset %d of %d",
+			len(chunk), len(d.body), total)
 	case size <= uint64(cap(d.body)):
 	case size <= maxPrealloc:
 		d.body = append(memory.Buffer(int(min(total, maxPrealloc))), d.body...)
-	default: // so much has come that the size is believed
+	default: // enough data has arrived to trust the declared size
 		d.body = append(memory.Buffer(int(total)), d.body...)
 	}
 	d.body = append(d.body, chunk...)
@@ -205,8 +213,8 @@ func HasID(body, id []byte) bool {
 	return bytes.Equal(own[:], id)
 }
 
-// ChainFile names the download of the differences from a base. A later round's chain begins with
-// the same bytes.
+// ChainFile returns the file name for a download of the diffs from base. The name does not depend
+// on the target, because the chain for a later round starts with the same bytes.
 func ChainFile(base []byte) string { return "chain-" + hex.EncodeToString(base) }
 
 // IsOnDisk reports whether the whole download has been written to its directory.

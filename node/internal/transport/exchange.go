@@ -11,12 +11,13 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// minExchangeWait is the shortest time for which a coordinator may hold an exchange. Each new
-// call carries the message again.
+// minExchangeWait is the minimum long-poll time that an exchange requests. Each new call resends
+// the message, so short waits would waste traffic.
 const minExchangeWait = 5 * time.Second
 
-// Exchange sends the message of a step of a masked round, to any coordinator, until the round is
-// over or asks for another step. It watches its coordinator as a poll does.
+// Exchange sends the node's message for one step of a masked round to any coordinator, and repeats
+// it until the round is over or moves to another step. Like Poll, it probes a coordinator that
+// stops sending.
 func (c *Client) Exchange(
 	ctx context.Context, req *choirv1.ExchangeRequest, wait time.Duration,
 ) (reply *choirv1.ExchangeReply, err error) {
@@ -43,7 +44,7 @@ func (c *Client) Exchange(
 		if reply.Over || reply.Step != req.Step {
 			return reply, nil
 		}
-		// A coordinator that does not hold the call must not make the node spin.
+		// Avoid a busy loop if the coordinator responds immediately.
 		if err := pause.For(ctx, 5*MinBackoff-time.Since(asked)); err != nil {
 			return nil, err
 		}

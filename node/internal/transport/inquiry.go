@@ -19,38 +19,40 @@ import (
 	"google.golang.org/grpc"
 )
 
-// An inquiry is a call without a client certificate, on a connection of its own: for rosters, the
-// time, the node's membership or a new certificate. Its handshake costs about 6 kB.
+// An inquiry is a call without a client certificate, made on its own connection. Inquiries request
+// rosters, the time, the node's membership status or a new certificate. Each handshake costs about
+// 6 kB.
 
 const (
-	// InquiryTimeout leaves room for a handshake with each coordinator at once, on a line of 64
-	// kbit/s with a round trip of 1.5 s that the node has not measured yet.
+	// InquiryTimeout allows for concurrent handshakes with all coordinators over a connection of 64
+	// kbit/s with a round trip of 1.5 s, before the node has measured the connection.
 	InquiryTimeout = 30 * time.Second
-	InquiryDial    = 5 * time.Second // of that, for the TCP connection
+	InquiryDial    = 5 * time.Second // the part of InquiryTimeout allowed for the TCP connection
 
 	maxInquiryPause     = 4 * time.Hour
 	offlineInquiryPause = 30 * time.Second
 
 	HandshakeBytes = 6000
-	// Inquiries in vain may cost freeInquiryBytes. Each further byte must be waited for: 0.4 MB a
-	// day.
+	// Unsuccessful inquiries may use a burst of freeInquiryBytes. Each further byte delays the next
+	// inquiry by inquiryPausePerByte, which limits the traffic to 0.4 MB a day.
 	freeInquiryBytes    = 300_000
 	inquiryPausePerByte = 200 * time.Millisecond
 )
 
-// Backoff spaces inquiries that fail. It counts running time, because the node's clock may be
-// set meanwhile.
+// Backoff schedules the retries of failed inquiries. It uses the monotonic clock, because the
+// node's clock may be adjusted in the meantime.
 type Backoff struct {
 	next time.Time
 	wait time.Duration
-	paid time.Time // when the bytes so far will have been waited for
+	paid time.Time // when the delay for the traffic so far has elapsed
 }
 
-// IsDue reports whether the pause is over.
+// IsDue reports whether it is time for the next inquiry.
 func (p *Backoff) IsDue() bool { return !time.Now().Before(p.next) }
 
-// Postpone returns the pause until the next inquiry, which grows from first. An inquiry that
-// reached nobody costs almost nothing, so a long outage does not delay the node's return.
+// Postpone schedules the next inquiry and returns the delay, which starts at first and doubles. If
+// no coordinator was reached, the inquiry cost almost nothing, so the delay stops growing at
+// offlineInquiryPause and the node reconnects promptly after a long outage.
 func (p *Backoff) Postpone(first time.Duration, reached bool) time.Duration {
 	longest := maxInquiryPause
 	if !reached {
@@ -62,8 +64,8 @@ func (p *Backoff) Postpone(first time.Duration, reached bool) time.Duration {
 	return pause
 }
 
-// AddTraffic puts the next inquiry off if the last ones were large, as with a long chain of
-// rosters. It waits a day at most.
+// AddTraffic records the traffic of an inquiry. It delays the next inquiry by up to a day if recent
+// ones were large, for example because of a long chain of rosters.
 func (p *Backoff) AddTraffic(bytes int) {
 	now := time.Now()
 	if free := now.Add(-freeInquiryBytes * inquiryPausePerByte); p.paid.Before(free) {
@@ -78,8 +80,8 @@ func (p *Backoff) AddTraffic(bytes int) {
 	}
 }
 
-// InquireAll calls all addresses at once, and yields the answers as they come. Leaving the loop
-// ends the other calls.
+// InquireAll calls ask for all addresses concurrently and yields the results as they arrive.
+// Breaking out of the loop cancels the remaining calls.
 func InquireAll[T any](
 	ctx context.Context, addresses []string, ask func(ctx context.Context, address string) T,
 ) iter.Seq[T] {
@@ -100,7 +102,8 @@ func InquireAll[T any](
 	}
 }
 
-// DialWithin gives up on an address at which nobody answers, such as a former coordinator's.
+// DialWithin wraps dial with a timeout of d, for addresses that may not respond, such as that of a
+// former coordinator.
 func DialWithin(d time.Duration, dial rpc.Dialer) rpc.Dialer {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, d)
@@ -109,15 +112,15 @@ func DialWithin(d time.Duration, dial rpc.Dialer) rpc.Dialer {
 	}
 }
 
-// Restoration is a coordinator's answer about the last restore.
+// Restoration is a coordinator's response about the last restore of the federation.
 type Restoration struct {
 	Address string
 	By      ed25519.PublicKey // public key of the coordinator
 	Record  []byte
 }
 
-// RestorationAt asks one coordinator without presenting a certificate, because it is not trusted
-// yet.
+// RestorationAt requests the last restore record from one coordinator. It presents no client
+// certificate, because the coordinator is not trusted yet.
 func (c *Client) RestorationAt(
 	ctx context.Context, address string, later uint64,
 ) (Restoration, error) {
@@ -130,7 +133,7 @@ func (c *Client) RestorationAt(
 		}
 		answer.By, _ = cs.PeerCertificates[0].PublicKey.(ed25519.PublicKey)
 		if c.id.Roots != nil {
-			c.id.Roots.Learn(cs.PeerCertificates, c.now()) // the present root signs the record
+			c.id.Roots.Learn(cs.PeerCertificates, c.now()) // the record is signed by the current root
 		}
 		return nil
 	}
@@ -150,7 +153,8 @@ func (c *Client) RestorationAt(
 	return answer, nil
 }
 
-// WithdrawAt tells one coordinator that the node leaves, and returns its proof, unverified.
+// WithdrawAt sends the node's withdrawal to one coordinator and returns the coordinator's proof
+// without verifying it.
 func (c *Client) WithdrawAt(
 	ctx context.Context, address string, w *audit.Withdrawn,
 ) ([]byte, error) {
@@ -166,7 +170,8 @@ func (c *Client) WithdrawAt(
 	return reply.GetProof(), err
 }
 
-// dialAnonymously connects to a listed coordinator for one inquiry.
+// dialAnonymously connects to a coordinator in the roster without a client certificate, for a
+// single inquiry.
 func (c *Client) dialAnonymously(address string) (*grpc.ClientConn, error) {
 	return rpc.Dial(address, DialWithin(c.Timeout(InquiryDial), c.dial), c.TLS(nil))
 }

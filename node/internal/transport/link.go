@@ -21,31 +21,32 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// link is the connection to one coordinator. The kernel keeps the connections of a stopped or
-// hanging process alive. So if no data arrives for a while during a call, the node sends a probe.
-// If nothing answers that either, the call moves to another coordinator. The connection stays until
-// the silence is much longer, because the line may be slow or the coordinator busy.
+// link is the connection to one coordinator. The kernel keeps the connections of a stopped or hung
+// process alive, so if no data arrives for a while during a call, the node sends a probe. If the
+// probe gets no response either, the call fails over to another coordinator. The connection is
+// closed only after a much longer silence, because the network may be slow or the coordinator busy.
 type link struct {
 	choirv1.NodesClient
 	address string
 	conn    *grpc.ClientConn
 	client  *Client
 
-	dials    atomic.Int64           // counts its connections
-	drops    atomic.Int64           // counts those that ended after they had lasted
-	received atomic.Int64           // bytes
+	dials atomic.Int64 // number of connections opened
+	// number of connections closed after lasting longer than quietTimeout
+	drops    atomic.Int64
+	received atomic.Int64           // bytes received
 	signer   atomic.Pointer[signer] // never nil
 
 	mu       sync.Mutex // guards the fields below
 	lastData time.Time  // when data last arrived
-	probed   time.Time  // when the probe under way was sent; zero without one
-	dead     bool       // it was closed for its silence
+	probed   time.Time  // when the pending probe was sent; zero if there is none
+	dead     bool       // closed because the coordinator stopped responding
 }
 
-// errSilent ends a call to a coordinator that stopped answering.
-var errSilent = status.Error(codes.DeadlineExceeded, "the coordinator has fallen silent")
+// errSilent is the error of a call to a coordinator that has stopped responding.
+var errSilent = status.Error(codes.DeadlineExceeded, "the coordinator has stopped responding")
 
-// connect returns a link. It uses the network only at the first call.
+// connect returns a link to an address. The link does not connect until its first call.
 func (c *Client) connect(address string) (*link, error) {
 	l := &link{address: address, client: c}
 	l.signer.Store(&signer{})
@@ -58,7 +59,7 @@ func (c *Client) connect(address string) (*link, error) {
 		return &watchedConn{conn, l, time.Now()}, nil
 	}
 	cred := &seal.Credential{Chain: c.chain, Key: c.id.Key}
-	// The node's own timeouts and back-off decide, not gRPC's.
+	// Configure gRPC so that the node's own timeouts and backoff apply instead of gRPC's.
 	params := grpc.ConnectParams{MinConnectTimeout: maxBusy, Backoff: backoff.Config{
 		BaseDelay: refusedBackoff, Multiplier: 1, MaxDelay: refusedBackoff}}
 	var err error
@@ -71,13 +72,14 @@ func (c *Client) connect(address string) (*link, error) {
 	return l, nil
 }
 
-// isUsable reports whether a call would find a connection, or make one.
+// isUsable reports whether the link is connected or can still connect.
 func (l *link) isUsable() bool {
 	s := l.conn.GetState()
 	return s != connectivity.TransientFailure && s != connectivity.Shutdown
 }
 
-// watchedConn records when data arrives, so that a slow line does not look like silence.
+// watchedConn records when data arrives, so that a slow connection is not mistaken for an
+// unresponsive one.
 type watchedConn struct {
 	net.Conn
 	link   *link
@@ -102,7 +104,8 @@ func (c *watchedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// silence returns the time since data arrived, and how long the probe under way has had none.
+// silence returns the time since data last arrived, how much of that time has passed since the
+// pending probe was sent, and whether a probe is pending.
 func (l *link) silence() (all, probed time.Duration, probing bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,9 +119,9 @@ func (l *link) isDead() bool {
 	return l.dead
 }
 
-// probe sends a request that every version of a coordinator answers at once, even if with an error.
-// The probe outlives the call that asked for it: a late answer measures the line, and if no data
-// comes at all, the link is dead.
+// probe sends a request to which every coordinator version responds immediately, if only with an
+// error. The probe outlives the call that triggered it. A late response provides a round-trip
+// measurement, and if no data arrives at all, the link is closed as dead.
 func (l *link) probe() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -149,8 +152,9 @@ func (l *link) probe() {
 	})
 }
 
-// closeDead closes a link that has been silent for so long. If all others have been, too, it closes
-// them: the node's address may have changed, which breaks all connections.
+// closeDead closes a link that has received no data for the duration silent. If the same is true of
+// all other links, it closes them too, because the node's own address may have changed, which
+// breaks all connections.
 func (l *link) closeDead(silent time.Duration) {
 	c := l.client
 	c.path.deadConns.Add(1)
@@ -167,8 +171,9 @@ func (l *link) closeDead(silent time.Duration) {
 	c.disconnect(func(address string) bool { return all || c.links[address] == l })
 }
 
-// TLS returns the configuration for connections to coordinators in the roster. Each handshake uses
-// the newest root at that time, and teaches the node later ones.
+// TLS returns the TLS configuration for connections to coordinators in the roster. Each handshake
+// is verified against the node's current root, and any newer roots that the coordinator presents
+// are saved.
 func (c *Client) TLS(cred *seal.Credential) *tls.Config {
 	config := seal.ClientTLS(cred, c.id.Trusted(), c.now, "h2", nil)
 	config.VerifyConnection = func(cs tls.ConnectionState) error {

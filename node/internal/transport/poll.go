@@ -10,22 +10,26 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// PollFailure is what a node does when its polls fail. The polling goroutine calls the functions.
-// Any may be nil.
+// PollFailure holds the callbacks for failed polls. They run on the polling goroutine, and any of
+// them may be nil.
 type PollFailure struct {
-	// Recover follows each failure. It may renew the certificate, or look for other coordinators.
+	// Recover is called after each failure. It may renew the certificate or search for other
+	// coordinators.
 	Recover func(ctx context.Context)
-	// IsStranded reports that the node refuses the coordinators that answer. Polls then pause.
+	// IsStranded reports whether the node rejects the coordinators that respond. If so, polling
+	// slows to ExcludedPollInterval.
 	IsStranded func() bool
-	Revoked    func() // follows each failed poll of a revoked node
+	Revoked    func() // called after each failed poll of a revoked node
 }
 
-// EagerTime is how long after a task a node checks that the polled coordinator is alive, because
-// the next task may come at any moment. Later it sends nothing and notices a failure less soon.
+// EagerTime is how long after a task the node keeps probing the polled coordinator, because the
+// next task may arrive at any moment. After that it sends no probes and detects failures more
+// slowly.
 const EagerTime = 30 * time.Second
 
-// Poll asks for work and waits for it. After a failed call, to this coordinator or to all, it does
-// not wait for work, so that the answer shows at once whether the coordinator is alive.
+// Poll requests a task with a long poll. If the last call to this coordinator failed, or all
+// coordinators failed, it requests an immediate response instead, to find out quickly whether the
+// coordinator is alive.
 func (c *Client) Poll(
 	ctx context.Context, req *choirv1.PollRequest,
 ) (reply *choirv1.PollReply, err error) {
@@ -46,7 +50,8 @@ func (c *Client) Poll(
 	return reply, err
 }
 
-// lastSent is a part of a poll as a connection has carried it last.
+// lastSent records the value of a poll field that was last sent on a connection, so that it need
+// not be resent.
 type lastSent struct {
 	link    *link
 	dial    int64
@@ -54,20 +59,21 @@ type lastSent struct {
 	at      time.Time
 }
 
-// An unchanged report is repeated after a while. An older poll may have reached the coordinator
-// after it, over a connection that the node has given up. A condition is larger, and less urgent.
+// Intervals at which an unchanged report or condition is resent. Resending is needed because an
+// older poll, sent on an abandoned connection, may have reached the coordinator later and
+// overwritten it. A condition is larger and less urgent than a report.
 const (
 	reportResendInterval    = 3 * time.Minute
 	conditionResendInterval = time.Hour
 )
 
-// has reports whether a link's connection has carried a message within a time.
+// has reports whether m was sent on the link's current connection within the given duration.
 func (c lastSent) has(l *link, m proto.Message, within time.Duration) bool {
 	return c.link == l && c.dial == l.dials.Load() && proto.Equal(c.message, m) &&
 		time.Since(c.at) < within
 }
 
-// pollAt polls one coordinator. It changes the request.
+// pollAt polls one coordinator. It modifies req.
 func (c *Client) pollAt(
 	ctx context.Context, l *link, req *choirv1.PollRequest,
 ) (reply *choirv1.PollReply, err error) {
@@ -83,7 +89,7 @@ func (c *Client) pollAt(
 	}
 	if c.conditionSent.has(l, req.Condition, conditionResendInterval) {
 		req.Condition = nil
-	} else if req.Condition != nil { // the call may fail after it has arrived
+	} else if req.Condition != nil { // the coordinator may receive it even if the call fails
 		c.conditionSent = lastSent{}
 	}
 	roundTrip, _ := c.path.state()
@@ -98,7 +104,7 @@ func (c *Client) pollAt(
 		err = c.completeTask(reply)
 	}
 	if err != nil {
-		if ctx.Err() == nil { // an enclosure cannot resume
+		if ctx.Err() == nil { // inline less next time, because an inlined download cannot resume
 			c.path.resetDownloads()
 		}
 		return nil, err
@@ -115,8 +121,9 @@ func (c *Client) pollAt(
 	return reply, nil
 }
 
-// requestCompactTask tells a poll what its task need not bring, and what it may enclose. An idle
-// node says nothing of that: it would cost each poll, and the line may have changed.
+// requestCompactTask adds to a poll the task parts that the node has cached, and the maximum size
+// of an inlined model. An idle node omits both, because they would enlarge every poll and its
+// bandwidth measurement may be stale.
 func (c *Client) requestCompactTask(req *choirv1.PollRequest) {
 	req.Parts, req.Models, req.EncloseBytes = nil, nil, 0
 	switch {
@@ -129,15 +136,15 @@ func (c *Client) requestCompactTask(req *choirv1.PollRequest) {
 	}
 }
 
-// PipelinesPolls reports whether the poll for the next task should leave with the present one's
-// update. Only the polling goroutine may call it.
+// PipelinesPolls reports whether the poll for the next task should be sent together with the
+// current task's update. Only the polling goroutine may call it.
 func (c *Client) PipelinesPolls() bool { return c.supportsPipelining && c.IsHighLatency() }
 
-// GoodbyeTimeout is how long a stopping node waits for one coordinator. It tries two.
+// GoodbyeTimeout is how long a stopping node waits for each coordinator. It tries at most two.
 const GoodbyeTimeout = 250 * time.Millisecond
 
-// Goodbye polls one last time. It tries the last polled coordinator, which would miss the node, and
-// then the next one.
+// Goodbye sends a final poll when the node stops. It first tries the last polled coordinator, which
+// is the one that expects the node's next poll, and then one other.
 func (c *Client) Goodbye(ctx context.Context, req *choirv1.PollRequest) {
 	addresses := c.Addresses()
 	if i := slices.Index(addresses, c.polled); i > 0 {
@@ -148,7 +155,7 @@ func (c *Client) Goodbye(ctx context.Context, req *choirv1.PollRequest) {
 		if err == nil {
 			return
 		}
-		c.log.Debug("goodbye to a coordinator failed", "address", address, "error", err)
+		c.log.Debug("final poll before shutdown failed", "address", address, "error", err)
 	}
 }
 
@@ -162,12 +169,13 @@ func (c *Client) lastPoll(ctx context.Context, address string, req *choirv1.Poll
 	return err
 }
 
-// RecordTaskEnd records that a task has ended now, so that the next may come at any moment. Only
-// the polling goroutine may call it.
+// RecordTaskEnd records that a task has just ended, which starts the EagerTime period. Only the
+// polling goroutine may call it.
 func (c *Client) RecordTaskEnd() { c.lastTaskEnd = time.Now() }
 
-// Reset closes all connections, which were verified by another roster or time. It also ends the
-// pauses after calls that may have failed for that reason. Only the polling goroutine may call it.
+// Reset closes all connections after a change of roster or time, since they were verified against
+// the old values. It also resets the backoff of calls that may have failed for that reason. Only
+// the polling goroutine may call it.
 func (c *Client) Reset() {
 	c.disconnectAll()
 	c.reachability.resetBackoff()

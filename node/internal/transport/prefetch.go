@@ -14,23 +14,25 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Prefetch is a part of a blob on its way to the disk, one chunk at a time. Fetch finds it there,
-// verifies it, and fetches whatever is missing or wrong.
+// Prefetch is the state of a download that writes all or part of a blob to disk, one chunk at a
+// time. Fetch later reads the file, verifies it, and downloads whatever is missing or wrong.
 type Prefetch struct {
 	ID      []byte
 	Disk    partial.Dir
-	Size    int // of the blob; 0 if it is unknown
-	MaxSize int // without Size: a larger blob is left to Fetch
-	Written int // bytes that are on the disk
+	Size    int // size of the blob; 0 if unknown
+	MaxSize int // if Size is 0, larger blobs are skipped and left to Fetch
+	Written int // bytes already on disk
 	Omit    int // bytes at the end that are not needed
-	// hears of each chunk, and with the first of the bytes to come; may be nil
+	// Progress is called with the size of each chunk. If Size was unknown, the first call also
+	// receives the total number of bytes to download; total is otherwise 0. Progress may be nil.
 	Progress func(more, total int)
 
 	route   route
 	timeout *time.Timer
 }
 
-// Prefetch writes a blob to the disk. It ends early, without an error, if the disk keeps nothing.
+// Prefetch downloads a blob to disk. It stops early, without an error, if the data cannot be
+// stored.
 func (c *Client) Prefetch(ctx context.Context, p *Prefetch) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -45,7 +47,7 @@ func (c *Client) Prefetch(ctx context.Context, p *Prefetch) error {
 	return nil
 }
 
-// IsDone reports whether the disk has all that is needed.
+// IsDone reports whether all needed bytes are on disk.
 func (p *Prefetch) IsDone() bool { return p.Size > 0 && p.Written+p.Omit >= p.Size }
 
 func (p *Prefetch) receive(ctx context.Context, w *watchdog) error {
@@ -69,7 +71,7 @@ func (p *Prefetch) receive(ctx context.Context, w *watchdog) error {
 		case err != nil:
 			return err
 		case len(m.Data) == 0 || first && m.Total != uint64(p.Size):
-			return errors.New("the coordinator sent another blob than requested")
+			return errors.New("the coordinator sent a different blob from the one requested")
 		case first && m.Offset == 0: // older coordinators ignore the offset
 			p.Written = 0
 		}

@@ -14,22 +14,25 @@ import (
 )
 
 const (
-	// first pause until a node without an answer from coordinators asks again whether it was revoked
+	// MembershipRetry is the initial delay before a node whose polls keep failing asks again
+	// whether it has been revoked.
 	MembershipRetry = 30 * time.Second
-	// for the first question, which must not hold the node up while coordinators elect a leader
+	// membershipTimeout is the timeout of the first membership check. It is short so that the node
+	// is not delayed while the coordinators elect a leader.
 	membershipTimeout    = time.Second
-	ExcludedPollInterval = time.Minute // least pause between polls of a revoked or stranded node
+	ExcludedPollInterval = time.Minute // minimum delay between polls of a revoked or stranded node
 )
 
-// reachability says whether coordinators answer the node's polls.
+// reachability tracks whether the coordinators respond to the node's polls.
 type reachability struct {
-	handshakes atomic.Int64 // counts them, refused ones too
+	handshakes atomic.Int64 // number of TLS handshakes, including rejected ones
 
 	mu       sync.Mutex // guards the fields below
-	answered bool       // one did, and since then not all of them failed
-	// the reason from the coordinators: the node was revoked, or its enrolment is lost
+	answered bool       // a poll succeeded, and no poll has failed at all coordinators since
+	// excluded is the reason why the coordinators reject the node: it was revoked, or its enrolment
+	// was lost in a restore.
 	excluded error
-	lastErr  error // last error when no coordinator answered
+	lastErr  error // error of the last poll that failed at all coordinators
 	backoff  Backoff
 }
 
@@ -39,8 +42,8 @@ func (c *reachability) recordSuccess() {
 	c.answered, c.excluded, c.lastErr, c.backoff = true, nil, nil, Backoff{}
 }
 
-// recordFailure records that all coordinators failed. It returns how long to ask now whether the
-// node is still a member; 0 means not at all.
+// recordFailure records that a poll failed at all coordinators. It returns the timeout for a
+// membership check, or 0 if no check is due.
 func (c *reachability) recordFailure(why error) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -67,8 +70,8 @@ func (c *reachability) hasFailed() bool {
 	return c.lastErr != nil
 }
 
-// resetBackoff makes the node ask at once whether it is a member, should it be refused, because the
-// coordinators changed.
+// resetBackoff makes the node check its membership immediately after the next failure. It is called
+// when the coordinators change.
 func (c *reachability) resetBackoff() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -87,17 +90,17 @@ func (c *reachability) exclude(why error) {
 	c.excluded = why
 }
 
-// errRevoked says what the owner of a revoked node can do.
-var errRevoked = fmt.Errorf("the federation has revoked this node for good; to take part "+
-	"again, enrol under another name, with an empty directory and a new token: %w",
+// errRevoked is the error for a revoked node. It tells the node owner how to rejoin.
+var errRevoked = fmt.Errorf("the federation has permanently revoked this node; to rejoin, enrol "+
+	"under a different name with an empty directory and a new token: %w",
 	seal.ErrRevoked)
 
-// ErrEnrolmentLost says what to do if the node enrolled after the backup from which the federation
-// was restored.
+// ErrEnrolmentLost is returned if the federation was restored from a backup that was made before
+// the node enrolled.
 var ErrEnrolmentLost = errors.New("the federation was restored from a backup that does not " +
-	"have this node; give it a new token with --join-file; it keeps its data")
+	"include this node; start the node with --join-file and a new token; the node keeps its data")
 
-// check explains why the node cannot reach its federation. It returns nil if it can.
+// check returns the reason why the node cannot reach its federation, or nil if it can.
 func (c *reachability) check() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -107,15 +110,15 @@ func (c *reachability) check() error {
 	case c.excluded != nil:
 		return c.excluded
 	case c.lastErr == nil:
-		return errors.New("no coordinator has answered yet")
+		return errors.New("no coordinator has responded yet")
 	}
-	return fmt.Errorf("no coordinator answers: %w; if all were replaced, "+
-		"start this node with --join-file and a new token", c.lastErr)
+	return fmt.Errorf("no coordinator responds: %w; if all coordinators were replaced, start this "+
+		"node with --join-file and a new token", c.lastErr)
 }
 
-// handleUnreachable records that a poll failed at all coordinators, and asks whether the node is a
-// member, because a failed handshake does not tell. A revoked or stranded node waits before it
-// polls again, because each try costs a handshake with each coordinator.
+// handleUnreachable records that a poll failed at all coordinators. It then checks whether the node
+// is still a member, which a failed handshake does not reveal. A revoked or stranded node waits
+// before it polls again, because each try costs a handshake with every coordinator.
 func (c *Client) handleUnreachable(ctx context.Context, why error) {
 	if timeout := c.reachability.recordFailure(why); timeout > 0 {
 		handshakes := c.reachability.handshakes.Load()
@@ -123,7 +126,7 @@ func (c *Client) handleUnreachable(ctx context.Context, why error) {
 		c.reachability.recordInquiry(c.reachability.handshakes.Load() > handshakes)
 		if err != nil {
 			c.reachability.exclude(err)
-			c.log.Error("this node can no longer take part", "error", err)
+			c.log.Error("this node can no longer participate in the federation", "error", err)
 		}
 	}
 	revoked := c.IsRevoked()
@@ -131,13 +134,13 @@ func (c *Client) handleUnreachable(ctx context.Context, why error) {
 		c.OnPollFailure.Revoked()
 	}
 	if revoked || c.OnPollFailure.IsStranded != nil && c.OnPollFailure.IsStranded() {
-		_ = pause.For(ctx, ExcludedPollInterval) // ctx also ends the caller
+		_ = pause.For(ctx, ExcludedPollInterval) // the caller checks ctx
 	}
 }
 
-// CheckExclusion asks all coordinators at once, without a certificate, why they refuse
-// the node. It returns nil if none gives a reason. One answer is enough, because a revocation in
-// the log is permanent.
+// CheckExclusion asks all coordinators concurrently, without a client certificate, why they reject
+// the node. It returns nil if none gives a reason. A single report of revocation is sufficient,
+// because a revocation in the log is permanent.
 func (c *Client) CheckExclusion(ctx context.Context, timeout time.Duration) (why error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout(timeout))
 	defer cancel()
@@ -145,7 +148,7 @@ func (c *Client) CheckExclusion(ctx context.Context, timeout time.Duration) (why
 	req := &choirv1.MembershipRequest{Chain: chain,
 		Signature: seal.ProveMembership(c.id.Key, chain[0])}
 	ask := func(ctx context.Context, address string) *choirv1.MembershipReply {
-		reply, _ := c.membershipAt(ctx, address, req) // no answer is no reason
+		reply, _ := c.membershipAt(ctx, address, req) // a failed call gives no reason
 		return reply
 	}
 	for reply := range InquireAll(ctx, c.Addresses(), ask) {
@@ -171,14 +174,14 @@ func (c *Client) membershipAt(
 	return choirv1.NewEnrolmentClient(conn).Membership(ctx, req)
 }
 
-// CheckReachable explains why the node cannot reach its federation. It returns nil if it can.
+// CheckReachable returns the reason why the node cannot reach its federation, or nil if it can.
 func (c *Client) CheckReachable() error { return c.reachability.check() }
 
-// IsRevoked reports whether the coordinators have said that the node is revoked.
+// IsRevoked reports whether a coordinator has reported that the node is revoked.
 func (c *Client) IsRevoked() bool { return errors.Is(c.reachability.check(), errRevoked) }
 
 // HasFailed reports whether the last poll failed at all coordinators.
 func (c *Client) HasFailed() bool { return c.reachability.hasFailed() }
 
-// Handshakes returns the number of handshakes so far, refused ones too.
+// Handshakes returns the number of TLS handshakes so far, including rejected ones.
 func (c *Client) Handshakes() int64 { return c.reachability.handshakes.Load() }

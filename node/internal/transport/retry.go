@@ -13,31 +13,35 @@ import (
 
 const (
 	MinBackoff        = 50 * time.Millisecond
-	MaxInitialBackoff = 2 * time.Second // in the first moments of an outage
-	// Later the node waits an eighth of the outage so far. That ends at outageBackoff, unless the
-	// failed calls cost traffic, as refused handshakes do.
+	MaxInitialBackoff = 2 * time.Second // cap on the backoff at the start of an outage
+	// Later in an outage, the backoff is an eighth of the outage's duration so far. It is capped at
+	// outageBackoff, or at up to refusedBackoff if the failed calls use traffic, as rejected
+	// handshakes do.
 	outageBackoff  = 30 * time.Second
 	refusedBackoff = time.Hour
-	backoffPerByte = 100 * time.Millisecond // 0.9 MB a day
+	backoffPerByte = 100 * time.Millisecond // limits retry traffic to 0.9 MB a day
 )
 
-// route says where a call goes when it is repeated.
+// route holds the retry state of a call: the preferred coordinator and the backoff.
 type route struct {
-	first    string // address to try first, because it has a part of the transfer; may be empty
-	advanced bool   // the call sets it when a transfer gets further than before
-	// is told of each failure, and whether all coordinators have failed; may be nil
+	first    string // address to try first, because it has received part of the transfer; may be empty
+	advanced bool   // set by the call when a transfer gets further than before
+	// failed is called after each failure. all is true once every coordinator has failed. It may be
+	// nil.
 	failed func(err error, all bool)
 
-	since time.Time     // of the outage; zero without one
-	wait  time.Duration // the next pause
+	since time.Time     // start of the outage; zero if there is none
+	wait  time.Duration // the next backoff delay
 }
 
-// errGoBack says that the line works, so that a route's first address deserves another try.
-var errGoBack = errors.New("another coordinator has a part of the upload")
+// errGoBack signals that the network is working, so the route's first address should be tried
+// again.
+var errGoBack = errors.New("another coordinator has already received part of the upload")
 
-// retry calls f for one coordinator after the other until it succeeds, fails for good, or ctx ends.
-// After each round over all coordinators it pauses, longer each time that nothing has advanced. A
-// call that is interrupted and made again on the same route goes on with these pauses.
+// retry calls f for each coordinator in turn until f succeeds, f fails permanently or ctx is done.
+// After each pass over all coordinators it backs off, and the delay grows while there is no
+// progress. If an interrupted call is repeated with the same route, the backoff continues where it
+// left off.
 func (c *Client) retry(ctx context.Context, r *route, f func(context.Context, *link) error) error {
 	for {
 		before := c.path.bytes.Load()
@@ -48,8 +52,8 @@ func (c *Client) retry(ctx context.Context, r *route, f func(context.Context, *l
 		if err == nil || ctx.Err() != nil || IsPermanent(err) {
 			return err
 		}
-		if r.since.IsZero() { // warn once, not as long as the network is down
-			c.log.Warn("all coordinators failed; trying again", "error", err)
+		if r.since.IsZero() { // warn only once per outage
+			c.log.Warn("calls to all coordinators failed; retrying", "error", err)
 		}
 		if r.since.IsZero() || r.advanced {
 			r.since, r.wait, r.advanced = time.Now(), MinBackoff, false
@@ -63,15 +67,15 @@ func (c *Client) retry(ctx context.Context, r *route, f func(context.Context, *l
 	}
 }
 
-// Jitter returns between half of d and one and a half. The draws follow from the node's name, so a
-// fleet spreads out and a test repeats.
+// Jitter returns a pseudo-random duration between 0.5*d and 1.5*d. The sequence is derived from the
+// node's name, so nodes spread out their retries and tests are reproducible.
 func (c *Client) Jitter(d time.Duration) time.Duration {
 	draw := seeds.Derive("choir/jitter/v1", 0, c.id.Name, c.jitters.Add(1))
 	return d/2 + time.Duration(draw%uint64(d+1))
 }
 
-// tryEach calls f for each coordinator until it succeeds, fails for good, or ctx ends. It returns
-// the last error.
+// tryEach calls f for each coordinator in turn until f succeeds, f fails permanently or ctx is
+// done. It returns the last error.
 func (c *Client) tryEach(
 	ctx context.Context, r *route, f func(context.Context, *link) error,
 ) error {
@@ -99,7 +103,7 @@ func (c *Client) tryEach(
 	}
 }
 
-// next returns the best address that was not tried, empty if there is none.
+// next returns the best address that has not been tried, or "" if there is none.
 func (c *Client) next(r *route, tried map[string]bool) string {
 	left := slices.DeleteFunc(c.Addresses(), func(address string) bool { return tried[address] })
 	if slices.Contains(left, r.first) {
@@ -108,8 +112,9 @@ func (c *Client) next(r *route, tried map[string]bool) string {
 	return append(left, "")[0]
 }
 
-// callAt calls f for one coordinator. It calls again if that says to wait, and if the connection
-// was cut, which says more about the line than about the coordinator.
+// callAt calls f for one coordinator. It retries the same coordinator if the coordinator requests a
+// retry after a delay, or if the connection was dropped, which more likely indicates a network
+// problem than a failed coordinator.
 func (c *Client) callAt(
 	ctx context.Context, address string, r *route, f func(context.Context, *link) error,
 ) error {
@@ -136,16 +141,16 @@ func (c *Client) callAt(
 	}
 }
 
-// permanentError is an error that no other coordinator can avoid.
+// permanentError is an error that a retry at any coordinator cannot fix.
 type permanentError struct{ err error }
 
 func (e *permanentError) Error() string { return e.err.Error() }
 func (e *permanentError) Unwrap() error { return e.err }
 
-// Permanent marks an error as one that no other try can avoid.
+// Permanent marks an error as not retryable.
 func Permanent(err error) error { return &permanentError{err} }
 
-// IsPermanent reports whether another try is pointless.
+// IsPermanent reports whether an error was marked as not retryable by Permanent.
 func IsPermanent(err error) bool {
 	var final *permanentError
 	return errors.As(err, &final)

@@ -11,27 +11,28 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// taskCache is what the latest tasks have brought, so that the next need not bring it again. A
-// restored task is checked like any other. Both lists have the oldest first.
+// taskCache caches parts of recent tasks, so that coordinators can omit them from later tasks. A
+// task that is completed from the cache is validated like any other. Both lists are ordered oldest
+// first.
 type taskCache struct {
 	parts  []part
 	models []jobModel
 }
 
-// part is one of rpc.Parts.
+// part is one part of a task, as returned by rpc.Parts, with its digest.
 type part struct {
 	digest []byte
 	task   *choirv1.Task
 }
 
-// jobModel is the model of a job's last training task. If the node did not fetch it after all, one
-// enclosure is in vain.
+// jobModel identifies the model of a job's last training task. If the node never actually fetched
+// that model, the next inlined diff is wasted.
 type jobModel struct {
 	job string
 	id  []byte
 }
 
-// addToPoll adds what is known to a poll.
+// addToPoll adds the digests of the cached parts and models to a poll.
 func (k *taskCache) addToPoll(req *choirv1.PollRequest) {
 	for _, p := range k.parts {
 		req.Parts = append(req.Parts, p.digest)
@@ -41,14 +42,14 @@ func (k *taskCache) addToPoll(req *choirv1.PollRequest) {
 	}
 }
 
-// complete restores what a reply's task leaves out, and remembers the rest.
+// complete fills in the parts that a response's task omits, and caches the parts that it includes.
 func (k *taskCache) complete(reply *choirv1.PollReply) error {
 	t := reply.Task
 	received := rpc.Parts(t)
 	for _, digest := range reply.Omitted {
 		i := slices.IndexFunc(k.parts, func(p part) bool { return bytes.Equal(p.digest, digest) })
 		if i < 0 || len(reply.Omitted) > len(received) {
-			return errors.New("the task leaves out a part that the node does not have")
+			return errors.New("the task omits a part that the node has not cached")
 		}
 		proto.Merge(t, k.parts[i].task)
 		k.add(k.parts[i])
@@ -71,10 +72,11 @@ func (k *taskCache) add(p part) {
 	k.parts = append(others[max(0, len(others)-rpc.MaxKnown+1):], p)
 }
 
-// inlineModel is the model that came with the last task, or its differences from base.
+// inlineModel is the model that was inlined in the last task, or its diff from base.
 type inlineModel struct{ id, base, data []byte }
 
-// completeTask completes the task of a reply, and keeps its enclosure for Fetch.
+// completeTask fills in the omitted parts of a response's task, and saves any inlined model for
+// Fetch.
 func (c *Client) completeTask(reply *choirv1.PollReply) error {
 	c.supportsPipelining = reply.TakesOnward
 	if c.plainPolls {
@@ -87,7 +89,8 @@ func (c *Client) completeTask(reply *choirv1.PollReply) error {
 	return c.tasks.complete(reply)
 }
 
-// takeInlined returns what a download would bring if it came with the last task, otherwise nil.
+// takeInlined returns the data for a download if it was inlined in the last task, and nil
+// otherwise.
 func (c *Client) takeInlined(d *Download) []byte {
 	e := c.inlined.Load()
 	if e == nil || !bytes.Equal(e.id, d.ID) || !bytes.Equal(e.base, d.Base) ||
@@ -97,13 +100,14 @@ func (c *Client) takeInlined(d *Download) []byte {
 	return e.data
 }
 
-// signer is the chain of the last receipt from a coordinator.
+// signer caches the certificate chain of a coordinator's last receipt.
 type signer struct {
 	digest []byte
 	chain  [][]byte
 }
 
-// complete restores a receipt's chain if it is left out, and returns the receipt's signer.
+// complete fills in a receipt's certificate chain if it was omitted, and returns the receipt's
+// signer.
 func (s signer) complete(r *choirv1.Receipt) *signer {
 	if len(r.Chain) > 0 {
 		return &signer{rpc.ChainDigest(r.Chain), r.Chain}

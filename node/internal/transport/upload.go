@@ -14,39 +14,41 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Timeouts on a fast line, after which an upload moves to another coordinator.
+// Timeouts after which an upload fails over to another coordinator, on a fast connection.
 const (
-	AckTimeout  = 2 * time.Second  // for the acknowledgement of a chunk
-	WaitTimeout = 10 * time.Second // for the outcome after the last chunk, or after "wait"
+	AckTimeout  = 2 * time.Second  // time allowed for the acknowledgement of a chunk
+	WaitTimeout = 10 * time.Second // for the outcome, after the last chunk or a "wait" response
 )
 
-// Files of an upload among a task's partials.
+// Names of an upload's files in the task's transfer directory.
 const (
 	envelopeFile = "envelope"
-	holderFile   = "holder" // says what the envelope is, and which coordinator has its beginning
+	holderFile   = "holder" // identifies the envelope and the coordinator that has received part of it
 )
 
-// Upload is a sealed update on its way. It resumes at the coordinator that has its beginning. Only
-// the same ciphertext resumes, identified by its digest. Set the exported fields, and call Seal.
+// Upload is the state of the upload of an encrypted update. An interrupted upload resumes at the
+// coordinator that has received its first part. It can resume only with the same ciphertext, which
+// is identified by its digest. Set the exported fields and then call Seal.
 type Upload struct {
 	Key      *choirv1.RoundKey
 	Update   [32]byte // digest of the payload; Seal sets it
-	To       []string // recipients
-	Resumes  bool     // the coordinators can resume
+	To       []string // recipients to which the update is encrypted
+	Resumes  bool     // whether the coordinators support resumable uploads
 	Disk     partial.Dir
 	Progress func(done, total uint64)
 
 	envelope []byte
-	digest   [32]byte // of the envelope
+	digest   [32]byte // digest of the envelope
 	route    route
 	began    time.Time
-	sent     bool              // some coordinator may have a part
-	acked    map[string]uint64 // by address: bytes that it has acknowledged
-	saved    string            // the holder on disk; empty: the envelope is not there
-	wentBack bool              // since the last progress
+	sent     bool              // a coordinator may have received part of the envelope
+	acked    map[string]uint64 // acknowledged bytes, by coordinator address
+	saved    string            // address recorded in holderFile; empty if the envelope is not on disk
+	wentBack bool              // errGoBack was returned since the last progress
 }
 
-// Seal makes the envelope, or takes the one that an earlier process began to send.
+// Seal signs and encrypts the payload into an envelope. If the node started to send the same
+// payload before a restart, it reuses the saved envelope.
 func (u *Upload) Seal(payload []byte, key ed25519.PrivateKey) (err error) {
 	u.began, u.acked = time.Now(), map[string]uint64{}
 	if saved := u.Disk.Read(holderFile); saved != nil {
@@ -64,7 +66,7 @@ func (u *Upload) Seal(payload []byte, key ed25519.PrivateKey) (err error) {
 
 func (u *Upload) fingerprint() string { return fmt.Sprintf("%x %x %q ", u.Update, u.digest, u.To) }
 
-// acknowledged records how much a coordinator has.
+// acknowledged records how many bytes a coordinator has received, and saves a slow upload to disk.
 func (u *Upload) acknowledged(address string, bytes uint64) {
 	size := uint64(len(u.envelope))
 	u.Progress(bytes, size)
@@ -107,7 +109,7 @@ func (u *Upload) send(ctx context.Context, l *link) (out *choirv1.Outcome, err e
 	return out, nil
 }
 
-// uploadStream is one try of an upload.
+// uploadStream is a single attempt to send an upload to one coordinator.
 type uploadStream struct {
 	*Upload
 	stream   choirv1.Nodes_UploadClient
@@ -115,11 +117,11 @@ type uploadStream struct {
 	window   window
 	signer   *signer
 
-	size, next, arrived uint64 // bytes: of the envelope, sent, acknowledged
+	size, next, arrived uint64 // bytes in the envelope, bytes sent and bytes acknowledged
 }
 
-// run sends chunks as their acknowledgements allow. Errors of sending appear when the stream is
-// read.
+// run sends chunks as acknowledgements open the window, and returns the outcome. Send errors are
+// reported by the next Recv.
 func (s *uploadStream) run() (*choirv1.Outcome, error) {
 	asking := s.sent && s.Resumes
 	_ = s.stream.Send(&choirv1.UploadRequest{Body: &choirv1.UploadRequest_Header{
@@ -149,13 +151,14 @@ func (s *uploadStream) run() (*choirv1.Outcome, error) {
 
 func (s *uploadStream) expect() {
 	if s.arrived < s.size {
-		s.watchdog.expect(AckTimeout, "the coordinator does not acknowledge the update")
+		s.watchdog.expect(AckTimeout, "timed out waiting for the coordinator to acknowledge the update")
 	} else {
-		s.watchdog.expect(WaitTimeout, "the coordinator does not decide about the update")
+		s.watchdog.expect(WaitTimeout, "timed out waiting for the coordinator to accept or reject "+
+			"the update")
 	}
 }
 
-// resumeAt goes on where the coordinator says.
+// resumeAt continues the upload from the offset that the coordinator reports.
 func (s *uploadStream) resumeAt(offset uint64, asked bool) error {
 	if !asked || offset > s.size {
 		return fmt.Errorf("unexpected offset %d of %d bytes", offset, s.size)
@@ -169,10 +172,10 @@ func (s *uploadStream) resumeAt(offset uint64, asked bool) error {
 	return nil
 }
 
-// advance takes an acknowledgement.
+// advance handles an acknowledgement.
 func (s *uploadStream) advance(arrived uint64) error {
 	if arrived > s.next {
-		return fmt.Errorf("%d of %d bytes acknowledged", arrived, s.next)
+		return fmt.Errorf("the coordinator acknowledged %d bytes, but only %d were sent", arrived, s.next)
 	}
 	l := s.watchdog.link
 	if arrived > s.arrived {
@@ -184,7 +187,7 @@ func (s *uploadStream) advance(arrived uint64) error {
 	return nil
 }
 
-// fill sends what the window allows.
+// fill sends chunks until the window is full.
 func (s *uploadStream) fill() {
 	for window, chunk := s.window.size(); s.next < s.size && s.next-s.arrived < window; {
 		end := min(s.next+chunk, s.size)
@@ -199,13 +202,13 @@ func (s *uploadStream) fill() {
 	}
 }
 
-// Close frees the envelope. gRPC has only copies of its chunks.
+// Close frees the envelope. This is safe because gRPC holds only copies of its chunks.
 func (u *Upload) Close() {
 	memory.Reuse(u.envelope)
 	u.envelope = nil
 }
 
-// Size returns the bytes of the sealed envelope.
+// Size returns the size of the encrypted envelope in bytes.
 func (u *Upload) Size() int { return len(u.envelope) }
 
 // UploadFiles returns the names of an upload's files in its directory.

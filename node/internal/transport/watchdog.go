@@ -13,28 +13,29 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// forever is a time of attention that never ends.
+// forever is the probeFor value that enables probing for a call's whole duration.
 const forever = time.Duration(math.MaxInt64)
 
-// watchdog ends a call when its coordinator falls silent, or when the call makes no progress.
+// watchdog cancels a call if its coordinator stops responding or the call makes no progress.
 type watchdog struct {
 	link     *link
 	began    time.Time
-	probeFor time.Duration // how long from the beginning it probes a quiet coordinator
+	probeFor time.Duration // how long after the call starts a quiet coordinator is still probed
 
 	mu       sync.Mutex    // guards the fields below
-	since    time.Time     // of the last progress
-	timeout  time.Duration // for the next, on a fast line
-	received int64         // by the link until then
-	stalled  string        // what to say if none comes
+	since    time.Time     // time of the last progress
+	timeout  time.Duration // time allowed for the next progress, on a fast connection
+	received int64         // bytes that the link had received at the last progress
+	stalled  string        // error message to use on timeout
 }
 
-// call makes a call under a watchdog. The call must end, or tell its progress, within a time.
+// call runs f under a watchdog. f must return or report progress before the timeout given by
+// within.
 func (l *link) call(
 	ctx context.Context, within, probeFor time.Duration, f func(context.Context, *watchdog) error,
 ) error {
 	w := &watchdog{link: l, began: time.Now(), probeFor: probeFor}
-	w.expect(within, "the coordinator does not answer")
+	w.expect(within, "timed out waiting for the coordinator's response")
 	if l.client.ignoreSilence {
 		w.probeFor = 0
 	}
@@ -53,21 +54,23 @@ func (l *link) call(
 	}
 }
 
-// expect records progress, and gives the call a time for the next.
+// expect records progress and sets the timeout for the next progress. stalled is the error message
+// to use if it expires.
 func (w *watchdog) expect(within time.Duration, stalled string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.since, w.timeout, w.stalled, w.received = time.Now(), within, stalled, w.link.received.Load()
 }
 
-// run returns why the call must end, or nil when it has ended.
+// run monitors the call. It returns the reason for cancelling the call, or nil once the call has
+// finished.
 func (w *watchdog) run(ctx context.Context) error {
 	for {
 		next, silent := w.checkSilence()
 		if silent && len(w.link.client.Addresses()) > 1 {
 			return errSilent
 		}
-		if !silent { // otherwise there is nowhere else to go, and the probe decides
+		if !silent { // if the only coordinator is silent, wait for the probe to succeed or close the link
 			left, err := w.checkProgress()
 			if err != nil {
 				return err
@@ -80,8 +83,8 @@ func (w *watchdog) run(ctx context.Context) error {
 	}
 }
 
-// checkSilence probes a quiet coordinator. It reports whether that is silent, and when to look
-// again.
+// checkSilence probes a coordinator that has stopped sending. It returns when to check again, and
+// whether the probe has gone without a response for too long.
 func (w *watchdog) checkSilence() (next time.Duration, silent bool) {
 	line, age := &w.link.client.path, time.Since(w.began)
 	if age >= w.probeFor {
@@ -90,7 +93,8 @@ func (w *watchdog) checkSilence() (next time.Duration, silent bool) {
 	all, probed, probing := w.link.silence()
 	if !probing {
 		if left := line.quietTimeout() - min(all, age); left > 0 {
-			return min(left, quietTimeout), false // the line may prove faster meanwhile
+			// check again soon, since new measurements may shorten the timeout
+			return min(left, quietTimeout), false
 		}
 		w.link.probe()
 		probed = 0
@@ -101,8 +105,9 @@ func (w *watchdog) checkSilence() (next time.Duration, silent bool) {
 	return quietTimeout, true
 }
 
-// checkProgress returns the time that is left for the next progress. More data than handshakes and
-// probes explain counts as progress: the answer may be large, or queue behind a download.
+// checkProgress returns the time left until the call times out. Receiving more data than handshakes
+// and probes account for counts as progress, since the response may be large or queued behind a
+// download.
 func (w *watchdog) checkProgress() (left time.Duration, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -3,30 +3,32 @@ package transport
 import "time"
 
 const (
-	initialWindow = 8 << 10 // bytes; a second at 64 kbit/s
-	maxWindow     = 1 << 20 // what a coordinator lets a stream have under way
+	initialWindow = 8 << 10 // bytes; one second at 64 kbit/s
+	maxWindow     = 1 << 20 // a coordinator's limit on in-flight bytes per stream
 	minChunk      = 4 << 10
-	queueTime     = 200 * time.Millisecond // that an upload may add to the line's round trip
+	queueTime     = 200 * time.Millisecond // queueing delay that an upload may add to the round trip
 
-	// An upload begins with the window of the one before, within these bounds. The line may have
-	// become slower since, and then has that much in its queue.
+	// An upload inherits the previous upload's window, subject to these limits on size and age.
+	// They bound the data that is queued if the connection has become slower in the meantime.
 	maxInherited    = 56 << 10
 	maxInheritedAge = time.Minute
 )
 
-// window bounds the unacknowledged bytes of an upload by what the line has carried lately. So it
-// doubles with each round trip until the line is full, and then keeps the queue short: for polls,
-// for the shop's other traffic, and for what a cut loses.
+// window is the congestion window of an upload. It limits the unacknowledged bytes to roughly what
+// the connection has recently delivered. It therefore doubles with each round trip until the
+// connection is saturated, and then keeps the queue short. A short queue leaves capacity for polls
+// and the site's other traffic, and limits the data lost if the connection drops.
 type window struct {
 	began     time.Time
-	roundTrip time.Duration // until the first acknowledgement
+	roundTrip time.Duration // time to the first acknowledgement
 	recent    []ack
-	bytes     uint64 // of recent
+	bytes     uint64 // total bytes in recent
 	all       uint64
-	inherited uint64 // stands in for bytes until enough acknowledgements have come
+	inherited uint64 // used instead of bytes until enough acknowledgements have arrived
 }
 
-// takeWindow returns the window for an upload. If that fails, the next inherits nothing.
+// takeWindow returns the initial window for an upload. If the upload fails, the next one inherits
+// nothing.
 func (l *netPath) takeWindow() (w window) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -37,7 +39,7 @@ func (l *netPath) takeWindow() (w window) {
 	return w
 }
 
-// saveWindow keeps the window of an upload that has arrived.
+// saveWindow saves the window of a successful upload for the next upload.
 func (l *netPath) saveWindow(w *window) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -58,7 +60,7 @@ func (w *window) size() (window, chunk uint64) {
 	return window, max(window/8, minChunk)
 }
 
-// acknowledged records that more bytes have arrived, and tells the line what that shows of it.
+// acknowledged records newly acknowledged bytes and updates the measurements in l.
 func (w *window) acknowledged(bytes uint64, l *netPath) {
 	now := time.Now()
 	if w.all == 0 {

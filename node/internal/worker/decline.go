@@ -15,26 +15,27 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maxDeclines is the maximum number of declined tasks that wait for the next poll.
+// maxDeclines is the maximum number of declines that are queued for the next poll.
 const maxDeclines = 16
 
-// Decline declines a task in the next poll, with a public reason for why.
+// Decline queues a decline of a task for the next poll. The coordinators receive only the public
+// reason for the error why.
 func (w *Worker) Decline(ctx context.Context, t training.Task, why error) {
 	if ctx.Err() != nil {
-		return // the node stops, and says so itself
+		return // the node is stopping and reports that separately
 	}
 	d := declineFor(t.Key, why)
 	if _, unfit := errors.AsType[*refusal.Error](why); unfit {
 		w.rememberUnfit(t)
 	} else if errors.Is(why, model.ErrDiverged) && !t.Spec.IsPrivate() &&
-		!t.Spec.Declared.Masks.On { // the update itself would have told more
+		!t.Spec.Declared.Masks.On { // safe to report: the update would have revealed more
 		setReason(d, reasons.New(reasons.TrainingDiverged))
 	}
 	w.describeTrainerFailure(d, t.Spec, why)
 	w.queueDecline(d)
 }
 
-// declineFor returns a decline with a public reason for why.
+// declineFor returns a decline that carries only the public reason for the error why.
 func declineFor(key *choirv1.RoundKey, why error) *choirv1.Decline {
 	d := &choirv1.Decline{Key: key}
 	public := reasons.New(reasons.TaskFailed)
@@ -58,7 +59,7 @@ func declineFor(key *choirv1.RoundKey, why error) *choirv1.Decline {
 
 func setReason(d *choirv1.Decline, why *reasons.Reason) { d.Reason, d.Cause = reasonpb.Encode(why) }
 
-// queueDecline sends a decline with the next poll.
+// queueDecline queues a decline for the next poll.
 func (w *Worker) queueDecline(d *choirv1.Decline) {
 	w.declined = append(w.declined[max(0, len(w.declined)-maxDeclines+1):], d)
 }

@@ -18,12 +18,14 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// errSecretsLost declines an attempt whose session has ended, or whose payload is lost. To mask a
-// second update with the same keys would reveal the difference of the two.
+// errSecretsLost is the reason for declining an attempt whose session has ended or whose payload is
+// lost. Masking a second update with the same keys would reveal the difference between the two
+// updates.
 var errSecretsLost = &masking.Refusal{Err: errors.New(
-	"it no longer has its secrets of this attempt, as after a restart")}
+	"the node no longer has its secrets for this attempt, for example after a restart")}
 
-// maskedPayload is payload for a masked round. It returns nil if a session has the update.
+// maskedPayload is like payload, for a masked round. It returns nil if a masking session holds the
+// update.
 func (w *Worker) maskedPayload(
 	ctx context.Context, t training.Task, h fedavg.Header,
 ) ([]byte, error) {
@@ -32,14 +34,16 @@ func (w *Worker) maskedPayload(
 		return nil, err
 	}
 	if payload != nil {
-		if _, err := fedavg.DecodePayload(payload); err == nil { // from a plain job of the same name
+		// left by an unmasked job with the same name
+		if _, err := fedavg.DecodePayload(payload); err == nil {
 			return nil, errSecretsLost
 		}
 		return payload, nil
 	}
 	_, running := w.Sessions.Find(t.Key)
 	switch queued, sent := w.Sessions.NextUpload() == t.Task, w.Outbox.Journal.Has(t.Key); {
-	case queued && sent, !queued && running: // it has its answer, or is still to come
+	// the upload was already acknowledged, or has not been queued yet
+	case queued && sent, !queued && running:
 		return nil, nil
 	case t.Grouped || sent:
 		return nil, errSecretsLost
@@ -50,7 +54,7 @@ func (w *Worker) maskedPayload(
 	return nil, w.hold(ctx, t, h)
 }
 
-// hold does the task of a masked round, and hands the update to a session.
+// hold computes the update for a masked round and passes it to a new masking session.
 func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) error {
 	s, err := w.Trainer.Check(t)
 	if err != nil {
@@ -76,7 +80,7 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	return w.Trainer.Work(ctx, t, func(u *fedavg.Update, _ updatecodec.Encoding) error {
 		if work.Grouping == 0 && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN &&
 			w.Trainer.Records.HasEvaluated(t.Job.Name, t.Model) {
-			clear(u.Evaluations) // after a void round the same numbers would enter a second sum
+			clear(u.Evaluations) // after a void round, the same values would otherwise enter a second sum
 			work.Withheld = true
 		}
 		round := s.ForTask(t.Task).Round(t.Kind, t.Key.Round, len(t.Candidates))
@@ -105,7 +109,8 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 		if f := w.Observe.Holding; f != nil {
 			f(h.Job, h.Round, h.Attempt, (&fedavg.Payload{Header: h, Update: *u}).Encode())
 		}
-		// A noised update stays: to drop it would tell that an erased customer had rows.
+		// Let an erasure cancel the update, unless it is noised: dropping a noised update would
+		// reveal that the erased customer had rows.
 		if rows := w.Trainer.Source(); rows != nil && !t.Spec.IsPrivate() {
 			work.Rows = rows
 		}
@@ -114,7 +119,8 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	})
 }
 
-// prepareForSets prepares an update of a job that sums its figures over fixed sets.
+// prepareForSets prepares the update of a job whose evaluations and statistics are summed over
+// fixed sets of nodes.
 func (w *Worker) prepareForSets(
 	t training.Task, u *fedavg.Update, r *updatecodec.Round, work *masking.Work,
 ) {
@@ -126,7 +132,8 @@ func (w *Worker) prepareForSets(
 	}
 }
 
-// SessionEnded records how a session ended, and returns the decline that coordinators must hear.
+// SessionEnded records how a masking session ended. It returns the decline to send to the
+// coordinators, or nil if none is needed.
 func (w *Worker) SessionEnded(key *choirv1.RoundKey, why error) *choirv1.Decline {
 	out, left := errors.AsType[*masking.ExcludedError](why)
 	switch {
@@ -144,13 +151,14 @@ func (w *Worker) SessionEnded(key *choirv1.RoundKey, why error) *choirv1.Decline
 		return nil
 	}
 	w.Metrics.dropped.Inc()
-	w.Log.Warn("masked round left", "job", key.Job, "round", key.Round, "attempt", key.Attempt,
+	w.Log.Warn("dropped out of a masked round",
+		"job", key.Job, "round", key.Round, "attempt", key.Attempt,
 		"error", why)
 	return declineFor(key, why)
 }
 
-// declineLost tells coordinators not to wait for the node's answers in attempts that have its
-// update, and no session.
+// declineLost declines attempts for which the node has sent a masked update but no longer has a
+// session, so that coordinators do not wait for its remaining steps.
 func (w *Worker) declineLost(keys ...*choirv1.RoundKey) {
 	for _, key := range keys {
 		if _, ok := w.Sessions.Find(key); !ok {
@@ -159,8 +167,8 @@ func (w *Worker) declineLost(keys ...*choirv1.RoundKey) {
 	}
 }
 
-// DeclineUnconfirmed declines the attempts in doubt once a poll has brought no task. A task of
-// their own job settles them, too.
+// DeclineUnconfirmed handles the unconfirmed attempts after a poll. If the poll returned no task (t
+// is nil), it declines them all. Otherwise it forgets those of t's job, which the task supersedes.
 func (w *Worker) DeclineUnconfirmed(t *choirv1.Task) {
 	w.unconfirmed = slices.DeleteFunc(w.unconfirmed, func(key *choirv1.RoundKey) bool {
 		if t == nil {
@@ -170,18 +178,18 @@ func (w *Worker) DeclineUnconfirmed(t *choirv1.Task) {
 	})
 }
 
-// UploadInBackground sends masked updates while the node works on a task, until ctx ends. The
-// rounds of other jobs then need not wait for that task. It reports whether it left answers to be
-// fetched.
+// UploadInBackground sends masked updates while the node works on a task, so that the rounds of
+// other jobs need not wait for that task. It runs until ctx is done, and reports whether it sent
+// any update whose outcome still has to be recorded.
 func (w *Worker) UploadInBackground(ctx context.Context, task *choirv1.RoundKey) (sent bool) {
 	for t := w.Sessions.AwaitUpload(ctx); t != nil; t = w.Sessions.AwaitUpload(ctx) {
 		if proto.Equal(t.Key, task) {
-			break // the task is about to end, and to interrupt its upload would cost a round trip
+			break // the task is about to end, and interrupting its upload would cost a round trip
 		}
 		err := w.uploadSpooled(ctx, t)
 		sent = true
 		if err != nil && ctx.Err() != nil {
-			break // it stays queued for the goroutine that polls
+			break // the upload stays queued for the polling goroutine
 		}
 		w.Sessions.Uploaded(t)
 		if err != nil {
@@ -199,7 +207,7 @@ func (w *Worker) uploadSpooled(ctx context.Context, t *choirv1.Task) error {
 		return err
 	}
 	payload, err := w.Outbox.Spool.Get(h)
-	if payload != nil { // otherwise its attempt is over
+	if payload != nil { // nil means that the attempt is over
 		_, err = w.send(ctx, training.NewTask(t), h, payload, to, func(uint64, uint64) {})
 	}
 	return err

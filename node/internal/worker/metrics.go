@@ -7,22 +7,22 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Metrics count a worker's tasks.
+// Metrics holds the Prometheus metrics for a worker's tasks.
 type Metrics struct {
-	tasks   *prometheus.CounterVec // by kind and result
-	dropped prometheus.Counter     // masked rounds that the node left
+	tasks   *prometheus.CounterVec // number of tasks, by kind and result
+	dropped prometheus.Counter     // masked rounds that the node dropped out of
 }
 
-// NewMetrics registers the metrics.
+// NewMetrics creates the metrics and registers them with r.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		tasks: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "choir_node_tasks_total",
-			Help: "Tasks that coordinators gave this node, by kind and result.",
+			Help: "Tasks that coordinators assigned to this node, by kind and result.",
 		}, []string{"kind", "result"}),
 		dropped: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "choir_node_masked_dropouts_total",
-			Help: "Masked rounds that this node left after it had announced its keys.",
+			Help: "Masked rounds that this node dropped out of after it had announced its keys.",
 		}),
 	}
 	for _, kind := range []choirv1.RoundKind{choirv1.RoundKind_ROUND_KIND_STATISTICS,

@@ -11,16 +11,17 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// MaxDeclined is the number of declined tasks that the status lists.
+// MaxDeclined is the maximum number of declined tasks that the node's status lists.
 const MaxDeclined = 100
 
-// Progress is what the node is doing. The zero value is ready, and safe for concurrent use.
+// Progress tracks the node's current activity and its declined tasks. The zero value is ready to
+// use. It is safe for concurrent use.
 type Progress struct {
 	mu          sync.Mutex // guards the fields below
 	activity    string
 	stage       choirv1.Stage
-	computing   choirv1.Stage // the task's stage between transfers
-	done, total uint64        // bytes of the transfer
+	computing   choirv1.Stage // the stage to report between transfers
+	done, total uint64        // progress of the current transfer, in bytes
 	fetched     uint64        // bytes of the task's finished downloads
 	declined    []Declined
 }
@@ -46,7 +47,7 @@ func (p *Progress) decline(key *choirv1.RoundKey, now time.Time, why error) {
 	p.declined = append(p.declined[max(0, len(p.declined)-MaxDeclined+1):], d)
 }
 
-// tracker returns a function that records how far a transfer is.
+// tracker returns a function that records the progress of a transfer.
 func (p *Progress) tracker(stage choirv1.Stage) func(done, total uint64) {
 	return func(done, total uint64) {
 		p.mu.Lock()
@@ -55,7 +56,7 @@ func (p *Progress) tracker(stage choirv1.Stage) func(done, total uint64) {
 	}
 }
 
-// Downloading records how far a download is.
+// Downloading records the progress of a download in bytes.
 func (p *Progress) Downloading(done, total uint64) {
 	p.tracker(choirv1.Stage_STAGE_DOWNLOADING)(done, total)
 }
@@ -70,9 +71,9 @@ func (p *Progress) Computing() {
 	p.stage, p.done, p.total = p.computing, 0, 0
 }
 
-// Of returns the progress for coordinators. It counts no training steps, which would tell the
-// number of rows. A task's downloads add up, or many small ones would look like one that has
-// stalled.
+// Of returns the progress to report to the coordinators. It omits training steps, which would
+// reveal the number of rows. The bytes of a task's downloads are cumulative, so that many small
+// downloads do not look like a single stalled one.
 func (p *Progress) Of(key *choirv1.RoundKey) *choirv1.Progress {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -83,7 +84,7 @@ func (p *Progress) Of(key *choirv1.RoundKey) *choirv1.Progress {
 	return &choirv1.Progress{Key: key, Stage: p.stage, Done: before + p.done, Total: before + p.total}
 }
 
-// Status returns the task under way and the declined ones, for the owner.
+// Status returns a description of the current task and the declined tasks, for the node owner.
 func (p *Progress) Status() (doing string, declined []Declined) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -97,11 +98,11 @@ func (p *Progress) Status() (doing string, declined []Declined) {
 	return doing, slices.Clone(p.declined)
 }
 
-// Declined is a task that the node declined.
+// Declined records a task that the node declined.
 type Declined struct {
 	Job     string    `json:"job"`     // name of the job
-	Round   uint64    `json:"round"`   // of the job
-	Attempt uint32    `json:"attempt"` // at the round
+	Round   uint64    `json:"round"`   // round number
+	Attempt uint32    `json:"attempt"` // attempt number within the round
 	Time    time.Time `json:"time"`    // when it was declined, on the node's clock
-	Reason  string    `json:"reason"`  // for the owner
+	Reason  string    `json:"reason"`  // full reason, shown only to the node owner
 }

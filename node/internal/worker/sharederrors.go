@@ -15,20 +15,20 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maxShared is how many shared errors the node's status lists.
+// maxShared is the maximum number of shared errors that the node's status lists.
 const maxShared = 8
 
-// ErrorSharing decides whether a failed trainer's last lines leave the node, and remembers those
-// that did. The zero value lets none leave.
+// ErrorSharing controls whether the last output lines of a failed trainer are sent to the
+// coordinators, and records the lines that were sent. The zero value sends none.
 type ErrorSharing struct {
-	Share   bool        // the owner has set trainer.share_errors
-	Allowed func() bool // reports whether findings about rows may leave now
+	Share   bool        // the node owner has set trainer.share_errors
+	Allowed func() bool // reports whether information about rows may currently leave the node
 
 	mu   sync.Mutex // guards sent
 	sent []SharedError
 }
 
-// SharedError is a trainer's failure whose last lines were sent to a coordinator.
+// SharedError is a trainer failure whose last output lines were sent to a coordinator.
 type SharedError struct {
 	Job     string    `json:"job"`
 	Round   uint64    `json:"round"`
@@ -37,8 +37,9 @@ type SharedError struct {
 	Lines   []string  `json:"lines"`
 }
 
-// describeTrainerFailure adds to a decline that the trainer failed, if it did. Rows may be the
-// cause, so a node that protects them does not even say that.
+// describeTrainerFailure adds the details of a trainer failure, if why is one, to a decline. The
+// rows may have caused the failure, so a node with protected rows does not even report that the
+// trainer failed.
 func (w *Worker) describeTrainerFailure(d *choirv1.Decline, job *training.Spec, why error) {
 	failure, ok := errors.AsType[*trainer.Error](why)
 	if !ok || job.IsPrivate() || job.Declared.Masks.On || w.Trainer.ProtectsRows() {
@@ -54,8 +55,9 @@ func (w *Worker) describeTrainerFailure(d *choirv1.Decline, job *training.Spec, 
 	}
 }
 
-// filter is called before each poll with its declines. It removes their lines unless these may
-// leave: an officer may have set a cap while a decline waited.
+// filter is called with the declines before each poll. It removes their trainer output unless
+// sharing is still allowed, since an officer may have set an epsilon cap while a decline was
+// queued.
 func (l *ErrorSharing) filter(declined []*choirv1.Decline, now time.Time) {
 	for _, d := range declined {
 		switch {
@@ -75,7 +77,7 @@ func (l *ErrorSharing) filter(declined []*choirv1.Decline, now time.Time) {
 	}
 }
 
-// record remembers an error once, however many polls repeat it.
+// record records a shared error once, even if several polls repeat it.
 func (l *ErrorSharing) record(e SharedError) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -87,7 +89,7 @@ func (l *ErrorSharing) record(e SharedError) {
 	l.sent = append(l.sent[max(0, len(l.sent)-maxShared+1):], e)
 }
 
-// Sent returns the latest errors that were shared. Any goroutine may call it.
+// Sent returns the most recently shared errors. It is safe for concurrent use.
 func (l *ErrorSharing) Sent() []SharedError {
 	l.mu.Lock()
 	defer l.mu.Unlock()

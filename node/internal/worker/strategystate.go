@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// SettleStrategyState handles the ends of attempts. It commits or discards the strategy state of
-// the node's update. If the node has no receipt for the update yet, it waits for that.
+// SettleStrategyState commits or discards the unsettled strategy state of attempts that have ended.
+// If the node has no receipt or refusal for its update yet, the decision is postponed.
 func (w *Worker) SettleStrategyState(ended []*choirv1.RoundEnd) error {
 	for _, e := range ended {
 		k := w.Trainer.StrategyState.Unsettled(e.Key.GetJob())
@@ -22,7 +22,7 @@ func (w *Worker) SettleStrategyState(ended []*choirv1.RoundEnd) error {
 		}
 		payload, err := w.Outbox.Spool.Get(fedavg.Header{Job: k.Job, Round: k.Round, Attempt: k.Attempt})
 		switch {
-		case payload != nil || errors.Is(err, seal.ErrSealed): // Resume removes a damaged one
+		case payload != nil || errors.Is(err, seal.ErrSealed): // Resume removes a damaged payload
 			w.Outbox.HasUnacked, err = true, nil
 		case err != nil:
 			return err
@@ -38,8 +38,8 @@ func (w *Worker) SettleStrategyState(ended []*choirv1.RoundEnd) error {
 	return nil
 }
 
-// awaitStrategyState makes sure that the outcome of the node's last update in the job is known,
-// because it decides the strategy state for the next one.
+// awaitStrategyState returns an error unless the outcome of the node's previous update in the job
+// is known. That outcome determines the strategy state from which the next update starts.
 func (w *Worker) awaitStrategyState(ctx context.Context, t *choirv1.Task) error {
 	k := w.Trainer.StrategyState.Unsettled(t.Key.Job)
 	if k == nil || proto.Equal(k, t.Key) {
@@ -51,9 +51,9 @@ func (w *Worker) awaitStrategyState(ctx context.Context, t *choirv1.Task) error 
 		}
 	}
 	if w.Trainer.StrategyState.Unsettled(t.Key.Job) == nil {
-		// the update was refused, and its state discarded
+		// The update was rejected and its state has been discarded.
 		return nil
 	}
-	return fmt.Errorf("the strategy needs the outcome of the update of round %d attempt %d, "+
+	return fmt.Errorf("the strategy needs the outcome of the node's update in round %d, attempt %d, "+
 		"which is not known yet", k.Round, k.Attempt)
 }

@@ -17,14 +17,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// ErrRoundOver is the cause with which the caller ends a task whose attempt takes no more updates.
-var ErrRoundOver = errors.New("the round ended before this node was done")
+// ErrRoundOver is the context cause with which the caller cancels a task whose attempt no longer
+// accepts updates.
+var ErrRoundOver = errors.New("the round ended before this node finished")
 
-// Do does a task and reports whether it succeeded. If earlier updates have no answer yet,
-// it asks for them afterwards.
+// Do runs a task and reports whether it succeeded. Afterwards it requests the outcomes of any
+// earlier updates that are still unacknowledged.
 //
-// When a plain update leaves, Do calls sending with what AddToPoll would add once that is counted,
-// unless there are declines or unsuitable jobs to tell. sending may be nil.
+// Just before it uploads an unmasked update, Do calls sending with the fields that AddToPoll would
+// set once the update is counted, so that the caller can pipeline the next poll. It skips this call
+// if there are declines or unsuitable jobs to report. sending may be nil.
 func (w *Worker) Do(
 	ctx context.Context, arrived *choirv1.Task, sending func(*choirv1.PollRequest),
 ) bool {
@@ -43,11 +45,12 @@ func (w *Worker) Do(
 	over := errors.Is(context.Cause(ctx), ErrRoundOver)
 	switch {
 	case err != nil && over:
-		err = ErrRoundOver // the next attempt may need the same model, so its download stays
+		err = ErrRoundOver // keep the download, since the next attempt may need the same model
 	case err != nil && ctx.Err() != nil && len(disk.Files()) > 0:
 		w.interrupted = w.Progress.Of(t.Key)
 	case err != nil && ctx.Err() != nil:
-		// Its update may be in the spool. The node sends that if the attempt outlasts the restart.
+		// The update may be in the spool. The node sends it after the restart if the attempt is
+		// still open.
 		w.queueDecline(declineFor(t.Key, refusal.Public(reasons.Stopped)))
 	case err == nil:
 		disk.KeepOnly()
@@ -58,7 +61,7 @@ func (w *Worker) Do(
 	if err == nil && w.Outbox.HasUnacked && !over {
 		err = w.Outbox.Resume(ctx)
 	}
-	if !t.Grouped { // otherwise it was counted when the node trained
+	if !t.Grouped { // a masked upload's task was already counted when the node trained
 		w.Metrics.task(t.Kind, err)
 	}
 	if err != nil && (ctx.Err() == nil || over) {
@@ -67,13 +70,13 @@ func (w *Worker) Do(
 		if why, ok := errors.AsType[*refusal.Error](err); ok && why.Preparing {
 			level = slog.LevelInfo
 		}
-		w.Log.Log(ctx, level, "task not done", "job", t.Key.GetJob(), "round", t.Key.GetRound(),
+		w.Log.Log(ctx, level, "task not completed", "job", t.Key.GetJob(), "round", t.Key.GetRound(),
 			"attempt", t.Key.GetAttempt(), "error", err)
 	}
 	return err == nil
 }
 
-// perform does a task.
+// perform computes a task's update, uploads it and records the outcome.
 func (w *Worker) perform(
 	ctx context.Context, t training.Task, sending func(*choirv1.PollRequest),
 ) error {
@@ -112,7 +115,7 @@ func (w *Worker) perform(
 		if store.IsDiskFull(err) {
 			w.Decline(ctx, t, err)
 		}
-		return fmt.Errorf("deliver update; it stays in the spool: %w", err)
+		return fmt.Errorf("deliver update (kept in the spool): %w", err)
 	}
 	if t.Grouped && !inSession && got.Receipt != nil {
 		w.declineLost(t.Key)
@@ -123,7 +126,7 @@ func (w *Worker) perform(
 	return err
 }
 
-// send delivers a spooled payload, and returns the answer.
+// send delivers a spooled payload and returns the coordinator's receipt or refusal.
 func (w *Worker) send(
 	ctx context.Context, t training.Task, h fedavg.Header, payload []byte, to []string,
 	progress func(done, total uint64),
@@ -140,15 +143,16 @@ func (w *Worker) send(
 		Progress: progress})
 }
 
-// payload returns the attempt's signed payload. It uses the one in the spool, so that the same
-// bytes are sent after a restart. If there is none, it makes one and saves it first. In a masked
-// round a session does that later, and payload returns nil.
+// payload returns the attempt's signed payload. It reuses the payload in the spool, so that the
+// same bytes are sent after a restart. If there is none, it computes one and saves it to the spool.
+// In a masked round, the masking session creates the payload later, and payload returns nil.
 func (w *Worker) payload(ctx context.Context, t training.Task, h fedavg.Header) ([]byte, error) {
-	if err := w.Trainer.AdmitQuery(t.Spec); err != nil { // before masks, and for a spooled payload
+	// check first, so that masked and spooled payloads are covered too
+	if err := w.Trainer.AdmitQuery(t.Spec); err != nil {
 		return nil, err
 	}
 	masks := t.Spec.Declared.Masks
-	if err := w.Trainer.Policy.AllowsUpdates(masks); err != nil { // also for a spooled payload
+	if err := w.Trainer.Policy.AllowsUpdates(masks); err != nil { // also applies to a spooled payload
 		return nil, err
 	}
 	if masks.On {
@@ -171,7 +175,8 @@ func (w *Worker) payload(ctx context.Context, t training.Task, h fedavg.Header) 
 	return payload, w.Outbox.Spool.Put(h, payload)
 }
 
-// beforeWork is called before a task reads rows.
+// beforeWork checks that the schedule and the strategy state allow a task to start. It must be
+// called before the task reads rows.
 func (w *Worker) beforeWork(ctx context.Context, t training.Task) error {
 	if why := w.Schedule.PauseReason(); why != "" {
 		return refusal.New(why, reasons.Resting)

@@ -12,14 +12,14 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// MaxUnfit is the maximum number of unsuitable jobs in a poll.
+// MaxUnfit is the maximum number of unsuitable jobs that a poll reports.
 const MaxUnfit = 64
 
-// rememberUnfit remembers a job whose task the node declined because of its data. Polls report the
-// job until the data change, or the job does.
+// rememberUnfit records a job whose task the node declined because of its data. Polls report the
+// job as unsuitable until the data or the job changes.
 func (w *Worker) rememberUnfit(t training.Task) {
 	needs, err := w.Trainer.RequirementsOf(t)
-	if err != nil || !w.ReportUnfit || t.Spec.Declared.Query { // a query has no further round
+	if err != nil || !w.ReportUnfit || t.Spec.Declared.Query { // a query has only one round
 		return
 	}
 	w.unfitJobs = slices.DeleteFunc(w.unfitJobs,
@@ -27,7 +27,8 @@ func (w *Worker) rememberUnfit(t training.Task) {
 	w.unfitJobs = append(w.unfitJobs[max(0, len(w.unfitJobs)-MaxUnfit+1):], needs)
 }
 
-// forgetOutdated forgets why the node declined a task's job before an update.
+// forgetOutdated removes a task's job from the unsuitable jobs if the job has been updated since
+// the node declined it.
 func (w *Worker) forgetOutdated(t training.Task) {
 	w.unfitJobs = slices.DeleteFunc(w.unfitJobs,
 		func(old training.Requirements) bool { return old.OutdatedBy(t) })
@@ -39,8 +40,8 @@ func (w *Worker) Unfit() []*choirv1.Unfit {
 	return reported
 }
 
-// checkUnfitJobs returns the remembered jobs that the node's data or policy still do not suit,
-// with the reasons. It changes nothing.
+// checkUnfitJobs returns the recorded jobs for which the node's data or policy is still unsuitable,
+// with the reasons. It has no side effects.
 func (w *Worker) checkUnfitJobs() (unmet []training.Requirements, reported []*choirv1.Unfit) {
 	for _, needs := range w.unfitJobs {
 		if why := w.Trainer.UnfitReason(needs); why != nil {
@@ -50,16 +51,17 @@ func (w *Worker) checkUnfitJobs() (unmet []training.Requirements, reported []*ch
 	return unmet, reported
 }
 
-// Rows may arrive many times a second, and a check may read them all. So after a check that changed
-// nothing the node waits recheckPause, or recheckShare times as long as the check took.
+// Rows may arrive many times a second, and a check may read all rows. After a check that finds no
+// change, the node therefore waits for recheckPause or for recheckShare times the duration of the
+// check, whichever is longer.
 const (
 	recheckPause = 250 * time.Millisecond
 	recheckShare = 50
 )
 
-// UntilDataChange returns a context for a poll that reports unsuitable jobs. It ends when the data
-// change so that the report is no longer true; then the next poll sends a new one. The caller must
-// call stop before it uses the worker again.
+// UntilDataChange returns a context for a poll that reports unsuitable jobs. The context is
+// cancelled when a change in the node's data makes that report out of date, so that the next poll
+// can send a new one. The caller must call stop before it uses the worker again.
 func (w *Worker) UntilDataChange(
 	ctx context.Context, reported []*choirv1.Unfit,
 ) (_ context.Context, stop func()) {
@@ -87,7 +89,8 @@ func (w *Worker) UntilDataChange(
 			same = slices.EqualFunc(now, reported,
 				func(a, b *choirv1.Unfit) bool { return proto.Equal(a, b) })
 			if same {
-				_ = pause.For(ctx, max(recheckPause, recheckShare*time.Since(start))) // ctx ends the loop
+				// the next iteration checks ctx
+				_ = pause.For(ctx, max(recheckPause, recheckShare*time.Since(start)))
 			}
 		}
 		cancel()

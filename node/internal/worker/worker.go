@@ -1,7 +1,7 @@
-// Package worker takes one task at a time from its arrival to its answer: it has the trainer
-// compute the update, and hands that to the outbox, or in a masked round to a session. It also
-// remembers what the next poll must tell: declined tasks, jobs that do not suit the node, and
-// updates whose outcome is open. It does not poll.
+// Package worker runs a node's tasks, one at a time. Worker.Do has the trainer compute a task's
+// update and passes it to the outbox, or to a masking session in a masked round. The worker also
+// tracks what the next poll must report: declined tasks, jobs that are unsuitable for the node, and
+// updates whose outcome is unknown. It does not poll itself.
 package worker
 
 import (
@@ -19,10 +19,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Worker does a node's tasks. Fill in the exported fields, then call Start.
+// Worker runs a node's tasks. Set the exported fields and then call Start.
 //
-// Its methods belong to the goroutine of a task while there is one, otherwise to the goroutine that
-// polls. Only SessionEnded and UploadInBackground may run beside them.
+// Its methods may be called only by the goroutine that runs the current task, or by the polling
+// goroutine if there is no task. Only SessionEnded and UploadInBackground may be called
+// concurrently with the other methods.
 type Worker struct {
 	Trainer  *training.Trainer
 	Fetcher  *blobs.Fetcher
@@ -35,12 +36,14 @@ type Worker struct {
 	Observe  Observer
 	Log      *slog.Logger
 	Now      func() time.Time
-	// ReportUnfit makes polls name the jobs that the node's data do not suit.
+	// ReportUnfit makes polls report the jobs for which the node's data is unsuitable.
 	ReportUnfit  bool
 	ErrorSharing ErrorSharing
 
-	// Masked updates that had no answer at the start. No task comes for one that was accepted, yet
-	// its round waits for the node's shares. So the node declines them after a poll without a task.
+	// unconfirmed lists the attempts whose masked updates were unacknowledged at startup. If such
+	// an update was accepted, the node receives no further task for it, yet the round waits for the
+	// node's secret shares. The node therefore declines these attempts after a poll that returns no
+	// task.
 	unconfirmed []*choirv1.RoundKey
 	declined    []*choirv1.Decline      // to send with the next poll
 	unfitJobs   []training.Requirements // at most MaxUnfit
@@ -50,11 +53,12 @@ type Worker struct {
 // Observer receives a worker's events. Any field may be nil.
 type Observer struct {
 	Holding func(job string, round uint64, attempt uint32, payload []byte) // see node.Observer
-	Masked  func(masked []byte)                                            // likewise
-	Done    func(job *training.Spec)                                       // a task has succeeded
+	Masked  func(masked []byte)                                            // see node.Observer
+	// called when a task has succeeded
+	Done func(job *training.Spec)
 }
 
-// Start settles what a restart has interrupted.
+// Start resolves the updates and masked rounds that a restart interrupted.
 func (w *Worker) Start(ctx context.Context) error {
 	if err := w.Outbox.Resume(ctx); err != nil && ctx.Err() == nil {
 		return err
@@ -64,7 +68,8 @@ func (w *Worker) Start(ctx context.Context) error {
 	return nil
 }
 
-// AddToPoll adds what tasks have left to a poll. Call AckPoll once a coordinator has heard it.
+// AddToPoll adds pending declines, unsuitable jobs and attempts with unknown outcomes to a poll.
+// Call AckPoll once a coordinator has received the poll.
 func (w *Worker) AddToPoll(req *choirv1.PollRequest) {
 	if len(w.unconfirmed) > 0 {
 		req.WaitMs = 0
@@ -81,7 +86,7 @@ func (w *Worker) AddToPoll(req *choirv1.PollRequest) {
 	w.unfitJobs, req.Unfit = w.checkUnfitJobs()
 }
 
-// AckPoll forgets the declines that AddToPoll has told.
+// AckPoll clears the declines that AddToPoll added to the poll.
 func (w *Worker) AckPoll() { w.declined = nil }
 
 // HasPending reports whether a round may be waiting for a decline or a masked update of this node.
@@ -89,5 +94,6 @@ func (w *Worker) HasPending() bool {
 	return len(w.declined)+len(w.Sessions.Declines()) > 0 || w.Sessions.NextUpload() != nil
 }
 
-// Interrupted returns the task that the node's stop has interrupted, if its transfer can resume.
+// Interrupted returns the progress of the task that was interrupted when the node stopped. It
+// returns nil unless the task's transfer can be resumed.
 func (w *Worker) Interrupted() *choirv1.Progress { return w.interrupted }
