@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// AUC returns the area under the ROC curve, or NaN if a class is absent. Tied pairs count half, and
-// a score that is NaN counts as infinitely wrong. Evaluation has the AUC of binned scores.
+// AUC returns the area under the ROC curve, or NaN if a class is absent. Tied pairs count as half
+// correct, and a NaN score is treated as the worst possible score for its label. To compute the AUC
+// from score histograms, use Evaluation.AUC.
 func AUC[F Float](scores, targets []F) float64 {
 	type scored struct {
 		score    float64

@@ -5,11 +5,11 @@ import (
 	"slices"
 )
 
-// Baseline counts labels, and gives the best predictions that ignore the features. The zero value
-// is for a numeric label.
+// Baseline accumulates labels and provides the best constant predictions, which ignore the
+// features. The zero value is ready to use for a numeric label.
 type Baseline struct {
 	Rows, Sum float64
-	Counts    []float64 // by class; nil for a numeric label
+	Counts    []float64 // number of rows per class; nil for a numeric label
 }
 
 // NewBaseline returns an empty baseline for a label with the given number of classes, which is 1 or
@@ -43,13 +43,13 @@ func (b Baseline) Logits(outputs int) []float32 {
 	return logits
 }
 
-// Chance is how well a classifier does that only knows how frequent each class is.
+// Chance holds the metrics of a baseline classifier that uses only the class frequencies.
 type Chance struct {
-	Accuracy float64 // if it always predicts the most frequent class
-	Loss     float64 // mean cross entropy, in nat, if it predicts the frequencies
+	Accuracy float64 // accuracy of always predicting the most frequent class
+	Loss     float64 // mean cross entropy of predicting the class frequencies, in nats
 }
 
-// ChanceOf returns the chance level for labels y; classes is 1 for a yes-or-no label.
+// ChanceOf returns the chance-level metrics for the labels y. For a binary label, classes is 1.
 func ChanceOf(y []float32, classes int) (c Chance) {
 	b := NewBaseline(classes)
 	for _, label := range y {
@@ -64,9 +64,8 @@ func ChanceOf(y []float32, classes int) (c Chance) {
 	return c
 }
 
-// Beaten reports whether a model is clearly better than chance by its accuracy, its loss or its
-// area under the ROC curve, which may be nil. If all labels are of one class, nothing can be
-// better, and it returns true.
+// Beaten reports whether a model's accuracy, loss or AUC is clearly better than chance. auc may be
+// nil. If all labels belong to one class, no model can beat chance, and Beaten returns true.
 func (c Chance) Beaten(accuracy, loss float64, auc *float64) bool {
 	const minErrorReduction, maxLossRatio, minAUC = .2, .98, .55
 	return c.Accuracy == 1 || accuracy-c.Accuracy > minErrorReduction*(1-c.Accuracy) ||

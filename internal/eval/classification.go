@@ -6,7 +6,8 @@ import (
 )
 
 // Correct reports whether an example's outputs predict its target. A single logit predicts class 1
-// if it is above 0, and is never correct if it is NaN. Of several, the first largest one wins.
+// if it is above 0, and is never correct if it is NaN. With several logits, the largest determines
+// the class, and ties go to the first.
 func Correct(outputs []float32, target float32) bool {
 	if len(outputs) > 1 {
 		return predictedClass(outputs) == int(target)
@@ -33,7 +34,7 @@ func predictedClass(outputs []float32) int {
 	return best
 }
 
-// Accuracy returns the share of examples that are Correct.
+// Accuracy returns the fraction of examples for which Correct is true.
 func Accuracy(outputs []float32, classes int, targets []float32) float64 {
 	correct := 0
 	for i, y := range targets {
@@ -44,11 +45,11 @@ func Accuracy(outputs []float32, classes int, targets []float32) float64 {
 	return float64(correct) / float64(len(targets))
 }
 
-// F1 returns the F1 score of class 1 for a single logit. For several it returns the macro average
-// over the classes that occur as a prediction or a target.
+// F1 returns the F1 score of class 1 if each example has a single logit. With several logits, it
+// returns the macro average over the classes that occur as a prediction or a target.
 func F1(outputs []float32, classes int, targets []float32) float64 {
 	correct := make([]int, max(classes, 2))
-	occurrences := make([]int, len(correct)) // as a prediction or a target
+	occurrences := make([]int, len(correct)) // how often each class is a prediction or a target
 	for i, y := range targets {
 		predicted := predictedClass(outputs[i*classes : (i+1)*classes])
 		if predicted == int(y) {
@@ -89,8 +90,8 @@ func CalibrationError(outputs []float32, classes int, targets []float32, bins in
 	return sum / float64(len(targets))
 }
 
-// confidence is the probability of class 1 for a single logit, and of the predicted class for
-// several.
+// confidence returns the probability of class 1 for a single logit, or the probability of the
+// predicted class for several logits.
 func confidence(row []float32) float64 {
 	if len(row) == 1 {
 		return Probability(row[0])

@@ -2,15 +2,15 @@ package eval
 
 import "math"
 
-// Comparison compares the losses of two models on the same rows: the reference, such as the model
-// in use, and a candidate. The zero value has no rows.
+// Comparison compares the losses of two models on the same rows: a reference model, such as the one
+// being served, and a candidate. The zero value is an empty comparison.
 type Comparison struct {
 	Reference, Candidate float64 // sums of the losses
-	Gain                 Sample  // of reference − candidate
-	relativeGain         Sample  // of (reference − candidate) / (reference + candidate)
+	Gain                 Sample  // per-row values of reference − candidate
+	relativeGain         Sample  // per-row values of (reference − candidate) / (reference + candidate)
 }
 
-// Compare compares two models by their losses, one per row.
+// Compare builds a Comparison from the per-row losses of two models.
 func Compare(reference, candidate []float32) (c Comparison) {
 	for i, loss := range reference {
 		c.Add(loss, candidate[i])
@@ -32,29 +32,31 @@ func (c *Comparison) Add(reference, candidate float32) {
 // Rows returns the number of rows that were compared.
 func (c Comparison) Rows() int64 { return c.Gain.Count }
 
-// MeanLosses returns the mean losses, which are 0 without rows.
+// MeanLosses returns the mean loss of each model. Both are 0 if no rows were compared.
 func (c Comparison) MeanLosses() (reference, candidate float64) {
 	n := float64(max(c.Rows(), 1))
 	return c.Reference / n, c.Candidate / n
 }
 
-// MinEffect is the smallest rise of a mean loss that matters. With many rows, a significant
-// difference can be too small for any user to notice.
+// MinEffect is the minimum effect size: the smallest increase in mean loss that matters in
+// practice. With many rows, a statistically significant difference can be too small for any user to
+// notice.
 type MinEffect struct {
-	Relative float64 // as a share of the reference's mean loss
+	Relative float64 // as a fraction of the reference model's mean loss
 	Absolute float64
 }
 
-// grossRatio is the ratio of mean losses from which relative differences are tested too. For
-// squared errors it means twice the RMSE.
+// grossRatio is the ratio of mean losses at or above which Worse also tests the relative
+// differences. For squared errors, it corresponds to twice the RMSE.
 const grossRatio = 4
 
-// Worse reports whether the candidate's loss is higher by at least the effect, and significantly so
-// in a one-sided paired t-test. The significance level is that of z standard errors under the
-// normal distribution, so few rows need a larger t.
+// Worse reports whether the candidate's mean loss exceeds the reference's by at least effect, and
+// the difference is significant in a one-sided paired t-test. The significance level is the normal
+// tail probability at z standard errors, so small samples need a larger t statistic.
 //
-// Losses are heavy-tailed: among ten rows, the largest loss can hide that every row is far worse.
-// So if the mean loss has grown grossly, a test of the rows' relative differences also counts.
+// Losses are heavy-tailed: among ten rows, one large loss can inflate the variance enough to hide
+// that every row is far worse. Therefore, if the mean loss has grown several times over, it is also
+// enough for the rows' relative differences to be significant.
 func (c Comparison) Worse(z float64, effect MinEffect) bool {
 	reference, candidate := c.MeanLosses()
 	if candidate-reference < max(effect.Relative*reference, effect.Absolute) {

@@ -7,46 +7,53 @@ import (
 	"choir.example/internal/job/trainermetrics"
 )
 
-// Bins is the number of bins of a score histogram.
+// Bins is the number of bins in a score histogram.
 const Bins = 1024
 
-// LossUnit is one nat in the fixed point of Evaluation.Loss.
+// LossUnit is the fixed-point scale of Evaluation.Loss: a loss of one nat is stored as LossUnit.
 const LossUnit = 1 << 20
 
-// MaxCrossEntropy caps the loss that one example adds to an Evaluation, in nat.
+// MaxCrossEntropy is the maximum loss that one example adds to an Evaluation, in nats.
 const MaxCrossEntropy = 64
 
-// Evaluation is how well a model does on some examples, in integers that add up exactly over nodes.
-// The histograms count the logits of positive and negative examples by Bin. They are nil without
-// examples, and for models with several classes. A logit that is NaN counts as infinitely wrong, so
-// that a model with invalid outputs never looks better for it.
+// Evaluation measures a model on a set of examples. It holds integer sums, which can be aggregated
+// exactly across nodes.
+//
+// The histograms count the logits of positive and negative examples, binned by Bin. They are nil if
+// there are no examples, and for multi-class models. A NaN logit is treated as the worst possible
+// prediction, so invalid outputs never improve a model's metrics.
 type Evaluation struct {
-	Examples int64 // at least 0; the sum of the histograms
-	Correct  int64 // examples whose class the model names
-	Loss     int64 // sum of cross entropies in 2^-20 nat, each at most 64 nat
-	// examples with label 1 in each of the Bins, lowest logits first; or nil
+	Examples int64 // number of examples, at least 0; equals the total count in both histograms
+	Correct  int64 // number of correctly classified examples
+	Loss     int64 // sum of cross entropies in units of 2^-20 nats; each is capped at 64 nats
+	// Positives is the histogram of the examples with label 1, lowest logits first. It may be nil.
 	Positives []int64
-	Negatives []int64 // the same for label 0
-	// what else the label's task counts, see model/task; or nil. Each example adds at most 2^26 to a
-	// sum.
+	Negatives []int64 // like Positives, for label 0
+	// Sums holds additional task-specific sums (see model/task), and may be nil. Each example adds
+	// at most 2^26 to a sum.
 	Sums []int64
-	// metrics that a trainer reports under names of its own; or nil
+	// Reported holds the custom metrics that an external trainer reports. It may be nil.
 	Reported []trainermetrics.Metric
 }
 
-// Bin is the bin of a logit in a score histogram. There are Bins equal bins for z/(1+|z|), which
-// lies in (-1, 1). In terms of z, bins are 1/512 wide around 0 and (1+|z|)²/512 elsewhere; half of
-// them cover |z| < 1, and the outermost start at ±511. Equal bins of z would not do: the logits of
-// a model that has hardly learnt all lie within a tenth, and for other models most bins would be
-// empty. As one addition and one division suffice, every processor gives the same bits, unlike for
-// a logistic function. z must not be NaN.
+// Bin returns the index of the histogram bin for the logit z, which must not be NaN.
+//
+// The bins divide the range of z/(1+|z|), which is (-1, 1), into Bins equal parts. In terms of z,
+// bins are 1/512 wide around 0 and (1+|z|)²/512 wide elsewhere. Half of them cover |z| < 1, and the
+// outermost start at ±511.
+//
+// Equal-width bins of z would not work: the logits of a barely trained model all lie within 0.1 of
+// each other, and for other models most bins would be empty. Unlike the logistic function, this
+// mapping needs only one addition and one division, so its result is bit-identical on every
+// processor.
 func Bin(z float64) int {
-	z = min(max(z, -math.MaxFloat32), math.MaxFloat32) // ∞/∞ is no number
+	z = min(max(z, -math.MaxFloat32), math.MaxFloat32) // avoids ∞/∞, which is NaN
 	squashed := z / (1 + math.Abs(z))
 	return int(min((squashed+1)*(Bins/2), Bins-1))
 }
 
-// Measure evaluates logits against the targets y. Only a single logit per example gives histograms.
+// Measure evaluates logits against the targets y. It fills the histograms only if each example has
+// a single logit.
 func Measure(logits []float32, classes int, y []float32) (e Evaluation) {
 	if len(y) == 0 {
 		return e
@@ -60,13 +67,14 @@ func Measure(logits []float32, classes int, y []float32) (e Evaluation) {
 	return e
 }
 
-// Reported returns the sums of examples that another program measured, with their mean loss.
+// Reported builds an Evaluation from the counts and the mean loss that an external program
+// measured.
 func Reported(examples, correct int, loss float64) Evaluation {
 	return Evaluation{Examples: int64(examples), Correct: int64(correct),
 		Loss: int64(min(loss, MaxCrossEntropy) * LossUnit * float64(examples))}
 }
 
-// count adds one row.
+// count adds one example to the evaluation.
 func (e *Evaluation) count(logits []float32, target float32) {
 	e.Examples++
 	loss := CrossEntropy(logits, target)
@@ -87,7 +95,7 @@ func (e *Evaluation) count(logits []float32, target float32) {
 	histogram[Bin(z)]++
 }
 
-// worst is the most wrong score.
+// worst returns the worst possible score for a positive or a negative example.
 func worst(positive bool) float64 {
 	if positive {
 		return math.Inf(-1)
@@ -95,7 +103,7 @@ func worst(positive bool) float64 {
 	return math.Inf(1)
 }
 
-// Add adds another evaluation. Counts add up exactly, in any order.
+// Add adds o to e. The result is exact and does not depend on the order of additions.
 func (e *Evaluation) Add(o Evaluation) {
 	e.Examples += o.Examples
 	e.Correct += o.Correct
@@ -106,7 +114,8 @@ func (e *Evaluation) Add(o Evaluation) {
 	e.Reported = trainermetrics.Accumulate(e.Reported, o.Reported, 1)
 }
 
-// added adds counts to a sum that may still be nil. It may change the sum.
+// added adds counts to sum element by element and returns the result. It allocates sum if it is
+// nil, and otherwise modifies it in place.
 func added(sum, counts []int64) []int64 {
 	if sum == nil && counts != nil {
 		sum = make([]int64, len(counts))
@@ -117,16 +126,16 @@ func added(sum, counts []int64) []int64 {
 	return sum
 }
 
-// Accuracy is the share of correct examples, 0 without examples.
+// Accuracy returns the fraction of correctly classified examples, or 0 if there are no examples.
 func (e Evaluation) Accuracy() float64 { return float64(e.Correct) / float64(max(e.Examples, 1)) }
 
-// MeanLoss is the mean cross entropy in nat, 0 without examples.
+// MeanLoss returns the mean cross entropy in nats, or 0 if there are no examples.
 func (e Evaluation) MeanLoss() float64 {
 	return float64(e.Loss) / LossUnit / float64(max(e.Examples, 1))
 }
 
-// AUC is the area under the ROC curve according to the histograms. Pairs within a bin count half.
-// It is 0.5 if a class is absent.
+// AUC returns the area under the ROC curve, computed from the histograms. Pairs in the same bin
+// count as half correct. It returns 0.5 if a class is absent.
 func (e Evaluation) AUC() float64 {
 	twice, pairs := e.ranks()
 	if pairs.Sign() == 0 {
@@ -136,7 +145,8 @@ func (e Evaluation) AUC() float64 {
 	return f
 }
 
-// ranks returns twice the Mann-Whitney statistic and the number of pairs, exactly.
+// ranks returns twice the Mann-Whitney U statistic and the number of positive-negative pairs, both
+// as exact integers.
 func (e Evaluation) ranks() (twice, pairs *big.Int) {
 	twice, pairs = new(big.Int), new(big.Int)
 	var below, positives int64
@@ -149,8 +159,8 @@ func (e Evaluation) ranks() (twice, pairs *big.Int) {
 	return twice, pairs.Mul(big.NewInt(positives), big.NewInt(below))
 }
 
-// AUCMillionths is the area under the ROC curve in millionths, rounded down. It uses only exact
-// integers, as replicated state requires.
+// AUCMillionths returns the area under the ROC curve in millionths, rounded down. It uses only
+// integer arithmetic, because the replicated state must be deterministic.
 func (e Evaluation) AUCMillionths() int64 {
 	twice, pairs := e.ranks()
 	if pairs.Sign() == 0 {
@@ -160,8 +170,8 @@ func (e Evaluation) AUCMillionths() int64 {
 	return twice.Div(twice, pairs).Int64()
 }
 
-// LossOfAUCWithin reports whether e's AUC is at most ppm millionths below that of ref, in exact
-// integers. It is false if an evaluation lacks a class.
+// LossOfAUCWithin reports whether the AUC of e is at most ppm millionths below the AUC of ref. It
+// uses exact integer arithmetic, and returns false if either evaluation lacks a class.
 func LossOfAUCWithin(ref, e Evaluation, ppm int64) bool {
 	a, m := ref.ranks() // AUC = a / 2m
 	b, n := e.ranks()

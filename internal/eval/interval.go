@@ -5,28 +5,29 @@ import (
 	"slices"
 )
 
-// RowScore is one row's part in a metric that follows from a weighted mean over rows.
+// RowScore is one row's contribution to a metric that is computed from a weighted mean over rows.
 type RowScore struct {
 	Value    float64
-	Weight   float64 // 0 if the row does not count
-	Positive bool    // the label; only for an AUC
+	Weight   float64 // 0 excludes the row
+	Positive bool    // whether the label is positive; used only for AUC
 }
 
-// Aggregate says how a metric follows from the weighted mean of row scores.
+// Aggregate specifies how a metric is computed from the weighted mean of row scores.
 type Aggregate int
 
-// The aggregates.
+// The supported values of Aggregate.
 const (
-	PlainMean     Aggregate = iota // such as accuracy or NDCG
-	RootMean                       // RMSE, from squared errors
-	MeanPlacement                  // AUC, from Placements
+	PlainMean     Aggregate = iota // the mean itself, as for accuracy or NDCG
+	RootMean                       // the root of the mean, as for RMSE
+	MeanPlacement                  // the mean of Placements, which is the AUC
 )
 
-// Placements returns the row scores of the AUC of binned logits (DeLong et al. 1988). A row's value
-// is the share of the other class's rows against which it is ranked correctly. Each class has half
-// of the total weight, so the weighted mean is the AUC. No row counts if a class is absent.
+// Placements returns the per-row scores for the AUC of binned logits (DeLong et al. 1988). A row's
+// value is the fraction of rows of the opposite class against which it is ranked correctly. Each
+// class has half of the total weight, so the weighted mean is the AUC. All weights are 0 if a class
+// is absent.
 func Placements(logits, targets []float32) []RowScore {
-	var below [2][Bins + 1]float64 // for each class, its rows in lower bins
+	var below [2][Bins + 1]float64 // per class and bin, the number of rows in lower bins
 	for i, z := range logits {
 		below[int(targets[i])][Bin(float64(z))+1]++
 	}
@@ -50,22 +51,25 @@ func Placements(logits, targets []float32) []RowScore {
 	return rows
 }
 
-// ClusteredInterval is a confidence interval for the difference between two models' metrics on the
-// same rows. Unlike a Comparison, it is about the metric itself, and allows for dependent rows.
+// ClusteredInterval computes a confidence interval for the difference between two models' metrics
+// on the same rows. Unlike Comparison, it tests the metric rather than the loss, and it allows for
+// correlated rows.
 //
-// The standard error is that of the paired differences of the rows' influences on the metric. The
-// errors of one customer's or one period's rows are correlated, so it is also computed from the
-// sums over such clusters (Liang and Zeger 1986). The widest interval counts.
+// The standard error is computed from the paired differences of each row's influence on the metric.
+// Errors are correlated within the rows of one customer or one period, so a cluster-robust standard
+// error is also computed for each such clustering (Liang and Zeger 1986). The widest of the
+// resulting intervals is used.
 type ClusteredInterval struct {
 	Aggregate  Aggregate
 	Confidence float64 // such as 0.95
-	// MinClusters is at least 2. A clustering with fewer clusters is ignored. With fewer rows, or
-	// for an AUC with fewer rows of one class, there is no interval.
+	// MinClusters is the minimum number of clusters, and must be at least 2. A clustering with
+	// fewer clusters is ignored. No interval is computed for fewer than MinClusters rows or, for an
+	// AUC, fewer than MinClusters rows of either class.
 	MinClusters int
 }
 
-// Margin returns half the width of the interval; ok is false if the rows are too few. Each
-// clustering gives each row the number of its cluster, from 0 and without gaps.
+// Margin returns half the width of the interval. ok is false if there are too few rows. Each
+// clustering maps every row to a cluster number; clusters are numbered consecutively from 0.
 func (c ClusteredInterval) Margin(a, b []RowScore, clusterings ...[]int32) (_ float64, ok bool) {
 	differences, rows := c.Aggregate.influences(a)
 	if rows < c.MinClusters {
@@ -88,8 +92,8 @@ func (c ClusteredInterval) Margin(a, b []RowScore, clusterings ...[]int32) (_ fl
 	return margin, true
 }
 
-// marginOfSum returns the margin of a sum of independent, centred terms. The number of effective
-// rows limits the degrees of freedom.
+// marginOfSum returns the margin of error of a sum of independent, zero-mean terms. The degrees of
+// freedom are limited by the effective number of rows.
 func (c ClusteredInterval) marginOfSum(terms []float64, rows int) float64 {
 	squares, n := 0.0, float64(min(len(terms), rows))
 	for _, term := range terms {
@@ -98,8 +102,8 @@ func (c ClusteredInterval) marginOfSum(terms []float64, rows int) float64 {
 	return studentCritical(c.Confidence, n-1) * math.Sqrt(squares*n/(n-1))
 }
 
-// influences returns by how much each row moves the metric, to first order. The effective rows are
-// those that count; for an AUC, only those of the rarer class.
+// influences returns each row's first-order influence on the metric. effectiveRows is the number of
+// rows with a positive weight; for an AUC, it counts only the rarer class.
 func (a Aggregate) influences(rows []RowScore) (each []float64, effectiveRows int) {
 	var sum, weights float64
 	var positives int
@@ -114,7 +118,7 @@ func (a Aggregate) influences(rows []RowScore) (each []float64, effectiveRows in
 	}
 	mean, slope := sum/weights, 1.0
 	switch {
-	case a == MeanPlacement: // each of the two classes gives the whole AUC
+	case a == MeanPlacement: // the placements of each class average to the AUC, hence the slope of 2
 		slope, effectiveRows = 2, min(positives, effectiveRows-positives)
 	case a == RootMean && mean > 0:
 		slope = .5 / math.Sqrt(mean)

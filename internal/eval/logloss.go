@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// CrossEntropy returns the log loss of one example in nat: logistic for a single logit, softmax for
-// several.
+// CrossEntropy returns the log loss of one example in nats. It uses the logistic function for a
+// single logit and softmax for several.
 func CrossEntropy(outputs []float32, target float32) float64 {
 	if len(outputs) > 1 {
 		return logSumExp(outputs) - float64(outputs[int(target)])
@@ -26,11 +26,12 @@ func LogLoss(outputs []float32, classes int, targets []float32) float64 {
 	return sum / float64(len(targets))
 }
 
-// ClippedLogLoss returns the log loss of a prediction that gives the true label the probability p.
-// The floor minP caps it at -ln(minP).
+// ClippedLogLoss returns the log loss of a prediction that assigns probability p to the true label.
+// p is raised to at least minP, which caps the loss at -ln(minP).
 func ClippedLogLoss(p, minP float64) float64 { return -math.Log(max(p, minP)) }
 
-// CapLoss limits a row's loss, so that one row cannot decide a mean. NaN gives the limit.
+// CapLoss caps a row's loss at limit, so that a single row cannot dominate a mean. It returns limit
+// if loss is NaN.
 func CapLoss(loss, limit float64) float64 {
 	if loss < limit {
 		return loss
@@ -54,7 +55,7 @@ func ToProbabilities[F Float](logits []F) {
 	}
 }
 
-// Probability is the probability of the positive class for a logit.
+// Probability converts a logit to the probability of the positive class.
 func Probability(logit float32) float64 { return logistic(float64(logit)) }
 
 func logistic(z float64) float64 { return 1 / (1 + math.Exp(-z)) }

@@ -7,8 +7,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// The mean ratio is the mean prediction divided by the mean label. It shows whether a model is
-// calibrated on average. AUC cannot, and for a rare label the calibration error is small anyway.
+// MeanRatioKey and MeanRatioTitle identify the mean ratio: the mean prediction divided by the mean
+// label. It shows whether a model is calibrated on average. AUC does not measure calibration, and
+// the expected calibration error is always small for a rare label.
 const MeanRatioKey, MeanRatioTitle = "mean_ratio", "mean answer over mean label"
 
 // HasMeanRatio reports whether a schema's label is a boolean or a number that is never negative.
@@ -17,8 +18,8 @@ func HasMeanRatio(s *schemas.Schema) bool {
 	return label.Kind == schemas.Boolean || label.Kind == schemas.Numeric && label.Min >= 0
 }
 
-// MeanRatio returns the mean ratio of a model's outputs for the targets y. ok is false unless the
-// label has such a ratio, and the mean label is above 0.
+// MeanRatio returns the mean prediction divided by the mean of the targets y. ok is false unless
+// HasMeanRatio is true for the schema and the mean label is above 0.
 func MeanRatio(stats *schemas.Statistics, outputs, y []float32) (ratio float64, ok bool) {
 	if stats == nil || len(y) == 0 || !HasMeanRatio(stats.Schema()) {
 		return 0, false
@@ -36,11 +37,12 @@ func MeanRatio(stats *schemas.Statistics, outputs, y []float32) (ratio float64, 
 	return predicted / labels, labels > 0 && !math.IsNaN(predicted)
 }
 
-// MeanRatioOfRows is MeanRatio for rows, and a model that writes width outputs for each.
+// MeanRatioOfRows is like MeanRatio, but first calls predict on the rows. predict must write width
+// outputs per row.
 func MeanRatioOfRows(
 	predict func(x, outputs []float32), width int, stats *schemas.Statistics, rows []schemas.Row,
 ) (ratio float64, ok bool) {
-	const batchSize = 256 // the features of all rows may be large
+	const batchSize = 256 // limits the memory used for features
 	outputs, y := make([]float32, len(rows)*width), make([]float32, 0, len(rows))
 	for batch := range slices.Chunk(rows, batchSize) {
 		x, targets := stats.Matrix(batch)

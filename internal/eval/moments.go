@@ -5,30 +5,30 @@ import (
 	"math/big"
 )
 
-// Moments is a Sample in fixed point, so that the sums of nodes add up exactly. Sum and Squares are
-// in units of 1/Grid.
+// Moments is a fixed-point version of Sample, which can be aggregated exactly across nodes. Sum and
+// Squares are in units of 1/Grid.
 type Moments struct{ Count, Sum, Squares int64 }
 
-// Grid is the number of units in 1, and GridBits its logarithm.
+// Grid is the fixed-point scale of Moments, and GridBits is its base-2 logarithm.
 const (
 	Grid     = 1 << GridBits
 	GridBits = 20
 )
 
-// Plus returns the sums over the rows of both.
+// Plus returns the moments of the rows in m and o combined.
 func (m Moments) Plus(o Moments) Moments {
 	return Moments{m.Count + o.Count, m.Sum + o.Sum, m.Squares + o.Squares}
 }
 
-// Minus returns the sums without the rows of o.
+// Minus returns the moments that remain after the rows in o are removed from m.
 func (m Moments) Minus(o Moments) Moments {
 	return Moments{m.Count - o.Count, m.Sum - o.Sum, m.Squares - o.Squares}
 }
 
-// Mean is 0 without rows.
+// Mean returns the sample mean, or 0 if there are no rows.
 func (m Moments) Mean() float64 { return float64(m.Sum) / Grid / float64(max(m.Count, 1)) }
 
-// Variance is that of one row, and 0 for fewer than two.
+// Variance returns the sample variance, or 0 if there are fewer than two rows.
 func (m Moments) Variance() float64 {
 	if m.Count < 2 {
 		return 0
@@ -37,14 +37,15 @@ func (m Moments) Variance() float64 {
 	return math.Max(float64(m.Squares)/Grid-n*mean*mean, 0) / (n - 1)
 }
 
-// Consistent reports whether real numbers can have these sums.
+// Consistent reports whether some set of real numbers could produce this count and these sums.
 func (m Moments) Consistent() bool {
 	return m.Count >= 0 && m.Squares >= 0 && (m.Count > 0 || m.Squares == 0) &&
 		product(m.Sum, m.Sum).Cmp(product(m.Count, Grid, m.Squares)) <= 0
 }
 
-// Exceeds reports whether the mean is above the given tenths of its standard error, which may be
-// negative. It is false without rows. Coordinators replay it, so it computes in integers.
+// Exceeds reports whether the mean is greater than tenths/10 standard errors. tenths may be
+// negative. The result is false if there are no rows. It uses integer arithmetic, because
+// coordinators must get the same result when they replay the Raft log.
 func (m Moments) Exceeds(tenths int32) bool {
 	switch {
 	case m.Count < 1:

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Rank returns the rank of the target among the items that are not in seen, from 1 for the highest
-// score. Ties count against the target.
+// Rank returns the rank of the target among the items that are not in seen. The highest score has
+// rank 1. The target is ranked below any item with an equal score.
 func Rank(scores []float32, target int, seen []int32) int {
 	rank := 0
 	for _, z := range scores {
@@ -32,7 +32,7 @@ func NDCG(ranks []int, k int) float64 {
 	return meanGain(ranks, k, func(rank int) float64 { return 1 / math.Log2(1+float64(rank)) })
 }
 
-// meanGain returns the mean gain of all ranks. Those beyond k gain nothing.
+// meanGain returns the mean gain over all ranks. Ranks greater than k have a gain of 0.
 func meanGain(ranks []int, k int, gain func(rank int) float64) float64 {
 	sum := 0.0
 	for _, rank := range ranks {

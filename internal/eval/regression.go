@@ -27,8 +27,9 @@ func meanError[F Float](predictions, targets []F, loss func(float64) float64) fl
 	return sum / float64(len(targets))
 }
 
-// LabelScale returns the mean and the standard deviation of a numeric label, in its own unit. For a
-// long-tailed label the deviation is the larger of the two sides.
+// LabelScale returns the mean and the standard deviation of a numeric label, in the label's
+// original unit. A long-tailed label spreads differently above and below the mean; the larger
+// deviation is returned.
 func LabelScale(stats *schemas.Statistics) (mean, stdDev float64) {
 	mean = stats.Value(0)
 	return mean, max(stats.Value(1)-mean, mean-stats.Value(-1))

@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// Sample holds the sums of some numbers, such as one loss per row. The zero value is empty.
+// Sample holds the count, sum and sum of squares of a set of numbers, such as per-row losses. The
+// zero value is an empty sample.
 type Sample struct {
 	Count        int64
 	Sum, Squares float64
@@ -15,7 +16,8 @@ type Sample struct {
 // Add adds a number, unless it is NaN.
 func (s *Sample) Add(x float64) {
 	if !math.IsNaN(x) {
-		*s = s.Plus(Sample{1, x, float64(x * x)}) // not fused, so that all processors round alike
+		// the conversion prevents a fused multiply-add, for reproducibility
+		*s = s.Plus(Sample{1, x, float64(x * x)})
 	}
 }
 
@@ -30,8 +32,9 @@ func (s Sample) MeanAboveZero(z float64) bool {
 	return n > 1 && s.Sum > z*math.Sqrt(max(s.Squares-s.Sum*s.Sum/n, 0)*n/(n-1))
 }
 
-// meanBelowZero is a one-sided t-test, at the significance level that z standard errors have under
-// the normal distribution. It needs three numbers.
+// meanBelowZero reports whether the mean is significantly below 0 in a one-sided t-test. The
+// significance level is the normal tail probability at z standard errors. It returns false for
+// fewer than three values.
 func (s Sample) meanBelowZero(z float64) bool {
 	if s.Count < 3 || s.Sum >= 0 {
 		return false
@@ -63,8 +66,8 @@ func MeanStdDev(values []float64) (mean, stdDev float64) {
 	return mean, math.Sqrt(variance)
 }
 
-// Quantile sorts the values and returns their q-quantile, or 0 if there are none. Between two
-// values it takes the midpoint.
+// Quantile sorts the values in place and returns their q-quantile, or 0 if there are none. If the
+// quantile falls between two values, it returns their midpoint.
 func Quantile(values []float64, q float64) float64 {
 	if len(values) == 0 {
 		return 0
@@ -74,8 +77,8 @@ func Quantile(values []float64, q float64) float64 {
 	return (values[int(at)] + values[int(math.Ceil(at))]) / 2
 }
 
-// UpperQuantile sorts the values, which must not be empty, and returns the first one that has more
-// than the share q of them at or below it.
+// UpperQuantile sorts the values in place and returns the smallest value such that more than a
+// fraction q of the values are less than or equal to it. values must not be empty.
 func UpperQuantile[T cmp.Ordered](values []T, q float64) T {
 	slices.Sort(values)
 	return values[min(int(q*float64(len(values))), len(values)-1)]

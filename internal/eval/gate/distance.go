@@ -10,28 +10,31 @@ import (
 	"choir.example/model/task"
 )
 
-// HasDistance reports whether the predictions for a schema have a distance. A recommender's do not:
-// they rank a few items among thousands, which its metric covers. s may be nil.
+// HasDistance reports whether a Distance can be computed for the models of schema s, which may be
+// nil. It is false for recommenders: they rank a few items among thousands, and their metric
+// already measures that ranking.
 func HasDistance(s *schemas.Schema) bool { return s != nil && s.LabelColumn().Kind != schemas.ID }
 
 const (
-	// maxRecorded is how many numbers a Recorder keeps: 2 MiB.
+	// maxRecorded is the maximum number of float32 values that a Recorder stores (2 MiB).
 	maxRecorded = 1 << 19
-	// maxMagnitude is the largest magnitude of a prediction, in deviations of the label.
+	// maxMagnitude caps the absolute value of a prediction, in standard deviations of the label.
 	maxMagnitude = 64
 )
 
-// Recorder is a predictor that keeps the first predictions of another: probabilities, or values and
-// the ends of their windows. It keeps none of a recommender. It is not safe for concurrent use.
+// Recorder wraps a predictor and stores its first predictions: class probabilities, or numeric
+// values with the bounds of their prediction intervals. It stores nothing for a recommender. It is
+// not safe for concurrent use.
 type Recorder struct {
 	task.Predictor
 	width       int
-	rowsLeft    int                 // rows that it still keeps
+	rowsLeft    int                 // number of rows that can still be stored
 	numeric     *schemas.Statistics // nil unless the label is a number
 	predictions []float32
 }
 
-// NewRecorder returns a recorder for a predictor of a model, which has statistics.
+// NewRecorder returns a Recorder that wraps p, a predictor for the model m. m.Statistics must not
+// be nil.
 func NewRecorder(m *model.Model, p task.Predictor) *Recorder {
 	l, s := &Recorder{Predictor: p, width: m.Network.Outputs()}, m.Statistics.Schema()
 	if HasDistance(s) {
@@ -60,7 +63,8 @@ func (l *Recorder) Predict(x, outputs []float32) {
 	}
 }
 
-// toValues converts outputs to the values that nodes serve, in deviations from the label's mean.
+// toValues converts raw outputs in place to the values that nodes serve, expressed in standard
+// deviations from the label's mean.
 func toValues(outputs []float32, stats *schemas.Statistics) {
 	mean, deviation := eval.LabelScale(stats)
 	deviation = max(deviation, math.SmallestNonzeroFloat32)
@@ -69,7 +73,8 @@ func toValues(outputs []float32, stats *schemas.Statistics) {
 	}
 }
 
-// finite puts a prediction that is no number far from all others.
+// finite converts x to float32. It maps NaN to maxMagnitude, which is far from any normal
+// prediction.
 func finite(x float64) float32 {
 	if math.IsNaN(x) {
 		return maxMagnitude
@@ -77,16 +82,17 @@ func finite(x float64) float32 {
 	return float32(x)
 }
 
-// Distance holds the sums from which it follows how far a variant's predictions are from the full
-// model's. The sums of nodes add up.
+// Distance holds the sums that measure how far a variant's predictions are from the full model's.
+// The sums can be aggregated across nodes.
 type Distance struct {
 	rows          float64
-	sums          []float64 // of the full model's predictions, for each output
-	squares       float64   // of the full model's predictions
-	squaredErrors float64   // squared differences of the two models' predictions
+	sums          []float64 // sum of the full model's predictions, per output
+	squares       float64   // sum of the squares of the full model's predictions
+	squaredErrors float64   // sum of squared differences between the two models' predictions
 }
 
-// DistanceBetween compares the predictions of two models to the same rows, in the same order.
+// DistanceBetween compares the predictions of two models. Both must have predicted the same rows in
+// the same order.
 func DistanceBetween(full, variant *Recorder) Distance {
 	d := Distance{rows: float64(len(full.predictions) / full.width),
 		sums: make([]float64, full.width)}
@@ -96,17 +102,19 @@ func DistanceBetween(full, variant *Recorder) Distance {
 			b = float64(variant.predictions[i])
 		}
 		d.sums[i%full.width] += a
-		d.squares += float64(a * a) // a product of its own: a fused operation would round otherwise
+		// the conversion prevents a fused multiply-add, which rounds differently
+		d.squares += float64(a * a)
 		d.squaredErrors += float64((a - b) * (a - b))
 	}
 	return d
 }
 
-// minVariance keeps rounding from counting against a model whose predictions are all the same.
+// minVariance is a floor on the variance, so that rounding errors do not dominate the distance if
+// the full model's predictions are constant.
 const minVariance = 1e-10
 
-// Unexplained returns the squared differences as a share of the variance of the full model's
-// predictions, at most 1. That is 1 − R². It is 1 for any constant variant, however rare the label
+// Unexplained returns 1 − R², capped at 1: the squared differences as a fraction of the variance of
+// the full model's predictions. A variant that predicts a constant scores 1, however rare the label
 // is.
 func (d Distance) Unexplained() float64 {
 	if d.squaredErrors == 0 {
@@ -119,10 +127,11 @@ func (d Distance) Unexplained() float64 {
 	return min(d.squaredErrors/max(totalSquares, minVariance*d.rows), 1)
 }
 
-// minRows is the number of rows from which the variance of predictions means something.
+// minRows is the minimum number of rows for a meaningful estimate of the predictions' variance.
 const minRows = 10
 
-// Millionths returns the share as gates take it: at least 1, or 0 if there are too few rows.
+// Millionths returns Unexplained in millionths, the form that Violation accepts. The result is at
+// least 1, except that 0 means there are too few rows.
 func (d Distance) Millionths() uint32 {
 	if d.rows < minRows {
 		return 0

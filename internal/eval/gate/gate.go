@@ -1,16 +1,17 @@
-// Package gate decides whether a variant of a model, such as its int8 form, may be released. A
-// variant has one gate, a share such as .002, from which three limits follow:
+// Package gate implements quality gates, which decide whether a variant of a model, such as its
+// int8 form, may be released. Each variant has one gate value, a fraction such as 0.002, which sets
+// three limits:
 //
-//   - the label's metric may be worse by the gate, see task.Task.Within;
-//   - the cross entropy may rise by five times the gate, as a share;
-//   - the agreement with the full model's predictions may fall short by five times the gate, and
-//     for a student ten times.
+//   - the task's metric may be worse by at most the gate (see task.Task.Within);
+//   - the relative increase in cross entropy may be at most five times the gate;
+//   - the agreement (R²) with the full model's predictions may be below 1 by at most five times the
+//     gate, or ten times for a student.
 //
-// The metric alone sees only the order of the rows or the first class, and nodes serve
-// probabilities. docs/reference/gates.md has the reasons for the factors.
+// A classifier's metric is not enough, because it depends only on the ranking of rows or on the top
+// class, whereas nodes serve probabilities. docs/reference/gates.md explains the factors.
 //
-// Coordinators replay these decisions from their logs. So for given sums, the results of Violation
-// must never change.
+// Coordinators repeat these decisions when they replay the Raft log, so the result of Violation for
+// given arguments must never change.
 package gate
 
 import (
@@ -26,27 +27,33 @@ const (
 	million = 1_000_000 // gates and distances are in millionths
 
 	lossFactor = 5
-	// int8 and pruned variants are copies of the model. A student learns by itself, so its errors
-	// come on top of the model's.
+	// These multiples of the gate limit the distance. int8 and pruned variants are approximate
+	// copies of the full model. A student is trained separately, so its errors add to those of the
+	// full model and it gets a wider limit.
 	copyFactor, studentFactor = 5, 10
 
-	// minReferenceLoss is the smallest cross entropy that a rise is a share of, in millionths of a
-	// nat. A model that hardly errs can double its own without answering otherwise.
+	// minReferenceLoss is a floor on the cross entropy against which a relative increase is
+	// measured, in millionths of a nat. A model with almost no loss can double it without
+	// noticeably changing its predictions.
 	minReferenceLoss = 50_000
-	// lossAllowance is what the sum over all rows may rise beyond the gate, in nat. If a variant's
-	// probabilities are the true ones, its sum exceeds any other model's by 3 with a chance of at
-	// most e^-3, or 5 %, on any number of rows: Markov's inequality for the likelihood ratio.
+	// lossAllowance is an additional tolerance for the total loss over all rows, in nats. If a
+	// variant predicts the true probabilities, its total loss exceeds that of any other model by 3
+	// with a probability of at most e^-3 (5 %), for any number of rows. This follows from Markov's
+	// inequality for the likelihood ratio.
 	lossAllowance = 3
 )
 
-// The key and title of the metric that is 1 less the distance.
+// AgreementKey and AgreementTitle identify the agreement metric, which is 1 minus the distance.
 const (
 	AgreementKey   = "agreement"
 	AgreementTitle = "agreement with float32"
 )
 
-// Violation describes the limit that the named variant's predictions violate, or returns "". It
-// does not check the label's metric. distance is that of Distance.Millionths; 0 is not checked.
+// Violation describes the limit that the named variant violates, or returns "" if there is none. It
+// checks agreement and cross entropy, but not the task's metric. distance is the result of
+// Distance.Millionths; if it is 0, agreement is not checked.
+//
+// The returned text is stored in the replicated state and must not be reworded.
 func Violation(
 	labelTask task.Task, name string, full, variant *model.Evaluation, distance uint32, gate int64,
 ) string {
@@ -79,7 +86,8 @@ func Violation(
 		fullLoss.FloatString(4), limit.FloatString(4))
 }
 
-// hasCrossEntropy is false for a numeric label, whose loss is the metric already.
+// hasCrossEntropy reports whether the task has a cross entropy to check. It is false for a numeric
+// label, whose metric already measures its loss.
 func hasCrossEntropy(labelTask task.Task) bool {
 	metrics := labelTask.Figures()
 	return metrics[len(metrics)-1].Key == "loss"
@@ -90,13 +98,14 @@ func meanLoss(e *model.Evaluation) *big.Rat {
 	return mean.Quo(mean, big.NewRat(eval.LossUnit, 1))
 }
 
-// decimal writes millionths with four digits after the point, cut off.
+// decimal formats a value in millionths as a decimal number, truncated to four decimal places.
 func decimal(millionths int64) string {
 	return fmt.Sprintf("%d.%04d", millionths/million, millionths%million/100)
 }
 
-// ValidDistance reports whether a number can be a distance.
+// ValidDistance reports whether distance, in millionths, is within the valid range.
 func ValidDistance(distance uint32) bool { return distance <= million }
 
-// Agreement returns the agreement of a known distance, in millionths.
+// Agreement returns 1 minus the distance, in millionths. distance must not be 0, which means
+// unknown.
 func Agreement(distance uint32) int64 { return million - int64(distance) }

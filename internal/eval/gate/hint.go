@@ -2,22 +2,23 @@ package gate
 
 import "choir.example/model"
 
-// Hint says what to do about a variant that has missed its gate. pushed is true if a command's
-// flags make the variants, and false if a job's keys do.
+// Hint returns advice for a variant that failed its quality gate. If pushed is true, the variants
+// were configured on the command line and the advice names flags. Otherwise it names keys of the
+// job file.
 func Hint(variant string, pushed bool) string {
 	switch {
 	case variant == model.VariantInt8 && pushed:
-		return "this model loses too much by rounding; nodes serve float32 in its place"
+		return "quantisation degrades this model too much; nodes serve the float32 variant instead"
 	case variant == model.VariantInt8:
-		return "nodes serve float32 in its place; to accept the loss, raise gate_int8"
+		return "nodes serve the float32 variant instead; to accept the loss in quality, raise gate_int8"
 	case variant == model.VariantPrunedInt8 && pushed:
-		return "lower --prune; choir model compress finds a share that passes"
+		return "lower --prune, or run choir model compress to find a value that passes"
 	case variant == model.VariantPrunedInt8:
-		return "lower prune, or raise gate_pruned to accept the loss"
+		return "lower prune, or raise gate_pruned to accept the loss in quality"
 	case pushed:
-		return "give it more real rows with --public, a larger --student or more --student-epochs; " +
-			"--student none leaves it out"
+		return "provide more real rows with --public, choose a larger --student or raise " +
+			"--student-epochs; to skip the student, pass --student none"
 	}
-	return "name a larger student, or raise gate_student to accept the loss; " +
-		"student: {name: none} leaves it out"
+	return "choose a larger student, or raise gate_student to accept the loss in quality; to skip " +
+		"the student, set student: {name: none}"
 }

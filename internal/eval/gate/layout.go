@@ -8,34 +8,38 @@ import (
 	"choir.example/internal/eval/review"
 )
 
-// A node's distances travel behind its review, in the scalars of its update, and like the review in
-// digits. So they are masked with it, and only in the rounds that have one. An older node sends no
-// scalars, which adds neither rows nor errors. docs/internals/wire.md has the format.
+// A node sends its distances in the scalars of its update, after its review, and splits each number
+// into digits in the same way. Distances are therefore masked together with the review, and are
+// sent only in rounds that have a review. A node with an older version sends no scalars, which
+// counts as zero rows and zero error. docs/internals/wire.md describes the format.
 
 const (
 	digits       = 4
 	base         = review.MaxDigit + 1
-	fractionBits = 50 // bits after the point; the largest sum has 34 before it
+	fractionBits = 50 // fractional bits; the largest sum also needs 34 integer bits
 )
 
-// Layout describes the distances of an evaluation round. Its candidates begin with the full models,
-// each followed by its other variants. The zero value is that of a round without distances.
+// Layout describes how the distances of an evaluation round are arranged in an update's scalars.
+// The round's list of candidates starts with the full models, each followed by its other variants.
+// The zero value describes a round without distances.
 type Layout struct {
-	Models   int // full models
-	Variants int // of each, with itself; at least 2
+	Models   int // number of full models
+	Variants int // variants per full model, including the full model; at least 2
 	Outputs  int
 }
 
-// Candidates returns the number of candidates, the first ones, that the distances cover.
+// Candidates returns the number of candidates that the distances cover. They come first in the
+// round's list of candidates.
 func (l Layout) Candidates() int { return l.Models * l.Variants }
 
-// scalarsPerModel is the number of scalars of one full model.
+// scalarsPerModel returns the number of scalars for one full model and its variants.
 func (l Layout) scalarsPerModel() int { return 2 + digits*(l.Outputs+l.Variants) }
 
 // Len returns the number of scalars.
 func (l Layout) Len() int { return l.Models * l.scalarsPerModel() }
 
-// Scalars returns what a node sends for the distances of all variants from one full model.
+// Scalars encodes the distances between one full model and each of its variants, for a node to
+// send.
 func Scalars(variants []Distance) []int64 {
 	first := variants[0]
 	all := appendNumber([]int64{int64(min(first.rows, 1)), int64(first.rows)}, first.squares)
@@ -48,7 +52,8 @@ func Scalars(variants []Distance) []int64 {
 	return all
 }
 
-// appendNumber appends the digits of a number, the lowest first, all with its sign.
+// appendNumber appends the fixed-point digits of x, least significant first. Every digit has the
+// sign of x.
 func appendNumber(to []int64, x float64) []int64 {
 	x = math.Round(math.Ldexp(x, fractionBits))
 	for range digits {
@@ -58,7 +63,7 @@ func appendNumber(to []int64, x float64) []int64 {
 	return to
 }
 
-// readNumber returns the i-th number of a full model's scalars.
+// readNumber decodes the i-th number from the scalars of one full model.
 func readNumber(scalars []int64, i int) (x float64) {
 	for k := digits - 1; k >= 0; k-- {
 		x = x*base + float64(scalars[2+i*digits+k])
@@ -66,29 +71,30 @@ func readNumber(scalars []int64, i int) (x float64) {
 	return math.Ldexp(x, -fractionBits)
 }
 
-// Check returns an error for scalars that the distances of so many nodes do not add up to.
+// Check returns an error if scalars cannot be the sum of valid distances from the given number of
+// nodes.
 func (l Layout) Check(scalars []int64, nodes int64) error {
 	if len(scalars) != l.Len() {
-		return fmt.Errorf("distances of %d scalars, want %d", len(scalars), l.Len())
+		return fmt.Errorf("distances have %d scalars; expected %d", len(scalars), l.Len())
 	}
 	for i, digit := range scalars {
 		at, lowest := i%l.scalarsPerModel(), int64(0)
-		if at >= 2+digits && at < 2+digits*(1+l.Outputs) { // sums of values have a sign
+		if at >= 2+digits && at < 2+digits*(1+l.Outputs) { // sums of predictions can be negative
 			lowest = -nodes * review.MaxDigit
 		}
 		if digit < lowest || digit > nodes*review.MaxDigit {
 			return fmt.Errorf("distances: scalar %d is out of bounds", i)
 		}
 		if at == 0 && (digit > nodes || scalars[i+1] < digit || scalars[i+1] > digit*maxRecorded) {
-			return errors.New("distances: the rows do not fit their nodes")
+			return errors.New("distances: the row count is inconsistent with the number of nodes")
 		}
 	}
 	return nil
 }
 
-// Read returns each candidate's distance in a sum of checked scalars, as Distance.Millionths does.
-// It is 0 for full models, and if fewer than minNodes nodes have compared rows, because such a sum
-// would not hide them.
+// Read decodes each candidate's distance, in the form of Distance.Millionths, from summed scalars
+// that have passed Check. The distance is 0 for full models. It is also 0 if fewer than minNodes
+// nodes contributed rows, because such a sum could reveal individual nodes' values.
 func (l Layout) Read(scalars []int64, minNodes int64) []uint32 {
 	all := make([]uint32, l.Candidates())
 	for m := range l.Models {

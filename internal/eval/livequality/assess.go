@@ -12,37 +12,39 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// NodeReport is what one node has reported of a model. Its condition must be sanitized.
+// NodeReport is one node's report on a model. Condition must have been passed through Sanitize.
 type NodeReport struct {
 	Node      string
 	Condition *choirv1.ModelCondition
 }
 
-// Assessment is how a model does on the fleet.
+// Assessment summarises a model's live metric across all nodes.
 type Assessment struct {
-	Curve        []*choirv1.LivePoint // by day, ascending
-	Live         *choirv1.Figure      // of the newest three days; nil without recent points
-	Rows         uint64               // behind Live
+	Curve []*choirv1.LivePoint // one point per day, oldest first
+	// metric over the latest three days; nil if there are no recent points
+	Live         *choirv1.Figure
+	Rows         uint64 // number of rows that Live is based on
 	Nodes        uint32
 	Degradations []Degradation
 }
 
-// Degradation is a loss of quality that raises an alert.
+// Degradation is a drop in model quality that raises an alert.
 type Degradation struct {
-	Nodes []string // the affected ones, sorted; never empty
-	Fleet bool     // it shows in the points of all reporting nodes together
+	Nodes []string // affected nodes, sorted; never empty
+	Fleet bool     // true if detected across all reporting nodes, not just individual ones
 	Text  string   // such as "AUC has fallen from 0.810 to 0.550"
 }
 
 const (
 	curveDays = 90
-	// RecentDays is how long a node's last point stands for it. It spans a weekly import.
+	// RecentDays is the number of days for which a node's latest point counts as current. It is
+	// long enough to cover weekly imports.
 	RecentDays = 9
 	liveDays   = 3
 )
 
-// Assess combines the nodes' points of a metric. If hasValue is set, metric holds the release's
-// validation value.
+// Assess combines the nodes' daily points for a metric and detects degradations. If hasValue is
+// true, metric includes the value of the release's validation metric.
 func Assess(
 	metric *choirv1.Figure, hasValue bool, today uint32, nodes []NodeReport,
 ) (a Assessment) {
@@ -84,7 +86,7 @@ func Assess(
 	return a
 }
 
-// series has a node's points, oldest first.
+// series holds one node's daily points, oldest first.
 type series struct {
 	node      string
 	points    []point
@@ -101,7 +103,8 @@ func (s series) last() point { return s.points[len(s.points)-1] }
 
 func (s series) newest(n int) []point { return s.points[max(len(s.points)-n, 0):] }
 
-// newSeries leaves out the points of another metric, and those of a clock that is ahead.
+// newSeries builds a series from a node's report. It skips points for a different metric, and
+// points dated after tomorrow, which come from a clock that is ahead.
 func newSeries(n NodeReport, key string, today uint32) series {
 	m := n.Condition
 	if m.GetMetric() != key {
@@ -124,7 +127,7 @@ func curve(key string, all []series, today uint32) (points []*choirv1.LivePoint)
 		Score
 		nodes uint32
 	}
-	var byDay [curveDays + 2]sum // from tomorrow backwards
+	var byDay [curveDays + 2]sum // index 0 is tomorrow, 1 is today, and so on
 	for _, s := range all {
 		for _, f := range s.points {
 			if ago := today + 1 - f.day; ago < uint32(len(byDay)) {
@@ -141,9 +144,10 @@ func curve(key string, all []series, today uint32) (points []*choirv1.LivePoint)
 	return points
 }
 
-// belowReleaseMetric finds a degradation if most nodes' newest points are far from the release's
-// validation metric. That also finds a model that was never good. The margin is wide, since an AUC
-// over all nodes gains from their different base rates, and one within each node does not.
+// belowReleaseMetric reports a degradation if the latest points of most nodes are much worse than
+// the release's validation metric. This also detects a model that never performed well. The margin
+// is wide because an AUC over all nodes is inflated by their different base rates, whereas a
+// per-node AUC is not.
 func belowReleaseMetric(
 	metric *choirv1.Figure, recent []series, live float64,
 ) (_ Degradation, found bool) {
@@ -155,7 +159,7 @@ func belowReleaseMetric(
 	case key == "auc":
 		limit = .5 + (atRelease-.5)/3
 	}
-	minPoints := 1 // one outlier can spoil an error metric, but not a share
+	minPoints := 1 // one outlier can distort an error metric, but not a proportion
 	if isErrorMetric(key) {
 		minPoints = 3
 	}
@@ -178,17 +182,19 @@ func belowReleaseMetric(
 		median-expected < max(minDegradation(key, expected), noise) {
 		return Degradation{}, false
 	}
-	if badness(key, live) <= badness(key, limit) { // a few large nodes do well
+	// a few large nodes mask the problem, so report the median
+	if badness(key, live) <= badness(key, limit) {
 		live = valueOf(key, eval.Quantile(last, .5))
 	}
 	slices.Sort(nodes)
 	liveText, releaseText := format.MetricPair(live, atRelease)
-	text := fmt.Sprintf("%s is %s on new rows, and the release promised %s", metric.Title,
+	text := fmt.Sprintf("%s is %s on new rows, but was %s at release", metric.Title,
 		liveText, releaseText)
 	return Degradation{Nodes: nodes, Fleet: true, Text: text}, true
 }
 
-// detectDegradations tests the whole fleet, and if that has not degraded, each node.
+// detectDegradations tests the fleet as a whole. If the fleet has not degraded, it tests each node
+// individually.
 func detectDegradations(metric *choirv1.Figure, recent []series, live float64) []Degradation {
 	text := func(before, now float64) string {
 		verb := "fallen"
@@ -203,7 +209,8 @@ func detectDegradations(metric *choirv1.Figure, recent []series, live float64) [
 		t := newSpanTest(metric.Key, recent, i)
 		if c, found := t.testFleet(); found {
 			now := valueOf(metric.Key, c.baseline+c.last)
-			if badness(metric.Key, live) > c.baseline+c.last { // people see that one beside it
+			// match the live value that is displayed next to the alert
+			if badness(metric.Key, live) > c.baseline+c.last {
 				now = live
 			}
 			return []Degradation{{Nodes: t.affected(c), Fleet: true, Text: text(c.baseline, now)}}

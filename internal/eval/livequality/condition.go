@@ -9,18 +9,19 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The most that a condition lists.
+// Limits on the number of entries in a Condition, which is a node's health report.
 const (
 	MaxTables  = 16
 	MaxModels  = 16
-	MaxPoints  = 56 // of a model
-	MaxDrifted = 8  // columns of a model
+	MaxPoints  = 56 // daily points per model
+	MaxDrifted = 8  // drifted columns per model
 )
 
-// DayOf returns the number of a time's day, from 1970 in UTC.
+// DayOf returns the UTC day of t as the number of days since 1 January 1970.
 func DayOf(t time.Time) uint32 { return uint32(max(t.Unix(), 0) / (24 * 60 * 60)) }
 
-// Sanitize returns a copy of a node's condition that is bounded, consistent and safe to print.
+// Sanitize returns a copy of a node's health report that is within the size limits, consistent and
+// safe to print.
 func Sanitize(c *choirv1.Condition) *choirv1.Condition {
 	out := &choirv1.Condition{Withheld: printable(c.GetWithheld()), DiskLow: c.GetDiskLow(),
 		RestsUntilMs: max(c.GetRestsUntilMs(), 0)}
@@ -68,7 +69,7 @@ func sanitizeModel(m *choirv1.ModelCondition) *choirv1.ModelCondition {
 func truncate[T any](all []T, n int) []T { return all[:min(len(all), n)] }
 
 func printable(text string) string {
-	const maxBytes = 128 // bytes
+	const maxBytes = 128
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
@@ -77,8 +78,9 @@ func printable(text string) string {
 	}, strings.ToValidUTF8(text[:min(len(text), maxBytes)], ""))
 }
 
-// IsOverdue reports whether a table that got rows regularly has stopped getting them. A weekend
-// without any is no reason. After 30 more days the table counts as one that is complete.
+// IsOverdue reports whether a table that received rows regularly has stopped receiving them. A
+// weekend without new rows is tolerated. Once a table has been overdue for 30 days, it is assumed
+// to be complete and IsOverdue returns false again.
 func IsOverdue(t *choirv1.TableCondition, now time.Time) bool {
 	const weekend, slack = 72 * time.Hour, 12 * time.Hour
 	usual := time.Duration(t.GetUsualGapHours()) * time.Hour
@@ -87,8 +89,9 @@ func IsOverdue(t *choirv1.TableCondition, now time.Time) bool {
 	return usual > 0 && late > 0 && late < 30*24*time.Hour
 }
 
-// AddPoint adds a score to what a node tells of a model, rounded: counts down to two digits, an
-// error to three digits, and a share or an AUC to hundredths.
+// AddPoint appends a day's score to a node's report on a model. It rounds counts down to two
+// significant digits, an error metric to three significant digits, and a proportion or an AUC to
+// two decimal places.
 func AddPoint(m *choirv1.ModelCondition, day uint32, s Score) {
 	value, step := *s.Value(m.Metric), .01
 	if isErrorMetric(m.Metric) && value > 0 {

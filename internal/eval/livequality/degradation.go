@@ -7,31 +7,34 @@ import (
 	"choir.example/internal/eval"
 )
 
-// Shops differ, so each node is compared with its own baseline: the median of its earlier points. A
-// degradation must be large enough to notice, and significant. The noise is the sampling error, or
-// the scatter of the earlier points if that is larger, as with long tails and busy weekdays.
+// Nodes differ from each other, so each is compared with its own baseline: the median of its
+// earlier points. A degradation must be both large enough to notice and statistically significant.
+// Noise is estimated as the sampling error or the scatter of the earlier points, whichever is
+// larger. The scatter is larger with long-tailed labels and day-of-week effects.
 
 const (
-	// The standard errors that a degradation must reach. Each day tests all nodes, so a single node
-	// needs more.
+	// fleetZScore and nodeZScore are the significance thresholds for a degradation, in standard
+	// errors. Every node is tested every day, so the threshold for a single node is higher.
 	fleetZScore = 4.5
 	nodeZScore  = 5.5
-	// maxZScore caps what one point adds, so that a single outlier raises no alert.
+	// maxZScore caps the contribution of one point, so that a single outlier cannot raise an alert.
 	maxZScore = 4
-	// A point that is worse by this multiple of minDegradation was an incident. It is left out of
-	// the scatter, or it would hide the next one.
+	// incidentFactor identifies past incidents: points that are worse than the baseline by more
+	// than this multiple of minDegradation. They are excluded from the scatter, which would
+	// otherwise hide the next incident.
 	incidentFactor = 4
-	// minBaselinePoints is the number of earlier points that a baseline needs.
+	// minBaselinePoints is the minimum number of earlier points for a baseline.
 	minBaselinePoints = 3
 )
 
-// spans are the numbers of newest points that are tested against the earlier ones. The long ones
-// find a slow degradation, and keep a lasting one from becoming the baseline for some weeks.
+// spans lists the test window sizes: how many of the latest points are compared with the earlier
+// ones. Long windows detect slow degradation, and for several weeks they prevent a lasting
+// degradation from becoming the new baseline.
 var spans = [...]int{1, 2, 3, 6, 12, 24, 40}
 
 func isErrorMetric(key string) bool { return key == "rmse" }
 
-// badness turns a metric into what is tested. More is worse.
+// badness maps a metric to the scale on which it is tested, where higher is always worse.
 func badness(key string, value float64) float64 {
 	if isErrorMetric(key) {
 		return math.Log(max(value, 1e-12))
@@ -46,8 +49,8 @@ func valueOf(key string, badness float64) float64 {
 	return max(-badness, 0)
 }
 
-// minDegradation is the smallest rise of badness that raises an alert: a quarter more error, 0.05
-// of AUC, or a tenth of a share.
+// minDegradation returns the smallest increase in badness that raises an alert: 25 % more error,
+// 0.05 less AUC, or a relative drop of 10 % (but at least 0.02) in a proportion such as accuracy.
 func minDegradation(key string, baseline float64) float64 {
 	switch {
 	case isErrorMetric(key):
@@ -58,8 +61,8 @@ func minDegradation(key string, baseline float64) float64 {
 	return max(-baseline/10, .02)
 }
 
-// unitStdErr is the standard error of badness at weight 1. That of an AUC is exact at .5 (Mann and
-// Whitney 1947), and about right elsewhere.
+// unitStdErr returns the standard error of badness for a point of weight 1. For an AUC it is exact
+// at 0.5 (Mann and Whitney 1947) and approximate elsewhere.
 func unitStdErr(key string, baseline float64) float64 {
 	if isErrorMetric(key) {
 		return math.Sqrt(.5)
@@ -71,16 +74,16 @@ func unitStdErr(key string, baseline float64) float64 {
 	return math.Sqrt(variance)
 }
 
-// robustStdDev estimates a standard deviation from absolute deviations. Its quantile is high enough
-// to include weekly effects.
+// robustStdDev estimates a standard deviation from absolute deviations. It uses a quantile that is
+// high enough to include day-of-week effects.
 func robustStdDev(sizes []float64) float64 { return eval.Quantile(sizes, .93) / 1.812 }
 
-// spanTest compares the newest points of nodes with their earlier ones.
+// spanTest compares each node's latest points with its earlier points.
 type spanTest struct {
 	key            string
 	nodes          []nodeSpan
-	overdispersion float64 // how much larger than sampling error the scatter is; at least 1
-	dailyStdDev    float64 // the scatter of the whole fleet's days
+	overdispersion float64 // ratio of the observed scatter to the sampling error; at least 1
+	dailyStdDev    float64 // day-to-day standard deviation of the fleet as a whole
 	span           int
 }
 
@@ -90,10 +93,11 @@ type nodeSpan struct {
 	baseline, stdErr float64
 }
 
-// maxSampledNodes is the number of nodes whose scatter stands for all.
+// maxSampledNodes is the maximum number of nodes that are sampled to estimate the scatter.
 const maxSampledNodes = 256
 
-// baselineMedians returns for each span the median of the points before it.
+// baselineMedians returns, for each window size in spans, the median badness of the points before
+// that window.
 func (s series) baselineMedians() (all [len(spans)]float64) {
 	sorted := make([]float64, 0, MaxPoints)
 	for i, span := range slices.Backward(spans[:]) {
@@ -112,7 +116,7 @@ func (s series) baselineMedians() (all [len(spans)]float64) {
 	return all
 }
 
-// newSpanTest returns the test of the span with an index.
+// newSpanTest returns the test for the window size spans[index].
 func newSpanTest(key string, all []series, index int) *spanTest {
 	span := spans[index]
 	t := &spanTest{key: key, span: span, nodes: make([]nodeSpan, 0, len(all))}
@@ -124,7 +128,7 @@ func newSpanTest(key string, all []series, index int) *spanTest {
 		}
 	}
 	var values []float64
-	days := map[uint32][2]float64{} // the weighted sum of deviations, and the weight
+	days := map[uint32][2]float64{} // per day, the weighted sum of deviations and the total weight
 	for i := 0; i < len(t.nodes); i += len(t.nodes)/maxSampledNodes + 1 {
 		n := &t.nodes[i]
 		for _, f := range n.earlier {
@@ -145,13 +149,13 @@ func newSpanTest(key string, all []series, index int) *spanTest {
 	return t
 }
 
-// change is how the newest points differ from the baseline, in badness.
+// change describes how the latest points differ from the baseline, in units of badness.
 type change struct {
 	baseline   float64
-	mean, last float64 // of the span's points, and of the last ones
+	mean, last float64 // mean deviation over the window, and deviation of the last point
 
 	weight          float64
-	zSum, zVariance float64 // the sum of standardised deviations, and its variance by chance
+	zSum, zVariance float64 // sum of standardised deviations, and its variance if nothing changed
 }
 
 func (t *spanTest) changeOf(n *nodeSpan) (c change) {
@@ -167,12 +171,13 @@ func (t *spanTest) changeOf(n *nodeSpan) (c change) {
 		earlier += f.Weight
 	}
 	c.baseline, c.mean = n.baseline, c.mean/c.weight
-	c.zVariance = float64(len(n.newer)) + math.Pi/2*root*root/earlier // the median errs, too
+	// includes the median's own error
+	c.zVariance = float64(len(n.newer)) + math.Pi/2*root*root/earlier
 	return c
 }
 
-// isDegradation also requires the last points to be bad, so an alert ends once a release has fixed
-// its cause.
+// isDegradation reports whether a change is large and significant. It also requires the last point
+// to be bad, so that an alert clears once a new release has fixed the cause.
 func (t *spanTest) isDegradation(c change, zScore float64) bool {
 	minRise := minDegradation(t.key, c.baseline)
 	return c.mean >= minRise && c.last >= max(minRise, c.mean*2/3) &&
@@ -195,8 +200,9 @@ func (t *spanTest) testFleet() (sum change, degraded bool) {
 	return sum, unusual && t.isDegradation(sum, fleetZScore)
 }
 
-// affected returns the sorted nodes whose last point has worsened by at least half as much as the
-// fleet's. There is always one, because the fleet's change is a weighted mean of theirs.
+// affected returns the sorted names of the nodes whose last point has worsened by at least half as
+// much as the fleet's. The result is never empty, because the fleet's change is a weighted mean of
+// the nodes' changes.
 func (t *spanTest) affected(fleet change) (nodes []string) {
 	for i := range t.nodes {
 		if t.changeOf(&t.nodes[i]).last >= fleet.last/2 {
@@ -207,7 +213,8 @@ func (t *spanTest) affected(fleet change) (nodes []string) {
 	return nodes
 }
 
-// testNodes adds the nodes that have degraded, unless a shorter span has found them.
+// testNodes adds the nodes that have degraded to the map, except those that a shorter window has
+// already detected.
 func (t *spanTest) testNodes(degraded map[string]change) {
 	for i := range t.nodes {
 		n := &t.nodes[i]

@@ -1,6 +1,6 @@
-// Package livequality monitors a served model on rows that arrived after its release. Nodes sum up
-// scores and report them rounded, as one point per day at most. Coordinators combine the nodes'
-// points and detect degradation.
+// Package livequality monitors a served model on rows that arrived after its release. Nodes
+// accumulate a Score and report it, rounded, as at most one point per day (AddPoint). Coordinators
+// combine the nodes' points and detect degradation (Assess).
 //
 //	day := livequality.ScoreOf(labelTask, &evaluation)
 //	month = month.Plus(day)
@@ -14,16 +14,17 @@ import (
 	"choir.example/model/task"
 )
 
-// Score is a task's first metric on some rows. Unlike an evaluation it is small, and adds up over
-// releases with different statistics. The zero value has no rows.
+// Score holds a task's primary metric on a set of rows. Unlike a model.Evaluation, it is small and
+// can be summed across releases that have different statistics. The zero value has no rows.
 type Score struct {
 	Rows   int64   `json:"rows"`
 	Weight float64 `json:"weight"` // 0 if the metric is undefined
-	Sum    float64 `json:"sum"`    // of the weighted metric; for an RMSE, of its square
+	Sum    float64 `json:"sum"`    // weighted sum of the metric, or of its square for RMSE
 }
 
-// ScoreOf returns the score of an evaluation. An AUC weighs by its pairs per row, as in the test of
-// van Elteren (1960), so that a day with few positives counts little.
+// ScoreOf converts an evaluation to a Score. An AUC is weighted by the number of positive-negative
+// pairs per row, as in the van Elteren (1960) test, so that a day with few positives has little
+// weight.
 func ScoreOf(t task.Task, e *model.Evaluation) Score {
 	values := task.Values(t, e)
 	if values == nil || values[0] == task.Unknown {
@@ -40,7 +41,7 @@ func ScoreOf(t task.Task, e *model.Evaluation) Score {
 	return NewScore(key, float64(values[0])/1e6, e.Examples, weight)
 }
 
-// NewScore returns the score with a value of the metric that has a key.
+// NewScore returns a Score for the given value of the metric that key identifies.
 func NewScore(key string, value float64, rows int64, weight float64) Score {
 	if key == "rmse" {
 		value *= value
@@ -48,18 +49,20 @@ func NewScore(key string, value float64, rows int64, weight float64) Score {
 	return Score{rows, weight, weight * value}
 }
 
-// Plus returns the score of the rows of both.
+// Plus returns the combined score of the rows in s and o.
 func (s Score) Plus(o Score) Score {
 	return Score{s.Rows + o.Rows, s.Weight + o.Weight, s.Sum + o.Sum}
 }
 
-// MinRows is the number of outcomes from which a point is shown, or leaves its node.
+// MinRows is the minimum number of labelled rows for a point to be displayed or sent to the
+// coordinators.
 const MinRows = 50
 
-// Sufficient reports whether the score has enough rows. An AUC needs about ten of the rarer label.
+// Sufficient reports whether the score is based on enough rows. An AUC also needs about ten rows of
+// the rarer class.
 func (s Score) Sufficient() bool { return s.Rows >= MinRows && s.Weight >= 8 }
 
-// Value returns the metric, whose key the caller names; nil if it is undefined.
+// Value returns the value of the metric that key identifies, or nil if it is undefined.
 func (s Score) Value(key string) *float64 {
 	switch {
 	case s.Weight <= 0:

@@ -7,19 +7,23 @@ import (
 )
 
 const (
-	// minPublishedBandRows is the fewest rows in a band of a published review, unless it is the
-	// only one.
+	// minPublishedBandRows is the minimum number of rows in an age band of a published review. It
+	// does not apply if only one band has rows.
 	minPublishedBandRows = 10
 
-	// squareBits bounds the Squares of a model over all bands, so that no sum of Moments overflows.
+	// squareBits limits the bit length of a model's Squares, summed over all bands, so that adding
+	// Moments cannot overflow.
 	squareBits = 56
-	// The range of Review.Exponent. At the least, Sum is as fine as a node's.
+	// minExponent and maxExponent bound Review.Exponent. At minExponent, Moments.Sum has the same
+	// precision as the sum that a node sends.
 	minExponent, maxExponent = eval.GridBits - fractionBits, 32
 )
 
-// Read returns the review in the summed scalars of some updates. A sum over fewer than minNodes
-// nodes would not hide them. So it returns nil if fewer have validation rows, drops a comparison
-// that fewer have made, and merges the newest bands until they cover that many nodes.
+// Read decodes a review from the summed scalars of the given number of updates.
+//
+// A sum over fewer than minNodes nodes could reveal individual nodes' values. Read therefore
+// returns nil if fewer than minNodes nodes have validation rows, omits any comparison to which
+// fewer contributed, and merges the newest bands until they cover minNodes nodes.
 func (l Layout) Read(scalars []int64, updates, minNodes int64) (*Review, error) {
 	t, err := l.parse(scalars, updates)
 	minNodes = max(minNodes, 1)
@@ -54,7 +58,7 @@ func toInt64s(numbers []big.Int) (all []int64) {
 	return all
 }
 
-// exponent returns the finest unit in which all Moments fit.
+// exponent returns the smallest Review.Exponent at which all totals fit into Moments.
 func (t *totals) exponent() int32 {
 	bits := 0
 	for i := range t.ages {
@@ -67,12 +71,13 @@ func (t *totals) exponent() int32 {
 	for i := range t.gains {
 		bits = max(bits, t.gains[i].squares.BitLen())
 	}
-	excess := bits - (2*fractionBits - eval.GridBits) - squareBits // at exponent 0
+	// surplus bits if the exponent were 0
+	excess := bits - (2*fractionBits - eval.GridBits) - squareBits
 	return int32(max((excess+1)>>1, minExponent))
 }
 
-// toMoments rounds to a unit: the sum toward 0 and the squares up, so that no variance falls below
-// 0.
+// toMoments converts e to Moments in units of 2^exponent. It rounds the sum towards 0 and the
+// squares up, so that the variance cannot become negative.
 func (e *bigMoments) toMoments(exponent int32) eval.Moments {
 	one := big.NewInt(1)
 	unit := new(big.Int).Lsh(one, uint(fractionBits-eval.GridBits+exponent))

@@ -7,21 +7,25 @@ import (
 )
 
 const (
-	// minSegmentRows is the fewest validation rows on each side of a change.
+	// minSegmentRows is the minimum number of validation rows on each side of a change point.
 	minSegmentRows = 25
-	// A change is a step in the mean loss of at least so many standard errors, and of at least this
-	// share: very many rows prove steps that no training would gain from.
+	// A change point is a step in the mean loss of at least minStepZScore standard errors and at
+	// least minRelativeStep of the mean. The second limit is needed because, with very many rows,
+	// even steps too small to be worth retraining are significant.
 	minStepZScore, minRelativeStep = 3.5, .08
-	// A gross rise needs fewer of both: it has a large variance itself, and chance gives it only by
-	// single rows, which make one standard error.
+	// If the loss rises by grossFactor or more, fewer rows and a lower z-score are enough. Such a
+	// rise inflates the variance itself. By chance it occurs only through single outliers, which
+	// amount to about one standard error.
 	grossFactor, grossSegmentRows, grossZScore = 8, 10, 2.2
 )
 
-// lossChangePoint returns the oldest band since the last step in a model's loss, and the last band
-// if there is none. It splits the rows where the step is clearest, and searches the newer part
-// again: binary segmentation, as in Scott and Knott, "A cluster analysis method for grouping means
-// in the analysis of variance", 1974. A fall counts too: when returns get rare, an old model's loss
-// falls, although it overrates them.
+// lossChangePoint returns the oldest band after the most recent step in a model's loss, or the last
+// band if there is no step. It uses binary segmentation: it splits the rows at the clearest step
+// and then searches the newer part again (Scott and Knott, "A cluster analysis method for grouping
+// means in the analysis of variance", 1974).
+//
+// A drop in loss also counts as a step. For example, if product returns become rarer, an old
+// model's loss falls even though it overestimates their probability.
 func lossChangePoint(ages []eval.Moments) (band int) {
 	band = Bands - 1
 	for {
@@ -33,7 +37,8 @@ func lossChangePoint(ages []eval.Moments) (band int) {
 	}
 }
 
-// bestSplit returns the last band before the clearest step, if there is one.
+// bestSplit returns the oldest band on the newer side of the clearest step in the loss. ok is false
+// if there is no significant step.
 func bestSplit(ages []eval.Moments) (band int, ok bool) {
 	var all, newer eval.Moments
 	for _, m := range ages {
@@ -47,7 +52,7 @@ func bestSplit(ages []eval.Moments) (band int, ok bool) {
 			continue
 		}
 		step := newer.Mean() - older.Mean()
-		// the part of the variance that this split explains
+		// Compute the between-group sum of squares for this split.
 		explained := step * step / (1/float64(newer.Count) + 1/float64(older.Count))
 		if explained > maxExplained {
 			maxExplained, band, ok = explained, i, true
@@ -56,8 +61,8 @@ func bestSplit(ages []eval.Moments) (band int, ok bool) {
 	return band, ok
 }
 
-// isSignificantStep reports whether the mean losses of two parts of all rows differ by more than
-// chance.
+// isSignificantStep reports whether the mean losses of the newer and the older rows differ
+// significantly. all is the sum of both.
 func isSignificantStep(newer, older, all eval.Moments) bool {
 	rows, zScore := int64(minSegmentRows), minStepZScore
 	if newer.Mean() >= grossFactor*older.Mean() {
@@ -66,7 +71,7 @@ func isSignificantStep(newer, older, all eval.Moments) bool {
 	if newer.Count < rows || older.Count < minSegmentRows {
 		return false
 	}
-	// Losses are skewed, so a few rows often have both a low mean and a low variance.
+	// Losses are skewed, so a small sample often underestimates both the mean and the variance.
 	variance := func(m eval.Moments) float64 {
 		return max(m.Variance(), all.Variance()) / float64(m.Count)
 	}

@@ -6,13 +6,15 @@ import (
 	"choir.example/internal/eval"
 )
 
-// gainChangePoint returns the oldest of the newest bands on which a run has gained clearly more
-// than on older ones, if there are such bands. It looks no further than the band last.
+// gainChangePoint looks for a range of newest bands on which a run reduced the loss significantly
+// more than on older bands, and returns the oldest band in that range. It considers only the bands
+// up to and including last.
 //
-// A small fleet's day has too few rows to prove a step in the loss. Each run then fits the new rows
-// a little better, so the step shrinks while their number grows. But that is evidence itself: the
-// run gains on the new rows, and not on the old. And the difference of two losses on the same row
-// varies far less than either.
+// This detects concept drift that lossChangePoint misses. In a small fleet, one day has too few
+// rows for a step in the loss to be significant. Each run then fits the new rows a little better,
+// so the step shrinks as the rows accumulate. However, a run that improves on new rows and not on
+// old ones is itself evidence of drift. The paired difference of two losses on the same row also
+// has a much lower variance than either loss.
 func gainChangePoint(served, winner Model, last int) (band int, ok bool) {
 	bands := min(last+1, len(served.Ages), len(winner.Ages))
 	var all, newer lossPair
@@ -39,23 +41,25 @@ func gainChangePoint(served, winner Model, last int) (band int, ok bool) {
 	return band, ok
 }
 
-// lossPair has the losses of two models.
+// lossPair holds the loss moments of the served model and of the run's best model.
 type lossPair struct{ served, winner eval.Moments }
 
 func (p lossPair) plus(o lossPair) lossPair {
 	return lossPair{p.served.Plus(o.served), p.winner.Plus(o.winner)}
 }
 
-// comparable reports whether both models were judged on the same rows, and on enough.
+// comparable reports whether both models were evaluated on the same number of rows, and that number
+// is large enough.
 func (p lossPair) comparable() bool {
 	return p.served.Count == p.winner.Count && p.served.Count >= minSegmentRows
 }
 
 func (p lossPair) gain() float64 { return p.served.Mean() - p.winner.Mean() }
 
-// variance returns that of the mean gain. Nodes sum squared gains only over the judging window,
-// which dilutes a single large one. But the deviation of a difference is at least the difference of
-// the deviations.
+// variance estimates the variance of the mean gain. Nodes sum squared gains only over the
+// validation window as a whole, which dilutes a single large gain. The estimate therefore has a
+// lower bound: the standard deviation of a difference is at least the difference of the standard
+// deviations.
 func (p lossPair) variance(evaluated eval.Moments) float64 {
 	minStdDev := math.Sqrt(p.served.Variance()) - math.Sqrt(p.winner.Variance())
 	return max(evaluated.Variance(), minStdDev*minStdDev) / float64(p.served.Count)

@@ -8,27 +8,31 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// ColumnCounts is a node's part of a review that is about the columns of a job's schema.
+// ColumnCounts is the section of a node's review that counts data problems in the columns of a
+// job's schema.
 type ColumnCounts struct {
 	LeftOutRows, CheckedRows int64
-	PastRows                 int64 // rows behind the statistics; 0 if no rows were checked
+	PastRows                 int64 // rows that the statistics are based on; 0 if no rows were checked
 	Columns                  []ColumnCount
 }
 
-// ColumnCount is as Column, and holds no value.
+// ColumnCount holds one node's counts for a column; see Column for the fields. It contains no
+// values from the data.
 type ColumnCount struct {
 	LeftOutRows, LeftOutValues, Beyond int64
-	PastBeyond                         int64 // the most of PastRows that would count as Beyond
+	// upper bound on how many of PastRows would count as Beyond
+	PastBeyond int64
 }
 
-// The section begins with the fields of ColumnCounts, and with a 1 if it has PastRows. The counts
-// of the past are the same on all nodes, so their sums are divided by the sum of those ones.
+// The column section starts with the three counts in ColumnCounts, followed by a flag that is 1 if
+// PastRows is positive. PastRows and PastBeyond are the same on all nodes, so their sums are
+// divided by the sum of the flags.
 const columnsHeaderLen, countsPerColumn = 4, 4
 
-// ColumnsLen is the number of integers in the section about columns.
+// ColumnsLen returns the number of integers in the column section of a review.
 func ColumnsLen(s *schemas.Schema) int { return columnsHeaderLen + countsPerColumn*len(s.Columns) }
 
-// Integers returns the section.
+// Integers encodes the counts as the column section of a review.
 func (c *ColumnCounts) Integers() []int64 {
 	all := []int64{c.LeftOutRows, c.CheckedRows, c.PastRows, min(c.PastRows, 1)}
 	for _, one := range c.Columns {
@@ -37,8 +41,9 @@ func (c *ColumnCounts) Integers() []int64 {
 	return all
 }
 
-// readColumns takes the sum of the nodes' sections. Any statistics leave a few values beyond them,
-// so Beyond is kept only where chance does not explain it.
+// readColumns decodes the sum of the nodes' column sections into r. A few values always fall
+// outside the range of any statistics, so Beyond is set only if their rate has increased
+// significantly.
 func (r *Review) readColumns(s *schemas.Schema, sums []int64) {
 	r.LeftOutRows, r.CheckedRows = sums[0], sums[1]
 	nodes := max(sums[3], 1)
@@ -64,8 +69,8 @@ func (r *Review) readColumns(s *schemas.Schema, sums []int64) {
 	}
 }
 
-// worstOutOfRange returns the index of the column with the most values beyond the statistics, or
-// -1.
+// worstOutOfRange returns the index of the column with the most values outside the range of the
+// statistics, or -1 if there are no such values.
 func (r *Review) worstOutOfRange() int {
 	at, maxBeyond := -1, int64(0)
 	for i, c := range r.Columns {
@@ -76,11 +81,13 @@ func (r *Review) worstOutOfRange() int {
 	return at
 }
 
-// A misfit takes one in so many of the newest rows, and at least so many rows.
+// Misfit reports a column only if at least 1 in misfitOneIn of the checked rows, and at least
+// minMisfitRows rows, are out of range.
 const misfitOneIn, minMisfitRows = 50, 10
 
-// Misfit returns the column whose newest values the statistics fit least, if that is worth new
-// statistics. r may be nil.
+// Misfit returns the column with the most recent values outside the range of the job's statistics.
+// ok is true only if there are enough such values to justify recomputing the statistics. r may be
+// nil.
 func (r *Review) Misfit() (column string, ok bool) {
 	if r == nil {
 		return "", false

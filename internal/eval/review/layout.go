@@ -9,43 +9,48 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A node's review travels as the scalars of its update. An update of weight 1 has room for 23 bits
-// in each, so a larger number is split into digits, the lowest first, all with its sign. Sums of
-// digits give the sum of the numbers. docs/internals/wire.md has the format.
+// A node sends its review as the scalars of its update. In an update of weight 1, each scalar holds
+// 23 bits, so larger numbers are split into digits, least significant first. Every digit has the
+// sign of its number. Adding digits position by position gives the sum of the numbers.
+// docs/internals/wire.md describes the format.
 
 const (
 	digitBits = 22
 	// MaxDigit is the largest magnitude of a scalar.
 	MaxDigit = 1<<digitBits - 1
 
-	// MaxModels is the most models in a review: the last round's, the best round's, the served one.
+	// MaxModels is the maximum number of models in a review: the last round's model, the best
+	// round's model and the served model.
 	MaxModels = 3
-	// MaxCount is the most that one node counts of rows or values.
+	// MaxCount is the maximum count of rows or values that one node reports.
 	MaxCount = 1 << 36
-	// maxRows is the most validation rows of one node, as in an evaluation.
+	// maxRows is the maximum number of validation rows per node, the same limit as in an
+	// evaluation.
 	maxRows = 1 << 20
 
-	// fractionBits is the bits after the point in a node's sum of losses; their squares have twice
-	// as many. So an error of a millionth of the label's deviation still shows.
+	// fractionBits is the number of fractional bits in a node's sum of losses. The sum of squares
+	// has twice as many. This resolves an error of one millionth of the label's standard deviation.
 	fractionBits = 46
 )
 
-// The digits of each kind of number.
+// The number of digits that encode each kind of value.
 const (
 	smallDigits  = 1 // up to maxRows
 	countDigits  = 2 // up to MaxCount
-	sumDigits    = 4 // up to maxRows·maxLoss, and the fraction
+	sumDigits    = 4 // up to maxRows·maxLoss, plus the fractional bits
 	squareDigits = 7
 )
 
-// Layout describes the reviews of a round. The zero value is that of a round without any.
+// Layout describes how the reviews of a round are arranged in an update's scalars. The zero value
+// describes a round without reviews.
 type Layout struct {
-	Schema *schemas.Schema // of the job
-	Models int             // from 1 to MaxModels
-	Served bool            // whether the last of two or more is the served model
+	Schema *schemas.Schema // the job's schema
+	Models int             // number of models, from 1 to MaxModels
+	Served bool            // whether the last model is the served one; requires Models ≥ 2
 }
 
-// LayoutOf returns the layout that has so many scalars, or else the zero one.
+// LayoutOf returns the layout with the given number of scalars, or the zero Layout if there is
+// none.
 func LayoutOf(schema *schemas.Schema, scalars int) Layout {
 	for models := 1; models <= MaxModels; models++ {
 		for _, served := range []bool{false, models > 1} {
@@ -57,7 +62,8 @@ func LayoutOf(schema *schemas.Schema, scalars int) Layout {
 	return Layout{}
 }
 
-// Compared returns the number of models, the first ones, that are compared with the served one.
+// Compared returns the number of models that are compared with the served model. They come first in
+// the review.
 func (l Layout) Compared() int {
 	if l.Served {
 		return l.Models - 1
@@ -65,9 +71,9 @@ func (l Layout) Compared() int {
 	return 0
 }
 
-// totals are the numbers of one review, or of the sum of several.
+// totals holds the numbers in one review, or in the sum of several reviews.
 type totals struct {
-	reached [Bands]big.Int // nodes with validation rows in a band or a newer one
+	reached [Bands]big.Int // per band, nodes with validation rows in that band or a newer one
 	rows    [Bands]big.Int
 	window  big.Int
 	recent  big.Int // see Review.NewRows
@@ -76,7 +82,7 @@ type totals struct {
 	columns []big.Int
 }
 
-// bigMoments is Moments in fixed point.
+// bigMoments is an arbitrary-precision version of eval.Moments, scaled by fractionBits.
 type bigMoments struct{ count, sum, squares big.Int }
 
 type gainTotals struct {
@@ -89,7 +95,7 @@ func (l Layout) newTotals() *totals {
 		gains: make([]gainTotals, l.Compared()), columns: make([]big.Int, ColumnsLen(l.Schema))}
 }
 
-// each visits the numbers in the order in which they travel.
+// each calls visit for every number, in wire order.
 func (t *totals) each(visit func(number *big.Int, digits int)) {
 	moments := func(e *bigMoments) {
 		visit(&e.count, smallDigits)
@@ -126,7 +132,7 @@ func (l Layout) Len() (n int) {
 	return n
 }
 
-// scalars splits the numbers into digits. They must be within their bounds.
+// scalars encodes the totals as digits. Every number must be within its bounds.
 func (t *totals) scalars() (all []int64) {
 	var rest, digit big.Int
 	t.each(func(number *big.Int, digits int) {
@@ -139,7 +145,8 @@ func (t *totals) scalars() (all []int64) {
 	return all
 }
 
-// Check returns an error for scalars that the reviews of so many nodes do not add up to.
+// Check returns an error if scalars cannot be the sum of valid reviews from the given number of
+// nodes.
 func (l Layout) Check(scalars []int64, nodes int64) error {
 	_, err := l.parse(scalars, nodes)
 	return err
@@ -147,7 +154,7 @@ func (l Layout) Check(scalars []int64, nodes int64) error {
 
 func (l Layout) parse(scalars []int64, nodes int64) (*totals, error) {
 	if len(scalars) != l.Len() {
-		return nil, fmt.Errorf("review of %d scalars, want %d", len(scalars), l.Len())
+		return nil, fmt.Errorf("review has %d scalars; expected %d", len(scalars), l.Len())
 	}
 	for i, digit := range scalars {
 		if limit := nodes * MaxDigit; digit > limit || digit < -limit {
@@ -167,7 +174,8 @@ func (l Layout) parse(scalars []int64, nodes int64) (*totals, error) {
 	return t, nil
 }
 
-// check has only rules that hold for a sum if they hold for its parts.
+// check validates the totals. Every rule that it applies holds for a sum of reviews if it holds for
+// each review.
 func (t *totals) check(nodes int64) error {
 	counts := slices.Concat([]big.Int{t.window, t.recent}, t.rows[:], t.columns)
 	for i := range counts {
@@ -181,24 +189,24 @@ func (t *totals) check(nodes int64) error {
 		for i := range t.ages {
 			e := &t.ages[i][band]
 			if !e.valid(nodes*maxRows-rows[i]) || e.sum.Sign() < 0 {
-				return fmt.Errorf("no rows have the losses of model %d in band %d", i+1, band+1)
+				return fmt.Errorf("the loss sums of model %d in band %d are invalid", i+1, band+1)
 			}
 			rows[i] += e.count.Int64()
 		}
 		if !inRange(&t.reached[band], max(reached, min(rows[0], 1)), min(nodes, rows[0])) {
-			return fmt.Errorf("the nodes of band %d do not fit its rows", band+1)
+			return fmt.Errorf("the node count of band %d is inconsistent with its row count", band+1)
 		}
 		reached = t.reached[band].Int64()
 	}
 	for i := range t.gains {
 		g := &t.gains[i]
 		if !g.valid(min(rows[i], rows[len(t.gains)])) {
-			return fmt.Errorf("no rows have the gains of model %d", i+1)
+			return fmt.Errorf("the gain sums of model %d are invalid", i+1)
 		}
 		if n := g.count.Int64(); !inRange(&g.nodes, min(n, 1), min(n, reached)) ||
 			!inRange(&g.worse, 0, g.nodes.Int64()) ||
 			!inRange(&g.worseRows, 0, n*min(g.worse.Int64(), 1)) {
-			return fmt.Errorf("the votes on model %d do not fit its rows", i+1)
+			return fmt.Errorf("the votes on model %d are inconsistent with its row count", i+1)
 		}
 	}
 	return nil
@@ -208,7 +216,8 @@ func inRange(x *big.Int, low, high int64) bool {
 	return x.IsInt64() && x.Int64() >= low && x.Int64() <= high
 }
 
-// valid reports whether up to so many numbers of at most maxLoss have these sums.
+// valid reports whether these sums could come from at most rows values, each with a magnitude of at
+// most maxLoss.
 func (e *bigMoments) valid(rows int64) bool {
 	if !inRange(&e.count, 0, rows) || e.squares.Sign() < 0 {
 		return false

@@ -12,33 +12,33 @@ import (
 	"choir.example/model/task"
 )
 
-// maxLoss caps the squared error of a row at that of 1,024 standard deviations.
+// maxLoss caps the squared error of a row. It corresponds to an error of 1,024 standard deviations.
 const maxLoss = 1 << 20
 
-// The smallest rises of a mean loss that count in a comparison.
+// The smallest increases in mean loss that count as worse when two models are compared.
 const (
-	minRelativeRise     = .01   // half a percent of an RMSE
-	minEntropyRise      = 1e-4  // in nat
+	minRelativeRise     = .01   // equivalent to a 0.5 % increase in RMSE
+	minEntropyRise      = 1e-4  // in nats
 	minSquaredErrorRise = 1e-12 // in label variances; the precision of float32 outputs
 )
 
-// Loss computes a model's loss row by row: the squared error for a numeric label, the logarithm
-// of the item's rank for a recommender, and otherwise the cross entropy. It is not for concurrent
-// use.
+// Loss computes a model's loss for each row: the squared error for a numeric label, the logarithm
+// of the item's rank for a recommender, and otherwise the cross entropy. It is not safe for
+// concurrent use.
 type Loss struct {
 	labelTask task.Task
 	predictor task.Predictor
 	stats     *schemas.Statistics
 	outputs   int
-	unit      float64        // of a numeric label's errors; 0 for other labels
-	adapter   *schemaAdapter // the predictor, if the model's schema is not that of the rows
+	unit      float64        // scale of a numeric label's errors; 0 for other labels
+	adapter   *schemaAdapter // same as predictor if the model and the rows have different schemas
 
 	x, y, out, probabilities []float32
 }
 
-// NewLoss returns the loss of a model that has a task, and whose outputs p gives. Errors of a
-// numeric label count in its deviations according to unit. So models that are compared need the
-// same unit, whatever their own statistics are.
+// NewLoss returns a Loss for the model m, whose outputs are computed by p. The model must have a
+// task. Errors of a numeric label are divided by the label's standard deviation in unit. To compare
+// models, pass the same unit for all of them, even if their own statistics differ.
 func NewLoss(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss, error) {
 	labelTask, err := task.OfModel(m)
 	if err != nil {
@@ -55,13 +55,13 @@ func NewLoss(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss,
 	return l, nil
 }
 
-// Append appends the loss of each row. It is NaN for a row that does not count, because its owner
-// has the item already. For has see task.LeaveOut.
+// Append appends each row's loss to losses. The loss is NaN for a row that is excluded because the
+// row owner already has the item. has lists the items that each row's owner has; see task.LeaveOut.
 func (l *Loss) Append(losses []float32, rows []schemas.Row, has [][]int32) []float32 {
 	return l.Evaluate(losses, rows, has, nil)
 }
 
-// Evaluate is Append that also adds the rows to an evaluation, unless that is nil.
+// Evaluate is like Append, but also adds the rows to sum if sum is not nil.
 func (l *Loss) Evaluate(
 	losses []float32, rows []schemas.Row, has [][]int32, sum *model.Evaluation,
 ) []float32 {
@@ -90,7 +90,7 @@ func (l *Loss) Evaluate(
 
 func resize(v []float32, n int) []float32 { return slices.Grow(v[:0], n)[:n] }
 
-// rowLoss returns the loss of one row. Outputs that are no numbers have the largest.
+// rowLoss returns the loss of one row. NaN outputs get the maximum loss.
 func (l *Loss) rowLoss(outputs []float32, label float32) float64 {
 	switch {
 	case l.unit > 0:
@@ -108,9 +108,12 @@ func (l *Loss) rowLoss(outputs []float32, label float32) float64 {
 	return eval.CapLoss(entropy, eval.MaxCrossEntropy)
 }
 
-// logRank returns the logarithm of a score's rank, with ties against it; NaN if it is left out.
-// Customers see only the order of items. Counts of few rows give timid probabilities, so by cross
-// entropy they would lose to an outdated model that ranks far worse.
+// logRank returns the logarithm of the rank of the correct item, whose score is right. The item is
+// ranked below any item with an equal score. The result is NaN if the item is excluded.
+//
+// Rank is used instead of cross entropy because customers see only the order of items. A
+// count-based model trained on few rows predicts underconfident probabilities, so by cross entropy
+// it would lose to an outdated model that ranks far worse.
 func logRank(scores []float32, right float32) float64 {
 	switch {
 	case math.IsInf(float64(right), -1):
@@ -127,7 +130,7 @@ func logRank(scores []float32, right float32) float64 {
 	return math.Log(float64(rank))
 }
 
-// MinEffect returns the smallest rise of this loss that users notice.
+// MinEffect returns the smallest increase in this loss that matters in practice.
 func (l *Loss) MinEffect() eval.MinEffect {
 	if l.unit > 0 {
 		return eval.MinEffect{Relative: minRelativeRise, Absolute: minSquaredErrorRise}

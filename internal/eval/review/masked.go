@@ -5,9 +5,11 @@ import (
 	"slices"
 )
 
-// HideNodes takes out of a masked job's review what may tell of one node, before the log and the
-// status get it. The column that is farthest beyond the statistics loses its name, since one shop
-// in cents can cause that. WorseRows says only whether they are most rows. r may be nil.
+// HideNodes removes details that could identify a single node from a masked job's review, before
+// the review reaches the log and the job status. It removes the name of the column with the most
+// out-of-range values, because a single node that records amounts in cents can cause them. It also
+// reduces WorseRows to all or none of the rows, depending on whether it was a majority. r may be
+// nil.
 func (r *Review) HideNodes() {
 	if r == nil {
 		return

@@ -1,35 +1,36 @@
 package review
 
-// Memory is what a recurring job remembers of its runs. Coordinators replay Begin and End from
-// their logs, so what these do must never change.
+// Memory is the state that a recurring job keeps between runs. Coordinators call Begin and End when
+// they replay the Raft log, so the behaviour of these methods must never change.
 type Memory struct {
-	Run // the last one that enough nodes have judged
+	Run // the last run that enough nodes evaluated
 
-	// rows in the served release's window, as last counted, and when a model was last trained from
-	// scratch
+	// ServedRows is the latest count of rows in the served release's training window. AnewRows is
+	// that count at the time when a model was last trained from scratch.
 	ServedRows, AnewRows int64 `json:",omitempty"`
-	SinceAnew            int   `json:",omitempty"` // runs
+	SinceAnew            int   `json:",omitempty"` // runs since the last training from scratch
 
-	Renewal, Window Tried `json:",omitzero"` // the last trial of new statistics, and of other rows
+	// the last trial with new statistics, and with a different window
+	Renewal, Window Tried `json:",omitzero"`
 }
 
-// Run is the end of a run.
+// Run is the outcome of one run of a recurring job.
 type Run struct {
-	Review   *Review `json:",omitempty"` // nil if it had none
-	Winner   int     `json:",omitempty"` // index in Review.Models of the model that it offered
-	Served   bool    `json:",omitempty"` // the last of Review.Models is the release to beat
+	Review   *Review `json:",omitempty"` // nil if the run had no review
+	Winner   int     `json:",omitempty"` // index in Review.Models of the run's release candidate
+	Served   bool    `json:",omitempty"` // whether the last of Review.Models is the served release
 	Released bool    `json:",omitempty"`
 	Ended    int64   `json:",omitempty"` // in Unix milliseconds
 }
 
-// Tried is what stays of a trial.
+// Tried records the outcome of a trial.
 type Tried struct {
-	Lost  bool  `json:",omitempty"` // it was not released; it may also have failed
-	Rows  int64 `json:",omitempty"` // that the nodes had then
-	Since int   `json:",omitempty"` // ordinary runs that have ended since
+	Lost  bool  `json:",omitempty"` // true if the trial released nothing, or failed
+	Rows  int64 `json:",omitempty"` // number of rows on the nodes when the trial started
+	Since int   `json:",omitempty"` // number of regular runs completed since the trial
 }
 
-// Begin notes that a run begins.
+// Begin records the start of a run with plan p.
 func (m *Memory) Begin(p Plan) {
 	if !p.Trial {
 		return
@@ -40,7 +41,7 @@ func (m *Memory) Begin(p Plan) {
 	}
 }
 
-// End notes that a run was judged.
+// End records the outcome of a run with plan p after its evaluation.
 func (m *Memory) End(p Plan, r Run) {
 	m.Run = r
 	if p.Trial {

@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	// MaxColumns is the most columns that a review names.
+	// MaxColumns is the maximum number of columns that a review lists.
 	MaxColumns = 16
-	// maxName is the most bytes in a column's name. Message cuts longer ones.
+	// maxName is the maximum length of a column name in bytes. Message truncates longer names.
 	maxName = 200
 )
 
-// Of reads a message, and returns nil for nil. Check the result.
+// Of converts a protobuf message to a Review, or returns nil if m is nil. It does not validate the
+// message, so call Check on the result.
 func Of(m *choirv1.Review) *Review {
 	if m == nil {
 		return nil
@@ -44,7 +45,7 @@ func Of(m *choirv1.Review) *Review {
 	return r
 }
 
-// Message is nil for nil.
+// Message converts the review to a protobuf message. It returns nil if r is nil.
 func (r *Review) Message() *choirv1.Review {
 	if r == nil {
 		return nil
@@ -74,15 +75,16 @@ func (r *Review) Message() *choirv1.Review {
 	return m
 }
 
-// Check returns an error for a review that Layout.Read does not return for these arguments. It
-// does not read the layout's schema. Coordinators replay it, so its result must never change.
+// Check returns an error if Layout.Read could not have produced the review with these arguments. It
+// does not use l.Schema. Coordinators call it when they replay the Raft log, so the set of reviews
+// that it accepts must never change.
 func (r *Review) Check(l Layout, updates, minNodes int64) error {
 	nodes := int64(r.Nodes)
 	switch {
 	case nodes < max(minNodes, 1) || nodes > updates:
-		return fmt.Errorf("it is of %d nodes, want %d to %d", nodes, max(minNodes, 1), updates)
+		return fmt.Errorf("the node count is %d; expected %d to %d", nodes, max(minNodes, 1), updates)
 	case len(r.Models) != l.Models || len(r.Rows) != Bands || len(r.Columns) > MaxColumns:
-		return fmt.Errorf("%d models, %d bands and %d columns, want %d, %d and at most %d",
+		return fmt.Errorf("got %d models, %d bands and %d columns; expected %d, %d and at most %d",
 			len(r.Models), len(r.Rows), len(r.Columns), l.Models, Bands, MaxColumns)
 	case r.Exponent < minExponent || r.Exponent > maxExponent:
 		return fmt.Errorf("exponent %d is outside [%d, %d]", r.Exponent, minExponent, maxExponent)
@@ -90,7 +92,7 @@ func (r *Review) Check(l Layout, updates, minNodes int64) error {
 	counts := append([]int64{r.LeftOutRows, r.CheckedRows, r.WindowRows, r.NewRows}, r.Rows...)
 	for _, c := range r.Columns {
 		if len(c.Name) > maxName {
-			return fmt.Errorf("a column's name has more than %d bytes", maxName)
+			return fmt.Errorf("a column name is longer than %d bytes", maxName)
 		}
 		counts = append(counts, c.LeftOutRows, c.LeftOutValues, c.Beyond)
 	}
@@ -109,36 +111,38 @@ func (r *Review) Check(l Layout, updates, minNodes int64) error {
 	return nil
 }
 
-// check validates a model with at most the given rows. Either no node has compared it, or between
-// minNodes and maxNodes have.
+// check validates a model's results, which may cover at most the given number of rows. The number
+// of nodes that compared it with the served model must be 0, or between minNodes and maxNodes.
 func (m Model) check(rows, minNodes, maxNodes int64) error {
 	if len(m.Ages) != Bands {
-		return fmt.Errorf("%d bands, want %d", len(m.Ages), Bands)
+		return fmt.Errorf("got %d bands; expected %d", len(m.Ages), Bands)
 	}
 	var all eval.Moments
 	for band, age := range m.Ages {
 		all = all.Plus(age)
 		if age.Sum < 0 || !validMoments(age, rows) || !validMoments(all, rows) {
-			return fmt.Errorf("no rows have the losses of band %d", band+1)
+			return fmt.Errorf("the loss sums of band %d are invalid", band+1)
 		}
 	}
 	if !validMoments(m.Gain, all.Count) {
-		return errors.New("no rows have its gains")
+		return errors.New("the gain sums are invalid")
 	}
 	nodes := int64(m.Nodes)
 	if m.WorseNodes > m.Nodes || nodes > min(maxNodes, m.Gain.Count) ||
 		m.Gain.Count > 0 && nodes < max(minNodes, 1) {
-		return fmt.Errorf("%d of %d nodes call it worse, on %d rows", m.WorseNodes, nodes, m.Gain.Count)
+		return fmt.Errorf("inconsistent votes: %d of %d nodes voted that the model is worse, on %d rows",
+			m.WorseNodes, nodes, m.Gain.Count)
 	}
 	if m.WorseRows < 0 || m.WorseRows > m.Gain.Count || m.WorseRows > 0 && m.WorseNodes == 0 {
-		return fmt.Errorf("the %d nodes that call it worse have %d of %d rows", m.WorseNodes,
+		return fmt.Errorf("inconsistent votes: the %d nodes that voted that the model is worse have %d "+
+			"of %d rows", m.WorseNodes,
 			m.WorseRows, m.Gain.Count)
 	}
 	return nil
 }
 
-// validMoments reports whether up to maxCount rows can have these sums, and whether they are small
-// enough to add up.
+// validMoments reports whether the sums in m could come from at most maxCount rows, and are small
+// enough to be added without overflow.
 func validMoments(m eval.Moments, maxCount int64) bool {
 	return m.Consistent() && m.Count <= maxCount && m.Squares>>(squareBits+1) == 0
 }

@@ -8,26 +8,30 @@ import (
 )
 
 const (
-	// voteZScore is the number of standard errors from which a node calls a model worse.
+	// voteZScore is the significance threshold, in standard errors, at which a node votes that a
+	// model is worse.
 	voteZScore = 2
-	// minMaskedBandRows is the fewest rows in a band of a masked review. The sum and the squares of
-	// fewer would give each row's loss. More would blur the ages of small nodes.
+	// minMaskedBandRows is the minimum number of rows in a band of a masked review. With fewer
+	// rows, the sum and the sum of squares would reveal each row's loss. A higher minimum would
+	// make the age bands of small nodes too coarse.
 	minMaskedBandRows = 3
 )
 
-// NodeReview is the review of one node.
+// NodeReview holds one node's review before it is encoded and aggregated.
 type NodeReview struct {
-	Rows       [Bands]int64 // see Review
+	Rows       [Bands]int64 // see Review.Rows
 	WindowRows int64
 	NewRows    int64
-	Ages       [][Bands]eval.Sample // of each model's losses
-	Gains      []eval.Comparison    // of each candidate with the served model
-	MinEffect  eval.MinEffect       // for the votes on Gains; see Loss.MinEffect
-	Columns    []int64              // ColumnsLen counts
+	Ages       [][Bands]eval.Sample // losses per model and age band
+	Gains      []eval.Comparison    // comparison of each candidate with the served model
+	// threshold for voting that a candidate is worse; see Loss.MinEffect
+	MinEffect eval.MinEffect
+	Columns   []int64 // the result of ColumnCounts.Integers
 }
 
-// Scalars returns what the node sends. Under masks, thin bands join older ones: a coordinator sees
-// the sum of a few nodes, and only the largest of them may have rows in a narrow band.
+// Scalars encodes the review for the node to send. If masked is true, bands with too few rows are
+// merged into older bands. This is necessary because a coordinator sees the sum over only a few
+// nodes, and the largest of them may be the only one with rows in a narrow band.
 func (o *NodeReview) Scalars(masked bool) []int64 {
 	t := &totals{ages: make([][Bands]bigMoments, len(o.Ages)),
 		gains: make([]gainTotals, len(o.Gains)), columns: make([]big.Int, len(o.Columns))}
@@ -63,7 +67,8 @@ func (o *NodeReview) Scalars(masked bool) []int64 {
 	return t.scalars()
 }
 
-// set rounds a node's sums. It keeps the variance from falling below 0.
+// set converts a node's sums to fixed point. It ensures that rounding does not make the variance
+// negative.
 func (e *bigMoments) set(t eval.Sample) {
 	if t.Count == 0 {
 		return
@@ -78,9 +83,9 @@ func (e *bigMoments) set(t eval.Sample) {
 	}
 }
 
-// mergeThinBands moves each band into the next older one until it has enough. So the newest bands
-// never hold older rows than they should. If the oldest rows are too few, the band before them
-// joins them.
+// mergeThinBands merges each band into the next older one until enough returns true. Rows only move
+// to older bands, so a band never contains rows that are too old for it. If too few rows remain at
+// the oldest end, the preceding band is merged into them.
 func mergeThinBands[T comparable](bands []T, plus func(T, T) T, enough func(sum T, band int) bool) {
 	var none, carried T
 	kept, oldest := -1, -1

@@ -2,17 +2,18 @@ package review
 
 import choirv1 "choir.example/proto/choir/v1"
 
-// Window names a node's newest rows: a share of those that it had at a time, and all that came
-// later. So it grows with the table. The zero value has all rows.
+// Window selects a node's newest rows: a fraction of the rows that the node had at a given time,
+// plus all rows that arrived later. The window therefore grows with the table. The zero value
+// selects all rows.
 type Window struct {
 	At     int64  // in Unix milliseconds
-	Newest uint32 // the share, in millionths
+	Newest uint32 // fraction of the rows present at time At, in millionths
 }
 
-// WindowOf reads a message, which may be nil.
+// WindowOf converts a protobuf message, which may be nil, to a Window.
 func WindowOf(w *choirv1.RowWindow) Window { return Window{w.GetAtMs(), w.GetNewestPpm()} }
 
-// Message is nil for a window of all rows.
+// Message converts the window to a protobuf message. It returns nil for the zero Window.
 func (w Window) Message() *choirv1.RowWindow {
 	if w == (Window{}) {
 		return nil
@@ -20,25 +21,27 @@ func (w Window) Message() *choirv1.RowWindow {
 	return &choirv1.RowWindow{AtMs: w.At, NewestPpm: w.Newest}
 }
 
-// Plan says how a recurring job trains in one run. The zero value trains on from the served model,
-// on all rows.
+// Plan describes how a recurring job trains in one run. The zero value continues training the
+// served model on all rows.
 type Plan struct {
 	Train Window `json:",omitzero"`
-	Judge Window `json:",omitzero"`  // of the validation rows, for stopping and the release
-	Anew  bool   `json:",omitempty"` // it begins with a statistics round and a new model
-	Trial bool   `json:",omitempty"` // it follows another run at once
-	// by how many tenths of a standard error its model must beat the served one
+	// validation rows used for early stopping and the release decision
+	Judge Window `json:",omitzero"`
+	Anew  bool   `json:",omitempty"` // train from scratch, starting with a statistics round
+	Trial bool   `json:",omitempty"` // the run is a trial, which immediately follows another run
+	// Margin is the amount by which the run's model must beat the served model, in tenths of a
+	// standard error.
 	Margin int32  `json:",omitempty"`
-	Why    string `json:",omitempty"` // for people
+	Why    string `json:",omitempty"` // human-readable reason for the run
 }
 
-// PlanOf reads a message, which may be nil.
+// PlanOf converts a protobuf message, which may be nil, to a Plan.
 func PlanOf(p *choirv1.RunPlan) Plan {
 	return Plan{WindowOf(p.GetTrain()), WindowOf(p.GetJudge()), p.GetAnew(), p.GetTrial(),
 		p.GetMargin(), p.GetWhy()}
 }
 
-// Message is nil for the zero plan.
+// Message converts the plan to a protobuf message. It returns nil for the zero Plan.
 func (p Plan) Message() *choirv1.RunPlan {
 	if p == (Plan{}) {
 		return nil

@@ -2,35 +2,42 @@ package review
 
 import "fmt"
 
-// A recurring job trains once when it is due, on the served model's rows and all that came since.
-// Only if the review of that run gives a reason, a trial follows at once. It trains from scratch,
-// on other rows or with new statistics, and the release rule decides whether that paid.
+// When a recurring job is due, it trains once on the served model's rows and all rows that arrived
+// since. A trial follows immediately only if the review of that run indicates a need. The trial
+// trains from scratch, on a different window of rows or with new statistics, and the release rule
+// decides whether its model replaces the served one.
 
-// Past is what the next plan of a job follows from.
+// Past is the history of a job that Next uses to plan the next run.
 type Past struct {
 	Memory
-	Plan  Plan   // of the last run
-	Train Window // the rows that the served release learnt from
-	// whether a run from scratch begins from nothing, and trains until its model stops improving
+	Plan  Plan   // plan of the last run
+	Train Window // rows that the served release was trained on
+	// Restarts is true if a run from scratch starts with an untrained model and continues until the
+	// model stops improving.
 	Restarts bool
-	Grows    bool // training on adds to the model, as with trees, and changes nothing in it
+	Grows    bool // whether further training only extends the model, as with trees
 }
 
 const (
-	// A run is evaluated on the newest eighth of its rows, but on at least this many, of which
-	// about a fifth are validation rows. With fewer, noise would stop training.
+	// A run is evaluated on the newest eighth of its rows, but on at least minEvaluationRows rows,
+	// of which about a fifth are validation rows. With fewer rows, noise would trigger early
+	// stopping.
 	minEvaluationRows = 4000
-	// To forget rows, a trial must win clearly, since it also stops on the rows that judge it. To
-	// use more rows, it must only not lose. Newer statistics also serve the rows that are to come.
+	// These are the values of Plan.Margin for each kind of trial. A trial that drops old rows must
+	// win clearly, because it uses the same rows for early stopping and for evaluation. A trial
+	// that adds rows passes unless it is worse. A trial with new statistics has the most lenient
+	// margin, because they also benefit future rows.
 	shrinkMargin, widenMargin, renewMargin = 15, -5, -10
-	// maxRunsBetweenTrials is the number of runs after which a trial is repeated in any case.
+	// maxRunsBetweenTrials is the number of runs after which a trial may be repeated even if few
+	// new rows have arrived.
 	maxRunsBetweenTrials = 16
-	// maxWarmStarts is the number of runs in a row that train on from the served model.
+	// maxWarmStarts is the maximum number of consecutive runs that continue training the served
+	// model.
 	maxWarmStarts = 6
 )
 
-// Next plans the next run of a job whose terms allow new statistics. If the run is not due yet, it
-// plans a trial or returns false.
+// Next plans the next run of a job whose terms allow its statistics to be recomputed. If no run is
+// due, it plans a trial if one is needed, and otherwise returns false.
 func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	switch {
 	case p.Review == nil:
@@ -46,8 +53,8 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 		plan, ok = p.windowTrial(now)
 		ok = ok && plan.Margin == shrinkMargin
 	case p.Plan.Margin == shrinkMargin && p.Plan.Anew && p.Window.Lost && !p.Restarts:
-		// A few fixed rounds from nothing may not catch up with a model that has trained for
-		// months.
+		// Retry with a warm start: a small, fixed number of rounds from scratch may not catch up
+		// with a model that has been trained for months.
 		plan = p.Plan
 		plan.Anew = false
 		return plan, true
@@ -59,18 +66,20 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	return plan, true
 }
 
-// isStatisticsTrial reports whether a trial is one of new statistics, and not of other rows.
+// isStatisticsTrial reports whether a trial tests new statistics rather than a different window of
+// rows.
 func (p Plan) isStatisticsTrial() bool { return p.Margin == renewMargin }
 
-// needsRetraining reports whether an ordinary run trains from scratch. A model that is warm-started
-// run after run overfits its oldest rows. Trees can never undo that, and a new forest takes few
-// more rounds than extending an old one.
+// needsRetraining reports whether a regular run should train from scratch. A model that is
+// warm-started run after run overfits its oldest rows. Tree ensembles can never undo that, and
+// training a new one takes only a few more rounds than extending the old one.
 func (p Past) needsRetraining() bool {
 	return p.Restarts && (p.Grows || p.SinceAnew >= maxWarmStarts || 4*p.ServedRows >= 5*p.AnewRows)
 }
 
-// validationWindow returns the window on which a run on the served release's rows is evaluated.
-// After concept drift it has at most half of them, because the oldest may predate the drift.
+// validationWindow returns the window for evaluating a run that trains on the served release's
+// rows. After concept drift, the window covers at most half of those rows, because the oldest may
+// predate the drift.
 func (p Past) validationWindow(at int64) Window {
 	rows := min(max(minEvaluationRows, p.ServedRows/8), p.ServedRows)
 	if p.Train != (Window{}) {
@@ -79,22 +88,23 @@ func (p Past) validationWindow(at int64) Window {
 	return Window{at, p.Review.shareOf(rows)}
 }
 
-// statisticsTrial plans a run from scratch on the same rows, if the statistics no longer fit them.
+// statisticsTrial plans a run from scratch on the same rows if too many recent values are outside
+// the range of the statistics.
 func (p Past) statisticsTrial(now int64) (Plan, bool) {
 	column, misfit := p.Review.Misfit()
 	if !misfit || p.Plan.Anew || p.Renewal.Lost && !p.mayRetry(p.Renewal, p.Review.CheckedRows) {
 		return Plan{}, false
 	}
 	what := "column " + column
-	if column == "" { // see HideNodes
+	if column == "" { // HideNodes removed the name
 		what = "the rows"
 	}
 	return Plan{Train: p.Train, Judge: p.validationWindow(now), Margin: renewMargin,
 		Why: "the statistics no longer fit " + what}, true
 }
 
-// windowTrial plans a run on the rows since the last change, if those are far fewer or far more
-// than the served release has learnt from.
+// windowTrial plans a run on the rows since the last change point, if there are far fewer or far
+// more of them than the served release was trained on.
 func (p Past) windowTrial(now int64) (Plan, bool) {
 	band, used := p.lastChangePoint(), p.ServedRows
 	rows, w := p.Review.rowsUpTo(band), Window{now, BandEnd(band)}
@@ -113,12 +123,12 @@ func (p Past) windowTrial(now int64) (Plan, bool) {
 	return Plan{}, false
 }
 
-// shrinksWindow reports whether a band and all newer ones have far fewer rows than the served
-// release has learnt from.
+// shrinksWindow reports whether the given band and all newer bands together have far fewer rows
+// than the served release was trained on.
 func (p Past) shrinksWindow(band int) bool { return 4*p.Review.rowsUpTo(band) <= 3*p.ServedRows }
 
-// bandAfterChange returns the band before the one in which a change lies, unless that leaves too
-// few rows.
+// bandAfterChange returns the next newer band after the one that contains a change point. It
+// returns band itself if the newer bands have too few validation rows.
 func (p Past) bandAfterChange(band int) int {
 	var rows int64
 	for _, model := range p.Review.Models[:min(len(p.Review.Models), 1)] {
@@ -132,8 +142,9 @@ func (p Past) bandAfterChange(band int) int {
 	return band - 1
 }
 
-// lastChangePoint returns the oldest band since the last change. The model from before the run
-// shows a change most sharply, because it has learnt least from the new rows.
+// lastChangePoint returns the oldest band after the most recent change point. It checks the
+// previously served model first: that model has seen the fewest new rows, so its loss shows a
+// change most clearly.
 func (p Past) lastChangePoint() int {
 	models, band := p.Review.Models, Bands-1
 	if p.Served && (!p.Plan.Trial || !p.Released) {
@@ -155,9 +166,11 @@ func (p Past) lastChangePoint() int {
 	return band
 }
 
-// mayRetry reports whether enough of the newest rows arrived after a trial for another one to end
-// differently. A lasting cause is thus retried ever more rarely, and a new one at once. Where old
-// rows expire the total does not grow, so the last run's new rows stand for those of each run.
+// mayRetry reports whether enough rows have arrived since the trial t, relative to rows, for
+// another trial to have a different outcome. Trials for a persistent problem thus become less and
+// less frequent, while a new problem triggers one immediately. If old rows expire, the total does
+// not grow, so the number of arrivals is also estimated as the last run's new rows times the number
+// of runs.
 func (p Past) mayRetry(t Tried, rows int64) bool {
 	came := p.Review.rowsUpTo(Bands-1) - t.Rows
 	if p.Plan.Judge != (Window{}) {
@@ -174,7 +187,7 @@ func (r *Review) rowsUpTo(band int) (rows int64) {
 	return rows
 }
 
-// shareOf returns the share that so many rows have of all, in millionths from 1.
+// shareOf returns rows as a fraction of all rows, in millionths. The result is at least 1.
 func (r *Review) shareOf(rows int64) uint32 {
 	return uint32(min(max(1e6*float64(rows)/float64(max(r.rowsUpTo(Bands-1), 1)), 1), 1e6))
 }

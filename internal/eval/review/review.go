@@ -1,8 +1,10 @@
-// Package review has the statistics that nodes report in an evaluation round besides the metrics:
-// each model's loss by row age, its paired gain over the served model, and counts of values that do
-// not fit the schema. From them, Next plans the next run of a recurring job.
+// Package review implements reviews: the statistics that nodes report in an evaluation round in
+// addition to the metrics. A review contains each model's loss by row age, its paired gain over the
+// served model, and counts of values that do not fit the job's schema or statistics. Next uses the
+// review to detect concept drift and plan the next run of a recurring job.
 //
-// Each node sums over its own rows, and the sums of all nodes add up exactly, masked or not:
+// Each node computes sums over its own rows (NodeReview). These sums are aggregated exactly, with
+// or without secure aggregation, and Layout.Read decodes the result:
 //
 //	if r.Models[0].Gain.Exceeds(20) { … } // better than the served model by two standard errors
 package review
@@ -11,48 +13,54 @@ import (
 	"choir.example/internal/eval"
 )
 
-// Bands is the number of bands of age into which a node sorts its rows.
+// Bands is the number of age bands into which a node divides its rows. Band 0 holds the newest
+// rows.
 const Bands = 25
 
-// BandEnd returns the share of a node's rows, in millionths, that lie in a band or a newer one. The
-// last band ends with all rows, and two bands halve the share.
+// BandEnd returns the fraction of a node's rows, in millionths, that are in the given band or a
+// newer one. The fraction is 1 for the last band, and halves with every two bands towards the
+// newest.
 func BandEnd(band int) uint32 {
 	older := Bands - 1 - band
 	return [2]uint32{1_000_000, 707_107}[older%2] >> (older / 2)
 }
 
-// Review is the sum of the nodes' reviews. It never changes once it is made.
+// Review is the sum of the nodes' reviews. It is treated as immutable once it has been built.
 type Review struct {
-	Nodes uint32 `json:",omitempty"` // that have validation rows in it
-	// The unit of all Moments is 2^Exponent nat. For a numeric label it is so many squares of the
-	// label's deviation, by the first model's statistics.
+	Nodes uint32 `json:",omitempty"` // number of nodes that contributed validation rows
+	// Exponent sets the unit of all Moments in the review to 2^Exponent nats. For a numeric label,
+	// the unit is 2^Exponent times the label's variance according to the first model's statistics.
 	Exponent int32 `json:",omitempty"`
 
-	Rows    []int64  `json:",omitempty"` // training and validation rows in each band, newest first
-	Models  []Model  `json:",omitempty"` // the contenders, and then the served model if there is one
-	Columns []Column `json:",omitempty"` // only those with a count above 0, the worst first
+	Rows []int64 `json:",omitempty"` // training and validation rows in each band, newest first
+	// the candidates, followed by the served model if there is one
+	Models  []Model  `json:",omitempty"`
+	Columns []Column `json:",omitempty"` // columns with a non-zero count, worst first
 
-	LeftOutRows int64 `json:",omitempty"` // rows that the job's schema leaves out
-	CheckedRows int64 `json:",omitempty"` // the newest rows, which were compared with the statistics
-	WindowRows  int64 `json:",omitempty"` // rows in the window of training
-	NewRows     int64 `json:",omitempty"` // rows that came after the time of the judging window
+	LeftOutRows int64 `json:",omitempty"` // rows that the job's schema excludes
+	CheckedRows int64 `json:",omitempty"` // recent rows that were checked against the statistics
+	WindowRows  int64 `json:",omitempty"` // rows in the training window
+	NewRows     int64 `json:",omitempty"` // rows that arrived after Plan.Judge.At
 }
 
-// Model says how one model did.
+// Model holds the review results of one model.
 type Model struct {
-	// of the loss on the validation rows of each band. Thin bands have joined older ones.
+	// Ages holds the moments of the loss on the validation rows in each age band. Bands with too
+	// few rows have been merged into older bands.
 	Ages []eval.Moments `json:",omitempty"`
-	// of the served model's loss less this one's, row by row in the judging window
+	// Gain holds the moments of the per-row gain in the validation window: the served model's loss
+	// minus this model's loss.
 	Gain       eval.Moments `json:",omitzero"`
-	WorseNodes uint32       `json:",omitempty"` // nodes on which it is significantly worse
-	WorseRows  int64        `json:",omitempty"` // the rows in Gain that those nodes have
-	Nodes      uint32       `json:",omitempty"` // nodes that compared the two
+	WorseNodes uint32       `json:",omitempty"` // nodes on which this model is significantly worse
+	WorseRows  int64        `json:",omitempty"` // rows in Gain that belong to WorseNodes
+	Nodes      uint32       `json:",omitempty"` // nodes that compared this model with the served one
 }
 
-// Column counts the values of a column that a job cannot use as they are.
+// Column counts the values in one column that a job cannot use unchanged.
 type Column struct {
-	Name          string
-	LeftOutRows   int64 `json:",omitempty"` // rows that are left out for their value
-	LeftOutValues int64 `json:",omitempty"` // values that count as unknown, or are cut to the range
-	Beyond        int64 `json:",omitempty"` // checked values beyond what the statistics have seen
+	Name        string
+	LeftOutRows int64 `json:",omitempty"` // rows excluded because of their value in this column
+	// values treated as missing or clipped to the schema's range
+	LeftOutValues int64 `json:",omitempty"`
+	Beyond        int64 `json:",omitempty"` // checked values outside the range of the statistics
 }

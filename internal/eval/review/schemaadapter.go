@@ -10,8 +10,9 @@ import (
 	"choir.example/model/task"
 )
 
-// Comparable reports whether a model of an older schema can be measured on a job's rows: they have
-// the same label, and all that the model reads. Vectors serve only their own encoder.
+// Comparable reports whether a model with an older schema can be evaluated on a job's rows. The
+// rows must have the same label and every column that the model reads. Text embeddings are
+// compatible only if they come from the same encoder.
 func Comparable(job, older *schemas.Schema) bool {
 	lacks := func(c schemas.Column) bool {
 		return !slices.ContainsFunc(job.Columns, func(o schemas.Column) bool {
@@ -22,20 +23,21 @@ func Comparable(job, older *schemas.Schema) bool {
 		!slices.ContainsFunc(older.FeatureColumns(), lacks)
 }
 
-// NewLossAs is NewLoss for rows of the unit's schema, which may have grown since the model was
-// made. The model sees each row as it would in a prediction. A label that it cannot give, such as a
-// new class, counts against it.
+// NewLossAs is like NewLoss, but for rows in the schema of unit, which may have been extended since
+// the model was trained. Each row is converted as it would be for a prediction request. A label
+// that the model cannot predict, such as a new class, counts as an error.
 func NewLossAs(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss, error) {
 	job := unit.Schema()
 	if m.Schema.Digest() == job.Digest() {
 		return NewLoss(m, p, unit)
 	}
 	if !Comparable(job, m.Schema) {
-		return nil, fmt.Errorf("its schema %s has another label or other columns than the job's",
+		return nil, fmt.Errorf("the model's schema %s has a different label or different columns from "+
+			"the job's schema",
 			m.Schema.Name)
 	}
 	growing := *job
-	growing.Grow = true // so numbers are cut to the model's range
+	growing.Grow = true // clips numbers to the model's range
 	o := &schemaAdapter{model: m, predictor: p, job: unit,
 		terms:       schemas.NewTerms(&growing, m.Schema),
 		outputIndex: outputIndexes(m.Schema.LabelColumn(), job.LabelColumn())}
@@ -50,18 +52,20 @@ func NewLossAs(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Los
 	return l, nil
 }
 
-// schemaAdapter makes a model of an older schema predict in terms of a job's schema.
+// schemaAdapter wraps a model with an older schema so that its inputs and outputs match a job's
+// schema.
 type schemaAdapter struct {
 	model       *model.Model
 	predictor   task.Predictor
 	job         *schemas.Statistics
 	terms       *schemas.Terms
-	outputIndex []int // for each class or item of the job the model's output, or -1; otherwise nil
+	outputIndex []int // the result of outputIndexes; nil unless the label is a class or item
 
-	x, out []float32 // of the rows that were read last
+	x, out []float32 // features and outputs of the rows last passed to read
 }
 
-// outputIndexes returns for each class or item of a job's label its place in an older one, or -1.
+// outputIndexes maps each class or item of the job's label to its index in the older label, or to
+// -1 if the older label does not have it.
 func outputIndexes(older, job *schemas.Column) (places []int) {
 	byName := map[string]int{}
 	for i, name := range older.Categories {
@@ -76,7 +80,7 @@ func outputIndexes(older, job *schemas.Column) (places []int) {
 		places = slices.Repeat([]int{-1}, int(job.Max)+1)
 		for id := int(job.Min); id < len(places); id++ {
 			own := id
-			if len(job.Categories) > 0 { // listed ids count from 1
+			if len(job.Categories) > 0 { // ids with a vocabulary are numbered from 1
 				own = byName[job.Categories[id-1]]
 			}
 			if own >= int(older.Min) && own <= int(older.Max) {
@@ -87,7 +91,7 @@ func outputIndexes(older, job *schemas.Column) (places []int) {
 	return places
 }
 
-// read makes the model's features of rows.
+// read converts rows to the model's features, for the next call to Predict.
 func (o *schemaAdapter) read(rows []schemas.Row) {
 	width, row := o.model.Schema.Features(), make(schemas.Row, o.model.Schema.Values())
 	o.x, o.out = resize(o.x, len(rows)*width), resize(o.out, len(rows)*o.model.Network.Outputs())
@@ -97,10 +101,11 @@ func (o *schemaAdapter) read(rows []schemas.Row) {
 	}
 }
 
-// unknownLogit is the output for a class or item that a model does not know.
+// unknownLogit is the logit for a class or item that is not in the model's vocabulary.
 const unknownLogit = -1e30
 
-// Predict answers for the rows that were read last, whose features in the job's terms it ignores.
+// Predict computes the outputs for the rows that were last passed to read. It ignores its first
+// argument, which holds the features in the job's schema.
 func (o *schemaAdapter) Predict(_, outputs []float32) {
 	o.predictor.Predict(o.x, o.out)
 	if o.outputIndex != nil {

@@ -2,13 +2,13 @@ package review
 
 import "fmt"
 
-// WholePPM is the share of all rows, in millionths.
+// WholePPM is the value of Window.Newest that selects all rows: 100 % in millionths.
 const WholePPM = 1_000_000
 
-// All reports whether the window has all rows, also those that come later and are older.
+// All reports whether the window selects every row, including old rows that are imported later.
 func (w Window) All() bool { return w.Newest == 0 || w.Newest >= WholePPM }
 
-// Coarse returns the window with its share rounded up to the end of a band.
+// Coarse returns the window with its fraction rounded up to the next age band boundary.
 func (w Window) Coarse() Window {
 	for band := 0; !w.All(); band++ {
 		if end := BandEnd(band); end >= w.Newest {
@@ -18,11 +18,11 @@ func (w Window) Coarse() Window {
 	return w
 }
 
-// Check refuses a window that no leader makes.
+// Check returns an error if the window's time or fraction is out of range.
 func (w Window) Check() error {
 	if w != (Window{}) && (w.At < 0 || w.Newest < 1 || w.Newest > WholePPM) {
-		return fmt.Errorf("a window of %d millionths of the rows at %d ms, want 1 to %d at a time "+
-			"since 1970", w.Newest, w.At, WholePPM)
+		return fmt.Errorf("invalid row window: %d millionths of the rows at Unix time %d ms; expected "+
+			"1 to %d millionths and a non-negative time", w.Newest, w.At, WholePPM)
 	}
 	return nil
 }

@@ -2,10 +2,10 @@ package review
 
 import "choir.example/internal/reasons"
 
-// Words in a job's status that commands recognize.
+// Texts in a job's status that CLI commands compare against.
 const (
-	// Due is the Why of a run that needs no reason.
+	// Due is the Plan.Why of a regular, scheduled run.
 	Due = reasons.RunIsDue
-	// TrialLost is the note of a job whose last run was a trial, and has released nothing.
+	// TrialLost is the status note of a job whose last run was a trial that released nothing.
 	TrialLost = reasons.TrialLost
 )

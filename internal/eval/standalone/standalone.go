@@ -1,11 +1,12 @@
 // Package standalone trains a model without federation: a local model on one node's rows, or a
-// pooled model on the rows of all nodes. The demo, choir try, choir train and a node's own
-// comparison all use it, so their results are comparable. Baselines that need no training are in
+// pooled model on the rows of all nodes. The demo, choir try, choir train and the nodes' own local
+// models all use it, so their results are comparable. Baselines that need no training are in
 // package eval.
 //
-// Training makes passes over the rows, each like a node's local training in one round. It has no
-// server step, noise or logit adjustment, since those only compensate for federation. It ends by
-// the job's early-stopping rule, and keeps the pass that is best on the validation rows.
+// Training consists of passes over the rows. Each pass is like a node's local training in one
+// round, but without the server step, noise or logit adjustment, which only federated training
+// needs. Training ends according to the job's early stopping rule, and keeps the parameters from
+// the pass that is best on the validation rows.
 //
 //	cfg := standalone.ForJob(algorithm, rounds, stop)
 //	result, err := standalone.Train(ctx, cfg, params, examples)
@@ -22,28 +23,28 @@ import (
 	"choir.example/model/task"
 )
 
-// These defaults replace a job's fixed number of rounds, which says nothing about how long one node
-// needs.
+// These defaults apply if a job has a fixed number of rounds, because that number does not indicate
+// how many passes a single node needs.
 const (
 	defaultPasses   = 200
 	defaultPatience = 10
-	defaultMinGain  = 1000 // millionths
+	defaultMinGain  = 1000 // in millionths
 )
 
-// Config says how to train.
+// Config holds the settings for Train.
 type Config struct {
 	Network *model.Network
 	Batch   int
-	Pass    model.TrainConfig // of the first pass; each further pass adds 1 to the seed
-	Passes  int               // at most
+	Pass    model.TrainConfig // settings of the first pass; each later pass increments the seed
+	Passes  int               // maximum number of passes
 	Stop    stopping.Rule
-	// Continue is asked after each pass, with the number of finished passes. False ends
-	// the training, for example when time is up. It may be nil.
+	// Continue is called after each pass with the number of finished passes. Training stops if it
+	// returns false, for example when a time limit is reached. It may be nil.
 	Continue func(finished int) bool
 }
 
-// ForJob returns the configuration for a job with the given algorithm, rounds and rule for
-// stopping.
+// ForJob returns the configuration for a job with the given algorithm, number of rounds and early
+// stopping rule.
 func ForJob(a *fedavg.Algorithm, rounds uint64, stop stopping.Rule) Config {
 	cfg := Default(a.Network)
 	cfg.Batch, cfg.Pass = a.Batch, a.Local
@@ -58,8 +59,9 @@ func ForJob(a *fedavg.Algorithm, rounds uint64, stop stopping.Rule) Config {
 	return cfg
 }
 
-// Default returns one epoch per pass, with the default stopping rule of a job for this
-// network. A network that learns by gradients also needs a batch size and a learning rate.
+// Default returns a configuration with one epoch per pass and the default early stopping rule for
+// the network's model family. For a network trained by gradient descent, the caller must also set
+// the batch size and the learning rate.
 func Default(network *model.Network) Config {
 	usual := family.Part(network.Family())
 	return Config{Network: network, Batch: 1, Pass: model.TrainConfig{Epochs: 1},
@@ -71,23 +73,24 @@ func Default(network *model.Network) Config {
 // Examples are the training and validation data.
 type Examples struct {
 	X, Y   []float32
-	Source model.Source // in place of X and Y; may be nil
+	Source model.Source // if not nil, used instead of X and Y
 
-	// Validate measures a model on the validation rows, and Task reads its sums. If Validate is
-	// nil, all passes run and the last one is kept.
+	// Validate evaluates a model on the validation rows, and Task computes the metrics from the
+	// result. If Validate is nil, all passes run and the last one is kept.
 	Validate func(*model.Predictor) (model.Evaluation, error)
 	Task     task.Task
 }
 
-// Result describes a training.
+// Result is the outcome of Train. The best pass is the one whose parameters are kept.
 type Result struct {
-	model.Training                  // of the kept pass
-	BestPass       int              // number of the kept pass, from 1; 0 if none was finished
-	Best           stopping.Point   // of the kept pass; it has no examples if nothing was measured
-	Curve          []stopping.Point // a point for each measured pass
+	model.Training                  // training statistics of the best pass
+	BestPass       int              // number of the best pass, from 1; 0 if no pass finished
+	Best           stopping.Point   // metrics of the best pass; Examples is 0 without validation
+	Curve          []stopping.Point // metrics of every evaluated pass
 }
 
-// Train trains params in place. They end as those of the kept pass, also if there is an error.
+// Train trains params in place. On return, params holds the parameters from the best pass, even if
+// there is an error.
 func Train(ctx context.Context, cfg Config, params []float32, from Examples) (Result, error) {
 	var done Result
 	trainer, err := model.NewTrainer(cfg.Network, cfg.Batch)
@@ -134,7 +137,7 @@ func (e Examples) train(
 	return t.Train(ctx, params, e.X, e.Y, cfg)
 }
 
-// measure returns a point without examples if there are no validation rows.
+// measure evaluates params on the validation rows. It returns the zero Point if there are none.
 func (e Examples) measure(n *model.Network, params []float32, pass int) (stopping.Point, error) {
 	if e.Validate == nil {
 		return stopping.Point{}, nil

@@ -6,12 +6,14 @@ import (
 	"choir.example/model/task"
 )
 
-// SetLoss is the loss of a model, summed over the examples of a fixed set. It has at least one.
+// SetLoss is a model's loss summed over the examples of one fixed set, a group of nodes whose
+// masked evaluations are always aggregated together. Examples is at least 1.
 type SetLoss struct{ Examples, Loss int64 }
 
-// Compare is Better for points of different rounds, which other sets may have evaluated. The loss
-// on the sets that evaluated both then decides; without any, the models are not comparable. A best
-// point from before the present sets gives way, unless it has as many examples.
+// Compare is like Better, but for points that different fixed sets of nodes may have evaluated. If
+// the sets differ, it compares the loss on the sets that evaluated both points; comparable is false
+// if there are no such sets. If best predates the current sets, latest is considered better, unless
+// both have the same number of examples, in which case Better decides.
 func (r Rule) Compare(labelTask task.Task, latest, best Point) (better, comparable bool) {
 	var gain big.Int
 	common := 0

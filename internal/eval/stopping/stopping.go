@@ -1,14 +1,14 @@
-// Package stopping implements early stopping. From the nodes' evaluations it decides when training
-// ends, which round was the best, and whether training stopped too soon or diverged. Coordinators
-// and experiments both use it:
+// Package stopping implements early stopping. It uses the nodes' evaluations to decide when
+// training ends, which round was the best, and whether training stopped too soon or diverged.
+// Coordinators and experiments both use it:
 //
 //	if rule.Better(labelTask, latest, best) {
 //		best = latest
 //	}
 //	done := rule.Ends(labelTask, curve, worse)
 //
-// Coordinators replay Better, Compare and Ends from their logs. So all compute in integers, and
-// their results for given points must never change.
+// Coordinators call Better, Compare and Ends when they replay the Raft log. These methods therefore
+// use integer arithmetic, and their results for given points must never change.
 package stopping
 
 import (
@@ -18,27 +18,29 @@ import (
 	"choir.example/model/task"
 )
 
-// Rule is the section stop_early of a job.
+// Rule holds the early stopping settings from the stop_early section of a job.
 type Rule struct {
-	Patience uint32 // in rounds; 0 never stops
-	// smallest gain that counts, in millionths of a metric. With 0 there is no allowance for noise:
-	// the first metric decides, and training ends Patience rounds after the best one.
+	Patience uint32 // in rounds; 0 disables early stopping
+	// MinGain is the smallest relative gain in a metric that counts as an improvement, in
+	// millionths. If it is 0, there is no allowance for noise: only the primary metric is used, and
+	// training ends Patience rounds after the best round.
 	MinGain uint32
 }
 
 // Point is the evaluation of one round's model, summed over nodes.
 type Point struct {
-	Round           uint64  // that made the model
-	Nodes, Examples int64   // 0 if nobody evaluated it
+	Round           uint64  // the round that produced the model
+	Nodes, Examples int64   // both 0 if no node evaluated the model
 	Values          []int64 // the task's metrics in millionths
-	Loss            int64   // mean, in millionths
+	Loss            int64   // mean loss, in millionths
 	Rarest          int64   // examples of the rarer class of a binary label; 0 if unknown
 
-	// in a masked job: the fixed sets whose evaluations it sums, by their first nodes
+	// Sets holds the loss of each fixed set of nodes that contributed to the point, keyed by the
+	// set's first node. It is used only in masked jobs.
 	Sets map[string]SetLoss `json:",omitempty"`
 }
 
-// PointOf returns the point of a sum of evaluations, with the metrics that follow from it.
+// PointOf builds a Point from the aggregated evaluation e and the metric values computed from it.
 func PointOf(round uint64, nodes int64, e *model.Evaluation, values []int64) Point {
 	var yes, no int64
 	for i := range min(len(e.Positives), len(e.Negatives)) {
@@ -48,9 +50,10 @@ func PointOf(round uint64, nodes int64, e *model.Evaluation, values []int64) Poi
 		min(yes, no), nil}
 }
 
-// Better reports whether a's model is better than b's. With MinGain the loss decides if the first
-// metrics differ by no more than one example can cause, and an evaluation of more than twice the
-// examples outweighs the other.
+// Better reports whether the model of a is better than the model of b according to the primary
+// metric. If MinGain is set, two more rules apply: a point with more than twice as many examples as
+// the other wins, and the loss decides if the primary metrics differ by no more than a single
+// example could cause.
 func (r Rule) Better(labelTask task.Task, a, b Point) bool {
 	if r.MinGain == 0 || a.Examples == 0 || b.Examples == 0 {
 		return task.Better(labelTask, a.Values, b.Values)
@@ -72,16 +75,18 @@ func (r Rule) Better(labelTask task.Task, a, b Point) bool {
 	return loss.signed(a) > loss.signed(b)
 }
 
-// Ends reports whether a training should end. curve has a point for each round so far, and worse
-// counts the evaluated rounds since the best one.
+// Ends reports whether training should stop. curve has one point for each round so far, and worse
+// is the number of evaluated rounds since the best round.
 func (r Rule) Ends(labelTask task.Task, curve []Point, worse uint32) bool {
 	return r.Patience > 0 &&
 		(r.MinGain == 0 && worse >= r.Patience || r.MinGain > 0 && r.stalled(labelTask, curve))
 }
 
-// stalled is false while the first metric or the loss gains MinGain in Patience rounds, by either
-// of two estimates. The means of two windows average out which nodes took part. The steps between
-// rounds with the same examples leave out the jump when a node comes or goes.
+// stalled reports whether neither the primary metric nor the loss has improved by MinGain over the
+// last Patience rounds. It uses two estimates of the gain, and either is enough to continue
+// training. The difference between the means of two windows averages out which nodes participated.
+// The sum of steps between rounds with the same examples ignores the jumps caused by nodes joining
+// or leaving.
 func (r Rule) stalled(labelTask task.Task, curve []Point) bool {
 	n, window := len(curve), int(r.Patience)
 	if n < 2*window {
@@ -102,10 +107,11 @@ func (r Rule) stalled(labelTask task.Task, curve []Point) bool {
 	return true
 }
 
-// metric reads one metric of points, with the sign by which more is better.
+// metric extracts one metric from a Point. Its signed method orients the value so that higher is
+// better.
 type metric struct {
 	title string
-	lower bool // less is better
+	lower bool // true if lower values are better
 	value func(Point) int64
 }
 
@@ -130,8 +136,8 @@ func (f metric) signed(p Point) int64 {
 	return v
 }
 
-// start returns the first known value. Gains are shares of it, or a loss that halves for ever
-// would never stall.
+// start returns the first known value in the curve. Gains are measured relative to it; otherwise a
+// loss that keeps halving would never count as stalled.
 func (f metric) start(curve []Point) int64 {
 	for _, p := range curve {
 		if f.known(p) {
@@ -141,7 +147,8 @@ func (f metric) start(curve []Point) int64 {
 	return 0
 }
 
-// mean weighs the points by their examples. ok is false if none has the metric.
+// mean returns the mean of the metric, weighted by each point's number of examples. ok is false if
+// no point has the metric.
 func (f metric) mean(points []Point) (mean int64, ok bool) {
 	var sum, weight, term big.Int
 	for _, p := range points {
@@ -156,7 +163,8 @@ func (f metric) mean(points []Point) (mean int64, ok bool) {
 	return sum.Quo(&sum, &weight).Int64(), true
 }
 
-// stepGain adds up the gains between successive points that have as many nodes and examples.
+// stepGain sums the gains between consecutive points that have the same numbers of nodes and
+// examples.
 func (f metric) stepGain(points []Point) (gain int64) {
 	for i, p := range points[1:] {
 		q := points[i]
@@ -167,7 +175,7 @@ func (f metric) stepGain(points []Point) (gain int64) {
 	return gain
 }
 
-// share returns millionths of a value that is not negative.
+// share returns value × millionths / 10^6 without overflow. value must not be negative.
 func share(value int64, millionths uint32) int64 {
 	m := int64(min(millionths, 1e6))
 	return value/1e6*m + value%1e6*m/1e6

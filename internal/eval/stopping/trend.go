@@ -8,21 +8,23 @@ import (
 	"choir.example/model/task"
 )
 
-// Trend is how a training stood when it ended. It decides nothing: people get it as advice.
+// Trend classifies the learning curve at the end of training. It is only shown to users as advice,
+// and does not affect any decision.
 type Trend int
 
-// The trends.
+// The possible values of Trend.
 const (
-	Settled    Trend = iota // or too short to tell
+	Settled    Trend = iota // training converged, or the curve is too short to classify
 	Improving               // more rounds would give a better model
 	Diverging               // the last models are much worse than earlier ones
 	Unmeasured              // no round was evaluated
 )
 
-// DivergenceHint names the keys that keep a training stable.
+// DivergenceHint is advice on which job settings to change if training diverges.
 const DivergenceHint = "lower local.learning_rate or strategy.server_rate, or set local.clip: 1"
 
-// Note describes a trend and its fix, or returns "" for Settled. longer says how to train on.
+// Note describes the trend and how to fix it, or returns "" for Settled. evidence is the text from
+// TrendOf, and longer is advice on how to train for more rounds.
 func (t Trend) Note(evidence, longer string) string {
 	switch t {
 	case Improving:
@@ -30,17 +32,19 @@ func (t Trend) Note(evidence, longer string) string {
 	case Diverging:
 		return "training diverged or overfitted: " + evidence + "; " + DivergenceHint
 	case Unmeasured:
-		return "no round was evaluated, so none could be chosen as the best; " +
-			"give more nodes validation rows"
+		return "no round was evaluated, so the best round could not be selected; add validation rows " +
+			"to more nodes"
 	}
 	return ""
 }
 
-// minImprovingGain is the gain, in millionths of the first metric, that is worth more rounds.
+// minImprovingGain is the relative gain in the primary metric, in millionths, above which a model
+// counts as still improving.
 const minImprovingGain = 2000
 
-// TrendOf classifies the end of a curve, and gives the metrics that show it. It compares the means
-// of windows, which are a quarter of the curve and at most ten rounds.
+// TrendOf classifies the end of a learning curve, and returns a description of the metric values
+// that support the result. It compares means over windows that span a quarter of the curve, up to
+// ten rounds.
 func TrendOf(labelTask task.Task, curve []Point) (trend Trend, evidence string) {
 	rounds := len(curve)
 	curve = slices.DeleteFunc(slices.Clone(curve), func(p Point) bool { return p.Examples == 0 })
@@ -71,8 +75,9 @@ func TrendOf(labelTask task.Task, curve []Point) (trend Trend, evidence string) 
 	return Settled, ""
 }
 
-// best returns the best mean of a window of points, and the index of a point in that window which
-// has the metric; -1 if there is none.
+// best returns the best mean over any window of consecutive points, and the index of that window's
+// last point. It considers only windows whose last point has the metric. The index is -1 if there
+// are none.
 func (f metric) best(curve []Point, window int) (top int64, at int) {
 	at = -1
 	for end := window; end <= len(curve); end++ {

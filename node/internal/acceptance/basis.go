@@ -10,33 +10,37 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Basis says on which of a node's rows a release is judged.
+// Basis determines which of a node's rows are used to evaluate a release.
 type Basis struct {
-	Train      review.Window `json:"train,omitzero"` // the rows that it has learnt from
+	Train      review.Window `json:"train,omitzero"` // rows that the release was trained on
 	Validation review.Window `json:"judge,omitzero"`
-	// whether a private job made it from this node's rows, which include some validation rows
+	// Private is true if a differentially private job trained the release on this node's rows,
+	// including some of its validation rows.
 	Private bool `json:"private,omitempty"`
-	Days    int  `json:"days,omitempty"` // that job read the rows of so many days; 0: no such limit
-	// whether its job is private, and does not compete with releases that are not
+	Days    int  `json:"days,omitempty"` // days of rows that the private job read; 0 means no limit
+	// ReplacesPlain is true if the release comes from a private job and replaces a non-private
+	// release without being compared with it.
 	ReplacesPlain bool `json:"replaces_plain,omitempty"`
 
-	Personalise bool `json:"personalise,omitempty"` // whether its job wants it adapted to these rows
-	// the release's version; 0 if an earlier program has fetched it, and knew no basis
+	Personalise bool `json:"personalise,omitempty"` // whether the job enables personal models
+	// Release is the release's version. It is 0 if the release was fetched by an older version of
+	// choir, which did not record a basis.
 	Release uint64 `json:"release,omitempty"`
 
-	since review.Window // replaces both windows; see ForPersonalModel
+	since review.Window // if set, overrides Train and Validation; see ForPersonalModel
 }
 
-// BasisOf returns the basis that a coordinator names for a release.
+// BasisOf returns the basis that the coordinator specifies for a release. It returns an error if a
+// row window is invalid.
 func BasisOf(r *choirv1.Release) (Basis, error) {
 	b := Basis{Train: review.WindowOf(r.TrainWindow), Validation: review.WindowOf(r.JudgeWindow),
 		Days: int(min(r.WindowDays, 1<<16)), Personalise: r.Personalise, ReplacesPlain: r.ReplacesPlain}
 	return b, cmp.Or(b.Train.Check(), b.Validation.Check())
 }
 
-// ForPersonalModel returns the basis of a personal model that is trained now. It may use the
-// validation rows that a private job has read, because noise has kept the release from learning
-// them by heart.
+// ForPersonalModel returns the basis for a personal model that is trained at the time now. A
+// personal model may use validation rows that a private job has read, because the noise has
+// prevented the release from memorising them.
 func (b Basis) ForPersonalModel(now time.Time) Basis {
 	b.Private = false
 	if b.Days > 0 {
@@ -45,16 +49,17 @@ func (b Basis) ForPersonalModel(now time.Time) Basis {
 	return b
 }
 
-// freshPeriod is how long a row counts after its arrival, whatever a coordinator says of a change.
-// It spans the pause between two weekly imports.
+// freshPeriod is how long after its arrival a row is used for evaluation, even if the coordinator
+// reports concept drift. It is long enough to cover weekly imports.
 const freshPeriod = 8 * 24 * time.Hour
 
-// FollowsDrift reports whether the job has found a change, and forgotten the rows before it.
+// FollowsDrift reports whether the job has detected concept drift and trained only on the rows
+// after it.
 func (b Basis) FollowsDrift() bool { return !b.Train.All() }
 
-// apply chooses the rows. Those that the node had before a change was found may all be from before
-// that change. A node that gets no others would refuse every right release for ever, so they count
-// only while they are fresh.
+// apply restricts the reader to the rows that the basis selects. Rows that arrived before concept
+// drift was detected may all predate the drift, so they are used only for freshPeriod. Otherwise, a
+// node that receives no newer rows would reject every valid release indefinitely.
 func (b Basis) apply(rows *examples.Reader) {
 	rows.SetWindows(cmp.Or(b.since, b.Train), cmp.Or(b.since, b.Validation))
 	rows.SetMinRows(store.Validation, minRows)
@@ -68,24 +73,25 @@ func (b Basis) apply(rows *examples.Reader) {
 
 func freshSince(rows *examples.Reader) time.Time { return rows.Snapshot().Now().Add(-freshPeriod) }
 
-// whyNotEvaluated tells the owner why the basis leaves too few of the node's validation rows. It is
-// empty if it does not.
+// whyNotEvaluated returns a message for the node owner if the basis excludes so many validation
+// rows that a release cannot be evaluated. Otherwise it returns "".
 func (b Basis) whyNotEvaluated(rows *examples.Reader) string {
 	if !b.Private && !b.FollowsDrift() || rows.Snapshot().Count(store.Validation) < minRows {
 		return ""
 	}
 	switch n, err := rows.Count(store.Validation); {
-	case err != nil || n >= minRows: // the status names damage
+	case err != nil || n >= minRows: // damaged tables are reported elsewhere in the status
 		return ""
 	case b.Private:
-		return "a private job has read this node's validation rows; import others with " +
-			"choir data import --part validation"
+		return "a private job has read this node's validation rows; import new ones with choir data " +
+			"import --part validation"
 	}
-	return "the job has found a change, and this node's validation rows are older; import newer " +
-		"rows, or give feedback"
+	return "the job detected concept drift, and this node's validation rows predate it; import " +
+		"newer rows or submit feedback"
 }
 
-// ageNote tells the owner if a refusal rests on old rows alone. It changes what the reader reads.
+// ageNote returns a note for the node owner if a rejection is based only on old rows, and otherwise
+// "". As a side effect, it changes which rows the reader selects.
 func (b Basis) ageNote(rows *examples.Reader) string {
 	noneSince := func(t time.Time) bool {
 		rows.ArrivedSince(t)
@@ -94,9 +100,10 @@ func (b Basis) ageNote(rows *examples.Reader) string {
 	}
 	switch {
 	case noneSince(freshSince(rows)):
-		return "; these rows arrived over 8 days ago, and newer ones may speak for it"
+		return "; these rows arrived over 8 days ago, and newer rows may favour the new release"
 	case b.FollowsDrift() && noneSince(time.UnixMilli(b.Train.At)):
-		return "; these rows arrived before the job found a change, so they count for only 8 days"
+		return "; these rows arrived before the job detected concept drift, so they are used for " +
+			"only 8 days"
 	}
 	return ""
 }

@@ -1,6 +1,6 @@
-// Package acceptance evaluates models on a node's own rows. It refuses a release that is
-// significantly worse than the one in use, and compares the release in use with a local model,
-// which is trained on this node's rows only.
+// Package acceptance evaluates models on a node's own rows. It rejects a release that is
+// significantly worse than the one in use. It also compares the release in use with a local model,
+// which is trained on this node's rows only. The main type is Evaluator.
 //
 //	err := evaluator.CheckWorse(released, version, basis)
 //	local, metric, err := acceptance.TrainLocal(ctx, job, spec, rows, pause)
@@ -17,37 +17,42 @@ import (
 )
 
 const (
-	// minZScore is how many standard errors a loss must reach. So of a thousand nodes only a few
-	// refuse a release that is as good as the one before.
+	// minZScore is the increase in loss, in standard errors, at which a release is rejected. At
+	// this threshold, only a few nodes in a thousand reject a release that is as good as the
+	// previous one.
 	minZScore = 3
-	// refusedZScore is that while a refusal stands. The refused release is tested again with each
-	// new row, and a recurring job sends a like one each night. None of them must pass by chance.
+	// refusedZScore replaces minZScore while a rejection is in force. The rejected release is
+	// retested whenever rows arrive, and a recurring job sends a similar release every night. The
+	// stricter threshold keeps these repeated tests from passing by chance.
 	refusedZScore = 1
-	// minRows is the size of the smallest window. It can show a gross loss.
+	// minRows is the minimum number of rows in an evaluation window. It is enough to detect a very
+	// large increase in loss.
 	minRows = 5
-	// maxRows is the number of newest rows on which releases are compared. Their losses are kept.
+	// maxRows is the maximum number of rows, newest first, on which releases are compared. Their
+	// losses are kept in memory.
 	maxRows = 1 << 16
-	// maxUnencodedRows is that number while the background is far behind with their texts. A
-	// release does not wait for the owner's hours, so its check must stay a matter of seconds.
+	// maxUnencodedRows replaces maxRows while background text encoding has a large backlog.
+	// Releases are checked even outside the node's training hours, so the check must take only
+	// seconds.
 	maxUnencodedRows = 256
 )
 
-// measurement is how a model does on rows.
+// measurement holds a model's metric and per-row losses on a set of rows.
 type measurement struct {
 	metric    task.Figure
-	value     *float64  // nil if the rows do not tell
-	losses    []float32 // of the first rows, up to maxRows
+	value     *float64  // nil if the metric is undefined on these rows
+	losses    []float32 // losses of the first maxRows rows
 	minEffect eval.MinEffect
 }
 
-// measure measures a model on the validation rows of a reader.
+// measure evaluates a model on the reader's validation rows.
 func measure(m *model.Model, loss *review.Loss, from *examples.Reader) (r measurement, _ error) {
 	var sum model.Evaluation
 	err := from.Validation(func(rows []schemas.Row, has [][]int32) {
 		r.losses = loss.Evaluate(r.losses, rows, has, &sum)
 		r.losses = r.losses[:min(len(r.losses), maxRows)]
 	})
-	labelTask, _ := task.OfModel(m) // the loss has it
+	labelTask, _ := task.OfModel(m) // cannot fail, because creating loss checked the task
 	r.metric, r.minEffect = labelTask.Figures()[0], loss.MinEffect()
 	if values := task.Values(labelTask, &sum); values != nil {
 		r.value = fromMillionths(values[0])
@@ -63,8 +68,8 @@ func fromMillionths(millionths int64) *float64 {
 	return &v
 }
 
-// measureBoth measures the model in use, whose predictor is p, and then a new one. The reader has
-// the new one's schema.
+// measureBoth evaluates the model in use, old, with its predictor p, and then the new model m. rows
+// must use the schema of m.
 func measureBoth(
 	old *model.Model, p task.Predictor, m *model.Model, rows *examples.Reader,
 ) (before, now measurement, err error) {
@@ -74,7 +79,8 @@ func measureBoth(
 	}
 	rows.Limit(store.Validation, limit)
 	oldRows, terms, newLoss := rows, m, review.NewLossAs
-	if !review.Comparable(m.Schema, old.Schema) { // it reads what the rows of the new one lack
+	// the old model needs columns that the new schema lacks
+	if !review.Comparable(m.Schema, old.Schema) {
 		if oldRows, err = rows.As(old.Schema); err != nil {
 			return before, now, err
 		}
@@ -95,13 +101,14 @@ func measureBoth(
 	return before, now, err
 }
 
-// clearlyWorse reports whether a model's loss is above another's on the same rows, by more than
-// chance explains, and the metric that people see confirms it. It returns what shows that.
+// clearlyWorse reports whether the loss in r is significantly higher than the loss in than, and the
+// user-facing metric confirms this. It also returns the title and the two values of the metric that
+// shows the difference.
 func (r measurement) clearlyWorse(
 	than measurement, zScore float64,
 ) (title string, before, now float64, worse bool) {
 	if len(r.losses) != len(than.losses) {
-		return // they are not of the same rows
+		return // the models were evaluated on different rows
 	}
 	c := eval.Compare(than.losses, r.losses)
 	if !c.Worse(zScore, r.minEffect) {
@@ -112,11 +119,12 @@ func (r measurement) clearlyWorse(
 		return "loss", before, now, true
 	}
 	before, now = *than.value, *r.value
-	if r.metric.Lower { // an error, which the loss has tested
+	if r.metric.Lower { // an error metric, whose significance the loss test has established
 		return r.metric.Title, before, now, now > before
 	}
-	// A share p may fall by chance. Its standard error is at most √(p(1−p)/n). An AUC is a share of
-	// pairs, and may rest on a few rows of one label, so it takes the largest such error.
+	// A proportion p can drop by chance, with a standard error of at most √(p(1−p)/n). An AUC is a
+	// proportion of pairs and may depend on a few rows of one class, so it uses the largest
+	// possible error, at p = 0.5.
 	p := (before + now) / 2
 	if r.metric.Key == "auc" {
 		p = .5

@@ -32,45 +32,47 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Evaluator measures models on the node's newest validation rows: a new release before it is
-// served, and afterwards a model that the node trains alone. Nothing of this leaves the machine.
+// Evaluator evaluates models on the node's newest validation rows. It checks each new release
+// before it is served, and later compares it with a locally trained model. The Evaluator sends
+// nothing off the machine.
 //
-// Fill in the exported fields, then call Open. It is safe for concurrent use.
+// Set the exported fields, then call Open. It is safe for concurrent use.
 type Evaluator struct {
-	ServeWorse bool // let releases pass that do worse than the one in use
-	TrainLocal bool // remember jobs, for Run
+	ServeWorse bool // accept releases even if they are worse than the one in use
+	TrainLocal bool // store job specs, so that Run can train local models
 
-	Server   *inference.Server // has the releases in use; only CheckWorse and Run need it
+	Server   *inference.Server // holds the releases in use; required only by CheckWorse and Run
 	Tables   *store.Tables
 	Examples *examples.Pool
 	IsBusy   func() bool // reports whether a round needs the processor
 	Log      *slog.Logger
-	// returns the personal model of a release in use, or nil; may be nil
+	// Personal returns the personal model of a release in use, or nil if there is none. The field
+	// is optional.
 	Personal func(release *model.Model) *personal.Model
-	// is called before a release is served, and before a model that belongs to it is replaced; may
-	// be nil
+	// BeforeChange is called before a release is served, and before the release's local or personal
+	// model is replaced. The field is optional.
 	BeforeChange func(release *model.Model)
 
 	results        *results
 	local          *localModels
-	backgroundSlot chan struct{} // holds one element during work beside rounds
+	backgroundSlot chan struct{} // semaphore that allows one background task at a time
 }
 
-// Open reads what was measured before.
+// Open loads the saved results from dir.
 func (e *Evaluator) Open(dir string, box *seal.Box) {
 	e.results, e.backgroundSlot = openResults(dir, box, e.Log), make(chan struct{}, 1)
 	e.local = &localModels{dir: dir, byName: map[string]localModel{}}
 }
 
-// NotifyChange announces that the release in use, or a model that belongs to it, is about to
-// change.
+// NotifyChange calls BeforeChange to signal that the release in use, or its local or personal
+// model, is about to change.
 func (e *Evaluator) NotifyChange(release *model.Model) {
 	if e.BeforeChange != nil && release != nil {
 		e.BeforeChange(release)
 	}
 }
 
-// Results returns what is known about models that were measured or refused, sorted by name.
+// Results returns the results of all models that were evaluated or rejected, sorted by name.
 func (e *Evaluator) Results() []Result {
 	all := e.results.all()
 	for i := range all {
@@ -79,36 +81,38 @@ func (e *Evaluator) Results() []Result {
 			m, _ = e.Server.Model(all[i].Model)
 		}
 		if m == nil || e.PersonalModel(m) == nil {
-			all[i].Personal = nil // that model does not answer, and may be gone
+			all[i].Personal = nil // the personal model is not served and may have been deleted
 		}
-		if m != nil && e.TableOf(m) == nil { // it was dropped
+		if m != nil && e.TableOf(m) == nil { // the model's table was dropped
 			all[i].Federated, all[i].Local = nil, nil
 		}
 	}
 	return slices.DeleteFunc(all, Result.isEmpty)
 }
 
-// Refused returns the newest release of a model that did worse here, nil if there is none.
+// Refused returns the latest release of a model that this node rejected as worse, or nil if there
+// is none.
 func (e *Evaluator) Refused(model string) *RefusedRelease { return e.results.get(model).Refused }
 
-// ForgetRefused forgets that a release of a model did worse.
+// ForgetRefused clears the record of a model's rejected release.
 func (e *Evaluator) ForgetRefused(model string) {
 	if e.Refused(model) != nil {
 		e.updateResult(model, func(w *savedResult) { w.Refused = nil })
 	}
 }
 
-// Size is the memory of a release in bytes.
+// Size is the memory usage of a release, in bytes.
 type Size struct {
 	Served  int64 `json:"served"`
-	Loading int64 `json:"loading"` // at the peak, from the download to the swap
+	Loading int64 `json:"loading"` // peak usage between the download and the swap
 }
 
-// Largest returns the size of the largest release of each model that the node may be serving, if
-// its protected rows chose among several.
+// Largest returns, per model, the size of the largest release that the node might be serving. It
+// includes only models for which privacy-protected rows determined which of several releases is
+// served.
 func (e *Evaluator) Largest() map[string]Size { return e.results.largest() }
 
-// SetLargest sets what Largest returns for a model; the zero Size removes it.
+// SetLargest sets the size that Largest returns for a model. The zero Size removes the entry.
 func (e *Evaluator) SetLargest(model string, size Size) {
 	if e.results.get(model).Largest != size {
 		e.updateResult(model, func(w *savedResult) { w.Largest = size })
@@ -131,17 +135,18 @@ func (e *Evaluator) RecordServing(m *model.Model, b Basis) {
 	}
 }
 
-// Basis returns that of the release in use of a model.
+// Basis returns the basis of the model's release in use.
 func (e *Evaluator) Basis(model string) Basis { return e.results.get(model).Basis }
 
-// RefusedBasis returns the basis of the release that Refused names.
+// RefusedBasis returns the basis of the release that Refused returns.
 func (e *Evaluator) RefusedBasis(model string) Basis { return e.results.get(model).RefusedBasis }
 
-// ErrWorse is wrapped by the error of CheckWorse.
-var ErrWorse = errors.New("the release does worse than the one in use")
+// ErrWorse is wrapped by the error that CheckWorse returns for a rejected release.
+var ErrWorse = errors.New("the release performs worse than the one in use")
 
-// CheckWorse refuses a release that does clearly worse here than the one in use, unless the owner
-// wants it. A refusal stands until rows show that it no longer holds.
+// CheckWorse returns an error if a release performs significantly worse on this node's rows than
+// the release in use, unless ServeWorse is set. A rejected release stays rejected until a later
+// evaluation shows that it is no longer worse.
 func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 	var why string
 	var measured bool
@@ -158,11 +163,12 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 		return nil
 	}
 	if e.ServeWorse {
-		e.Log.Warn("serving a release that does worse here, because serve_worse is true", "model",
+		e.Log.Warn("serving a release that performs worse on this node, because serve_worse is true",
+			"model",
 			m.Name, "version", version, "reason", why)
 		return nil
 	}
-	why += "; serve_worse: true in the node's configuration serves it all the same"
+	why += "; to serve it anyway, set serve_worse: true in the node's configuration"
 	refused := RefusedRelease{version, why}
 	if was == nil || *was != refused {
 		e.updateResult(m.Name, func(w *savedResult) { w.Refused, w.RefusedBasis = &refused, b })
@@ -170,9 +176,10 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 	return usererr.WithKind(errors.New(why), ErrWorse)
 }
 
-// whyWorse says how much worse a model does than the one in use. It is empty unless that is so many
-// standard errors. conclusive is false if the node cannot read its rows, or has too few. After a
-// change that is conclusive, too: the rows behind an earlier refusal no longer count.
+// whyWorse describes how much worse m performs than the release in use. It returns "" if the
+// difference is less than margin standard errors. conclusive is false if the node cannot read its
+// rows or has too few. After concept drift, however, too few rows is a conclusive result, because
+// the rows that caused an earlier rejection no longer apply.
 func (e *Evaluator) whyWorse(
 	m *model.Model, b Basis, margin float64,
 ) (why string, conclusive bool) {
@@ -188,13 +195,14 @@ func (e *Evaluator) whyWorse(
 	}
 	for range examples.MaxErasureRetries {
 		rows, err := e.RowsFor(m.Schema, b)
-		if err != nil { // it has no table for the model
+		if err != nil { // the node has no table for the model
 			return "", false
 		}
 		before, now, err := measureBoth(old, e.Server.Predictor(old), m, rows)
 		if title, was, is, worse := now.clearlyWorse(before, margin); worse && err == nil {
 			isText, wasText := format.MetricPair(is, was)
-			why = fmt.Sprintf("its %s on this node's %s rows is %s, that of release %d in use is %s%s",
+			why = fmt.Sprintf("its %s on this node's %s rows is %s, whereas the release in use (%d) "+
+				"has %s%s",
 				title, which, isText, version, wasText, b.ageNote(rows))
 		}
 		rows.Close()
@@ -202,14 +210,15 @@ func (e *Evaluator) whyWorse(
 			return why, len(now.losses) >= minRows || b.FollowsDrift()
 		}
 		if !errors.Is(err, store.ErrErased) {
-			e.Log.Warn("release not compared with the one in use", "model", m.Name, "error", err)
+			e.Log.Warn("cannot compare the new release with the one in use", "model", m.Name, "error", err)
 			break
 		}
 	}
 	return "", false
 }
 
-// RowsFor returns the rows that a model of a schema takes, as many as a round uses.
+// RowsFor returns a reader for the rows that match the schema and the basis. It has the same row
+// limits as a training round.
 func (e *Evaluator) RowsFor(schema *schemas.Schema, b Basis) (*examples.Reader, error) {
 	table, err := e.Tables.For(schema)
 	if err != nil {
@@ -222,18 +231,19 @@ func (e *Evaluator) RowsFor(schema *schemas.Schema, b Basis) (*examples.Reader, 
 	return rows, err
 }
 
-// updateResult saves what the node found out about a model.
+// updateResult applies how to a model's result and saves it. Errors are logged.
 func (e *Evaluator) updateResult(model string, how func(*savedResult)) {
 	if err := e.results.update(model, how); err != nil {
-		e.Log.Warn("what was measured is not saved", "model", model, "error", err)
+		e.Log.Warn("cannot save evaluation results", "model", model, "error", err)
 	}
 }
 
-// RememberJob remembers the job that trains a model, to train one alone by it.
+// RememberJob stores the spec of the job that trains a model, so that Run can train a local model
+// with the same settings.
 func (e *Evaluator) RememberJob(spec *choirv1.JobSpec, declared jobspec.Declared) {
 	if !e.TrainLocal || len(spec.Schema) == 0 || !jobspec.Publishes(spec) ||
 		spec.Rounds == 0 || declared.Check(capability.Part{Needs: capability.Native}) != nil {
-		return // only others know how such a model is trained
+		return // this node cannot train a local model for such a job
 	}
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(spec)
 	if err == nil && !bytes.Equal(body, e.results.get(spec.Model).Job) {
@@ -241,11 +251,11 @@ func (e *Evaluator) RememberJob(spec *choirv1.JobSpec, declared jobspec.Declared
 	}
 }
 
-// errYielded ends training alone when a round or a release needs its memory.
+// errYielded cancels local training when a round or a release needs the memory.
 var errYielded = errors.New("other work needs the memory")
 
-// trainLocal trains a model on the node's own rows by the model's job, and measures it. It does so
-// once for the same rows and settings.
+// trainLocal trains a local model with the settings of the model's job, and evaluates it. It does
+// nothing if the rows and settings have not changed since the last training.
 func (e *Evaluator) trainLocal(ctx context.Context, name string) error {
 	known, spec := e.results.get(name), &choirv1.JobSpec{}
 	if err := proto.Unmarshal(known.Job, spec); err != nil {
@@ -255,7 +265,8 @@ func (e *Evaluator) trainLocal(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	need := footprint.Node(job.Algorithm, 1) + footprint.Evaluation(job.Algorithm)/2 // a predictor
+	// plus one predictor
+	need := footprint.Node(job.Algorithm, 1) + footprint.Evaluation(job.Algorithm)/2
 	short := e.Examples.CheckModel(need, 0)
 	if short != nil {
 		need = 0
@@ -292,12 +303,12 @@ func (e *Evaluator) trainLocal(ctx context.Context, name string) error {
 	e.updateResult(name, func(w *savedResult) {
 		w.TrainingDigest, w.Local, w.TooLarge = from, metric, !saved
 	})
-	e.Log.Info("trained a model alone", "model", name)
+	e.Log.Info("trained a local model", "model", name)
 	return err
 }
 
-// Claim is that of the pool for work beside rounds. Such work takes turns, because two claims that
-// give way to each other might never end.
+// Claim reserves memory for a background task; see examples.Pool.Claim. Background tasks run one at
+// a time, because two tasks that keep yielding to each other might never finish.
 func (e *Evaluator) Claim(ctx context.Context, bytes int64, yield func()) (done func(), _ error) {
 	select {
 	case e.backgroundSlot <- struct{}{}:
@@ -315,11 +326,12 @@ func (e *Evaluator) Claim(ctx context.Context, bytes int64, yield func()) (done 
 	}, nil
 }
 
-// busyPollInterval is how often training alone looks whether a round still needs the processor.
+// busyPollInterval is how often a paused background task checks whether a round still needs the
+// processor.
 const busyPollInterval = 20 * time.Millisecond
 
-// Pauser returns a function that work beside rounds calls before each step. It lets rounds and
-// predictions go first.
+// Pauser returns a function for background tasks to call before each step. The function blocks to
+// give priority to rounds and predictions.
 func (e *Evaluator) Pauser(ctx context.Context) func() {
 	predictions := e.Server.Pauser()
 	return func() {
@@ -329,7 +341,7 @@ func (e *Evaluator) Pauser(ctx context.Context) func() {
 	}
 }
 
-// digestOf identifies what a model that is trained alone follows from.
+// digestOf returns a digest of the rows and settings that determine a local model.
 func digestOf(job *jobspec.Job, spec *choirv1.JobSpec, rows *examples.Reader) (string, error) {
 	h := sha256.New()
 	fmt.Fprintf(h, "%x %+v %+v %d", job.Schema.Digest(), job.Network.Spec(), job.Local, job.Batch)

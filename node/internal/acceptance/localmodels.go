@@ -12,17 +12,17 @@ import (
 	"choir.example/node/store"
 )
 
-// The model that a node has trained alone is kept, so that later rows can judge it. It answers
-// nobody. Its file is alone-NAME.choir, where NAME is in hexadecimal digits, and the table destroys
-// that file's key with any row.
+// A node keeps its local model so that it can evaluate the model on rows that arrive later. The
+// model is never served. It is stored in alone-NAME.choir, where NAME is the hex-encoded model
+// name. The table destroys that file's encryption key whenever it destroys a row.
 const (
 	localModelPrefix = "alone-"
-	// maxLocalModelBytes is the size of the largest such model in bytes. It does not count against
-	// memory.
+	// maxLocalModelBytes is the maximum size of a local model that is kept. Kept models do not
+	// count towards the node's memory limit.
 	maxLocalModelBytes = 16 << 20
 )
 
-// localModels has the models that were trained alone, by name.
+// localModels stores the node's local models by name.
 type localModels struct {
 	dir string
 
@@ -32,7 +32,7 @@ type localModels struct {
 
 type localModel struct {
 	*model.Model
-	source *store.Snapshot // closed; it tells whether rows were erased since
+	source *store.Snapshot // closed snapshot, used to detect erasures since training
 }
 
 func (k *localModels) file(name string, source *store.Snapshot) (sealedfile.File, error) {
@@ -41,20 +41,21 @@ func (k *localModels) file(name string, source *store.Snapshot) (sealedfile.File
 	return sealedfile.In(k.dir, fileName, box), err
 }
 
-// saveLocal replaces the model that was trained alone. It reports false if such a model cannot be
-// kept, so that another training would not help.
+// saveLocal replaces the stored local model. It returns false if the model cannot be kept, for
+// example because it is too large, in which case retraining would not help.
 func (e *Evaluator) saveLocal(name string, m *model.Model, source *store.Snapshot) bool {
 	k := e.local
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	delete(k.byName, name)
 	file, err := k.file(name, source)
-	_ = os.Remove(file.Path) // there may be none
+	_ = os.Remove(file.Path) // the file may not exist
 	if m == nil || err != nil {
 		return errors.Is(err, store.ErrErased)
 	}
 	bytes := 4 * int64(len(m.Params))
-	if bytes > maxLocalModelBytes || e.Examples.Budget().IsLarge(2*bytes) { // with its predictor
+	// doubled to include the predictor
+	if bytes > maxLocalModelBytes || e.Examples.Budget().IsLarge(2*bytes) {
 		return false
 	}
 	m.Name, k.byName[name] = name, localModel{m, source}
@@ -63,12 +64,12 @@ func (e *Evaluator) saveLocal(name string, m *model.Model, source *store.Snapsho
 		err = file.Write(body)
 	}
 	if err != nil {
-		e.Log.Warn("the model trained alone is not saved", "model", name, "error", err)
+		e.Log.Warn("cannot save the local model", "model", name, "error", err)
 	}
 	return true
 }
 
-// LocalModel returns the model that the node has trained alone beside a release, or nil.
+// LocalModel returns the local model that corresponds to a release, or nil if there is none.
 func (e *Evaluator) LocalModel(release *model.Model) *model.Model {
 	name, k := release.Name, e.local
 	k.mu.Lock()
@@ -83,7 +84,7 @@ func (e *Evaluator) LocalModel(release *model.Model) *model.Model {
 	}
 	if one.Model == nil || one.source.Erased() {
 		delete(k.byName, name)
-		e.updateResult(name, func(w *savedResult) { w.TrainingDigest = "" }) // it is trained again
+		e.updateResult(name, func(w *savedResult) { w.TrainingDigest = "" }) // triggers retraining
 		return nil
 	}
 	if one.Schema.Digest() != release.Schema.Digest() {
@@ -92,14 +93,16 @@ func (e *Evaluator) LocalModel(release *model.Model) *model.Model {
 	return one.Model
 }
 
-// dropErased forgets the models whose rows were erased, also where no release is served any more.
+// dropErased removes from memory every local model whose table has had rows erased, including
+// models that no longer have a served release.
 func (k *localModels) dropErased() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	maps.DeleteFunc(k.byName, func(_ string, one localModel) bool { return one.source.Erased() })
 }
 
-// load returns no model if the file is damaged, or its key is gone.
+// load reads a local model from its file. The result's Model is nil if the file is damaged or its
+// encryption key has been destroyed.
 func (k *localModels) load(name string, table *store.Store) (one localModel) {
 	if table == nil {
 		return one

@@ -16,13 +16,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// localTrainingBudget is the training time, without pauses, after which no further pass begins. It
-// is enough for a small network to converge, and short beside a job's rounds.
+// localTrainingBudget is the training time, excluding pauses, after which no new pass starts. It is
+// long enough for a small network to converge, and short compared with a job's rounds.
 const localTrainingBudget = 30 * time.Second
 
-// TrainLocal trains a job's model on the rows of one node. It returns the best pass, and its metric
-// on the validation rows; nil if that is undefined. The metric is cross-validated: each fold is
-// predicted by the pass that is best on the other fold. It calls pause before each step.
+// TrainLocal trains a job's model on the rows of one node. It returns the model from the best pass
+// and its metric on the validation rows, which is nil if undefined. The metric uses two-fold
+// cross-validation: each fold is evaluated with the pass that is best on the other fold. TrainLocal
+// calls pause before each step.
 func TrainLocal(
 	ctx context.Context, job *jobspec.Job, spec *choirv1.JobSpec, rows *examples.Reader,
 	pause func(),
@@ -101,14 +102,14 @@ func sumFolds(folds [2]model.Evaluation) (sum model.Evaluation) {
 	return sum
 }
 
-// crossSelection follows the best pass on each half of the rows.
+// crossSelection tracks the best training pass on each of the two validation folds.
 type crossSelection struct {
 	labelTask task.Task
 	best      [2][]int64
-	heldOut   [2]model.Evaluation // of that pass on the other half
+	heldOut   [2]model.Evaluation // evaluation of each fold's best pass on the other fold
 }
 
-// observe takes a pass. Of equal ones the later counts.
+// observe records the evaluations of one pass. Ties go to the later pass.
 func (c *crossSelection) observe(folds [2]model.Evaluation) {
 	for fold := range folds {
 		values := task.Values(c.labelTask, &folds[fold])

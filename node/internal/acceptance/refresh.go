@@ -22,26 +22,28 @@ import (
 const (
 	pollInterval = 5 * time.Second  // how often to look for a new release and for new rows
 	retryDelay   = 10 * time.Minute // pause after an error
-	// RestFactor is how many times as long as a measurement took the next one waits for new rows.
+	// RestFactor limits how often new rows trigger an evaluation: the next one waits RestFactor
+	// times as long as the previous one took.
 	RestFactor = 100
 )
 
-// checkpoint is what the metric of a model was last measured on.
+// checkpoint identifies the release, rows and personal model that were last evaluated.
 type checkpoint struct {
 	version   uint64
 	rows      TableVersion
-	personal  weak.Pointer[personal.Model] // it must not outlast an erasure here
-	notBefore time.Time                    // new rows cause no measurement before then
+	personal  weak.Pointer[personal.Model] // weak, so that an erased model is not kept in memory
+	notBefore time.Time                    // earliest time at which new rows trigger an evaluation
 }
 
-// TableVersion stands for the contents of a table. It changes with them, and is zero without a
-// table.
+// TableVersion identifies the contents of a table, and changes whenever they do. The zero value
+// means that there is no table.
 type TableVersion struct {
 	table    *store.Store
 	revision uint64
 }
 
-// TableVersion returns the present rows of the model in use.
+// TableVersion returns the current version of the table that the named model's release in use
+// reads.
 func (e *Evaluator) TableVersion(name string) TableVersion {
 	m, _ := e.Server.Model(name)
 	if m == nil {
@@ -54,7 +56,7 @@ func (e *Evaluator) TableVersion(name string) TableVersion {
 	return TableVersion{table, table.Revision()}
 }
 
-// TableOf returns the table whose rows a model takes, or nil.
+// TableOf returns the table that matches the model's schema, or nil if there is none.
 func (e *Evaluator) TableOf(m *model.Model) *store.Store {
 	table, err := e.Tables.For(m.Schema)
 	if err != nil || store.Misfit(table.Schema(), m.Schema) != "" {
@@ -63,8 +65,8 @@ func (e *Evaluator) TableOf(m *model.Model) *store.Store {
 	return table
 }
 
-// Run keeps the metrics of the releases in use up to date, and compares them with models that it
-// trains alone, until ctx ends. It works only when the schedule lets the node train.
+// Run keeps the metrics of the releases in use up to date, and trains local models to compare them
+// with, until ctx is cancelled. It works only while the schedule allows training.
 func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 	checkpoints := map[string]checkpoint{}
 	for ctx.Err() == nil {
@@ -74,7 +76,7 @@ func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 			now := checkpoint{version: used.Version, rows: e.TableVersion(used.Name)}
 			if m, _ := e.Server.Model(used.Name); m != nil {
 				now.personal = weak.Make(e.PersonalModel(m))
-				e.LocalModel(m) // notices if that model is gone
+				e.LocalModel(m) // triggers retraining if the local model was erased
 			}
 			err := when.UntilPause(ctx, func(ctx context.Context) (err error) {
 				if e.isDue(used.Name, checkpoints[used.Name], now) && when.PauseReason() == "" &&
@@ -89,16 +91,17 @@ func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 			}
 			if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrErased) &&
 				!errors.Is(err, schedule.ErrPaused) && !errors.Is(err, errYielded) {
-				e.Log.Warn("release not compared with a model trained alone", "model", used.Name,
+				e.Log.Warn("cannot compare the release with a local model", "model", used.Name,
 					"version", used.Version, "error", err)
 				wait = retryDelay
 			}
 		}
-		_ = pause.For(ctx, wait) // ctx ends the loop
+		_ = pause.For(ctx, wait) // the loop condition handles cancellation
 	}
 }
 
-// awaitsVectors reports whether the background has yet to encode many rows for a release in use.
+// awaitsVectors reports whether background text encoding has a large backlog for the model's
+// release in use.
 func (e *Evaluator) awaitsVectors(name string) bool {
 	m, _ := e.Server.Model(name)
 	if m == nil {
@@ -109,7 +112,7 @@ func (e *Evaluator) awaitsVectors(name string) bool {
 		embedding.Remaining(table, m.Schema) > embedding.SmallBacklog
 }
 
-// isDue reports whether a release in use needs a look.
+// isDue reports whether the model's release in use needs to be evaluated again.
 func (e *Evaluator) isDue(name string, last, now checkpoint) bool {
 	switch known := e.results.get(name); {
 	case now.rows == TableVersion{}:
@@ -121,8 +124,9 @@ func (e *Evaluator) isDue(name string, last, now checkpoint) bool {
 	return last.rows != now.rows && !time.Now().Before(last.notBefore)
 }
 
-// refresh measures the release in use. It trains a model alone for each release, and again when the
-// rows that judge both have changed by a quarter. It returns until when to rest.
+// refresh evaluates the release in use. It trains a local model once per release, and again
+// whenever the number of validation rows has changed by more than a quarter. It returns the
+// earliest time at which new rows may trigger the next evaluation.
 func (e *Evaluator) refresh(ctx context.Context, name string) (rest time.Time, err error) {
 	start := time.Now()
 	version, evaluatedRows, err := e.measureServed(name)
@@ -144,10 +148,11 @@ func (e *Evaluator) refresh(ctx context.Context, name string) (rest time.Time, e
 	return rest, err
 }
 
-// measureServed notes the metric of the release in use. It returns on how many rows that is.
+// measureServed evaluates the release in use and records its metric. It returns the release's
+// version and the number of validation rows.
 func (e *Evaluator) measureServed(name string) (version uint64, evaluatedRows int, _ error) {
 	m, version := e.Server.Model(name)
-	if m == nil { // it was recalled meanwhile
+	if m == nil { // the release was recalled in the meantime
 		return 0, 0, store.ErrErased
 	}
 	known := e.results.get(name)
@@ -176,7 +181,7 @@ func (e *Evaluator) measureServed(name string) (version uint64, evaluatedRows in
 	}
 	was := known.String() + known.NotEvaluated
 	note(&known)
-	if known.String()+why != was { // most new rows change no digit, and cost no write
+	if known.String()+why != was { // skip the write if no displayed digit changed, as is usual
 		e.updateResult(name, note)
 	}
 	if why == "" {
@@ -193,8 +198,8 @@ func (e *Evaluator) PersonalModel(m *model.Model) *personal.Model {
 	return e.Personal(m)
 }
 
-// measurePersonal returns the metric of a release's personal model; nil without one, or if the rows
-// do not tell.
+// measurePersonal returns the metric of a release's personal model. It returns nil if there is no
+// personal model or the metric is undefined on the rows.
 func (e *Evaluator) measurePersonal(m *model.Model, from *examples.Reader) (*float64, error) {
 	own := e.PersonalModel(m)
 	if own == nil {

@@ -16,17 +16,19 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Result is how good the models of one name are on the node's own validation rows.
+// Result holds the metrics of a model's federated, local and personal versions on the node's own
+// validation rows.
 type Result struct {
 	Model     string   `json:"model"`
-	Metric    string   `json:"figure"`             // what was measured, such as accuracy
-	Release   uint64   `json:"release"`            // version of the measured release
-	Federated *float64 `json:"others,omitempty"`   // metric of that release
-	Local     *float64 `json:"alone,omitempty"`    // metric of a model trained on these rows alone
-	Personal  *float64 `json:"personal,omitempty"` // metric of the release as adapted to those rows
-	// newest release that does worse here and is therefore not served
+	Metric    string   `json:"figure"`             // name of the metric, such as accuracy
+	Release   uint64   `json:"release"`            // version of the evaluated release
+	Federated *float64 `json:"others,omitempty"`   // metric of the release
+	Local     *float64 `json:"alone,omitempty"`    // metric of the local model
+	Personal  *float64 `json:"personal,omitempty"` // metric of the personal model
+	// Refused is the latest release that the node rejected because it performs worse on its rows.
 	Refused *RefusedRelease `json:"refused,omitempty"`
-	// why the node's validation rows cannot evaluate the model's releases, with the fix
+	// NotEvaluated explains why the node's validation rows cannot be used to evaluate releases, and
+	// how to fix that.
 	NotEvaluated string `json:"unjudged,omitempty"`
 }
 
@@ -34,29 +36,30 @@ func (w Result) isEmpty() bool {
 	return w.Federated == nil && w.Refused == nil && w.NotEvaluated == ""
 }
 
-// RefusedRelease is a release that a node does not serve.
+// RefusedRelease is a release that the node has rejected and does not serve.
 type RefusedRelease struct {
-	Release uint64 `json:"release"` // its version
-	Reason  string `json:"reason"`  // for the owner, with what would do
+	Release uint64 `json:"release"` // version of the release
+	Reason  string `json:"reason"`  // explanation and fix, for the node owner
 }
 
 const resultsFile = "worth"
 
-// savedResult is a Result with what the node needs to find out more.
+// savedResult is a Result plus the state that the node needs to keep it up to date.
 type savedResult struct {
 	Result
 	Job             []byte `json:"job,omitempty"`     // spec of the job that trains the model
-	TrainingDigest  string `json:"trained,omitempty"` // of the rows and settings behind Local
-	TooLarge        bool   `json:"unkept,omitempty"`  // the model behind Local cannot be kept
-	ComparedRelease uint64 `json:"done,omitempty"`    // release that was compared with Local
-	ValidationRows  int    `json:"judged,omitempty"`  // at that comparison
+	TrainingDigest  string `json:"trained,omitempty"` // digest of the local model's rows and settings
+	TooLarge        bool   `json:"unkept,omitempty"`  // the local model is too large to keep
+	ComparedRelease uint64 `json:"done,omitempty"`    // release last compared with the local model
+	ValidationRows  int    `json:"judged,omitempty"`  // number of validation rows in that comparison
 	Largest         Size   `json:"largest,omitzero"`  // see Evaluator.Largest
 
-	Basis        Basis `json:"basis,omitzero"` // of the release in use
+	Basis        Basis `json:"basis,omitzero"` // basis of the release in use
 	RefusedBasis Basis `json:"refused_basis,omitzero"`
 }
 
-// setNotEvaluated drops the metrics if there is a reason, because their rows no longer count.
+// setNotEvaluated records why releases cannot be evaluated. If why is not empty, it also clears the
+// metrics, because the rows that they were computed on no longer apply.
 func (w *savedResult) setNotEvaluated(why string) {
 	w.NotEvaluated = why
 	if why != "" {
@@ -64,12 +67,13 @@ func (w *savedResult) setNotEvaluated(why string) {
 	}
 }
 
-// isDone reports whether a release was compared with everything that the node can train.
+// isDone reports whether the release has been evaluated and, if the node can train a local model,
+// compared with that model.
 func (w savedResult) isDone(release uint64) bool {
 	return w.ComparedRelease == release && (w.Job == nil || w.TrainingDigest != "")
 }
 
-// results has a savedResult for each model, in a sealed file.
+// results stores a savedResult for each model in an encrypted file.
 type results struct {
 	file sealedfile.File
 
@@ -77,15 +81,16 @@ type results struct {
 	byModel map[string]savedResult
 }
 
-// openResults reads the file. If it is damaged, the node measures again.
+// openResults loads the results file. If the file is damaged, it returns empty results, and the
+// node evaluates its models again.
 func openResults(dir string, box *seal.Box, log *slog.Logger) *results {
 	w := &results{file: sealedfile.In(dir, resultsFile, box), byModel: map[string]savedResult{}}
 	if err := w.file.ReadJSON(&w.byModel); err != nil {
-		log.Warn("what is known about models on this node's rows is lost and measured again",
+		log.Warn("cannot read the saved evaluation results; evaluating the models again",
 			"file", w.file.Path, "error", err)
 		w.byModel = map[string]savedResult{}
 		if errors.Is(err, seal.ErrSealed) && os.Remove(w.file.Path) == nil {
-			sealedfile.RecordRepair(dir, resultsFile, "removed; the node measures its models again")
+			sealedfile.RecordRepair(dir, resultsFile, "removed; the node evaluates its models again")
 		}
 	}
 	return w
@@ -97,8 +102,8 @@ func (w *results) get(model string) savedResult {
 	return w.byModel[model]
 }
 
-// update changes and saves what is known about a model. It does so in memory even if the disk is
-// full.
+// update applies how to a model's result and writes the file. The change takes effect in memory
+// even if the write fails, for example because the disk is full.
 func (w *results) update(model string, how func(*savedResult)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -132,18 +137,18 @@ func (w *results) largest() map[string]Size {
 	return sizes
 }
 
-// String says it in a line, such as
-// "questions: accuracy alone 0.871, with the others 0.904 (release 2)".
+// String formats the result as one line, such as "questions: accuracy local 0.871, federated 0.904
+// (release 2)".
 func (w Result) String() string {
 	var parts []string
 	if w.Local != nil {
-		parts = append(parts, "alone "+format.Metric(*w.Local))
+		parts = append(parts, "local "+format.Metric(*w.Local))
 	}
 	if w.Federated != nil && w.Personal != nil {
-		parts = append(parts, fmt.Sprintf("shared %s, personal %s (release %d)",
+		parts = append(parts, fmt.Sprintf("federated %s, personal %s (release %d)",
 			format.Metric(*w.Federated), format.Metric(*w.Personal), w.Release))
 	} else if w.Federated != nil {
-		parts = append(parts, fmt.Sprintf("with the others %s (release %d)",
+		parts = append(parts, fmt.Sprintf("federated %s (release %d)",
 			format.Metric(*w.Federated), w.Release))
 	}
 	return fmt.Sprintf("%s: %s %s", w.Model, w.Metric, strings.Join(parts, ", "))

@@ -10,7 +10,7 @@ import (
 	"choir.example/node/store"
 )
 
-// exclusionCounter counts what a job's schema leaves out of a table's rows.
+// exclusionCounter counts the rows and values of a table that a job's schema excludes.
 type exclusionCounter struct {
 	review.ColumnCounts
 	terms      *schemas.Terms
@@ -18,15 +18,15 @@ type exclusionCounter struct {
 	converted  schemas.Row
 }
 
-// columnMismatch is a column of the job that the table has in another form, or lacks.
+// columnMismatch is a column of the job's schema that the table lacks or defines differently.
 type columnMismatch struct {
 	*review.ColumnCount
 	kind        schemas.Kind
-	required    bool // a row without it is left out
+	required    bool // rows without a value in this column are excluded
 	table, into span
 }
 
-// span is where a column's values are in a row.
+// span is the range of indexes that a column's values occupy in a row.
 type span struct{ from, to int }
 
 func spanOf(s *schemas.Schema, column string) (p span) {
@@ -50,7 +50,8 @@ func newExclusionCounter(table, job *schemas.Schema) *exclusionCounter {
 	return l
 }
 
-// add takes a row of the table. A row that is left out counts only for the columns that cause it.
+// add counts one row of the table. An excluded row is attributed only to the columns that cause its
+// exclusion.
 func (l *exclusionCounter) add(row schemas.Row) {
 	if len(l.mismatches) == 0 {
 		return
@@ -72,9 +73,9 @@ func (l *exclusionCounter) add(row schemas.Row) {
 	}
 }
 
-// present counts the values that are neither missing nor unused places.
+// present counts the values that are neither missing nor padding.
 func (d columnMismatch) present(values []float64) (n int) {
-	if d.kind == schemas.Text { // it is whole or missing, in whatever form
+	if d.kind == schemas.Text { // a text is either present or missing, however it is encoded
 		values = values[:min(len(values), 1)]
 	}
 	for _, x := range values {
@@ -85,7 +86,7 @@ func (d columnMismatch) present(values []float64) (n int) {
 	return n
 }
 
-// CountExcluded returns what a job's schema leaves out of the training and validation rows.
+// CountExcluded counts the training and validation rows and values that a job's schema excludes.
 func CountExcluded(rows *store.Snapshot, job *schemas.Schema) (*review.ColumnCounts, error) {
 	l := newExclusionCounter(rows.Schema(), job)
 	if len(l.mismatches) == 0 {

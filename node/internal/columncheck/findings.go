@@ -10,41 +10,43 @@ import (
 	"choir.example/node/store"
 )
 
-// Findings say how the node's rows fit a job. They hold no values.
+// Findings describes mismatches between the node's rows and a job. It contains no values from the
+// data.
 type Findings struct {
 	Job   string `json:"job"`
 	Table string `json:"table"`
-	Rows  int64  `json:"rows"` // for training and validation
-	// rows that the job's schema leaves out, for their label or a required value
+	Rows  int64  `json:"rows"` // number of training and validation rows
+	// LeftOutRows is the number of rows that the job's schema excludes because of their label or a
+	// required value.
 	LeftOutRows int64              `json:"left_out_rows,omitempty"`
 	LeftOut     []schemafit.Column `json:"left_out,omitempty"`
-	// columns that are far from the federation's
+	// Odd lists the columns whose magnitude differs greatly from the rest of the federation.
 	Odd []schemafit.Outlier `json:"odd,omitempty"`
-	// whether coordinators hear of Odd
+	// Told is true if Odd is reported to the coordinators.
 	Told bool `json:"told,omitempty"`
 }
 
-// Lines words the findings for the node's owner, with their cures.
+// Lines formats the findings and their fixes for the node owner.
 func (f Findings) Lines() (lines []string) {
 	for _, outlier := range f.Odd[:min(len(f.Odd), schemafit.MaxNamed)] {
-		line := fmt.Sprintf("column %s of table %s does not fit job %s: %s; if they are in "+
-			"another unit, such as cents, remove their imports with choir data delete, and "+
-			"import them converted", outlier.Column, f.Table, f.Job, outlier.How)
+		line := fmt.Sprintf("column %s of table %s does not match job %s: %s; if the values use a "+
+			"different unit, such as cents, delete those imports with choir data delete, convert the "+
+			"values and import them again", outlier.Column, f.Table, f.Job, outlier.How)
 		if f.Told {
-			line += "; coordinators are told this"
+			line += "; this is reported to the coordinators"
 		}
 		lines = append(lines, line)
 	}
 	if len(f.LeftOut) > 0 {
-		lines = append(lines, fmt.Sprintf("the schema of job %s does not cover this "+
-			"node's %d rows: %s; if they are right, run %s, and send FILE to the "+
-			"job's operator; choir job show %s says what to do with it", f.Job, f.Rows,
+		lines = append(lines, fmt.Sprintf("the schema of job %s does not fully cover this node's %d "+
+			"rows: %s; if the rows are correct, run %s and send FILE to the job's operator; choir job "+
+			"show %s explains what to do with the file", f.Job, f.Rows,
 			schemafit.DescribeExcluded(f.LeftOutRows, f.LeftOut), schemafit.ExportCommand(f.Table), f.Job))
 	}
 	return lines
 }
 
-// inspect reads a table once.
+// inspect scans a table once and returns its mismatches with the job.
 func (j *trackedJob) inspect(ctx context.Context, rows *store.Snapshot) (Findings, error) {
 	type watched struct {
 		validate.UnitCheck
@@ -74,7 +76,7 @@ func (j *trackedJob) inspect(ctx context.Context, rows *store.Snapshot) (Finding
 			if m.Arrived != arrived {
 				n.EndImport()
 			}
-			n.Number(row[n.place]) // as stored: the job's range may cut it
+			n.Number(row[n.place]) // use the stored value, before it is clipped to the job's range
 		}
 		arrived = m.Arrived
 		if m.Part != store.Held {

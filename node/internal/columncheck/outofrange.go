@@ -7,27 +7,28 @@ import (
 	"choir.example/internal/eval/review"
 )
 
-// RangeCounter counts the values that statistics have not seen, or that their models cannot tell
-// apart.
+// RangeCounter counts values that are outside the range of a job's statistics: values that the
+// statistics never observed, or that a model built on them cannot distinguish.
 type RangeCounter struct {
 	counts *review.ColumnCounts
 	checks []rangeCheck
 }
 
-// rangeCheck says which values of a column are beyond the statistics.
+// rangeCheck defines which values of one column are outside the range of the statistics.
 type rangeCheck struct {
 	count     *int64
 	offset    int
-	low, high float64 // those outside
-	unseen    []bool  // by category; nil for numbers
-	missing   bool    // a missing one
+	low, high float64 // numbers outside [low, high] are out of range
+	unseen    []bool  // per category, true if never observed; nil for numeric columns
+	missing   bool    // whether a missing value is out of range
 }
 
-// NewRangeCounter returns what adds to counts, which have the columns of the statistics' schema.
+// NewRangeCounter returns a RangeCounter that adds to counts. counts must have one entry per column
+// of the statistics' schema.
 //
-// Statistics hold nothing of ids, texts and pixels, and imported models read their inputs raw. New
-// statistics would change nothing there, so they are not checked. Nor are the parts of a time,
-// since the next month is no news.
+// It skips columns for which new statistics would make no difference: ids, texts and pixels, which
+// have no statistics, and the inputs of imported models, which are not normalised. It also skips
+// the components of a timestamp, because new values such as the next month are expected.
 func NewRangeCounter(stats *schemas.Statistics, counts *review.ColumnCounts) *RangeCounter {
 	b, schema := &RangeCounter{counts: counts}, stats.Schema()
 	counts.PastRows = stats.Rows()
@@ -47,7 +48,8 @@ func NewRangeCounter(stats *schemas.Statistics, counts *review.ColumnCounts) *Ra
 			k.low, k.high = math.Inf(1), math.Inf(-1)
 		case seen.Quantiles != nil:
 			past = k.byQuantiles(c, seen)
-			// ramps have an input for a missing value only if one was
+			// Piecewise-linear inputs can represent a missing value only if the statistics observed
+			// one.
 			k.missing = schema.Inputs() == schemas.InputsPiecewise && seen.Values == stats.Rows()
 		default:
 			past = k.byDeviations(c, seen)
@@ -58,8 +60,9 @@ func NewRangeCounter(stats *schemas.Statistics, counts *review.ColumnCounts) *Ra
 	return b
 }
 
-// byCategories returns the number of categories that occurred once. So many of the past values were
-// new to the others (Good, 1953, The population frequencies of species).
+// byCategories marks the categories that were never observed as out of range. It returns the number
+// of categories that occurred exactly once, which estimates how many past values were previously
+// unseen (Good, 1953, The population frequencies of species).
 func (k *rangeCheck) byCategories(seen schemas.Seen) (past float64) {
 	for _, share := range seen.Shares {
 		rows := math.Round(share * float64(seen.Values))
@@ -71,15 +74,18 @@ func (k *rangeCheck) byCategories(seen schemas.Seen) (past float64) {
 	return past
 }
 
-// byQuantiles returns how many past values may lie outside the edges.
+// byQuantiles sets the range from the first and last quantile edges. It returns an upper bound on
+// the number of past values outside that range.
 func (k *rangeCheck) byQuantiles(c *schemas.Column, seen schemas.Seen) (past float64) {
 	const (
-		rounding = 0x1p-18 // of an edge, which may lie below a value that is at it
-		// Ramps leave at most a sixteenth of their first group below them.
+		rounding = 0x1p-18 // relative error of an edge, which may be rounded below its true value
+		// belowFirst bounds the fraction of the first bin that lies below the first edge.
+		// Piecewise-linear inputs leave at most a sixteenth of that bin below the edge.
 		belowFirst = 1. / 8
 	)
 	first, last := seen.Quantiles[0], seen.Quantiles[len(seen.Quantiles)-1]
-	slack := func(edge float64) float64 { // in a narrow range, edges count from its minimum
+	// in a narrow range, edges are stored relative to the minimum
+	slack := func(edge float64) float64 {
 		return rounding * min(math.Abs(edge), 1024*(c.Max-c.Min))
 	}
 	k.low, k.high = first.Value-slack(first.Value), last.Value+slack(last.Value)
@@ -87,7 +93,8 @@ func (k *rangeCheck) byQuantiles(c *schemas.Column, seen schemas.Seen) (past flo
 	return (below + last.Above) * float64(seen.Values)
 }
 
-// byDeviations returns how many past values may lie so far out, by Chebyshev's inequality.
+// byDeviations sets the range to five standard deviations around the mean. It returns an upper
+// bound on the number of past values outside that range, from Chebyshev's inequality.
 func (k *rangeCheck) byDeviations(c *schemas.Column, seen schemas.Seen) (past float64) {
 	const deviations = 5
 	reach := deviations * math.Sqrt(seen.Variance+seen.Blur)
@@ -95,7 +102,7 @@ func (k *rangeCheck) byDeviations(c *schemas.Column, seen schemas.Seen) (past fl
 	return float64(seen.Values) / (deviations * deviations)
 }
 
-// untransformed undoes the logarithm of a long tail.
+// untransformed inverts the log transform that is applied to long-tailed columns.
 func untransformed(c *schemas.Column, x float64) float64 {
 	if c.LongTail {
 		return math.Expm1(x)
@@ -103,7 +110,7 @@ func untransformed(c *schemas.Column, x float64) float64 {
 	return x
 }
 
-// Add takes rows of the statistics' schema.
+// Add counts the out-of-range values in rows, which must use the statistics' schema.
 func (b *RangeCounter) Add(rows []schemas.Row) {
 	b.counts.CheckedRows += int64(len(rows))
 	for _, row := range rows {

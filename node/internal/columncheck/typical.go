@@ -9,12 +9,13 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// minValues is the number of values from which statistics say what is usual.
+// minValues is the minimum number of values needed to estimate a column's typical magnitude.
 const minValues = 30
 
-// typicalMagnitudes returns for each column of numbers the median size in the federation. A few
-// rows in another unit spoil a mean and a deviation, and must not decide it. own are the statistics
-// of the node's own part, and may be nil.
+// typicalMagnitudes returns, for each numeric column, bounds on the median magnitude of its values
+// across the federation. A few rows in a different unit distort the mean and the standard
+// deviation, so the estimate must be robust to them. own holds the statistics of this node's rows,
+// and may be nil.
 func typicalMagnitudes(
 	stats, own *schemas.Statistics, noised bool,
 ) map[string]validate.TypicalRange {
@@ -49,7 +50,8 @@ func typicalMagnitudes(
 	return all
 }
 
-// roundMagnitude rounds a size, so that it can be kept without telling of the node's own rows.
+// roundMagnitude rounds a magnitude coarsely, so that storing it does not reveal details of the
+// node's own rows.
 func roundMagnitude(size float64) float64 {
 	if !(size > 0x1p-126 && size < 0x1p126) {
 		return 0
@@ -57,8 +59,10 @@ func roundMagnitude(size float64) float64 {
 	return math.Exp2(math.Round(8*math.Log2(size)) / 8)
 }
 
-// medians takes the values between two edges once for the smaller and once for the larger. It
-// asks for a clear majority, so that of two halves in different units neither is named.
+// medians bounds the median magnitude using quantiles. Values between two edges are assigned the
+// smaller edge for the lower bound and the larger edge for the upper bound. It uses the 45th and
+// 55th percentiles, so that if the rows are split evenly between two units, neither half is
+// flagged.
 func medians(seen schemas.Seen) validate.TypicalRange {
 	type weighted struct{ size, share float64 }
 	var small, large []weighted
@@ -92,7 +96,7 @@ func medians(seen schemas.Seen) validate.TypicalRange {
 	return validate.TypicalRange{Min: quantile(small, .45), Max: quantile(large, .55)}
 }
 
-// moments are sums over a column's values. n leaves out zeros, if they are the column's minimum.
+// moments holds sums over a column's values. If the column's minimum is 0, n excludes the zeros.
 type moments struct{ n, sum, squares float64 }
 
 func momentsOf(c *schemas.Column, seen schemas.Seen) moments {
@@ -104,19 +108,20 @@ func momentsOf(c *schemas.Column, seen schemas.Seen) moments {
 	return m
 }
 
-// without returns the moments of the other nodes. It fails if they have few values, or own cannot
-// be a part of all, as when the node's sums came too late.
+// without subtracts this node's moments, own, to get those of the other nodes. ok is false if the
+// other nodes have too few values, or if own cannot be included in m, for example because the
+// node's sums arrived too late.
 func (m moments) without(own moments, seen schemas.Seen) (rest moments, ok bool) {
 	rest = moments{m.n - own.n, m.sum - own.sum, m.squares - own.squares}
 	return rest, rest.n >= minValues &&
 		rest.squares+2*float64(seen.Values)*seen.Blur >= rest.sum*rest.sum/rest.n
 }
 
-// skew is the mean divided by the median, if the values are log-normal.
+// skew estimates the ratio of the mean to the median, assuming that the values are log-normal.
 func (m moments) skew() float64 { return math.Sqrt(max(1, m.squares*m.n/(m.sum*m.sum))) }
 
-// lowerBound returns a size that most values reach. It is 0 if they are so skewed that a minority
-// in a larger unit could have made the mean.
+// lowerBound returns a lower bound on the median magnitude. It returns 0 if the values are so
+// skewed that the mean could be due to a minority of much larger values in a different unit.
 func (m moments) lowerBound(c *schemas.Column) float64 {
 	if m.n < minValues || !(m.skew() <= math.Sqrt(3)) {
 		return 0
@@ -124,9 +129,10 @@ func (m moments) lowerBound(c *schemas.Column) float64 {
 	return untransformed(c, math.Abs(m.sum)/m.n) / (m.skew() * m.skew())
 }
 
-// upperBound returns a size that the median does not exceed by much. One stray number can cause any
-// skew, so only some of it counts. More does if the node's own mean is further above than a costly
-// shop's: the skew then comes from a second shop in its unit.
+// upperBound returns an approximate upper bound on the median magnitude. A single outlier can cause
+// arbitrary skew, so the correction for skew is capped. The cap is higher if this node's mean is
+// too far above the other nodes' to be explained by higher prices: the skew then comes from a
+// second node that uses the same unit as this one.
 func (m moments) upperBound(c *schemas.Column, seen schemas.Seen, own moments) float64 {
 	mean, counted := math.Abs(m.sum)/m.n, 2.
 	if own.n >= minValues/2 && own.sum/own.n >= 13*mean {
@@ -135,7 +141,7 @@ func (m moments) upperBound(c *schemas.Column, seen schemas.Seen, own moments) f
 	switch {
 	case m.n < minValues:
 		return 0
-	case c.Min < 0: // signs cancel out, and zeros are not counted
+	case c.Min < 0: // the mean is unusable: signs cancel out, and zeros are not excluded from n
 		return math.Sqrt(max(m.squares/m.n, 0) + seen.Blur)
 	case mean < 2*seen.Grain:
 		return 0
@@ -143,7 +149,8 @@ func (m moments) upperBound(c *schemas.Column, seen schemas.Seen, own moments) f
 	return untransformed(c, mean) / min(m.skew(), counted)
 }
 
-// noisedBounds allows for noise of as much as a hundred rows at the ends of the range.
+// noisedBounds bounds the median magnitude using differentially private statistics. It allows for
+// noise equivalent to 100 rows at the ends of the column's range.
 func noisedBounds(c *schemas.Column, seen schemas.Seen) validate.TypicalRange {
 	const rows = 100
 	m := momentsOf(c, seen)

@@ -8,19 +8,21 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// A job's later statistics may be of a few days' rows, of which one shop in cents has any share. So
-// they do not simply replace what was usual. They excuse a node's numbers only as far as the other
-// nodes' have moved too, and never accuse numbers that were usual once.
+// A job's later statistics may cover only a few days of rows, which a single node that records
+// amounts in cents can dominate. New statistics therefore do not simply replace the typical range.
+// They widen it only as far as the other nodes' values have also moved, and never narrow it to
+// exclude values that were once typical.
 
-// typicalBounds is what a node holds for usual in a column.
+// typicalBounds is the range of magnitudes that a node considers typical for a column.
 type typicalBounds struct {
 	validate.TypicalRange
-	// Max stays above Floor, and Min below Ceiling, because the node has sound rows of about
-	// those sizes. They are 0 until it has summed enough rows.
+	// Updates keep Max above Floor and Min below Ceiling, because the node has valid rows of about
+	// those magnitudes. Both are 0 until the node has contributed enough rows to the statistics.
 	Floor, Ceiling float64 `json:",omitempty"`
 }
 
-// updateBounds returns what is usual by column after new statistics. own may be nil.
+// updateBounds returns each column's typical range, updated with new statistics. own holds the
+// statistics of this node's rows, and may be nil.
 func updateBounds(
 	before map[string]typicalBounds, stats, own *schemas.Statistics, noised bool,
 ) map[string]typicalBounds {
@@ -46,7 +48,7 @@ func updateBounds(
 			u = typicalBounds{TypicalRange: now[c.Name]}
 		}
 		if mine > 0 {
-			const room = 4 // for the spread of the node's numbers
+			const room = 4 // factor that allows for the spread of the node's values
 			u.Floor = max(u.Floor, min(mine/room, cmp.Or(u.Max, math.Inf(1))))
 			u.Ceiling = min(cmp.Or(u.Ceiling, math.Inf(1)), max(mine*room, u.Min))
 		}
@@ -55,8 +57,8 @@ func updateBounds(
 	return all
 }
 
-// update follows new statistics. others is the size of the other nodes' numbers, 0 if it is
-// unknown.
+// update moves the bounds towards the range from new statistics. others is the magnitude of the
+// other nodes' values, or 0 if it is unknown.
 func (u *typicalBounds) update(to validate.TypicalRange, others float64) {
 	was := u.TypicalRange
 	if to.Min < was.Min {
@@ -71,7 +73,8 @@ func (u *typicalBounds) update(to validate.TypicalRange, others float64) {
 	}
 }
 
-// magnitude returns the power of two nearest to the mean size, or 0 if that would tell of few rows.
+// magnitude returns the power of two nearest to the mean magnitude. It returns 0 if there are so
+// few values that the result could reveal individual rows.
 func (m moments) magnitude(c *schemas.Column) float64 {
 	if m.n < minValues/2 {
 		return 0

@@ -1,10 +1,10 @@
-// Package columncheck compares a node's columns with what a job knows of them. It counts what the
-// job's schema leaves out and what lies beyond its statistics, and finds numbers in another unit
-// than the federation's.
+// Package columncheck checks a node's columns against a job's schema and statistics. It counts the
+// rows and values that the schema excludes and the values outside the range of the statistics. It
+// also detects numeric columns that use a different unit from the rest of the federation.
 //
-// CountExcluded and RangeCounter make the counts that a review sums over all nodes. A Watch keeps
-// the findings about the node's own rows, for its owner. Nothing here changes what a job learns
-// from.
+// CountExcluded and RangeCounter produce the counts that a review aggregates across nodes. A Watch
+// maintains findings about the node's own rows for the node owner. This package never changes the
+// data that a job trains on.
 package columncheck
 
 import (
@@ -31,66 +31,71 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Job is a job that the node works for.
+// Job describes a job in which the node participates.
 type Job struct {
 	Name, Model     string
 	Schema          *schemas.Schema
 	Masked, Private bool
 }
 
-// Watch follows the latest job of each model, and looks at its table again when that changes. It
-// saves what it knows of the jobs, and no value of the rows. It is safe for concurrent use.
+// Watch tracks the latest job of each model, and rechecks the job's table whenever the table
+// changes. It saves information about the jobs, but no values from the rows. It is safe for
+// concurrent use.
 type Watch struct {
 	tables        *store.Tables
 	rowsProtected func() bool
 	log           *slog.Logger
 	file          sealedfile.File
 
-	running   atomic.Bool // Run reads the large tables
-	requested atomic.Bool // somebody wants findings, so Run looks even if the node rests
+	running   atomic.Bool // true while Run is active and scans the large tables
+	requested atomic.Bool // findings were requested, so Run scans even if the node is paused
 
 	mu   sync.Mutex // guards the fields below, and each job's findings
 	jobs []*trackedJob
-	sent map[string][]int64 // by job: the node's sums, until the statistics arrive
+	sent map[string][]int64 // the node's own sums per job, kept until the statistics arrive
 }
 
 // trackedJob is a job with one version of its statistics.
 type trackedJob struct {
 	Job, Model string
 	Plain      bool
-	Digest     [32]byte // of the schema and the statistics
+	Digest     [32]byte // digest of the schema and the statistics
 	Schema     json.RawMessage
 	Usual      map[string]typicalBounds `json:",omitempty"`
-	OddSince   map[string]uint32        `json:",omitempty"` // by column: the day on which it was found odd
-	Ended      time.Time                `json:",omitzero"`  // when the node heard of the job's end
+	OddSince   map[string]uint32        `json:",omitempty"` // per column, the day it was first flagged
+	// when the node learned that the job had ended
+	Ended time.Time `json:",omitzero"`
 
 	schema *schemas.Schema
 	found  Findings
 
 	scanning sync.Mutex   // held while the table is read, before Watch.mu; guards the fields below
-	table    *store.Store // that was read, at a revision
+	table    *store.Store // the table that was last scanned
 	revision uint64
-	next     time.Time // when it may be read again
+	next     time.Time // earliest time of the next scan
 }
 
 const (
 	stateFile = "columns"
-	// maxVersions is how many statistics of a model are kept: after a lost trial earlier ones return.
+	// maxVersions is the number of versions of a model's statistics that are kept. A job reverts to
+	// earlier statistics after an unsuccessful trial.
 	maxVersions   = 3
 	maxJobs       = 64
 	maxReported   = 16
 	checkInterval = 5 * time.Second
-	// A table that changes all the time is read for at most one part in so many of the time.
+	// idlePerScan is the ratio of waiting time to scanning time for a table that changes
+	// continuously.
 	idlePerScan = 100
-	// smallTableValues is the most values that a round or a status waits for.
+	// smallTableValues is the size of the largest table, in values, that is scanned synchronously
+	// for a round or a status request.
 	smallTableValues = 200_000
-	// retentionAfterEnd is how long a job is followed after its end, while people look at what it
-	// made.
+	// retentionAfterEnd is how long a job is still tracked after it ends, so that its findings are
+	// available while users inspect its results.
 	retentionAfterEnd = 7 * 24 * time.Hour
 )
 
-// Open reads the jobs that were followed. rowsProtected reports whether the node's rows are
-// protected.
+// Open returns a Watch and loads the tracked jobs from dir. rowsProtected reports whether the
+// node's rows are privacy-protected, in which case findings are not reported to the coordinators.
 func Open(
 	dir string, box *seal.Box, tables *store.Tables, rowsProtected func() bool, log *slog.Logger,
 ) *Watch {
@@ -104,19 +109,20 @@ func Open(
 		}
 	}
 	if err != nil {
-		log.Warn("how the rows fit their jobs is unknown until the next round", "file", w.file.Path,
+		log.Warn("cannot read the saved column checks; they resume with the next round",
+			"file", w.file.Path,
 			"error", err)
 		w.jobs = nil
 		if errors.Is(err, seal.ErrSealed) && os.Remove(w.file.Path) == nil {
 			sealedfile.RecordRepair(dir, stateFile,
-				"removed; the node compares its columns in the next round")
+				"removed; the node checks its columns again in the next round")
 		}
 	}
 	return w
 }
 
-// RecordSums takes the node's sums of a statistics round, so that it can tell its rows from the
-// others.
+// RecordSums stores the node's sums from a statistics round, so that they can later be subtracted
+// from the federation's statistics.
 func (w *Watch) RecordSums(job string, sums []int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -126,15 +132,16 @@ func (w *Watch) RecordSums(job string, sums []int64) {
 	w.sent[job] = slices.Clone(sums)
 }
 
-// Follow makes a job its model's latest. It reads a small table if the statistics are new. They are
-// nil before the job has any.
+// Follow records job as the latest job of its model. If the statistics are new and the table is
+// small, it scans the table immediately. stats is nil if the job has no statistics yet.
 func (w *Watch) Follow(ctx context.Context, job Job, stats *schemas.Statistics) {
 	if j := w.follow(job, stats); j != nil && w.isSmall(j) {
 		w.refresh(ctx, j)
 	}
 }
 
-// follow returns the job if it is new.
+// follow starts tracking a job and returns its entry. It returns nil if the job is already tracked
+// with the same statistics.
 func (w *Watch) follow(job Job, stats *schemas.Statistics) *trackedJob {
 	j := &trackedJob{Job: job.Name, Model: job.Model, Plain: !job.Masked && !job.Private,
 		Schema: job.Schema.Encode(), schema: job.Schema}
@@ -156,13 +163,14 @@ func (w *Watch) follow(job Job, stats *schemas.Statistics) *trackedJob {
 		old := w.jobs[at]
 		w.jobs = slices.Insert(slices.Delete(w.jobs, at, at+1), 0, old)
 		return nil
-	case at >= 0 && w.jobs[at].Job == j.Job: // earlier statistics return, and tell nothing new
+	// the job reverted to earlier statistics, so keep the current bounds
+	case at >= 0 && w.jobs[at].Job == j.Job:
 		j.Digest = w.jobs[at].Digest
 		w.jobs = slices.Delete(w.jobs, at, at+1)
-	case at >= 0: // it inherits the statistics of another job
+	case at >= 0: // the job inherited the statistics of another job
 		j.Usual = w.jobs[at].Usual
 	case stats != nil:
-		own, _ := schemas.NewStatistics(stats.Schema(), w.sent[j.Job]) // nil if it has sent none
+		own, _ := schemas.NewStatistics(stats.Schema(), w.sent[j.Job]) // nil if the node sent no sums
 		j.Usual = updateBounds(j.Usual, stats, own, job.Private)
 		delete(w.sent, j.Job)
 	}
@@ -179,11 +187,11 @@ func (w *Watch) follow(job Job, stats *schemas.Statistics) *trackedJob {
 // save writes the jobs after one has changed. w.mu must be held.
 func (w *Watch) save(job string) {
 	if err := w.file.WriteJSON(w.jobs); err != nil {
-		w.log.Warn("what the node knows of a job's columns is not saved", "job", job, "error", err)
+		w.log.Warn("cannot save the column checks for a job", "job", job, "error", err)
 	}
 }
 
-// Running returns the jobs whose end the node has not heard of.
+// Running returns the names of the tracked jobs that are not known to have ended.
 func (w *Watch) Running() (jobs []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -195,7 +203,7 @@ func (w *Watch) Running() (jobs []string) {
 	return jobs
 }
 
-// End notes that a job has ended. A further task of it undoes that.
+// End marks a job as ended. The mark is cleared if the node receives another task for the job.
 func (w *Watch) End(job string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -210,7 +218,8 @@ func (w *Watch) End(job string) {
 	}
 }
 
-// latest returns the latest job of each model, by name, unless it has ended long ago.
+// latest returns the latest job of each model, sorted by job name. It omits jobs that ended more
+// than retentionAfterEnd ago.
 func (w *Watch) latest() (all []*trackedJob) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -225,7 +234,7 @@ func (w *Watch) latest() (all []*trackedJob) {
 	return all
 }
 
-// isSmall reports whether a job's table is read in a moment.
+// isSmall reports whether a job's table is small enough to scan synchronously.
 func (w *Watch) isSmall(j *trackedJob) bool {
 	table, err := w.tables.For(j.schema)
 	if err != nil {
@@ -240,7 +249,7 @@ func (w *Watch) isSmall(j *trackedJob) bool {
 	return n == 0 || n <= smallTableValues/rows.Schema().Values()
 }
 
-// refresh reads a job's table if it has changed, and logs what is new.
+// refresh rescans a job's table if it has changed, and logs any new findings.
 func (w *Watch) refresh(ctx context.Context, j *trackedJob) {
 	j.scanning.Lock()
 	defer j.scanning.Unlock()
@@ -256,7 +265,7 @@ func (w *Watch) refresh(ctx context.Context, j *trackedJob) {
 			found, err = j.inspect(ctx, rows)
 		}
 		j.table, j.next = table, time.Now().Add(delayAfterScan(time.Since(began)))
-		if err != nil { // the status names damage; after an erasure the next look succeeds
+		if err != nil { // damage is reported in the status; after an erasure, the next scan succeeds
 			if ctx.Err() == nil && rows.Err() == nil {
 				j.revision = rows.Revision()
 			} else {
@@ -280,8 +289,8 @@ func (w *Watch) refresh(ctx context.Context, j *trackedJob) {
 	}
 }
 
-// delayAfterScan is 0 for a table that is read in a moment, so that its status is always up to
-// date.
+// delayAfterScan returns how long to wait after a scan that took the given time. It is 0 for a fast
+// scan, so the status of a small table is always up to date.
 func delayAfterScan(read time.Duration) time.Duration {
 	return idlePerScan * max(read-100*time.Millisecond, 0)
 }
@@ -291,14 +300,15 @@ func (w *Watch) logChanges(before, now Findings) {
 		return
 	}
 	for _, line := range now.Lines() {
-		w.log.Warn("rows do not fit a job", "job", now.Job, "reason", line)
+		w.log.Warn("this node's rows do not match a job", "job", now.Job, "reason", line)
 	}
 	if len(before.Odd) > 0 && len(now.Odd) == 0 {
-		w.log.Info("no column is far from the federation's any more", "job", before.Job)
+		w.log.Info("all columns now match the federation's typical values", "job", before.Job)
 	}
 }
 
-// Run keeps the findings up to date until ctx ends, except while the node is paused.
+// Run keeps the findings up to date until ctx is cancelled. While the node is paused, it scans only
+// on request.
 func (w *Watch) Run(ctx context.Context, paused func() bool) {
 	w.running.Store(true)
 	defer w.running.Store(false)
@@ -309,12 +319,12 @@ func (w *Watch) Run(ctx context.Context, paused func() bool) {
 				w.refresh(ctx, j)
 			}
 		}
-		_ = pause.For(ctx, checkInterval) // ctx ends the loop
+		_ = pause.For(ctx, checkInterval) // the loop condition handles cancellation
 	}
 }
 
-// Findings returns what does not fit, by job. It reads the tables that have changed, but leaves the
-// large ones to Run if that runs.
+// Findings returns the mismatches for each job. It first rescans the tables that have changed,
+// except that large tables are left to Run if Run is active.
 func (w *Watch) Findings(ctx context.Context) []Findings {
 	for _, j := range w.latest() {
 		if w.running.Load() && !w.isSmall(j) {
@@ -339,7 +349,7 @@ func (w *Watch) known() (all []Findings) {
 	return all
 }
 
-// Reportable returns what coordinators may hear. It reads no rows.
+// Reportable returns the findings that may be sent to the coordinators. It does not read any rows.
 func (w *Watch) Reportable() (all []*choirv1.OddColumn) {
 	for _, f := range w.known() {
 		for _, outlier := range f.Odd {

@@ -9,50 +9,53 @@ import (
 	"choir.example/internal/eval"
 )
 
-// Prices follow the season, and the weather is the same for a whole day. So the training rows are
-// split into blocks of consecutive rows, and new rows must differ from the whole by far more than
-// most blocks do.
+// Some columns vary naturally over time: prices are seasonal, and the weather is the same for a
+// whole day. The training rows are therefore split into blocks of consecutive rows, and new rows
+// count as drifted only if they differ from the whole set by far more than most blocks do.
 const (
 	blockRows = 64
 	maxBlocks = 64
-	// minReferenceRows is the number of own rows that make a reference. With fewer, the
-	// federation's statistics do.
+	// minReferenceRows is the minimum number of the node's own rows for a reference. With fewer
+	// rows, the federation's statistics are used instead.
 	minReferenceRows = 4 * blockRows
-	// margin is how far above the blocks' 90th percentile a column's drift must be.
+	// margin is added to the 90th percentile of the blocks' drift to get a column's alert
+	// threshold.
 	margin = .3
-	// federationThreshold is the drift from the federation that raises an alert. Shops differ by
-	// less.
+	// federationThreshold is the alert threshold for drift from the federation's statistics. Normal
+	// differences between nodes are smaller.
 	federationThreshold = .85
 
 	maxEdges  = 16
-	maxGroups = 12 // of categories; the rarer ones share one
+	maxGroups = 12 // bins for categories; rare categories share one bin
 )
 
-// Builder makes a reference.
+// Builder builds a Reference from a sample of the training rows.
 type Builder struct {
 	stats   *schemas.Statistics
 	watched []int
-	stride  int // it keeps one block in stride
-	rows    int // that were added
+	stride  int // one of every stride blocks is sampled
+	rows    int // number of calls to Wants so far
 	values  []float64
 }
 
-// NewBuilder returns a builder for a release's statistics, which will get so many rows.
+// NewBuilder returns a Builder for a release's statistics. rows is the number of training rows that
+// the caller will offer.
 func NewBuilder(stats *schemas.Statistics, rows int) *Builder {
 	return &Builder{stats: stats, watched: Watched(stats.Schema()),
 		stride: rows/(blockRows*maxBlocks) + 1}
 }
 
-// Wants reports whether the next row is needed. If so, call Add.
+// Wants advances to the next row and reports whether it belongs to the sample. If it does, call
+// Add.
 func (b *Builder) Wants() bool {
 	b.rows++
 	return (b.rows-1)/blockRows%b.stride == 0
 }
 
-// Add takes a row's values of the watched columns.
+// Add adds one row's values for the columns that Watched returns.
 func (b *Builder) Add(values []float64) { b.values = append(b.values, values...) }
 
-// Reference ends the builder.
+// Reference builds the reference distribution from the rows that were added.
 func (b *Builder) Reference() *Reference {
 	schema, width := b.stats.Schema(), len(b.watched)
 	r := &Reference{}
@@ -73,7 +76,7 @@ func (b *Builder) Reference() *Reference {
 	return r
 }
 
-// fitRows takes the column's values, which lie stride apart.
+// fitRows fits the reference to a column's values, which are every stride-th element of values.
 func (r *columnReference) fitRows(c *schemas.Column, values []float64, stride int) {
 	var present []float64
 	for i := 0; i < len(values); i += stride {
@@ -106,8 +109,8 @@ func (r *columnReference) fitRows(c *schemas.Column, values []float64, stride in
 	r.missingThreshold = eval.UpperQuantile(missingShares, .9) + margin
 }
 
-// groupCategories gives the commonest categories a bin each. Bin 1 has the others, and the last bin
-// those that have never occurred.
+// groupCategories assigns a separate bin to each of the most frequent categories. The rarer
+// categories share bin 1, and categories that never occurred share the last bin.
 func (r *columnReference) groupCategories(counts []float64) {
 	order := make([]int, len(counts))
 	for i := range order {
@@ -127,14 +130,15 @@ func (r *columnReference) groupCategories(counts []float64) {
 	}
 }
 
-// fitStatistics takes the federation's statistics, which cover the given number of rows. Without
-// quantiles, only numbers beyond three standard deviations count as different.
+// fitStatistics fits the reference to the federation's statistics, which cover the given number of
+// rows. If they have no quantiles, only values more than three standard deviations from the mean
+// count as drifted.
 func (r *columnReference) fitStatistics(c *schemas.Column, seen schemas.Seen, rows int64) {
 	r.threshold, r.missingThreshold = federationThreshold, math.Inf(1)
 	if rows <= 0 || seen.Values <= 0 || !r.numeric && seen.Shares == nil {
 		return
 	}
-	var shares []float64 // from bin 1 on, among the values that are not missing
+	var shares []float64 // fraction of non-missing values in each bin, starting at bin 1
 	switch {
 	case !r.numeric:
 		r.groupCategories(seen.Shares)

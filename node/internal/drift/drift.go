@@ -1,15 +1,16 @@
-// Package drift detects data drift: it compares the columns of new rows and requests with the rows
-// that a release was trained on.
+// Package drift detects data drift: it compares the columns of new rows and prediction requests
+// with the rows that a release was trained on.
 //
 //	b := drift.NewBuilder(release.Statistics, rows)
-//	if b.Wants() { // for each row that the release has learnt from, oldest first
+//	if b.Wants() { // for each training row of the release, oldest first
 //		b.Add(values)
 //	}
 //	columns := b.Reference().Compare(&sample, false)
 //
-// Drift is the share of values that would have to move for both to be alike: the Kolmogorov-Smirnov
-// distance of numbers, and the total variation distance of categories. Missing is a value like any
-// other. Shops differ, so a node compares with its own rows where it has enough.
+// Drift is the fraction of values that would have to change for the two distributions to match: the
+// Kolmogorov-Smirnov distance for numbers, and the total variation distance for categories. Missing
+// values form a bin of their own. Because nodes differ from each other, a node uses its own rows as
+// the reference if it has enough of them.
 package drift
 
 import (
@@ -20,31 +21,34 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Column is how the values of one column compare. It holds none of them.
+// Column is the result of the drift check for one column. It contains no values from the data.
 type Column struct {
 	Name       string  `json:"name"`
-	Missing    float64 `json:"missing,omitempty"`      // share of the rows
-	Unknown    float64 `json:"unknown,omitempty"`      // categories and ids that the release lacks
-	OutOfRange float64 `json:"out_of_range,omitempty"` // numbers beyond the release's schema
+	Missing    float64 `json:"missing,omitempty"`      // fraction of rows without a value
+	Unknown    float64 `json:"unknown,omitempty"`      // fraction with an unknown category or id
+	OutOfRange float64 `json:"out_of_range,omitempty"` // fraction outside the schema's range
 	Drift      float64 `json:"drift,omitempty"`        // from 0 to 1
-	// if the drift raises an alert: missing, unknown, higher, lower or shares
+	// How is the kind of drift if it raises an alert: "missing", "unknown", "higher", "lower" or
+	// "shares" (changed frequencies). Otherwise it is empty.
 	How string `json:"how,omitempty"`
 }
 
-// Sample has the values of the watched columns in some rows, in terms of the release's schema.
+// Sample holds the values of the watched columns for a set of rows, converted to the release's
+// schema.
 type Sample struct {
-	Values []float64 // row after row
-	// for each column, the share of values that were unknown or out of range. The former are
-	// missing in Values, and the latter at an end of the range.
+	Values []float64 // in row-major order
+	// Invalid is, for each column, the fraction of values that were unknown or out of range. In
+	// Values, unknown values appear as missing, and out-of-range values are clipped.
 	Invalid []float64
-	Enough  bool // whether a drift can be named
+	Enough  bool // whether the sample is large enough to raise an alert
 }
 
-// maxColumns is the number of a schema's first columns that are watched.
+// maxColumns is the maximum number of watched columns. Later columns of the schema are ignored.
 const maxColumns = 128
 
-// Watched returns the indexes of the columns that are compared. Texts, lists and images have no
-// such distribution, and the next month is no news.
+// Watched returns the indexes of the columns that are checked for drift. It skips texts, lists and
+// images, which have no simple distribution, and the components of timestamps, which are expected
+// to change.
 func Watched(s *schemas.Schema) (all []int) {
 	for i := range s.Columns {
 		c := &s.Columns[i]
@@ -57,7 +61,8 @@ func Watched(s *schemas.Schema) (all []int) {
 	return all
 }
 
-// Reference is how the watched columns were distributed. It holds quantiles of rows.
+// Reference holds the distributions of the watched columns in the training data. It contains
+// quantiles, which are actual values from rows.
 type Reference struct {
 	columns []columnReference
 }
@@ -66,15 +71,16 @@ type columnReference struct {
 	name                    string
 	numeric, boolean, label bool
 
-	edges            []float64 // of a number's bins, ascending; each edge is a bin, too
+	edges            []float64 // ascending bin edges of a numeric column; each edge is also a bin
 	groups           []uint8   // the bin of each category
-	shares           []float64 // by bin; nil if they are unknown. Bin 0 has the missing values.
-	threshold        float64   // the drift from which it raises an alert
-	missingThreshold float64   // the same for the share of missing and unknown values
-	minorityShare    float64   // share of the rarer value of a boolean label; 0 for other columns
+	shares           []float64 // fraction per bin, or nil if unknown; bin 0 holds missing values
+	threshold        float64   // alert threshold for drift
+	missingThreshold float64   // alert threshold for the fraction of missing and unknown values
+	minorityShare    float64   // fraction of a boolean label's rarer value; 0 for other columns
 }
 
-// edgeTolerance is how far the edges of statistics may lie from the values that are at them.
+// edgeTolerance is the relative tolerance within which a value counts as equal to a bin edge. Edges
+// from statistics are rounded.
 const edgeTolerance = 0x1p-18
 
 func (r *columnReference) bin(x float64) int {
@@ -96,7 +102,7 @@ func (r *columnReference) bin(x float64) int {
 
 func (r *columnReference) bins() int { return max(2*len(r.edges), maxGroups) + 2 }
 
-// histogram returns the shares of the bins among every so many values.
+// histogram returns the fraction of values in each bin, using every stride-th element of values.
 func (r *columnReference) histogram(values []float64, stride int) []float64 {
 	shares, n := make([]float64, r.bins()), (len(values)+stride-1)/stride
 	for i := 0; i < len(values); i += stride {
@@ -105,11 +111,12 @@ func (r *columnReference) histogram(values []float64, stride int) []float64 {
 	return shares
 }
 
-// distance returns the drift of shares, and what describes it best.
+// distance returns the drift of the histogram shares from the reference, and the kind of drift that
+// best describes it.
 func (r *columnReference) distance(shares []float64) (drift float64, how string) {
 	missing := shares[0] - r.shares[0]
 	how = "shares"
-	below, above := 0., -missing // how many more values than usual lie up to a bin, and after it
+	below, above := 0., -missing // excess fraction of values up to the current bin, and after it
 	for k := 1; k < len(shares); k++ {
 		more := shares[k] - r.shares[k]
 		below, above = below+more, above-more
@@ -128,15 +135,17 @@ func (r *columnReference) distance(shares []float64) (drift float64, how string)
 	switch {
 	case missing >= drift/2 && missing > 0:
 		how = "missing"
-	case -missing >= drift/2: // values have come where there were none
+	case -missing >= drift/2: // values that used to be missing are now present
 		how = "shares"
 	}
 	return max(drift, missing), how
 }
 
-// needsAlert judges a column of so many rows. One that is the same for a whole day drifts fully on
-// any day, but can still lose its values or leave its range. A label that is stuck at its commoner
-// value drifts little, but leaves no metric that could fall.
+// needsAlert reports whether a column's result on the given number of rows should raise an alert.
+// There are two special cases. A column that is constant for a whole day always shows maximum
+// drift, so it raises an alert only if its values go missing or out of range. A label that is stuck
+// at its more common value shows little drift, but raises an alert because no metric can be
+// computed that would reveal the problem.
 func (r *columnReference) needsAlert(c Column, shares []float64, rows int) bool {
 	const unlikely = 1e-5
 	stuck := slices.Max(shares) > 1-.5/float64(rows) &&
@@ -145,8 +154,9 @@ func (r *columnReference) needsAlert(c Column, shares []float64, rows int) bool 
 		shares[0] >= r.missingThreshold || c.OutOfRange >= .5 || stuck
 }
 
-// isDailyConstant reports whether values may describe the day, such as a holiday or the weather: a
-// flag, or one ordinary value in all rows. Runs show that only if the table is in the order of
+// isDailyConstant reports whether the column may describe the day as a whole, such as a holiday or
+// the weather. This is assumed for a boolean column, and for a column with the same ordinary value
+// in all rows. The reference blocks would reveal such columns only if the table were sorted by
 // time.
 func (r *columnReference) isDailyConstant(shares []float64) bool {
 	const common = .05
@@ -162,7 +172,8 @@ func (r *columnReference) isDailyConstant(shares []float64) bool {
 	return shares[top] > .999 && r.shares[top] >= common
 }
 
-// Compare compares a sample, which must have rows. Requests have no label.
+// Compare checks each watched column of a non-empty sample for drift. If requests is true, the
+// sample consists of prediction requests and the label is skipped.
 func (r *Reference) Compare(s *Sample, requests bool) (all []Column) {
 	width := len(r.columns)
 	for i := range r.columns {

@@ -15,31 +15,34 @@ import (
 )
 
 const (
-	maxSampleRows      = 1024 // rows or requests of a day
-	driftRetentionDays = 30   // how long a day's columns are kept
-	// A day with too few rows borrows from so many days before it.
+	maxSampleRows      = 1024 // rows or requests sampled per day
+	driftRetentionDays = 30   // how long a day's drift results are kept
+	// If a day has too few rows, rows from up to borrowedDays earlier days are included.
 	borrowedDays = 14
 )
 
-// Columns is how the columns of one day's new rows, or of its requests, compare with the rows that
-// the release has learnt from.
+// Columns holds the drift results for one day's new rows or prediction requests, compared with the
+// rows that the release was trained on.
 type Columns struct {
-	Day      time.Time `json:"day"` // its start in UTC
+	Day      time.Time `json:"day"` // start of the day in UTC
 	Requests bool      `json:"requests,omitempty"`
-	Rows     int       `json:"rows"` // at least 50 if the days before have them
-	// whether they are enough to name a drift: 50 rows, or 50 requests however many rows each has
+	Rows     int       `json:"rows"` // topped up to 50 with earlier days' rows, if possible
+	// Enough is true if there is enough data to report drift: 50 rows, or 50 requests regardless of
+	// how many rows each has.
 	Enough  bool           `json:"enough"`
 	Columns []drift.Column `json:"columns"`
 }
 
-// setColumns replaces those of the same day.
+// setColumns stores a day's drift results. It replaces results of the same kind for that day or a
+// later one.
 func (h *history) setColumns(c Columns) {
 	h.Columns = append(slices.DeleteFunc(slices.Clone(h.Columns), func(old Columns) bool {
 		return old.Requests == c.Requests && !old.Day.Before(c.Day)
 	}), c)
 }
 
-// newestColumns returns those of the last rows and of the last requests, unless they are old.
+// newestColumns returns the latest drift results for rows and for requests. It omits results older
+// than livequality.RecentDays.
 func (h history) newestColumns(now time.Time) (all []Columns) {
 	for _, requests := range []bool{false, true} {
 		for _, c := range slices.Backward(h.Columns) {
@@ -52,23 +55,23 @@ func (h history) newestColumns(now time.Time) (all []Columns) {
 	return all
 }
 
-// reference is that of a release, until rows are erased or expire.
+// reference caches a release's drift reference. It becomes invalid when rows are erased or expire.
 type reference struct {
 	*drift.Reference
 	release *model.Model
-	from    *store.Snapshot // closed; nil without a table
+	from    *store.Snapshot // closed snapshot of the source table; nil if there is no table
 }
 
 func (r reference) validFor(m *model.Model, hasTable bool) bool {
 	return r.release == m && (r.from != nil) == hasTable && (r.from == nil || r.from.Err() == nil)
 }
 
-// projection takes the watched columns out of a table's rows.
+// projection extracts the watched columns from a table's rows.
 type projection struct {
 	schema    *schemas.Schema
 	terms     *schemas.Terms
 	watched   []int
-	from, to  []int // places in the table and in the release; -1 if the table lacks the column
+	from, to  []int // offsets in table rows (-1 if absent) and in the release's rows
 	converted schemas.Row
 	values    []float64
 }
@@ -96,10 +99,11 @@ func watchedOffsets(s *schemas.Schema) (places []int) {
 	return places
 }
 
-// project returns the values of a row, which are valid until the next call. It counts in invalid
-// those that the release does not know. invalid may be nil.
+// project returns a row's values for the watched columns. The result is valid until the next call.
+// If invalid is not nil, project increments it for each value that is unknown or out of range for
+// the release.
 func (p *projection) project(row schemas.Row, invalid []float64) []float64 {
-	p.terms.Into(p.converted, row) // a row that the release would leave out counts all the more
+	p.terms.Into(p.converted, row) // rows that the release would exclude are also checked
 	for k, i := range p.watched {
 		c, x, stored := &p.schema.Columns[i], p.converted[p.to[k]], math.NaN()
 		if p.from[k] >= 0 {
@@ -117,7 +121,8 @@ func (p *projection) project(row schemas.Row, invalid []float64) []float64 {
 	return p.values
 }
 
-// referenceOf returns the reference of a release. rows is nil if the node has no table for it.
+// referenceOf returns the drift reference for a release. rows is nil if the node has no table for
+// the release.
 func (w *Monitor) referenceOf(
 	ctx context.Context, m *model.Model, rows *examples.Reader, releaseMark examples.Mark,
 ) (*drift.Reference, error) {
@@ -148,7 +153,8 @@ func (w *Monitor) referenceOf(
 	return l.reference.Reference, nil
 }
 
-// pause returns a function that lets predictions go first, and tells whether to stop.
+// pause returns a function that yields to predictions and then returns an error if ctx is
+// cancelled.
 func (w *Monitor) pause(ctx context.Context) func() error {
 	predictions := w.Server.Pauser()
 	return func() error {
@@ -157,12 +163,12 @@ func (w *Monitor) pause(ctx context.Context) func() error {
 	}
 }
 
-// compareRows compares the rows of the day on which the last one came.
+// compareRows checks for drift in the rows of the latest day on which rows arrived.
 func (w *Monitor) compareRows(
 	ctx context.Context, m *model.Model, rows *examples.Reader, h *history, last examples.Mark,
 ) error {
 	d := dayOf(time.Unix(last.Arrived, 0))
-	h.Columns = slices.DeleteFunc(slices.Clone(h.Columns), // their rows are gone
+	h.Columns = slices.DeleteFunc(slices.Clone(h.Columns), // the rows of later days have been deleted
 		func(c Columns) bool { return !c.Requests && c.Day.After(d) })
 	after := func(t time.Time) examples.Mark {
 		return slices.MaxFunc([]examples.Mark{h.First, examples.EndOf(t)}, examples.Mark.Compare)
@@ -196,7 +202,8 @@ func (w *Monitor) compareRows(
 	return nil
 }
 
-// compareRequests compares the requests that the server remembers.
+// compareRequests checks for drift in the recent prediction requests that the inference server has
+// retained.
 func (w *Monitor) compareRequests(ctx context.Context, name string) error {
 	m, _ := w.Server.Model(name)
 	if m == nil {
@@ -221,7 +228,8 @@ func (w *Monitor) compareRequests(ctx context.Context, name string) error {
 	}
 	now := Columns{dayOf(requested.Last), true, requested.Rows, s.Enough, ref.Compare(&s, true)}
 	w.updateHistory(name, func(h *history) {
-		// The server forgets requests after a day, and at a restart. The first few end no finding.
+		// The server discards requests after a day and on restart. Do not replace a conclusive
+		// result with one that is based on the first few requests after that.
 		conclusive := func(c Columns) bool { return c.Requests && c.Enough }
 		if conclusive(now) || !slices.ContainsFunc(h.newestColumns(requested.Last), conclusive) {
 			h.setColumns(now)

@@ -9,32 +9,38 @@ import (
 	"choir.example/node/store"
 )
 
-// history is what is known of a model. Its slices and maps are replaced, and never changed.
+// history holds the live metrics and drift results of one model. Its slices and maps are
+// copy-on-write: they are replaced, never modified in place.
 type history struct {
-	Mark    examples.Mark `json:"mark"` // of the last row in Periods, or that a model may have learnt
+	// last row that is in Periods or was possibly used for training
+	Mark    examples.Mark `json:"mark"`
 	Periods []Period      `json:"periods"`
-	Metric  string        `json:"metric"` // the key of the periods' metric, such as auc
-	Title   string        `json:"title"`  // its name for people
-	// the days of the table's recent imports, by id
+	Metric  string        `json:"metric"` // key of the metric in Periods, such as auc
+	Title   string        `json:"title"`  // display name of the metric
+	// Imports holds the days on which each of the table's recent imports added rows, by import id.
 	Imports map[string]dayRange `json:"imports,omitempty"`
-	// a mark that lay in the future. It holds again if the clock was only put back for a while.
-	FutureMark   examples.Mark `json:"ahead,omitzero"`
-	First        examples.Mark `json:"first"`   // the mark when the first release came
-	ReleaseMark  examples.Mark `json:"learnt"`  // and when the one in use came
-	Release      uint64        `json:"release"` // that one's version
-	Columns      []Columns     `json:"columns,omitempty"`
-	Points       []point       `json:"figures,omitempty"`  // oldest first
-	Pending      point         `json:"pending,omitzero"`   // the closed periods that no point has
-	LastPointDay time.Time     `json:"told,omitzero"`      // even if that point was dropped
-	Withheld     uint64        `json:"withheld,omitempty"` // the last release without points
+	// FutureMark saves a Mark that was found to be in the future. It is restored when the clock
+	// catches up, in case the clock was only set back temporarily.
+	FutureMark  examples.Mark `json:"ahead,omitzero"`
+	First       examples.Mark `json:"first"`   // Mark when the first release arrived
+	ReleaseMark examples.Mark `json:"learnt"`  // Mark when the release in use arrived
+	Release     uint64        `json:"release"` // version of the release in use
+	Columns     []Columns     `json:"columns,omitempty"`
+	Points      []point       `json:"figures,omitempty"` // oldest first
+	Pending     point         `json:"pending,omitzero"`  // sum of closed periods not yet in a point
+	// day of the last point, even if it was dropped
+	LastPointDay time.Time `json:"told,omitzero"`
+	// releases up to this version produce no points
+	Withheld uint64 `json:"withheld,omitempty"`
 
-	// Today's rows after the mark, up to openEnd. They are measured again at each change.
+	// open covers today's rows after Mark, up to openEnd. It is recomputed whenever the table
+	// changes.
 	open    *Period
 	openEnd examples.Mark
 }
 
-// saveKey changes a few times a day, whenever something is to be saved that cannot be measured
-// again.
+// saveKey summarises the parts of the history that cannot be recomputed. The history is saved
+// whenever the key changes, which happens a few times a day.
 func (h *history) saveKey() (o struct {
 	mark                              examples.Mark
 	release, withheld                 uint64
@@ -50,7 +56,7 @@ func (h *history) saveKey() (o struct {
 	return o
 }
 
-// dayRange are those from one to another.
+// dayRange is an inclusive range of days.
 type dayRange struct{ First, Last time.Time }
 
 func (d dayRange) contains(t time.Time) bool { return !t.Before(d.First) && !t.After(d.Last) }
@@ -62,14 +68,15 @@ func (h *history) setMetric(f task.Figure) {
 	}
 }
 
-// moveMark never goes back: hidden rows may be shown again, and lost ones restored.
+// moveMark advances the mark. It never moves the mark backwards, because hidden rows may become
+// visible again and lost rows may be restored.
 func (h *history) moveMark(to examples.Mark) {
 	if to.Compare(h.Mark) > 0 {
 		h.Mark = to
 	}
 }
 
-// closeOpen adds the open period to the others.
+// closeOpen moves the open period into Periods.
 func (h *history) closeOpen() {
 	if h.open == nil {
 		return
@@ -88,13 +95,13 @@ func (h *history) closeOpen() {
 	}
 }
 
-// all returns the periods with today's.
+// all returns all periods, including today's open period.
 func (h history) all() []Period {
 	h.closeOpen()
 	return h.Periods
 }
 
-// drop drops what is known of the rows of some days.
+// drop removes the results for the rows of every day for which drops returns true.
 func (h *history) drop(drops func(day time.Time) bool) {
 	h.Periods = slices.DeleteFunc(slices.Clone(h.Periods), func(p Period) bool { return drops(p.Day) })
 	h.Points = slices.DeleteFunc(slices.Clone(h.Points), func(f point) bool { return drops(f.Day) })
@@ -108,7 +115,8 @@ func (h *history) drop(drops func(day time.Time) bool) {
 	}
 }
 
-// expire drops what is too old, and keeps a wrong clock from stopping the measurements.
+// expire removes results that are too old. It also resets timestamps that are in the future, so
+// that a wrong clock cannot block further measurements.
 func (h *history) expire(now time.Time, last examples.Mark) {
 	oldest, horizon := dayOf(now).Add(-retentionDays*day), now.Add(day).Unix()
 	if h.FutureMark.Arrived <= horizon {
@@ -123,13 +131,14 @@ func (h *history) expire(now time.Time, last examples.Mark) {
 	h.drop(oldest.After)
 	h.Columns = slices.DeleteFunc(h.Columns,
 		func(c Columns) bool { return now.Sub(c.Day) > driftRetentionDays*day })
-	if h.LastPointDay.Unix() > horizon { // it would block all further points
+	if h.LastPointDay.Unix() > horizon { // a future day would block all further points
 		h.Points = slices.DeleteFunc(h.Points, func(f point) bool { return f.Day.After(now) })
 		h.LastPointDay = dayOf(now)
 	}
 }
 
-// syncImports drops the days of imports that are gone: they were probably wrong.
+// syncImports updates the list of imports. It removes the results for the days of deleted imports,
+// whose rows were probably wrong.
 func (h *history) syncImports(all []store.Import) {
 	next, present := map[string]dayRange{}, map[string]bool{}
 	for _, one := range all {

@@ -11,19 +11,20 @@ import (
 
 const laterDays = 30
 
-// Later compares a node's models on the rows of the last 30 days. Each row came after the models
-// that answered it, so it trained and chose none of them.
+// Later compares a node's models on the rows that arrived in the last 30 days. Each row arrived
+// after the models that were evaluated on it, so it was not used to train or select any of them.
+// Shared, Alone and Personal are the metrics of the federated, local and personal models.
 type Later struct {
-	Figure   string   `json:"figure"` // the metric, such as AUC
+	Figure   string   `json:"figure"` // name of the metric, such as AUC
 	Rows     int64    `json:"rows"`
 	Shared   float64  `json:"shared"`
 	Alone    *float64 `json:"alone,omitempty"`
 	Personal *float64 `json:"personal,omitempty"`
-	LeftOut  int64    `json:"left_out,omitempty"` // rows that came while one of these models was missing
+	LeftOut  int64    `json:"left_out,omitempty"` // rows skipped because one model was unavailable
 }
 
-// Later returns the comparison of the kinds of models that the node has now; nil if too few rows
-// have come.
+// Later compares the kinds of models (federated, local and personal) that the node currently has.
+// It returns nil if too few rows have arrived.
 func (w *Monitor) Later(name string) *Later {
 	h, _ := w.historyOf(name)
 	periods := slices.DeleteFunc(slices.Clone(h.all()),
@@ -31,7 +32,8 @@ func (w *Monitor) Later(name string) *Later {
 	if len(periods) == 0 {
 		return nil
 	}
-	wanted := periods[len(periods)-1].models() // a stopped node has none
+	// fallback for a stopped node, which has no models loaded
+	wanted := periods[len(periods)-1].models()
 	if m := w.served(name); m != nil {
 		wanted = models{w.Evaluator.PersonalModel(m) != nil, w.Evaluator.LocalModel(m) != nil}
 	}
@@ -66,20 +68,21 @@ func (w *Monitor) served(name string) (m *model.Model) {
 	return m
 }
 
-// String says it, such as "AUC alone 0.811, shared 0.692, personal 0.824 on 4,310 later rows that
-// arrived in the last 30 days".
+// String formats the comparison, such as "AUC local 0.811, federated 0.692, personal 0.824 on 4,310
+// new rows that arrived in the last 30 days".
 func (l Later) String() string {
 	var parts []string
-	names := []string{"alone ", "shared ", "personal "}
+	names := []string{"local ", "federated ", "personal "}
 	for i, value := range []*float64{l.Alone, &l.Shared, l.Personal} {
 		if value != nil {
 			parts = append(parts, names[i]+format.Metric(*value))
 		}
 	}
 	line := fmt.Sprintf("%s %s on %s that arrived in the last %d days", l.Figure,
-		strings.Join(parts, ", "), format.Count(l.Rows, "later row"), laterDays)
+		strings.Join(parts, ", "), format.Count(l.Rows, "new row"), laterDays)
 	if l.LeftOut > 0 {
-		line += fmt.Sprintf("; %s came while a model was missing", format.Count(l.LeftOut, "other row"))
+		line += fmt.Sprintf("; %s arrived while one of the models was unavailable",
+			format.Count(l.LeftOut, "other row"))
 	}
 	return line
 }

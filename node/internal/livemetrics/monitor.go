@@ -1,12 +1,13 @@
-// Package livemetrics measures the models that a node serves, by day, on feedback and imported rows
-// that arrived after them. No model was trained or selected on such a row. It also checks those
-// rows, and prediction requests, for drift from the release's training data.
+// Package livemetrics computes daily metrics for the models that a node serves. It uses feedback
+// and imported rows that arrived after the models, so no model was trained or selected on those
+// rows. It also checks those rows, and prediction requests, for drift from the release's training
+// data.
 //
 //	w := livemetrics.Open(dir, box, deps)
 //	go w.Run(ctx)
 //	w.Flush(release) // before a model replaces the one in use
 //
-// It saves sums and shares, and no values.
+// It saves only sums and fractions, never values from the data.
 package livemetrics
 
 import (
@@ -34,28 +35,29 @@ import (
 const (
 	file         = "live"
 	pollInterval = 5 * time.Second // how often to look for new rows
-	// requestPollInterval is the same for requests, which wait while the server gives a sample of
-	// them.
+	// requestPollInterval is how often prediction requests are checked for drift. It is longer than
+	// pollInterval because sampling briefly blocks the server's requests.
 	requestPollInterval = 30 * time.Second
 	day                 = 24 * time.Hour
 	retentionDays       = 90
-	// flushTimeout is how long a change of models waits for rows to be measured.
+	// flushTimeout is the maximum time for which a model change waits for pending rows to be
+	// evaluated.
 	flushTimeout = 10 * time.Second
 )
 
-// Deps are the collaborators of a Monitor.
+// Deps holds the dependencies of a Monitor.
 type Deps struct {
-	Server    *inference.Server // nil: it measures nothing
+	Server    *inference.Server // if nil, the Monitor only reports saved results
 	Evaluator *acceptance.Evaluator
 	Now       func() time.Time
 	Log       *slog.Logger
 }
 
-// Monitor measures the models in use. It is safe for concurrent use.
+// Monitor computes live metrics and drift for the models in use. It is safe for concurrent use.
 type Monitor struct {
 	Deps
 	file      sealedfile.File
-	interrupt atomic.Pointer[context.CancelFunc] // ends the last Refresh
+	interrupt atomic.Pointer[context.CancelFunc] // cancels the most recent Refresh
 
 	measuring sync.Mutex // held while rows are read, before mu; guards the field below
 	states    map[string]*modelState
@@ -65,41 +67,42 @@ type Monitor struct {
 	unsaved bool
 }
 
-// modelState is what a model's rows were when they were last measured.
+// modelState holds the state of a model's table at the last evaluation, and related caches.
 type modelState struct {
 	layout    examples.OrderCache
 	rows      acceptance.TableVersion
 	day       time.Time
-	notBefore time.Time // until when new rows are no reason to measure again
+	notBefore time.Time // earliest time at which new rows trigger an evaluation
 
 	reference        reference
 	requestsCompared time.Time // when requests were last compared
 }
 
-// Open reads what was measured before.
+// Open returns a Monitor and loads the saved results from dir.
 func Open(dir string, box *seal.Box, deps Deps) *Monitor {
 	w := &Monitor{Deps: deps, file: sealedfile.In(dir, file, box), states: map[string]*modelState{},
 		byModel: map[string]history{}}
 	if err := w.file.ReadJSON(&w.byModel); err != nil {
-		w.Log.Warn("the live quality of earlier days is lost", "file", w.file.Path, "error", err)
+		w.Log.Warn("cannot read the saved live metrics; earlier days are lost",
+			"file", w.file.Path, "error", err)
 		w.byModel = map[string]history{}
 		if errors.Is(err, seal.ErrSealed) && os.Remove(w.file.Path) == nil {
-			sealedfile.RecordRepair(dir, file, "removed; the node measures live quality from today on")
+			sealedfile.RecordRepair(dir, file, "removed; the node records live metrics again starting today")
 		}
 	}
 	return w
 }
 
-// Run measures new rows until ctx ends. It takes about a hundredth of the time at most, and does
-// not wait for the node's hours.
+// Run evaluates new rows until ctx is cancelled. It is busy for at most about 1 % of the time, and
+// also runs outside the node's training hours.
 func (w *Monitor) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		w.Refresh(ctx)
-		_ = pause.For(ctx, pollInterval) // ctx ends the loop
+		_ = pause.For(ctx, pollInterval) // the loop condition handles cancellation
 	}
 	w.measuring.Lock()
 	defer w.measuring.Unlock()
-	for name := range w.states { // for the status of the stopped node
+	for name := range w.states { // save today's results for the status of the stopped node
 		w.updateHistory(name, (*history).closeOpen)
 	}
 	w.mu.Lock()
@@ -109,7 +112,8 @@ func (w *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// Refresh measures the models whose rows have changed, unless that has just taken a while.
+// Refresh evaluates the models whose rows have changed. It skips a model that is backing off after
+// a slow evaluation.
 func (w *Monitor) Refresh(ctx context.Context) {
 	if w.Server == nil || !w.measuring.TryLock() {
 		return
@@ -129,7 +133,7 @@ func (w *Monitor) refresh(ctx context.Context, name string) {
 	l, rows := w.stateOf(name), w.Evaluator.TableVersion(name)
 	start, today := time.Now(), dayOf(w.Now())
 	if from := l.reference.from; from != nil && from.Err() != nil {
-		l.reference = reference{} // it has values of rows that are gone
+		l.reference = reference{} // the reference may contain values from deleted rows
 	}
 	changed := l.rows != rows || !l.day.Equal(today)
 	requested := start.Sub(l.requestsCompared) >= requestPollInterval && w.Server.WasAsked(name)
@@ -153,11 +157,11 @@ func (w *Monitor) refresh(ctx context.Context, name string) {
 
 func (w *Monitor) logFailure(ctx context.Context, name string, err error) {
 	if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrErased) {
-		w.Log.Warn("live quality not measured", "model", name, "error", err)
+		w.Log.Warn("cannot compute live metrics", "model", name, "error", err)
 	}
 }
 
-// freeDuration is how long a measurement may take without a rest after it.
+// freeDuration is how long an evaluation may take without causing a backoff.
 const freeDuration = 50 * time.Millisecond
 
 func dayOf(t time.Time) time.Time { return t.UTC().Truncate(day) }
@@ -169,9 +173,9 @@ func (w *Monitor) stateOf(name string) *modelState {
 	return w.states[name]
 }
 
-// Flush measures the rows that have come so far with the models in use, and lets no later model be
-// judged on them. Call it before a release is served, or gets another personal model or model
-// trained alone.
+// Flush evaluates the models in use on the rows that have arrived so far, and ensures that no later
+// model is evaluated on those rows. Call it before a release is served, and before its personal or
+// local model is replaced.
 func (w *Monitor) Flush(release *model.Model) {
 	if interrupt := w.interrupt.Load(); interrupt != nil {
 		(*interrupt)()
@@ -182,8 +186,9 @@ func (w *Monitor) Flush(release *model.Model) {
 	lowpriority.Run(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 		defer cancel()
+		// Skip external models: their trainer could hang and block a rollback.
 		if used, _ := w.Server.Model(release.Name); used != nil && used.External == nil {
-			w.update(ctx, release.Name) // a trainer's program may hang, and a rollback must not wait
+			w.update(ctx, release.Name)
 		}
 		last := w.lastArrival(release)
 		w.updateHistory(release.Name, func(h *history) {
@@ -193,8 +198,8 @@ func (w *Monitor) Flush(release *model.Model) {
 	})
 }
 
-// lastArrival returns the mark of the last row for a model. If the table does not tell, it is the
-// present.
+// lastArrival returns the mark of the last row in the model's table. If the table cannot be read,
+// it returns a mark for the current time.
 func (w *Monitor) lastArrival(m *model.Model) examples.Mark {
 	if rows, _, err := w.rowsFor(m); err == nil {
 		defer rows.Close()
@@ -216,7 +221,7 @@ func (w *Monitor) rowsFor(m *model.Model) (*examples.Reader, []store.Import, err
 	return rows, table.List(), err
 }
 
-// update measures the rows after a model's mark.
+// update evaluates the rows after a model's mark, and retries if an erasure interrupts it.
 func (w *Monitor) update(ctx context.Context, name string) {
 	var err error
 	for range examples.MaxErasureRetries {
@@ -234,7 +239,7 @@ func (w *Monitor) update(ctx context.Context, name string) {
 	w.logFailure(ctx, name, err)
 }
 
-// measureNew measures day by day. Each past day moves the mark.
+// measureNew evaluates new rows one day at a time, and advances the mark after each completed day.
 func (w *Monitor) measureNew(ctx context.Context, name string) error {
 	m, version := w.Server.Model(name)
 	if m == nil {
@@ -245,7 +250,8 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 		return err
 	}
 	defer rows.Close()
-	_, stop := rows.Watch(ctx) // so that a rollback waits for no encoder
+	// lets cancellation interrupt text encoding, so a rollback is not delayed
+	_, stop := rows.Watch(ctx)
 	defer stop()
 	last, err := rows.LastArrival()
 	if err != nil {
@@ -268,7 +274,7 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 	}
 	h.setMetric(g.labelTask.Figures()[0])
 	h.syncImports(imports)
-	if h.open != nil && h.open.models() != g.models() { // an erasure has taken some
+	if h.open != nil && h.open.models() != g.models() { // an erasure removed one of the models
 		h.closeOpen()
 	}
 	h.expire(now, last)
@@ -282,7 +288,8 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 		if err != nil {
 			return err
 		}
-		// An import that is under way has arrived after the last row, but perhaps on this day.
+		// End the period at the last stored row: an import in progress may still add rows for this
+		// day.
 		h.open = &p
 		h.openEnd = slices.MinFunc([]examples.Mark{last, examples.EndOf(d.Add(day))},
 			examples.Mark.Compare)
@@ -290,7 +297,7 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 			h.closeOpen()
 		}
 		h.addPoint()
-		if d.Before(today) && p.Shared.Rows > 0 { // the next day may be interrupted
+		if d.Before(today) && p.Shared.Rows > 0 { // save progress in case the next day is interrupted
 			w.replace(name, h)
 		}
 	}
@@ -306,8 +313,8 @@ func (w *Monitor) historyOf(name string) (h history, known bool) {
 	return h, known
 }
 
-// replace replaces a model's history with a copy that was measured on. Withhold may have come
-// between.
+// replace stores an updated copy of a model's history. It preserves the effect of any concurrent
+// call to Withhold.
 func (w *Monitor) replace(name string, h history) {
 	w.updateHistory(name, func(old *history) {
 		h.withhold(old.Withheld)
@@ -315,8 +322,8 @@ func (w *Monitor) replace(name string, h history) {
 	})
 }
 
-// updateHistory changes a model's history, and saves it if its outline differs. If that fails,
-// the next start measures from the mark before.
+// updateHistory applies how to a model's history, and saves the history if its saveKey has changed.
+// If saving fails, the node resumes from the previous mark after a restart.
 func (w *Monitor) updateHistory(name string, how func(*history)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -334,6 +341,6 @@ func (w *Monitor) updateHistory(name string, how func(*history)) {
 func (w *Monitor) save() {
 	w.unsaved = false
 	if err := w.file.WriteJSON(w.byModel); err != nil {
-		w.Log.Warn("live quality not saved", "error", err)
+		w.Log.Warn("cannot save live metrics", "error", err)
 	}
 }

@@ -16,20 +16,21 @@ import (
 	"choir.example/node/internal/examples"
 )
 
-// maxRows is the number of a day's newest rows that are measured at a time.
+// maxRows is the maximum number of a day's rows in one evaluation. The newest rows are used.
 const maxRows = 1 << 16
 
-// Period is how models did on the rows that arrived on one day, while one release was served.
+// Period holds the models' scores on the rows that arrived on one day while one release was served.
+// Shared is the score of the federated model.
 type Period struct {
-	Day     time.Time         `json:"day"` // its start in UTC
+	Day     time.Time         `json:"day"` // start of the day in UTC
 	Release uint64            `json:"release"`
 	Shared  livequality.Score `json:"shared"`
-	// These have the same rows, or none if the node had no such model.
+	// Personal and Local cover the same rows as Shared, or no rows if the node had no such model.
 	Personal livequality.Score `json:"personal,omitzero"`
 	Local    livequality.Score `json:"alone,omitzero"`
 }
 
-// models says which models beside the shared one a period has.
+// models records which models a period covers in addition to the federated model.
 type models struct{ personal, local bool }
 
 func (p Period) models() models { return models{p.Personal.Rows > 0, p.Local.Rows > 0} }
@@ -44,7 +45,7 @@ func (p Period) plus(o Period) Period {
 	return p
 }
 
-// scorer has the models that are measured together.
+// scorer holds the models that are evaluated together on the same rows.
 type scorer struct {
 	release   *model.Model
 	version   uint64
@@ -65,8 +66,8 @@ func (w *Monitor) newScorer(m *model.Model, version uint64) (g scorer, err error
 
 func (g *scorer) models() models { return models{g.personal != nil, g.local != nil} }
 
-// checkedPredictor is a predictor that notices if a trainer's program has given no predictions, and
-// asks no more.
+// checkedPredictor wraps a predictor and detects NaN outputs, which indicate that an external
+// trainer returned no predictions. After that, it stops calling the predictor.
 type checkedPredictor struct {
 	task.Predictor
 	err error
@@ -77,11 +78,11 @@ func (c *checkedPredictor) Predict(x, outputs []float32) {
 		c.Predictor.Predict(x, outputs)
 	}
 	if slices.ContainsFunc(outputs, func(z float32) bool { return math.IsNaN(float64(z)) }) {
-		c.err = errors.New("the model gives no answers")
+		c.err = errors.New("the model returned no predictions")
 	}
 }
 
-// measure measures the rows of a day that came after a mark.
+// measure evaluates the models on the rows of day d that arrived after the given mark.
 func (g *scorer) measure(
 	ctx context.Context, from *examples.Reader, after examples.Mark, d time.Time,
 ) (p Period, err error) {

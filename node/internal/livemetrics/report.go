@@ -10,16 +10,17 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// point is a score that may leave the node. No two have a row in common, so their differences tell
-// nothing.
+// point is a score that may be sent to the coordinators. Points never share rows, so differences
+// between them reveal nothing about individual rows.
 type point struct {
-	Day     time.Time         `json:"day"` // on which its last row came
+	Day     time.Time         `json:"day"` // day on which the point's last row arrived
 	Score   livequality.Score `json:"score"`
-	Release uint64            `json:"release"` // that was served then
+	Release uint64            `json:"release"` // release served on that day
 }
 
-// pendingWith returns the pending point with a period's rows. Those that have no say in the
-// metric, such as a day with one label, do not count towards the fifty.
+// pendingWith returns the pending point with the rows of p added. Rows that do not contribute to
+// the metric, such as a day with only one class, are not added and so do not count towards
+// livequality.MinRows.
 func (h *history) pendingWith(p Period) point {
 	if p.Shared.Weight == 0 || p.Release <= h.Withheld {
 		return h.Pending
@@ -27,7 +28,8 @@ func (h *history) pendingWith(p Period) point {
 	return point{p.Day, h.Pending.Score.Plus(p.Shared), p.Release}
 }
 
-// Withhold keeps the points of a model's releases up to a version on the node permanently.
+// Withhold permanently prevents the live metrics of a model's releases, up to and including
+// version, from being sent to the coordinators.
 func (w *Monitor) Withhold(name string, version uint64) {
 	if h, known := w.historyOf(name); !known || version <= h.Withheld {
 		return
@@ -41,7 +43,8 @@ func (h *history) withhold(version uint64) {
 	}
 }
 
-// addPoint makes a point of the rows that none has, if they are enough, and their day has none.
+// addPoint creates a point from the rows that are not yet in one, provided that there are enough of
+// them and their day has no point yet.
 func (h *history) addPoint() {
 	next := h.Pending
 	if h.open != nil {
@@ -55,8 +58,8 @@ func (h *history) addPoint() {
 	h.Points, h.Pending, h.LastPointDay = append(slices.Clip(kept), next), point{}, next.Day
 }
 
-// Condition returns what coordinators may hear of a model, if anything of the node's rows may
-// leave.
+// Condition returns a model's live metrics and drift alerts for the coordinators. The caller must
+// check that the node may report information about its rows.
 func (w *Monitor) Condition(name string) *choirv1.ModelCondition {
 	h, _ := w.historyOf(name)
 	m := &choirv1.ModelCondition{Model: name, Metric: h.Metric}

@@ -11,29 +11,31 @@ import (
 	"choir.example/node/internal/drift"
 )
 
-// Quality is how a model has done on a node, for its owner.
+// Quality is the report on a model's live metrics and drift for the node owner.
 type Quality struct {
 	Model  string `json:"model"`
-	Figure string `json:"figure"` // the metric, such as AUC
-	Metric string `json:"metric"` // its name for programs, such as auc
-	Days   []Day  `json:"days"`   // with new rows, oldest first
-	// of the last 30 days, oldest first
+	Figure string `json:"figure"` // display name of the metric, such as AUC
+	Metric string `json:"metric"` // key of the metric, such as auc
+	Days   []Day  `json:"days"`   // days with new rows, oldest first
+	// Columns holds the drift results of the last 30 days, oldest first.
 	Columns []Columns `json:"columns"`
-	// those of the last new rows and of the last requests, unless they are old
+	// Newest holds the latest drift results for new rows and for requests, if they are recent.
 	Newest []Columns `json:"newest_columns"`
 }
 
-// Day has the metric on the rows that arrived on one day. It is absent if they do not tell.
+// Day holds the metrics on the rows that arrived on one day. Shared is the metric of the federated
+// model. A metric is nil if it is undefined on those rows.
 type Day struct {
-	Day      time.Time `json:"day"`     // its start in UTC
-	Release  uint64    `json:"release"` // the last that was served
-	Rows     int64     `json:"rows"`
-	Shared   *float64  `json:"shared,omitempty"`
-	Personal *float64  `json:"personal,omitempty"` // on the rows that came while there was one
+	Day     time.Time `json:"day"`     // start of the day in UTC
+	Release uint64    `json:"release"` // last release served on that day
+	Rows    int64     `json:"rows"`
+	Shared  *float64  `json:"shared,omitempty"`
+	// on rows that arrived while a personal model existed
+	Personal *float64 `json:"personal,omitempty"`
 }
 
-// Reports returns those of the models that have any, sorted by name. A running node lists only
-// the models that it serves.
+// Reports returns a report for each model that has results, sorted by name. A running node lists
+// only the models that it serves.
 func (w *Monitor) Reports() (all []Quality) {
 	w.mu.Lock()
 	byModel := maps.Clone(w.byModel)
@@ -63,8 +65,8 @@ func (h history) days() (all []Day) {
 	return all
 }
 
-// Lines words the last days, and the columns that stand out. With all it words every day and
-// column.
+// Lines formats the last seven days and the columns that have problems. If all is true, it includes
+// every day and column.
 func (q Quality) Lines(all bool) (lines []string) {
 	const week = 7
 	days := q.Days
@@ -73,7 +75,7 @@ func (q Quality) Lines(all bool) (lines []string) {
 	}
 	if len(days) > 0 {
 		lines = append(lines,
-			fmt.Sprintf("%s: live %s, by the day on which rows came:", q.Model, q.Figure))
+			fmt.Sprintf("%s: live %s, by the day on which rows arrived:", q.Model, q.Figure))
 	}
 	for _, d := range days {
 		lines = append(lines, "  "+d.String())
@@ -85,9 +87,9 @@ func (q Quality) Lines(all bool) (lines []string) {
 }
 
 func (d Day) String() string {
-	metrics := "too few to tell"
+	metrics := "too few rows to evaluate"
 	if d.Shared != nil {
-		metrics = "shared " + format.Metric(*d.Shared)
+		metrics = "federated " + format.Metric(*d.Shared)
 	}
 	if d.Shared != nil && d.Personal != nil {
 		metrics += ", personal " + format.Metric(*d.Personal)
@@ -97,18 +99,18 @@ func (d Day) String() string {
 }
 
 func (c Columns) lines(model string, all bool) []string {
-	const notable = .05 // share of unknown values, or of those out of range
+	const notable = .05 // minimum fraction of unknown or out-of-range values to display
 	noun, verdict := "new row", "no column has drifted"
 	if c.Requests {
 		noun = "requested row"
 	}
 	if !c.Enough {
-		verdict = "too few to tell drift"
+		verdict = "too few to detect drift"
 	}
 	var lines []string
 	for _, one := range c.Columns {
 		if one.How != "" {
-			verdict = "columns have drifted from the rows that the release learnt from; check their source"
+			verdict = "columns have drifted from the release's training data; check the data source"
 		}
 		if all || one.How != "" || one.Unknown+one.OutOfRange >= notable {
 			lines = append(lines, "  "+describe(one))

@@ -1,13 +1,13 @@
-// Package personalize keeps a personal model for each release that a node serves. It trains one in
-// the background after a release and as the rows change, saves it, and gives it up when rows are
-// erased.
+// Package personalize maintains a personal model for each release that a node serves. A personal
+// model is the release adapted to the node's own rows. The package trains it in the background when
+// a release arrives and when the rows change, saves it, and destroys it when rows are erased.
 //
 //	a := personalize.New(cfg, deps)
 //	a.Load()
 //	go a.Run(ctx)
-//	own := a.Of(release) // nil: answer with the shared model
+//	own := a.Of(release) // if nil, predict with the federated model
 //
-// Nothing of a personal model leaves the node.
+// No part of a personal model leaves the node.
 package personalize
 
 import (
@@ -26,48 +26,49 @@ import (
 	"choir.example/node/store"
 )
 
-// Config has the owner's settings.
+// Config holds the node owner's settings for personal models.
 type Config struct {
 	Dir string // the node's directory
-	// whether to adapt releases; nil leaves it to their jobs, unless rows are protected
+	// Personalise enables or disables personal models. If it is nil, each release's job decides,
+	// except that they are disabled if the node's rows are privacy-protected.
 	Personalise *bool
-	Protects    bool // whether the node's policy demands differential privacy
+	Protects    bool // whether the node's policy requires differential privacy
 }
 
-// Deps are the collaborators of an Adapter.
+// Deps holds the dependencies of an Adapter.
 type Deps struct {
-	Server    *inference.Server     // nil: it only destroys saved models
-	Evaluator *acceptance.Evaluator // knows the rows of each release
+	Server    *inference.Server     // if nil, the Adapter only destroys saved models
+	Evaluator *acceptance.Evaluator // provides the rows for each release
 	Schedule  *schedule.Schedule
 	Now       func() time.Time
 	Log       *slog.Logger
 }
 
-// Adapter has the personal models of a node. It is safe for concurrent use.
+// Adapter trains and holds a node's personal models. It is safe for concurrent use.
 type Adapter struct {
 	Config
 	Deps
-	entries atomic.Pointer[map[string]*entry] // by model name; neither map nor entries are changed
+	entries atomic.Pointer[map[string]*entry] // by model name; the map and entries are immutable
 	wake    chan struct{}
 
-	mu        sync.Mutex // guards changes of entries and files, and the fields below
+	mu        sync.Mutex // guards updates to entries and files, and the fields below
 	suspended int
-	abort     context.CancelCauseFunc // ends the training under way; may be nil
+	abort     context.CancelCauseFunc // cancels the training in progress, if any
 }
 
 // entry is the outcome of adapting one release.
 type entry struct {
 	savedModel
 	release   *model.Model
-	source    *store.Snapshot // closed; its Err tells whether rows have gone since
-	table     *store.Store    // nil if the node had none
+	source    *store.Snapshot // closed snapshot; its Err reports whether rows were since removed
+	table     *store.Store    // nil if the node had no table for the release
 	reason    string          // why there is no personal model
 	failed    bool
-	notBefore time.Time // until when new rows are no reason to train again
-	loaded    bool      // it is from before a restart, so the rows may have changed
+	notBefore time.Time // earliest time at which new rows trigger retraining
+	loaded    bool      // loaded from disk after a restart, so the rows may have changed
 }
 
-// New returns an adapter without personal models.
+// New returns an Adapter that has no personal models. Call Load to read the saved ones.
 func New(cfg Config, deps Deps) *Adapter {
 	a := &Adapter{Config: cfg, Deps: deps, wake: make(chan struct{}, 1),
 		abort: func(error) {}}
@@ -91,8 +92,8 @@ func (a *Adapter) entryOf(release *model.Model) *entry {
 	return e
 }
 
-// wants reports whether a release in use is to be adapted. A coordinator's word does not suffice
-// where the node knows that its rows are protected.
+// wants reports whether a release in use should get a personal model. If the node's rows are
+// privacy-protected, only the node owner can enable this; the job's setting is ignored.
 func (a *Adapter) wants(release *model.Model, version uint64) bool {
 	if !personal.SupportsModel(release) {
 		return false
@@ -104,8 +105,9 @@ func (a *Adapter) wants(release *model.Model, version uint64) bool {
 	return b.Release == version && b.Personalise && !b.Private && !a.Protects
 }
 
-// Suspend destroys all personal models, and trains none until resume is called. An erasure calls it
-// whether or not the node has the customer, or the answers would tell.
+// Suspend destroys all personal models, and prevents training until resume is called. Every erasure
+// calls it, whether or not the node has rows of the customer. Otherwise, a change in predictions
+// would reveal that it had.
 func (a *Adapter) Suspend() (resume func(), err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -119,15 +121,15 @@ func (a *Adapter) Suspend() (resume func(), err error) {
 	}, a.keepOnly(func(*entry) bool { return false })
 }
 
-// Prune destroys the personal models whose release is no longer in use, or whose rows were erased,
-// and has new releases adapted.
+// Prune destroys the personal models whose release is no longer in use or whose rows were erased.
+// It also wakes Run to adapt any new releases.
 func (a *Adapter) Prune() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	defer a.wakeUp()
 	err := a.keepOnly(a.isCurrent)
 	if err != nil {
-		a.Log.Error("a personal model is not destroyed", "error", err)
+		a.Log.Error("cannot destroy a personal model", "error", err)
 	}
 	return err
 }
@@ -137,11 +139,12 @@ func (a *Adapter) isCurrent(e *entry) bool {
 	return used == e.release && !e.isErased()
 }
 
-// isErased reports whether rows of the entry's table were erased or deleted since it was made.
+// isErased reports whether rows were erased or deleted from the entry's table after the entry was
+// created.
 func (e *entry) isErased() bool { return e.source != nil && e.source.Erased() }
 
-// keepOnly drops the other entries, and destroys all files but those of the kept ones. The caller
-// holds mu.
+// keepOnly removes the entries for which keeps returns false, and destroys every saved model that
+// does not belong to a remaining entry. The caller must hold mu.
 func (a *Adapter) keepOnly(keeps func(*entry) bool) error {
 	next := maps.Clone(*a.entries.Load())
 	maps.DeleteFunc(next, func(_ string, e *entry) bool { return !keeps(e) })
@@ -149,7 +152,7 @@ func (a *Adapter) keepOnly(keeps func(*entry) bool) error {
 	return a.destroyOthers(next)
 }
 
-// put puts an entry in use. The caller holds mu.
+// put stores an entry, which makes its model available for predictions. The caller must hold mu.
 func (a *Adapter) put(e *entry) {
 	next := maps.Clone(*a.entries.Load())
 	next[e.release.Name] = e
@@ -159,6 +162,6 @@ func (a *Adapter) put(e *entry) {
 func (a *Adapter) wakeUp() {
 	select {
 	case a.wake <- struct{}{}:
-	default: // an earlier signal is still unread
+	default: // a wake-up is already pending
 	}
 }

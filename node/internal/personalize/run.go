@@ -19,16 +19,16 @@ import (
 
 const (
 	checkInterval      = 5 * time.Second // how often to look for new rows
-	minRetrainInterval = time.Minute     // between two trainings for new rows
+	minRetrainInterval = time.Minute     // minimum time before new rows trigger retraining
 	retryDelay         = 10 * time.Minute
-	// A model is trained again when the number of rows has moved by this share, and after a day for
-	// any change.
+	// A model is retrained when the number of rows has changed by retrainFraction. After a day, any
+	// change in the rows triggers retraining.
 	retrainFraction = .1
 	day             = 24 * time.Hour
 )
 
-// Run adapts the releases in use until ctx ends. It works only when the schedule lets the node
-// train.
+// Run trains personal models for the releases in use until ctx is cancelled. It works only while
+// the schedule allows training.
 func (a *Adapter) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		for _, used := range a.Server.InUse() {
@@ -37,7 +37,7 @@ func (a *Adapter) Run(ctx context.Context) {
 				continue
 			}
 			if e := (*a.entries.Load())[used.Name]; e != nil && !a.isCurrent(e) {
-				_ = a.Prune() // it logs, and the file's key is gone
+				_ = a.Prune() // Prune logs errors, and the file's key is already destroyed
 			}
 			if a.isDue(release) && a.Schedule.PauseReason() == "" && !a.Evaluator.IsBusy() {
 				lowpriority.Run(func() { a.retrain(ctx, used, release) })
@@ -51,15 +51,16 @@ func (a *Adapter) Run(ctx context.Context) {
 	}
 }
 
-// isDue reports whether a release that the node wants adapted needs a training.
+// isDue reports whether a release's personal model needs to be trained or retrained.
 func (a *Adapter) isDue(release *model.Model) bool {
 	e, table, now := a.entryOf(release), a.Evaluator.TableOf(release), a.Now()
 	switch {
 	case e == nil || e.table != table:
 		return true
-	case table == nil, now.Before(e.notBefore) && !now.Before(e.Time): // unless the clock was set back
+	// ignore notBefore if the clock was set back
+	case table == nil, now.Before(e.notBefore) && !now.Before(e.Time):
 		return false
-	case e.failed || e.source.Err() != nil: // rows have expired
+	case e.failed || e.source.Err() != nil: // training failed, or rows have expired
 		return true
 	}
 	rows := table.Snapshot()
@@ -76,11 +77,12 @@ func storedRows(rows *store.Snapshot) int {
 	return rows.Count(store.Train) + rows.Count(store.Validation)
 }
 
-// errYielded ends a training when a round or a release needs its memory, or the node rests.
-var errYielded = errors.New("other work needs the memory, or the node rests")
+// errYielded cancels training when a round or a release needs the memory, or when the schedule no
+// longer allows training.
+var errYielded = errors.New("other work needs the memory, or training is paused")
 
-// retrain trains the personal model of a release and serves it, unless something has come in
-// between.
+// retrain trains and serves the personal model of a release. It discards the result if training was
+// interrupted, or if the release was replaced or rows were removed in the meantime.
 func (a *Adapter) retrain(ctx context.Context, used inference.ModelInUse, release *model.Model) {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
@@ -88,10 +90,10 @@ func (a *Adapter) retrain(ctx context.Context, used inference.ModelInUse, releas
 		return
 	}
 	e := &entry{savedModel: savedModel{Release: used, Time: a.Now()}, release: release,
-		table: a.Evaluator.TableOf(release), reason: "the node has no table for it"}
+		table: a.Evaluator.TableOf(release), reason: "the node has no table for the model"}
 	var err error
 	if e.table != nil {
-		e.source = e.table.Snapshot() // before the rows' own, so that no erasure falls in between
+		e.source = e.table.Snapshot() // taken before the rows are read, so that no erasure is missed
 		defer e.source.Close()
 		e.Stored = storedRows(e.source)
 		err = a.Schedule.UntilPause(ctx, func(ctx context.Context) error {
@@ -105,19 +107,22 @@ func (a *Adapter) retrain(ctx context.Context, used inference.ModelInUse, releas
 	defer a.mu.Unlock()
 	if ctx.Err() != nil || errors.Is(err, schedule.ErrPaused) || !a.isCurrent(e) ||
 		e.source != nil && e.source.Err() != nil {
-		return // it is still due
+		return // training is still due and will be retried
 	}
 	if err != nil {
-		a.Log.Warn("release not adapted", "model", used.Name, "version", used.Version, "error", err)
-		e.reason, e.failed, e.notBefore = "adapting it has failed: "+err.Error(), true, e.Time.Add(retryDelay)
+		a.Log.Warn("cannot train the personal model",
+			"model", used.Name, "version", used.Version, "error", err)
+		e.reason, e.failed, e.notBefore = "training the personal model "+
+			"failed: "+err.Error(), true, e.Time.Add(retryDelay)
 	}
 	a.put(e)
 	if err := a.save(e); err != nil {
-		a.Log.Warn("personal model not saved", "model", used.Name, "error", err)
+		a.Log.Warn("cannot save the personal model", "model", used.Name, "error", err)
 	}
 }
 
-// begin reports whether a training may begin.
+// begin registers abort as the way to cancel the next training run, and reports whether training
+// may start.
 func (a *Adapter) begin(abort context.CancelCauseFunc) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -125,8 +130,8 @@ func (a *Adapter) begin(abort context.CancelCauseFunc) bool {
 	return a.suspended == 0
 }
 
-// train fills in an entry's model, or why there is none. yield is called if others need its memory,
-// or if the node begins to rest.
+// train sets e.Model, or sets e.reason if no model can be trained. It calls yield if other work
+// needs the memory, or if the schedule no longer allows training.
 func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 	start, release := time.Now(), e.release
 	basis := a.Evaluator.Basis(release.Name)
@@ -140,7 +145,7 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 	own := personal.NewExamples(release, a.Server.Predictor(release))
 	training, validation := own.Capacity(a.Evaluator.Examples.Budget().ForPersonalization())
 	if validation == 0 {
-		e.reason = "adapting it needs more memory; raise memory in the node's configuration"
+		e.reason = "a personal model needs more memory; raise memory in the node's configuration"
 		return nil
 	}
 	if training, validation, err = limitRows(rows, training, validation); err != nil {
@@ -148,10 +153,10 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 	}
 	switch {
 	case training == 0:
-		e.reason = "the node has no training rows for it"
+		e.reason = "the node has no training rows for the model"
 		return nil
 	case validation == 0 && basis.FollowsDrift():
-		e.reason = "the job has found a change, and the node's rows are older"
+		e.reason = "the job detected concept drift, and the node's rows predate it"
 		return nil
 	}
 	done, err := a.Evaluator.Claim(ctx, own.Bytes(training+validation), yield)
@@ -189,7 +194,8 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 	return nil
 }
 
-// limitRows makes a reader use at most so many of the newest rows, and returns how many it has.
+// limitRows limits a reader to the newest maxTrain training rows and maxValidation validation rows.
+// It returns the resulting row counts.
 func limitRows(rows *examples.Reader, maxTrain, maxValidation int) (
 	training, validation int, err error,
 ) {

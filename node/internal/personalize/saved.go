@@ -15,21 +15,22 @@ import (
 	"choir.example/node/store"
 )
 
-// A personal model is saved in personal-NAME.choir, where NAME is in hexadecimal digits. Its table
-// destroys the key with any row. So no copy of the file outlasts an erasure, a deleted import or a
-// dropped table, even if these happen while the node is stopped.
+// A personal model is saved in personal-NAME.choir, where NAME is the hex-encoded model name. The
+// table destroys the file's encryption key whenever it destroys a row. No copy of the file is
+// therefore readable after an erasure, a deleted import or a dropped table, even if these happen
+// while the node is stopped.
 const (
 	filePrefix = "personal-"
 	fileSuffix = ".choir"
 )
 
-// savedModel is what the file has.
+// savedModel is the content of a personal model's file.
 type savedModel struct {
 	Release inference.ModelInUse
-	Model   *personal.Model // nil if the shared model answers; then there is no file
-	Time    time.Time       // of its rows
-	Rows    int             // that it has learnt from
-	Stored  int             // training and validation rows that the table had
+	Model   *personal.Model // nil if the federated model is served; no file is written then
+	Time    time.Time       // when the training rows were read
+	Rows    int             // number of rows that the model was trained on
+	Stored  int             // number of training and validation rows in the table at Time
 }
 
 func fileName(model string) string {
@@ -41,17 +42,18 @@ func (a *Adapter) file(model string, source *store.Snapshot) (sealedfile.File, e
 	return sealedfile.In(a.Dir, fileName(model), box), err
 }
 
-// Load takes up the saved models of the releases in use, and destroys all others.
+// Load loads the saved personal models of the releases in use, and destroys all other saved ones.
 func (a *Adapter) Load() {
 	if a.Server != nil {
 		for _, used := range a.Server.InUse() {
 			a.load(used)
 		}
 	}
-	_ = a.Prune() // it logs
+	_ = a.Prune() // Prune logs its error
 }
 
-// load passes over a file that is damaged, or whose key is gone. The node trains again then.
+// load loads the saved personal model of one release. It skips a file that is damaged or whose key
+// was destroyed, in which case the model is retrained.
 func (a *Adapter) load(used inference.ModelInUse) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -71,7 +73,8 @@ func (a *Adapter) load(used inference.ModelInUse) {
 	}
 }
 
-// save writes the file of an entry, or removes it. The caller holds mu.
+// save writes an entry's file, or removes the file if the entry has no model. The caller must hold
+// mu.
 func (a *Adapter) save(e *entry) error {
 	if e.Model == nil {
 		return a.destroyOthers(*a.entries.Load())
@@ -83,7 +86,7 @@ func (a *Adapter) save(e *entry) error {
 	return file.WriteJSON(e.savedModel)
 }
 
-// destroyOthers destroys the files of all models that have no personal one among the entries.
+// destroyOthers destroys every personal model file that does not belong to a model in entries.
 func (a *Adapter) destroyOthers(entries map[string]*entry) (err error) {
 	kept := map[string]bool{}
 	for name, e := range entries {

@@ -7,33 +7,35 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// Status says whether a personal model answers for a release that is to be adapted.
+// Status reports whether a personal model is served for a release that has personal models enabled.
 type Status struct {
 	Model   string `json:"model"`
 	Release uint64 `json:"release"`
-	// training rows that the personal model has learnt from; 0 if the shared model answers
+	// Rows is the number of rows that the personal model was trained on. It is 0 if the federated
+	// model is served.
 	Rows int       `json:"rows"`
-	Time time.Time `json:"time,omitzero"` // when it was trained
-	Why  string    `json:"why,omitempty"` // why the shared model answers
-	// a training is under way, or waits for a round or for the node's hours
+	Time time.Time `json:"time,omitzero"` // when the personal model was trained
+	Why  string    `json:"why,omitempty"` // why the federated model is served instead
+	// Due is true if training is in progress, or is waiting for a round to finish or for the node's
+	// training hours.
 	Due bool `json:"due,omitempty"`
 }
 
-// String says it in a line.
+// String formats the status as one line.
 func (s Status) String() string {
 	if s.Rows == 0 {
-		return fmt.Sprintf("%s: the shared model answers, because %s", s.Model, s.Why)
+		return fmt.Sprintf("%s: serving the federated model, because %s", s.Model, s.Why)
 	}
-	line := fmt.Sprintf("%s: a personal model answers, adapted to %s at %s", s.Model,
+	line := fmt.Sprintf("%s: serving a personal model, trained on %s at %s", s.Model,
 		format.Count(s.Rows, "row"), s.Time.UTC().Format("2006-01-02 15:04 MST"))
 	if s.Due {
-		line += "; it will be trained again"
+		line += "; retraining is pending"
 	}
 	return line
 }
 
-// Statuses returns those of the releases in use, sorted by name. A training that is due begins now,
-// if it may.
+// Statuses returns the status of each release in use that has personal models enabled, sorted by
+// name. It also wakes Run if any training is due.
 func (a *Adapter) Statuses() (all []Status) {
 	if a.Server == nil {
 		return nil
@@ -50,9 +52,9 @@ func (a *Adapter) Statuses() (all []Status) {
 		case e != nil && !s.Due:
 			s.Why = e.reason
 		case a.Schedule.PauseReason() != "":
-			s.Why = "the release is not adapted yet, and the node rests"
+			s.Why = "the personal model is not trained yet, and training is paused"
 		default:
-			s.Why = "the release is being adapted"
+			s.Why = "the personal model is being trained"
 		}
 		if s.Due {
 			a.wakeUp()

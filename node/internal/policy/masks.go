@@ -19,7 +19,7 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// Masks returns the weakest masks that the owner accepts.
+// Masks returns the weakest secure aggregation settings that the policy allows.
 func (p Rules) Masks() mechanism.Masks {
 	keys := mechanism.Privacy{Updates: p.Updates, HideAmong: p.HideAmong, Colluders: p.Colluders}
 	if p.HideAmong != 0 || p.Colluders != 0 || p.pinned() || p.MaxShare != 0 {
@@ -35,7 +35,8 @@ func (p Rules) checkUpdates() error {
 	switch {
 	case p.Updates != "" && p.Updates != mechanism.Masked && (p.Updates != mechanism.Plain || m.On):
 		return setting.Errorf("Policy.Updates",
-			" is %.40q, want masked, or plain without hide_among, colluders, peers and max_share",
+			" is %.40q; expected masked, or plain if hide_among, colluders, peers and max_share are "+
+				"all unset",
 			p.Updates)
 	case !m.On:
 		return nil
@@ -46,23 +47,27 @@ func (p Rules) checkUpdates() error {
 			float64(secagg.MaxGroup-m.HideAmong)))
 }
 
-// AllowsUpdates refuses a job whose masks are weaker than the policy's.
+// AllowsUpdates returns an error if a job's secure aggregation settings are weaker than the policy
+// requires.
 func (p Rules) AllowsUpdates(job mechanism.Masks) error {
 	switch want := p.Masks(); {
 	case want.On && !job.On:
-		return Forbidden("wants updates: masked")
+		return Forbidden("requires updates: masked")
 	case job.HideAmong < want.HideAmong:
-		return Forbidden("wants hide_among: %d, and the job has %d", want.HideAmong, job.HideAmong)
+		return Forbidden("requires hide_among: %d, but the job has %d", want.HideAmong, job.HideAmong)
 	case job.Colluders < want.Colluders:
-		return Forbidden("wants colluders: %d, and the job has %d", want.Colluders, job.Colluders)
+		return Forbidden("requires colluders: %d, but the job has %d", want.Colluders, job.Colluders)
 	}
 	return nil
 }
 
-// AllowsSchema refuses, on a node with pins, a schema that is narrower than its table's, unless the
-// owner has imported rows under it. The public weight counts the rows that fit the job's schema, so
-// a coordinator that could choose ranges and categories could ask how many rows lie in them. What
-// a table has gained from its rows does not count, or it would leave its jobs overnight.
+// AllowsSchema returns an error if the node has pinned peers and the job's schema is narrower than
+// the table's, unless the node owner has declared that schema or imported rows with it.
+//
+// An update's weight is public and counts the rows that fit the job's schema. A coordinator that
+// could choose ranges and categories freely could therefore query how many rows fall within them.
+// Ranges and categories that the table has added automatically from its rows are ignored, because
+// the node would otherwise drop out of its jobs whenever the table grew.
 func (p Rules) AllowsSchema(table *store.Store, job *schemas.Schema) error {
 	if own := table.Schema(); !p.pinned() || !own.Grow && !isNarrower(job, own) || table.Declares(job) {
 		return nil
@@ -71,11 +76,12 @@ func (p Rules) AllowsSchema(table *store.Store, job *schemas.Schema) error {
 	if slices.ContainsFunc(table.List(), func(i store.Import) bool { return i.Schema == digest }) {
 		return nil
 	}
-	return Forbidden("pins peers, so it wants its table's schema or that of an import, " +
-		"and the job's is narrower; its owner can allow the job's with choir data schema FILE")
+	return Forbidden("pins peers, so a job's schema must not be narrower than the table's unless an " +
+		"import used it; the node owner can allow this job's schema with choir data schema FILE")
 }
 
-// isNarrower reports whether a schema lacks values of one that covers it.
+// isNarrower reports whether any column of s has fewer categories or a smaller range than the same
+// column in own.
 func isNarrower(s, own *schemas.Schema) bool {
 	return slices.ContainsFunc(s.Columns, func(c schemas.Column) bool {
 		return slices.ContainsFunc(own.Columns, func(o schemas.Column) bool {
@@ -85,15 +91,15 @@ func isNarrower(s, own *schemas.Schema) bool {
 	})
 }
 
-// Demand returns what the owner wants of a job's groups. It reads the file of peers anew. key
-// is the node's own, which is no peer.
+// Demand returns the policy's requirements for a job's secure aggregation groups. It rereads the
+// peers file on every call. key is the node's own key, which does not count as a peer.
 func (p Rules) Demand(job fedavg.Privacy, key ed25519.PublicKey) (d secagg.Demand, err error) {
 	m := p.Masks()
 	if p.pinned() && job.Noise == mechanism.SharedNoise {
-		m = mechanism.MasksOf(job) // pinned peers must bring the whole noise
+		m = mechanism.MasksOf(job) // the pinned peers alone must contribute all of the required noise
 	}
 	d.HideAmong, d.Colluders = m.HideAmong, m.Colluders
-	if p.MaxShare > 0 { // among fewer, even equal weights pass the bound
+	if p.MaxShare > 0 { // with fewer than 1/MaxShare nodes, even equal weights exceed the limit
 		d.HideAmong = max(d.HideAmong, min(int(math.Ceil(1/p.MaxShare)), secagg.MaxGroup-d.Colluders))
 	}
 	if !p.pinned() {
@@ -106,7 +112,8 @@ func (p Rules) Demand(job fedavg.Privacy, key ed25519.PublicKey) (d secagg.Deman
 	return d, nil
 }
 
-// AdmitMasks refuses a job whose masks cannot satisfy the owner, whoever else takes part.
+// AdmitMasks returns an error if a job's secure aggregation cannot satisfy the policy, regardless
+// of which other nodes participate.
 func (p Rules) AdmitMasks(job fedavg.Privacy, key ed25519.PublicKey) error {
 	if err := p.AllowsUpdates(mechanism.MasksOf(job)); err != nil {
 		return err
@@ -118,28 +125,32 @@ func (p Rules) AdmitMasks(job fedavg.Privacy, key ed25519.PublicKey) error {
 	return checkPeerCount(d)
 }
 
-// checkPeerCount refuses pins that no group can satisfy. Each other member raises the threshold by
-// one, so only the node and its peers count.
+// checkPeerCount returns an error if too few peers are pinned for any group to satisfy the policy.
+// Each unpinned member counts as a colluder and raises the threshold by one, so only the node and
+// its pinned peers help to reach it.
 func checkPeerCount(d secagg.Demand) error {
 	if need := d.HideAmong + d.Colluders - 1; d.Peers != nil && len(d.Peers) < need {
-		return Forbidden("pins too few peers for hide_among: %d and colluders: %d; policy.peers "+
-			"lists %d, and needs %d", d.HideAmong, d.Colluders, len(d.Peers), need)
+		return Forbidden("pins too few peers for hide_among: %d and colluders: %d; policy.peers lists "+
+			"%d, but must list at least %d", d.HideAmong, d.Colluders, len(d.Peers), need)
 	}
 	return nil
 }
 
-// MaskPolicy is what a node's owner demands of secure aggregation.
+// MaskPolicy describes the node owner's requirements for secure aggregation.
 type MaskPolicy struct {
 	HideAmong int `json:"hide_among"`
 	Colluders int `json:"colluders"`
-	Peers     int `json:"peers"` // number of pinned peers; 0: none, or Trouble says why not
-	// the largest part of a sum that the node may be; 0: any
+	Peers     int `json:"peers"` // number of pinned peers; 0 if there are none or they cannot be read
+	// MaxShare is the largest fraction of a sum that the node's update may make up. 0 means no
+	// limit.
 	MaxShare float64 `json:"max_share,omitempty"`
-	// why the node can take part in no job
+	// Trouble explains why the policy prevents the node from participating in any job. It is empty
+	// if there is no such problem.
 	Trouble string `json:"trouble,omitempty"`
 }
 
-// MaskPolicy describes the demand for the status. It is nil if the owner allows plain updates.
+// MaskPolicy returns the secure aggregation requirements for the node's status. It returns nil if
+// the policy allows unmasked updates.
 func (p Rules) MaskPolicy(key ed25519.PublicKey) *MaskPolicy {
 	if !p.Masks().On {
 		return nil
@@ -153,11 +164,12 @@ func (p Rules) MaskPolicy(key ed25519.PublicKey) *MaskPolicy {
 	return m
 }
 
-// CheckPeers refuses a file of peers that cannot be used, and warns of one with too few.
+// CheckPeers returns an error if the peers file is unusable, and logs a warning if it lists too few
+// peers.
 func (p Rules) CheckPeers(key ed25519.PublicKey, log *slog.Logger) error {
 	d, err := p.Demand(fedavg.Privacy{}, key)
 	if few := checkPeerCount(d); few != nil {
-		log.Warn("the node can take part in no job", "error", few)
+		log.Warn("the node cannot participate in any job", "error", few)
 	}
 	return err
 }

@@ -1,5 +1,6 @@
-// Package refusal has the error by which a node declines a task or a release. Such an error has two
-// texts: the owner may read everything, but coordinators must learn nothing about protected rows.
+// Package refusal defines the error that a node returns when it declines a task or rejects a
+// release. The error has two messages: a detailed one for the node owner, and a public one for the
+// coordinators, which must reveal nothing about privacy-protected rows.
 package refusal
 
 import (
@@ -8,25 +9,28 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// MaxReason is the maximum length of a public reason in bytes; coordinators cut longer ones.
+// MaxReason is the maximum length of a public reason in bytes. Coordinators truncate longer
+// reasons.
 const MaxReason = 200
 
-// Error explains why the node does not do something.
+// Error explains why the node declined a task or rejected a release.
 type Error struct {
-	Text string // for the owner
-	// Public is for the coordinators. It reveals nothing about a protected row. About the number of
-	// rows it says only that it is below what the job needs.
+	Text string // detailed message for the node owner
+	// Public is the reason that is sent to the coordinators. It reveals nothing about any protected
+	// row. The most that it reveals about the number of rows is that there are fewer than the job
+	// needs.
 	Public *reasons.Reason
-	// Preparing says that the reason ends by itself, so that rounds may wait for the node.
+	// Preparing is true if the condition is temporary and clears without intervention, so rounds
+	// may wait for the node.
 	Preparing bool
 }
 
-// New returns a refusal with a text for the owner, and a reason for the coordinators.
+// New returns an Error with a message for the node owner and a public reason for the coordinators.
 func New(text string, public reasons.Code, args ...any) *Error {
 	return &Error{Text: text, Public: reasons.New(public, args...)}
 }
 
-// Public returns a refusal that tells the owner no more than the coordinators.
+// Public returns an Error whose message for the node owner is the same as its public reason.
 func Public(code reasons.Code, args ...any) *Error {
 	why := reasons.New(code, args...)
 	return &Error{Text: why.String(), Public: why}
@@ -34,13 +38,13 @@ func Public(code reasons.Code, args ...any) *Error {
 
 func (e *Error) Error() string { return e.Text }
 
-// Shortened returns the refusal with a public reason of at most MaxReason bytes.
+// Shortened returns a copy of e whose public reason is truncated to MaxReason bytes.
 func (e *Error) Shortened() *Error {
 	return &Error{e.Text, e.Public.Shorten(MaxReason), e.Preparing}
 }
 
-// Because adds a public reason to an error, unless that is nil. The error's text stays the same. A
-// public reason that it already has takes precedence.
+// Because attaches a public reason to err without changing its message. It returns nil if err is
+// nil. If err already has a public reason, that reason takes precedence.
 func Because(err error, public reasons.Code, args ...any) error {
 	if err == nil {
 		return nil

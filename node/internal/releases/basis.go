@@ -9,14 +9,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// basisRetryInterval is the pause after no coordinator has told the basis of a release.
+// basisRetryInterval is the delay before retrying if no coordinator returned the basis of a
+// release.
 const basisRetryInterval = 10 * time.Minute
 
-// fetchBases asks for the basis of each release in use that lacks it: an earlier program has
-// fetched that release, or the file with the bases was lost. It returns how long to wait at most.
+// fetchBases requests the acceptance.Basis of each release in use that has none, because an older
+// version of choir fetched the release or the results file was lost. It returns the maximum time
+// until it should be called again.
 //
-// A node that hides its rows waits for the next release, because the question would tell which one
-// it serves.
+// A node with protected rows waits for the next release instead, because the request would reveal
+// which release it serves.
 func (f *Follower) fetchBases(ctx context.Context) (wait time.Duration) {
 	wait = math.MaxInt64
 	for _, used := range f.Server.InUse() {

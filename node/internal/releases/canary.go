@@ -5,7 +5,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// trackCanaries counts how the releases do whose models have a canary.
+// trackCanaries tells the prediction server to collect serving statistics for the models that have
+// a canary.
 func (f *Follower) trackCanaries(canaries []*choirv1.ReleaseRef) {
 	if f.Server == nil {
 		return
@@ -17,7 +18,7 @@ func (f *Follower) trackCanaries(canaries []*choirv1.ReleaseRef) {
 	f.Server.Measure(versions)
 }
 
-// CanarySums returns the sums that measure has begun, for coordinators.
+// CanarySums converts the result of Servings to messages for the coordinators.
 func (f *Follower) CanarySums() (out []*choirv1.Serving) {
 	if f.Server == nil {
 		return nil
@@ -30,9 +31,11 @@ func (f *Follower) CanarySums() (out []*choirv1.Serving) {
 	return out
 }
 
-// Servings returns the sums that may leave the node. That a release did worse here says something
-// about the node's rows. So a node that refused one reports like a node that serves it and gets no
-// requests. So does a node that may report no metrics, because the sums have no noise.
+// Servings returns the serving statistics that may be sent to the coordinators.
+//
+// Rejecting a release as worse reveals information about the node's rows. A node that rejected a
+// release therefore reports as if it served that release and received no requests. A node that may
+// not report metrics also reports no requests, because these statistics have no noise added.
 func (f *Follower) Servings() []inference.Serving {
 	all := f.Server.Servings()
 	for i, s := range all {

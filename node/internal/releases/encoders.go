@@ -19,13 +19,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A release is the head alone, and names its encoders by digest. They come in the background, while
-// the offer waits and other releases are taken.
+// A release contains only the model's head, and refers to its text encoders by digest. Encoders are
+// downloaded in the background. In the meantime the offer waits, and other releases can be
+// installed.
 
-// awaitCheckInterval is how often the follower looks whether an offer that waits can go on.
+// awaitCheckInterval is how often the follower checks whether a waiting offer can proceed.
 const awaitCheckInterval = 2 * time.Second
 
-// awaitError makes an offer wait until its reason changes. No coordinator is asked meanwhile.
+// awaitError suspends an offer until changed returns true. The offer causes no requests to
+// coordinators in the meantime.
 type awaitError struct {
 	error
 	changed func() bool
@@ -38,12 +40,13 @@ func isAwaiting(err error) bool {
 	return is
 }
 
-// awaitEncoders returns nil if the encoders of an offered release are ready.
+// awaitEncoders returns nil if the encoders of an offered release are ready. Otherwise it returns
+// an error that wraps an awaitError.
 func (f *Follower) awaitEncoders(m *model.Model) error {
 	if !vectors.NeedsEncoder(m.Schema) {
 		return nil
 	}
-	head := &model.Model{Name: m.Name, Schema: m.Schema} // the offer must not hold the weights
+	head := &model.Model{Name: m.Name, Schema: m.Schema} // avoids keeping the weights in memory
 	err := f.requestEncoders(head)
 	if err == nil {
 		return nil
@@ -54,12 +57,13 @@ func (f *Follower) awaitEncoders(m *model.Model) error {
 	}})
 }
 
-// requestEncoders wants a release's encoders, if the node has a use for them, and says why they
-// are not ready.
+// requestEncoders asks the encoder cache to fetch a release's encoders if the node needs them. It
+// returns an error if they are not ready.
 func (f *Follower) requestEncoders(m *model.Model) error {
 	if !f.needsEncoders(m) {
-		return refusal.New(fmt.Sprintf("it needs an encoder, which a node fetches only for its own "+
-			"tables and listed models; make the table %s, or list %s under models", m.Schema.Name, m.Name),
+		return refusal.New(fmt.Sprintf("the release needs a text encoder, which a node downloads only "+
+			"for its own tables and listed models; create the table %s, or list %s under models in the "+
+			"node's configuration", m.Schema.Name, m.Name),
 			reasons.EncoderUnwanted)
 	}
 	f.Trainer.Encoders.Want(encodercache.Offer(m.Name), encodercache.Digests(m.Schema)...)
@@ -74,7 +78,7 @@ func (f *Follower) needsEncoders(m *model.Model) bool {
 	return !errors.Is(err, store.ErrNoTable)
 }
 
-// checkEncoders says why the encoders of a release cannot run now.
+// checkEncoders returns an error if any encoder of a release cannot run yet.
 func (f *Follower) checkEncoders(m *model.Model) error {
 	for _, digest := range encodercache.Digests(m.Schema) {
 		if err := f.Trainer.Encoders.Check(digest); errors.Is(err, encodercache.ErrMissing) {
@@ -87,7 +91,8 @@ func (f *Follower) checkEncoders(m *model.Model) error {
 	return nil
 }
 
-// testEncoders refuses a release whose encoders do not give the vectors that it reads.
+// testEncoders encodes a test row, and returns an error if the release's encoders fail to produce
+// the embeddings that the model needs.
 func (f *Follower) testEncoders(m *model.Model) error {
 	if !vectors.NeedsEncoder(m.Schema) {
 		return nil
@@ -98,16 +103,18 @@ func (f *Follower) testEncoders(m *model.Model) error {
 		textvalue.PutText(row[from:to], "a self-test")
 	}
 	_, err := f.Trainer.Encoders.EncodeRows(m.Schema, []schemas.Row{row})
-	if err == nil || errors.Is(err, encodercache.ErrMissing) { // then another try helps
+	// a missing encoder is temporary, so allow a retry
+	if err == nil || errors.Is(err, encodercache.ErrMissing) {
 		return err
 	}
-	return transport.Permanent(refusal.Because(fmt.Errorf("its self-test: %w", err),
+	return transport.Permanent(refusal.Because(fmt.Errorf("self-test failed: %w", err),
 		reasons.SelfTestFailed))
 }
 
-// keepEncoders makes a model want the encoders of a release, alone or beside those that it has. If
-// protected rows choose between releases, it keeps both, so that neither its memory nor a later
-// download tells their choice.
+// keepEncoders marks the encoders of a release as needed by its model. If alone is true, they
+// replace the model's previous encoders; otherwise both are kept. Callers keep both if protected
+// rows decide which release is served, so that neither memory usage nor a later download reveals
+// the decision.
 func (f *Follower) keepEncoders(m *model.Model, alone bool) {
 	k, digests := f.Trainer.Encoders, encodercache.Digests(m.Schema)
 	if k == nil {
@@ -120,8 +127,8 @@ func (f *Follower) keepEncoders(m *model.Model, alone bool) {
 	k.Want(encodercache.Release(m.Name), slices.Compact(digests)...)
 }
 
-// loadEncoders prepares the encoders of a saved release. One that is missing or damaged comes
-// again, and predictions say so until then.
+// loadEncoders prepares the encoders of a saved release. A missing or damaged encoder is downloaded
+// again, and prediction requests return an error until it is ready.
 func (f *Follower) loadEncoders(m *model.Model, version uint64) error {
 	f.keepEncoders(m, false)
 	err := f.checkEncoders(m)
@@ -132,7 +139,8 @@ func (f *Follower) loadEncoders(m *model.Model, version uint64) error {
 	return err
 }
 
-// pruneEncoders ends the wants of offers that are settled, and of models without a saved release.
+// pruneEncoders releases the encoders that were requested for settled offers, or for models that
+// have no saved release.
 func (f *Follower) pruneEncoders() {
 	k := f.Trainer.Encoders
 	if k == nil {
@@ -160,8 +168,8 @@ func (f *Follower) isInUse(model string) bool {
 	return inUse
 }
 
-// wakeAwaiting queues the offers whose wait is over, or that were recalled meanwhile. It returns
-// when to call it again.
+// wakeAwaiting requeues a waiting offer if its wait is over or its release was recalled. It returns
+// the time until it should be called again.
 func (f *Follower) wakeAwaiting() (wait time.Duration) {
 	wait = maxRefetchDelay
 	all, _ := f.offers.list()
@@ -179,7 +187,7 @@ func (f *Follower) wakeAwaiting() (wait time.Duration) {
 	return wait
 }
 
-// requeue has an offer tried again.
+// requeue queues an offer for another attempt.
 func (o *offers) requeue(ref *choirv1.ReleaseRef) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

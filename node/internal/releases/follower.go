@@ -1,7 +1,8 @@
-// Package releases brings released models to a node's prediction server. Polls bring offers. A
-// Follower has each release proven against the audit log, downloads and tests it, saves it and
-// swaps it in. It also obeys recalls, and tells coordinators what the node serves, as far as that
-// reveals nothing about protected rows.
+// Package releases installs released models in a node's prediction server. Coordinators offer
+// releases in their replies to polls. A Follower verifies each release against the audit log, then
+// downloads, tests, saves and activates it. It also carries out recall orders, and reports to the
+// coordinators which releases the node serves, without revealing anything about privacy-protected
+// rows.
 package releases
 
 import (
@@ -26,52 +27,54 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Config says which releases a node serves.
+// Config specifies which releases a node serves.
 type Config struct {
 	Dir     string   // the node's directory
-	Variant string   // replaced by int8 or float32 if a release lacks it
-	Models  []string // nil: all
+	Variant string   // preferred variant; falls back to int8, then float32
+	Models  []string // models to serve; nil means all
 }
 
-// Deps are the collaborators of a Follower.
+// Deps holds the dependencies of a Follower.
 type Deps struct {
-	Server    *inference.Server // nil: releases stay offers
+	Server    *inference.Server // if nil, offered releases are not installed
 	Client    *transport.Client
 	Witness   *witness.Witness
-	Recalls   func() []*audit.Order // all that the node has verified
+	Recalls   func() []*audit.Order // returns all recall orders that the node has verified
 	Cache     *blobs.Cache
-	Trainer   *training.Trainer // runs external models, and knows whether rows are protected
+	Trainer   *training.Trainer // runs external models and reports whether rows are protected
 	Evaluator *acceptance.Evaluator
-	Paused    func() bool // reports whether the owner wants no work now
-	// reports whether metrics of a release may leave the node now
+	Paused    func() bool // reports whether the schedule currently forbids training
+	// MayReport reports whether a release's metrics may currently be sent to the coordinators.
 	MayReport func(model string, version uint64) bool
 
 	Log      *slog.Logger
-	Refusals interface{ Inc() }                                 // counts refused releases
-	Released func(model string, version uint64, variant string) // a release is in use; may be nil
-	// destroys what derives from releases that are no longer in use, and logs its error; may be nil
+	Refusals interface{ Inc() }                                 // counts rejected releases
+	Released func(model string, version uint64, variant string) // called on activation; may be nil
+	// Changed destroys data derived from releases that are no longer in use, and logs its own
+	// errors. It may be nil.
 	Changed func() error
 }
 
-// Follower takes the releases that coordinators offer. It is safe for concurrent use, except that
-// FinishRecalls, LoadSaved and Apply must not run beside Start.
+// Follower installs the releases that coordinators offer. It is safe for concurrent use, except
+// that FinishRecalls, LoadSaved and Apply must not be called while the goroutine from Start is
+// running.
 type Follower struct {
 	Config
 	Deps
 	offers offers
 
-	// for the goroutine that takes releases
-	warned  map[string]bool   // warnings about releases that were logged
-	fetched map[string][]byte // by model: a release that could not be installed yet
-	sizes   map[[32]byte]size // of downloaded files, by blob
-	loading map[string]int64  // by model: Loading of the size that counts for it
+	// The remaining fields are used only by the goroutine that installs releases.
+	warned  map[string]bool   // warnings that have already been logged
+	fetched map[string][]byte // per model, a downloaded release that is not yet installed
+	sizes   map[[32]byte]size // memory usage of downloaded files, by blob id
+	loading map[string]int64  // per model, the Size.Loading that is accounted for it
 
-	compared      map[string]comparison // by model: the last one of its refused release
-	retried       time.Time             // when retryRefused last looked for new rows
-	basisFailedAt map[string]time.Time  // by model: when fetchBases last failed
+	compared      map[string]comparison // per model, the last test of its rejected release
+	retried       time.Time             // when retryRefused last checked for new rows
+	basisFailedAt map[string]time.Time  // per model, when fetchBases last failed
 }
 
-// New returns a follower that does not run yet.
+// New returns a Follower. Call Start to run it.
 func New(cfg Config, deps Deps) *Follower {
 	f := &Follower{Config: cfg, Deps: deps, fetched: map[string][]byte{},
 		sizes: map[[32]byte]size{}, loading: map[string]int64{},
@@ -80,22 +83,23 @@ func New(cfg Config, deps Deps) *Follower {
 	return f
 }
 
-// serves reports whether the owner wants the releases of a model.
+// serves reports whether the node is configured to serve a model.
 func (f *Follower) serves(model string) bool {
 	return f.Models == nil || slices.Contains(f.Models, model)
 }
 
-// HandlePollReply takes the offers and canaries in the reply to a poll that named some versions.
+// HandlePollReply processes the offers and canaries in a poll reply. named holds the model versions
+// that the poll reported.
 func (f *Follower) HandlePollReply(named map[string]uint64, reply *choirv1.PollReply) {
 	f.offers.update(named, reply, f.rosterVersion())
 	f.trackCanaries(reply.Canaries)
 }
 
-// OnChange has cancel called when the next poll would say something else about releases. It
-// replaces the function before.
+// OnChange registers cancel to be called when the release information in the current poll becomes
+// outdated. It replaces any previously registered function.
 func (f *Follower) OnChange(cancel func()) { f.offers.onChange(cancel) }
 
-// HasQueued reports whether a release is about to be taken.
+// HasQueued reports whether any release is queued for installation.
 func (f *Follower) HasQueued() bool {
 	all, _ := f.offers.list()
 	return f.Server != nil && slices.ContainsFunc(all, func(o offer) bool { return o.queued })
@@ -106,9 +110,10 @@ func (f *Follower) rosterVersion() uint64 {
 	return roster.Version
 }
 
-// Versions returns the newest version of each model that the node has, or need not hear of.
+// Versions returns, for each model, the latest version that the node already has or does not need
+// to be offered again.
 func (f *Follower) Versions() map[string]uint64 {
-	all, _ := f.offers.list() // first: an offer goes after the server has it
+	all, _ := f.offers.list() // read first, because an offer is removed only after the server has it
 	versions := map[string]uint64{}
 	if f.Server != nil {
 		versions = f.Server.Versions()
@@ -121,8 +126,8 @@ func (f *Follower) Versions() map[string]uint64 {
 	return versions
 }
 
-// Start takes offered releases until ctx ends or the returned function is called. Without a
-// prediction server they stay offers.
+// Start installs offered releases in the background until ctx is cancelled or stop is called. It
+// installs nothing if there is no prediction server.
 func (f *Follower) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -137,7 +142,8 @@ func (f *Follower) Start(ctx context.Context) (stop func()) {
 	}
 }
 
-// followNext takes the next offer, or waits for one.
+// followNext installs the next queued offer. If there is none, it does periodic maintenance and
+// waits.
 func (f *Follower) followNext(ctx context.Context) {
 	ctx, interrupt := context.WithCancel(ctx)
 	defer interrupt()
@@ -163,8 +169,8 @@ func (f *Follower) followNext(ctx context.Context) {
 	}
 }
 
-// betweenDownloads interrupts the download of a release, and calls do before the next one begins.
-// Only one call may run at a time.
+// betweenDownloads interrupts any release download in progress, and calls do before the next
+// download starts. Only one call may run at a time.
 func (f *Follower) betweenDownloads(ctx context.Context, do func() error) error {
 	if f.Server == nil {
 		return do()
@@ -185,37 +191,38 @@ func (f *Follower) betweenDownloads(ctx context.Context, do func() error) error 
 	}
 }
 
-var errNoSchema = refusal.New("without a schema nobody knows its inputs; "+
-	"give the job one, in which a text column with keep: true hands its texts to the trainer",
+var errNoSchema = refusal.New("the model's inputs are unknown without a schema; add a schema to "+
+	"the job, with keep: true on any text column whose raw text the trainer needs",
 	reasons.ReleaseLacksSchema)
 
-// Apply fetches a release and uses it. It reports whether the release is settled: in use, or
-// unusable, so that it is not fetched again.
+// Apply downloads and installs a release. It reports whether the release is settled, which means
+// that it is either in use or permanently unusable, and will not be fetched again.
 func (f *Follower) Apply(ctx context.Context, ref *choirv1.ReleaseRef) (settled bool) {
 	err := f.adopt(ctx, ref)
 	settled = err == nil || transport.IsPermanent(err)
 	switch {
 	case !settled && ctx.Err() != nil:
-		return false // it stays queued
+		return false // the offer stays queued
 	case errors.Is(err, errNoSchema):
 		f.Log.Info("release not served: "+errNoSchema.Text, "model", ref.Model)
 	case errors.Is(err, encodercache.ErrMissing):
-		f.Log.Info("release waits for its encoder", "model", ref.Model, "version", ref.Version)
+		f.Log.Info("release is waiting for its text encoder", "model", ref.Model, "version", ref.Version)
 	case err != nil:
 		f.Refusals.Inc()
-		f.warnOnce(ref, "release refused; the old one stays in use", "error", err)
+		f.warnOnce(ref, "release rejected; the previous release stays in use", "error", err)
 	}
-	if transport.IsPermanent(err) && !errors.Is(err, errTooLarge) && !isAwaiting(err) { // those may end
+	// these conditions can clear
+	if transport.IsPermanent(err) && !errors.Is(err, errTooLarge) && !isAwaiting(err) {
 		f.Server.Skip(ref.Model, ref.Version)
 	}
 	f.offers.settle(ref, err, f.Client.Jitter)
 	return settled
 }
 
-// maxWarnings is the maximum number of remembered warnings about releases.
+// maxWarnings is the maximum number of warnings that warnOnce tracks for deduplication.
 const maxWarnings = 64
 
-// warnOnce logs a warning about a release once.
+// warnOnce logs a warning about a release. Repeats of the same warning are logged at debug level.
 func (f *Follower) warnOnce(ref *choirv1.ReleaseRef, message string, args ...any) {
 	level, key := slog.LevelWarn, fmt.Sprint(ref.Model, ref.Version, message, args)
 	if f.warned[key] {

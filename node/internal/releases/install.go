@@ -28,19 +28,20 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// adopt fetches a release and uses it, if the coordinators' log has it. It returns a final error if
-// another try cannot help.
+// adopt verifies that a release is in the audit log, then downloads and installs it. It returns a
+// permanent error (see transport.Permanent) if retrying cannot help.
 func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	again := f.offers.isRepeated(ref)
 	if version, ok := f.Server.Versions()[ref.Model]; ok && ref.Version <= version && !again {
-		return fmt.Errorf("version %d is known here, but a coordinator offers an older one", version)
+		return fmt.Errorf("this node has already seen version %d, but a coordinator offered a version "+
+			"that is not newer", version)
 	}
 	var rel *audit.Released
 	c, head := candidate{ReleaseRef: ref}, f.Witness.Request()
 	take := func(answer *choirv1.Release, address string) (err error) {
 		c.rollback = answer.From > 0 || again
 		if c.basis, err = acceptance.BasisOf(answer); err != nil {
-			f.warnOnce(ref, "a coordinator names wrong rows for the release", "address", address,
+			f.warnOnce(ref, "a coordinator sent an invalid row window for the release", "address", address,
 				"error", err)
 			return err
 		}
@@ -63,7 +64,8 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 		return refusal.Because(err, reasons.NoVariant)
 	}
 	if v.Name != f.Variant && len(rel.Variants) > 1 {
-		f.warnOnce(ref, "the release was not published in the configured variant", "variant",
+		f.warnOnce(ref, "the configured variant was not published for this release; using "+
+			"another variant", "variant",
 			f.Variant, "instead", v.Name)
 	}
 	return f.tryVariants(rel, v, func(v *audit.Variant, successor bool) error {
@@ -93,13 +95,14 @@ func (f *Follower) transfers(model string) partial.Dir {
 	return f.Cache.Transfers(releasePrefix + hex.EncodeToString([]byte(model)))
 }
 
-// localCopy returns the file of a variant if it needs no download, otherwise nil.
+// localCopy returns the file of a variant if the node already has it, and otherwise nil.
 func (f *Follower) localCopy(rel *audit.Released, v *audit.Variant) []byte {
 	if body := f.fetched[rel.Model]; blob.ID(body) == v.Blob {
 		return body
 	}
-	// A rollback may bring back what the node serves. Not to fetch it would tell that its rows made
-	// it refuse the release in between.
+	// A rollback may restore the model that the node already serves. A node with protected rows
+	// downloads it anyway, because skipping the download would reveal that it rejected the release
+	// in between.
 	if body, ok := f.savedModel(rel.Model, v); ok && !f.Trainer.ProtectsRows() {
 		return body
 	}
@@ -107,8 +110,9 @@ func (f *Follower) localCopy(rel *audit.Released, v *audit.Variant) []byte {
 	return body
 }
 
-// fetchRelease returns the file of a variant, and claims so many bytes until done is called. Tasks
-// wait for that claim, so it is given up while the file goes to the disk.
+// fetchRelease returns the file of a variant, and reserves the given number of bytes of memory
+// until done is called. The reservation can block tasks, so it is released while the file is
+// downloaded to disk.
 func (f *Follower) fetchRelease(
 	ctx context.Context, rel *audit.Released, v *audit.Variant, bytes int64,
 ) (body []byte, done func(), err error) {
@@ -120,7 +124,7 @@ func (f *Follower) fetchRelease(
 	}
 	disk, name := f.transfers(rel.Model), hex.EncodeToString(v.Blob[:])
 	disk.KeepOnly(name)
-	if f.pool().Budget().Explicit { // otherwise nobody waits for a claim
+	if f.pool().Budget().Explicit { // without a configured memory limit, reservations never block
 		p := &transport.Prefetch{ID: v.Blob[:], Disk: disk, Size: int(v.Bytes),
 			Written: len(disk.Read(name)), Omit: len(f.Cache.FrozenTensors(rel.Job))}
 		done()
@@ -142,8 +146,8 @@ func (f *Follower) fetchRelease(
 	return body, done, nil
 }
 
-// variantOf returns the configured variant of a release, or if that was not published, int8 or
-// float32.
+// variantOf returns the configured variant of a release. If that variant was not published, it
+// falls back to int8 and then to float32.
 func (f *Follower) variantOf(rel *audit.Released) (*audit.Variant, error) {
 	for _, name := range []string{f.Variant, model.VariantInt8, model.VariantFloat32} {
 		i := slices.IndexFunc(rel.Variants, func(v audit.Variant) bool {
@@ -155,15 +159,15 @@ func (f *Follower) variantOf(rel *audit.Released) (*audit.Variant, error) {
 	}
 	for _, v := range rel.Variants {
 		if v.Name == f.Variant {
-			return nil, transport.Permanent(fmt.Errorf("variant %s was withheld: %s", v.Name, v.Reason))
+			return nil, transport.Permanent(fmt.Errorf("variant %s was not published: %s", v.Name, v.Reason))
 		}
 	}
 	return nil, transport.Permanent(fmt.Errorf("the release has no variant %s", f.Variant))
 }
 
-// committed returns the record of a release. The proof must show that the record is in the log
-// signed by a majority of the coordinators in the node's roster, which a single coordinator cannot
-// forge.
+// committed verifies a release's inclusion proof and returns its audit record. The proof must show
+// that the record is in a log signed by a majority of the coordinators in the node's roster, so a
+// single coordinator cannot forge it.
 func (f *Follower) committed(
 	ctx context.Context, proof []byte, ref *choirv1.ReleaseRef,
 ) (*audit.Released, error) {
@@ -172,7 +176,7 @@ func (f *Follower) committed(
 	}
 	record, err := f.Witness.Verify(ctx, proof)
 	if err != nil {
-		return nil, fmt.Errorf("the proof of the release is wrong: %w", err)
+		return nil, fmt.Errorf("invalid proof for the release: %w", err)
 	}
 	rel, ok := record.(*audit.Released)
 	if !ok || rel.Model != ref.Model || rel.Version != ref.Version {
@@ -181,18 +185,19 @@ func (f *Follower) committed(
 	return rel, nil
 }
 
-// candidate is a proven release with its file.
+// candidate is a downloaded release whose inclusion in the audit log has been verified.
 type candidate struct {
 	*choirv1.ReleaseRef
 	body     []byte
-	variant  string // empty if it is kept
+	variant  string // empty if kept is true
 	basis    acceptance.Basis
 	rollback bool
-	kept     bool // it was refused before, and its file is at refusedPath
+	kept     bool // the release was rejected earlier, and its file is at refusedPath
 }
 
-// install saves a verified model file and uses it. It refuses a model that does worse here than the
-// one in use, except in a rollback, which people order because they know more.
+// install tests, saves and activates a verified model file. It rejects a model that performs worse
+// on this node's rows than the one in use. Rollbacks skip that check, because an operator has
+// ordered them deliberately.
 func (f *Follower) install(ctx context.Context, c candidate) error {
 	ref, body := c.ReleaseRef, c.body
 	defer memory.Release(len(body))
@@ -205,7 +210,8 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 		return transport.Permanent(errNoSchema)
 	}
 	if m.Name != ref.Model || m.Variant != c.variant && !c.kept {
-		return transport.Permanent(fmt.Errorf("the file holds variant %s of model %q", m.Variant, m.Name))
+		return transport.Permanent(fmt.Errorf("the file unexpectedly contains variant %s of model %q",
+			m.Variant, m.Name))
 	}
 	if err := f.awaitEncoders(m); err != nil {
 		return err
@@ -219,7 +225,8 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	} else if err != nil {
 		return err
 	}
-	// The file is written before the model is verified, so that a full disk tells nothing about rows.
+	// Write the file before evaluating the model, so that a disk-full error reveals nothing about
+	// the rows.
 	id, path := blob.ID(body), f.savedPath(m.Name, m.Variant)
 	staged := f.refusedPath(m.Name)
 	if !c.kept {
@@ -229,7 +236,8 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 			return err
 		}
 		defer os.Remove(staged)
-		// Not for a kept file: a later release may be verified, and a step back would tell of a refusal.
+		// A kept file is not marked: a later release may already be verified, and reporting an
+		// earlier version would reveal the rejection.
 		f.offers.markVerified(ref)
 	}
 	hidden := !c.rollback && f.countCandidate(m.Name, s)
@@ -242,16 +250,17 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	if worse == nil {
 		f.Evaluator.NotifyChange(m)
 	}
-	if err := f.checkNotRecalled(m.Name, ref.Version, id); err != nil { // the above takes time
+	// a recall may have arrived by now
+	if err := f.checkNotRecalled(m.Name, ref.Version, id); err != nil {
 		return errors.Join(err, shred.File(staged))
 	}
 	if worse != nil {
 		f.compared[m.Name] = comparison{rows: rows, at: time.Now()}
-		_ = osfile.Rename(staged, f.refusedPath(m.Name)) // retry does without it
+		_ = osfile.Rename(staged, f.refusedPath(m.Name)) // retry handles a missing file
 		return worse
 	}
 	f.Evaluator.RecordServing(m, c.basis)
-	// If a crash undoes the rename, the node fetches again.
+	// If a crash undoes the rename, the node downloads the release again.
 	if err := osfile.Rename(staged, path); err != nil {
 		return err
 	}
@@ -263,14 +272,15 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	return nil
 }
 
-// verify refuses a model that fails its self-test, or does worse than the one in use. Each test
-// makes a predictor, in the memory of the file or of the predictor before.
+// verify returns an error if a model fails its self-test, predicts a different label or performs
+// worse than the one in use. Each test creates a predictor, so verify first frees the memory of the
+// file or of the previous predictor.
 func (f *Follower) verify(m *model.Model, c candidate, s size) error {
 	collect := func() { f.pool().Budget().Collect(s.Served) }
 	collect()
 	defer collect()
 	if err := f.Server.SelfTest(m); err != nil {
-		return transport.Permanent(refusal.Because(fmt.Errorf("its self-test: %w", err),
+		return transport.Permanent(refusal.Because(fmt.Errorf("self-test failed: %w", err),
 			reasons.SelfTestFailed))
 	}
 	if c.rollback {
@@ -286,7 +296,8 @@ func (f *Follower) verify(m *model.Model, c candidate, s size) error {
 	return nil
 }
 
-// checkLabel refuses a model whose answers applications would take for something else.
+// checkLabel rejects a model whose label differs from that of the release in use, because
+// applications would misinterpret its predictions.
 func (f *Follower) checkLabel(m *model.Model) error {
 	old, version := f.Server.Model(m.Name)
 	if old == nil {
@@ -296,11 +307,12 @@ func (f *Follower) checkLabel(m *model.Model) error {
 	if was.Name == is.Name && was.Kind == is.Kind {
 		return nil
 	}
-	return fmt.Errorf("it predicts %s (%s), but version %d predicts %s (%s); "+
-		"release it under another model name", is.Name, is.Kind, version, was.Name, was.Kind)
+	return fmt.Errorf("the release predicts %s (%s), but version %d predicts %s (%s); release it "+
+		"under a different model name", is.Name, is.Kind, version, was.Name, was.Kind)
 }
 
-// swap serves a saved model.
+// swap starts serving a saved model in place of the previous release, and removes the model's other
+// saved files.
 func (f *Follower) swap(m *model.Model, ref *choirv1.ReleaseRef, id [32]byte) {
 	f.removeSaved(m.Name, f.savedPath(m.Name, m.Variant))
 	f.Server.Swap(m, ref.Version, id)

@@ -20,24 +20,26 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Served models count against the node's memory. What a node then downloads, declines and reports
-// follows from that count. So if its rows are protected, the count must not tell which release they
-// made it keep: each model counts as the largest release that it may be serving.
+// Served models count towards the node's memory limit, and this accounting affects what the node
+// downloads, declines and reports. If the node's rows are protected, the accounting must not reveal
+// which release they caused the node to keep. Each model is therefore counted at the size of the
+// largest release that the node might be serving.
 
 type size = acceptance.Size
 
-// sizeOf returns the memory of the model in a file. Loading holds the model beside its file, and
-// then beside one predictor at a time.
+// sizeOf returns the memory usage of the model in a file. During loading, the model is in memory
+// together with first its file, and then one predictor at a time.
 func sizeOf(file []byte) (size, error) {
 	m, err := model.MemoryOf(file)
 	predictor := m.Predictor + m.Workspace
 	return size{Served: m.Model + predictor, Loading: m.Model + max(int64(len(file)), predictor)}, err
 }
 
-// minSize is what a file of so many bytes takes at least.
+// minSize returns a lower bound on the memory usage of a model file of the given size.
 func minSize(bytes int64) size { return size{Served: bytes, Loading: 2 * bytes} }
 
-// estimateSize estimates a variant of a release from above. A pruned file lacks its zeros.
+// estimateSize returns an upper estimate of the memory usage of a release's variant. A pruned file
+// omits its zeros, so its estimate also uses the size of the float32 variant.
 func estimateSize(rel *audit.Released, v *audit.Variant) size {
 	bytes := int64(v.Bytes)
 	for _, whole := range rel.Variants {
@@ -45,14 +47,15 @@ func estimateSize(rel *audit.Released, v *audit.Variant) size {
 			bytes = max(bytes, int64(whole.Bytes)/4)
 		}
 	}
-	bytes = 2*bytes + bytes/8 + min(16*bytes, 4<<20) // the last is for schema and workspace
+	bytes = 2*bytes + bytes/8 + min(16*bytes, 4<<20) // the last term covers the schema and workspace
 	return size{Served: bytes, Loading: bytes}
 }
 
 func (f *Follower) pool() *examples.Pool { return f.Evaluator.Examples }
 
-// memoryNeeded returns the memory of all models while a release of one loads. With successor it
-// also has room for the release after that, which will load beside it.
+// memoryNeeded returns the total memory for all models while a release of the given model is
+// loading. If successor is true, it includes enough memory to load the following release while this
+// one is served.
 func (f *Follower) memoryNeeded(model string, s size, successor bool) int64 {
 	own, others := f.pool().Served(model)
 	if successor {
@@ -65,12 +68,12 @@ func (f *Follower) fits(model string, s size, successor bool) bool {
 	return f.pool().Budget().Fits(f.memoryNeeded(model, s, successor))
 }
 
-// errTooLarge says that a variant does not fit.
-var errTooLarge = errors.New("it does not fit into the node's memory")
+// errTooLarge indicates that a variant does not fit in the node's memory.
+var errTooLarge = errors.New("the release does not fit in the node's memory")
 
-// tryVariants calls take with the wanted variant of a release, and then with smaller ones, until
-// one fits. Only the smallest may leave no room for its successor, so that a node does not change
-// between variants with each release.
+// tryVariants calls take with the preferred variant of a release, and then with smaller ones, until
+// one fits in memory. Every variant except the smallest must also leave enough memory to load the
+// next release, so that a node does not alternate between variants.
 func (f *Follower) tryVariants(
 	rel *audit.Released, wanted *audit.Variant, take func(v *audit.Variant, successor bool) error,
 ) error {
@@ -99,13 +102,13 @@ func (f *Follower) tryVariants(
 		reasons.ReleaseTooLarge, short.Public))
 }
 
-// shortage says which memory would do for the wanted variant.
+// shortage returns an error that states how much memory the preferred variant needs.
 func (f *Follower) shortage(rel *audit.Released, wanted *audit.Variant) *examples.MemoryError {
 	s, measured := f.sizes[wanted.Blob]
 	if !measured {
 		s = estimateSize(rel, wanted)
 	}
-	what := "variant " + wanted.Name + " with room for the next release"
+	what := "variant " + wanted.Name + " plus memory for loading the next release"
 	if _, others := f.pool().Served(rel.Model); others > 0 {
 		what += " and for the other models"
 	}
@@ -113,10 +116,10 @@ func (f *Follower) shortage(rel *audit.Released, wanted *audit.Variant) *example
 		"release a smaller model")
 }
 
-// memoryShortage says what the node lacks memory for.
+// memoryShortage describes a release or variant that the node lacks the memory to serve.
 type memoryShortage struct {
-	text     string // for the owner
-	fallback string // for operators, if the node serves a smaller variant
+	text     string // message for the node owner
+	fallback string // message for operators; set only if the node serves a smaller variant
 }
 
 func (f *Follower) recordFallback(rel *audit.Released, taken, wanted *audit.Variant) {
@@ -124,7 +127,7 @@ func (f *Follower) recordFallback(rel *audit.Released, taken, wanted *audit.Vari
 	f.offers.setShortage(rel.Model, memoryShortage{
 		text: fmt.Sprintf("serves variant %s of release %d of %s: %v", taken.Name, rel.Version,
 			rel.Model, short),
-		fallback: fmt.Sprintf("serves variant %s, because %s does not fit into its memory: %s",
+		fallback: fmt.Sprintf("serves variant %s, because %s does not fit in the node's memory: %s",
 			taken.Name, wanted.Name, short.Public)})
 }
 
@@ -133,7 +136,8 @@ func (f *Follower) recordShortage(rel *audit.Released, does string, short error)
 	f.offers.setShortage(rel.Model, memoryShortage{text: text})
 }
 
-// Shortages says which releases the node lacks memory for, and what would do, sorted by model.
+// Shortages returns a message for each release that the node lacks the memory to serve, including
+// how to fix it. The messages are sorted by model.
 func (f *Follower) Shortages() (texts []string) {
 	f.offers.mu.Lock()
 	defer f.offers.mu.Unlock()
@@ -143,11 +147,12 @@ func (f *Follower) Shortages() (texts []string) {
 	return texts
 }
 
-// maxSizes is the maximum number of remembered sizes of files.
+// maxSizes is the maximum number of entries in Follower.sizes.
 const maxSizes = 256
 
-// fetchFitting returns the file of a variant, and claims the memory to load it until done is
-// called. Only the file tells its exact size, so that is checked before and after the download.
+// fetchFitting returns the file of a variant, and reserves the memory to load it until done is
+// called. The exact memory usage is known only from the file, so it checks an estimate before the
+// download and the exact size afterwards.
 func (f *Follower) fetchFitting(
 	ctx context.Context, rel *audit.Released, v *audit.Variant, successor bool,
 ) (body []byte, done func(), err error) {
@@ -163,7 +168,7 @@ func (f *Follower) fetchFitting(
 		return nil, nil, err
 	}
 	if s, err = sizeOf(body); err != nil {
-		return body, done, nil // install says what is wrong with the file
+		return body, done, nil // install reports the error in the file
 	}
 	if len(f.sizes) >= maxSizes {
 		clear(f.sizes)
@@ -180,10 +185,12 @@ func (f *Follower) fetchFitting(
 	return body, done, err
 }
 
-// heldCheckInterval is how often a release looks whether masked rounds still hold its memory.
+// heldCheckInterval is how often claim checks whether masked rounds still hold the memory that it
+// needs.
 const heldCheckInterval = 100 * time.Millisecond
 
-// claim waits for the memory to load a release. Updates that wait for their masks go first.
+// claim waits for and reserves the memory to load a release. Updates that are waiting for secure
+// aggregation have priority.
 func (f *Follower) claim(ctx context.Context, bytes int64) (done func(), err error) {
 	if done, err = f.pool().Claim(ctx, bytes, nil); err != nil {
 		return nil, err
@@ -200,8 +207,9 @@ func (f *Follower) claim(ctx context.Context, bytes int64) (done func(), err err
 	}
 }
 
-// countCandidate counts a release before the node's rows decide whether it replaces the one in use.
-// It reports whether they are protected, so that the count must stay as it is.
+// countCandidate accounts for a new release's memory before the node's rows determine whether it
+// replaces the release in use. It does so, and returns true, only if the rows are protected and a
+// release is already in use. The accounted size must then not change with the outcome.
 func (f *Follower) countCandidate(name string, s size) (hidden bool) {
 	own, _ := f.pool().Served(name)
 	if own == 0 || !f.Trainer.ProtectsRows() {
@@ -219,8 +227,9 @@ func (f *Follower) count(name string, s size) {
 	f.loading[name] = s.Loading
 }
 
-// countServed counts the release of a model that is known to be in use, or none. If memory becomes
-// free, the releases of other models that lacked it are tried again.
+// countServed accounts for the memory of a model's release whose use is not secret. The zero size
+// means that no release is in use. If this frees memory, it retries other models' releases that did
+// not fit.
 func (f *Follower) countServed(name string, s size) {
 	was, _ := f.pool().Served(name)
 	f.count(name, s)
@@ -231,7 +240,7 @@ func (f *Follower) countServed(name string, s size) {
 	}
 }
 
-// countRecalled frees the memory of the models that recalls have taken out of use.
+// countRecalled frees the accounted memory of models that are no longer served because of a recall.
 func (f *Follower) countRecalled() {
 	for name := range f.loading {
 		if _, inUse := f.Server.Version(name); !inUse && !f.isHidden(name) {
@@ -242,15 +251,16 @@ func (f *Follower) countRecalled() {
 	}
 }
 
-// isHidden reports whether protected rows chose the release of a model that is in use.
+// isHidden reports whether protected rows determined which release of a model is in use, in which
+// case the coordinators must not learn which one it is.
 func (f *Follower) isHidden(name string) bool {
 	_, hidden := f.Evaluator.Largest()[name]
 	return hidden
 }
 
-// retryFallbacks looks again at the releases that are in use in a smaller variant for lack of
-// memory, except for one model's. To ask for a release tells that it is in use, so hidden ones
-// stay.
+// retryFallbacks retries the releases that are served in a smaller variant for lack of memory,
+// skipping the model named except. It also skips hidden releases (see isHidden), because requesting
+// a release reveals that it is in use.
 func (f *Follower) retryFallbacks(except string) {
 	for _, m := range f.Server.InUse() {
 		if m.Name != except && f.isFallback(m.Variant) && !f.isHidden(m.Name) {
@@ -259,14 +269,15 @@ func (f *Follower) retryFallbacks(except string) {
 	}
 }
 
-// isFallback reports whether only a lack of memory explains a variant; variantOf has the others.
+// isFallback reports whether the node can only be serving this variant for lack of memory, rather
+// than because variantOf selected it.
 func (f *Follower) isFallback(variant string) bool {
 	return variant != f.Variant && variant != model.VariantFloat32 &&
 		(variant != model.VariantInt8 || f.Variant == model.VariantFloat32)
 }
 
-// countHidden counts, at the start, the models whose release protected rows chose. One that no
-// longer fits begins again with the next offer.
+// countHidden runs at startup, and accounts for the memory of the models for which isHidden is
+// true. A model that no longer fits is discarded, and is installed again from the next offer.
 func (f *Follower) countHidden() {
 	largest := f.Evaluator.Largest()
 	for _, name := range slices.SortedFunc(maps.Keys(largest), func(a, b string) int {
@@ -283,9 +294,11 @@ func (f *Follower) countHidden() {
 	}
 }
 
-// forgetHidden removes the saved release of a model and all that tells which one it was.
+// forgetHidden removes a model's saved release and all state that could reveal which release it
+// was.
 func (f *Follower) forgetHidden(name string) {
-	f.Log.Warn("saved release not used; fetching it again", "model", name, "error", errTooLarge)
+	f.Log.Warn("cannot use the saved release; downloading it again",
+		"model", name, "error", errTooLarge)
 	f.removeSaved(name, "")
 	f.Evaluator.ForgetRefused(name)
 	f.Server.Unskip(name)

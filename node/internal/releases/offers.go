@@ -12,36 +12,38 @@ import (
 )
 
 const (
-	maxOffers       = 256              // models whose releases wait or have failed
-	maxRefetchDelay = 30 * time.Minute // longest pause before a release is tried again
+	maxOffers       = 256              // maximum number of models with pending or failed offers
+	maxRefetchDelay = 30 * time.Minute // maximum backoff before a release is retried
 )
 
-// offers are the releases that coordinators have offered and the node does not serve. Polls add
-// them, and another goroutine takes them, so that neither a task nor a slow download holds up the
-// other. Polls name an offer as if the node had it, so that they wait for news.
+// offers holds the releases that coordinators have offered and that the node does not serve yet.
+// The polling goroutine adds offers and a separate goroutine installs them, so tasks and slow
+// downloads do not block each other. Polls report an offered release as if the node already had it,
+// so that the long poll waits for something new.
 type offers struct {
-	added chan struct{} // signals a new offer; buffers one
-	jobs  chan func()   // runs between two downloads; buffers one
+	added chan struct{} // signals a new offer; capacity 1
+	jobs  chan func()   // functions to run between downloads; capacity 1
 	wants func(model string) bool
 
 	mu  sync.Mutex // guards the fields below
-	all []*offer   // one for each model, in the order in which to take them
-	// by model: the newest version that the node has proven, downloaded and read
+	all []*offer   // at most one per model, in installation order
+	// verified holds, per model, the latest version that the node has verified against the audit
+	// log, downloaded and decoded.
 	verified   map[string]uint64
-	shortages  map[string]memoryShortage // by model: what the node lacks memory for
-	roster     uint64                    // version at the last poll
-	interrupt  func()                    // stops the download under way
-	cancelPoll func()                    // ends the poll under way
+	shortages  map[string]memoryShortage // by model
+	roster     uint64                    // roster version at the last poll
+	interrupt  func()                    // cancels the download in progress
+	cancelPoll func()                    // cancels the poll in progress
 }
 
-// offer is a release that the node does not serve.
+// offer is a release that is waiting to be installed, or whose installation failed.
 type offer struct {
 	*choirv1.ReleaseRef
 	queued   bool
-	repeated bool  // the release is in use, and the node looks for a better variant of it
-	err      error // of the last try
+	repeated bool  // the release is in use, and the node is retrying a better variant
+	err      error // error from the last attempt
 	failures int
-	retryAt  time.Time // when polls ask for it again; zero if they do, or never will
+	retryAt  time.Time // when the backoff ends; zero if it has ended or there will be no retry
 }
 
 func newOffers(wants func(model string) bool) offers {
@@ -50,23 +52,26 @@ func newOffers(wants func(model string) bool) offers {
 		interrupt: func() {}, cancelPoll: func() {}}
 }
 
-// errUnwanted settles the offer of a model that the owner has left out.
-var errUnwanted = transport.Permanent(errors.New("the configuration names other models"))
+// errUnwanted is the permanent error for an offer of a model that the node is not configured to
+// serve.
+var errUnwanted = transport.Permanent(errors.New(
+	"the model is not listed under models in the node's configuration"))
 
-// awaitsReoffer reports whether a failed offer waits for a coordinator to repeat it.
+// awaitsReoffer reports whether a failed offer is waiting for a coordinator to offer it again.
 func (o *offer) awaitsReoffer() bool {
 	return !o.queued && !transport.IsPermanent(o.err) && o.retryAt.IsZero()
 }
 
-// onChange sets the function that ends the next poll.
+// onChange sets the function that cancels the current poll.
 func (o *offers) onChange(f func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.cancelPoll = f
 }
 
-// update queues the releases in the reply to a poll that named some versions. It forgets failed
-// ones that were withdrawn, and tries them again if the roster has changed.
+// update queues the releases in a poll reply. named holds the model versions that the poll
+// reported. It drops failed offers that the coordinators have withdrawn, and ends the backoff of
+// the others if the roster has changed.
 func (o *offers) update(named map[string]uint64, reply *choirv1.PollReply, roster uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -85,8 +90,9 @@ func (o *offers) update(named map[string]uint64, reply *choirv1.PollReply, roste
 	o.roster = roster
 }
 
-// queue adds a release. A rollback interrupts the download under way. Other releases wait for
-// it: they may come faster than the line carries them. o.mu must be held.
+// queue adds an offer. A rollback interrupts the download in progress. Other releases wait for it
+// to finish, because they may arrive faster than the connection can download them. o.mu must be
+// held.
 func (o *offers) queue(ref *choirv1.ReleaseRef, rollback bool) {
 	one := &offer{ReleaseRef: ref}
 	at := len(o.all)
@@ -113,8 +119,8 @@ func (o *offers) queue(ref *choirv1.ReleaseRef, rollback bool) {
 	}
 }
 
-// next returns the release to take now; a rollback calls interrupt. Without one it returns when to
-// look again.
+// next returns the next release to install, and registers interrupt to be called if a rollback
+// arrives. If nothing is queued, it returns the time until it should be called again.
 func (o *offers) next(interrupt func()) (_ *choirv1.ReleaseRef, wait time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -125,7 +131,7 @@ func (o *offers) next(interrupt func()) (_ *choirv1.ReleaseRef, wait time.Durati
 			return one.ReleaseRef, 0
 		case left > 0:
 			wait = min(wait, left)
-		case !one.retryAt.IsZero() && one.repeated: // no coordinator offers it
+		case !one.retryAt.IsZero() && one.repeated: // coordinators will not offer it again
 			one.retryAt, one.queued = time.Time{}, true
 			return one.ReleaseRef, 0
 		case !one.retryAt.IsZero():
@@ -136,7 +142,7 @@ func (o *offers) next(interrupt func()) (_ *choirv1.ReleaseRef, wait time.Durati
 	return nil, wait
 }
 
-// forget lets polls ask again for the releases of a model that were not taken.
+// forget drops a model's failed offers, so that polls request its releases again.
 func (o *offers) forget(model string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -146,7 +152,7 @@ func (o *offers) forget(model string) {
 	o.cancelPoll()
 }
 
-// forgetTooLarge lets polls ask again for the releases that did not fit.
+// forgetTooLarge drops the offers that did not fit in memory, so that polls request them again.
 func (o *offers) forgetTooLarge() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -154,7 +160,8 @@ func (o *offers) forgetTooLarge() {
 	o.cancelPoll()
 }
 
-// repeat queues a release that is in use, unless its model has an offer.
+// repeat queues a release that is already in use, to try a better variant. It does nothing if the
+// model already has an offer.
 func (o *offers) repeat(ref *choirv1.ReleaseRef) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -163,7 +170,7 @@ func (o *offers) repeat(ref *choirv1.ReleaseRef) {
 	}
 }
 
-// isRepeated reports whether repeat has queued a release.
+// isRepeated reports whether the release was queued by repeat.
 func (o *offers) isRepeated(ref *choirv1.ReleaseRef) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -171,7 +178,7 @@ func (o *offers) isRepeated(ref *choirv1.ReleaseRef) bool {
 		func(one *offer) bool { return one.ReleaseRef == ref && one.repeated })
 }
 
-// setShortage records what the node lacks memory for; an empty text removes it.
+// setShortage records a model's memory shortage. A shortage with an empty text removes the record.
 func (o *offers) setShortage(model string, l memoryShortage) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -181,21 +188,24 @@ func (o *offers) setShortage(model string, l memoryShortage) {
 	}
 }
 
-// fallback says why the node serves a smaller variant of a model. It is empty if it does not.
+// fallback returns the reason why the node serves a smaller variant of a model, or "" if it does
+// not.
 func (o *offers) fallback(model string) string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.shortages[model].fallback
 }
 
-// markVerified records that a release is proven, downloaded and readable.
+// markVerified records that a release has been verified against the audit log, downloaded and
+// decoded.
 func (o *offers) markVerified(ref *choirv1.ReleaseRef) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.verified[ref.Model] = ref.Version
 }
 
-// settle records how a try ended.
+// settle records the outcome of an attempt to install a release, and schedules a retry after a
+// temporary error.
 func (o *offers) settle(
 	ref *choirv1.ReleaseRef, err error, jitter func(time.Duration) time.Duration,
 ) {
@@ -204,7 +214,7 @@ func (o *offers) settle(
 	defer o.cancelPoll()
 	i := slices.IndexFunc(o.all, func(one *offer) bool { return one.ReleaseRef == ref })
 	if i < 0 {
-		return // a newer one has replaced it
+		return // a newer offer has replaced this one
 	}
 	one := o.all[i]
 	one.queued, one.err, one.failures = false, err, one.failures+1

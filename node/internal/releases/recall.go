@@ -17,8 +17,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// recallOrder returns the verified order that recalls a release or one of its files, nil if none
-// does.
+// recallOrder returns the verified order that recalls a release or one of its files, or nil if
+// there is none.
 func (f *Follower) recallOrder(model string, version uint64, ids ...[32]byte) *audit.Order {
 	for _, o := range f.Recalls() {
 		if o.Recalls(model, version, ids...) {
@@ -28,8 +28,8 @@ func (f *Follower) recallOrder(model string, version uint64, ids ...[32]byte) *a
 	return nil
 }
 
-// checkNotRecalled refuses a recalled model. Coordinators offer one only if they lie, or if a
-// restore has lost the recall.
+// checkNotRecalled returns an error if a model has been recalled. Coordinators offer such a model
+// only if they are malicious, or if the recall was lost in a restore from backup.
 func (f *Follower) checkNotRecalled(model string, version uint64, ids ...[32]byte) error {
 	o := f.recallOrder(model, version, ids...)
 	if o == nil {
@@ -40,9 +40,10 @@ func (f *Follower) checkNotRecalled(model string, version uint64, ids ...[32]byt
 	return transport.Permanent(why)
 }
 
-// HandleRecall stops serving a release and destroys its copies.
+// HandleRecall carries out a recall order: it stops serving the release and destroys all local
+// copies.
 func (f *Follower) HandleRecall(ctx context.Context, o *audit.Order, _ []byte) (string, error) {
-	f.stopServing(o) // predictions must not wait for a download
+	f.stopServing(o) // stop immediately, without waiting for the download to be interrupted
 	err := f.betweenDownloads(ctx, func() error {
 		f.stopServing(o)
 		f.countRecalled()
@@ -52,14 +53,15 @@ func (f *Follower) HandleRecall(ctx context.Context, o *audit.Order, _ []byte) (
 	if err != nil {
 		return "", fmt.Errorf("recall release %d of %s: %w", o.Version, o.Model, err)
 	}
-	f.Log.Info("a release was recalled; this node has no copy", "model", o.Model,
+	f.Log.Info("a release was recalled; no copy remains on this node", "model", o.Model,
 		"version", o.Version, "by", o.By, "reason", o.Reason)
 	return audit.OutcomeDone, nil
 }
 
-// stopServing takes a recalled release out of the prediction server. The node then takes a release
-// that it had refused as worse. It asks for that again, unless that would tell something about
-// protected rows; then retryRefused has its file.
+// stopServing removes a recalled release from the prediction server. If the node had rejected a
+// later release as worse, it now installs that release. It requests the release again, unless the
+// request would reveal information about protected rows. In that case, retryRefused installs it
+// from the kept file.
 func (f *Follower) stopServing(o *audit.Order) {
 	if f.Server == nil || !f.Server.Recall(o) {
 		return
@@ -74,13 +76,13 @@ func (f *Follower) stopServing(o *audit.Order) {
 	f.offers.forget(o.Model)
 }
 
-// FinishRecalls runs at the start, before anything is served. A crash may have interrupted a
-// recall, or an old file may be back.
+// FinishRecalls reapplies all recall orders. Call it at startup, before anything is served: a crash
+// may have interrupted a recall, or an old file may have been restored.
 func (f *Follower) FinishRecalls() {
 	for _, o := range f.Recalls() {
 		f.stopServing(o)
 		if err := f.destroyCopies(o); err != nil {
-			f.Log.Error("a recalled release is not destroyed", "model", o.Model, "error", err)
+			f.Log.Error("cannot destroy a recalled release", "model", o.Model, "error", err)
 		}
 		if r := f.Evaluator.Refused(o.Model); r != nil && f.Server != nil && f.Trainer.ProtectsRows() {
 			f.Server.Skip(o.Model, r.Release)
@@ -107,8 +109,8 @@ func (f *Follower) destroyCopies(o *audit.Order) (err error) {
 	return err
 }
 
-// RefuseRecalled returns an error for a blob of a recalled release, and destroys the release's
-// copies.
+// RefuseRecalled returns an error if the blob belongs to a recalled release. In that case it also
+// destroys the local copies of the release.
 func (f *Follower) RefuseRecalled(id [32]byte) error {
 	o := f.recallOrder("", 0, id)
 	if o == nil {
@@ -117,8 +119,8 @@ func (f *Follower) RefuseRecalled(id [32]byte) error {
 	return errors.Join(f.checkNotRecalled(o.Model, o.Version), f.destroyCopies(o))
 }
 
-// destroyOfJob destroys what the node keeps of the job that made a recalled release: models of
-// nearby rounds, and its personal tensors.
+// destroyOfJob destroys the node's data from the job that produced a recalled release: the cached
+// models of nearby rounds, and the job's personal tensors.
 func (f *Follower) destroyOfJob(job string) error {
 	if job == "" {
 		return nil
@@ -126,8 +128,8 @@ func (f *Follower) destroyOfJob(job string) error {
 	return errors.Join(f.Cache.DestroyJob(job), f.Trainer.DestroyPersonal(job))
 }
 
-// lostRecalls returns the recalled versions of a model from before the federation's last restore,
-// whose backup may have lacked them.
+// lostRecalls returns the versions of a model that were recalled before the federation's last
+// restore. The restored backup may not contain those recalls.
 func (f *Follower) lostRecalls(model string) (versions []uint64) {
 	before := audit.NumbersAfter(audit.RestoreBefore(f.rosterVersion()))
 	for _, o := range f.Recalls() {

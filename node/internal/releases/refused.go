@@ -12,34 +12,37 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A release may do worse here only because the node's rows are behind those of the others, and no
-// further release may come. So the node keeps its file, and compares it again when the rows have
-// changed. To fetch it again would tell of the refusal.
+// A release may perform worse on this node only because the node's rows are older than other nodes'
+// rows, and there may never be another release. The node therefore keeps the file of a rejected
+// release, and evaluates it again when its rows change. Downloading it again would reveal the
+// rejection.
 
-// retryCheckInterval is how often a node looks whether its rows have changed since it refused a
+// retryCheckInterval is how often a node checks whether its rows have changed since it rejected a
 // release.
 const retryCheckInterval = 10 * time.Minute
 
-// refusedPath is where the refused release of a model is kept, in the form of a saved one.
+// refusedPath returns the path of a model's rejected release. The file has the same format as a
+// saved release.
 func (f *Follower) refusedPath(model string) string { return f.releasePath(model) + ".refused" }
 
-// comparison is a try of a refused release.
+// comparison records the last evaluation of a rejected release.
 type comparison struct {
 	rows  acceptance.TableVersion
-	at    time.Time     // when it ended
-	delay time.Duration // before the next; tasks may wait for the memory of each
+	at    time.Time     // when the evaluation ended
+	delay time.Duration // minimum time until the next one, as each can block tasks
 }
 
-// isOutdated reports whether a comparison on some rows may end otherwise now. After a change, rows
-// also cease to count as they age.
+// isOutdated reports whether repeating the comparison could give a different result. That is the
+// case if the rows have changed or, after concept drift, if old rows may have aged out.
 func (c comparison) isOutdated(rows acceptance.TableVersion, b acceptance.Basis) bool {
 	age := time.Since(c.at)
 	return age >= c.delay && (rows != c.rows || b.FollowsDrift() && age >= 24*time.Hour)
 }
 
-// retryRefused compares the refused releases again whose rows have changed, unless it has looked a
-// moment ago, or rests. If a recall has left the node without a release, it takes the refused one
-// at once. It returns when to call it again.
+// retryRefused re-evaluates rejected releases whose rows have changed. It does so at most once per
+// retryCheckInterval, and not while training is paused. If a recall has left the node without a
+// release, it installs the rejected one immediately. It returns the time until it should be called
+// again.
 func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 	wait = maxRefetchDelay
 	due := time.Since(f.retried) >= retryCheckInterval
@@ -55,7 +58,8 @@ func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 		wait = retryCheckInterval - time.Since(f.retried)
 		last, tried := f.compared[name]
 		rows := f.Evaluator.TableVersion(name)
-		lost := used == nil && (!tried || rows != last.rows) // once: no rows belong to no release
+		// try once: rows is constant without a release
+		lost := used == nil && (!tried || rows != last.rows)
 		if lost || due && last.isOutdated(rows, f.Evaluator.RefusedBasis(name)) && !f.Paused() {
 			f.compareAgain(ctx, &choirv1.ReleaseRef{Model: name, Version: r.Release}, rows)
 		}
@@ -63,7 +67,7 @@ func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 	return wait
 }
 
-// compareAgain is retry, with its record and its warning.
+// compareAgain calls retry, records the attempt and logs unexpected errors.
 func (f *Follower) compareAgain(
 	ctx context.Context, ref *choirv1.ReleaseRef, rows acceptance.TableVersion,
 ) {
@@ -73,15 +77,15 @@ func (f *Follower) compareAgain(
 		f.compared[ref.Model] = comparison{rows, time.Now(), acceptance.RestFactor * time.Since(start)}
 	}
 	if err != nil && !errors.Is(err, acceptance.ErrWorse) && ctx.Err() == nil {
-		f.warnOnce(ref, "a refused release was not compared again", "error", err)
+		f.warnOnce(ref, "cannot re-evaluate a rejected release", "error", err)
 	}
 }
 
-// retry serves a refused release unless it still does worse.
+// retry installs a previously rejected release, unless it still performs worse.
 func (f *Follower) retry(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	path := f.refusedPath(ref.Model)
 	version, id := releaseHeader(path)
-	if version != ref.Version { // it was recalled, or refused by an older program
+	if version != ref.Version { // recalled, or rejected by an older version that kept no file
 		return f.fetchAgain(ref)
 	}
 	s, measured := f.sizes[id]
@@ -106,16 +110,18 @@ func (f *Follower) retry(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	err = f.install(ctx, candidate{ReleaseRef: ref, body: file[40:], kept: true,
 		basis: f.Evaluator.RefusedBasis(ref.Model)})
 	if err == nil {
-		f.Log.Info("a refused release no longer does worse", "model", ref.Model, "version", version)
+		f.Log.Info("a previously rejected release no longer performs worse and is now served",
+			"model", ref.Model, "version", version)
 	}
 	return err
 }
 
-// fetchAgain has coordinators offer a refused release whose file is lost, unless that would tell
-// something about protected rows.
+// fetchAgain asks the coordinators to offer a rejected release again because its file is lost. It
+// returns an error instead if the request would reveal information about protected rows.
 func (f *Follower) fetchAgain(ref *choirv1.ReleaseRef) error {
 	if f.Trainer.ProtectsRows() {
-		return transport.Permanent(errors.New("its file is lost; the node waits for the next release"))
+		return transport.Permanent(errors.New("the release's file is lost; the node is waiting for the " +
+			"next release"))
 	}
 	f.Server.Unskip(ref.Model)
 	f.offers.forget(ref.Model)

@@ -15,7 +15,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// publicReason tells coordinators why a release was not taken.
+// publicReason converts an installation error to a reason that may be sent to the coordinators.
 func publicReason(err error) *reasons.Reason {
 	if why, ok := errors.AsType[*refusal.Error](err); ok {
 		return why.Public
@@ -26,8 +26,8 @@ func publicReason(err error) *reasons.Reason {
 	return reasons.New(reasons.InstallFailed)
 }
 
-// Err explains why the node cannot take releases, nil if it can. That one release does not
-// suit the node is no such trouble, nor is a single failure.
+// Err returns the reason why the node repeatedly fails to install releases, or nil. It ignores
+// single failures, and releases that the node has permanently rejected.
 func (f *Follower) Err() *refusal.Error {
 	all, _ := f.offers.list()
 	for _, one := range all {
@@ -39,8 +39,9 @@ func (f *Follower) Err() *refusal.Error {
 	return nil
 }
 
-// Unserved tells the owner why offered releases are not in use. It leaves out those that the
-// configuration excludes, and those of which Shortages and the comparisons tell.
+// Unserved returns messages for the node owner that explain why offered releases are not in use. It
+// omits models that the configuration excludes, and releases that Shortages or
+// acceptance.Evaluator.Results already report.
 func (f *Follower) Unserved() (texts []string) {
 	all, _ := f.offers.list()
 	for _, one := range all {
@@ -54,8 +55,8 @@ func (f *Follower) Unserved() (texts []string) {
 	return texts
 }
 
-// ModelReports tells operators which releases the node serves, sorted by model. With verifiedOnly,
-// any node reports like one whose rows are protected.
+// ModelReports returns reports for operators on which releases the node serves, sorted by model. If
+// verifiedOnly is true, the node reports as if its rows were protected.
 func (f *Follower) ModelReports(verifiedOnly bool) (reports []*choirv1.ModelReport) {
 	if f.Server == nil {
 		return nil
@@ -82,9 +83,10 @@ func (f *Follower) ModelReports(verifiedOnly bool) (reports []*choirv1.ModelRepo
 	return reports
 }
 
-// modelReport says which release of a model the node serves, and why not a newer one. That it kept
-// an older release says something about its rows. So with verifiedOnly it names the
-// release that it verified, and no variant, which could tell the releases apart.
+// modelReport reports which release of a model the node serves, and why it does not serve a newer
+// one. Keeping an older release reveals information about the node's rows. If verifiedOnly is true,
+// the report therefore names the latest verified release instead, and omits the variant, which
+// could identify the release.
 func (f *Follower) modelReport(
 	name string, newer *offer, verified uint64, verifiedOnly bool,
 ) *choirv1.ModelReport {

@@ -21,9 +21,9 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// The release of each served model is saved in release-NAME.choir, where NAME is in hexadecimal
-// digits. The file has the version in eight bytes, the blob's id and the model file. It is not
-// sealed, because releases are public within the federation.
+// The release of each served model is saved in release-NAME.choir, where NAME is the hex-encoded
+// model name. The file contains the 8-byte version, the blob id and the model file. It is not
+// encrypted, because releases are public within the federation.
 const (
 	releasePrefix = "release-"
 	releaseSuffix = ".choir"
@@ -33,15 +33,15 @@ func (f *Follower) releasePath(model string) string {
 	return filepath.Join(f.Dir, releasePrefix+hex.EncodeToString([]byte(model))+releaseSuffix)
 }
 
-// replacementPath is where a variant is saved that replaces the configured one, because the release
-// lacks that or it does not fit. The name has the configured variant: if that changes, the node
-// fetches the new one.
+// replacementPath returns the path for a variant that is served instead of the configured one,
+// because the configured one is not in the release or does not fit in memory. The file name
+// includes the configured variant, so the node downloads the release again if that setting changes.
 func (f *Follower) replacementPath(model string) string {
 	return strings.TrimSuffix(f.releasePath(model),
 		releaseSuffix) + "." + f.Variant + releaseSuffix
 }
 
-// savedPath is where a variant of a model is saved.
+// savedPath returns the path at which a variant of a model is saved.
 func (f *Follower) savedPath(model, variant string) string {
 	if variant == f.Variant {
 		return f.releasePath(model)
@@ -49,17 +49,17 @@ func (f *Follower) savedPath(model, variant string) string {
 	return f.replacementPath(model)
 }
 
-// removeSaved removes the saved files of a model, except one.
+// removeSaved removes a model's saved files, except the one at the path except.
 func (f *Follower) removeSaved(model, except string) {
 	paths := []string{f.releasePath(model), f.replacementPath(model), f.refusedPath(model)}
 	for _, path := range paths {
 		if path != except {
-			_ = os.Remove(path) // of an older release; if it stays, the node fetches the newer one again
+			_ = os.Remove(path) // if an old file remains, the node just downloads the new release again
 		}
 	}
 }
 
-// savedModel returns the saved file of a model if it is this variant.
+// savedModel returns the saved model file if its digest matches the variant v.
 func (f *Follower) savedModel(model string, v *audit.Variant) (body []byte, ok bool) {
 	path := f.savedPath(model, v.Name)
 	if _, id := releaseHeader(path); id != v.Blob {
@@ -72,8 +72,8 @@ func (f *Follower) savedModel(model string, v *audit.Variant) (body []byte, ok b
 	return file[40:], true
 }
 
-// LoadSaved uses the saved releases that are valid, have the configured variant and fit. Others are
-// fetched again.
+// LoadSaved starts serving the saved releases that are valid, match the configured variant and fit
+// in memory. The others are downloaded again.
 func (f *Follower) LoadSaved() {
 	f.pruneEncoders()
 	if f.Server == nil {
@@ -82,19 +82,19 @@ func (f *Follower) LoadSaved() {
 	f.countHidden()
 	for _, name := range f.savedFiles() {
 		if err := f.loadRelease(filepath.Join(f.Dir, name)); err != nil {
-			f.Log.Warn("saved release not used; fetching it again", "file", name, "error", err)
+			f.Log.Warn("cannot use the saved release; downloading it again", "file", name, "error", err)
 		}
 	}
 	f.skipRefused()
 	f.retryFallbacks("")
 }
 
-// savedFiles returns the names of the saved releases. The largest come first, because loading takes
-// more memory than serving.
+// savedFiles returns the file names of the saved releases, largest first. They are loaded in this
+// order because loading needs more memory than serving.
 func (f *Follower) savedFiles() (names []string) {
 	entries, err := os.ReadDir(f.Dir)
 	if err != nil {
-		f.Log.Warn("saved releases cannot be listed", "error", err)
+		f.Log.Warn("cannot list saved releases", "error", err)
 	}
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), releasePrefix) && strings.HasSuffix(e.Name(), releaseSuffix) {
@@ -107,8 +107,8 @@ func (f *Follower) savedFiles() (names []string) {
 	return names
 }
 
-// SavedSchemas returns the schemas of the saved releases that are to be served, in the order of
-// their models' names. It passes over files that cannot be read.
+// SavedSchemas returns the schemas of the saved releases that the node is configured to serve,
+// sorted by model name. It skips files that cannot be read.
 func SavedSchemas(cfg Config) (all []*schemas.Schema) {
 	f := &Follower{Config: cfg, Deps: Deps{Log: slog.New(slog.DiscardHandler)}}
 	for _, name := range slices.Sorted(slices.Values(f.savedFiles())) {
@@ -126,7 +126,7 @@ func SavedSchemas(cfg Config) (all []*schemas.Schema) {
 	return all
 }
 
-// fileSize returns 0 for a file that cannot be read.
+// fileSize returns the size of a file, or 0 on error.
 func fileSize(path string) int64 {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -135,15 +135,15 @@ func fileSize(path string) int64 {
 	return info.Size()
 }
 
-// savedName returns the model that a file is named after.
+// savedName returns the model name that is encoded in a saved release's file name.
 func savedName(path string) string {
 	digits, _, _ := strings.Cut(strings.TrimPrefix(filepath.Base(path), releasePrefix), ".")
-	name, _ := hex.DecodeString(digits) // loadRelease compares it with the model in the file
+	name, _ := hex.DecodeString(digits) // loadRelease checks the name against the file's content
 	return string(name)
 }
 
-// skipRefused skips the releases that did worse here than those in use, unless the owner wants them
-// now.
+// skipRefused marks previously rejected releases as skipped, so that they are not offered again. It
+// does nothing if serve_worse is now enabled.
 func (f *Follower) skipRefused() {
 	for _, used := range f.Server.InUse() {
 		if r := f.Evaluator.Refused(used.Name); r != nil && !f.Evaluator.ServeWorse {
@@ -155,9 +155,9 @@ func (f *Follower) skipRefused() {
 func (f *Follower) loadRelease(path string) error {
 	name := savedName(path)
 	if !f.serves(name) {
-		return nil // the file stays, in case the owner wants the model again
+		return nil // keep the file in case the model is enabled again
 	}
-	hidden := f.isHidden(name) // then it is counted already
+	hidden := f.isHidden(name) // if so, countHidden has already accounted for its memory
 	if !hidden && !f.fits(name, minSize(fileSize(path)), false) {
 		return f.savedTooLarge(name, path, minSize(fileSize(path)))
 	}
@@ -167,8 +167,8 @@ func (f *Follower) loadRelease(path string) error {
 	}
 	if len(file) < 40 || blob.ID(file[40:]) != [32]byte(file[8:40]) {
 		sealedfile.RecordRepair(f.Dir, filepath.Base(path),
-			"fetched again, as soon as a coordinator answers")
-		return errors.New("it is damaged")
+			"downloaded again as soon as a coordinator is reachable")
+		return errors.New("the file is damaged")
 	}
 	s, err := sizeOf(file[40:])
 	if err != nil {
@@ -187,7 +187,7 @@ func (f *Follower) loadRelease(path string) error {
 		return err
 	}
 	if path != f.savedPath(m.Name, m.Variant) {
-		return fmt.Errorf("it holds variant %s of model %q", m.Variant, m.Name)
+		return fmt.Errorf("the file unexpectedly contains variant %s of model %q", m.Variant, m.Name)
 	}
 	if err := f.loadEncoders(m, version); err != nil {
 		return err
@@ -205,8 +205,8 @@ func (f *Follower) loadRelease(path string) error {
 	return nil
 }
 
-// savedTooLarge tells the owner of a saved release that does not fit. The file stays until another
-// release takes its place.
+// savedTooLarge records, for the node owner, that a saved release does not fit in memory, and
+// returns the error. The file is kept until another release replaces it.
 func (f *Follower) savedTooLarge(name, path string, s size) error {
 	version, _ := releaseHeader(path)
 	likely := estimateSize(&audit.Released{}, &audit.Variant{Bytes: uint64(fileSize(path))})
@@ -217,18 +217,19 @@ func (f *Follower) savedTooLarge(name, path string, s size) error {
 	return short
 }
 
-// releaseHeader returns the version and blob id with which a saved release begins.
+// releaseHeader reads the version and blob id from the start of a saved release.
 func releaseHeader(path string) (version uint64, id [32]byte) {
 	var header [40]byte
 	if f, err := os.Open(path); err == nil {
-		_, _ = io.ReadFull(f, header[:]) // a shorter file holds no model
+		_, _ = io.ReadFull(f, header[:]) // a truncated file contains no model anyway
 		f.Close()
 	}
 	return binary.BigEndian.Uint64(header[:]), [32]byte(header[8:])
 }
 
-// SavedBlob returns a blob if it is the saved release of a model, otherwise nil. A node whose rows
-// are protected fetches it all the same, so as not to tell which release it serves.
+// SavedBlob returns the blob with the given id if it is the model's saved release, and otherwise
+// nil. It always returns nil if the node's rows are protected, because skipping the download would
+// reveal which release the node serves.
 func (f *Follower) SavedBlob(model string, id [32]byte) []byte {
 	if f.Trainer.ProtectsRows() {
 		return nil

@@ -12,9 +12,10 @@ import (
 	"choir.example/internal/sealedfile"
 )
 
-// The blob's id covers all of a saved release but its version. With a bit flipped there, the node
-// would answer under a wrong version, and refuse later releases as older. So the version has a
-// spare: its eight bytes, the first eight of the id, and a CRC-32 of both.
+// The blob id verifies everything in a saved release except its version. If a bit in the version
+// flipped, the node would report the wrong version and could reject later releases as older. The
+// version therefore has a spare copy in a separate file, which contains the 8-byte version, the
+// first 8 bytes of the blob id, and a CRC-32 of both.
 
 func (f *Follower) spareVersionPath(path string) string {
 	return filepath.Join(f.Dir, sealedfile.SpareDir, filepath.Base(path)+".version")
@@ -25,7 +26,8 @@ func spareVersion(version uint64, id [32]byte) []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
 }
 
-// saveSpareVersion writes the spare of a saved release. After a failure the release has none.
+// saveSpareVersion writes the spare copy of a saved release's version. Errors are ignored, which
+// leaves the release without a spare copy.
 func (f *Follower) saveSpareVersion(path string) {
 	spare := f.spareVersionPath(path)
 	if osfile.MkdirAll(filepath.Dir(spare)) == nil {
@@ -33,7 +35,8 @@ func (f *Follower) saveSpareVersion(path string) {
 	}
 }
 
-// RepairVersions restores the damaged versions of saved releases. Call it before they are read.
+// RepairVersions restores damaged version numbers in saved releases from their spare copies. Call
+// it before the releases are read.
 func (f *Follower) RepairVersions() {
 	names, _ := fs.Glob(os.DirFS(f.Dir), releasePrefix+"*"+releaseSuffix) // the pattern is valid
 	for _, name := range names {
@@ -42,9 +45,9 @@ func (f *Follower) RepairVersions() {
 		spare, _ := os.ReadFile(f.spareVersionPath(path))
 		switch {
 		case len(spare) < 8 || string(spare) != string(spareVersion(binary.BigEndian.Uint64(spare), id)):
-			f.saveSpareVersion(path) // it was damaged, or of another release
+			f.saveSpareVersion(path) // the spare copy is damaged or belongs to another release
 		case binary.BigEndian.Uint64(spare) != version && overwriteStart(path, spare[:8]) == nil:
-			sealedfile.RecordRepair(f.Dir, name, "its version was restored from its spare")
+			sealedfile.RecordRepair(f.Dir, name, "the version number was restored from its spare copy")
 		}
 	}
 }

@@ -10,14 +10,15 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// hours is the part of the day in which a node trains, from the first hour up to but excluding the
-// second. It may span midnight. The zero value is the whole day.
+// hours is the part of the day in which a node trains: from the hour from, up to but excluding the
+// hour to. The range may span midnight. The zero value means the whole day.
 type hours struct {
 	from, to int
-	zone     *time.Location // nil for the machine's
+	zone     *time.Location // nil means the machine's time zone
 }
 
-// parseHours parses a range such as "22-6" or "22-6 Asia/Tokyo". An empty text is the whole day.
+// parseHours parses a range such as "22-6" or "22-6 Asia/Tokyo". An empty string means the whole
+// day.
 func parseHours(text string) (hours, error) {
 	if text == "" {
 		return hours{}, nil
@@ -28,14 +29,14 @@ func parseHours(text string) (hours, error) {
 	n, _ := fmt.Sscanf(text+" ", "%d-%d%s", &h.from, &h.to, &rest)
 	if n != 2 || h.from < 0 || h.from > 23 || h.to < 0 || h.to > 24 || h.from == h.to ||
 		strings.Contains(text, "+") {
-		return hours{}, errors.New(`want two different hours of the day such as "22-6"`)
+		return hours{}, errors.New(`expected two different hours of the day, such as "22-6"`)
 	}
 	if !named {
 		return h, nil
 	}
 	var err error
 	if h.zone, err = timezone.Load(zone); err != nil {
-		return hours{}, fmt.Errorf("after the hours %w", err)
+		return hours{}, fmt.Errorf("which has an unknown time zone: %w", err)
 	}
 	return h, nil
 }
@@ -52,30 +53,32 @@ func (h hours) contains(t time.Time) bool {
 	return t.Hour() >= h.from || t.Hour() < h.to
 }
 
-// NextHours returns when the hours begin again; zero within them.
+// NextHours returns when the training hours next start, or the zero time if they are in progress.
 func (s *Schedule) NextHours() time.Time {
 	h, _ := parseHours(s.Hours)
 	t := s.Now()
 	if h.contains(t) {
 		return time.Time{}
 	}
-	const step = 15 * time.Minute // of which all zones' offsets are multiples
+	const step = 15 * time.Minute // every time zone offset is a multiple of this
 	for t = t.Truncate(step); !h.contains(t); {
 		t = t.Add(step)
 	}
 	return t
 }
 
-// CheckHours refuses a text that is no range of hours.
+// CheckHours returns an error if text is not a valid range of hours.
 func CheckHours(text string) error {
 	_, err := parseHours(text)
 	return err
 }
 
-// DescribeHours returns the hours with their zone. It is empty for the whole day.
+// DescribeHours formats the training hours with their time zone. It returns "" if the node trains
+// all day.
 func (s *Schedule) DescribeHours() string {
 	if h, _ := parseHours(s.Hours); h == (hours{}) || h.zone != nil {
 		return s.Hours
 	}
-	return fmt.Sprintf("%s in this machine's zone, %s", s.Hours, s.Now().Local().Format("MST -07:00"))
+	return fmt.Sprintf("%s in this machine's time zone, %s",
+		s.Hours, s.Now().Local().Format("MST -07:00"))
 }

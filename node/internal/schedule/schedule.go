@@ -1,5 +1,6 @@
-// Package schedule decides when a node trains: within its owner's hours, on mains power, and unless
-// the program that runs it has paused it.
+// Package schedule decides when a node may train. A Schedule combines the node owner's training
+// hours, an optional requirement for mains power, and pauses requested by the application that
+// embeds the node.
 package schedule
 
 import (
@@ -14,45 +15,46 @@ import (
 	"choir.example/node/internal/refusal"
 )
 
-// Mode is what the program that runs the node has last said about training.
+// Mode is an override of the schedule, set by the application that embeds the node.
 type Mode int
 
 const (
-	ByConfig Mode = iota // train within the hours, and on mains power if the owner wants that
+	ByConfig Mode = iota // follow the configured hours and power requirement
 	Paused               // do not train
-	Ready                // train whatever hours and power say
+	Ready                // train regardless of hours and power
 )
 
-// Schedule decides when a node trains. Fill in the exported fields before the first call. It is
+// Schedule decides when a node may train. Set the exported fields before calling any method. It is
 // safe for concurrent use.
 type Schedule struct {
-	Hours       string // such as "22-6" or "22-6 Asia/Tokyo"; empty: all. See CheckHours.
+	Hours       string // such as "22-6" or "22-6 Asia/Tokyo"; empty means all day. See CheckHours.
 	OnlyOnPower bool
 	Now         func() time.Time
-	// Fork describes a fork of the audit log, and is empty without one. A fork stops all training,
-	// because a task does not show which history approved it.
+	// Fork returns a description of a detected fork in the audit log, or "" if there is none. A
+	// fork stops all training, because a task does not show which branch of the log approved it.
 	Fork func() string
-	// Damage returns the damage that stops all training, or nil. It may be nil itself.
+	// Damage returns an error if damaged files prevent all training, and otherwise nil. The field
+	// is optional.
 	Damage func() *refusal.Error
 
 	mu          sync.Mutex // guards the fields below
 	mode        Mode
-	untilChange renewableContext // until the mode changes
-	untilPause  renewableContext // until the next pause
+	untilChange renewableContext // cancelled when the mode changes
+	untilPause  renewableContext // cancelled at the next pause
 }
 
-// CheckPower warns if the node is to train only on mains power, but cannot tell.
+// CheckPower logs a warning if OnlyOnPower is set but the power source cannot be detected.
 func (s *Schedule) CheckPower(log *slog.Logger) {
 	if !s.OnlyOnPower {
 		return
 	}
 	if _, err := power.OnBattery(); err != nil {
-		log.Warn("only_on_power has no effect, so the node also trains on battery; "+
-			"limit its hours instead", "error", err)
+		log.Warn("only_on_power has no effect, so the node also trains on battery power; set hours to "+
+			"limit training instead", "error", err)
 	}
 }
 
-// PauseReason explains why the node takes no tasks now. It returns an empty string if it does.
+// PauseReason returns the reason why the node currently accepts no tasks, or "" if it accepts them.
 func (s *Schedule) PauseReason() string {
 	if fork := s.Fork(); fork != "" {
 		return fork
@@ -69,18 +71,18 @@ func (s *Schedule) PauseReason() string {
 		return ""
 	}
 	if h, _ := parseHours(s.Hours); !h.contains(s.Now()) {
-		return fmt.Sprintf("it is outside this node's hours, %s", s.Hours)
+		return fmt.Sprintf("the current time is outside this node's training hours (%s)", s.Hours)
 	}
 	if s.OnlyOnPower {
-		if battery, _ := power.OnBattery(); battery { // CheckPower has told of an error
-			return "the machine runs on battery"
+		if battery, _ := power.OnBattery(); battery { // CheckPower has already logged any error
+			return "the machine is running on battery power"
 		}
 	}
 	return ""
 }
 
-// ErrPaused declines work that a pause has ended.
-var ErrPaused = refusal.New("it is paused", reasons.Resting)
+// ErrPaused is the error for work that was cancelled by a pause.
+var ErrPaused = refusal.New("training is paused", reasons.Resting)
 
 func (s *Schedule) currentMode() Mode {
 	s.mu.Lock()
@@ -88,7 +90,7 @@ func (s *Schedule) currentMode() Mode {
 	return s.mode
 }
 
-// Set changes the mode. It does not wait.
+// Set changes the mode. It does not wait for work in progress to stop.
 func (s *Schedule) Set(mode Mode) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,15 +104,16 @@ func (s *Schedule) Set(mode Mode) {
 	}
 }
 
-// Unchanged returns a context that ends when the mode changes.
+// Unchanged returns a context that is cancelled when the mode changes.
 func (s *Schedule) Unchanged() context.Context {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.untilChange.get()
 }
 
-// UntilPause runs work with a context that a pause ends. If work fails after that, the error is
-// ErrPaused. Work that begins during a pause runs on: it may only have an update to deliver.
+// UntilPause runs work with a context that is cancelled when the mode changes to Paused. If work
+// then fails, UntilPause returns ErrPaused. Work that starts during a pause is not cancelled,
+// because it may only need to deliver a finished update.
 func (s *Schedule) UntilPause(ctx context.Context, work func(context.Context) error) error {
 	s.mu.Lock()
 	working := s.untilPause.get()
@@ -125,7 +128,7 @@ func (s *Schedule) UntilPause(ctx context.Context, work func(context.Context) er
 	return err
 }
 
-// renewableContext hands out one context until it ends, and then a new one.
+// renewableContext returns the same context until end cancels it, and then creates a new one.
 type renewableContext struct {
 	ctx    context.Context
 	cancel context.CancelFunc
