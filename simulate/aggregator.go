@@ -14,27 +14,32 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// aggregator is what an experiment's encoding does in place of nodes and coordinators.
+// aggregator simulates how nodes encode updates and how coordinators sum them, with or without
+// secure aggregation.
 type aggregator interface {
 	// needsAllUpdates reports whether add needs all updates of a round at once.
 	needsAllUpdates() bool
-	// add returns the sum of a round's updates, and the bytes that they take. It may use them up,
-	// and choose the next steps. The error may be secagg.ErrWrapped.
+	// add returns the sum of a round's updates and their total size in bytes. It may consume the
+	// updates, and may choose the grid steps for the next round. The error may be
+	// secagg.ErrWrapped.
 	add(m *mathRound) (sum *fedavg.Sum, sent int64, err error)
-	// dropoutStep returns the step of a round at which a node drops out, or "" if it does so at once.
+	// dropoutStep returns the protocol step at which a node drops out of a round, or "" if the node
+	// drops out at the start.
 	dropoutStep(seed uint64, name string) (step string)
-	// resolveGroups decides which of the updates that are in time enter the sum. Samplers call it
-	// concurrently.
+	// resolveGroups decides which of the updates that arrive on time are included in the sum.
+	// Samplers call it concurrently.
 	resolveGroups(m *participation) error
-	// roundRequirements returns the minimum cohort and the attempts of a round at fidelity system.
+	// roundRequirements returns the minimum cohort size and the number of attempts per round for
+	// fidelity system.
 	roundRequirements() (minN, attempts int)
-	// formSets returns the sets of nodes over which evaluations are summed, or nil if any nodes do.
+	// formSets returns the fixed sets of nodes whose evaluations are summed together. It returns
+	// nil if evaluations may be summed over any nodes.
 	formSets(validates map[string]bool) ([][]string, error)
-	// updateBytes estimates the size of an update before there is one.
+	// updateBytes estimates the size of an update before any update has been computed.
 	updateBytes() int64
 }
 
-// setUpAggregator chooses the carrier that the algorithm asks for.
+// setUpAggregator selects plain or secure aggregation according to the privacy settings.
 func (t *trial) setUpAggregator() error {
 	t.aggregator = plainAggregator{t}
 	if t.masks().On {
@@ -45,7 +50,7 @@ func (t *trial) setUpAggregator() error {
 
 func (t *trial) masks() mechanism.Masks { return mechanism.MasksOf(t.exp.Privacy) }
 
-// minGroupSize is the fewest updates that the encoding can add up.
+// minGroupSize returns the minimum number of updates that the encoding can sum.
 func (t *trial) minGroupSize() int {
 	if m := t.masks(); m.On {
 		return max(m.LeastSum(), secagg.MinGroup)
@@ -53,7 +58,7 @@ func (t *trial) minGroupSize() int {
 	return 1
 }
 
-// plainAggregator shows coordinators each update.
+// plainAggregator sums unmasked updates, which coordinators can see individually.
 type plainAggregator struct{ *trial }
 
 func (plainAggregator) needsAllUpdates() bool { return false }
@@ -75,12 +80,13 @@ func (c plainAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, err error
 	return sum, sent, nil
 }
 
-// secureAggregator forms the groups of a masked round and rounds as its nodes do. It leaves out the
-// masks themselves, which cancel.
+// secureAggregator simulates secure aggregation. It forms the groups of a masked round and
+// quantises updates as real nodes do. It omits the masks, because they cancel in the sum.
 type secureAggregator struct {
 	*trial
-	mu   sync.Mutex                     // guards keys
-	keys map[string]secagg.Announcement // by node; made once, because no secret is ever used
+	mu sync.Mutex // guards keys
+	// by node name; generated only once, because the secrets are never used
+	keys map[string]secagg.Announcement
 }
 
 const allNodes = ^secagg.Set(0)
@@ -88,7 +94,8 @@ const allNodes = ^secagg.Set(0)
 func (*secureAggregator) needsAllUpdates() bool { return true }
 
 func (c *secureAggregator) updateBytes() int64 {
-	return updatecodec.Training(c.algorithm, 2).TypicalBytes() // round 1 may be one that counts
+	// round 2, because round 1 may send counts instead of deltas
+	return updatecodec.Training(c.algorithm, 2).TypicalBytes()
 }
 
 func (c *secureAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure error) {
@@ -105,7 +112,7 @@ func (c *secureAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure
 		if err != nil {
 			return nil, 0, fmt.Errorf("%s: %w", u.Node, err)
 		}
-		held[u.Node], m.updates[i].Update = h, nil // h has a copy
+		held[u.Node], m.updates[i].Update = h, nil // h holds a copy of the update
 		members = append(members, secagg.Member{Name: u.Node, Weight: h.Weight()})
 	}
 	roster, err := c.formGroups(m.number, members)
@@ -132,7 +139,7 @@ func (c *secureAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure
 		if err == nil {
 			m.nextSteps, err = r.NextSteps(m.nextSteps, sum, weights), all.Merge(sum)
 		}
-		failure = cmp.Or(failure, err) // the other groups have sent their bytes all the same
+		failure = cmp.Or(failure, err) // continue, to count the bytes that the other groups sent
 	}
 	return all, sent, failure
 }
@@ -144,7 +151,7 @@ func membersOf(nodes []participant) (members []secagg.Member) {
 	return members
 }
 
-// formGroups forms groups as a federation's leader does.
+// formGroups forms the secure aggregation groups in the same way as a federation's leader.
 func (c *secureAggregator) formGroups(round int, members []secagg.Member) (*secagg.Roster, error) {
 	var nodes []*secagg.Announcement
 	for _, m := range members {
@@ -160,7 +167,7 @@ func (c *secureAggregator) formGroups(round int, members []secagg.Member) (*seca
 	return roster, nil
 }
 
-// announcement returns a node's keys, which only have to differ from the others'.
+// announcement returns a node's public keys. The simulation only requires them to be unique.
 func (c *secureAggregator) announcement(name string) (secagg.Announcement, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -183,7 +190,7 @@ func (c *secureAggregator) announcement(name string) (secagg.Announcement, error
 	return *a, nil
 }
 
-// nodeSeed returns the seed of a node in a round, as the node derives it.
+// nodeSeed returns a node's seed for a round, derived in the same way as on a real node.
 func (t *trial) nodeSeed(round int, name string) uint64 {
 	return seeds.Derive("choir/node/v1", t.seed(round), name, uint64(round))
 }

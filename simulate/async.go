@@ -19,10 +19,12 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// asyncEngine runs an asynchronous strategy on the virtual clock. As many nodes train at a time as
-// the cohort has. Each starts from the newest model, and the server takes updates in order of
-// arrival. An update depends only on what happened before its node started, so workers train
-// several nodes ahead of the clock, and the models are the same for any number of workers.
+// asyncEngine runs an asynchronous strategy on the virtual clock. The cohort size is the number of
+// nodes that train concurrently. Each node starts from the latest model, and the server processes
+// updates in order of arrival.
+//
+// An update depends only on events before its node started. Workers can therefore train several
+// nodes ahead of the clock, and the resulting models do not depend on the number of workers.
 type asyncEngine struct {
 	trial     *trial
 	strategy  fedavg.Asynchronous
@@ -30,33 +32,36 @@ type asyncEngine struct {
 	clock     float64
 	global    []float32
 	state     [][]float32 // server state
-	version   int         // server steps so far
-	running   taskQueue   // nodes that train, and wake-ups
-	busy      []bool      // by node index
-	started   uint64      // nodes started so far
+	version   int         // number of server steps so far
+	running   taskQueue   // nodes that are training, and scheduled wake-ups
+	busy      []bool      // whether each node is training, by node index
+	started   uint64      // number of tasks started so far
 	lastStart float64     // clock time at which the last node started
 	buffer    *fedavg.Sum
-	// updates that enter the buffer together, because Byzantine nodes or a rule must see all of them
+	// arrived holds updates that are added to the buffer together, because an attack or a robust
+	// rule needs to see all of them.
 	arrived        []*asyncTask
-	pendingSummary roundSummary // since the last server step
+	pendingSummary roundSummary // totals since the last server step
 }
 
-// asyncTask is one node's training, from its start to the arrival of its update.
+// asyncTask is one local training on a node, from its start until its update arrives.
 type asyncTask struct {
 	participant
-	number      uint64 // of the task, in order of start
+	number      uint64 // sequence number, in order of start time
 	outcome     nodeOutcome
-	wakeUp      bool // no training: time to look again for available nodes
+	wakeUp      bool // true if the task only triggers a new search for available nodes
 	model       []float32
-	version     int // version of model
+	version     int // version of the model that the node started from
 	arrivalTime float64
 	update      *fedavg.Update // nil before training, and if training failed
-	state       []byte         // the trainer's, after training; kept on arrival, as a resumed run trains again
-	err         error          // why there is no update; reported when it would arrive
-	saturated   int            // coordinates of the update outside the grid
+	// trainer state after training; stored only on arrival, because a resumed run repeats the
+	// training
+	state     []byte
+	err       error // training error; reported at the update's arrival time
+	saturated int   // number of update coordinates outside the quantisation range
 }
 
-// taskQueue is a heap of tasks; the next arrival comes first.
+// taskQueue is a heap of tasks, ordered by arrival time.
 type taskQueue []*asyncTask
 
 func (q taskQueue) Len() int      { return len(q) }
@@ -72,12 +77,12 @@ func (q *taskQueue) Pop() any {
 	return f
 }
 
-// before orders tasks by arrival, and tasks that arrive at the same time by start.
+// before orders tasks by arrival time, and breaks ties by start order.
 func (f *asyncTask) before(g *asyncTask) int {
 	return cmp.Or(cmp.Compare(f.arrivalTime, g.arrivalTime), cmp.Compare(f.number, g.number))
 }
 
-// checkAsynchronous refuses settings that only make sense in rounds if the strategy is
+// checkAsynchronous rejects settings that require synchronous rounds if the strategy is
 // asynchronous.
 func (c *cohortSampler) checkAsynchronous() error {
 	t, s := c.trial, &c.trial.exp.Fleet
@@ -87,20 +92,23 @@ func (c *cohortSampler) checkAsynchronous() error {
 	}
 	switch {
 	case t.result.Fidelity == System:
-		return errors.New("asynchronous strategies need fidelity math: fidelity system works in rounds")
+		return errors.New("asynchronous strategies require fidelity math, because fidelity system runs " +
+			"synchronous rounds")
 	case !s.modelsTime():
 		return setting.Errorf("fleet",
-			": asynchronous strategies need speed or bandwidth: arrival times decide the order of updates")
+			": asynchronous strategies require speed or bandwidth, because arrival times determine the "+
+				"order of updates")
 	case s.OverSelection != 0 || s.Deadline != 0 || s.Interval != 0 || s.Least != 0:
 		return setting.Errorf("fleet",
-			": over_selection, deadline, interval and least need rounds, which an asynchronous strategy does not have; remove them")
+			": over_selection, deadline, interval and least apply to synchronous rounds only; remove them "+
+				"to use an asynchronous strategy")
 	case t.exp.Cohort.Draw == selectByNumPy:
 		return setting.Errorf("cohort.draw",
-			" %s needs rounds, which an asynchronous strategy does not have; want %s", selectByNumPy,
+			" %s applies to synchronous rounds only; use %s with an asynchronous strategy", selectByNumPy,
 			selectBySeed)
 	case s.Dropout+s.lateShare() >= 1:
 		return setting.Errorf("fleet.dropout",
-			" of %v and stragglers of %v leave no updates; their sum must be below 1", s.Dropout,
+			" (%v) and stragglers (%v) leave no updates; their sum must be below 1", s.Dropout,
 			s.Stragglers)
 	}
 	if err := t.algorithm.CheckCohort(strategy.Buffer()); err != nil {
@@ -109,7 +117,8 @@ func (c *cohortSampler) checkAsynchronous() error {
 	return t.checkBuffer(strategy.Buffer())
 }
 
-// lateShare is the share of nodes whose updates come too late because they straggle.
+// lateShare returns the fraction of nodes whose updates are discarded because the nodes are
+// stragglers.
 func (s *FleetSettings) lateShare() float64 {
 	if s.Partial {
 		return 0
@@ -166,7 +175,7 @@ func (t *trial) runAsync(ctx context.Context, strategy fedavg.Asynchronous) erro
 	return e.evaluatePersonal(ctx)
 }
 
-// startNodes starts nodes until the cohort is full or no free node is available.
+// startNodes starts nodes until the cohort is full or no idle node is available.
 func (a *asyncEngine) startNodes() error {
 	for len(a.running) < a.trial.cohortSize {
 		rng := rand.New(rand.NewPCG(seeds.Derive("choir/start/v1", a.trial.cfg.Seed, jobName, a.started),
@@ -180,8 +189,8 @@ func (a *asyncEngine) startNodes() error {
 	return nil
 }
 
-// drawIdle draws a node that is available and not training. After 32 misses it takes the next such
-// node after a random one.
+// drawIdle picks a random node that is available and not training. After 32 failed draws, it scans
+// the nodes in order from a random position.
 func (a *asyncEngine) drawIdle(rng *rand.Rand) (node int, found bool) {
 	nodes := len(a.busy)
 	for range 32 {
@@ -205,10 +214,11 @@ func (a *asyncEngine) available(node int) bool {
 			a.clock)
 }
 
-// maxEmptyHours is how long the engine waits for an available node before the run fails.
+// maxEmptyHours is the number of simulated hours that the engine waits for an available node before
+// the run fails.
 const maxEmptyHours = 10_000
 
-// scheduleWakeUp schedules another look for available nodes at the next full hour.
+// scheduleWakeUp schedules a new search for available nodes at the next full hour.
 func (a *asyncEngine) scheduleWakeUp() error {
 	if len(a.running) > 0 &&
 		slices.ContainsFunc(a.running, func(f *asyncTask) bool { return f.wakeUp }) {
@@ -222,7 +232,7 @@ func (a *asyncEngine) scheduleWakeUp() error {
 	return nil
 }
 
-// start makes a node train from the current model.
+// start schedules a node to train from the current model.
 func (a *asyncEngine) start(node int) {
 	t, s := a.trial, &a.trial.exp.Fleet
 	f := &asyncTask{participant: participant{name: federation.NodeName(node), node: node},
@@ -284,11 +294,11 @@ func (f *asyncTask) needsTraining() bool {
 	return f.outcome == outcomeOnTime && !f.wakeUp && f.update == nil && f.err == nil
 }
 
-// tasksPerWorker is how many nodes each worker trains before the clock advances, so that a slow
-// node does not keep the other workers waiting.
+// tasksPerWorker is the number of nodes that each worker trains before the clock advances. With
+// several tasks per worker, a slow node does not leave the other workers idle.
 const tasksPerWorker = 4
 
-// trainNext trains the nodes that arrive next, on all workers.
+// trainNext uses all workers to train the nodes whose updates arrive next.
 func (a *asyncEngine) trainNext(ctx context.Context) error {
 	var next []*asyncTask
 	for _, f := range a.running {
@@ -316,7 +326,7 @@ func (a *asyncEngine) trainNext(ctx context.Context) error {
 	return g.Wait()
 }
 
-// trainTask trains one node. It returns only errors of ctx; other errors belong to the task.
+// trainTask trains one node. It returns only context errors; other errors are stored in the task.
 func (w *worker) trainTask(ctx context.Context, f *asyncTask) error {
 	t := w.trial
 	w.loadExamples("train", f.node, t.parts[f.node])

@@ -10,16 +10,20 @@ import (
 	"choir.example/simulate/attack"
 )
 
-// In an asynchronous run, Byzantine nodes act once per buffer, which is one server step. They see
-// all honest updates in the buffer, including those that arrive after their own, just as Byzantine
-// nodes in a round see the whole round. This is possible without knowing the future: every node in
-// the buffer started before the step, so no update in it depends on another, and the adversary of
-// the papers knows the nodes' data and can compute them all. The program of Kang and Li 2024,
-// "AsyncFilter", also forges when the buffer is full, from the Byzantine nodes' own updates in it.
+// In an asynchronous run, Byzantine nodes attack once per buffer, that is, once per server step.
+// They see all honest updates in the buffer, including those that arrive after their own, just as
+// they see the whole round in a synchronous run.
+//
+// This does not require knowledge of the future. Every node in the buffer started before the server
+// step, so no update in the buffer depends on another. The adversary assumed in the literature
+// knows the nodes' data and can compute all of these updates. The implementation of Kang and Li
+// 2024, "AsyncFilter", also forges updates when the buffer is full, using the Byzantine nodes' own
+// updates in the buffer.
+//
 // Byzantine nodes see and send deltas without the staleness discount. The server applies the
-// discount by the age of the model that it gave to the sender.
+// discount according to the age of the model that it gave to the sender.
 
-// receive takes in the update of a node, and makes a server step when the buffer is full.
+// receive accepts a node's update, and performs a server step when the buffer is full.
 func (a *asyncEngine) receive(f *asyncTask) error {
 	t := a.trial
 	t.saturated.Add(int64(f.saturated))
@@ -41,9 +45,9 @@ func (a *asyncEngine) receive(f *asyncTask) error {
 	return err
 }
 
-// fillBuffer lets the Byzantine nodes forge, then adds the updates that have arrived to the buffer,
-// each with its staleness discount. It returns them in order of node names; two updates of one node
-// stay in order of arrival.
+// fillBuffer lets the Byzantine nodes forge their updates, then applies the staleness discount to
+// each update that has arrived and adds it to the buffer. It returns the updates sorted by node
+// name. Updates from the same node stay in order of arrival.
 func (a *asyncEngine) fillBuffer() (each []fedavg.Named, err error) {
 	t := a.trial
 	slices.SortStableFunc(a.arrived,
@@ -74,13 +78,15 @@ func (a *asyncEngine) fillBuffer() (each []fedavg.Named, err error) {
 	return each, nil
 }
 
-// checkBuffer refuses attacks that depend on other nodes' updates if the buffer holds only one.
+// checkBuffer rejects attacks that depend on other nodes' updates if the buffer holds only one
+// update.
 func (t *trial) checkBuffer(buffer int) error {
 	name, alone := t.exp.Fleet.Liars.Attack, attack.Alone()
 	if name == "" || buffer > 1 || slices.Contains(alone, name) {
 		return nil
 	}
 	return setting.Errorf("fleet.liars",
-		": %s depends on other updates in the buffer, and a buffer of 1 has none; want one of %s, or fedbuff with a buffer of at least 2",
+		": %s depends on other updates in the buffer, but the buffer holds only one; use one of %s, or "+
+			"fedbuff with a buffer of at least 2",
 		name, strings.Join(alone, ", "))
 }

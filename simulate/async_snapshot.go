@@ -8,9 +8,9 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// asyncState is the part of a snapshot that only asynchronous runs have: the clock, and the nodes
-// that are training with the models that they started from. It leaves out updates that were
-// computed ahead of the clock: they are computed again, to the last bit.
+// asyncState is the part of a snapshot that is specific to asynchronous runs: the clock, the nodes
+// that are training, and the models that they started from. It omits updates that were computed
+// ahead of the clock, because a resumed run recomputes them bit for bit.
 type asyncState struct {
 	Clock     float64         `json:"clock"`
 	Started   uint64          `json:"begun"`
@@ -21,19 +21,19 @@ type asyncState struct {
 	models [][]float32 // in the order of Models
 }
 
-// asyncTaskJSON is an asyncTask in JSON.
+// asyncTaskJSON is the JSON form of an asyncTask.
 type asyncTaskJSON struct {
 	Node    int         `json:"node"`
 	Number  uint64      `json:"number"`
 	Epochs  int         `json:"epochs,omitempty"`
 	Outcome nodeOutcome `json:"fate,omitempty"`
 	WakeUp  bool        `json:"wake,omitempty"`
-	Model   int         `json:"model"` // version
+	Model   int         `json:"model"` // model version
 	Arrives float64     `json:"arrives"`
 }
 
-// snapshot returns the engine's state after a server step, when its buffer is empty. It shares the
-// models.
+// snapshot returns the engine's state after a server step, when the buffer is empty. The models are
+// not copied.
 func (a *asyncEngine) snapshot() *asyncState {
 	s := &asyncState{Clock: a.clock, Started: a.started, LastStart: a.lastStart}
 	for _, f := range a.running {
@@ -46,10 +46,11 @@ func (a *asyncEngine) snapshot() *asyncState {
 	return s
 }
 
-// restore continues from a snapshot.
+// restore resumes the engine from a snapshot.
 func (a *asyncEngine) restore(s *Snapshot) error {
 	if s.async == nil {
-		return errors.New("the snapshot lacks the state of an asynchronous run: another version of choir made it")
+		return errors.New("the snapshot has no state for an asynchronous run; it was written by " +
+			"another version of choir")
 	}
 	a.clock, a.started, a.lastStart = s.async.Clock, s.async.Started, s.async.LastStart
 	a.version, a.global = s.Round, s.global

@@ -10,30 +10,33 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// Builtin is an experiment that choir knows by name, with the results of others for comparison. If
-// it reproduces a cell of a table in a paper, Table, Row and Column name the cell.
+// Builtin is a named, built-in experiment together with reference results for comparison. If the
+// experiment reproduces a cell of a table in a paper, Table, Row and Column identify the cell.
 type Builtin struct {
 	Experiment
 	Expected           []Expected
 	Table, Row, Column string
-	// on other data, the command line drops its settings, so that they follow from those data
+	// FollowsData is true if the CLI discards the experiment's settings when the user supplies
+	// other data, so that defaults are derived from that data.
 	FollowsData bool
 }
 
-// Expected is a result that the experiment's source reports, or that another program found.
+// Expected is a reference result, either published in the experiment's source or measured with
+// another program.
 type Expected struct {
 	Metric string `json:"metric"` // accuracy, rounds_to, or claim for a statement without a number
-	// for accuracy: rounds to average over; empty: the last one
+	// Rounds lists the rounds over which the accuracy is averaged. If it is empty, the last round
+	// is used.
 	Rounds []int   `json:"rounds,omitempty"`
 	Level  float64 `json:"level,omitempty"` // for rounds_to: the accuracy to reach
 	Value  float64 `json:"value"`
 	Spread float64 `json:"spread,omitempty"` // standard deviation over seeds, if reported
-	From   string  `json:"from"`             // source of the number; the text of a claim includes it
-	Text   string  `json:"text"`             // the whole statement, for people
+	From   string  `json:"from"`             // source of Value; a claim names its source in Text
+	Text   string  `json:"text"`             // the complete statement in human-readable form
 }
 
-// MarshalJSON writes it as an object. A claim has neither value nor source, because a value of 0
-// would look like a result.
+// MarshalJSON encodes e as a JSON object. For a claim it omits the value and source, because a
+// value of 0 would look like a result.
 func (e Expected) MarshalJSON() ([]byte, error) {
 	type plain Expected
 	if e.Metric != claimMetric {
@@ -45,14 +48,14 @@ func (e Expected) MarshalJSON() ([]byte, error) {
 	}{e.Metric, e.Text})
 }
 
-// The metrics of Expected.
+// Values of Expected.Metric.
 const (
 	accuracyMetric = "accuracy"
 	roundsToMetric = "rounds_to"
 	claimMetric    = "claim"
 )
 
-// Builtins returns all built-in experiments in order of their names.
+// Builtins returns all built-in experiments, sorted by name.
 func Builtins() []Builtin {
 	all := slices.Concat(quickBuiltins(), regionBuiltins(), bankingBuiltins(), shopBuiltins(),
 		mcmahanBuiltins(), niidBuiltins(), fedproxBuiltins(), reddiBuiltins(), quantisationBuiltins(),
@@ -61,7 +64,7 @@ func Builtins() []Builtin {
 	return all
 }
 
-// BuiltinNamed returns the built-in experiment with a name.
+// BuiltinNamed returns the built-in experiment with the given name, and whether it exists.
 func BuiltinNamed(name string) (Builtin, bool) {
 	all := Builtins()
 	i := slices.IndexFunc(all, func(b Builtin) bool { return b.Name == name })
@@ -71,8 +74,8 @@ func BuiltinNamed(name string) (Builtin, bool) {
 	return all[i], true
 }
 
-// Found returns the value that a result has for the metric. ok is false if the run was too short,
-// or never reached the accuracy of rounds_to.
+// Found returns the value of e's metric in r. ok is false if the run was too short, if it never
+// reached the accuracy of rounds_to, or if e is a claim.
 func (e Expected) Found(r *Result) (value float64, ok bool) {
 	if e.Metric == roundsToMetric {
 		for _, m := range r.Series {
@@ -105,17 +108,17 @@ func (e Expected) Unit(value float64) string {
 	return format.Metric(value)
 }
 
-// trimFloatNoise rounds away the digits that come from dividing percentages by 100.
+// trimFloatNoise removes the floating-point error that results from dividing a percentage by 100.
 func trimFloatNoise(share float64) float64 { return math.Round(share*1e4) / 1e4 }
 
-// expectAfterRound expects an accuracy after a round.
+// expectAfterRound returns a reference accuracy for the given round.
 func expectAfterRound(round int, value float64, from string) Expected {
 	return Expected{Metric: accuracyMetric, Rounds: []int{round}, Value: trimFloatNoise(value),
 		From: from,
 		Text: fmt.Sprintf("%s after round %d (%s)", format.Metric(value), round, from)}
 }
 
-// expectReachedIn expects an accuracy to be reached in a round.
+// expectReachedIn returns a reference result for the first round that reaches an accuracy level.
 func expectReachedIn(level float64, round int, from string) Expected {
 	return Expected{
 		Metric: roundsToMetric, Level: level, Value: float64(round), From: from,
@@ -123,7 +126,8 @@ func expectReachedIn(level float64, round int, from string) Expected {
 	}
 }
 
-// expectMean expects a mean accuracy over some of the last rounds, for accuracies that jump.
+// expectMean returns a reference accuracy that is averaged over several late rounds. It is for
+// experiments whose accuracy fluctuates.
 func expectMean(value float64, rounds []int, from string) Expected {
 	return Expected{
 		Metric: accuracyMetric, Rounds: rounds, Value: trimFloatNoise(value), From: from,
@@ -132,10 +136,11 @@ func expectMean(value float64, rounds []int, from string) Expected {
 	}
 }
 
-// expectClaim is a statement of the source that has no number for this task.
+// expectClaim returns a reference result that is only text, with no value to compare a run against.
 func expectClaim(text string) Expected { return Expected{Metric: claimMetric, Text: text} }
 
-// expectFinal expects an accuracy after the last round. spread is its standard deviation, or 0.
+// expectFinal returns a reference accuracy for the last round. spread is its standard deviation, or
+// 0 if unknown.
 func expectFinal(value, spread float64, from string) Expected {
 	e := Expected{Metric: accuracyMetric, Value: trimFloatNoise(value), Spread: trimFloatNoise(spread),
 		From: from,
@@ -143,6 +148,6 @@ func expectFinal(value, spread float64, from string) Expected {
 	if spread > 0 {
 		e.Text += " ± " + format.Metric(spread)
 	}
-	e.Text += " in the end (" + from + ")"
+	e.Text += " after the last round (" + from + ")"
 	return e
 }

@@ -10,7 +10,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// regionBuiltins divide the sessions of a web shop by region, one node for each.
+// regionBuiltins returns an experiment that partitions web shop sessions by region, with one node
+// per region.
 func regionBuiltins() []Builtin {
 	return []Builtin{{
 		Experiment: Experiment{
@@ -22,13 +23,13 @@ func regionBuiltins() []Builtin {
 			Local:        fedavg.LocalSettings{Epochs: 2, Batch: 32, LearningRate: .1},
 			Rounds:       20, Evaluation: EvaluationSettings{RoundsTo: []float64{.86, .88}},
 		},
-		Expected: []Expected{expectFinal(.8888, 0, "all data in one place, choir demo"),
-			expectFinal(.8883, 0, "mean of the regions alone, choir demo")},
+		Expected: []Expected{expectFinal(.8888, 0, "pooled model, choir demo"),
+			expectFinal(.8883, 0, "mean of the regions' local models, choir demo")},
 	}}
 }
 
-// bankingBuiltins learn to tell what customers of a bank ask about, from nodes that each see some
-// kinds of questions often and others never.
+// bankingBuiltins returns an experiment that classifies the intent of questions from a bank's
+// customers. Each node sees some intents often and others never.
 func bankingBuiltins() []Builtin {
 	return []Builtin{{
 		Experiment: Experiment{
@@ -42,15 +43,15 @@ func bankingBuiltins() []Builtin {
 			Strategy:     fedavg.StrategySettings{Name: "fedavg", ServerRate: 2},
 			Rounds:       20, Evaluation: EvaluationSettings{Every: 5}, Seeds: []uint64{0, 1, 2},
 		},
-		Expected: []Expected{expectFinal(.88, 0, "at least"),
-			expectClaim("at least 95 % of the surest 80 % of answers are right"),
-			expectFinal(.912, 0, "all data in one place, choir train")},
+		Expected: []Expected{expectFinal(.88, 0, "lower bound"),
+			expectClaim("at least 95 % accuracy on the 80 % most confident predictions"),
+			expectFinal(.912, 0, "pooled model, choir train")},
 	}}
 }
 
-// reddiBuiltins compare server optimisers on skewed labels. The published figures are for other
-// tasks. What should agree is the order of the optimisers, and how it depends on the two learning
-// rates.
+// reddiBuiltins returns experiments that compare server optimisers under label skew. The published
+// results are for other tasks, so only the ranking of the optimisers, and its dependence on the two
+// learning rates, should match.
 func reddiBuiltins() (all []Builtin) {
 	servers := []fedavg.StrategySettings{
 		{Name: "fedavg", ServerRate: 1}, {Name: "fedavgm", Momentum: .9},
@@ -62,7 +63,8 @@ func reddiBuiltins() (all []Builtin) {
 		data         string
 		architecture model.Architecture
 		alpha, rate  float64
-		// FedAvgM's server rate: with momentum .9 its steps grow to ten times those of FedAvg
+		// FedAvgM's server learning rate. With momentum 0.9, its steps grow to ten times those of
+		// FedAvg.
 		momentum float64
 	}{
 		{"fmnist", "Fashion-MNIST, Dirichlet 0.1", "fashion-mnist", model.Architecture{Name: "mlp"}, .1,
@@ -83,15 +85,17 @@ func reddiBuiltins() (all []Builtin) {
 					Cohort: CohortSettings{Nodes: 10}, Rounds: 200,
 					Evaluation: EvaluationSettings{Every: 5, Average: 100}, Seeds: []uint64{0, 1, 2},
 				},
-				Expected: []Expected{expectClaim("adaptive servers are ahead of FedAvg, most where gradients are sparse, and easier to tune (Reddi 2021, Table 1 and Figure 2)")},
-				Table:    "Server optimisers", Row: task.row, Column: s.Name,
+				Expected: []Expected{expectClaim("adaptive server optimisers outperform FedAvg, especially " +
+					"with sparse gradients, and are easier to tune (Reddi 2021, Table 1 and Figure 2)")},
+				Table: "Server optimisers", Row: task.row, Column: s.Name,
 			})
 		}
 	}
 	return all
 }
 
-// quantisationBuiltins run one experiment with updates of fewer and fewer bits.
+// quantisationBuiltins returns variants of one experiment that quantise updates to different bit
+// widths.
 func quantisationBuiltins() (all []Builtin) {
 	for _, c := range []struct {
 		bits     int

@@ -9,12 +9,13 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// fedproxSource is the source of the experiments with stragglers.
+// fedproxSource is the Source of the FedProx experiments with stragglers.
 const fedproxSource = "Li et al. 2020, FedProx, §5.1: 30 devices, 10 a round, E = 20, B = 10, rate .01; FedAvg drops stragglers, FedProx with μ = 1 keeps what they did"
 
-// fedproxReference has accuracies in percent that a NumPy program found on data from the same
-// recipe: the mean over rounds 60, 70, 80, 90 and 100 and over seeds 0 to 2, for stragglers of 0,
-// .5 and .9. 0 means not measured.
+// fedproxReference holds accuracies in percent, measured with a NumPy implementation on data
+// generated in the same way. Each value is the mean over rounds 60, 70, 80, 90 and 100 and over
+// seeds 0 to 2. The three values are for straggler fractions of 0, 0.5 and 0.9. A value of 0 means
+// not measured.
 var fedproxReference = []struct {
 	short, row string
 	data       dataset.DataSettings
@@ -28,9 +29,9 @@ var fedproxReference = []struct {
 		[3]float64{0, 86.6, 86.0}},
 }
 
-// fedproxBuiltins compare FedAvg and FedProx with stragglers. Without data.path, choir generates
-// the data from the run's seed by the paper's recipe; the numbers differ from NumPy's. Devices and
-// stragglers are those of the paper's program.
+// fedproxBuiltins returns experiments that compare FedAvg and FedProx with stragglers. Without
+// data.path, choir generates the data from the run's seed as described in the paper, but its random
+// numbers differ from NumPy's. Devices and stragglers are selected as in the paper's code.
 func fedproxBuiltins() (all []Builtin) {
 	for _, row := range fedproxReference {
 		for i, share := range []float64{0, .5, .9} {
@@ -56,7 +57,7 @@ func fedproxBuiltins() (all []Builtin) {
 				}
 				if found > 0 {
 					b.Expected = []Expected{expectMean(found/100, []int{60, 70, 80, 90, 100},
-						"numpy, its own draws of data, seeds 0 to 2")}
+						"numpy, separately generated data, seeds 0 to 2")}
 				} else {
 					b.Expected = []Expected{expectClaim("no stragglers, for comparison with the other rows")}
 				}

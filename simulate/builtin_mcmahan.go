@@ -9,7 +9,7 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// quickBuiltins run in seconds on any machine, on built-in data.
+// quickBuiltins returns experiments on built-in data that run in seconds on any machine.
 func quickBuiltins() []Builtin {
 	return []Builtin{{
 		Experiment: Experiment{
@@ -22,16 +22,17 @@ func quickBuiltins() []Builtin {
 			Rounds:       20,
 			Evaluation:   EvaluationSettings{RoundsTo: []float64{.86, .88}},
 		},
-		Expected:    []Expected{expectFinal(.8888, 0, "all data in one place, choir demo")},
+		Expected:    []Expected{expectFinal(.8888, 0, "pooled model, choir demo")},
 		FollowsData: true,
 	}}
 }
 
-// mcmahanSource is the source of the image experiments.
+// mcmahanSource is the Source of the MNIST and Fashion-MNIST experiments from McMahan et al. 2017.
 const mcmahanSource = "McMahan et al. 2017, Table 1: 2NN on 100 clients"
 
-// mcmahanBuiltins are the rows of the 2NN with batches of 10 in Table 1 of McMahan et al. 2017, on
-// MNIST. On Fashion-MNIST they are the cells for which results of another program exist.
+// mcmahanBuiltins returns the MNIST experiments of McMahan et al. 2017, Table 1, for the 2NN model
+// with batch size 10. It also returns the Fashion-MNIST equivalents for which a reference
+// implementation has results.
 func mcmahanBuiltins() (all []Builtin) {
 	for _, kind := range []string{"iid", "shards"} {
 		all = append(all, fashionBuiltins(kind)...)
@@ -40,7 +41,7 @@ func mcmahanBuiltins() (all []Builtin) {
 	return all
 }
 
-// mcmahan makes an experiment of the table.
+// mcmahan returns the experiment for one cell of Table 1 in McMahan et al. 2017.
 func mcmahan(
 	name, data, kind string, epochs, batch int, rate, share float64, rounds int, levels ...float64,
 ) Experiment {
@@ -55,7 +56,8 @@ func mcmahan(
 	}
 }
 
-// fullBatch is a client's 600 examples, the table's B = ∞.
+// fullBatch is the batch size that covers all 600 examples of a client. The paper writes it as B =
+// ∞.
 const fullBatch = 600
 
 func batchName(batch int) string {
@@ -65,8 +67,9 @@ func batchName(batch int) string {
 	return fmt.Sprint(batch)
 }
 
-// mnistBuiltins run on MNIST. They expect the published number of rounds to 97 %. The learning
-// rates are ours: the paper tunes them for each cell on a grid that it does not print.
+// mnistBuiltins returns the MNIST experiments. Their reference result is the published number of
+// rounds to reach 97 % accuracy. The learning rates are our own choice, because the paper tunes
+// them for each cell but does not list the search grid.
 func mnistBuiltins(kind string) (all []Builtin) {
 	published := map[string][4]int{"iid": {87, 77, 75, 70}, "shards": {664, 619, 443, 380}}[kind]
 	rate := map[string]float64{"iid": .1, "shards": .05}[kind]
@@ -86,8 +89,9 @@ func mnistBuiltins(kind string) (all []Builtin) {
 	return all
 }
 
-// fashionBuiltins run on Fashion-MNIST. They expect what a NumPy program found: rounds to 75, 80
-// and 85 % (0: never), and accuracies in percent after rounds 10, 50, 100 and 200 (0: not run).
+// fashionBuiltins returns the Fashion-MNIST experiments. Their reference results come from a NumPy
+// implementation: the rounds needed to reach 75, 80 and 85 % accuracy (0 means never), and the
+// accuracy in percent after rounds 10, 50, 100 and 200 (0 means not run).
 func fashionBuiltins(kind string) (all []Builtin) {
 	type row struct {
 		suffix        string

@@ -7,11 +7,11 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// niidSource is the source of the experiments on non-IID partitions.
+// niidSource is the Source of the NIID-Bench experiments on non-IID partitions.
 const niidSource = "Li et al. 2022, NIID-Bench: 10 parties, 50 rounds, E = 10, B = 64, SGD of rate .01 and momentum .9; FedProx with μ = .01 of those that the paper tunes over"
 
-// niidPublished is the part of Table 3 on Fashion-MNIST: accuracies and standard deviations in
-// percent.
+// niidPublished holds the Fashion-MNIST results from Table 3 of the NIID-Bench paper: accuracies
+// and standard deviations in percent.
 var niidPublished = []struct {
 	short, row string
 	partition  partition.Settings
@@ -29,7 +29,8 @@ var niidPublished = []struct {
 		[4][2]float64{{80.7, 1.9}, {82.5, 1.9}, {77.7, 3.8}, {78.9, 3}}},
 }
 
-// niidCNN is the benchmark's network: two convolutions of 6 and 16 channels, then 120 and 84.
+// niidCNN returns NIID-Bench's network: two convolutions with 6 and 16 channels, followed by dense
+// layers with 120 and 84 units.
 func niidCNN() model.Architecture {
 	return model.Architecture{Loss: "softmax", Layers: []model.LayerSpec{
 		{Kind: "conv", Filters: 6, Kernel: 5, Activation: "relu"}, {Kind: "maxpool", Kernel: 2},
@@ -39,11 +40,16 @@ func niidCNN() model.Architecture {
 	}}
 }
 
-// niidBuiltins combine partitions and strategies on Fashion-MNIST.
+// niidBuiltins returns a Fashion-MNIST experiment for each combination of partition and strategy.
 func niidBuiltins() (all []Builtin) {
 	strategies := []fedavg.StrategySettings{{Name: "fedavg"}, {Name: "fedprox", Mu: .01},
 		{Name: "scaffold"}, {Name: "fednova"}}
 	for _, row := range niidPublished {
+		from := "Li 2022"
+		if row.partition.Labels == 1 {
+			// Accuracy stays at chance level until a random round, or for the whole run.
+			from += "; this setting is unstable across seeds"
+		}
 		for i, s := range strategies {
 			p := row.partition
 			p.Nodes = 10
@@ -58,7 +64,7 @@ func niidBuiltins() (all []Builtin) {
 					},
 					Rounds: 50, Seeds: []uint64{0, 1, 2},
 				},
-				Expected: []Expected{expectFinal(row.cells[i][0]/100, row.cells[i][1]/100, "Li 2022")},
+				Expected: []Expected{expectFinal(row.cells[i][0]/100, row.cells[i][1]/100, from)},
 				Table:    "NIID-Bench, Fashion-MNIST", Row: row.row, Column: s.Name,
 			})
 		}

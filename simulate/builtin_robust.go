@@ -8,12 +8,12 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// robustSource is the source of the grid of rules and attacks. Rules and attacks are those of their
-// papers, the settings are ours.
+// robustSource is the Source of the experiments that test robust rules against attacks. The rules
+// and attacks follow their papers; the settings are our own choice.
 const robustSource = "20 nodes of which 4 lie, as usual in comparisons of rules (such as Karimireddy et al. 2022, §6)"
 
-// robustRules are the rows of the table: the mean, and rules that withstand 4 Byzantine nodes among
-// 20 nodes.
+// robustRules returns the rows of the results table: the plain mean, and rules configured to
+// tolerate 4 Byzantine nodes out of 20.
 func robustRules() []fedavg.RobustSettings {
 	const f = 4
 	rules := []fedavg.RobustSettings{{}}
@@ -27,7 +27,7 @@ func robustRules() []fedavg.RobustSettings {
 		fedavg.RobustSettings{Rule: "median", F: f, Bucket: 2})
 }
 
-// robustName names a row.
+// robustName returns the name of a rule's row in the results table.
 func robustName(s fedavg.RobustSettings) string {
 	switch {
 	case s.Bucket > 1:
@@ -38,9 +38,9 @@ func robustName(s fedavg.RobustSettings) string {
 	return s.Rule
 }
 
-// robustAttacks are the columns: an honest fleet, and attacks by four Byzantine nodes. ALIE uses
-// the deviation of its paper's experiments, which have more Byzantine nodes. Sign-flip is scaled so
-// that four Byzantine nodes outweigh sixteen honest nodes.
+// robustAttacks returns the columns of the results table: an honest fleet, and attacks by four
+// Byzantine nodes. ALIE uses the deviation from its paper's experiments, which have more Byzantine
+// nodes. Sign-flip is scaled so that four Byzantine nodes outweigh sixteen honest nodes.
 func robustAttacks() []attack.Settings {
 	const byzantine = 4
 	return []attack.Settings{
@@ -56,9 +56,9 @@ func robustAttacks() []attack.Settings {
 	}
 }
 
-// robustBuiltins combine all rules with all attacks. They are named robust-RULE-ATTACK, and
-// robust-RULE-ATTACK-dir if nodes have different labels. The attack of the honest fleet is called
-// none.
+// robustBuiltins returns an experiment for each combination of rule and attack. They are named
+// robust-RULE-ATTACK, with the suffix -dir for a Dirichlet label skew. For an honest fleet, ATTACK
+// is none.
 func robustBuiltins() []Builtin {
 	var all []Builtin
 	for _, deal := range []struct {
@@ -84,8 +84,10 @@ func robustBuiltins() []Builtin {
 						Local:        fedavg.LocalSettings{Epochs: 1, Batch: 32, LearningRate: .1},
 						Robust:       rule, Rounds: 30, Evaluation: EvaluationSettings{Every: 5},
 					},
-					Expected: []Expected{expectClaim("if the rule withstands the attack, nearly the accuracy of robust-mean-none" + deal.suffix + "; robust-mean-ATTACK shows what the attack does to the mean")},
-					Table:    deal.table, Row: robustName(rule), Column: column,
+					Expected: []Expected{expectClaim("if the rule withstands the attack, accuracy is close to " +
+						"that of robust-mean-none" + deal.suffix +
+						"; robust-mean-ATTACK shows the attack's effect on plain averaging")},
+					Table: deal.table, Row: robustName(rule), Column: column,
 				})
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// shopBuiltins are the experiments behind the demos risk, delivery and recommend.
+// shopBuiltins returns the experiments that correspond to the risk, delivery and recommend demos.
 func shopBuiltins() []Builtin {
 	return append([]Builtin{{
 		Experiment: Experiment{
@@ -22,7 +22,7 @@ func shopBuiltins() []Builtin {
 			Local:        fedavg.LocalSettings{Epochs: 1, Batch: 16, LearningRate: .1},
 			Rounds:       60, Evaluation: EvaluationSettings{Every: 10}, Seeds: []uint64{0, 1, 2},
 		},
-		Expected: []Expected{expectClaim("AUC 0.802 with all data in one place (bench/pooled.py)")},
+		Expected: []Expected{expectClaim("AUC 0.802 for the pooled model (bench/pooled.py)")},
 	}, {
 		Experiment: Experiment{
 			Name:         "delivery-by-zone",
@@ -35,11 +35,11 @@ func shopBuiltins() []Builtin {
 			Head:         model.Head{Quantiles: []float64{.1, .9}},
 			Rounds:       100, Evaluation: EvaluationSettings{Every: 20}, Seeds: []uint64{0, 1, 2},
 		},
-		Expected: []Expected{expectClaim("RMSE 3.84 minutes with all data in one place (bench/pooled.py)")},
+		Expected: []Expected{expectClaim("RMSE 3.84 minutes for the pooled model (bench/pooled.py)")},
 	}}, recommendBuiltins()...)
 }
 
-// recommendBuiltins predict what the customers of a web shop buy next.
+// recommendBuiltins returns experiments that predict what the customers of a web shop buy next.
 func recommendBuiltins() []Builtin {
 	const source = "Chen, Sain and Guo 2012, built in: purchases in a web shop, %s; settings chosen on the validation part"
 	item := Experiment{
@@ -65,8 +65,10 @@ func recommendBuiltins() []Builtin {
 	customers.Strategy = fedavg.StrategySettings{Name: "fedadam", ServerRate: .02, Tau: 1e-5}
 	customers.Rounds, customers.Evaluation.Every = 400, 50
 
-	pooled := []Expected{expectClaim("HR@10 0.2858 by counts and 0.2806 by a network with all data in one place; 0.0358 by popularity")}
+	pooled := []Expected{expectClaim("HR@10 0.2858 for a pooled count model, 0.2806 for a pooled " +
+		"network, 0.0358 for the popularity baseline")}
 	return []Builtin{{Experiment: item, Expected: pooled}, {Experiment: both, Expected: pooled},
 		{Experiment: customers, Expected: pooled}, {Experiment: visit,
-			Expected: []Expected{expectClaim("HR@10 0.0418 by counts with all data in one place; 0.0154 by popularity")}}}
+			Expected: []Expected{expectClaim("HR@10 0.0418 for a pooled count model, 0.0154 for the " +
+				"popularity baseline")}}}
 }

@@ -25,7 +25,8 @@ func (t *trial) setUpAttack() (err error) {
 		}
 	} else if s.Attack != "" {
 		return setting.Errorf("fleet.liars.attack",
-			" is %.40q, but the experiment has an attack of its own; want only one", s.Attack)
+			" is %.40q, but the experiment also has a custom attack (Own.Attack); set only one of them",
+			s.Attack)
 	}
 	if t.attack == nil {
 		return nil
@@ -36,7 +37,7 @@ func (t *trial) setUpAttack() (err error) {
 	}
 	if _, marks := t.attack.(attack.Triggered); marks && set.Targets != 1 {
 		return setting.Errorf("fleet.liars",
-			": the attack needs examples with one label each, and these have %d", set.Targets)
+			": the attack requires examples with one label each, but these examples have %d", set.Targets)
 	}
 	if t.byzantine, err = s.Liars(len(t.parts),
 		seeds.Derive("choir/liars/v1", t.cfg.Seed, "", 0)); err != nil {
@@ -45,17 +46,17 @@ func (t *trial) setUpAttack() (err error) {
 	return nil
 }
 
-// isByzantine reports whether a node attacks.
+// isByzantine reports whether a node is Byzantine.
 func (t *trial) isByzantine(node int) bool { return t.byzantine != nil && t.byzantine[node] }
 
-// poison changes a Byzantine node's examples.
+// poison applies the attack to a Byzantine node's examples.
 func (t *trial) poison(node int, x, y []float32) {
 	seed := seeds.Derive("choir/poison/v1", t.cfg.Seed, federation.NodeName(node), 0)
 	t.attack.Poison(x, y, rand.New(rand.NewPCG(seed, 0)))
 }
 
-// forge replaces the Byzantine nodes' updates by those that their attack makes from the round's
-// updates. The updates must be in order of node names, and must not be shared.
+// forge replaces the Byzantine nodes' updates in place with the attack's output. The updates must
+// be sorted by node name, and must not be shared with other code.
 func (t *trial) forge(number int, steps []int32, each []fedavg.Named) error {
 	var honest, byzantine []fedavg.Named
 	for _, u := range each {
@@ -86,7 +87,8 @@ func (t *trial) forge(number int, steps []int32, each []fedavg.Named) error {
 				continue
 			}
 			if len(v) != len(byzantine[k].Vectors[i]) {
-				return fmt.Errorf("%s: the attack sends %d coordinates, want %d", byzantine[k].Node, len(v),
+				return fmt.Errorf("%s: the attack produced %d coordinates; expected %d",
+					byzantine[k].Node, len(v),
 					len(byzantine[k].Vectors[i]))
 			}
 			quantise(v, byzantine[k].Vectors[i], a.GridOf(i), shape.ClipSquared)

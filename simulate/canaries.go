@@ -16,23 +16,25 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// CanaryResult says how well an attack told which canaries a node had.
+// CanaryResult reports how well a membership inference attack identified the canary examples that a
+// node trained on.
 type CanaryResult struct {
 	Guesses int           `json:"guesses"`
 	Right   int           `json:"right"`
-	Bound   float64       `json:"lower_bound"`         // of epsilon, with 95 % confidence
-	Spent   *PrivacySpent `json:"accounted,omitempty"` // nil without noise
+	Bound   float64       `json:"lower_bound"`         // lower bound on epsilon, with 95 % confidence
+	Spent   *PrivacySpent `json:"accounted,omitempty"` // nil without differential privacy
 }
 
-// AuditCanaries attacks one run of a real coordinator and node (Steinke, Nasr and Jagielski 2023,
-// "Privacy Auditing with One (1) Training Run", Algorithm 1). A coin decides for each canary
-// whether the node has it. The node is alone, so the model shows what a coordinator sees of its
-// updates. An epsilon of 0 switches the protection off.
+// AuditCanaries runs a membership inference attack on one training run of a real coordinator and
+// node (Steinke, Nasr and Jagielski 2023, "Privacy Auditing with One (1) Training Run", Algorithm
+// 1). Each canary example is included in the node's data with probability 0.5. There is only one
+// node, so the model reveals as much as a coordinator learns from the node's updates. An epsilon of
+// 0 disables differential privacy.
 func AuditCanaries(
 	ctx context.Context, canaries int, epsilon float64, seed uint64,
 ) (r CanaryResult, err error) {
 	if canaries < 200 || canaries > 5000 {
-		return r, fmt.Errorf("%d canaries, want 200 to 5000", canaries)
+		return r, fmt.Errorf("the number of canaries is %d; expected 200 to 5000", canaries)
 	}
 	const delta = 1e-5
 	set, has := canarySet(canaries, seed)
@@ -42,7 +44,8 @@ func AuditCanaries(
 		Architecture: model.Architecture{Name: "logistic"},
 		Local:        fedavg.LocalSettings{LearningRate: .01}}
 	if epsilon != 0 {
-		// Plain clipping gives every canary the whole norm, which is the worst case.
+		// With plain clipping, every canary's gradient has the maximum norm, which is the worst
+		// case.
 		x.Privacy = fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: epsilon, Delta: delta,
 			Clipping: mechanism.PlainClipping}
 	}
@@ -59,10 +62,11 @@ func AuditCanaries(
 	return r, err
 }
 
-// canarySet returns examples with about half of the canaries. Each canary has a feature of its own,
-// so large that its gradient is clipped and moves little but that feature's weight.
+// canarySet returns a training set that contains about half of the canaries, and reports which
+// ones. Each canary has its own feature. The feature is so large that the canary's gradient is
+// clipped and changes almost nothing but that feature's weight.
 func canarySet(canaries int, seed uint64) (set datasets.Set, has []bool) {
-	const others = 200 // empty examples of the other class
+	const others = 200 // number of all-zero examples of the other class
 	set = datasets.Set{X: make([]float32, others*canaries), Y: make([]float32, others),
 		Input: []int{canaries}, Targets: 1, Classes: 1}
 	coins := rand.New(rand.NewPCG(seed, 0))
@@ -76,8 +80,8 @@ func canarySet(canaries int, seed uint64) (set datasets.Set, has []bool) {
 	return set, has
 }
 
-// guessCanaries guesses that the node had the canaries whose weights grew most, and lacked those
-// whose weights grew least.
+// guessCanaries guesses that the canaries whose weights grew most were in the training set, and
+// that those whose weights grew least were not.
 func guessCanaries(before, after []float32, has []bool) (guesses, right int) {
 	order := make([]int, len(has))
 	for i := range order {

@@ -9,24 +9,25 @@ import (
 	"choir.example/fedavg"
 )
 
-// collusion lets the Byzantine nodes in a round of fidelity system see all other updates. They wait
-// until every node whose update will count has computed one. If the run was interrupted, some
-// updates may count already, and their nodes are not asked again: store has these.
+// collusion lets the Byzantine nodes see all other updates of a round in fidelity system. They wait
+// until every node whose update will be counted has computed it. After an interruption, some
+// updates may already have been counted and their nodes do not train again, so those updates are
+// read from store.
 type collusion struct {
 	trial    *trial
 	round    int
-	store    *updateStore  // nil if nothing outlives the process
-	expected []string      // nodes whose updates will count
-	done     chan struct{} // closed when the forged updates are ready, or cannot be made
+	store    *updateStore  // nil if the run is not persisted
+	expected []string      // nodes whose updates will be counted
+	done     chan struct{} // closed when the forged updates are ready or forging has failed
 
 	mu       sync.Mutex // guards the fields below
 	computed map[string]*fedavg.Update
-	steps    []int32 // of the adaptive codec
-	hasSteps bool    // a resumed run learns them from the first node that trains again
-	err      error   // why nothing was forged; final once done is closed
+	steps    []int32 // grid steps of the adaptive codec
+	hasSteps bool    // whether steps is known; a resumed run gets it from the first node that trains
+	err      error   // why forging failed; final once done is closed
 }
 
-// newCollusion returns the collusion of a round, or nil if no Byzantine node takes part.
+// newCollusion returns the collusion for a round, or nil if no Byzantine node participates.
 func (t *trial) newCollusion(m *participation) *collusion {
 	c := &collusion{trial: t, round: m.number, done: make(chan struct{}),
 		computed: map[string]*fedavg.Update{}, hasSteps: !t.algorithm.Adaptive}
@@ -40,7 +41,8 @@ func (t *trial) newCollusion(m *participation) *collusion {
 	return c
 }
 
-// restore takes in updates from before an interruption, and keeps new ones in kept.
+// restore loads the updates that were saved in kept before an interruption. New updates are also
+// saved in kept.
 func (c *collusion) restore(kept *updateStore) {
 	c.store = kept
 	if err := kept.prune(c.round); err != nil {
@@ -59,7 +61,7 @@ func (c *collusion) restore(kept *updateStore) {
 	}
 }
 
-// add takes in a copy of a node's update. For a Byzantine node it returns a function that waits for
+// add records a copy of a node's update. For a Byzantine node, it returns a function that waits for
 // the forged update.
 func (c *collusion) add(
 	node string, u *fedavg.Update, steps []int32,
@@ -74,7 +76,9 @@ func (c *collusion) add(
 		c.finish(err)
 	case c.computed[node] == nil:
 		c.record(node, u.Clone())
-	case waited: // computed before an interruption; without waiting it may be forged already
+	// the update was restored, and forging was waiting for steps; otherwise it may already be
+	// forged
+	case waited:
 		c.record(node, c.computed[node])
 	}
 	if !c.trial.isByzantine(c.trial.nodeIndex[node]) {
@@ -91,7 +95,8 @@ func (c *collusion) add(
 	}
 }
 
-// record takes in an update. The caller holds mu, or is the only one with access.
+// record stores an update, and runs the attack once all updates are present. The caller must hold
+// mu or have exclusive access.
 func (c *collusion) record(node string, u *fedavg.Update) {
 	c.computed[node] = u
 	if len(c.computed) == len(c.expected) && c.hasSteps {
@@ -99,7 +104,7 @@ func (c *collusion) record(node string, u *fedavg.Update) {
 	}
 }
 
-// updates returns the updates in order of node names.
+// updates returns the updates sorted by node name.
 func (c *collusion) updates() (all []fedavg.Named) {
 	for _, node := range slices.Sorted(maps.Keys(c.computed)) {
 		all = append(all, fedavg.Named{Node: node, Update: c.computed[node]})
@@ -107,8 +112,8 @@ func (c *collusion) updates() (all []fedavg.Named) {
 	return all
 }
 
-// finish releases the Byzantine nodes, with forged updates or with an error. Only the first call
-// has an effect.
+// finish unblocks the Byzantine nodes, which receive either their forged updates or err. Only the
+// first call has an effect.
 func (c *collusion) finish(err error) {
 	select {
 	case <-c.done:

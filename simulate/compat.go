@@ -15,25 +15,25 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// These names were exported by this package before it was divided, and remain for programs that use
-// them. New code should use the packages that define them.
+// This file re-exports names from other packages for backward compatibility. New code should use
+// the packages that define them.
 
-// Data sets.
+// Aliases for types in package dataset.
 type (
 	DataSettings = dataset.DataSettings
 	Dataset      = dataset.Dataset
 	Loader       = dataset.Loader
 )
 
-// DataSets is dataset.DataSets.
+// DataSets calls [dataset.DataSets].
 func DataSets() []string { return dataset.DataSets() }
 
-// Partition is partition.Rows.
+// Partition calls [partition.Rows].
 func Partition(rows []schemas.Row, groups []int, nodes int, seed uint64) [][]schemas.Row {
 	return partition.Rows(rows, groups, nodes, seed)
 }
 
-// Federations in one process.
+// Aliases for types in package federation, which runs a federation in one process.
 type (
 	Federation       = federation.Federation
 	FederationConfig = federation.FederationConfig
@@ -41,37 +41,37 @@ type (
 	Network          = federation.Network
 )
 
-// ErrFederation is federation.ErrFederation.
+// ErrFederation is an alias for [federation.ErrFederation].
 var ErrFederation = federation.ErrFederation
 
-// Start is federation.Start.
+// Start calls [federation.Start].
 func Start(ctx context.Context, cfg FederationConfig) (*Federation, error) {
 	return federation.Start(ctx, cfg)
 }
 
-// NewNetwork is federation.NewNetwork.
+// NewNetwork calls [federation.NewNetwork].
 func NewNetwork() *Network { return federation.NewNetwork() }
 
-// NewMemoryNetwork is federation.NewMemoryNetwork.
+// NewMemoryNetwork calls [federation.NewMemoryNetwork].
 func NewMemoryNetwork() *Network { return federation.NewMemoryNetwork() }
 
-// NewLeaderKill is federation.NewLeaderKill.
+// NewLeaderKill calls [federation.NewLeaderKill].
 func NewLeaderKill(job string, round uint64, network *Network, now func() time.Time) *LeaderKill {
 	return federation.NewLeaderKill(job, round, network, now)
 }
 
-// CoordinatorName is federation.CoordinatorName.
+// CoordinatorName calls [federation.CoordinatorName].
 func CoordinatorName(i int) string { return federation.CoordinatorName(i) }
 
-// NodeName is federation.NodeName.
+// NodeName calls [federation.NodeName].
 func NodeName(i int) string { return federation.NodeName(i) }
 
-// PurchaseJob is federation.PurchaseJob.
+// PurchaseJob calls [federation.PurchaseJob].
 func PurchaseJob(schema *schemas.Schema, nodes int, rounds, seed uint64) *choirv1.JobSpec {
 	return federation.PurchaseJob(schema, nodes, rounds, seed)
 }
 
-// The demo.
+// Aliases for types in package demo.
 type (
 	Compared       = demo.Compared
 	CurvePoint     = demo.CurvePoint
@@ -90,16 +90,16 @@ type (
 	Validated      = demo.Validated
 )
 
-// Demo is demo.Run.
+// Demo calls [demo.Run].
 func Demo(ctx context.Context, cfg DemoConfig) (*DemoResult, error) { return demo.Run(ctx, cfg) }
 
-// WriteReport is demo.WriteReport.
+// WriteReport calls [demo.WriteReport].
 func WriteReport(w io.Writer, r *DemoResult) error { return demo.WriteReport(w, r) }
 
-// Measure is demo.Measure.
+// Measure calls [demo.Measure].
 func Measure(m *model.Model, rows []schemas.Row) Score { return demo.Measure(m, rows) }
 
-// Baseline is demo.Baseline.
+// Baseline calls [demo.Baseline].
 func Baseline(
 	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, rows []schemas.Row,
 	name string,
@@ -107,14 +107,14 @@ func Baseline(
 	return demo.Baseline(ctx, spec, schema, rows, name)
 }
 
-// Baselines is demo.Baselines.
+// Baselines calls [demo.Baselines].
 func Baselines(
 	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []datasets.Parts,
 ) (local, central Compared, err error) {
 	return demo.Baselines(ctx, spec, schema, parts)
 }
 
-// UsualRounds is an earlier name.
+// UsualRounds is the former name of DefaultRounds.
 //
 // Deprecated: Use [DefaultRounds].
 const UsualRounds = DefaultRounds

@@ -9,9 +9,9 @@ import (
 	"choir.example/model"
 )
 
-// Resolve returns the experiment with the defaults that Run would choose for it. An experiment on
-// rows that names none of architecture, local, strategy and recommend gets those of a job. Resolve
-// reads the data, through cfg's loader, if the defaults depend on them.
+// Resolve returns the experiment with the defaults that Run would apply. An experiment on tabular
+// data that sets none of architecture, local, strategy and recommend gets the same defaults as a
+// job. If the defaults depend on the data, Resolve reads the data with cfg's loader.
 func Resolve(x Experiment, cfg RunConfig) (Experiment, error) {
 	t := newEmptyTrial(x, cfg)
 	err := t.exp.check()
@@ -27,15 +27,15 @@ func Resolve(x Experiment, cfg RunConfig) (Experiment, error) {
 	return *t.exp, nil
 }
 
-// infersArchitecture reports whether the experiment leaves its architecture to the schema. With
-// recommend that key names the model.
+// infersArchitecture reports whether the architecture is derived from the schema. It is false if
+// recommend is set, because that key selects the model.
 func (x *Experiment) infersArchitecture() bool {
 	return reflect.DeepEqual(x.Architecture, model.Architecture{}) && x.Recommend == ""
 }
 
-// applyDefaults writes the defaults into the trial's experiment. One that needs none stays as it
-// is, because snapshots and directories of runs identify it by its keys. They ignore personalise:
-// true, so that default is always written.
+// applyDefaults writes the defaults into the trial's experiment. An experiment that needs no
+// defaults is left unchanged, because snapshots and run directories identify an experiment by its
+// settings. That identity ignores "personalise: true", so this default is always written.
 func (t *trial) applyDefaults() (err error) {
 	x := t.exp
 	var schema *schemas.Schema

@@ -7,17 +7,17 @@ import (
 	"choir.example/internal/encoding/seeds"
 )
 
-// device is how fast a node computes and communicates. It follows from the run's seed and the
-// node's name alone.
+// device describes a node's compute speed, network speed and time zone. It depends only on the
+// run's seed and the node's name.
 type device struct {
 	trainSeconds           float64 // seconds per example and epoch
 	downSeconds, upSeconds float64 // seconds per byte
 	latency                float64 // seconds each way
-	zoneOffset             float64 // hours ahead of zone 0
+	zoneOffset             float64 // hours ahead of time zone 0
 }
 
-// drawDevice draws a node's device. It draws every number whether or not a setting needs it, so
-// that one setting does not change the effect of another.
+// drawDevice draws a node's device at random. It draws every random number whether or not a setting
+// uses it, so that one setting does not change the effect of another.
 func (s *FleetSettings) drawDevice(seed uint64, name string) (d device) {
 	rng := rand.New(rand.NewPCG(seeds.Derive("choir/device/v1", seed, name, 0), 0))
 	speed, bandwidth := math.Exp(s.Speed.Spread*rng.NormFloat64()),
@@ -34,7 +34,7 @@ func (s *FleetSettings) drawDevice(seed uint64, name string) (d device) {
 	return d
 }
 
-// speedFactor is the speed factor of the class into which x, from 0 to 1, falls.
+// speedFactor returns the factor of the speed class that x, a number between 0 and 1, selects.
 func (s *FleetSettings) speedFactor(x float64) float64 {
 	for _, c := range s.Speed.Classes {
 		if x -= c.Share; x < 0 {
@@ -44,7 +44,7 @@ func (s *FleetSettings) speedFactor(x float64) float64 {
 	return 1
 }
 
-// inverseOrZero is 1/v, or 0 if v is 0: then it takes no time.
+// inverseOrZero returns 1/v, or 0 if v is 0, so that an unset rate costs no time.
 func inverseOrZero(v float64) float64 {
 	if v == 0 {
 		return 0
@@ -52,7 +52,7 @@ func inverseOrZero(v float64) float64 {
 	return 1 / v
 }
 
-// transferSeconds is how many seconds the model to the node and the update back take.
+// transferSeconds returns the time needed to download the model and upload the update.
 func (d device) transferSeconds(load payloadSize) float64 {
 	return 2*d.latency + d.downSeconds*float64(load.down) + d.upSeconds*float64(load.up)
 }
@@ -60,8 +60,8 @@ func (d device) transferSeconds(load payloadSize) float64 {
 // payloadSize is the size of the model and of the update, in bytes.
 type payloadSize struct{ down, up int64 }
 
-// available reports whether a node can take part at a time, in seconds since the first midnight in
-// zone 0.
+// available reports whether a node can participate at the given time. clock is in seconds since the
+// first midnight in time zone 0.
 func (s AvailabilitySettings) available(seed uint64, name string, d device, clock float64) bool {
 	if s.alwaysAvailable() {
 		return true

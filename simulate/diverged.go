@@ -12,11 +12,11 @@ import (
 	"choir.example/model"
 )
 
-// A run diverges in the first round that yields no usable model: training on a node or the server's
-// step overflows, or the loss on the test set explodes. That round does not count. The result is
-// that of the rounds before.
+// A run diverges in the first round that yields no usable model: local training or the server step
+// overflows, or the test loss explodes. That round is discarded, and the result covers the earlier
+// rounds.
 
-// roundError says why a round, and so every later one, has no model.
+// roundError is the error of a round that produced no model and so ended the run.
 type roundError struct {
 	round int
 	err   error
@@ -25,8 +25,8 @@ type roundError struct {
 func (e *roundError) Error() string { return fmt.Sprintf("round %d: %v", e.round, e.err) }
 func (e *roundError) Unwrap() error { return e.err }
 
-// maxLoss is a cross entropy in nat that no working model has: it gives the truth a probability of
-// e^-10000.
+// maxLoss is the cross entropy, in nats, at which a run is considered to have diverged. It
+// corresponds to a probability of e^-10000 for the true label.
 const maxLoss = 1e4
 
 // checkLoss returns model.ErrDiverged if the loss exploded.
@@ -43,14 +43,14 @@ func (r *Result) recordDivergence(err error) {
 		return
 	}
 	if round := (*roundError)(nil); errors.As(err, &round) && errors.Is(round, model.ErrDiverged) {
-		err = round // without the other errors
+		err = round // drop any errors that were joined to it
 	}
 	r.Diverged, r.ServerDiverged = err.Error(), errors.Is(err, fedavg.ErrServerDiverged)
 }
 
-// Err returns why the run diverged, or nil if it did not. Like the error of Run, it is a
-// model.ErrDiverged, and a fedavg.ErrServerDiverged if the server's step diverged. It also works
-// for results that were read from a file.
+// Err returns the reason why the run diverged, or nil if it did not. Like the error from Run, it
+// matches model.ErrDiverged, and also fedavg.ErrServerDiverged if the server step diverged. Err
+// also works for results that were read from a file.
 func (r *Result) Err() error {
 	if r.Diverged == "" {
 		return nil
@@ -58,10 +58,10 @@ func (r *Result) Err() error {
 	return &savedDivergence{r.Diverged, r.ServerDiverged}
 }
 
-// savedDivergence is a divergence in its file form.
+// savedDivergence is the serialisable form of a divergence error.
 type savedDivergence struct {
 	Text   string `json:"text"`
-	Server bool   `json:"server"` // the server's step diverged
+	Server bool   `json:"server"` // true if the server step diverged
 }
 
 func (e *savedDivergence) Error() string { return e.Text }
@@ -71,15 +71,16 @@ func (e *savedDivergence) Is(target error) bool {
 	return target == model.ErrDiverged || e.Server && target == fedavg.ErrServerDiverged
 }
 
-// failedStep is a round for which coordinators could make no model. It is kept in a file,
-// because coordinators give up such a round and do not repeat the reason when the run is resumed.
+// failedStep records a round in which the coordinators could not produce a model. It is saved to a
+// file because coordinators abandon such a round, and do not report the reason again when the run
+// is resumed.
 type failedStep struct {
 	Round int             `json:"round"`
 	Why   savedDivergence `json:"why"`
 }
 
-// saveFailedStep saves a step that diverged. If that fails, a run that is stopped just then has to
-// start again.
+// saveFailedStep saves the error of a server step that diverged. If saving fails and the run is
+// interrupted at that moment, the run has to be restarted from scratch.
 func (s *runDir) saveFailedStep(round int, err error) {
 	if s.testbed == "" || !errors.Is(err, model.ErrDiverged) {
 		return
@@ -90,7 +91,7 @@ func (s *runDir) saveFailedStep(round int, err error) {
 	}
 }
 
-// loadFailedStep returns what saveFailedStep saved, or nil.
+// loadFailedStep returns the record that saveFailedStep saved, or nil if there is none.
 func (s *runDir) loadFailedStep() *failedStep {
 	step := &failedStep{}
 	b, err := os.ReadFile(filepath.Join(s.testbed, failedStepFile))

@@ -16,36 +16,41 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// An experiment compares its rounds as a job does. The nodes of a round evaluate the model of the
-// round before, and after the last round they evaluate the last model and the best one.
+// An experiment selects its best round in the same way as a job. The nodes of each round evaluate
+// the previous round's model. After the last round, they evaluate both the last model and the best
+// model so far.
 
-// StopEarly ends a run when its models no longer improve on the nodes' validation examples. The
-// keys are those of a job.
+// StopEarly configures early stopping, which ends a run when its models no longer improve on the
+// nodes' validation examples. The keys are the same as in a job.
 type StopEarly struct {
-	// number of rounds without improvement that end the run; 0 means never
+	// Number of rounds without improvement after which the run stops. 0 disables early stopping.
 	Patience int `json:"patience,omitempty" yaml:"patience"`
-	// smallest improvement that counts, as a share of the metric, such as 0.001
+	// Minimum relative improvement of the metric, such as 0.001.
 	MinGain float64 `json:"min_gain,omitempty" yaml:"min_gain"`
 }
 
 // Validation holds the metrics of a round's model on the nodes' validation examples.
 type Validation struct {
 	Round int `json:"round"`
-	// the task's first metric, such as AUC; nil if the examples do not give it
+	// Value is the task's primary metric, such as AUC. It is nil if the metric is undefined for the
+	// examples.
 	Value *float64 `json:"value,omitempty"`
 	Loss  float64  `json:"loss"`
 }
 
-// bestRoundState is what a trial knows about its rounds. Snapshots keep it.
+// bestRoundState tracks the validation results and the best round of a trial. It is saved in
+// snapshots.
 type bestRoundState struct {
-	// of every round so far. The last point belongs to the next round, so it decides nothing yet.
+	// Curve has one point for each round so far. A job would measure the last point only in the
+	// next round, so that point is not used for decisions yet.
 	Curve  []stopping.Point `json:"curve"`
 	Best   stopping.Point   `json:"best"`
 	Worse  uint32           `json:"worse"` // evaluated rounds since Best
 	Models struct {
 		Best, Last []float32
 	} `json:"models"`
-	// of a masked experiment: no set gave an evaluation for the last point of Curve
+	// Blind is true if, under secure aggregation, no fixed set reported an evaluation for the last
+	// point of Curve.
 	Blind bool `json:"blind,omitempty"`
 }
 
@@ -53,11 +58,12 @@ type bestRoundState struct {
 type validator struct {
 	bestRoundState
 	sets    []validationSet // by node
-	sampler *cohortSampler  // a round ahead of the trial's
+	sampler *cohortSampler  // runs one round ahead of the trial's sampler
 	fixed   [][]string      // the nodes' fixed sets, if updates are masked
 }
 
-// roundComparisonKey returns the key by which the experiment compares its rounds, or "".
+// roundComparisonKey returns the key of the setting that requires per-round validation, or "" if
+// there is none.
 func (x *Experiment) roundComparisonKey() string {
 	switch {
 	case x.StopEarly.Patience > 0:
@@ -68,7 +74,7 @@ func (x *Experiment) roundComparisonKey() string {
 	return ""
 }
 
-// setUpValidator prepares the comparison of rounds, if the experiment wants it.
+// setUpValidator prepares per-round validation if the experiment requires it.
 func (t *trial) setUpValidator() (err error) {
 	key := t.exp.roundComparisonKey()
 	if key == "" {
@@ -76,7 +82,7 @@ func (t *trial) setUpValidator() (err error) {
 	}
 	if _, ok := t.algorithm.Strategy.(fedavg.Asynchronous); ok {
 		return setting.Errorf(key,
-			" needs synchronous rounds; leave it out and set rounds, or use another strategy")
+			" requires synchronous rounds; remove it and set rounds, or use another strategy")
 	}
 	if err := capability.Check(capability.Setting(key, true, capability.Evaluations),
 		mechanism.Of(t.exp.Privacy).Part); err != nil {
@@ -94,7 +100,8 @@ func (t *trial) setUpValidator() (err error) {
 	return err
 }
 
-// validate evaluates the model of a round on the nodes that take part in a later round.
+// validate evaluates params, the model from round made, on the nodes that participate in the given
+// later round.
 func (t *trial) validate(
 	ctx context.Context, made uint64, params []float32, round int,
 ) (_ stopping.Point, blind bool, err error) {
@@ -133,14 +140,15 @@ func (t *trial) validate(
 	return point, blind, err
 }
 
-// compareRound does what coordinators do when a round closes, and reports whether training ends.
+// compareRound updates the best round as coordinators do when a round closes, and reports whether
+// training should stop.
 func (t *trial) compareRound(ctx context.Context, round int, params []float32) (bool, error) {
 	v := t.validator
 	if v == nil {
 		return false, nil
 	}
 	n := len(v.Curve)
-	if v.Blind { // silence is no lack of gain
+	if v.Blind { // a missing evaluation does not count as a round without improvement
 		v.Curve = v.Curve[:n-1]
 	} else if n > 0 && v.Curve[n-1].Examples > 0 {
 		switch better, comparable := t.stop.Compare(t.task(), v.Curve[n-1], v.Best); {
@@ -171,7 +179,8 @@ func toValidation(p stopping.Point) Validation {
 	return v
 }
 
-// selectFinalModel makes the better of the best and the last model the result of the run.
+// selectFinalModel chooses the run's final model. With "release: best", it evaluates the best
+// earlier model again and uses it if it beats the last model.
 func (t *trial) selectFinalModel(ctx context.Context) error {
 	v, r := t.validator, t.result
 	if v == nil || len(v.Curve) == 0 {
@@ -195,17 +204,17 @@ func (t *trial) selectFinalModel(ctx context.Context) error {
 		r.Validated = new(toValidation(chosen))
 	}
 	trend, evidence := stopping.TrendOf(t.task(), v.Curve)
-	if note := trend.Note(evidence, "set more rounds"); note != "" &&
+	if note := trend.Note(evidence, "increase rounds"); note != "" &&
 		(trend != stopping.Improving || r.Rounds == t.rounds) {
 		r.Notes = append(r.Notes, note)
 	}
 	return nil
 }
 
-// checkComparison refuses invalid values of stop_early and release.
+// checkComparison rejects invalid values of stop_early and release.
 func (x *Experiment) checkComparison() error {
 	if x.Release != "" && x.Release != job.ReleaseLast && x.Release != job.ReleaseBest {
-		return setting.Errorf("release", " is %.40q, want last or best", x.Release)
+		return setting.Errorf("release", " is %.40q; expected last or best", x.Release)
 	}
 	return setting.CheckRange("stop_early.patience", float64(x.StopEarly.Patience), 0, maxRounds)
 }

@@ -14,11 +14,11 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// evalChunkSize is how many test examples are measured at a time. Chunks are added in order, so
-// sums do not depend on the number of cores.
+// evalChunkSize is the number of test examples that are evaluated at a time. Chunk results are
+// summed in order, so the total does not depend on the number of cores.
 const evalChunkSize = 500
 
-// forEachChunk calls do for each chunk of n examples, on all cores.
+// forEachChunk divides n examples into chunks and calls do for each chunk, in parallel.
 func (t *trial) forEachChunk(n int, do func(chunk, from, to int)) {
 	var g errgroup.Group
 	g.SetLimit(t.cfg.Workers)
@@ -28,13 +28,13 @@ func (t *trial) forEachChunk(n int, do func(chunk, from, to int)) {
 			return nil
 		})
 	}
-	_ = g.Wait() // no chunk fails
+	_ = g.Wait() // the goroutines always return nil
 }
 
-// numChunks is the number of chunks of n examples.
+// numChunks returns the number of chunks needed for n examples.
 func numChunks(n int) int { return (n + evalChunkSize - 1) / evalChunkSize }
 
-// evaluate tests a round's model on the test set, on all cores.
+// evaluate evaluates a round's model on the test set, in parallel.
 func (t *trial) evaluate(ctx context.Context, round int, params []float32) (Measured, error) {
 	if t.exp.usesTrainerData() {
 		return t.evaluateTrainerData(ctx, round, params)
@@ -58,7 +58,7 @@ func (t *trial) evaluate(ctx context.Context, round int, params []float32) (Meas
 	if scores := model.Scores(out, classes); scores != nil && set.Targets == 1 &&
 		t.data.LabelKind() != schemas.Numeric {
 		if auc, err := model.AUC(scores, set.Y); err == nil {
-			// otherwise a class is missing
+			// AUC is undefined if a class is missing.
 			m.AUC = &auc
 		}
 	}
@@ -69,7 +69,8 @@ func (t *trial) evaluate(ctx context.Context, round int, params []float32) (Meas
 	return m, p.Err()
 }
 
-// task returns what the model is asked; nil for sequences, and for scores without a schema.
+// task returns the model's prediction task. It returns nil for sequence models, and for models
+// without a schema that are not classifiers.
 func (t *trial) task() task.Task {
 	network := t.algorithm.Network
 	if t.data.Schema != nil {
@@ -84,7 +85,7 @@ func (t *trial) task() task.Task {
 	return task.ForClasses(network.Outputs())
 }
 
-// finalMetrics returns what the label's task says about the last model on the test set, by name.
+// finalMetrics returns the task's metrics for the final model on the test set, by name.
 func (t *trial) finalMetrics(ctx context.Context) (map[string]float64, error) {
 	set, network, evalTask := &t.data.Test, t.algorithm.Network, t.task()
 	if t.lastModel == nil || evalTask == nil {
@@ -104,7 +105,8 @@ func (t *trial) finalMetrics(ctx context.Context) (map[string]float64, error) {
 	task.LeaveOut(out, task.RuledOut(evalTask, t.data.TestHas))
 	values, err := evalTask.Score(out, set.Y)
 	if err != nil || p.Err() != nil {
-		return nil, p.Err() // or the outputs are not finite, which the rounds before have reported
+		// non-finite outputs are ignored here, because earlier rounds have reported them
+		return nil, p.Err()
 	}
 	all := map[string]float64{}
 	for _, v := range values {
@@ -119,8 +121,9 @@ func (t *trial) finalMetrics(ctx context.Context) (map[string]float64, error) {
 	return all, nil
 }
 
-// meanOverOwners is the mean of the task's first figure over the owners of examples, in which small
-// owners count as much as large ones. It leaves out owners whose examples do not tell.
+// meanOverOwners returns the macro average of the task's primary metric over the owners of the
+// examples, so small owners count as much as large ones. It skips owners for whom the metric is
+// undefined.
 func meanOverOwners(evalTask task.Task, out, y []float32, owners []int32) (mean float64, ok bool) {
 	width := len(out) / len(y)
 	outs, ys := map[int32][]float32{}, map[int32][]float32{}
@@ -137,11 +140,12 @@ func meanOverOwners(evalTask task.Task, out, y []float32, owners []int32) (mean 
 	return float64(sum) / float64(n) / 1e6, n > 0
 }
 
-// atChanceLevel reports whether the last measured model is no better than guessing by the frequency
-// of each class. A recommender must beat the most popular items, if these miss anything.
+// atChanceLevel reports whether the last evaluated model is no better than predicting the class
+// frequencies. For a recommender, the baseline is the most popular items, unless that baseline is
+// already perfect.
 func (t *trial) atChanceLevel(metrics map[string]float64) bool {
 	if hits, recommends := metrics["hr@10"]; recommends {
-		const rounding = 1e-6 // of figures
+		const rounding = 1e-6 // precision of the metrics
 		popular := popularHitRate(t.data.Train.Y, t.data.Test.Y,
 			task.RuledOut(t.task(), t.data.TestHas))
 		return popular < 1 && hits <= popular+rounding
@@ -155,8 +159,8 @@ func (t *trial) atChanceLevel(metrics map[string]float64) bool {
 		m.AUC)
 }
 
-// backdoorSuccess is the share of test examples of other classes that the model assigns to the
-// attack's class if they bear its mark.
+// backdoorSuccess returns the attack success rate: the fraction of test examples outside the target
+// class that the model assigns to that class once the trigger is added.
 func (t *trial) backdoorSuccess(p task.Predictor, a attack.Triggered, classes int) float64 {
 	set, target := &t.data.Test, a.Target()
 	n := set.Len()
@@ -185,7 +189,8 @@ func (t *trial) backdoorSuccess(p task.Predictor, a attack.Triggered, classes in
 	return float64(hit) / float64(max(all, 1))
 }
 
-// score is scoreAll for any label. A number has no classes: its task says what is correct.
+// score is like scoreAll, but also supports numeric labels, for which the task defines what counts
+// as correct.
 func (t *trial) score(out []float32, width int, y []float32) Measured {
 	if t.data.LabelKind() != schemas.Numeric {
 		return scoreAll(out, width, y)
@@ -194,8 +199,8 @@ func (t *trial) score(out []float32, width int, y []float32) Measured {
 	return Measured{Accuracy: float64(e.Correct), Loss: e.MeanLoss() * float64(e.Examples)}
 }
 
-// scoreAll counts the correct predictions among some examples, and adds up their cross entropies in
-// nat.
+// scoreAll returns the number of correct predictions among the given examples, and the sum of the
+// examples' cross entropies in nats.
 func scoreAll(out []float32, classes int, y []float32) (m Measured) {
 	for i, target := range y {
 		row := out[i*classes : (i+1)*classes]

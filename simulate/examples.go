@@ -9,8 +9,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// appendExamples appends examples of a node to x and y, as the node sees them. part says what they
-// are for.
+// appendExamples appends a node's examples to x and y, after applying the node's feature distortion
+// and any poisoning. part names the split, such as "train".
 func (t *trial) appendExamples(
 	part string, node int, examples []int32, x, y []float32,
 ) ([]float32, []float32) {
@@ -40,20 +40,21 @@ func (t *trial) appendFeatures(x []float32, example int32) []float32 {
 	return x
 }
 
-// needsMatrix reports whether the experiment reads its examples in a way that cannot make their
-// features by batch.
+// needsMatrix reports whether the experiment requires all features to be computed in advance rather
+// than per batch.
 func (t *trial) needsMatrix() bool {
 	return t.result.Fidelity == System || t.exp.Privacy.Protects()
 }
 
-// distort changes examples to what the node sees.
+// distort applies a node's feature distortion to x in place.
 func (t *trial) distort(set string, node int, x []float32) {
 	seed := seeds.Derive("choir/distort/v1", t.cfg.Seed, set, uint64(node))
 	t.distorter.Distort(node, len(t.parts), x, rand.New(rand.NewPCG(seed, 0)))
 }
 
-// distortTest distorts the test set for all nodes in equal parts: node i sees test example i, and
-// every nodes-th after it. The data set is shared, so distortTest changes a copy.
+// distortTest applies each node's feature distortion to an equal part of the test set: with n
+// nodes, node i distorts examples i, i+n, i+2n and so on. The data set is shared, so distortTest
+// modifies a copy.
 func (t *trial) distortTest(p partition.Partitioner) error {
 	var any bool
 	if t.distorter, any = p.(partition.Distorter); !any {
@@ -61,7 +62,7 @@ func (t *trial) distortTest(p partition.Partitioner) error {
 	}
 	if t.data.Tables != nil || t.data.Train.Targets != 1 {
 		return setting.Errorf("partition",
-			": this kind changes the values of examples, and ids cannot be changed")
+			": this kind of partition modifies feature values, so it cannot be used with ids")
 	}
 	d := *t.data
 	d.Test.X = slices.Clone(d.Test.X)

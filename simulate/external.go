@@ -21,27 +21,27 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// TrainerSettings name the program that trains an external model, as in a node's configuration.
+// TrainerSettings specify the program that trains an external model, as in a node's configuration.
 type TrainerSettings = node.TrainerConfig
 
-// trainerPool is the pool of processes that trains an external model. There is one for each worker,
-// and each works for any node in turn.
+// trainerPool is the pool of trainer processes for an external model. Each worker has one process,
+// which can train on behalf of any node.
 type trainerPool struct {
 	initialParams *model.Model
 	runningStats  []model.Range // see fedavg.Settings
 	programs      []*trainer.Program
-	settings      []byte // the experiment's, as JSON; nil if it has none
+	settings      []byte // the experiment's trainer settings as JSON; nil if there are none
 
 	statesLost bool // see rejectStates
 
-	evaluated []trainermetrics.Metric // of the last measurement
+	evaluated []trainermetrics.Metric // metrics from the last evaluation
 	mu        sync.Mutex              // guards the fields below
 	states    nodeStates
 	round     uint64
-	trained   map[string][]trainermetrics.Metric // in that round, by node
+	trained   map[string][]trainermetrics.Metric // training metrics of the latest round, by node name
 }
 
-// recordMetrics keeps the metrics of the latest round's trainings.
+// recordMetrics records a node's training metrics. Only the latest round's metrics are kept.
 func (p *trainerPool) recordMetrics(who trainer.Caller, metrics []trainermetrics.Metric) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -53,7 +53,7 @@ func (p *trainerPool) recordMetrics(who trainer.Caller, metrics []trainermetrics
 	}
 }
 
-// addMetricsTo puts the trainer's own metrics into a result, after the last round.
+// addMetricsTo adds the trainer's custom metrics to a result. Call it after the last round.
 func (p *trainerPool) addMetricsTo(r *Result) {
 	if p == nil {
 		return
@@ -74,25 +74,28 @@ func (p *trainerPool) addMetricsTo(r *Result) {
 	}
 }
 
-// usesTrainerData reports whether the trainer has the data, because the experiment names none.
+// usesTrainerData reports whether the trainer supplies its own data, which it does if the
+// experiment names no data set.
 func (x *Experiment) usesTrainerData() bool {
 	return x.Architecture.IsExternal() && x.Own.Data == nil && x.Data == dataset.DataSettings{}
 }
 
-// placeholderData stands in for the trainer's own data with one empty example for each node, so
-// that nodes are counted and drawn as always.
+// placeholderData returns a data set with one empty example per node. It is used when the trainer
+// supplies its own data, so that nodes can be counted and sampled as usual.
 func (x *Experiment) placeholderData() (*dataset.Dataset, error) {
 	n := x.Partition.Nodes
 	if n < 1 || n > fedavg.MaxUpdates || x.Partition.Kind != "" {
 		return nil, setting.Errorf("partition",
-			": without data the trainer has its own; want only the number of nodes, such as {nodes: 10}")
+			": the experiment has no data section, so the trainer supplies its own data; set only the "+
+				"number of nodes, such as {nodes: 10}")
 	}
 	set := datasets.Set{X: make([]float32, n), Y: make([]float32, n), Input: []int{1}, Targets: 1,
 		Classes: 2}
 	return &dataset.Dataset{Train: set, Test: set}, nil
 }
 
-// setUpTrainers reads the model that an external architecture starts from. It starts no process.
+// setUpTrainers reads the initial model of an external architecture and creates the trainer pool.
+// It does not start any process.
 func (t *trial) setUpTrainers() error {
 	a, cfg := t.exp.Architecture, t.exp.Trainer
 	alone := capability.Setting("trainer", !cfg.IsSet(), capability.Native).
@@ -106,9 +109,10 @@ func (t *trial) setUpTrainers() error {
 	case !cfg.IsSet():
 		return cfg.Check()
 	case cfg.Models != nil:
-		return setting.Errorf("trainer.models", " is for nodes; an experiment has one model")
+		return setting.Errorf("trainer.models", " applies only to a node's configuration, because an "+
+			"experiment has a single model")
 	case t.data.Train.Targets != 1:
-		return setting.Errorf("data", ": a trainer gets examples with one label each")
+		return setting.Errorf("data", ": a trainer requires examples with one label each")
 	}
 	first, err := a.ReadExternal(t.exp.Head, t.data.Train.Input, t.data.Train.Classes, t.data.Schema)
 	if err != nil {
@@ -121,9 +125,10 @@ func (t *trial) setUpTrainers() error {
 	}
 	t.trainers = &trainerPool{initialParams: first, runningStats: s.Running, states: nodeStates{}}
 	if len(t.exp.Settings) > 0 {
-		t.trainers.settings, _ = json.Marshal(t.exp.Settings) // the algorithm refuses what is not JSON
+		// invalid settings are rejected when the algorithm is built
+		t.trainers.settings, _ = json.Marshal(t.exp.Settings)
 	}
-	// the pool fills the cores, so libraries must not do that, too
+	// The pool already uses all cores, so limit each process to one thread.
 	cfg.Env = append([]string{"OMP_NUM_THREADS=1", "OPENBLAS_NUM_THREADS=1"}, cfg.Env...)
 	for range t.cfg.Workers {
 		p := trainer.New(cfg)
@@ -133,7 +138,7 @@ func (t *trial) setUpTrainers() error {
 	return cfg.Check()
 }
 
-// program returns the process of a worker; nil for a model of choir's own.
+// program returns a worker's trainer process, or nil for a built-in model.
 func (p *trainerPool) program(worker int) *trainer.Program {
 	if p == nil {
 		return nil
@@ -144,7 +149,7 @@ func (p *trainerPool) program(worker int) *trainer.Program {
 func (p *trainerPool) close() {
 	if p != nil {
 		for _, program := range p.programs {
-			_ = program.Close() // only temporary files can stay
+			_ = program.Close() // at worst, temporary files are left behind
 		}
 	}
 }
@@ -157,10 +162,11 @@ func (t *trial) initialParams() []float32 {
 	return t.algorithm.Initial(t.data.Statistics, t.cfg.Seed)
 }
 
-// serverIndex stands for the server where a node's index is wanted.
+// serverIndex represents the server in functions that take a node index.
 const serverIndex = -1
 
-// withSession hands a model to a process for a node, and calls use.
+// withSession opens a session on the trainer process p with the given parameters and node, and
+// passes it to use.
 func (t *trial) withSession(
 	p *trainer.Program, params []float32, node int, round uint64, use func(*trainer.Session) error,
 ) error {
@@ -180,11 +186,11 @@ func (t *trial) withSession(
 	return use(s)
 }
 
-// trainerTimeout is how long a trainer may work for one node in one round.
+// trainerTimeout limits a trainer's work for one node in one round.
 const trainerTimeout = time.Hour
 
-// update makes a node's update, by the worker's process if the model is external. It also
-// returns the trainer's new state for the node, which the caller passes to storeState.
+// update computes a node's update, using the worker's trainer process if the model is external. It
+// also returns the trainer's new state for the node, which the caller passes to storeState.
 func (w *worker) update(
 	ctx context.Context, node int, work fedavg.Work,
 ) (u *fedavg.Update, state []byte, err error) {
@@ -205,7 +211,8 @@ func (w *worker) update(
 	return u, state, err
 }
 
-// predictor runs a model as a node has it. It is safe for concurrent use.
+// predictor returns a predictor for params. For an external model, it uses the given node's
+// personal state. The predictor is safe for concurrent use.
 func (t *trial) predictor(ctx context.Context, params []float32, node int) *task.Asking {
 	if t.trainers == nil {
 		p := model.NewPredictor(t.algorithm.Network, params)
@@ -219,7 +226,8 @@ func (t *trial) predictor(ctx context.Context, params []float32, node int) *task
 	}}
 }
 
-// evaluateTrainerData adds up how the trainer says that a round's model does on each node's data.
+// evaluateTrainerData has the trainer evaluate a round's model on each node's data, and combines
+// the results.
 func (t *trial) evaluateTrainerData(
 	ctx context.Context, round int, params []float32,
 ) (Measured, error) {
@@ -239,13 +247,14 @@ func (t *trial) evaluateTrainerData(
 	return Measured{Accuracy: sum.Accuracy(), Loss: sum.MeanLoss()}, nil
 }
 
-// lacksCorrectCounts reports whether a trainer was measured, and never told of a correct answer.
+// lacksCorrectCounts reports whether there were evaluations, but the trainer never reported a
+// correct prediction.
 func lacksCorrectCounts(series []Measurement) bool {
 	return len(series) > 0 &&
 		!slices.ContainsFunc(series, func(m Measurement) bool { return m.Accuracy > 0 })
 }
 
-// encodeModel returns the file of a model.
+// encodeModel returns the contents of the model file for params.
 func (t *trial) encodeModel(params []float32) ([]byte, error) {
 	if t.trainers == nil {
 		return model.EncodeTrained(t.algorithm.Network, params, t.data.Schema, t.data.Statistics)

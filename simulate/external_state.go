@@ -12,9 +12,9 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// nodeStates is what a trainer keeps for each node between rounds, by the node's index: personal
-// tensors and a Flower client's state, in the trainer's own encoding. A value is replaced, never
-// changed in place. In fidelity system the nodes keep it themselves.
+// nodeStates maps node indices to the state that a trainer keeps between rounds, such as personal
+// tensors and a Flower client's state, in the trainer's own encoding. Values are replaced, never
+// modified in place. In fidelity system, the nodes store this state themselves.
 type nodeStates map[int][]byte
 
 // stateOf returns a node's state, or nil if it has none.
@@ -24,7 +24,7 @@ func (p *trainerPool) stateOf(node int) []byte {
 	return p.states[node]
 }
 
-// storeState stores the state that a node's training has left.
+// storeState stores the trainer's state for a node after training.
 func (p *trainerPool) storeState(node int, state []byte) {
 	if p == nil {
 		return
@@ -45,10 +45,10 @@ func (p *trainerPool) snapshot() nodeStates {
 	return maps.Clone(p.states)
 }
 
-var errStatesLost = errors.New("the trainer keeps state for each node, and the earlier version " +
-	"of choir that began this run did not save it")
+var errStatesLost = errors.New("the trainer keeps state for each node, but this run was started " +
+	"by an older version of choir that did not save that state")
 
-// restore continues from the states of a snapshot.
+// restore loads the node states from a snapshot.
 func (p *trainerPool) restore(states nodeStates) {
 	switch {
 	case p == nil:
@@ -59,8 +59,8 @@ func (p *trainerPool) restore(states nodeStates) {
 	}
 }
 
-// rejectStates makes the first training that leaves a state fail. Nothing else tells whether a
-// trainer has state, and one without any can go on.
+// rejectStates makes any training that produces state fail with the error why. Whether a trainer
+// keeps state only becomes known when it trains, and a stateless trainer can safely continue.
 func (p *trainerPool) rejectStates(why error) {
 	p.statesLost = true
 	for _, program := range p.programs {
@@ -68,11 +68,13 @@ func (p *trainerPool) rejectStates(why error) {
 	}
 }
 
-// statesMarker is an empty file in testbedDir. It says that the run's nodes can repeat an
-// interrupted training from the state that they had before it.
+// statesMarker is the name of an empty file in testbedDir. Its presence indicates that the run's
+// nodes save trainer state, so they can repeat an interrupted training from the state that preceded
+// it.
 const statesMarker = "trainer-states"
 
-// checkRunDir marks a new directory of fidelity system, and refuses states in an unmarked one.
+// checkRunDir writes statesMarker to a new run directory in fidelity system. If a resumed directory
+// has no marker, it makes stateful trainers fail.
 func (p *trainerPool) checkRunDir(dir *runDir) error {
 	if p == nil || dir.testbed == "" {
 		return nil
@@ -89,7 +91,8 @@ func (p *trainerPool) checkRunDir(dir *runDir) error {
 	return err
 }
 
-// encode returns the size of each state, for a snapshot's header, and the states in order of nodes.
+// encode returns the size of each state, for the snapshot header, and the states sorted by node
+// index.
 func (s nodeStates) encode() (sizes map[int]int, parts [][]byte) {
 	if s == nil {
 		return nil, nil
@@ -101,7 +104,7 @@ func (s nodeStates) encode() (sizes map[int]int, parts [][]byte) {
 	return sizes, parts
 }
 
-// splitStates takes the states off the end of a snapshot's body.
+// splitStates splits a snapshot's body into the node states at its end and the rest.
 func splitStates(body []byte, sizes map[int]int) (rest []byte, _ nodeStates, _ error) {
 	if sizes == nil {
 		return body, nil, nil

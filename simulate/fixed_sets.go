@@ -11,10 +11,11 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// A masked job sums evaluations only over whole, fixed sets of nodes. An experiment forms them at
-// its start, as a job does whose nodes are all there for its statistics.
+// A masked job sums evaluations only over complete, fixed sets of nodes. An experiment forms these
+// sets at its start, like a job in which all nodes participate in the statistics round.
 
-// formSets returns the sets of all nodes, given which of them have validation examples.
+// formSets divides all nodes into fixed sets. validates reports which nodes have validation
+// examples.
 func (c *secureAggregator) formSets(validates map[string]bool) (sets [][]string, _ error) {
 	var nodes []*secagg.Announcement
 	for name, has := range validates {
@@ -39,8 +40,9 @@ func (c *secureAggregator) formSets(validates map[string]bool) (sets [][]string,
 
 func (plainAggregator) formSets(map[string]bool) ([][]string, error) { return nil, nil }
 
-// withholdPartialSets clears the evaluations of nodes whose sets are not whole, and returns the
-// losses of the other sets. blind reports that there is no other. Without sets it changes nothing.
+// withholdPartialSets clears the evaluations of nodes whose fixed set is incomplete, and returns
+// the losses of the complete sets. blind is true if no set is complete. If sets is nil, it changes
+// nothing.
 func withholdPartialSets(
 	sets [][]string, nodes []participant, each []model.Evaluation,
 ) (losses map[string]stopping.SetLoss, blind bool) {
@@ -69,8 +71,8 @@ func withholdPartialSets(
 	return losses, len(losses) == 0
 }
 
-// sampleSets draws n nodes as a job with fixed sets does. Where a job would invite a further set,
-// it draws single nodes.
+// sampleSets samples n nodes in the same way as a job with fixed sets. If whole sets do not add up
+// to n, it fills the cohort with individual nodes, whereas a job would invite another set.
 func sampleSets(sets [][]string, seed uint64, there []string, n int) []string {
 	free := slices.Sorted(slices.Values(there))
 	cohort := jobspec.Sets{Fixed: sets, MinSize: secagg.MinGroup}.Sample(seed, free, n, n)
@@ -84,7 +86,7 @@ func sampleSets(sets [][]string, seed uint64, there []string, n int) []string {
 	return append(cohort, fedavg.Cohort(seed, free, n-len(cohort))...)
 }
 
-// fixedSets returns the sets that evaluate the experiment's rounds, nil if it has none.
+// fixedSets returns the fixed sets that evaluate the experiment's rounds, or nil if there are none.
 func (t *trial) fixedSets() [][]string {
 	if t.validator == nil {
 		return nil
@@ -92,7 +94,8 @@ func (t *trial) fixedSets() [][]string {
 	return t.validator.fixed
 }
 
-// groupsAreSets reports whether each group of a masked round is a fixed set: it sums counts.
+// groupsAreSets reports whether the groups of a masked round are the fixed sets. This is the case
+// if the round sums counts without differential privacy.
 func (t *trial) groupsAreSets(round int) bool {
 	return t.masks().On && !t.exp.Privacy.Protects() &&
 		updatecodec.Training(t.algorithm, uint64(round)).Tally != nil

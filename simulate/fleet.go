@@ -9,70 +9,75 @@ import (
 	"choir.example/simulate/attack"
 )
 
-// FleetSettings describe how nodes behave: who drops out, who does less than asked, and how long
-// everything takes on a virtual clock that starts at midnight. In the zero value, all nodes do
-// everything at once.
+// FleetSettings describe how nodes behave: dropouts, stragglers, attacks, and the duration of
+// training and transfers on a virtual clock that starts at midnight. With the zero value, all nodes
+// finish all their work instantly.
 type FleetSettings struct {
-	// share of a cohort that drops out and never answers in a round; under masks each
-	// does so at a random one of the round's five steps
+	// Fraction of a cohort that drops out of a round and never responds. With secure aggregation,
+	// each of these nodes drops out at a random one of the round's five steps.
 	Dropout float64 `json:"dropout,omitempty" yaml:"dropout"`
-	// share of a cohort that does not finish all local epochs
+	// Fraction of a cohort that does not finish all local epochs.
 	Stragglers float64 `json:"stragglers,omitempty" yaml:"stragglers"`
-	// count the updates of stragglers with the epochs that they finished; otherwise they come too
-	// late
+	// Accept stragglers' updates with the epochs that they finished. Otherwise, their updates are
+	// discarded as late.
 	Partial bool `json:"partial,omitempty" yaml:"partial"`
 
-	// additional nodes to draw, as a share of the cohort; the first updates count
+	// Additional nodes to sample, as a fraction of the cohort. The updates that arrive first are
+	// used.
 	OverSelection float64 `json:"over_selection,omitempty" yaml:"over_selection"`
-	// seconds that a round waits for updates; 0: until all have arrived
+	// Seconds that a round waits for updates. 0 means wait until all have arrived.
 	Deadline float64 `json:"deadline,omitempty" yaml:"deadline"`
-	// least seconds from the start of a round to the start of the next
+	// Minimum number of seconds between the starts of consecutive rounds.
 	Interval float64 `json:"interval,omitempty" yaml:"interval"`
-	// fewest updates for a round to count; usually 1
+	// Minimum number of updates for a round to produce a model. The default is 1.
 	Least int `json:"least,omitempty" yaml:"least" usual:"1"`
 
 	Speed        SpeedSettings        `json:"speed" yaml:"speed"`
 	Bandwidth    BandwidthSettings    `json:"bandwidth" yaml:"bandwidth"`
-	Availability AvailabilitySettings `json:"availability" yaml:"availability" usual:"nodes that are always there"`
+	Availability AvailabilitySettings `json:"availability" yaml:"availability" usual:"nodes that are always available"`
 
-	Liars attack.Settings `json:"liars" yaml:"liars"` // nodes that attack, and how
+	Liars attack.Settings `json:"liars" yaml:"liars"` // which nodes are Byzantine, and their attack
 }
 
 // SpeedSettings describe how fast nodes train. A node keeps its speed in all rounds.
 type SpeedSettings struct {
-	// examples per second of a typical node; 0: training takes no time
+	// Examples per second on a typical node. 0 means that training takes no time.
 	Examples float64 `json:"examples,omitempty" yaml:"examples"`
-	// standard deviation of the logarithm of the speed
+	// Standard deviation of the logarithm of the speed.
 	Spread float64 `json:"spread,omitempty" yaml:"spread"`
-	// classes of devices; nodes outside them have factor 1
+	// Device classes. Nodes that belong to no class have a speed factor of 1.
 	Classes []DeviceClass `json:"classes,omitempty" yaml:"classes"`
 }
 
-// DeviceClass is a share of the nodes that are faster or slower than a typical one.
+// DeviceClass describes a fraction of the nodes that are faster or slower than a typical node.
 type DeviceClass struct {
-	Share  float64 `json:"share,omitempty" yaml:"share"`   // of the fleet, drawn at random
-	Factor float64 `json:"factor,omitempty" yaml:"factor"` // multiplies the speed
+	Share  float64 `json:"share,omitempty" yaml:"share"`   // fraction of the fleet, chosen at random
+	Factor float64 `json:"factor,omitempty" yaml:"factor"` // speed multiplier
 }
 
-// BandwidthSettings describe how long it takes to transfer the model and the update. A direction
-// without a number takes no time.
+// BandwidthSettings describe how long it takes to transfer the model and the update. If Down or Up
+// is 0, bandwidth in that direction is unlimited.
 type BandwidthSettings struct {
-	Down float64 `json:"down,omitempty" yaml:"down"` // bytes per second of a typical node
-	Up   float64 `json:"up,omitempty" yaml:"up"`     // bytes per second
-	// standard deviation of the logarithm of the bandwidth, the same factor both ways
+	// download rate of a typical node, in bytes per second
+	Down float64 `json:"down,omitempty" yaml:"down"`
+	// upload rate of a typical node, in bytes per second
+	Up float64 `json:"up,omitempty" yaml:"up"`
+	// Standard deviation of the logarithm of the bandwidth. The same factor applies to both
+	// directions.
 	Spread  float64 `json:"spread,omitempty" yaml:"spread"`
 	Latency float64 `json:"latency,omitempty" yaml:"latency"` // seconds, each way
 }
 
-// AvailabilitySettings describe when nodes can take part. Each node is available or not for an
-// hour, at random, with one share by day and one by night. Night is from 22 to 6 o'clock in the
+// AvailabilitySettings describe when nodes can participate. For each hour, each node is available
+// at random, with one probability by day and another by night. Night is from 22:00 to 06:00 in the
 // node's time zone.
 type AvailabilitySettings struct {
-	// share of nodes that are available in an hour of their day
+	// Fraction of nodes that are available in each hour of their local day.
 	Day float64 `json:"day,omitempty" yaml:"day"`
-	// the same for hours of their night; if both are 0, nodes are always available
+	// Fraction of nodes that are available in each hour of their local night. If Day and Night are
+	// both 0, nodes are always available.
 	Night float64 `json:"night,omitempty" yaml:"night"`
-	// number of time zones, evenly spaced, among which nodes are drawn; usually 24
+	// Number of evenly spaced time zones to which nodes are assigned at random. The default is 24.
 	Zones int `json:"zones,omitempty" yaml:"zones" usual:"24"`
 }
 
@@ -85,7 +90,7 @@ func (s *FleetSettings) modelsTime() bool {
 // alwaysAvailable reports whether nodes are always available.
 func (s AvailabilitySettings) alwaysAvailable() bool { return s.Day == 0 && s.Night == 0 }
 
-// check names the first setting that is invalid or has no effect.
+// check returns an error for the first setting that is invalid or has no effect.
 func (s *FleetSettings) check() error {
 	if err := s.checkNumbers(); err != nil {
 		return err
@@ -96,30 +101,32 @@ func (s *FleetSettings) check() error {
 	}
 	switch {
 	case shares > 1+1e-9:
-		return setting.Errorf("fleet.speed", ": the classes' shares sum to %v, want at most 1", shares)
+		return setting.Errorf("fleet.speed", ": the shares of the classes sum to %v; expected at most 1",
+			shares)
 	case s.Speed.Examples == 0 && (s.Speed.Spread != 0 || s.Speed.Classes != nil):
 		return setting.Errorf("fleet.speed.spread",
-			" and classes have no effect without examples, the number per second of a typical node")
+			" and classes have no effect unless examples is set to a typical node's examples per second")
 	case s.Bandwidth.Down == 0 && s.Bandwidth.Up == 0 && s.Bandwidth.Spread != 0:
 		return setting.Errorf("fleet.bandwidth.spread",
-			" has no effect without up or down, the bytes per second of a typical node")
+			" has no effect unless up or down is set to a typical node's bytes per second")
 	case s.Deadline > 0 && !s.modelsTime():
 		return setting.Errorf("fleet.deadline",
-			" has no effect without speed or bandwidth: nothing takes time")
+			" has no effect without speed or bandwidth, because training and transfers then take no time")
 	case s.Partial && s.Stragglers == 0 && s.Deadline == 0:
 		return setting.Errorf("fleet.partial",
-			" has no effect without stragglers or a deadline: all nodes finish their epochs")
+			" has no effect without stragglers or a deadline, because all nodes then finish their epochs")
 	case !s.Availability.alwaysAvailable() && !s.modelsTime() && s.Interval == 0:
 		return setting.Errorf("fleet.availability",
-			" has no effect without speed, bandwidth or interval: the clock stands still")
+			" has no effect without speed, bandwidth or interval, because the simulated clock then never "+
+				"advances")
 	case s.Availability.alwaysAvailable() && s.Availability.Zones != 0:
 		return setting.Errorf("fleet.availability.zones",
-			" have no effect without day or night, the shares of available nodes")
+			" has no effect unless day or night is set to the fraction of available nodes")
 	}
 	return nil
 }
 
-// checkNumbers names the first number that is out of range.
+// checkNumbers returns an error for the first number that is out of range.
 func (s *FleetSettings) checkNumbers() error {
 	for _, n := range []rangeCheck{
 		{"dropout", s.Dropout, 0, 1}, {"stragglers", s.Stragglers, 0, 1},
@@ -148,7 +155,7 @@ func (s *FleetSettings) checkNumbers() error {
 	return nil
 }
 
-// rangeCheck is a setting with its range.
+// rangeCheck holds a setting's value and its valid range.
 type rangeCheck struct {
 	path     string
 	value    float64
@@ -159,5 +166,5 @@ func (n rangeCheck) check() error {
 	if n.value >= n.min && n.value <= n.max {
 		return nil
 	}
-	return setting.Errorf(n.path, " is %v, want %.10g to %.10g", n.value, n.min, n.max)
+	return setting.Errorf(n.path, " is %v; expected %.10g to %.10g", n.value, n.min, n.max)
 }

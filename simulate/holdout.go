@@ -10,8 +10,8 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// reserveExamples takes from the nodes the examples that none of them trains on: unlabelled or
-// labelled ones for the server, and a share of each node's for measuring personal accuracy.
+// reserveExamples removes examples from the nodes' training data: unlabelled or labelled examples
+// for the server, and a holdout on each node for evaluating personal models.
 func (t *trial) reserveExamples() error {
 	if err := t.reservePublic(); err != nil {
 		return err
@@ -27,13 +27,15 @@ func (t *trial) reservePublic() error {
 	share, needed := t.exp.Data.Public, t.algorithm.Strategy.Needs().Public
 	switch {
 	case !(share >= 0 && share < 1):
-		return setting.Errorf("data.public", " is %v, want a share of the examples, 0 to below 1", share)
+		return setting.Errorf("data.public", " is %v; expected a fraction of the examples, at least 0 "+
+			"and below 1", share)
 	case share > 0 && !needed:
 		return setting.Errorf("data.public",
-			" is %v, but the strategy does not use public inputs; want 0", share)
+			" is %v, but the strategy does not use public inputs; set it to 0", share)
 	case share == 0 && needed:
 		return setting.Errorf("data.public",
-			" is 0, but the strategy needs public inputs; want the share of examples to give to the server, such as 0.1")
+			" is 0, but the strategy requires public inputs; set it to the fraction of examples to give "+
+				"to the server, such as 0.1")
 	case share == 0:
 		return nil
 	}
@@ -49,21 +51,23 @@ func (t *trial) reservePublic() error {
 	return nil
 }
 
-// reserveRoot gives the server the labelled examples that its rule trusts.
+// reserveRoot gives the server the trusted labelled examples (the root data set) that its robust
+// rule needs.
 func (t *trial) reserveRoot() (err error) {
 	if !t.algorithm.Trusts() {
 		return nil
 	}
 	n := cmp.Or(t.exp.Robust.RootExamples(), fedavg.DefaultRootExamples)
 	if maxN := t.data.Train.Len() / 2; n > maxN {
-		return setting.Errorf("robust.root", " is %d, want at most %d, half of the examples", n, maxN)
+		return setting.Errorf("robust.root", " is %d; expected at most %d, which is half of the examples",
+			n, maxN)
 	}
 	t.rootData, err = t.takeExamples(n, "choir/root/v1", "robust.root", n)
 	return err
 }
 
-// takeExamples takes n random examples from the nodes. path and value name the setting for the
-// error if a node would have none left.
+// takeExamples removes n random examples from the nodes and returns them. If a node would have none
+// left, it returns an error that mentions the setting's path and value.
 func (t *trial) takeExamples(n int, domain, path string, value any) (examples []int32, err error) {
 	taken := randomMask(t.data.Train.Len(), n, seeds.Derive(domain, t.cfg.Seed, "", 0))
 	var nodes [][]int32
@@ -76,7 +80,7 @@ func (t *trial) takeExamples(n int, domain, path string, value any) (examples []
 		}
 		if len(rest) == 0 {
 			return nil, setting.Errorf(path,
-				" is %v, which takes all %d examples of %s; want less", value, len(part),
+				" is %v, which would take all %d examples of %s; use a smaller value", value, len(part),
 				federation.NodeName(len(nodes)))
 		}
 		nodes = append(nodes, rest)
@@ -90,21 +94,22 @@ func (t *trial) takeExamples(n int, domain, path string, value any) (examples []
 	return examples, nil
 }
 
-// holdOut takes a share of each node's examples for measuring personal accuracy. A node with one
-// example keeps it for training.
+// holdOut sets aside a fraction of each node's examples for evaluating personal models. A node with
+// only one example keeps it for training.
 func (t *trial) holdOut() error {
 	p := t.exp.Evaluation.Personal
 	switch {
 	case !(p.Holdout >= 0 && p.Holdout < 1):
 		return setting.Errorf("evaluation.personal.holdout",
-			" is %v, want a share of each node's examples, 0 to below 1", p.Holdout)
+			" is %v; expected a fraction of each node's examples, at least 0 and below 1", p.Holdout)
 	case p.Epochs < 0 || p.Epochs > 0 && p.Holdout == 0:
 		return setting.Errorf("evaluation.personal.epochs",
-			" is %d with holdout %v; want at least 0, and a holdout to measure the effect",
+			" is %d and holdout is %v; epochs cannot be negative, and require a holdout above 0 to "+
+				"measure their effect",
 			p.Epochs, p.Holdout)
 	case p.Holdout > 0 && t.result.Fidelity != Math:
 		return setting.Errorf("evaluation.personal",
-			" cannot be measured in fidelity %s; want fidelity math", t.result.Fidelity)
+			" cannot be measured in fidelity %s; use fidelity math", t.result.Fidelity)
 	case p.Holdout == 0:
 		return nil
 	}
@@ -117,7 +122,7 @@ func (t *trial) holdOut() error {
 	return nil
 }
 
-// splitRandom takes n random examples from a part.
+// splitRandom splits part into n random examples and the rest.
 func splitRandom(part []int32, n int, seed uint64) (taken, rest []int32) {
 	for k, mine := range randomMask(len(part), n, seed) {
 		if mine {
@@ -129,7 +134,7 @@ func splitRandom(part []int32, n int, seed uint64) (taken, rest []int32) {
 	return taken, rest
 }
 
-// randomMask marks n random indices below size.
+// randomMask returns a slice of the given size in which n random elements are true.
 func randomMask(size, n int, seed uint64) []bool {
 	marks := make([]bool, size)
 	for _, i := range rand.New(rand.NewPCG(seed, 0x6173696465)).Perm(size)[:n] {

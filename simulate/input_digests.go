@@ -18,8 +18,8 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// Inputs returns what Run would record in Result.Inputs now. It is the same for all seeds. Inputs
-// reads the data, through cfg's loader, if they are in files.
+// Inputs returns the digests that Run would record in Result.Inputs if it started now. They are the
+// same for all seeds. If the data is in files, Inputs reads it with cfg's loader.
 func Inputs(x Experiment, cfg RunConfig) (map[string]string, error) {
 	t := newEmptyTrial(x, cfg)
 	if x.Data.Path != "" {
@@ -34,8 +34,8 @@ func Inputs(x Experiment, cfg RunConfig) (map[string]string, error) {
 	return digests, nil
 }
 
-// inputDigests returns the digests of the trial's data, first model and trainer; nil if it has no
-// such inputs.
+// inputDigests returns the digests of the trial's data, initial model and trainer. It returns nil
+// if the trial has no such inputs.
 func (t *trial) inputDigests() (_ map[string]string, err error) {
 	digests := map[string]string{}
 	if own := t.exp.Own.Data; own != nil {
@@ -43,7 +43,7 @@ func (t *trial) inputDigests() (_ map[string]string, err error) {
 			return writeDataset(w, own)
 		})
 		if err != nil {
-			return nil, fmt.Errorf("own data: %w", err)
+			return nil, fmt.Errorf("hash Own.Data: %w", err)
 		}
 	} else if t.data != nil {
 		maps.Copy(digests, t.data.Digests)
@@ -63,12 +63,12 @@ func (t *trial) inputDigests() (_ map[string]string, err error) {
 	return digests, nil
 }
 
-// writeDataset writes the content of a data set, for its digest.
+// writeDataset writes the content of a data set to w for hashing.
 func writeDataset(w io.Writer, d *dataset.Dataset) error {
 	for _, values := range [][]float32{d.Train.X, d.Train.Y, d.Test.X, d.Test.Y} {
 		fmt.Fprintln(w, len(values))
 		for part := range slices.Chunk(values, 1<<14) {
-			_ = binary.Write(w, binary.LittleEndian, part) // numbers always encode
+			_ = binary.Write(w, binary.LittleEndian, part) // encoding numbers cannot fail
 		}
 	}
 	for _, rows := range [][]schemas.Row{d.TrainRows, d.TestRows, d.ValidationRows} {
@@ -81,9 +81,9 @@ func writeDataset(w io.Writer, d *dataset.Dataset) error {
 		d.Natural, d.Tables, d.TestHas, d.TestOwners, d.Schema, d.ValidationHas, d.ValidationOwners})
 }
 
-// recordInputs records the inputs in the result, and refuses to resume a run that began with
-// others. A run that began without a record stays without one, because its rounds may have read
-// anything.
+// recordInputs records the input digests in the result, and refuses to resume a run that started
+// with different inputs. A run that started without digests does not get any later, because the
+// inputs of its earlier rounds are unknown.
 func (t *trial) recordInputs() error {
 	now, err := t.inputDigests()
 	if err != nil {
@@ -104,7 +104,8 @@ func (t *trial) recordInputs() error {
 	return filedigest.Compare(t.exp, earlier, now)
 }
 
-// readInputs reads the digests with which coordinators and nodes began; nil if there is no record.
+// readInputs reads the input digests that were recorded when the federation was created. It returns
+// nil if none were recorded.
 func readInputs(testbed string) (digests map[string]string, err error) {
 	path := filepath.Join(testbed, inputsFile)
 	b, err := os.ReadFile(path)

@@ -9,11 +9,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// GroupCount says how the groups of masked rounds fared.
+// GroupCount counts the secure aggregation groups of a run.
 type GroupCount struct {
-	Formed  int `json:"formed"`  // groups in all rounds
-	Counted int `json:"counted"` // those that kept enough members to be unmasked
-	// rounds that formed groups and counted all of them
+	Formed  int `json:"formed"`  // groups formed, over all rounds
+	Counted int `json:"counted"` // groups that kept enough members to be unmasked
+	// WholeRounds is the number of rounds that formed groups and unmasked all of them.
 	WholeRounds int `json:"whole_rounds"`
 }
 
@@ -24,14 +24,15 @@ func (g *GroupCount) add(p Point) {
 	}
 }
 
-// stepsAfterKeys are the steps of a masked round after keys, as node.Observer names them.
+// stepsAfterKeys lists the steps of a masked round that follow the keys step, using the names in
+// node.Observer.
 var stepsAfterKeys = []string{"shares", "input", "confirm", "unmask"}
 
 func (plainAggregator) dropoutStep(uint64, string) string       { return "" }
 func (plainAggregator) resolveGroups(*participation) error      { return nil }
 func (plainAggregator) roundRequirements() (minN, attempts int) { return 1, 1 }
 
-// dropoutStep draws one of the five steps, each as likely as the others.
+// dropoutStep picks one of the five steps uniformly at random.
 func (*secureAggregator) dropoutStep(seed uint64, name string) string {
 	if i := int(5 * drawUniform("choir/leaves/v1", seed, name, 0)); i < len(stepsAfterKeys) {
 		return stepsAfterKeys[i]
@@ -39,8 +40,9 @@ func (*secureAggregator) dropoutStep(seed uint64, name string) string {
 	return ""
 }
 
-// resolveGroups counts a group if a threshold of its members stay to the end. Its sum then also has
-// the updates of those that leave after the step input.
+// resolveGroups counts a group if at least its threshold of members stay until the end of the
+// round. The group's sum then also includes the updates of members that drop out after the input
+// step.
 func (c *secureAggregator) resolveGroups(m *participation) error {
 	nodes := m.trainingNodes()
 	roster, err := c.formGroups(m.number, membersOf(nodes))
@@ -68,32 +70,34 @@ func (c *secureAggregator) resolveGroups(m *participation) error {
 		}
 	}
 	if f := family.Part(c.algorithm.Network.Family()); f.FixedGroups && stays < len(c.parts) {
-		return setting.Errorf("privacy.updates", " is masked, so %s waits for all nodes in every "+
-			"round, and only %d of %d take part; leave cohort and the fleet's failures out", f.Name,
+		return setting.Errorf("privacy.updates", " is masked, so %s requires all nodes in every round, "+
+			"but only %d of %d participate; remove cohort and the fleet's failure settings", f.Name,
 			stays, len(c.parts))
 	}
 	return nil
 }
 
-// Leaves reports whether a node drops out of a masked round when a step begins. Nodes ask a
-// node.Simulation that has this method.
+// Leaves reports whether a node drops out of a masked round at the start of a step. It is an
+// optional method of node.Simulation, which nodes call if it exists.
 func (b *testbed) Leaves(name string, round uint64, step string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return !b.isOver(int(round)) && b.round(int(round)).sampled[name].dropoutStep == step
 }
 
-// roundRequirements lets a round begin again after an interruption, in which nodes lose their
-// secrets. A high minimum cohort makes it do so, where it could go on with some of its groups.
+// roundRequirements allows a round to be retried after an interruption, in which nodes lose their
+// secrets. The high minimum cohort size forces a retry where the round could otherwise continue
+// with only some of its groups.
 func (c *secureAggregator) roundRequirements() (minN, attempts int) {
-	const interruptions = 100 // of one round
+	const interruptions = 100 // maximum per round
 	if len(c.expectedUpdates) > 0 {
 		minN = slices.Min(c.expectedUpdates)
 	}
 	return max(minN, c.minGroupSize()), interruptions
 }
 
-// checkMatches refuses a federation's round that ended otherwise than the experiment has drawn.
+// checkMatches returns an error if the federation's round had a different outcome from the one that
+// the experiment sampled.
 func (m *participation) checkMatches(r *choirv1.RoundStatus) error {
 	groups, counted, updates := r.Masking.GetGroups(), 0, int(r.Accepted)
 	if len(groups) > 0 {
@@ -106,10 +110,11 @@ func (m *participation) checkMatches(r *choirv1.RoundStatus) error {
 	}
 	switch want := len(m.counted()); {
 	case len(groups) != m.groups || counted != m.groupsCounted:
-		return fmt.Errorf("%d of %d groups count, want %d of %d", counted, len(groups), m.groupsCounted,
+		return fmt.Errorf("%d of %d groups were counted; expected %d of %d",
+			counted, len(groups), m.groupsCounted,
 			m.groups)
 	case updates != want:
-		return fmt.Errorf("%d updates count, want %d", updates, want)
+		return fmt.Errorf("%d updates were counted; expected %d", updates, want)
 	}
 	return nil
 }

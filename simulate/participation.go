@@ -12,44 +12,45 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// nodeOutcome is what happens to a node that was drawn for a round.
+// nodeOutcome is what happens to a node that was sampled for a round.
 type nodeOutcome int
 
 const (
-	outcomeOnTime  nodeOutcome = iota // its update is in the next model, unless masks lose it
-	outcomeDropped                    // it never answers
-	outcomeLate                       // its update, if it sends one, arrives after the round is over
+	outcomeOnTime  nodeOutcome = iota // the update is aggregated, unless secure aggregation loses it
+	outcomeDropped                    // the node never responds
+	outcomeLate                       // the update, if any, arrives after the round has ended
 )
 
-// sampledNode is a node that was drawn for a round.
+// sampledNode is a node that was sampled for a round.
 type sampledNode struct {
 	participant
 	nodeOutcome
-	sends       bool    // it sends an update, even if too late
-	dropoutStep string  // step of a masked round at which it drops out after its keys; "": it stays
-	arrivalTime float64 // seconds after the round began
-	lastRound   int     // last round in which it was drawn, and got the model; 0: none
+	sends bool // true if the node sends an update, even a late one
+	// step after keys at which the node drops out of a masked round; "" if it stays
+	dropoutStep string
+	arrivalTime float64 // seconds after the round started
+	lastRound   int     // last round in which the node was sampled and received the model; 0 if none
 }
 
-// participation says who is drawn for a round and what happens to them. It follows from the
-// experiment and its seed alone, so both fidelities agree on it.
+// participation records which nodes are sampled for a round and what happens to them. It depends
+// only on the experiment and its seed, so it is the same in both fidelities.
 type participation struct {
 	number     int
-	sampled    []sampledNode // by name
-	skipReason string        // why the round makes no model; empty if it makes one
-	begin, end float64       // on the virtual clock
+	sampled    []sampledNode // sorted by name
+	skipReason string        // why the round produces no model; empty if it produces one
+	begin, end float64       // times on the virtual clock
 
-	groups, groupsCounted int   // of a masked round
-	err                   error // why the experiment cannot have such a round
+	groups, groupsCounted int   // secure aggregation groups that were formed and unmasked
+	err                   error // non-nil if the experiment's settings do not allow this round
 }
 
-// counted returns the nodes whose updates make the next model, by name. It returns none if the
-// round is skipped.
+// counted returns the nodes whose updates are aggregated into the next model, sorted by name. It
+// returns nil if the round is skipped.
 func (m *participation) counted() []participant {
 	return slices.DeleteFunc(m.trainingNodes(), func(p participant) bool { return p.lost })
 }
 
-// trainingNodes is like counted, with the nodes whose updates a masked round loses.
+// trainingNodes is like counted, but includes the nodes whose updates are lost in a masked round.
 func (m *participation) trainingNodes() (ps []participant) {
 	if m.skipReason != "" {
 		return nil
@@ -62,7 +63,7 @@ func (m *participation) trainingNodes() (ps []participant) {
 	return ps
 }
 
-// count returns how many nodes have an outcome.
+// count returns the number of nodes with the given outcome.
 func (m *participation) count(f nodeOutcome) (n int) {
 	for i := range m.sampled {
 		if m.sampled[i].nodeOutcome == f {
@@ -72,18 +73,20 @@ func (m *participation) count(f nodeOutcome) (n int) {
 	return n
 }
 
-// cohortSampler draws cohorts in order of rounds, because each round begins when the one before it
-// ends.
+// cohortSampler samples the cohort of each round. It works through the rounds in order, because
+// each round starts when the previous one ends.
 type cohortSampler struct {
-	trial       *trial
-	selector    selector
-	devices     []device // by node index; nil if nothing takes time and all nodes are always available
+	trial    *trial
+	selector selector
+	// by node index; nil if time is not modelled and all nodes are always available
+	devices     []device
 	payload     payloadSize
 	last        participation
-	lastSampled map[int]int // by node index: the last round in which it was drawn
+	lastSampled map[int]int // last round in which each node was sampled, by node index
 }
 
-// newCohortSampler draws the devices, and refuses a fleet that cannot fill its rounds.
+// newCohortSampler draws each node's device, and rejects a fleet that cannot supply enough updates
+// for a round.
 func newCohortSampler(t *trial) (*cohortSampler, error) {
 	c := &cohortSampler{trial: t, payload: payloadSize{t.algorithm.ModelBytes(),
 		t.aggregator.updateBytes()}}
@@ -100,7 +103,7 @@ func newCohortSampler(t *trial) (*cohortSampler, error) {
 	return c, c.check()
 }
 
-// check compares the fleet's settings with the rest of the experiment.
+// check validates the fleet's settings against the rest of the experiment.
 func (c *cohortSampler) check() error {
 	t, s := c.trial, &c.trial.exp.Fleet
 	if err := s.check(); err != nil {
@@ -113,44 +116,48 @@ func (c *cohortSampler) check() error {
 	switch epochs := t.algorithm.Local.Epochs; {
 	case s.Partial && s.Stragglers > 0 && epochs < 2:
 		return setting.Errorf("fleet.stragglers",
-			" with partial run fewer epochs than other nodes, so local: epochs must be at least 2 (it is %d)",
+			" with partial run fewer epochs than other nodes, so local.epochs must be at least 2, got %d",
 			epochs)
 	case s.Least > t.cohortSize:
-		return setting.Errorf("fleet.least", " is %d, want at most %d, the size of the cohort", s.Least,
+		return setting.Errorf("fleet.least", " is %d; expected at most %d, the cohort size", s.Least,
 			t.cohortSize)
 	case wanted > len(t.parts):
 		return setting.Errorf("fleet.over_selection",
-			" is %v and would draw %d of %d nodes; want at most %.4g", s.OverSelection, wanted, len(t.parts),
+			" is %v, which would sample %d of %d nodes; expected at most %.4g",
+			s.OverSelection, wanted, len(t.parts),
 			float64(len(t.parts))/float64(t.cohortSize)-1)
 	}
 	if _, ok := t.algorithm.Strategy.(fedavg.Asynchronous); ok {
-		return nil // the rest concerns rounds
+		return nil // the remaining checks apply to synchronous rounds only
 	}
 	if err := t.algorithm.CheckCohort(t.cohortSize); err != nil {
 		return err
 	}
 	if fastest := c.minResponseSeconds(); s.Deadline > 0 && fastest > s.Deadline {
 		return setting.Errorf("fleet.deadline",
-			" is %v seconds, but the fastest node takes %.4g; want at least that", s.Deadline, fastest)
+			" is %v seconds, but even the fastest node takes %.4g; increase the deadline",
+			s.Deadline, fastest)
 	}
 	maxN := c.maxUpdates(wanted)
 	switch {
 	case maxN == 0:
 		return setting.Errorf("fleet.dropout",
-			" of %v and stragglers of %v leave none of %d updates; want each below 1", s.Dropout,
+			" (%v) and stragglers (%v) leave none of the %d updates; each must be below 1", s.Dropout,
 			s.Stragglers, wanted)
 	case maxN < t.minGroupSize():
-		return setting.Errorf("privacy.updates", " is masked, which needs %d updates in a round, and at "+
-			"most %d arrive; want more nodes, or a smaller hide_among", t.minGroupSize(), maxN)
+		return setting.Errorf("privacy.updates", " is masked, which requires %d updates per round, but "+
+			"at most %d can arrive; use more nodes or a smaller hide_among", t.minGroupSize(), maxN)
 	case s.Least > maxN:
 		return setting.Errorf("fleet.least",
-			" is %d, but dropout of %v and stragglers of %v leave at most %d updates; want at most that",
+			" is %d, but dropout (%v) and stragglers (%v) leave at most %d updates; lower it to that "+
+				"number or less",
 			s.Least, s.Dropout, s.Stragglers, maxN)
 	}
 	return t.algorithm.CheckCohort(maxN)
 }
 
-// maxUpdates is the most updates that can arrive in a round if this many nodes are drawn.
+// maxUpdates returns the maximum number of updates that can arrive in a round with the given number
+// of sampled nodes.
 func (c *cohortSampler) maxUpdates(drawn int) int {
 	s := &c.trial.exp.Fleet
 	away := int(s.Dropout * float64(drawn))
@@ -160,12 +167,12 @@ func (c *cohortSampler) maxUpdates(drawn int) int {
 	return min(c.trial.cohortSize, drawn-away)
 }
 
-// sampleSize is how many nodes to draw for a round, if enough are available.
+// sampleSize returns the number of nodes to sample for a round if enough are available.
 func (c *cohortSampler) sampleSize() int {
 	return int(math.Ceil(float64(c.trial.cohortSize)*(1+c.trial.exp.Fleet.OverSelection) - 1e-9))
 }
 
-// minResponseSeconds is the shortest time in which any node can answer, in seconds.
+// minResponseSeconds returns the response time of the fastest node, in seconds.
 func (c *cohortSampler) minResponseSeconds() float64 {
 	minN, epochs := math.Inf(1), c.trial.algorithm.Local.Epochs
 	if c.trial.exp.Fleet.Partial {
@@ -177,7 +184,7 @@ func (c *cohortSampler) minResponseSeconds() float64 {
 	return minN
 }
 
-// round returns who takes part in a round. It draws the rounds before it if needed.
+// round returns the participation of a round, sampling earlier rounds first if necessary.
 func (c *cohortSampler) round(number int) *participation {
 	if number < c.last.number {
 		c.last = participation{}
@@ -188,7 +195,7 @@ func (c *cohortSampler) round(number int) *participation {
 	return &c.last
 }
 
-// sampleNext draws the next round.
+// sampleNext samples the next round.
 func (c *cohortSampler) sampleNext() {
 	t := c.trial
 	m := participation{number: c.last.number + 1, begin: c.last.end}
@@ -216,7 +223,7 @@ func (c *cohortSampler) sampleNext() {
 	c.last = m
 }
 
-// available returns the names of the nodes that can take part, in order of their index.
+// available returns the names of the nodes that can participate at the given time, in index order.
 func (c *cohortSampler) available(clock float64) []string {
 	t := c.trial
 	a := t.exp.Fleet.Availability
@@ -232,10 +239,12 @@ func (c *cohortSampler) available(clock float64) []string {
 	return names
 }
 
-// candidates returns the nodes from which a federation draws the cohort. If the experiment draws in
-// a way of its own, these are the nodes that it drew.
+// candidates returns the nodes from which a real federation should sample the cohort. If the
+// experiment samples differently from a federation, the result contains only the nodes that the
+// experiment sampled.
 func (c *cohortSampler) candidates(m *participation) (names []string) {
-	sets := c.trial.fixedSets() != nil || c.trial.groupsAreSets(1) // a federation's would differ
+	// a federation would form different sets
+	sets := c.trial.fixedSets() != nil || c.trial.groupsAreSets(1)
 	if _, same := c.selector.(seedSelector); same && !sets {
 		return c.available(m.begin)
 	}
@@ -245,7 +254,7 @@ func (c *cohortSampler) candidates(m *participation) (names []string) {
 	return names
 }
 
-// overSelected is how many nodes to draw for a goal.
+// overSelected returns the number of nodes to sample for a goal, including over-selection.
 func overSelected(goal int, over float64, fleet int) int {
 	return min(int(math.Ceil(float64(goal)*(1+over)-1e-9)), fleet)
 }
@@ -258,7 +267,7 @@ func (c *cohortSampler) decideOutcomes(m *participation, goal int, seed uint64) 
 	}
 	arrivals := m.arrivals(seed)
 	for _, d := range arrivals[min(goal, len(arrivals)):] {
-		d.nodeOutcome = outcomeLate // the goal was reached before
+		d.nodeOutcome = outcomeLate // the round has already reached its goal
 	}
 	arrivals = arrivals[:min(goal, len(arrivals))]
 	took := 0.0
@@ -266,18 +275,19 @@ func (c *cohortSampler) decideOutcomes(m *participation, goal int, seed uint64) 
 		took = arrivals[n-1].arrivalTime
 	}
 	if s.Deadline > 0 && len(arrivals) < min(goal, len(m.sampled)) {
-		took = s.Deadline // the round waits for the missing ones
+		took = s.Deadline // the round waits for the missing updates until the deadline
 	}
 	m.skipReason = c.tooFewReason(len(m.sampled), len(arrivals))
 	if len(m.sampled) < max(s.Least, 1) &&
 		!s.Availability.alwaysAvailable() {
-		took = max(took, 3600-math.Mod(m.begin, 3600)) // the next hour may bring other nodes
+		// other nodes may become available in the next hour
+		took = max(took, 3600-math.Mod(m.begin, 3600))
 	}
 	m.end = m.begin + max(took, s.Interval)
 }
 
-// tooFewReason says why a round with few updates makes no model. It is empty if the round makes
-// one.
+// tooFewReason returns the reason why a round has too few nodes or updates to produce a model, or
+// "" if it has enough.
 func (c *cohortSampler) tooFewReason(drawn, updates int) string {
 	minN := max(c.trial.exp.Fleet.Least, c.trial.minGroupSize())
 	switch {
@@ -294,8 +304,7 @@ func (c *cohortSampler) tooFewReason(drawn, updates int) string {
 	return ""
 }
 
-// drawFailures draws who drops out and who does not finish all epochs. drawn is in the order of
-// drawing.
+// drawFailures picks the nodes that drop out and the stragglers. drawn must be in sampling order.
 func (c *cohortSampler) drawFailures(m *participation, seed uint64, drawn []string) {
 	s := &c.trial.exp.Fleet
 	of := func(name string) *sampledNode {
@@ -320,8 +329,8 @@ func (c *cohortSampler) drawFailures(m *participation, seed uint64, drawn []stri
 	}
 }
 
-// shareOf is a share of n. If it is not a whole number, it is rounded up or down at random, so that
-// the mean is exact.
+// shareOf returns share × n as an integer. It rounds stochastically, so that the result is
+// unbiased.
 func shareOf(share float64, n int, seed uint64) int {
 	exact := share * float64(n)
 	if whole := math.Round(exact); math.Abs(exact-whole) < 1e-9 {
@@ -330,8 +339,8 @@ func shareOf(share float64, n int, seed uint64) int {
 	return int(exact + drawUniform("choir/part/v1", seed, "", 0))
 }
 
-// setArrival sets when an update arrives. One that would miss the deadline has fewer epochs or is
-// late.
+// setArrival computes when a node's update arrives. If the update would miss the deadline, the node
+// either trains for fewer epochs (with fleet.partial) or is marked as late.
 func (c *cohortSampler) setArrival(d *sampledNode, round int) {
 	if c.devices == nil {
 		return
@@ -352,8 +361,8 @@ func (c *cohortSampler) setArrival(d *sampledNode, round int) {
 	d.nodeOutcome = outcomeLate
 }
 
-// arrivals returns the updates that arrive in time, in order of arrival. The seed decides between
-// updates that arrive at the same time.
+// arrivals returns the nodes whose updates arrive in time, in order of arrival. Ties are broken at
+// random, using the seed.
 func (m *participation) arrivals(seed uint64) []*sampledNode {
 	var in []*sampledNode
 	for i := range m.sampled {
@@ -369,13 +378,13 @@ func (m *participation) arrivals(seed uint64) []*sampledNode {
 	return in
 }
 
-// roundSummary says how a round ended and what it cost.
+// roundSummary records the outcome of a round and its cost in time and bytes.
 type roundSummary struct {
 	dropped, late         int
 	groups, groupsCounted int
 	skipped               string
-	seconds               float64 // on the virtual clock, at the round's end
-	received, lateBytes   int64   // bytes of models sent to nodes, and of updates that do not count
+	seconds               float64 // virtual clock time at the end of the round
+	received, lateBytes   int64   // bytes of models sent to nodes, and bytes of discarded updates
 }
 
 func (c *cohortSampler) summary(round int) roundSummary {

@@ -11,8 +11,9 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// Picture shows who would hold what in the run that cfg describes, without running it. It leaves
-// out examples that are set aside for the server or for measuring nodes.
+// Picture returns the distribution of examples among nodes for the run that x and cfg describe,
+// without running it. It excludes examples that are reserved for the server or held out for
+// evaluation.
 func Picture(x Experiment, cfg RunConfig) (partition.Picture, error) {
 	t, err := newTrial(x, cfg)
 	if err != nil {
@@ -26,7 +27,7 @@ func Picture(x Experiment, cfg RunConfig) (partition.Picture, error) {
 	return p, nil
 }
 
-// classNames returns the names of the label's classes, in order of their numbers.
+// classNames returns the names of the label's classes, indexed by class number.
 func classNames(s *schemas.Schema) []string {
 	i := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Name == s.Label })
 	switch s.Columns[i].Kind {
@@ -38,8 +39,9 @@ func classNames(s *schemas.Schema) []string {
 	return nil
 }
 
-// partitionValues returns the column by which examples were dealt, and for each node its values in
-// that column. It returns nothing if they were dealt in another way or the values have no names.
+// partitionValues returns the column that the examples were partitioned by, and each node's values
+// in that column. It returns zero values if the partition is not by column or the values have no
+// names.
 func (t *trial) partitionValues() (column string, values []string) {
 	by, ok := t.partitioner.(partition.Column)
 	if !ok {
@@ -66,7 +68,8 @@ func (t *trial) partitionValues() (column string, values []string) {
 	return column, values
 }
 
-// joinFirstNames joins names for people. It shortens more than four to the first three.
+// joinFirstNames joins names for display. If there are more than four, it lists only the first
+// three.
 func joinFirstNames(names []string) string {
 	if more := len(names) - 3; more > 1 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:3], ", "), more)

@@ -16,36 +16,37 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// PersonalSettings say how to measure each node on its own examples, after the last round.
+// PersonalSettings configure the evaluation of each node on its own examples after the last round.
 type PersonalSettings struct {
-	// share of each node's examples to measure on instead of training on them; 0: do not measure
+	// Fraction of each node's examples that is held out for evaluation. 0 disables this evaluation.
 	Holdout float64 `json:"holdout,omitempty" yaml:"holdout"`
-	// epochs of local fine-tuning before measuring; usually 0
+	// Epochs of local fine-tuning before the evaluation. The default is 0.
 	Epochs int `json:"epochs,omitempty" yaml:"epochs"`
 }
 
-// Personal is how well models do on nodes' own examples that were held out.
+// Personal holds the metrics of models on each node's own held-out examples.
 type Personal struct {
-	Nodes  int    `json:"nodes"`  // nodes that hold out examples: all with at least two
-	Global Spread `json:"global"` // accuracy of the last round's model
-	// accuracy of the nodes' own models, with personal layers and after fine-tuning
+	// number of nodes with held-out examples, that is, with at least two examples
+	Nodes  int    `json:"nodes"`
+	Global Spread `json:"global"` // accuracy of the final federated model
+	// Own is the accuracy of the nodes' personal models, including personal layers and fine-tuning.
 	Own Spread `json:"own"`
 }
 
-// Spread summarises a metric over nodes, all with equal weight.
+// Spread summarises a metric across nodes, giving each node equal weight.
 type Spread struct {
 	Mean      float64 `json:"mean"`
 	Deviation float64 `json:"deviation"` // standard deviation
 	Worst     float64 `json:"worst"`     // lowest value
 }
 
-// spreadOf summarises values, of which there is at least one.
+// spreadOf summarises values, which must not be empty.
 func spreadOf(values []float64) Spread {
 	mean, stdDev := eval.MeanStdDev(values)
 	return Spread{Mean: mean, Deviation: stdDev, Worst: slices.Min(values)}
 }
 
-// evaluatePersonal measures every node, if the experiment asks for it.
+// evaluatePersonal evaluates every node on its held-out examples, if the experiment has any.
 func (e *syncEngine) evaluatePersonal(ctx context.Context) error {
 	held := e.trial.holdout
 	if held == nil {
@@ -74,15 +75,16 @@ func (e *syncEngine) evaluatePersonal(ctx context.Context) error {
 		}
 	}
 	if len(both[0]) == 0 {
-		return fmt.Errorf("personal accuracy: no node has two examples, one for training and one for measuring")
+		return fmt.Errorf("personal accuracy: no node has at least two examples, one for training and " +
+			"one for evaluation")
 	}
 	e.trial.result.Personal = &Personal{Nodes: len(both[0]), Global: spreadOf(both[0]),
 		Own: spreadOf(both[1])}
 	return nil
 }
 
-// evaluatePersonal returns the accuracies of the global model and of the node's own on the examples
-// that the node holds out.
+// evaluatePersonal returns the accuracy of the federated model and of the node's personal model on
+// the node's held-out examples.
 func (w *worker) evaluatePersonal(
 	ctx context.Context, e *syncEngine, node int,
 ) (global, own float64, err error) {
@@ -91,7 +93,7 @@ func (w *worker) evaluatePersonal(
 		return 0, 0, nil
 	}
 	w.loadExamples("train", node, t.parts[node])
-	params := e.global // a trainer gets the node's personal tensors beside it
+	params := e.global // an external trainer receives the node's personal tensors separately
 	if w.program == nil {
 		if params, err = w.client.Personal(ctx, fedavg.Work{
 			Global: e.global, Shared: t.algorithm.Shared(e.state), Memory: e.clientStates.get(node), X: w.x,

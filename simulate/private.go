@@ -9,27 +9,29 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// PrivacySpent is what a node pays that takes part in every round.
+// PrivacySpent is the privacy budget spent by a node that participates in every round.
 type PrivacySpent struct {
-	Epsilon         float64 `json:"epsilon"`     // by Rényi orders, as ledgers count
-	EpsilonPLD      float64 `json:"epsilon_pld"` // by privacy loss distributions
+	Epsilon         float64 `json:"epsilon"`     // from the Rényi (RDP) accountant, which ledgers use
+	EpsilonPLD      float64 `json:"epsilon_pld"` // from the privacy loss distribution (PLD) accountant
 	Delta           float64 `json:"delta"`
 	NoiseMultiplier float64 `json:"noise_multiplier"`
-	// With shared noise the epsilons above need honest peers. This one, by Rényi orders, does not.
+	// Alone is the RDP epsilon that holds even if no peer is honest. It is set only with shared
+	// noise, for which Epsilon and EpsilonPLD assume honest peers.
 	Alone float64 `json:"epsilon_without_honest_peers,omitempty"`
 }
 
-// privacyMechanism is what an experiment's protection does in place of the nodes.
+// privacyMechanism simulates the privacy protection that nodes apply.
 type privacyMechanism interface {
-	// runStatisticsRound does what the statistics round does, after the examples are dealt.
+	// runStatisticsRound simulates the statistics round. It is called after the examples have been
+	// partitioned.
 	runStatisticsRound() error
-	// protect prepares a node's work.
+	// protect configures a node's local training for the mechanism.
 	protect(node int, work *fedavg.Work)
-	// spent returns the price of the rounds so far, or nil.
+	// spent returns the privacy budget spent so far, or nil without differential privacy.
 	spent() (*PrivacySpent, error)
 }
 
-// planPrivacy finds the experiment's noise, and its guard.
+// planPrivacy calibrates the experiment's noise and selects its privacy mechanism.
 func (t *trial) planPrivacy() (err error) {
 	t.privacy = noPrivacy{}
 	t.exp.Privacy, err = protect.Plan(t.exp.Privacy, t.rounds)
@@ -37,23 +39,23 @@ func (t *trial) planPrivacy() (err error) {
 		return err
 	}
 	if t.exp.Privacy.User != "" && (t.data.TrainRows == nil || t.result.Fidelity == System) {
-		return setting.Errorf("privacy.user", " needs data that are rows, and fidelity math")
+		return setting.Errorf("privacy.user", " requires tabular data and fidelity math")
 	}
 	t.privacy = &dpSGD{trial: t}
 	return protect.CheckSchema(t.exp.Privacy, t.data.Schema)
 }
 
-// noPrivacy is the guard of an experiment without differential privacy.
+// noPrivacy is the privacyMechanism of an experiment without differential privacy.
 type noPrivacy struct{}
 
 func (noPrivacy) runStatisticsRound() error     { return nil }
 func (noPrivacy) protect(int, *fedavg.Work)     {}
 func (noPrivacy) spent() (*PrivacySpent, error) { return nil, nil }
 
-// dpSGD is the guard of an experiment with DP-SGD.
+// dpSGD is the privacyMechanism of an experiment with DP-SGD.
 type dpSGD struct {
 	*trial
-	entries []protect.NoisedStats // of each node
+	entries []protect.NoisedStats // noised statistics, by node index
 }
 
 func (t *dpSGD) protect(node int, work *fedavg.Work) {
@@ -75,7 +77,7 @@ func (t *dpSGD) spent() (s *PrivacySpent, err error) {
 	return s, err
 }
 
-// warnOfNoise notes if the rows are too few for the noise.
+// warnOfNoise adds a note to the result if there are too few rows for the amount of noise.
 func (t *dpSGD) warnOfNoise() {
 	var units int64
 	for _, e := range t.entries {
@@ -92,7 +94,7 @@ func (t *trial) noiseSource(node int) protect.RandSource {
 	return protect.Seeded(t.cfg.Seed, t.names[node])
 }
 
-// rowsOf returns a node's rows; nil if examples are not rows.
+// rowsOf returns a node's rows, or nil if the data is not tabular.
 func (t *trial) rowsOf(node int) (rows []schemas.Row) {
 	for i := 0; t.data.TrainRows != nil && i < len(t.parts[node]); i++ {
 		rows = append(rows, t.data.TrainRows[t.parts[node][i]])
@@ -100,7 +102,8 @@ func (t *trial) rowsOf(node int) (rows []schemas.Row) {
 	return rows
 }
 
-// runStatisticsRound noises each node's count, and standardises all rows by noised statistics.
+// runStatisticsRound adds noise to each node's example count, and standardises all rows using the
+// noised statistics.
 func (t *dpSGD) runStatisticsRound() error {
 	p, schema := t.exp.Privacy, t.data.Schema
 	for node, part := range t.parts {
@@ -109,7 +112,7 @@ func (t *dpSGD) runStatisticsRound() error {
 			e = protect.NoiseRowStats(p, schema, t.rowsOf(node), t.noiseSource(node))
 		}
 		if err := e.CheckEnough(p, 0); err != nil {
-			return setting.Errorf("privacy", ": %s: %w; want fewer nodes, or a higher rate", t.names[node],
+			return setting.Errorf("privacy", ": %s: %w; use fewer nodes or a higher rate", t.names[node],
 				err)
 		}
 		t.entries = append(t.entries, e)
@@ -119,7 +122,7 @@ func (t *dpSGD) runStatisticsRound() error {
 	}
 	if t.distorter != nil || t.algorithm.Public != nil {
 		return setting.Errorf("privacy",
-			": noised statistics do not go with distorted or public rows in an experiment")
+			": in an experiment, noised statistics cannot be combined with feature noise or public rows")
 	}
 	sum := fedavg.NewSum(fedavg.Shape{Scalars: schema.StatLen()})
 	for _, e := range t.entries {
@@ -131,7 +134,7 @@ func (t *dpSGD) runStatisticsRound() error {
 	if err != nil {
 		return err
 	}
-	d := *t.data // it is shared
+	d := *t.data // copy, because the data set is shared
 	d.Train.X, d.Train.Y = stats.Matrix(d.TrainRows)
 	d.Test.X, d.Test.Y = stats.Matrix(d.TestRows)
 	d.Statistics, t.data = stats, &d

@@ -7,61 +7,68 @@ type Result struct {
 	Name     string   `json:"name"`
 	Seed     uint64   `json:"seed"`
 	Fidelity Fidelity `json:"fidelity"`
-	// rounds done; this and all fields below leave out a round that diverged
+	// Rounds is the number of completed rounds. This field and all later fields exclude a round
+	// that diverged.
 	Rounds          int            `json:"rounds"`
 	Seconds         float64        `json:"seconds"`
 	SecondsPerRound float64        `json:"seconds_per_round"`
 	ModelDigest     string         `json:"model_digest"`
-	Final           Measured       `json:"final"` // of the last measured round
+	Final           Measured       `json:"final"` // metrics of the last evaluated round
 	RoundsTo        map[string]int `json:"rounds_to"`
 	Skipped         []SkippedRound `json:"skipped,omitempty"`
 	Spent
 	Series []Measurement `json:"series"`
 	Report string        `json:"report"`
-	// coordinates of all updates that were outside compression.range, and were clipped to it
+	// Saturated is the total number of update coordinates that were outside compression.range and
+	// were clipped to it.
 	Saturated int64     `json:"saturated"`
 	Personal  *Personal `json:"personal,omitempty"` // nil unless evaluation.personal is set
-	// which round diverged, and why; empty if none did
+	// Diverged describes which round diverged and why. It is empty if the run did not diverge.
 	Diverged string `json:"diverged,omitempty"`
 
-	// Final is no better than guessing by the frequency of each class
+	// Chance is true if Final is no better than predicting the class frequencies.
 	Chance bool `json:"chance,omitempty"`
 
-	// what the label's task says about the last model on the test set, by name
+	// Figures holds the task's metrics for the final model on the test set, by name.
 	Figures map[string]float64 `json:"figures,omitempty"`
-	Decides string             `json:"-"` // name of the figure that gates compare
+	Decides string             `json:"-"` // name of the primary metric, which quality gates compare
 
-	// a trainer's own metrics as means weighted by examples: those of the last evaluation, and as
-	// train.NAME those of all trainings of the last round
+	// Metrics holds a trainer's custom metrics, as means weighted by example count. It contains the
+	// metrics of the last evaluation and, under the names train.NAME, the training metrics of the
+	// last round.
 	Metrics map[string]float64 `json:"metrics,omitempty"`
 
 	Privacy *PrivacySpent `json:"privacy,omitempty"` // nil unless the experiment is private
 
-	// the server's step diverged; missing in results of earlier versions
+	// ServerDiverged is true if the server step diverged. Results from older versions lack this
+	// field.
 	ServerDiverged bool `json:"server_diverged,omitempty"`
 
-	// The fields below are set in a run with stop_early or release: best. Its ModelDigest, Final and
-	// Figures are those of the released round.
+	// The following fields are set if the run uses stop_early or "release: best". ModelDigest,
+	// Final and Figures then describe the released round.
 	ReleasedRound int          `json:"released_round,omitempty"`
-	Validation    []Validation `json:"validation,omitempty"` // of each round
-	Validated     *Validation  `json:"validated,omitempty"`  // of the released round
-	Notes         []string     `json:"notes,omitempty"`      // advice on how training ended
+	Validation    []Validation `json:"validation,omitempty"` // validation metrics of each round
+	// validation metrics of the released round
+	Validated *Validation `json:"validated,omitempty"`
+	Notes     []string    `json:"notes,omitempty"` // warnings and advice about the training
 
 	Groups GroupCount `json:"groups,omitzero"` // zero unless updates are masked
 
-	// SHA-256 of each input, by a key such as data.path: data, schema, encoder, first model, and the
-	// trainer's code. It is nil if the run has none of them, or began without recording them
+	// Inputs holds the SHA-256 digest of each input (data, schema, encoder, initial model and
+	// trainer code) under a key such as data.path. It is nil if the run has no such inputs, or if
+	// it started without recording them.
 	Inputs map[string]string `json:"inputs,omitempty"`
-	// of choir in the program that finished the run; "development" if Go recorded none
+	// Version is the version of choir that finished the run, or "development" if the build
+	// information contains none.
 	Version string `json:"version,omitempty"`
 }
 
-// Ended reports whether Final belongs to the last round. It does not if nothing was measured or the
-// run diverged.
+// Ended reports whether the run ended normally, so that Final is valid. It returns false if no
+// round was evaluated or the run diverged.
 func (r *Result) Ended() bool { return len(r.Series) > 0 && r.Diverged == "" }
 
-// MarshalJSON writes the result as an object. If the run did not end, the final figures are null,
-// not zero.
+// MarshalJSON encodes the result as a JSON object. If Ended is false, the final metrics are null
+// rather than zero.
 func (r Result) MarshalJSON() ([]byte, error) {
 	type plain Result
 	if r.Ended() {
@@ -80,30 +87,32 @@ func (r Result) MarshalJSON() ([]byte, error) {
 type Measured struct {
 	Accuracy float64 `json:"accuracy"`
 	Loss     float64 `json:"loss"`
-	// area under the ROC curve; nil unless the label has two classes, and the test set both
+	// AUC is the area under the ROC curve. It is nil unless the label has two classes and the test
+	// set contains both.
 	AUC *float64 `json:"auc,omitempty"`
-	// success rate of a backdoor attack: the share of examples of other classes that the model
-	// assigns to the target class if they have the trigger; nil without such an attack
+	// Backdoor is the success rate of a backdoor attack: the fraction of examples outside the
+	// target class that the model assigns to that class once the trigger is added. It is nil
+	// without such an attack.
 	Backdoor *float64 `json:"backdoor,omitempty"`
 }
 
-// Measurement is a round that was measured.
+// Measurement holds the results of a round that was evaluated.
 type Measurement struct {
 	Round int `json:"round"`
 	Measured
 	ModelDigest string `json:"model_digest"`
-	Counted     int    `json:"updates"` // in this round's model
-	Spent              // up to the end of this round
+	Counted     int    `json:"updates"` // number of updates aggregated in this round
+	Spent              // cumulative, up to the end of this round
 }
 
-// Spent is the cost of a run: time on the virtual clock, and bytes on the simulated wire.
+// Spent is the cost of a run in virtual time and simulated network traffic.
 type Spent struct {
 	VirtualSeconds float64 `json:"virtual_seconds"`
-	BytesUp        int64   `json:"bytes_up"`   // of updates from nodes
-	BytesDown      int64   `json:"bytes_down"` // of models to nodes
+	BytesUp        int64   `json:"bytes_up"`   // updates sent by nodes
+	BytesDown      int64   `json:"bytes_down"` // models sent to nodes
 }
 
-// SkippedRound is a round that made no model, so the previous one stays.
+// SkippedRound describes a round that produced no model. The previous model remains in use.
 type SkippedRound struct {
 	Round  int    `json:"round"`
 	Reason string `json:"reason"`

@@ -7,23 +7,23 @@ import (
 	"choir.example/fedavg"
 )
 
-// roundState is what the testbed knows of a round.
+// roundState is the testbed's state for one round.
 type roundState struct {
 	number    int
-	available map[string]bool // by name
+	available map[string]bool // by node name
 	sampled   map[string]sampledNode
-	collusion *collusion // nil if no Byzantine node takes part
+	collusion *collusion // nil if no Byzantine node participates
 
-	expected []string // nodes whose updates will count, in order of names
-	// those of expected that have computed their update, or had sent it before the run was
-	// interrupted
+	expected []string // nodes whose updates will be counted, sorted by name
+	// computed marks the expected nodes that have computed their update, or that sent it before the
+	// run was interrupted.
 	computed map[string]bool
-	failed   map[string]error // errors of those of expected that could not compute their update
+	failed   map[string]error // errors of expected nodes that failed to compute their update
 }
 
-// failure returns why the round makes no model, or nil if that is still open. It reports the first
-// failure in order of names, once all nodes before it have an update, so the report does not depend
-// on timing.
+// failure returns the reason why the round produces no model, or nil if no failure is known yet. It
+// reports the first failing node in name order, and only once all earlier nodes have an update, so
+// the result does not depend on timing.
 func (c *roundState) failure() error {
 	if len(c.failed) == 0 {
 		return nil
@@ -39,7 +39,7 @@ func (c *roundState) failure() error {
 	return nil
 }
 
-// record notes that a node has an update in a round, or why it has none.
+// record records that a node has computed its update for a round, or that it failed with err.
 func (b *testbed) record(c *roundState, name string, err error) {
 	b.mu.Lock()
 	if err == nil {
@@ -54,14 +54,14 @@ func (b *testbed) record(c *roundState, name string, err error) {
 	}
 }
 
-// waitForEnd waits for the end of the run.
+// waitForEnd blocks until ctx is cancelled at the end of the run.
 func waitForEnd(ctx context.Context) (*fedavg.Update, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
 
-// failRoundOnError wraps forge so that its error ends the round. It returns nil if forge is nil, as
-// for an honest node.
+// failRoundOnError wraps forge so that an error from it fails the round. It returns nil if forge is
+// nil, as it is for an honest node.
 func (b *testbed) failRoundOnError(
 	c *roundState, forge func(ctx context.Context) (*fedavg.Update, error),
 ) func(ctx context.Context) (*fedavg.Update, error) {
@@ -78,7 +78,8 @@ func (b *testbed) failRoundOnError(
 	}
 }
 
-// isOver reports whether a later round is open. The caller holds mu.
+// isOver reports whether a round is over, that is, whether a later round has opened. The caller
+// holds mu.
 func (b *testbed) isOver(round int) bool {
 	for later := range b.rounds {
 		if later > round {
@@ -88,7 +89,8 @@ func (b *testbed) isOver(round int) bool {
 	return false
 }
 
-// markCounted notes that the updates of nodes count in a round, unless a later round is open.
+// markCounted records that the given nodes' updates were counted in a round. It does nothing if a
+// later round has opened.
 func (b *testbed) markCounted(round int, nodes []string) {
 	b.mu.Lock()
 	if b.isOver(round) {

@@ -1,12 +1,16 @@
-// Package simulate runs experiments: data dealt to nodes that learn together, by a strategy, a rule
-// and a fleet that behaves as the settings say. A run follows from the experiment and its seed.
-// Fidelity math calls the arithmetic of nodes and coordinators directly; fidelity system runs real
-// ones in this process. Both give the same models.
+// Package simulate runs federated learning experiments in one process. An [Experiment] specifies a
+// data set, how it is partitioned among nodes, the training strategy, an optional robust rule, and
+// the behaviour of the fleet. [Run] runs it and returns a [Result], which is determined by the
+// experiment and its seed. The choir simulate command is built on this package.
+//
+// An experiment runs at one of two fidelities. [Math] calls the training and aggregation code
+// directly, and [System] runs real nodes and coordinators. Both produce the same models.
 //
 //	x := simulate.Experiment{Data: simulate.DataSettings{Name: "shoppers"}, Rounds: 20}
 //	result, err := simulate.Run(ctx, x, simulate.RunConfig{Seed: 1})
 //
-// Package simulate/federation starts federations in one process, package simulate/demo shows one.
+// Package simulate/federation starts in-process federations, and package simulate/demo implements
+// choir demo.
 package simulate
 
 import (
@@ -25,73 +29,76 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// Fidelity says how much of a federation is real in a run. Both fidelities give the same model in
-// each round, on one kernel path.
+// Fidelity selects how much of a real federation a run uses. Both fidelities produce the same model
+// in each round, provided that they use the same CPU kernels.
 type Fidelity string
 
-// The fidelities.
+// Values of Fidelity.
 const (
-	Math Fidelity = "math" // only the arithmetic of nodes and server, called directly
-	// real coordinators and nodes, with replication, sealed updates and an audit log
+	Math Fidelity = "math" // calls the training and aggregation code directly
+	// System runs real coordinators and nodes, with replication, encrypted updates and an audit
+	// log.
 	System Fidelity = "system"
 )
 
-// RunConfig says how to run an experiment.
+// RunConfig configures one run of an experiment.
 type RunConfig struct {
 	Seed     uint64
 	Fidelity Fidelity
-	Workers  int             // clients that train at the same time; 0: one for each core
-	Loader   *dataset.Loader // reads data sets, and may be shared between runs; nil: a new one
-	Progress func(Point)     // called after each round, in the goroutine of Run; may be nil
+	Workers  int             // number of nodes that train concurrently; 0 means one per core
+	Loader   *dataset.Loader // loads data sets and may be shared between runs; nil means a new Loader
+	Progress func(Point)     // called after each round, on Run's goroutine; may be nil
 
-	// called with the released round's model, a safetensors file, unless the run fails; may be nil
+	// Model receives the released round's model as a safetensors file, unless the run fails. It may
+	// be nil.
 	Model func(file []byte) error
 
-	// called before each stage up to the first round, such as reading data, in the goroutine of Run;
-	// may be nil
+	// Stage is called on Run's goroutine before each setup stage, such as reading data, and before
+	// the first round. It may be nil.
 	Stage func(what string)
 
-	Coordinators int          // in fidelity system; 0 means 1
-	Log          *slog.Logger // of coordinators and nodes; nil: discarded
-	// wall clock for the certificates of coordinators and nodes, safe for concurrent use; nil:
-	// time.Now
+	Coordinators int          // number of coordinators in fidelity system; 0 means 1
+	Log          *slog.Logger // logger for coordinators and nodes; nil discards their logs
+	// Now is the wall clock for the certificates of coordinators and nodes. It must be safe for
+	// concurrent use. If it is nil, time.Now is used.
 	Now func() time.Time
 
-	// Dir is where fidelity system keeps coordinators and nodes. It must be new or empty, or hold the
-	// same run, which is then resumed, with or without Start. Any other content is an error. It
-	// contains keys, so its files are readable by their owner alone. The caller removes it after the
-	// run. If Dir is "", the run uses a temporary directory and removes it.
+	// Dir is the directory in which fidelity system stores its coordinators and nodes. It must be
+	// new or empty, or contain the same run, which is then resumed whether or not Start is set. Any
+	// other content is an error. Dir contains keys, so its files are readable only by their owner.
+	// The caller removes it after the run. If Dir is "", the run uses a temporary directory and
+	// removes it afterwards.
 	Dir string
 
-	// snapshot to resume from; nil: start with the first round. In fidelity system, Dir must hold the
-	// run's coordinators and nodes
+	// Start is the snapshot to resume from. If it is nil, the run starts with the first round. In
+	// fidelity system, Dir must contain the run's coordinators and nodes.
 	Start *Snapshot
-	// called after each round but the last with a snapshot that is valid until it returns; may be
-	// nil. Fidelity system calls it only if Dir is set
+	// Keep receives a snapshot after each round except the last. The snapshot is valid only until
+	// Keep returns. Keep may be nil. In fidelity system, it is called only if Dir is set.
 	Keep func(*Snapshot) error
 }
 
 // Point is the state of a run after a round. Accuracy and Loss are NaN if the round was not
-// measured.
+// evaluated.
 type Point struct {
 	Round    int
 	Accuracy float64
 	Loss     float64
-	AUC      *float64 // as in Measured; nil if the round was not measured
+	AUC      *float64 // see Measured.AUC; nil if the round was not evaluated
 	Digest   string
-	Counted  int     // updates that made the model
-	Dropped  int     // drawn nodes that never answered, or left a masked round midway
-	Late     int     // drawn nodes that answered too late
-	Skipped  string  // why the round made no model; empty if it made one
-	Seconds  float64 // on the virtual clock, at the round's end
-	Sent     int64   // bytes of updates from nodes
-	Received int64   // bytes of models to nodes
+	Counted  int     // number of updates aggregated into the model
+	Dropped  int     // sampled nodes that never responded or dropped out of a masked round
+	Late     int     // sampled nodes that responded too late
+	Skipped  string  // why the round produced no model; empty if it produced one
+	Seconds  float64 // virtual clock time at the end of the round
+	Sent     int64   // bytes of updates sent by nodes
+	Received int64   // bytes of models sent to nodes
 
-	Groups        int // that a masked round formed
-	GroupsCounted int // those of them that were unmasked
+	Groups        int // number of secure aggregation groups formed
+	GroupsCounted int // number of groups that were unmasked
 }
 
-// Check returns the error that Run would return before the first round. It reads the data, through
+// Check returns the error that Run would return before the first round. It reads the data with
 // cfg's loader.
 func Check(x Experiment, cfg RunConfig) error {
 	if _, err := newTrial(x, cfg); err != nil {
@@ -100,9 +107,9 @@ func Check(x Experiment, cfg RunConfig) error {
 	return nil
 }
 
-// Run runs an experiment with one seed. If the run fails after it has begun, for example with
-// model.ErrDiverged or an error of ctx, Run returns the result of the rounds before along with the
-// error. Both fidelities diverge in the same round, with the same message.
+// Run runs an experiment with one seed. If the run fails after it has started, for example with
+// model.ErrDiverged or a context error, Run returns the result of the completed rounds along with
+// the error. Both fidelities diverge in the same round and with the same message.
 func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	t, err := newTrial(x, cfg)
 	if err == nil {
@@ -155,13 +162,13 @@ func (t *trial) emitModel() error {
 		err = t.cfg.Model(body)
 	}
 	if err != nil {
-		return fmt.Errorf("keep the model: %w", err)
+		return fmt.Errorf("save the model: %w", err)
 	}
 	return nil
 }
 
-// timedResult returns the result with the time taken so far, including the time before a resumed
-// snapshot.
+// timedResult returns the result with the elapsed time filled in. For a resumed run, this includes
+// the time before the snapshot.
 func (t *trial) timedResult() *Result {
 	r := t.result
 	if r.ModelDigest == "" && t.lastModel != nil {
@@ -175,8 +182,8 @@ func (t *trial) timedResult() *Result {
 	return r
 }
 
-// finishRound takes in a round's model and reports whether the run ends, because it has reached
-// the target or no longer improves. It refuses a model that diverged.
+// finishRound records a round's model and reports whether the run should stop, because it has
+// reached the target or no longer improves. It returns an error if the model has diverged.
 func (t *trial) finishRound(
 	ctx context.Context, round, counted int, params []float32,
 ) (reached bool, err error) {
@@ -193,7 +200,7 @@ func (t *trial) finishRound(
 			return false, &roundError{round, err}
 		}
 	}
-	// The digest of a large model can cost more than its round, so it waits until somebody sees it.
+	// Hashing a large model can take longer than the round, so compute the digest only when needed.
 	t.lastModel = params
 	if measured || t.cfg.Progress != nil || t.cfg.Keep != nil {
 		p.Digest = paramsDigest(params)
@@ -215,7 +222,7 @@ func (t *trial) finishRound(
 	return reached || stalled, nil
 }
 
-// point returns the state after a round, before its model is measured.
+// point returns the state after a round, before its model is evaluated.
 func (t *trial) point(round, counted int) Point {
 	a := t.summary(round)
 	if t.overflowed {
@@ -229,8 +236,8 @@ func (t *trial) point(round, counted int) Point {
 	}
 }
 
-// recordMeasurement takes in the metrics of a round's model, and reports whether the target is
-// reached.
+// recordMeasurement records the metrics of a round's model, and reports whether the target accuracy
+// has been reached.
 func (t *trial) recordMeasurement(p *Point, m Measured) (reached bool) {
 	t.result.Final = m
 	t.result.Series = append(t.result.Series,
@@ -244,7 +251,7 @@ func (t *trial) recordMeasurement(p *Point, m Measured) (reached bool) {
 	return t.exp.Target.Accuracy > 0 && m.Accuracy >= t.exp.Target.Accuracy
 }
 
-// accuracyKey formats an accuracy as results do: with two digits, or more if needed.
+// accuracyKey formats an accuracy as a key of Result.RoundsTo, with two decimals or more if needed.
 func accuracyKey(a float64) string {
 	two := strconv.FormatFloat(a, 'f', 2, 64)
 	if back, _ := strconv.ParseFloat(two, 64); back == a {
@@ -253,7 +260,7 @@ func accuracyKey(a float64) string {
 	return strconv.FormatFloat(a, 'f', -1, 64)
 }
 
-// paramsDigest returns the SHA-256 of the parameters' bits.
+// paramsDigest returns the hex SHA-256 digest of the parameters' little-endian encoding.
 func paramsDigest(params []float32) string {
 	h := sha256.New()
 	var buf [4096]byte

@@ -14,17 +14,17 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// runDir is where a run of fidelity system keeps its coordinators, its nodes and what else it needs
-// to be resumed.
+// runDir describes where a run in fidelity system stores its coordinators, its nodes, and the other
+// state needed to resume it.
 type runDir struct {
 	federation string // directory of coordinators and nodes
-	testbed    string // directory of computed and sent updates; empty if nothing outlives the process
-	run        string // identity of the run; empty if nothing outlives the process
-	resumed    bool   // the federation existed before
+	testbed    string // directory of computed and sent updates; empty if the run is not persisted
+	run        string // identity of the run; empty if the run is not persisted
+	resumed    bool   // true if the federation already existed
 	close      func() error
 }
 
-// The contents of RunConfig.Dir.
+// Names of the files and directories in RunConfig.Dir.
 const (
 	federationDir  = "federation"
 	testbedDir     = "lab"
@@ -33,8 +33,8 @@ const (
 	inputsFile     = "inputs.json" // in testbedDir
 )
 
-// Founded reports whether dir, a RunConfig.Dir, has coordinators and nodes with which their run can
-// be resumed.
+// Founded reports whether dir, a RunConfig.Dir, contains a saved federation from which a run can be
+// resumed.
 func Founded(dir string) bool { return federation.Exists(filepath.Join(dir, federationDir)) }
 
 // openRunDir opens the run's directory, or creates a temporary one.
@@ -42,7 +42,7 @@ func (t *trial) openRunDir() (*runDir, error) {
 	if t.cfg.Dir == "" {
 		dir, err := os.MkdirTemp("", "choir-simulate-")
 		if err != nil {
-			return nil, fmt.Errorf("make a directory for coordinators and nodes: %w", err)
+			return nil, fmt.Errorf("create a directory for coordinators and nodes: %w", err)
 		}
 		return &runDir{federation: dir, close: func() error { return os.RemoveAll(dir) }}, nil
 	}
@@ -51,7 +51,7 @@ func (t *trial) openRunDir() (*runDir, error) {
 		return nil, err
 	}
 	if err := os.MkdirAll(t.cfg.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make a directory for coordinators and nodes: %w", err)
+		return nil, fmt.Errorf("create a directory for coordinators and nodes: %w", err)
 	}
 	unlock, err := lockdir.Lock(filepath.Join(t.cfg.Dir, lockFile))
 	if err != nil {
@@ -68,13 +68,13 @@ func (t *trial) openRunDir() (*runDir, error) {
 	}
 	if t.cfg.Start != nil && !s.resumed {
 		unlock()
-		return nil, fmt.Errorf("%s has no coordinators and nodes from which to resume", t.cfg.Dir)
+		return nil, fmt.Errorf("%s contains no saved coordinators and nodes to resume from", t.cfg.Dir)
 	}
 	return s, nil
 }
 
-// prepare refuses a directory with other content, and clears what an unfinished start left. For a
-// new run it records the digests of the inputs.
+// prepare rejects a directory that contains unrelated files, and removes any files left by an
+// interrupted start. For a new run, it records the digests of the inputs.
 func (s *runDir) prepare(dir string, inputs map[string]string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -85,7 +85,8 @@ func (s *runDir) prepare(dir string, inputs map[string]string) error {
 			e.Name())
 	}
 	if i := slices.IndexFunc(entries, foreign); i >= 0 {
-		return fmt.Errorf("run in %s: it contains %s, which does not belong to a run; want a new or empty directory", dir, entries[i].Name())
+		return fmt.Errorf("run in %s: the directory contains %s, which does not belong to a run; use a "+
+			"new or empty directory", dir, entries[i].Name())
 	}
 	if s.resumed {
 		return os.MkdirAll(s.testbed, 0o700)
@@ -94,6 +95,6 @@ func (s *runDir) prepare(dir string, inputs map[string]string) error {
 	if err != nil || inputs == nil {
 		return err
 	}
-	record, _ := json.Marshal(inputs) // texts always encode
+	record, _ := json.Marshal(inputs) // encoding strings cannot fail
 	return seal.WriteFile(filepath.Join(s.testbed, inputsFile), record)
 }

@@ -11,16 +11,16 @@ import (
 	"gonum.org/v1/gonum/mathext/prng"
 )
 
-// selector draws the nodes of a round.
+// selector samples the cohort and the stragglers of a round.
 type selector interface {
-	// cohort draws n of the available nodes, which are in order of their index.
+	// cohort samples n of the available nodes, which are given in index order.
 	cohort(round int, seed uint64, there []string, n int) []string
 
-	// stragglers draws a share of the cohort, in the order in which the cohort was drawn. Each
-	// straggler finishes 1 to epochs-1 epochs, or 0 if there is only one epoch.
+	// stragglers samples a fraction of the cohort as stragglers. cohort is given in sampling order.
+	// Each straggler finishes between 1 and epochs-1 epochs, or 0 if there is only one epoch.
 	stragglers(round int, seed uint64, cohort []string, share float64, epochs int) []straggler
 
-	// minStragglers is the least number of stragglers in a cohort of n.
+	// minStragglers returns the minimum number of stragglers in a cohort of n nodes.
 	minStragglers(share float64, n int) int
 }
 
@@ -36,7 +36,7 @@ const (
 	selectByNumPy = "numpy"
 )
 
-// selector returns the one that the settings name.
+// selector returns the selector that s.Draw names.
 func (s CohortSettings) selector() (selector, error) {
 	switch s.Draw {
 	case "", selectBySeed:
@@ -44,11 +44,11 @@ func (s CohortSettings) selector() (selector, error) {
 	case selectByNumPy:
 		return numpySelector{}, nil
 	}
-	return nil, setting.Errorf("cohort.draw", " is %.40q, want %s or %s", s.Draw, selectBySeed,
+	return nil, setting.Errorf("cohort.draw", " is %.40q; expected %s or %s", s.Draw, selectBySeed,
 		selectByNumPy)
 }
 
-// seedSelector draws from the run's seed, with the function that a federation uses.
+// seedSelector samples from the run's seed, using the same function as a real federation.
 type seedSelector struct{}
 
 func (seedSelector) cohort(_ int, seed uint64, there []string, n int) []string {
@@ -70,7 +70,7 @@ func (seedSelector) stragglers(
 
 func (seedSelector) minStragglers(share float64, n int) int { return int(share * float64(n)) }
 
-// sampleShare draws a share of the names for one purpose.
+// sampleShare samples a fraction of the names. Each value of use has an independent random stream.
 func sampleShare(use string, round int, seed uint64, names []string, share float64) []string {
 	seed = seeds.Derive("choir/fleet/v1", seed, use, uint64(round))
 	n := shareOf(share, len(names), seed)
@@ -80,9 +80,10 @@ func sampleShare(use string, round int, seed uint64, names []string, share float
 	return fedavg.Cohort(seed, names, n)
 }
 
-// numpySelector draws like the programs of FedProx (Li et al. 2020) and LEAF (Caldas et al. 2018):
-// with NumPy's older generator, seeded with the number of the round, from 0. All runs then draw the
-// same nodes, whatever their seed and strategy. FedProx §5 compares strategies that way.
+// numpySelector samples nodes in the same way as the code of FedProx (Li et al. 2020) and LEAF
+// (Caldas et al. 2018). It uses NumPy's legacy generator, seeded with the zero-based round number.
+// All runs therefore sample the same nodes, regardless of seed and strategy. FedProx §5 compares
+// strategies in this way.
 type numpySelector struct{}
 
 func (numpySelector) cohort(round int, _ uint64, there []string, n int) []string {
@@ -92,7 +93,7 @@ func (numpySelector) cohort(round int, _ uint64, there []string, n int) []string
 func (numpySelector) stragglers(
 	round int, _ uint64, cohort []string, share float64, epochs int,
 ) (slow []straggler) {
-	g := newNumPyRandomState(round - 1) // seeded again, as in those programs
+	g := newNumPyRandomState(round - 1) // reseed, as the FedProx and LEAF code does
 	keeps := map[string]bool{}
 	for _, name := range g.choice(cohort, numNonStragglers(share, len(cohort))) {
 		keeps[name] = true
@@ -114,12 +115,13 @@ func (numpySelector) minStragglers(share float64, n int) int {
 	return n - numNonStragglers(share, n)
 }
 
-// numNonStragglers is how many of n are not stragglers, rounded as Python rounds.
+// numNonStragglers returns the number of nodes out of n that are not stragglers. It rounds half to
+// even, as Python does.
 func numNonStragglers(share float64, n int) int {
 	return int(math.RoundToEven(float64(n) * (1 - share)))
 }
 
-// numpyRandomState generates the numbers of numpy.random.RandomState.
+// numpyRandomState generates the same random numbers as numpy.random.RandomState.
 type numpyRandomState struct{ *prng.MT19937 }
 
 func newNumPyRandomState(seed int) numpyRandomState {
@@ -128,7 +130,8 @@ func newNumPyRandomState(seed int) numpyRandomState {
 	return g
 }
 
-// intN draws a number from 0 to n-1 by masking and rejection. n is at least 1.
+// intN returns a random number from 0 to n-1, using masked rejection sampling. n must be at least
+// 1.
 func (g numpyRandomState) intN(n uint32) uint32 {
 	if n == 1 {
 		return 0
@@ -141,7 +144,7 @@ func (g numpyRandomState) intN(n uint32) uint32 {
 	}
 }
 
-// choice draws n names without replacement, in the order of drawing.
+// choice samples n names without replacement, and returns them in sampling order.
 func (g numpyRandomState) choice(names []string, n int) []string {
 	at := make([]int, len(names))
 	for i := range at {

@@ -12,26 +12,27 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// sentUpdate is a line of sentLog's file: an update that a node sends.
+// sentUpdate is one line of a sentLog file. It describes an update that a node sends.
 type sentUpdate struct {
 	Round     int    `json:"round"`
 	Node      string `json:"node"`
 	Bytes     int64  `json:"bytes"`     // size of the payload
-	Saturated int64  `json:"saturated"` // coordinates outside the grid
+	Saturated int64  `json:"saturated"` // number of coordinates outside the quantisation range
 }
 
-// sentLog remembers which updates were sent until their round is closed, once per node and round,
-// however often a node sends. It writes a line before the first byte of the update leaves, so the
-// costs of all updates that count are known after an interruption. It does not sync.
+// sentLog records the updates that nodes have sent in rounds that are still open. It has one entry
+// per node and round, even if a node sends repeatedly. Each line is written before the update is
+// sent, so the sizes of all counted updates are known after an interruption. The file is not synced
+// to disk.
 type sentLog struct {
 	mu     sync.Mutex // guards the fields below
-	file   *os.File   // nil if nothing outlives the process
+	file   *os.File   // nil if the run is not persisted
 	rounds map[int]map[string]sentUpdate
 	err    error // first write error
 }
 
-// openSentLog reads the lines of rounds after one, and appends to them. Without a path it keeps
-// nothing.
+// openSentLog loads the entries for rounds later than after, and opens the file for appending. If
+// path is empty, the log is kept in memory only.
 func openSentLog(path string, after int) (*sentLog, error) {
 	l := &sentLog{rounds: map[int]map[string]sentUpdate{}}
 	if path == "" {
@@ -45,7 +46,7 @@ func openSentLog(path string, after int) (*sentLog, error) {
 	for line := range bytes.Lines(b) {
 		var u sentUpdate
 		if json.Unmarshal(line, &u) != nil || !bytes.HasSuffix(line, []byte("\n")) {
-			break // an interruption cut this line off
+			break // this line was truncated by an interruption
 		}
 		whole += len(line)
 		if u.Round > after {
@@ -53,7 +54,8 @@ func openSentLog(path string, after int) (*sentLog, error) {
 		}
 	}
 	if l.file, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600); err == nil {
-		err = os.Truncate(path, int64(whole)) // Windows cannot do so through a file that appends
+		// Windows cannot truncate a file through an append-only handle
+		err = os.Truncate(path, int64(whole))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("write the log of sent updates: %w", err)
@@ -61,7 +63,7 @@ func openSentLog(path string, after int) (*sentLog, error) {
 	return l, nil
 }
 
-// remember remembers an update and reports whether it is new.
+// remember stores an update in memory and reports whether it is new.
 func (l *sentLog) remember(u sentUpdate) bool {
 	if l.rounds[u.Round] == nil {
 		l.rounds[u.Round] = map[string]sentUpdate{}
@@ -73,7 +75,7 @@ func (l *sentLog) remember(u sentUpdate) bool {
 	return !known
 }
 
-// add notes an update that is about to be sent.
+// add records an update that is about to be sent.
 func (l *sentLog) add(u sentUpdate) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -100,8 +102,8 @@ func (l *sentLog) nodes(round int) map[string]bool {
 	return all
 }
 
-// finishRound returns the sums for the counted updates of a round that is over, and forgets the
-// round.
+// finishRound returns the total bytes and saturated coordinates of a finished round's counted
+// updates, and removes the round from memory.
 func (l *sentLog) finishRound(round int, counted []participant) (sent, saturated int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -117,8 +119,8 @@ func (l *sentLog) finishRound(round int, counted []participant) (sent, saturated
 		}
 	}
 	if known != len(counted) {
-		return 0, 0, fmt.Errorf("%d updates count, but the sizes of only %d are known, as after a "+
-			"power cut: %w", len(counted), known, federation.ErrFederation)
+		return 0, 0, fmt.Errorf("%d updates were counted, but only %d have a recorded size, which can "+
+			"happen after a power cut: %w", len(counted), known, federation.ErrFederation)
 	}
 	return sent, saturated, nil
 }

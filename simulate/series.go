@@ -12,7 +12,8 @@ import (
 	"strconv"
 )
 
-// pointJSON is a point in JSON. It leaves out what was not measured, because JSON has no NaN.
+// pointJSON is the JSON form of a Point. It omits metrics that were not evaluated, because JSON has
+// no NaN.
 type pointJSON struct {
 	Round    int      `json:"round"`
 	Accuracy *float64 `json:"accuracy,omitempty"`
@@ -31,7 +32,7 @@ type pointJSON struct {
 	GroupsCounted int `json:"groups_counted,omitempty"`
 }
 
-// MarshalJSON writes a point as an object, without metrics that were not measured.
+// MarshalJSON encodes a point as a JSON object, omitting metrics that were not evaluated.
 func (p Point) MarshalJSON() ([]byte, error) {
 	l := pointJSON{
 		Round: p.Round, Digest: p.Digest, Counted: p.Counted, Dropped: p.Dropped, Late: p.Late,
@@ -44,7 +45,7 @@ func (p Point) MarshalJSON() ([]byte, error) {
 	return json.Marshal(l)
 }
 
-// UnmarshalJSON reads what MarshalJSON wrote.
+// UnmarshalJSON decodes the output of MarshalJSON.
 func (p *Point) UnmarshalJSON(b []byte) error {
 	var l pointJSON
 	if err := json.Unmarshal(b, &l); err != nil {
@@ -62,7 +63,7 @@ func (p *Point) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// WriteJSONLines writes one JSON object per line for each point.
+// WriteJSONLines writes each point as a JSON object on its own line.
 func WriteJSONLines(w io.Writer, points []Point) error {
 	b := bufio.NewWriter(w)
 	e := json.NewEncoder(b)
@@ -74,8 +75,8 @@ func WriteJSONLines(w io.Writer, points []Point) error {
 	return b.Flush()
 }
 
-// ReadJSONLines reads what WriteJSONLines wrote: rounds in order, starting with 1. name is the
-// file's name for error messages.
+// ReadJSONLines reads the output of WriteJSONLines. The rounds must be consecutive and start at 1.
+// name is the file name to use in error messages.
 func ReadJSONLines(r io.Reader, name string) (points []Point, err error) {
 	b, err := io.ReadAll(r)
 	if err != nil {
@@ -85,10 +86,10 @@ func ReadJSONLines(r io.Reader, name string) (points []Point, err error) {
 		var p Point
 		err := json.Unmarshal(line, &p)
 		if err == nil && p.Round != len(points)+1 {
-			err = fmt.Errorf("round %d, want %d", p.Round, len(points)+1)
+			err = fmt.Errorf("found round %d; expected round %d", p.Round, len(points)+1)
 		}
 		if err == nil && line[len(line)-1] != '\n' {
-			err = errors.New("the line is cut off")
+			err = errors.New("the line is truncated")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", name, len(points)+1, err)
@@ -98,7 +99,7 @@ func ReadJSONLines(r io.Reader, name string) (points []Point, err error) {
 	return points, nil
 }
 
-// WriteCSV writes points as a table with a header. Metrics that were not measured are empty.
+// WriteCSV writes points as CSV with a header row. Metrics that were not evaluated are left empty.
 func WriteCSV(w io.Writer, points []Point) error {
 	c := csv.NewWriter(w)
 	rows := [][]string{{"round", "accuracy", "loss", "model_digest", "updates", "dropped", "late",

@@ -13,11 +13,11 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// servedPrefix begins the names of the figures of what nodes serve.
+// servedPrefix is the name prefix for the metrics of the personal models that nodes serve.
 const servedPrefix = "served_"
 
-// addServedMetrics adds the figures of the personal models, if nodes make any. Each test row is
-// answered by its own node.
+// addServedMetrics adds the metrics of the personal models, if personalisation is enabled. Each
+// test row is predicted by the model of its own node.
 func (t *trial) addServedMetrics(ctx context.Context, r *Result) error {
 	d := t.data
 	m := &model.Model{Network: t.algorithm.Network, Schema: d.Schema, Statistics: d.Statistics,
@@ -28,8 +28,9 @@ func (t *trial) addServedMetrics(ctx context.Context, r *Result) error {
 	}
 	validation, test := t.rowsOfNodes()
 	if test == nil {
-		r.Notes = append(r.Notes, "the figures are the shared model's: nodes would serve personal "+
-			"ones, but the partition does not say what each node's test rows are")
+		r.Notes = append(r.Notes, "these metrics are for the federated model; nodes would serve "+
+			"personal models, which cannot be evaluated because the partition does not assign test rows "+
+			"to nodes")
 		return nil
 	}
 	p := t.predictor(ctx, t.lastModel, serverIndex)
@@ -71,8 +72,8 @@ func (t *trial) addServedMetrics(ctx context.Context, r *Result) error {
 	return err
 }
 
-// rowsOfNodes returns each node's validation and test rows; nil if the partition does not tell. One
-// more node has those of owners without training rows.
+// rowsOfNodes returns each node's validation and test rows, or nil if the partition does not
+// determine them. An extra entry at the end holds the rows of owners that have no training rows.
 func (t *trial) rowsOfNodes() (validation, test [][]schemas.Row) {
 	d := t.data
 	by, isColumn := t.partitioner.(partition.Column)

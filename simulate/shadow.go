@@ -5,8 +5,9 @@ import (
 	"choir.example/model"
 )
 
-// startFromShadow sets what the nodes of a round train from. It returns that as a file, if the
-// round ends with a difference.
+// startFromShadow sets the parameters that a round's nodes start from: the shadow model if there is
+// one, and otherwise the global model. If the round will end with a model diff, it also returns
+// those parameters as a model file.
 func (e *syncEngine) startFromShadow(m *mathRound) (file []byte, err error) {
 	if m.start = e.shadow; m.start == nil {
 		m.start = e.global
@@ -18,7 +19,8 @@ func (e *syncEngine) startFromShadow(m *mathRound) (file []byte, err error) {
 	return e.trial.roundFile(m.start)
 }
 
-// updateShadow moves the file that a round trained from toward the new model, as a leader does.
+// updateShadow moves the shadow model, given as the file that the round started from, towards the
+// new global model, as the leader does. It records the size of the diff.
 func (e *syncEngine) updateShadow(round int, file []byte) error {
 	t := e.trial
 	e.shadow = nil
@@ -48,8 +50,8 @@ func (e *syncEngine) updateShadow(round int, file []byte) error {
 	return nil
 }
 
-// roundFile returns a model as an experiment's nodes get it. It has no schema, so it needs no
-// statistics, which some data sets lack.
+// roundFile returns the model file that an experiment's nodes receive. The file has no schema, so
+// it does not need statistics, which some data sets lack.
 func (t *trial) roundFile(params []float32) ([]byte, error) {
 	m := model.Model{Network: t.algorithm.Network}
 	if t.trainers != nil {
@@ -59,8 +61,9 @@ func (t *trial) roundFile(params []float32) ([]byte, error) {
 	return m.Encode()
 }
 
-// diffSizes has the bytes of the difference that each round ended with, under the adaptive codec.
-// 0 means that the next model went down whole. A round that made no model is missing.
+// diffSizes maps each round to the size in bytes of the model diff that it produced with the
+// adaptive codec. 0 means that nodes downloaded the whole model. Rounds that produced no model have
+// no entry.
 type diffSizes map[int]int64
 
 func (d diffSizes) at(round int) (bytes int64, changed bool) {
@@ -78,7 +81,8 @@ func (t *trial) recordDiffSize(round int, bytes int64) {
 	t.diffSizes[round] = bytes
 }
 
-// recordSampled tells the nodes of a round when they were drawn before.
+// recordSampled sets lastRound for each sampled node, and records that the node was sampled in this
+// round.
 func (c *cohortSampler) recordSampled(m *participation) {
 	if m.number == 1 {
 		c.lastSampled = map[int]int{}
@@ -89,9 +93,9 @@ func (c *cohortSampler) recordSampled(m *participation) {
 	}
 }
 
-// downloadBytes returns the bytes that a node fetches in a round, if it has the model of an earlier
-// one: the differences since then or the whole model, whichever is smaller, and the strategy's
-// state.
+// downloadBytes returns the number of bytes that a node downloads in a round, given that it last
+// received the model in round before (0 if never). The node downloads the strategy's state, plus
+// either the diffs since that round or the whole model, whichever is smaller.
 func (c *cohortSampler) downloadBytes(
 	before, round int, difference func(round int) (int64, bool),
 ) int64 {
@@ -99,12 +103,12 @@ func (c *cohortSampler) downloadBytes(
 	if before == 0 {
 		return c.payload.down
 	}
-	frozen := 4 * int64(a.Network.Frozen()) // it has these bytes
+	frozen := 4 * int64(a.Network.Frozen()) // the node already has the frozen parameters
 	down, whole := c.payload.down-frozen, 4*int64(a.Network.Size())-frozen
 	if !a.Adaptive {
 		return down
 	}
-	whole = min(whole, down) // trees have room that is not sent
+	whole = min(whole, down) // a tree model reserves space that is not sent
 	sum, links := int64(0), 0
 	for r := before; r < round; r++ {
 		if bytes, changed := difference(r); changed {
@@ -116,8 +120,8 @@ func (c *cohortSampler) downloadBytes(
 	return sum + max(down-whole, 0)
 }
 
-// expectedPayload is the payload that decides when a node's update arrives. Cohorts are drawn
-// before any model exists, so it takes each difference at its largest.
+// expectedPayload returns the payload size used to compute when a node's update arrives. Cohorts
+// are sampled before any model exists, so it assumes the maximum size for each diff.
 func (c *cohortSampler) expectedPayload(before, round int) payloadSize {
 	a, p := c.trial.algorithm, c.payload
 	p.down = c.downloadBytes(before, round, func(r int) (int64, bool) {

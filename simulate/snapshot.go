@@ -17,56 +17,57 @@ import (
 )
 
 // Snapshot is the state of a run after one of its rounds. A run that is resumed from it through
-// RunConfig.Start ends with the same model as one without a break, if the experiment's own parts
-// are the same. It is refused if its Result.Inputs have changed.
+// RunConfig.Start ends with the same model as an uninterrupted run, provided that Experiment.Own is
+// unchanged. Run rejects a snapshot if the inputs no longer match Result.Inputs.
 //
-// In fidelity system a snapshot has only the result; the rest is with coordinators and nodes in
-// RunConfig.Dir.
+// In fidelity system, a snapshot contains only the result. The coordinators and nodes store the
+// remaining state in RunConfig.Dir.
 type Snapshot struct {
 	Round  int
-	Result Result // of the rounds so far
+	Result Result // result of the rounds so far
 
-	identity     string              // of the experiment and its seed
+	identity     string              // hash of the experiment and its seed
 	global       []float32           // model after Round
 	state        [][]float32         // server state
-	steps        []int32             // of the adaptive codec
-	clientStates map[int][][]float32 // of the nodes that have one, by index
+	steps        []int32             // grid steps of the adaptive codec
+	clientStates map[int][][]float32 // by node index; only for nodes that have state
 	async        *asyncState         // nil unless the strategy is asynchronous
-	bestRound    *bestRoundState     // nil unless the run compares its rounds
+	bestRound    *bestRoundState     // nil unless the run uses per-round validation
 
-	shadow    []float32 // nil unless nodes train from a shadow of the model
+	shadow    []float32 // nil unless nodes train from a shadow model
 	diffSizes diffSizes
 
-	nodeStates nodeStates // nil without a trainer, and in snapshots of earlier versions
+	nodeStates nodeStates // nil without a trainer, and in snapshots from older versions
 }
 
-// ErrTorn means that a snapshot is incomplete or was altered.
+// ErrTorn indicates that a snapshot is incomplete or was altered.
 var ErrTorn = errors.New("the snapshot is incomplete or was altered")
 
-// snapshotMagic starts a snapshot and names its format.
+// snapshotMagic is the prefix that identifies a snapshot file and its format version.
 const snapshotMagic = "choir snapshot 1\n"
 
-// snapshotHeader is the JSON part of a snapshot. The vectors follow in little-endian order, then
-// a trainer's states, then the SHA-256 of everything before.
+// snapshotHeader is the JSON header of a snapshot. It is followed by the vectors in little-endian
+// order, the trainer's node states, and the SHA-256 digest of all preceding bytes.
 type snapshotHeader struct {
-	Round      int             `json:"round"`
-	Identity   string          `json:"identity"`
-	Result     Result          `json:"result"`
-	Parameters int             `json:"parameters"` // length of each vector
-	State      int             `json:"state"`      // number of server vectors
-	Memory     int             `json:"memory"`     // number of vectors for each node
-	Nodes      []int           `json:"nodes"`      // nodes that have a memory, in order
-	Steps      []int32         `json:"steps,omitempty"`
-	Async      *asyncState     `json:"aloft,omitempty"`
-	Compared   *bestRoundState `json:"compared,omitempty"`
+	Round      int    `json:"round"`
+	Identity   string `json:"identity"`
+	Result     Result `json:"result"`
+	Parameters int    `json:"parameters"` // length of each vector
+	State      int    `json:"state"`      // number of server state vectors
+	Memory     int    `json:"memory"`     // number of client state vectors per node
+	// sorted indices of the nodes that have client state
+	Nodes    []int           `json:"nodes"`
+	Steps    []int32         `json:"steps,omitempty"`
+	Async    *asyncState     `json:"aloft,omitempty"`
+	Compared *bestRoundState `json:"compared,omitempty"`
 
-	Shadows     int       `json:"shadows,omitempty"` // 1 if a shadow follows the other vectors
+	Shadows     int       `json:"shadows,omitempty"` // 1 if a shadow model follows the other vectors
 	Differences diffSizes `json:"differences,omitempty"`
 
 	StateSizes map[int]int `json:"trainer_states,omitzero"` // in bytes, by node; see nodeStates
 }
 
-// WriteTo writes the snapshot.
+// WriteTo writes the snapshot to w in the format that ReadSnapshot reads.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	h := snapshotHeader{
 		Round: s.Round, Identity: s.identity, Result: s.Result, Parameters: len(s.global),
@@ -119,7 +120,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	return written, nil
 }
 
-// ReadSnapshot reads what WriteTo wrote. It returns ErrTorn for anything else.
+// ReadSnapshot reads the output of WriteTo. It returns ErrTorn for any other content.
 func ReadSnapshot(r io.Reader) (*Snapshot, error) {
 	b, err := io.ReadAll(r)
 	if err != nil {
@@ -156,12 +157,12 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 	}
 	switch {
 	case n == 0 && len(b) == 0 && h.State == 0 && len(h.Nodes) == 0 && h.Async == nil:
-		// fidelity system
+		// A snapshot from fidelity system has no vectors.
 		return &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
 			diffSizes: h.Differences}, nil
 	case n < 1 || len(b)%4 != 0 || held%n != 0 || h.State < 0 || h.State > held || h.Memory < 0:
 		return nil, ErrTorn
-	case h.Memory > 0 && len(h.Nodes) > held/h.Memory: // the product could overflow
+	case h.Memory > 0 && len(h.Nodes) > held/h.Memory: // divide, because the product could overflow
 		return nil, ErrTorn
 	case h.Shadows < 0 || h.Shadows > 1 || 1+h.State+h.Memory*len(h.Nodes)+models+h.Shadows != held/n:
 		return nil, ErrTorn
@@ -193,11 +194,11 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 	return s, nil
 }
 
-// identity identifies the run by its experiment and seed. Where inputs have digests, which
-// recordInputs compares, their paths do not count.
+// identity returns a hash of the experiment and seed that identifies the run. It ignores the paths
+// of inputs that have digests, because recordInputs compares those digests instead.
 func (t *trial) identity() (_ string, err error) {
 	x := *t.exp
-	x.Personalise = nil // it changes no round
+	x.Personalise = nil // personalisation does not affect any round
 	var settings any = &x
 	if t.result.Inputs != nil {
 		if settings, err = filedigest.Settings(&x, t.result.Inputs, filedigest.Unnamed); err != nil {
@@ -215,7 +216,7 @@ func (t *trial) identity() (_ string, err error) {
 	return hex.EncodeToString(sum[:]), nil
 }
 
-// resumedRound is the round after which the run resumes, or 0.
+// resumedRound returns the round after which the run resumes, or 0 for a new run.
 func (t *trial) resumedRound() int {
 	if t.cfg.Start == nil {
 		return 0
@@ -223,7 +224,7 @@ func (t *trial) resumedRound() int {
 	return t.cfg.Start.Round
 }
 
-// restore takes over the results from the snapshot, if there is one.
+// restore loads the results from the snapshot, if there is one.
 func (t *trial) restore() error {
 	s := t.cfg.Start
 	if s == nil {
@@ -236,7 +237,8 @@ func (t *trial) restore() error {
 	case identity != s.identity:
 		return errors.New("the snapshot belongs to another experiment or seed")
 	case s.Result.Fidelity != t.result.Fidelity:
-		return fmt.Errorf("the snapshot has fidelity %s, want %s", s.Result.Fidelity, t.result.Fidelity)
+		return fmt.Errorf("the snapshot has fidelity %s; expected %s",
+			s.Result.Fidelity, t.result.Fidelity)
 	case s.Round < 1 || s.Round > t.rounds || (s.bestRound == nil) != (t.validator == nil):
 		return errSnapshotMismatch
 	}
@@ -250,10 +252,11 @@ func (t *trial) restore() error {
 	return nil
 }
 
-// errSnapshotMismatch means that a snapshot contradicts its experiment.
-var errSnapshotMismatch = errors.New("the snapshot does not match its experiment: another version of choir made it")
+// errSnapshotMismatch indicates that a snapshot is inconsistent with its experiment.
+var errSnapshotMismatch = errors.New("the snapshot does not match its experiment; it was written " +
+	"by another version of choir")
 
-// restore continues from a snapshot.
+// restore resumes the engine from a snapshot.
 func (e *syncEngine) restore(s *Snapshot) error {
 	if err := e.trial.restore(); err != nil {
 		return err
@@ -268,15 +271,16 @@ func (e *syncEngine) restore(s *Snapshot) error {
 	return nil
 }
 
-// saveSnapshot passes on a snapshot of the engine after a round. running is nil unless the strategy
-// is asynchronous.
+// saveSnapshot saves the engine's state after a round. underWay is nil unless the strategy is
+// asynchronous.
 func (e *syncEngine) saveSnapshot(round int, underWay *asyncState) error {
 	return e.trial.saveSnapshot(&Snapshot{Round: round, global: e.global, state: e.state,
 		clientStates: e.clientStates.byNode, steps: e.steps, async: underWay, shadow: e.shadow,
 		nodeStates: e.trial.trainers.snapshot()})
 }
 
-// saveSnapshot completes a snapshot and passes it to RunConfig.Keep, unless the round is the last.
+// saveSnapshot fills in the trial's part of a snapshot and passes the snapshot to RunConfig.Keep.
+// It does nothing after the last round.
 func (t *trial) saveSnapshot(s *Snapshot) (err error) {
 	if t.cfg.Keep == nil || s.Round == t.rounds {
 		return nil

@@ -15,7 +15,8 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// runMath runs the trial by calling the functions that nodes and coordinators call.
+// runMath runs the trial in fidelity math, by directly calling the functions that nodes and
+// coordinators use.
 func (t *trial) runMath(ctx context.Context) error {
 	if strategy, ok := t.algorithm.Strategy.(fedavg.Asynchronous); ok {
 		return t.runAsync(ctx, strategy)
@@ -56,16 +57,16 @@ func (t *trial) runMath(ctx context.Context) error {
 	return e.evaluatePersonal(ctx)
 }
 
-// syncEngine holds the state that lasts from round to round.
+// syncEngine runs synchronous rounds, and holds the state that persists between them.
 type syncEngine struct {
 	trial        *trial
 	workers      []*worker
 	global       []float32
-	shadow       []float32      // what nodes train from; nil: global
+	shadow       []float32      // model that nodes train from; nil means global
 	state        [][]float32    // server state
-	steps        []int32        // of the adaptive codec, for the next round
-	clientStates *clientStates  // of the nodes
-	caches       []fedavg.Cache // by node
+	steps        []int32        // grid steps of the adaptive codec for the next round
+	clientStates *clientStates  // the strategy's state on each node
+	caches       []fedavg.Cache // by node index
 }
 
 func newSyncEngine(t *trial) (*syncEngine, error) {
@@ -82,13 +83,13 @@ func newSyncEngine(t *trial) (*syncEngine, error) {
 	return e, nil
 }
 
-// round makes the next model and returns the number of updates in it.
+// round runs one round and returns the number of updates that were aggregated.
 func (e *syncEngine) round(ctx context.Context, number int) (counted int, err error) {
 	t := e.trial
 	plan := t.participation(number)
 	drawn := plan.trainingNodes()
 	if len(drawn) == 0 || plan.err != nil {
-		return 0, plan.err // a round that is skipped keeps the model
+		return 0, plan.err // a skipped round leaves the model unchanged
 	}
 	kept, commit := e.stageStates()
 	m := &mathRound{
@@ -112,30 +113,30 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 	return len(plan.counted()), e.updateShadow(number, file)
 }
 
-// mathRound is the state of one round.
+// mathRound is the state of one round in fidelity math.
 type mathRound struct {
 	number          int
 	seed            uint64
 	global          []float32
-	start           []float32 // what nodes train from: global, or its shadow
+	start           []float32 // model that nodes train from: global, or the shadow model
 	shared          [][]float32
 	sampled         []participant
 	clientStates    *clientStates
-	stagedStates    *clientStates // for the next round, see stageStates
+	stagedStates    *clientStates // client states for the next round; see stageStates
 	caches          []fedavg.Cache
-	next            atomic.Int64 // next index in drawn
-	errs            []error      // by index in drawn
+	next            atomic.Int64 // index in sampled of the next node to train
+	errs            []error      // by index in sampled
 	updates         []fedavg.Named
-	needsAllUpdates bool // whether workers leave their updates in each without adding them
+	needsAllUpdates bool // if true, workers store their updates in updates instead of summing them
 
-	steps, nextSteps []int32 // of the adaptive codec, in this round and after it
+	steps, nextSteps []int32 // grid steps of the adaptive codec for this round and the next
 }
 
-// run trains all drawn nodes and combines their updates.
+// run trains all sampled nodes and aggregates their updates into the next model.
 func (m *mathRound) run(
 	ctx context.Context, t *trial, workers []*worker, state [][]float32,
 ) ([]float32, error) {
-	// Byzantine nodes must see all updates before any is added, and masks need all weights
+	// Attacks need all updates before any is summed, and secure aggregation needs all weights.
 	if m.needsAllUpdates = t.attack != nil || t.aggregator.needsAllUpdates(); m.needsAllUpdates || t.algorithm.Each() {
 		m.updates = make([]fedavg.Named, len(m.sampled))
 	}
@@ -171,13 +172,13 @@ func (m *mathRound) run(
 		}
 	}
 	a := t.algorithm.At(m.steps)
-	if !t.masks().On { // masked updates have no votes; the carrier found their steps
+	if !t.masks().On { // masked updates do not vote on steps; the aggregator has already set nextSteps
 		m.nextSteps = a.NextSteps(c.Round, c.Sum)
 	}
 	return a.Combine(m.global, state, c)
 }
 
-// addCollected lets the Byzantine nodes forge their updates, and adds up all updates.
+// addCollected lets the Byzantine nodes forge their updates, and then sums all updates.
 func (m *mathRound) addCollected(t *trial) (*fedavg.Sum, error) {
 	if t.attack != nil {
 		if err := t.forge(m.number, m.steps, m.updates); err != nil {
@@ -192,7 +193,8 @@ func (m *mathRound) addCollected(t *trial) (*fedavg.Sum, error) {
 	return sum, err
 }
 
-// rootUpdate makes the server's own update from its examples, as a node would.
+// rootUpdate computes the server's trusted update by training on its root data set, as a node
+// would.
 func (w *worker) rootUpdate(ctx context.Context, work fedavg.Work) (*fedavg.Update, error) {
 	t, set := w.trial, &w.trial.data.Train
 	w.x, w.y = w.x[:0], w.y[:0]
@@ -203,23 +205,23 @@ func (w *worker) rootUpdate(ctx context.Context, work fedavg.Work) (*fedavg.Upda
 	work.X, work.Y = w.x, w.y
 	u, err := w.client.Update(ctx, work)
 	if err != nil {
-		return nil, fmt.Errorf("the server's own update: %w", err)
+		return nil, fmt.Errorf("compute the server's trusted update: %w", err)
 	}
 	return u, nil
 }
 
-// worker trains one node after another, in a goroutine of its own.
+// worker trains nodes one after another, in its own goroutine.
 type worker struct {
 	trial   *trial
 	client  *fedavg.Client
-	program *trainer.Program // of an external model; nil for other models
+	program *trainer.Program // trainer process of an external model; nil for other models
 	sum     *fedavg.Sum
 	x, y    []float32
-	source  model.Source // in place of x and y, if features are made by batch
+	source  model.Source // replaces x and y if features are computed per batch
 }
 
-// train takes nodes until none is left, and returns the sum of their updates. After a failure it
-// starts no further node. All nodes before the failed one have started by then, so the first
+// train trains nodes until none are left, and returns the sum of their updates. After a failure, no
+// further nodes are started. All nodes before the failed one have started by then, so the first
 // failure is the same for any number of workers.
 func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 	w.sum = fedavg.NewSum(w.trial.algorithm.ShapeIn(uint64(m.number)))
@@ -255,8 +257,8 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 	}
 }
 
-// loadExamples copies examples of a node, as the node sees them, into the worker's x and y. If
-// features are made by batch, its training examples become the worker's source.
+// loadExamples copies a node's examples into w.x and w.y, applying any distortion and poisoning. If
+// features are computed per batch, it provides the training examples through w.source instead.
 func (w *worker) loadExamples(part string, node int, examples []int32) {
 	if w.trial.exp.usesTrainerData() {
 		return
@@ -269,20 +271,20 @@ func (w *worker) loadExamples(part string, node int, examples []int32) {
 	w.x, w.y = w.trial.appendExamples(part, node, examples, w.x[:0], w.y[:0])
 }
 
-// clientStates holds what nodes keep from round to round, if the strategy keeps anything.
+// clientStates holds the state that a stateful strategy keeps on each node between rounds.
 type clientStates struct {
 	mu     sync.Mutex // guards byNode
 	byNode map[int][][]float32
 }
 
-// get returns a node's memory, or nil before its first update that counted.
+// get returns a node's state, or nil if none of its updates has been counted yet.
 func (m *clientStates) get(node int) [][]float32 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.byNode[node]
 }
 
-// put stores a copy of the memory of a node whose update counted.
+// put stores a copy of the state of a node whose update was counted.
 func (m *clientStates) put(node int, memory [][]float32) {
 	if len(memory) == 0 {
 		return

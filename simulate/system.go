@@ -25,15 +25,16 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// maxBatch is the most updates that coordinators commit together. In an experiment all arrive at
-// once.
+// maxBatch is the maximum number of updates that coordinators commit together. In an experiment,
+// all updates arrive at about the same time.
 const maxBatch = 64
 
 // runSystem runs the trial on real coordinators and nodes, with tokens, certificates, replication,
-// sealed updates and an audit log that is verified at the end. The experiment decides which nodes
-// take part and whose updates count; real time decides nothing. A run with a directory can be
-// resumed after it was stopped or killed: coordinators have their decisions on disk, and nodes
-// repeat unfinished work.
+// encrypted updates, and an audit log that is verified at the end. The experiment determines which
+// nodes participate and which updates are counted; wall-clock time has no effect on the outcome.
+//
+// A run with a directory can be resumed after it was stopped or killed, because coordinators
+// persist their decisions and nodes repeat unfinished work.
 func (t *trial) runSystem(ctx context.Context) (err error) {
 	spec, err := t.job()
 	if err != nil {
@@ -62,7 +63,7 @@ func (t *trial) runSystem(ctx context.Context) (err error) {
 	if err := s.start(ctx); err != nil {
 		return err
 	}
-	t.start = time.Now() // setting up does not count as time of a round
+	t.start = time.Now() // exclude setup from the time per round
 	t.cfg.Stage("training")
 	within, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -70,19 +71,19 @@ func (t *trial) runSystem(ctx context.Context) (err error) {
 	err = s.train(within, spec)
 	cause := context.Cause(s.f.Healthy())
 	closed := s.f.Close()
-	if cause != nil { // it made the training fail, and Close would repeat it
+	if cause != nil { // this is why training failed; Close would only repeat the error
 		return cause
 	}
 	return errors.Join(err, closed)
 }
 
-// start starts coordinators and nodes, from their directories if these exist.
+// start starts the coordinators and nodes, resuming from their directories if those exist.
 func (s *systemRun) start(ctx context.Context) (err error) {
 	t := s.trial
 	log := s.warnings.Watch(cmp.Or(t.cfg.Log, slog.New(slog.DiscardHandler)))
 	coordinators, heartbeat := cmp.Or(t.cfg.Coordinators, 1), time.Duration(0)
 	if coordinators == 1 {
-		heartbeat = 50 * time.Millisecond // there is nobody to wait for
+		heartbeat = 50 * time.Millisecond // a single coordinator has no peers to wait for
 	}
 	if s.dir.resumed {
 		t.cfg.Stage("restarting coordinators and nodes")
@@ -100,7 +101,7 @@ func (s *systemRun) start(ctx context.Context) (err error) {
 	return err
 }
 
-// train runs the job, or the rest of it.
+// train runs the job, or its remaining rounds after a resume.
 func (s *systemRun) train(ctx context.Context, spec *choirv1.JobSpec) error {
 	if err := s.submit(ctx, spec); err != nil {
 		return err
@@ -117,10 +118,10 @@ func (s *systemRun) train(ctx context.Context, spec *choirv1.JobSpec) error {
 	if err != nil && !errors.Is(err, model.ErrDiverged) {
 		return err
 	}
-	return errors.Join(err, s.audit(ctx)) // the rounds before a diverged one must be sound, too
+	return errors.Join(err, s.audit(ctx)) // verify the audit log even if the run diverged
 }
 
-// submit submits the job, unless the coordinators have it already.
+// submit submits the job, unless it already exists.
 func (s *systemRun) submit(ctx context.Context, spec *choirv1.JobSpec) error {
 	err := s.f.Retry(ctx, func(ctx context.Context) error {
 		req := &choirv1.SubmitJobRequest{Spec: spec}
@@ -140,9 +141,9 @@ func (s *systemRun) submit(ctx context.Context, spec *choirv1.JobSpec) error {
 	return nil
 }
 
-// restoreOpenRound tells the testbed which updates count already in the open round. If Byzantine
-// nodes need one of these and a power cut destroyed it, nobody will compute it again, so that is an
-// error.
+// restoreOpenRound marks in the testbed which updates of the open round have already been counted.
+// It returns an error if the Byzantine nodes need one of these updates and it was lost in a power
+// cut, because no node will compute it again.
 func (s *systemRun) restoreOpenRound(ctx context.Context) error {
 	records, err := s.records(ctx)
 	if err != nil {
@@ -166,8 +167,9 @@ func (s *systemRun) restoreOpenRound(ctx context.Context) error {
 	}
 	s.testbed.markCounted(open, counted)
 	if lost := s.testbed.missing(open, counted); len(lost) > 0 {
-		return fmt.Errorf("round %d: liars need the updates of %d nodes, such as %s, that were lost, "+
-			"as after a power cut: %w", open, len(lost), lost[0], federation.ErrFederation)
+		return fmt.Errorf("round %d: the attack needs the updates of %d nodes, such as %s, but they "+
+			"were lost, which can happen after a power cut: %w",
+			open, len(lost), lost[0], federation.ErrFederation)
 	}
 	return nil
 }
@@ -185,8 +187,9 @@ func (s *systemRun) records(ctx context.Context) ([]audit.Record, error) {
 	return bundle.Decoded()
 }
 
-// countUpdates counts the updates of each round for fidelity system. It refuses experiments with
-// skipped rounds, because a federation makes a model in each round.
+// countUpdates computes the expected number of updates in each round for fidelity system. It
+// rejects experiments with skipped rounds, because a real federation produces a model in every
+// round.
 func (t *trial) countUpdates() error {
 	if t.result.Fidelity != System {
 		return nil
@@ -197,18 +200,20 @@ func (t *trial) countUpdates() error {
 			return m.err
 		}
 		if m.skipReason != "" {
-			return fmt.Errorf("round %d would be skipped: %s; fidelity system cannot skip rounds, want fidelity math", round+1, m.skipReason)
+			return fmt.Errorf("round %d would be skipped: %s; fidelity system cannot skip rounds, so use "+
+				"fidelity math", round+1, m.skipReason)
 		}
 		t.expectedUpdates = append(t.expectedUpdates, len(m.counted()))
 	}
 	return nil
 }
 
-// job returns the trial as a job. Its rounds have no deadline that matters.
+// job returns the job specification for the trial. Its deadlines are long enough to have no effect.
 func (t *trial) job() (*choirv1.JobSpec, error) {
 	settings := t.settings()
-	settings.Inputs = ""                                  // the nodes get features, not rows
-	if settings.Architecture.Name == model.WideDeepName { // its layers follow from the columns
+	settings.Inputs = "" // the nodes receive features, not rows
+	// its layers are derived from the schema's columns
+	if settings.Architecture.Name == model.WideDeepName {
 		settings.Architecture, settings.Head = t.algorithm.Network.Architecture(), model.Head{}
 	}
 	algorithm, err := jobspec.Encode(settings)
@@ -239,9 +244,10 @@ func (t *trial) job() (*choirv1.JobSpec, error) {
 	}, nil
 }
 
-// customAlgorithm builds the trial's algorithm if a job cannot describe it, because of the
-// experiment's own parts, the server's inputs, or a base rate, which coordinators do not learn from
-// examples. It returns nil if the job can.
+// customAlgorithm returns a builder for the trial's algorithm if a job specification cannot express
+// it, and nil otherwise. A specification cannot express a custom strategy or rule, public server
+// inputs, or a base-rate initialisation, which coordinators cannot derive from an experiment's
+// examples.
 func (t *trial) customAlgorithm() func(*choirv1.JobSpec) (*fedavg.Algorithm, error) {
 	a := *t.algorithm
 	if t.exp.Init == model.InitBaseRate {
@@ -253,7 +259,8 @@ func (t *trial) customAlgorithm() func(*choirv1.JobSpec) (*fedavg.Algorithm, err
 	return func(*choirv1.JobSpec) (*fedavg.Algorithm, error) { return &a, nil }
 }
 
-// serverUpdate makes the server's own update. It returns nil if the algorithm needs none.
+// serverUpdate returns a function that computes the server's trusted update, or nil if the
+// algorithm does not use one.
 func (t *trial) serverUpdate() func(context.Context, fedavg.Work) (*fedavg.Update, error) {
 	if !t.algorithm.Trusts() {
 		return nil
@@ -267,7 +274,7 @@ func (t *trial) serverUpdate() func(context.Context, fedavg.Work) (*fedavg.Updat
 	}
 }
 
-// systemRun is a trial that runs in a federation.
+// systemRun is the state of a trial in fidelity system.
 type systemRun struct {
 	trial    *trial
 	dir      *runDir
@@ -276,16 +283,16 @@ type systemRun struct {
 	warnings federation.LastWarning
 
 	mu          sync.Mutex // guards the fields below
-	done        int        // last training round that was taken in
-	ended       bool       // no further round is needed
+	done        int        // last training round that has been processed
+	ended       bool       // true if no further round is needed
 	failure     *roundError
-	cancelWatch context.CancelCauseFunc // stops following the job; nil until that begins
+	cancelWatch context.CancelCauseFunc // stops watching the job; nil until watchJob starts
 }
 
-// errDone stops following the job when no further round is needed.
+// errDone is the cause with which the job watch is cancelled when no further round is needed.
 var errDone = errors.New("no further round is needed")
 
-// recordFailure notes why a round makes no model.
+// recordFailure records why a round produces no model.
 func (s *systemRun) recordFailure(round int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -295,15 +302,15 @@ func (s *systemRun) recordFailure(round int, err error) {
 	}
 }
 
-// stepFailed notes that coordinators could make no model from a round's updates. They would repeat
-// the step, with the same result.
+// stepFailed records that the coordinators could not produce a model from a round's updates.
+// Retrying the step would fail in the same way.
 func (s *systemRun) stepFailed(_ string, e coordinator.RoundEvent, err error) {
 	s.dir.saveFailedStep(int(e.Round), err)
 	s.recordFailure(int(e.Round), err)
 }
 
-// stopWatching stops following the job once all rounds before the failed one are taken in. The
-// caller holds mu.
+// stopWatching stops watching the job after a failure, once all rounds before the failed one have
+// been processed. The caller holds mu.
 func (s *systemRun) stopWatching() {
 	switch {
 	case s.cancelWatch == nil || s.failure == nil:
@@ -314,7 +321,7 @@ func (s *systemRun) stopWatching() {
 	}
 }
 
-// roundDone notes the last round that was taken in.
+// roundDone records that a round has been processed.
 func (s *systemRun) roundDone(round int, ended bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -322,7 +329,7 @@ func (s *systemRun) roundDone(round int, ended bool) {
 	s.stopWatching()
 }
 
-// observe tells the testbed what a node sends.
+// observe returns a node observer that reports each sent update to the testbed.
 func (s *systemRun) observe(name string) node.Observer {
 	return node.Observer{Sending: func(_ string, round uint64, _ uint32,
 		payload []byte) {
@@ -330,7 +337,7 @@ func (s *systemRun) observe(name string) node.Observer {
 	}}
 }
 
-// watchJob takes in each round's model until the job ends or no further round is needed.
+// watchJob processes each round's model until the job ends or no further round is needed.
 func (s *systemRun) watchJob(ctx context.Context) error {
 	within, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -338,7 +345,7 @@ func (s *systemRun) watchJob(ctx context.Context) error {
 	s.cancelWatch = stop
 	s.stopWatching() // the run may have failed already
 	s.mu.Unlock()
-	var latest []byte // a void round keeps the model
+	var latest []byte // id of the latest model; a void round has no new one
 	last, err := s.f.WaitJob(within, jobName, func(status *choirv1.JobStatus) {
 		for _, r := range status.Rounds {
 			if len(r.Model) > 0 {
@@ -368,7 +375,7 @@ func (s *systemRun) watchJob(ctx context.Context) error {
 		federation.ErrFederation)
 }
 
-// roundClosed takes in a round, and the blob of the model after it.
+// roundClosed processes a finished round. blob is the id of the model after that round.
 func (s *systemRun) roundClosed(ctx context.Context, r *choirv1.RoundStatus, blob []byte) error {
 	t, round := s.trial, int(r.Round)
 	plan := t.participation(round)
@@ -405,8 +412,8 @@ func (s *systemRun) roundClosed(ctx context.Context, r *choirv1.RoundStatus, blo
 	return t.saveSnapshot(&Snapshot{Round: round})
 }
 
-// stop ends the job early. Coordinators do not wait for the trial, so they may have finished it
-// already.
+// stop stops the job early. The coordinators do not wait for the trial, so the job may already have
+// finished.
 func (s *systemRun) stop(ctx context.Context) error {
 	err := s.f.Retry(ctx, func(ctx context.Context) error {
 		_, err := s.f.Operator().ControlJob(ctx,
@@ -419,7 +426,8 @@ func (s *systemRun) stop(ctx context.Context) error {
 	return nil
 }
 
-// lastWarning returns the last warning, to append to an error.
+// lastWarning returns the last logged warning as a suffix for an error message, or "" if there was
+// none.
 func (s *systemRun) lastWarning() string {
 	if w := s.warnings.Text(); w != "" {
 		return "; last warning: " + w

@@ -10,35 +10,37 @@ import (
 	"choir.example/node"
 )
 
-// testbed gives the nodes of fidelity system their examples and a slot to train in. There are as
-// many slots as workers; each reuses its memory for the next node.
+// testbed provides the nodes in fidelity system with their examples and with slots to train in.
+// There is one slot per worker, and each slot's memory is reused for the next node.
 type testbed struct {
 	trial   *trial
 	slots   chan *slot
-	updates *updateStore // nil if nothing outlives the process
+	updates *updateStore // nil if the run is not persisted
 	sent    *sentLog
-	// reports why a round makes no model; may be called more than once
+	// onFailure is called with the reason why a round produces no model. It may be called more than
+	// once.
 	onFailure func(round int, err error)
 
 	mu      sync.Mutex // guards the fields below
 	inUse   map[*node.Slot]*slot
 	sampler *cohortSampler
-	rounds  map[int]*roundState // the latest rounds that were asked about
-	// coordinates of each node's latest update that were outside the grid
+	rounds  map[int]*roundState // the most recently requested rounds
+	// saturated holds, for each node, the number of coordinates in its latest update that were
+	// outside the quantisation range.
 	saturated map[string]int64
 }
 
-// slot is the memory in which one node at a time trains.
+// slot holds the buffers in which one node at a time trains.
 type slot struct {
 	node.Slot
 	worker worker
-	node   string // that uses the slot
+	node   string // name of the node that is using the slot
 }
 
-// newTestbed makes a testbed. dir keeps what a resumed run needs; if it is empty, nothing outlives
-// the process.
+// newTestbed creates a testbed. It stores the state needed to resume the run in dir. If dir is
+// empty, nothing is persisted.
 func newTestbed(t *trial, dir string) (*testbed, error) {
-	own, err := newCohortSampler(t) // the nodes may be ahead of the trial's sampler
+	own, err := newCohortSampler(t) // a separate sampler, because the nodes may be ahead of the trial
 	if err != nil {
 		return nil, err
 	}
@@ -93,17 +95,17 @@ func (b *testbed) Part(name, _ string, round uint64) (epochs int, absent string)
 	defer b.mu.Unlock()
 	switch p, ok := b.round(int(round)).sampled[name]; {
 	case !ok:
-		return 0, "the experiment did not draw it"
+		return 0, "the experiment did not sample the node for this round"
 	case p.nodeOutcome == outcomeDropped:
-		return 0, "in the experiment it drops out"
+		return 0, "the experiment simulates a dropout of the node"
 	case p.nodeOutcome == outcomeLate:
-		return 0, "in the experiment it comes too late"
+		return 0, "the experiment simulates a late update from the node"
 	default:
 		return p.epochs, ""
 	}
 }
 
-// available reports whether a node can take part in a round.
+// available reports whether a node can participate in a round.
 func (b *testbed) available(_ string, round uint64, name string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -126,9 +128,9 @@ func (b *testbed) Take(ctx context.Context, name string) (*node.Slot, error) {
 	}
 }
 
-// Computed implements node.Simulation. If a node fails, only the testbed learns of it, and the node
-// stays in its round. A model without its update would not be the experiment's, so the round stays
-// open until the run ends.
+// Computed implements node.Simulation. If a node fails, the error goes only to the testbed and the
+// node stays in its round. A model without that node's update would differ from the experiment's,
+// so the round stays open until the run ends.
 func (b *testbed) Computed(
 	name string, round uint64, u *fedavg.Update, err error,
 ) (forge func(ctx context.Context) (*fedavg.Update, error)) {
@@ -148,7 +150,7 @@ func (b *testbed) Computed(
 	return b.failRoundOnError(c, c.collusion.add(name, u, steps))
 }
 
-// stepsOf returns the steps with which a node trains in its slot. The caller holds mu.
+// stepsOf returns the grid steps that a node is using in its slot. The caller holds mu.
 func (b *testbed) stepsOf(name string) []int32 {
 	for _, s := range b.inUse {
 		if s.node == name {
@@ -168,7 +170,7 @@ func (b *testbed) Return(p *node.Slot) {
 	b.slots <- s
 }
 
-// sending notes that a node is about to send its latest update.
+// sending records that a node is about to send its latest update.
 func (b *testbed) sending(name string, round uint64, payload []byte) {
 	b.mu.Lock()
 	saturated := b.saturated[name]
@@ -177,13 +179,13 @@ func (b *testbed) sending(name string, round uint64, payload []byte) {
 	b.mu.Lock()
 	c := b.rounds[int(round)]
 	b.mu.Unlock()
-	if c != nil { // otherwise the round's state will start with what was sent
+	if c != nil { // otherwise, the round's state is initialised from b.sent when it is created
 		b.record(c, name, nil)
 	}
 }
 
-// missing returns those of nodes whose updates in a round are lost to its Byzantine nodes. It
-// returns none if a later round is open.
+// missing returns the given nodes whose updates for a round are not available to the Byzantine
+// nodes. It returns nil if a later round has opened.
 func (b *testbed) missing(round int, nodes []string) (missing []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

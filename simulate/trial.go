@@ -31,42 +31,45 @@ type trial struct {
 	exp         *Experiment
 	cfg         RunConfig
 	data        *dataset.Dataset
-	parts       [][]int32             // examples of each node
-	partitioner partition.Partitioner // that dealt parts
-	distorter   partition.Distorter   // changes what nodes see; nil if nothing does
-	// examples of each node that it is measured on; nil if personal accuracy is not wanted
+	parts       [][]int32             // example indices of each node
+	partitioner partition.Partitioner // the partitioner that produced parts
+	distorter   partition.Distorter   // modifies each node's features; nil if the partition does not
+	// holdout holds the indices of each node's held-out examples. It is nil unless personal
+	// accuracy is evaluated.
 	holdout    [][]int32
-	names      []string // of nodes, by index
+	names      []string // node names, by index
 	nodeIndex  map[string]int
 	algorithm  *fedavg.Algorithm
 	privacy    privacyMechanism
 	aggregator aggregator
 	trainers   *trainerPool  // nil unless the model is external
-	attack     attack.Attack // of the Byzantine nodes; nil if there are none
+	attack     attack.Attack // nil if there are no Byzantine nodes
 	byzantine  []bool        // by node index
-	// the server's own examples, for a rule that needs a trusted update
+	// rootData holds the server's own examples, for a robust rule that needs a trusted update.
 	rootData   []int32
 	rounds     int
 	stop       stopping.Rule
-	validator  *validator // nil unless the trial compares its rounds
+	validator  *validator // nil unless the trial uses per-round validation
 	cohortSize int
-	sampler    *cohortSampler               // draws the cohorts
-	summary    func(round int) roundSummary // of a round that is over
-	// in fidelity system: updates that count in each round, the first round first
+	sampler    *cohortSampler
+	summary    func(round int) roundSummary // returns the summary of a finished round
+	// expectedUpdates holds the number of updates to be counted in each round, starting with round
+	// 1. It is set only in fidelity system.
 	expectedUpdates []int
 	start           time.Time
 	result          *Result
-	lastModel       []float32 // of the last closed round; in the end, the released one
+	// model of the last closed round; at the end of the run, the released model
+	lastModel []float32
 
 	diffSizes diffSizes
 
-	// Of the current round:
+	// Statistics of the current round:
 	sent       atomic.Int64 // bytes of updates
-	saturated  atomic.Int64 // coordinates outside the grid
-	overflowed bool         // whether the round is void, see reasonOverflow
+	saturated  atomic.Int64 // coordinates outside the quantisation range
+	overflowed bool         // whether the round is void; see reasonOverflow
 }
 
-// newEmptyTrial returns a trial that has read and checked nothing.
+// newEmptyTrial returns a trial without loading any data or checking any settings.
 func newEmptyTrial(x Experiment, cfg RunConfig) *trial {
 	t := &trial{exp: &x, cfg: cfg, data: x.Own.Data,
 		rounds: cmp.Or(x.Rounds, int(job.DefaultRounds(x.Privacy)))}
@@ -96,15 +99,16 @@ func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
 	return t, nil
 }
 
-// check refuses invalid settings before anything is read.
+// check rejects invalid settings before any data is read.
 func (t *trial) check() error {
 	if t.cfg.Start != nil && t.result.Fidelity == System && t.cfg.Dir == "" {
-		return errors.New("fidelity system resumes from the coordinators and nodes in RunConfig.Dir, which is not set")
+		return errors.New("resuming in fidelity system requires RunConfig.Dir, the directory with the " +
+			"run's coordinators and nodes")
 	}
 	return t.exp.check()
 }
 
-// load reads the data set, unless the experiment brings its own.
+// load reads the data set, unless the experiment or its trainer supplies the data.
 func (t *trial) load() (err error) {
 	if t.data != nil {
 		return t.data.Check()
@@ -118,7 +122,7 @@ func (t *trial) load() (err error) {
 	return err
 }
 
-// makeFeatures turns rows into the inputs that the model reads.
+// makeFeatures converts rows to the model's input features.
 func (t *trial) makeFeatures() error {
 	view, err := jobspec.View(t.exp.settings(), t.data.Schema)
 	if err == nil && view != nil {
@@ -130,7 +134,7 @@ func (t *trial) makeFeatures() error {
 	return err
 }
 
-// settings returns the sections of the algorithm, with the loss that suits the data.
+// settings returns the algorithm's settings, with the loss function chosen to suit the data.
 func (t *trial) settings() *fedavg.Settings {
 	x := *t.exp
 	if x.Recommend != "" && x.Architecture.Name == "" && x.Architecture.Layers == nil {
@@ -145,7 +149,7 @@ func (t *trial) settings() *fedavg.Settings {
 	return s
 }
 
-// buildAlgorithm makes the algorithm from the settings and the experiment's own parts.
+// buildAlgorithm builds the algorithm from the settings and the experiment's custom components.
 func (t *trial) buildAlgorithm() (err error) {
 	if err := t.exp.CheckLabel(t.data.LabelKind()); err != nil {
 		return err
@@ -171,7 +175,7 @@ func (t *trial) buildAlgorithm() (err error) {
 			capability.Native)))
 }
 
-// setUpSampler makes the sampler that draws the cohorts.
+// setUpSampler creates the cohort sampler.
 func (t *trial) setUpSampler() (err error) {
 	if t.sampler, err = newCohortSampler(t); err != nil {
 		return err
@@ -180,9 +184,9 @@ func (t *trial) setUpSampler() (err error) {
 	return nil
 }
 
-// partitionData deals the examples to the nodes.
+// partitionData partitions the examples among the nodes.
 func (t *trial) partitionData() (err error) {
-	t.cfg.Stage("dealing examples")
+	t.cfg.Stage("partitioning examples")
 	p, examples := t.exp.Own.Partition, t.data.Examples()
 	settings := t.exp.Partition.For(examples)
 	if p == nil {
@@ -207,14 +211,15 @@ func (t *trial) partitionData() (err error) {
 	return t.distortTest(p)
 }
 
-// setCohortSize sets how many nodes a round wants.
+// setCohortSize sets the target number of nodes per round.
 func (t *trial) setCohortSize() error {
 	c, fleet := t.exp.Cohort, len(t.parts)
 	switch {
 	case c.Nodes < 0 || c.Nodes > fleet:
-		return setting.Errorf("cohort.nodes", " is %d, want 1 to %d, the fleet", c.Nodes, fleet)
+		return setting.Errorf("cohort.nodes", " is %d; expected 1 to %d, the number of nodes in "+
+			"the fleet", c.Nodes, fleet)
 	case !(c.Share >= 0 && c.Share <= 1):
-		return setting.Errorf("cohort.share", " is %v, want above 0 and at most 1", c.Share)
+		return setting.Errorf("cohort.share", " is %v; expected a value above 0 and at most 1", c.Share)
 	case c.Nodes > 0 && c.Share > 0:
 		return setting.At("cohort.nodes",
 			fmt.Errorf("cohort: nodes is %d and share is %v; set only one of them", c.Nodes, c.Share))
@@ -228,23 +233,23 @@ func (t *trial) setCohortSize() error {
 	return nil
 }
 
-// seed returns a round's seed. Like a federation's coordinator, it derives it from the run's seed
-// and never from the attempt.
+// seed returns a round's seed. As on a real coordinator, it is derived from the run's seed and does
+// not depend on the attempt.
 func (t *trial) seed(round int) uint64 {
 	return seeds.Derive("choir/round/v1", t.cfg.Seed, jobName, uint64(round))
 }
 
-// jobName is the experiment's name as a job in a federation.
+// jobName is the name of the job that represents an experiment in a federation.
 const jobName = "experiment"
 
-// participant is a node that takes part in a round.
+// participant is a node that participates in a round.
 type participant struct {
 	name   string
 	node   int
-	epochs int  // 0 means all
-	lost   bool // in a masked round: it trains, and its update does not enter the sum
+	epochs int  // number of local epochs; 0 means all
+	lost   bool // true if the node trains, but secure aggregation excludes its update from the sum
 }
 
-// participation returns who is drawn for a round and what happens to them. The result is valid
-// until the next call. It is not safe for concurrent use.
+// participation returns the nodes that are sampled for a round and what happens to them. The result
+// is valid until the next call. The method is not safe for concurrent use.
 func (t *trial) participation(round int) *participation { return t.sampler.round(round) }

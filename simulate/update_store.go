@@ -15,13 +15,13 @@ import (
 	"choir.example/internal/platform/osfile"
 )
 
-// updateStore keeps the updates of a round with Byzantine nodes in files, from before they are sent
-// until the next round, because Byzantine nodes need all of them even after an interruption. It
-// does not sync: files outlive the process, and after a power cut a file may be missing or fail its
-// checksum. A nil store keeps nothing.
+// updateStore saves the updates of a round with Byzantine nodes to files, because the attack needs
+// all of them even after an interruption. An update is stored before it is sent, and kept until the
+// next round. Files are not synced, so they survive a process crash, but may be missing or fail
+// their checksum after a power cut. A nil store saves nothing.
 type updateStore struct{ dir string }
 
-// openUpdateStore creates the directory.
+// openUpdateStore returns a store in dir, creating the directory if necessary.
 func openUpdateStore(dir string) (*updateStore, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("save updates: %w", err)
@@ -50,7 +50,7 @@ func (c *updateStore) put(round int, node string, u *fedavg.Update) error {
 	return nil
 }
 
-// get returns a node's update of a round, or nil if there is no intact one.
+// get returns a node's update for a round, or nil if the file is missing or damaged.
 func (c *updateStore) get(round int, node string) (*fedavg.Update, error) {
 	if c == nil {
 		return nil, nil
@@ -84,7 +84,8 @@ func (c *updateStore) prune(before int) error {
 	}
 	for _, e := range entries {
 		number, _, _ := strings.Cut(e.Name(), ".")
-		if round, err := strconv.Atoi(number); err == nil && round >= before { // drafts have no number
+		// temporary files have no round number, so they are removed
+		if round, err := strconv.Atoi(number); err == nil && round >= before {
 			continue
 		}
 		if err := os.Remove(filepath.Join(c.dir, e.Name())); err != nil &&

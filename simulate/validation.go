@@ -10,15 +10,15 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// validationSet holds the validation examples of one node, as the node sees them.
+// validationSet holds one node's validation examples, with the node's feature distortion applied.
 type validationSet struct {
 	x, y []float32
-	rows []schemas.Row // in place of x, if features are made by batch
-	has  [][]int32     // see task.LeaveOut
+	rows []schemas.Row // replaces x if features are computed per batch
+	has  [][]int32     // items that each example's owner already has; see task.LeaveOut
 }
 
-// partitionValidation gives each node its validation examples: its share of the data set's
-// validation rows, or else a tenth of its own examples.
+// partitionValidation returns each node's validation examples: its part of the data set's
+// validation rows or, if there are none, a tenth of its training examples.
 func (t *trial) partitionValidation() ([]validationSet, error) {
 	sets, d := make([]validationSet, len(t.parts)), t.data
 	if d.ValidationRows == nil {
@@ -50,9 +50,9 @@ func (t *trial) partitionedByOwner() bool {
 	return ok && cmp.Or(by.Name, t.data.Natural) == t.data.Natural
 }
 
-// nodesOf returns the node of each validation or test row. It is the node of a random training
-// example with the same owner, or the same label if the partition is not by owners. So these rows
-// resemble the node's training rows.
+// nodesOf assigns each validation or test row to a node. It picks the node of a random training
+// example with the same owner, or with the same label if the partition is not by owner. The rows
+// assigned to a node therefore resemble its training rows.
 func (t *trial) nodesOf(labels []float32, owners []int32) []int {
 	d := t.data
 	examples := d.Examples()
@@ -67,7 +67,8 @@ func (t *trial) nodesOf(labels []float32, owners []int32) []int {
 	return t.nodesByGroup(train, groups)
 }
 
-// nodesByGroup returns for each of some groups the node of a random training example in that group.
+// nodesByGroup returns, for each element of groups, the node of a random training example in that
+// group. train holds the group of each training example.
 func (t *trial) nodesByGroup(train, groups []int32) []int {
 	holders, all := map[int32][]int{}, []int(nil)
 	for node, part := range t.parts {
@@ -91,7 +92,8 @@ func (t *trial) nodesByGroup(train, groups []int32) []int {
 func (t *trial) holdOutValidation(sets []validationSet) error {
 	if t.exp.usesTrainerData() || t.task() == nil {
 		return setting.Errorf(t.exp.roundComparisonKey(),
-			" needs examples with one label each, on which choir can evaluate a model; leave it out")
+			" requires examples with one label each on which choir can evaluate the model; remove "+
+				"this setting")
 	}
 	for node, part := range t.parts {
 		var held []int32

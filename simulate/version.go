@@ -2,7 +2,8 @@ package simulate
 
 import "runtime/debug"
 
-// moduleVersion returns the version of choir in a program, which may be choir or import it.
+// moduleVersion returns the version of the choir module in a program's build information, whether
+// choir is the main module or a dependency.
 func moduleVersion(info *debug.BuildInfo, ok bool) string {
 	if ok {
 		for _, m := range append([]*debug.Module{&info.Main}, info.Deps...) {

@@ -2,15 +2,18 @@ package attack
 
 import "math"
 
-// ALIE ("a little is enough") sends the mean minus a few standard deviations in each coordinate.
-// The deviation is so small that some honest updates are further from the mean, and together with
-// these the liars form a majority (Baruch et al. 2019, "A Little Is Enough: Circumventing Defenses
-// For Distributed Learning", Algorithm 3). Like the paper's adversary, it knows only the liars' own
-// honest updates, and takes mean and deviation from them. A single liar has no deviation and sends
-// its own update.
+// ALIE ("a little is enough") is an attack that sends the mean minus a few standard deviations in
+// each coordinate (Baruch et al. 2019, "A Little Is Enough: Circumventing Defenses For Distributed
+// Learning", Algorithm 3). The shift is so small that some honest updates are further from the
+// mean, and the Byzantine nodes form a majority with those updates.
+//
+// As in the paper, the adversary knows only the Byzantine nodes' own honest updates, and estimates
+// the mean and standard deviation from them. With a single Byzantine node the deviation is zero, so
+// the node sends its update unchanged.
 type ALIE struct {
 	Honest
-	Deviations float64 // z; 0: the paper's z_max, which follows from the number of liars
+	// z in the paper; 0 selects z_max, which depends on the number of Byzantine nodes
+	Deviations float64
 }
 
 // Forge implements Attack.
@@ -31,9 +34,9 @@ func (a ALIE) Forge(r *Round) {
 	r.sendAll(mean)
 }
 
-// maxZ is z_max for n updates of which m lie. With s = ⌊n/2+1⌋-m honest updates the liars
-// have a majority, and in a normal distribution s updates are at least z_max from the mean: φ(z) =
-// (n-m-s)/(n-m). It is 0 if the liars have a majority by themselves.
+// maxZ returns z_max for n updates of which m are Byzantine. The Byzantine nodes need s = ⌊n/2+1⌋-m
+// honest updates for a majority. In a normal distribution, s updates are at least z_max from the
+// mean: φ(z) = (n-m-s)/(n-m). maxZ returns 0 if the Byzantine nodes are already a majority.
 func maxZ(n, m int) float64 {
 	honest := float64(n - m)
 	share := (honest - float64(n/2+1-m)) / honest

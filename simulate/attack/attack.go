@@ -1,16 +1,17 @@
-// Package attack has the attacks of lying nodes. A liar changes its examples before training, or
-// its update afterwards. Attacks are for simulations that test robust rules; no node contains them.
+// Package attack implements poisoning attacks by Byzantine nodes. A Byzantine node modifies its
+// examples before training, or its update afterwards. Package simulate uses these attacks to test
+// robust aggregation rules; real nodes do not contain them.
 //
 //	a, err := attack.Settings{Attack: "alie"}.Build(attack.Data{
 //		Input: []int{28, 28, 1}, Classes: 10, Targets: 1,
 //	})
 //
-// An attack knows what the adversary of its paper knows; each file says what that is. Forged
-// updates are rounded to the round's grid and clipped to its bounds, because a coordinator would
-// refuse anything else.
+// Each attack has the same knowledge as the adversary in the paper that introduced it, as
+// documented on its type. Forged updates are rounded to the round's quantisation grid and clipped
+// to its bounds, because a coordinator would reject any other update.
 //
-// To add an attack, write a type that satisfies Attack. Embed Honest for the methods that it does
-// not need.
+// To add an attack, write a type that satisfies Attack. Embed Honest for the methods that the
+// attack does not need.
 package attack
 
 import (
@@ -26,17 +27,19 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// Attack is what all liars of a fleet do together. It keeps nothing from round to round.
+// Attack defines the joint behaviour of all Byzantine nodes in a fleet. It keeps no state between
+// rounds.
 type Attack interface {
-	// Poison changes a liar's examples in place before each training. rng starts with the same numbers
-	// each time, different ones for each node.
+	// Poison modifies a Byzantine node's examples in place before each local training. rng has a
+	// different seed for each node, and the same seed in every round.
 	Poison(x, y []float32, rng *rand.Rand)
-	// Forge replaces the updates that the liars computed. It is called once per round for each vector
-	// of the updates, if a liar takes part.
+	// Forge replaces the updates that the Byzantine nodes computed. In each round in which a
+	// Byzantine node participates, it is called once for each vector that an update contains.
 	Forge(r *Round)
 }
 
-// Honest does nothing. Attacks embed it for the methods that they do not need.
+// Honest is an Attack that changes nothing. Other attacks embed it for the methods that they do not
+// need.
 type Honest struct{}
 
 // Poison implements Attack.
@@ -45,65 +48,72 @@ func (Honest) Poison(x, y []float32, rng *rand.Rand) {}
 // Forge implements Attack.
 func (Honest) Forge(r *Round) {}
 
-// Round is one vector of all updates of a round, as the adversary sees them. With an asynchronous
-// server it covers the updates of one buffer, before their staleness discounts. Vectors are
-// integers on the grid of the updates. Only Sent may be changed.
+// Round is the adversary's view of a round: the same vector from each node's update. With an
+// asynchronous server, it covers the updates in one buffer before staleness discounts are applied.
+// Vectors are integers on the quantisation grid. An attack may modify only Sent.
 type Round struct {
-	// of honest nodes, in order of names; may be empty, and a buffer may have two of one node
+	// Honest holds the honest nodes' vectors, sorted by node name. It may be empty. In an
+	// asynchronous run, it may contain two vectors from the same node.
 	Honest [][]int32
-	Own    [][]int32 // what the liars computed, in order of names
-	Step   float64   // grid step, in units of a parameter
+	Own    [][]int32 // vectors that the Byzantine nodes computed, sorted by node name
+	Step   float64   // size of one grid step, in parameter units
 	Rand   *rand.Rand
 
-	// Sent receives what each liar sends, on the grid. It is rounded and clipped afterwards. nil
-	// stands for the vector in Own. Several liars may send the same slice.
+	// Sent is the attack's output: the vector that each Byzantine node sends, in grid steps. The
+	// vectors are rounded and clipped afterwards. A nil entry sends the corresponding vector of
+	// Own. Several entries may share the same slice.
 	Sent [][]float64
 }
 
-// sendAll makes every liar send the same vector.
+// sendAll makes every Byzantine node send the same vector.
 func (r *Round) sendAll(v []float64) {
 	for i := range r.Sent {
 		r.Sent[i] = v
 	}
 }
 
-// Triggered is an Attack that teaches the model to assign marked examples to one class.
+// Triggered is a backdoor Attack: it trains the model to assign examples that contain a trigger
+// pattern to a target class.
 type Triggered interface {
 	Attack
-	// Mark puts the mark on one example.
+	// Mark adds the trigger pattern to one example.
 	Mark(x []float32)
-	// Target returns the class.
+	// Target returns the target class.
 	Target() int
 }
 
-// Data is what an attack knows of the data set.
+// Data describes the data set to an attack.
 type Data struct {
 	Input   []int // shape of an example: [features], [ids], or [height, width, channels]
-	Classes int   // labels are from 0 to Classes-1; 1 for a label that is 0 or 1
-	Targets int   // labels of an example
-	IDs     bool  // inputs are ids, not quantities
+	Classes int   // labels range from 0 to Classes-1; Classes is 1 for binary labels
+	Targets int   // number of labels per example
+	IDs     bool  // true if inputs are ids rather than numeric values
 }
 
-// Settings say which nodes of a fleet lie, and how. The zero value is a fleet without liars.
+// Settings specify which nodes of a fleet are Byzantine and which attack they use. The zero value
+// means that all nodes are honest.
 type Settings struct {
-	Attack string `json:"attack,omitempty" yaml:"attack"` // one of Attacks
-	// number of liars, drawn by the seed; 0: use Share
-	Nodes int     `json:"nodes,omitempty" yaml:"nodes"`
-	Share float64 `json:"share,omitempty" yaml:"share"` // share of liars in the fleet, below 1
-	// strength of the attack, as its file says; 0: the usual
-	Scale  float64 `json:"scale,omitempty" yaml:"scale" usual:"the attack's"`
-	Target int     `json:"target,omitempty" yaml:"target"` // backdoor: the class
+	Attack string `json:"attack,omitempty" yaml:"attack"` // one of the names that Attacks returns
+	// Nodes is the number of Byzantine nodes, which are chosen at random from the seed. If it is 0,
+	// Share applies.
+	Nodes int `json:"nodes,omitempty" yaml:"nodes"`
+	// fraction of nodes that are Byzantine; below 1
+	Share float64 `json:"share,omitempty" yaml:"share"`
+	// Scale is the strength of the attack. Its meaning depends on the attack, and 0 selects the
+	// attack's default.
+	Scale  float64 `json:"scale,omitempty" yaml:"scale" usual:"which depends on the attack"`
+	Target int     `json:"target,omitempty" yaml:"target"` // target class of the backdoor attack
 }
 
 // attackInfo describes an attack.
 type attackInfo struct {
-	data              string // what the attack needs: labels, quantities
+	data              string // data requirements: "labels", "quantities", both or neither
 	scaled            bool
-	needsOtherUpdates bool // a liar's update also depends on other nodes' updates
+	needsOtherUpdates bool // true if a forged update also depends on other nodes' updates
 	build             func(s Settings, d Data) Attack
 }
 
-// attacks has all attacks by name.
+// attacks maps names to attacks.
 var attacks = map[string]attackInfo{
 	"label-flip": {"labels", false, false,
 		func(_ Settings, d Data) Attack { return LabelFlip{Classes: d.Classes} }},
@@ -122,17 +132,17 @@ var attacks = map[string]attackInfo{
 	}},
 }
 
-// Attacks returns the names of all attacks in order.
+// Attacks returns the sorted names of all attacks.
 func Attacks() []string { return slices.Sorted(maps.Keys(attacks)) }
 
-// Alone returns the names of the attacks in which a liar uses only its own examples and update. The
-// others have no effect if no other update is visible.
+// Alone returns the names of the attacks in which a Byzantine node uses only its own examples and
+// update. The other attacks have no effect unless other nodes' updates are visible.
 func Alone() []string {
 	return slices.DeleteFunc(Attacks(),
 		func(name string) bool { return attacks[name].needsOtherUpdates })
 }
 
-// Build makes the attack that the settings name. It returns nil, nil for a fleet without liars.
+// Build creates the attack that the settings name. It returns nil, nil for the zero Settings.
 func (s Settings) Build(d Data) (Attack, error) {
 	if s == (Settings{}) {
 		return nil, nil
@@ -143,29 +153,30 @@ func (s Settings) Build(d Data) (Attack, error) {
 	}
 	switch {
 	case !(s.Scale >= 0 && s.Scale <= 1e6):
-		return nil, setting.Errorf("scale", " is %v, want above 0 and at most 1e+06", s.Scale)
+		return nil, setting.Errorf("scale", " is %v; expected a value above 0 and at most 1e+06", s.Scale)
 	case s.Scale > 0 && !k.scaled:
-		return nil, setting.Errorf("scale", " is not for %s", s.Attack)
+		return nil, setting.Errorf("scale", " does not apply to %s", s.Attack)
 	case s.Target != 0 && s.Attack != "backdoor":
-		return nil, setting.Errorf("target", " is for backdoor, not for %s", s.Attack)
+		return nil, setting.Errorf("target", " applies only to backdoor, not to %s", s.Attack)
 	case s.Target < 0 || s.Target >= max(d.Classes, 2):
-		return nil, setting.Errorf("target", " is %d, want a class, 0 to %d", s.Target,
+		return nil, setting.Errorf("target", " is %d; expected a class from 0 to %d", s.Target,
 			max(d.Classes, 2)-1)
 	case strings.Contains(k.data, "labels") && d.Targets != 1:
-		return nil, setting.At("attack", fmt.Errorf("%s needs examples with one label each", s.Attack))
+		return nil, setting.At("attack", fmt.Errorf("%s requires examples with one label each", s.Attack))
 	case strings.Contains(k.data, "quantities") && d.IDs:
 		return nil, setting.At("attack",
-			fmt.Errorf("%s needs numeric inputs, and these are ids", s.Attack))
+			fmt.Errorf("%s requires numeric inputs, but the data set's inputs are ids", s.Attack))
 	}
 	return k.build(s, d), nil
 }
 
-// Liars draws which nodes of a fleet lie, by index. The same seed always draws the same nodes.
+// Liars chooses the Byzantine nodes at random, and returns for each node index whether that node is
+// Byzantine. The same seed always selects the same nodes.
 func (s Settings) Liars(fleet int, seed uint64) ([]bool, error) {
 	n := s.Nodes
 	switch {
 	case !(s.Share >= 0 && s.Share < 1):
-		return nil, setting.Errorf("share", " is %v, want 0 to below 1", s.Share)
+		return nil, setting.Errorf("share", " is %v; expected at least 0 and below 1", s.Share)
 	case s.Nodes > 0 && s.Share > 0:
 		return nil, setting.At("nodes", errors.New("both nodes and share are set; set only one of them"))
 	case s.Share > 0:
@@ -173,7 +184,8 @@ func (s Settings) Liars(fleet int, seed uint64) ([]bool, error) {
 	}
 	if n < 1 || n >= fleet {
 		return nil, setting.At("nodes",
-			fmt.Errorf("%d of %d nodes lie, want 1 to %d; set nodes or share", n, fleet, fleet-1))
+			fmt.Errorf("%d of %d nodes are Byzantine; expected 1 to %d; set nodes or share",
+				n, fleet, fleet-1))
 	}
 	byzantine := make([]bool, fleet)
 	for _, i := range rand.New(rand.NewPCG(seed, 0x6c69617273)).Perm(fleet)[:n] {

@@ -2,22 +2,24 @@ package attack
 
 import "math/rand/v2"
 
-// Backdoor teaches the model to assign all marked examples to one class, and to work normally
-// otherwise. Half of a liar's examples, drawn once, get the mark and that class as label (Gu et al.
-// 2017, "BadNets", §4.1; Bagdasaryan et al. 2020, "How To Backdoor Federated Learning", §4). The
-// mark is a square in the last corner of an image, or the last values of another example. The liar
-// multiplies its update by Scale, so that the backdoor survives averaging (Bagdasaryan et al. 2020,
-// model replacement). A liar knows only its own examples and update.
+// Backdoor is an attack that trains the model to assign all examples with a trigger pattern to one
+// class, and to behave normally otherwise. A fixed random half of each Byzantine node's examples
+// get the trigger and the target label (Gu et al. 2017, "BadNets", §4.1; Bagdasaryan et al. 2020,
+// "How To Backdoor Federated Learning", §4). The trigger is a square in the bottom right corner of
+// an image, or the last values of any other example.
+//
+// The node multiplies its update by Scale so that the backdoor survives averaging (Bagdasaryan et
+// al. 2020, model replacement). It knows only its own examples and update.
 type Backdoor struct {
 	Honest
 	Input []int // shape of an example
 	Class int
-	Scale float64 // usually 1
+	Scale float64 // the default in Settings is 1
 }
 
 const (
-	triggerSide  = 3 // side of the square in pixels, or number of values
-	triggerValue = 1 // white, for a pixel
+	triggerSide  = 3 // side of the square in pixels, or number of values for other inputs
+	triggerValue = 1 // white in an image
 )
 
 // Poison implements Attack.

@@ -1,11 +1,12 @@
 package attack
 
-// Gaussian sends noise: every coordinate is normally distributed around zero, different for each
-// liar (Blanchard et al. 2017, "Machine Learning with Adversaries", §5.1, with a deviation of 200).
-// A liar needs no knowledge.
+// Gaussian is an attack that sends noise. Every coordinate is drawn from a zero-mean normal
+// distribution, independently for each Byzantine node (Blanchard et al. 2017, "Machine Learning
+// with Adversaries", §5.1, which uses a standard deviation of 200). The adversary needs no
+// knowledge of the data or updates.
 type Gaussian struct {
 	Honest
-	Deviation float64 // in units of a parameter; usually 1
+	Deviation float64 // standard deviation in parameter units; the default in Settings is 1
 }
 
 // Forge implements Attack.

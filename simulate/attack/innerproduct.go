@@ -1,12 +1,13 @@
 package attack
 
-// InnerProduct sends the negative mean of the honest updates, times Scale, so that the combined
-// update points away from theirs (Xie et al. 2020, "Fall of Empires: Breaking Byzantine-tolerant
-// SGD by Inner Product Manipulation", §4). The adversary knows all honest updates. A small scale
-// defeats rules that choose updates close to each other; a scale above (n-f)/f reverses the mean.
+// InnerProduct is an attack that sends the negated mean of the honest updates, multiplied by Scale,
+// so that the aggregate points away from the honest direction (Xie et al. 2020, "Fall of Empires:
+// Breaking Byzantine-tolerant SGD by Inner Product Manipulation", §4). The adversary knows all
+// honest updates. A small scale defeats rules that select updates close to each other. With f
+// Byzantine nodes among n, a scale above (n-f)/f reverses the mean.
 type InnerProduct struct {
 	Honest
-	Scale float64 // ε; usually 0.1
+	Scale float64 // ε in the paper; the default in Settings is 0.1
 }
 
 // Forge implements Attack.

@@ -2,12 +2,12 @@ package attack
 
 import "math/rand/v2"
 
-// LabelFlip trains on wrong labels: class l becomes Classes-1-l (Fang et al. 2020, "Local Model
-// Poisoning Attacks to Byzantine-Robust Federated Learning", §V-A). A liar knows only its own
-// examples.
+// LabelFlip is an attack that trains on wrong labels: class l becomes Classes-1-l (Fang et al.
+// 2020, "Local Model Poisoning Attacks to Byzantine-Robust Federated Learning", §V-A). A Byzantine
+// node knows only its own examples.
 type LabelFlip struct {
 	Honest
-	Classes int // 1 for a label that is 0 or 1
+	Classes int // number of classes; 1 for binary labels
 }
 
 // Poison implements Attack.

@@ -1,10 +1,10 @@
 package attack
 
-// Mimic sends the update of one honest node, so that this node's data counts more than the others'.
-// The copies look normal, but do harm if nodes have different data (Karimireddy et al. 2022,
-// "Byzantine-Robust Learning on Heterogeneous Datasets via Bucketing", §3.2). The adversary knows
-// all honest updates. The paper chooses the node along the direction in which updates differ most,
-// in a first phase of the training; Mimic always takes the first node by name.
+// Mimic is an attack that copies the update of one honest node, so that this node's data is
+// over-represented. The copies look normal, but are harmful if the data is non-IID (Karimireddy et
+// al. 2022, "Byzantine-Robust Learning on Heterogeneous Datasets via Bucketing", §3.2). The
+// adversary knows all honest updates. The paper uses a warm-up phase to choose the node along the
+// direction in which updates differ most; Mimic always copies the first node by name.
 type Mimic struct{ Honest }
 
 // Forge implements Attack.

@@ -2,12 +2,14 @@ package attack
 
 import "math"
 
-// MinMax moves from the mean of the honest updates against their standard deviation, as far as
-// possible without being further from any of them than two of them are from each other (Shejwalkar
-// and Houmansadr 2021, "Manipulating the Byzantine", §IV-C, with the perturbation inverse standard
-// deviation). The adversary knows all honest updates, but not the rule. The paper finds the
-// distance by bisection; here it is the smallest root of one quadratic equation for each honest
-// update.
+// MinMax is an attack that shifts the mean of the honest updates in the direction of their negated
+// standard deviation. It uses the largest shift for which the distance to any honest update does
+// not exceed the largest distance between two honest updates (Shejwalkar and Houmansadr 2021,
+// "Manipulating the Byzantine", §IV-C, with the "inverse standard deviation" perturbation).
+//
+// The adversary knows all honest updates, but not the aggregation rule. The paper finds the shift
+// by bisection. MinMax instead solves one quadratic equation per honest update and uses the
+// smallest solution.
 type MinMax struct{ Honest }
 
 // Forge implements Attack.
@@ -28,7 +30,7 @@ func (MinMax) Forge(r *Round) {
 	}
 	far := math.Inf(1)
 	widest := maxSquaredDistance(r.Honest)
-	for _, v := range r.Honest { // |mean + γ·against − v|² = widest²
+	for _, v := range r.Honest { // solve |mean + γ·against − v|² = widest for γ
 		var aa, ad, dd float64
 		for k, m := range mean {
 			d := m - float64(v[k])

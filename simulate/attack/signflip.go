@@ -1,11 +1,11 @@
 package attack
 
-// SignFlip sends the negative of the update that training gave, times Scale (Li et al. 2019, "RSA:
-// Byzantine-Robust Stochastic Aggregation Methods for Distributed Learning from Heterogeneous
-// Datasets", §5, sign-flipping attack). A liar knows only its own update.
+// SignFlip is an attack that sends the negated result of honest training, multiplied by Scale (Li
+// et al. 2019, "RSA: Byzantine-Robust Stochastic Aggregation Methods for Distributed Learning from
+// Heterogeneous Datasets", §5, sign-flipping attack). A Byzantine node knows only its own update.
 type SignFlip struct {
 	Honest
-	Scale float64 // usually 1
+	Scale float64 // the default in Settings is 1
 }
 
 // Forge implements Attack.

@@ -1,5 +1,6 @@
-// Package dataset reads the data sets that experiments name: published files, rows of the user's
-// own, and made-up data.
+// Package dataset loads the data for experiments in package simulate: built-in and published data
+// sets, the user's own rows, and synthetic data. [DataSettings] selects a data set, and a [Loader]
+// reads and caches it as a [Dataset].
 package dataset
 
 import (
@@ -21,103 +22,115 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// DataSettings name a data set and its options. The zero value of a field stands for its usual
-// value. An option that the data set does not have is an error.
+// DataSettings select a data set and its options. A zero field selects the default. Setting an
+// option that the data set does not support is an error.
 type DataSettings struct {
-	// one of DataSets; usually shoppers, or rows if there is a schema
+	// Name of the data set, one of DataSets. The default is shoppers, or rows if schema or path is
+	// set.
 	Name string `json:"name,omitempty" yaml:"name"`
-	// directory of the published files, or the file
+	// Path of the data file, or of the directory that contains a published data set.
 	Path string `json:"path,omitempty" yaml:"path"`
-	// rows: file with test rows; usually a fifth of the rows in path
+	// For rows: the file of test rows. By default, a fifth of the rows in path are used for
+	// testing.
 	Test string `json:"test,omitempty" yaml:"test"`
-	// rows: file that describes the columns
+	// For rows: the schema file, which describes the columns.
 	Schema string `json:"schema,omitempty" yaml:"schema"`
-	// rows: column that names the owner of each row; natural partitions use it, and the schema may
-	// ignore it
+	// For rows: the column that identifies each row's owner, for natural partitions. The schema may
+	// ignore this column.
 	By string `json:"by,omitempty" yaml:"by"`
-	// rows: format of the file, as far as the file does not show it
+	// For rows: format options that cannot be detected from the file.
 	Read data.Options `json:"read,omitzero" yaml:"read"`
 
-	// length of an example; usually 80 characters (tinyshakespeare), 192 n-grams (banking77) or 20
-	// products (online-retail, purchases)
-	Length int `json:"length,omitempty" yaml:"length" usual:"the data set's"`
-	// banking77: number of ids that n-grams are hashed to, usually 65,536; the longest n-gram of
-	// words, usually 2; and that of characters, usually 4. They are as in a text column of a schema
+	// Length of an example. The default is 80 characters (tinyshakespeare), 192 n-grams (banking77)
+	// or 20 products (online-retail, purchases).
+	Length int `json:"length,omitempty" yaml:"length" usual:"which depends on the data set"`
+	// For banking77: the number of hash buckets for n-grams (default 65,536), and the maximum
+	// length of word n-grams (default 2) and character n-grams (default 4). They have the same
+	// meaning as in a schema's text column.
 	Buckets    int `json:"buckets,omitempty" yaml:"buckets" usual:"65536"`
 	Words      int `json:"words,omitempty" yaml:"words" usual:"2"`
 	Characters int `json:"characters,omitempty" yaml:"characters" usual:"4"`
-	// online-retail: steps, the usual, of customer and product; or items
+	// For online-retail: steps (the default) for sequences of customer and product ids, or items
+	// for product ids only.
 	Form string `json:"form,omitempty" yaml:"form"`
-	// purchases: item, the usual, predicts the next line of an invoice; visit the first of the next
-	// one
+	// For purchases: item (the default) predicts the next line of an invoice, and visit predicts
+	// the first line of the next invoice.
 	Next string `json:"next,omitempty" yaml:"next"`
-	// purchases, questions, loans, trips: measure on the validation part, to choose settings without
-	// seeing the test part
+	// For purchases, questions, loans and trips: evaluate on the validation split, to tune settings
+	// without seeing the test split.
 	Validate bool `json:"validate,omitempty" yaml:"validate"`
 
-	// fedprox-synthetic: how much the devices' models differ; with a path, alpha, beta and iid only
-	// describe the file
+	// For fedprox-synthetic: how much the devices' models differ. If path is set, alpha, beta and
+	// iid only describe the file.
 	Alpha float64 `json:"alpha,omitempty" yaml:"alpha"`
-	// fedprox-synthetic: how much the devices' examples differ
+	// For fedprox-synthetic: how much the devices' examples differ.
 	Beta float64 `json:"beta,omitempty" yaml:"beta"`
-	// fedprox-synthetic: all devices are alike
+	// For fedprox-synthetic: give all devices the same data distribution.
 	IID bool `json:"iid,omitempty" yaml:"iid"`
-	// number of examples to generate, a fifth of them for testing; usually 2000 (blobs) or 20,000
-	// sessions (shop)
-	Examples int `json:"examples,omitempty" yaml:"examples" usual:"the data set's"`
-	// blobs: usually 20
+	// Number of examples to generate, of which a fifth are used for testing. The default is 2000
+	// for blobs and 20,000 sessions for shop.
+	Examples int `json:"examples,omitempty" yaml:"examples" usual:"which depends on the data set"`
+	// For blobs: the number of features. The default is 20.
 	Features int `json:"features,omitempty" yaml:"features" usual:"20"`
-	// blobs: usually 10
+	// For blobs: the number of classes. The default is 10.
 	Classes int `json:"classes,omitempty" yaml:"classes" usual:"10"`
-	// shop: usually 200
+	// For shop: the number of users. The default is 200.
 	Users int `json:"users,omitempty" yaml:"users" usual:"200"`
 
-	// share of the training examples that the server gets instead of the nodes, without labels
+	// Fraction of the training examples that are given to the server, without labels, instead of to
+	// the nodes.
 	Public float64 `json:"public,omitempty" yaml:"public"`
 }
 
-// At returns the settings for the same data in files, without the options for generating it.
+// At returns settings that read the data set from path, with the options for generating it cleared.
 func (s DataSettings) At(path string) DataSettings {
 	s.Path, s.Alpha, s.Beta, s.IID = path, 0, 0, false
 	return s
 }
 
-// AreRows reports whether the settings name rows with a schema, other than the usual shoppers.
+// AreRows reports whether the settings select tabular data with a schema, other than the default
+// data set, shoppers.
 func (s DataSettings) AreRows() bool {
 	return s.Schema != "" ||
 		slices.Contains([]string{"questions", "loans", "trips", "purchases", "shop"}, s.Name)
 }
 
-// Dataset is the data from which a simulated fleet learns, and the test set. It is read-only.
+// Dataset holds the training and test data of a simulation. It is read-only.
 type Dataset struct {
 	Train, Test datasets.Set
-	Columns     map[string][]int32 // groups of training examples by column name, for partitions
-	Natural     string             // column that names the examples' owners; empty if unknown
-	// number of ids of each kind, for architectures that read ids
+	// group of each training example, by column name; used by partitions
+	Columns map[string][]int32
+	Natural string // column that identifies each example's owner; empty if unknown
+	// Tables holds the size of each embedding table, for architectures whose inputs are ids.
 	Tables []int
-	// for each test example all items that its owner has, which no recommender offers; may be nil
+	// TestHas lists, for each test example, the items that its owner already has. Recommenders
+	// exclude these items. It may be nil.
 	TestHas    [][]int32
 	TestOwners []int32 // each test example's group in the natural column; nil if unknown
 
-	Schema              *schemas.Schema     // of rows; nil for other data
-	TrainRows, TestRows []schemas.Row       // that the examples were made from; nil if there are none
-	Statistics          *schemas.Statistics // of rows: standardised the features
+	Schema *schemas.Schema // nil unless the data is tabular
+	// rows that the examples were derived from; nil if there are none
+	TrainRows, TestRows []schemas.Row
+	Statistics          *schemas.Statistics // statistics used to standardise the features of rows
 
-	// rows on which nodes compare the models of their rounds; nil if the data set has none
+	// ValidationRows holds the rows on which nodes evaluate each round's model. It is nil if the
+	// data set has no validation split.
 	ValidationRows   []schemas.Row
-	ValidationHas    [][]int32 // as TestHas
-	ValidationOwners []int32   // as TestOwners
+	ValidationHas    [][]int32 // like TestHas, for ValidationRows
+	ValidationOwners []int32   // like TestOwners, for ValidationRows
 
-	// of the files that a Loader read, as in simulate.Result.Inputs; nil for other data
+	// Digests holds the digests of the files that a Loader read, in the format of
+	// simulate.Result.Inputs. It is nil for data that was not read from files.
 	Digests map[string]string
 
-	// of the natural column's groups; nil if unknown or in the schema
+	// names holds the names of the natural column's groups. It is nil if they are unknown or are
+	// defined by the schema.
 	names []string
-	// nil unless the examples have only their labels yet
+	// features is non-nil only while the examples have labels but no features yet.
 	features *featureCache
 }
 
-// LabelKind is the kind of the label's column; empty if the examples are not rows.
+// LabelKind returns the kind of the label column, or "" if the data set has no schema.
 func (d *Dataset) LabelKind() schemas.Kind {
 	if d.Schema == nil {
 		return ""
@@ -140,8 +153,9 @@ func (d *Dataset) GroupName(column string, group int32) string {
 
 // datasetInfo describes a data set.
 type datasetInfo struct {
-	keys []string // options that it reads besides name
-	// files in the directory path, each plain or with .gz; nil if path is not a directory
+	keys []string // supported options, other than name
+	// files lists the files expected in the data directory, each optionally with the suffix .gz. It
+	// is nil if the data set is not read from a directory.
 	files  []string
 	seeded func(s DataSettings) bool // reports whether the seed changes the data
 	read   func(l *Loader, s DataSettings, seed uint64) (*Dataset, error)
@@ -154,7 +168,7 @@ func always(DataSettings) bool        { return true }
 func never(DataSettings) bool         { return false }
 func isGenerated(s DataSettings) bool { return s.Path == "" }
 
-// dataSets has all data sets by name.
+// dataSets maps names to data sets.
 var dataSets = map[string]datasetInfo{
 	"shoppers":      {nil, nil, always, loadShoppers},
 	"questions":     {[]string{"validate"}, nil, always, loadTable},
@@ -174,7 +188,7 @@ var dataSets = map[string]datasetInfo{
 	"rows":              {[]string{"path", "test", "schema", "by", "read"}, nil, always, loadUserRows},
 }
 
-// DataSets returns the names of all data sets in order.
+// DataSets returns the sorted names of all data sets.
 func DataSets() []string { return slices.Sorted(maps.Keys(dataSets)) }
 
 // find checks the settings and returns the data set that they name.
@@ -199,14 +213,14 @@ func (s *DataSettings) find() (datasetInfo, error) {
 		{"features", s.Features != 0}, {"classes", s.Classes != 0}, {"users", s.Users != 0},
 	} {
 		if f.set && !slices.Contains(d.keys, f.key) {
-			return d, setting.Errorf(f.key, " is not for %s, but for %s", s.Name,
+			return d, setting.Errorf(f.key, " does not apply to %s, only to %s", s.Name,
 				strings.Join(dataSetsWith(f.key), ", "))
 		}
 	}
 	return d, s.checkFiles(d)
 }
 
-// dataSetsWith returns the data sets that read an option.
+// dataSetsWith returns the names of the data sets that support an option.
 func dataSetsWith(key string) (names []string) {
 	for _, name := range DataSets() {
 		if slices.Contains(dataSets[name].keys, key) {
@@ -216,27 +230,28 @@ func dataSetsWith(key string) (names []string) {
 	return names
 }
 
-// checkFiles names the first missing file of a published data set.
+// checkFiles returns an error that names the first missing file of a published data set.
 func (s *DataSettings) checkFiles(d datasetInfo) error {
 	if d.files == nil {
 		return nil
 	}
-	want := fmt.Sprintf("want the directory with %s, plain or with .gz; docs/reference/fleets.md says where to get them", strings.Join(d.files, ", "))
+	want := fmt.Sprintf("expected a directory that contains %s, optionally compressed as .gz; see "+
+		"docs/reference/fleets.md for where to download the files", strings.Join(d.files, ", "))
 	if s.Path == "" {
-		return setting.At("path", fmt.Errorf("%s needs path: %s", s.Name, want))
+		return setting.At("path", fmt.Errorf("%s requires path: %s", s.Name, want))
 	}
 	info, err := os.Stat(s.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return setting.Errorf("path", ": there is no %s: %s", s.Path, want)
+		return setting.Errorf("path", ": %s does not exist; %s", s.Path, want)
 	case err != nil:
 		return setting.Errorf("path", ": %w", err)
 	case !info.IsDir():
-		return setting.Errorf("path", ": %s is a file: %s", s.Path, want)
+		return setting.Errorf("path", ": %s is a file; %s", s.Path, want)
 	}
 	for _, name := range d.files {
 		if !exists(filepath.Join(s.Path, name)) && !exists(filepath.Join(s.Path, name+".gz")) {
-			return setting.Errorf("path", ": %s has neither %s nor %s.gz: %s", s.Path, name, name, want)
+			return setting.Errorf("path", ": %s contains neither %s nor %s.gz; %s", s.Path, name, name, want)
 		}
 	}
 	return nil
@@ -247,7 +262,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// Examples returns what a partition needs to know.
+// Examples returns the labels and groups of the training examples, as input for a partitioner.
 func (d *Dataset) Examples() partition.Examples {
 	x := partition.Examples{Labels: make([]int32, d.Train.Len()), Classes: 1, Columns: d.Columns,
 		Natural: d.Natural}
@@ -260,10 +275,11 @@ func (d *Dataset) Examples() partition.Examples {
 	return x
 }
 
-// Check refuses data that cannot be used for training and testing.
+// Check returns an error if the data set cannot be used for training and testing.
 func (d *Dataset) Check() error {
 	if d.Train.Len() == 0 || d.Test.Len() == 0 {
-		return fmt.Errorf("%d examples for training and %d for testing, want at least 1 of each",
+		return fmt.Errorf("the data set has %d training and %d test examples; expected at least "+
+			"1 of each",
 			d.Train.Len(), d.Test.Len())
 	}
 	if d.Natural != "" && d.Columns[d.Natural] == nil {

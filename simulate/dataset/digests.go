@@ -14,8 +14,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Files are hashed before they are read. If one changes in between, the next comparison then
-// reports a change; in the other order it would accept results of the old content.
+// Files are hashed before they are read. If a file changes between the two steps, the next
+// comparison reports a change. In the opposite order, results computed from the old content would
+// be accepted as current.
 
 // publishedDigests returns the digests of a published data set. It returns nil for other data, and
 // for a pipe.
@@ -46,7 +47,7 @@ func (e datasetInfo) publishedDigests(s DataSettings) (map[string]string, error)
 	return map[string]string{filedigest.Data: digest}, err
 }
 
-// copyUnzipped copies a file, and decompresses gzip.
+// copyUnzipped copies a file to w, decompressing it if it is gzipped.
 func copyUnzipped(w io.Writer, path string) (int64, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -64,8 +65,8 @@ func copyUnzipped(w io.Writer, path string) (int64, error) {
 	return io.Copy(w, plain)
 }
 
-// fileDigests returns the digests of a schema, of its encoders, and of the files of rows. It leaves
-// out what is spread over several files, such as images; addRowDigests adds that.
+// fileDigests returns the digests of a schema, its encoders and the data files. It omits data that
+// is spread over several files, such as images; addRowDigests handles that data.
 func fileDigests(s DataSettings, schema *schemas.Schema) map[string]string {
 	digests, encoders := map[string]string{}, ""
 	plain := *schema
@@ -82,20 +83,21 @@ func fileDigests(s DataSettings, schema *schemas.Schema) map[string]string {
 	}
 	for key, path := range map[string]string{filedigest.Data: s.Path, filedigest.Test: s.Test} {
 		if filedigest.IsFile(path) && schema.ImageInput() == "" {
-			digests[key], _ = filedigest.File(path) // reading the rows reports the error
+			digests[key], _ = filedigest.File(path) // any error is reported when the rows are read
 		}
 	}
 	return digests
 }
 
-// addRowDigests adds the digests that fileDigests left out, from the rows and their owners.
+// addRowDigests computes the digests that fileDigests omitted, from the parsed rows and their
+// owners.
 func (r *rowsWithOwners) addRowDigests(digests map[string]string) {
 	split := min(len(r.all), len(r.owners))
 	add := func(key string, rows []schemas.Row, owners []int32) {
 		if rows == nil || digests[key] != "" {
 			return
 		}
-		digests[key], _ = filedigest.Digest(func(w io.Writer) error { // numbers always encode
+		digests[key], _ = filedigest.Digest(func(w io.Writer) error { // encoding numbers cannot fail
 			for _, row := range rows {
 				_ = binary.Write(w, binary.LittleEndian, []float64(row))
 			}

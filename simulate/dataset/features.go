@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// featureCache keeps a data set's rows as examples, so that experiments with the same inputs share
-// their memory.
+// featureCache caches the features computed from a data set's rows, so that experiments with the
+// same inputs setting share them.
 type featureCache struct {
 	mu       sync.Mutex // guards byInputs
 	byInputs map[string]*Dataset
@@ -19,7 +19,7 @@ type featureCache struct {
 // labelsOnly returns the examples of the training and test rows without their features.
 func labelsOnly(s *schemas.Schema, parts datasets.Parts) (train, test datasets.Set, err error) {
 	if len(parts.Train) == 0 {
-		_, _, _, _, err = parts.Sets(s) // it words the error
+		_, _, _, _, err = parts.Sets(s) // called only for its error message
 		return train, test, err
 	}
 	set := func(rows []schemas.Row) datasets.Set {
@@ -32,17 +32,20 @@ func labelsOnly(s *schemas.Schema, parts datasets.Parts) (train, test datasets.S
 	return set(parts.Train), set(parts.Held), nil
 }
 
-// WithInputs returns the data set with features of a kind that schemas.Schema.WithInputs takes.
-// They follow from the statistics of the training rows. The result is shared and read-only.
+// WithInputs returns the data set with features in the given input encoding; see
+// schemas.Schema.WithInputs. The features are computed using the statistics of the training rows.
+// The result is shared and read-only.
 func (d *Dataset) WithInputs(inputs string) (*Dataset, error) { return d.withInputs(inputs, false) }
 
-// WithInputsByBatch is WithInputs, but makes no features that would take much memory. ByBatch then
-// reports true, and the caller makes them from the rows when it needs them.
+// WithInputsByBatch is like WithInputs, but does not precompute the features if they would use too
+// much memory. In that case ByBatch reports true, and the caller computes features from the rows on
+// demand.
 func (d *Dataset) WithInputsByBatch(inputs string) (*Dataset, error) {
 	return d.withInputs(inputs, true)
 }
 
-// ByBatch reports whether Train and Test lack X, which follows from Statistics and the rows.
+// ByBatch reports whether Train.X and Test.X are missing, so that features must be computed from
+// Statistics and the rows.
 func (d *Dataset) ByBatch() bool {
 	return d.Train.X == nil && d.TrainRows != nil && d.Statistics != nil
 }
@@ -56,8 +59,8 @@ func (d *Dataset) TestFeatures(from, to int) []float32 {
 	return d.Test.X[from*d.Test.Values() : to*d.Test.Values()]
 }
 
-// maxFeatureBytes is the size in bytes from which features are made by batch. A simulation holds
-// several copies of them.
+// maxFeatureBytes is the size above which features are computed per batch instead of in advance. A
+// simulation holds several copies of precomputed features.
 const maxFeatureBytes = 256 << 20
 
 func (d *Dataset) withInputs(inputs string, mayBatch bool) (*Dataset, error) {
@@ -96,7 +99,7 @@ func (d *Dataset) withInputs(inputs string, mayBatch bool) (*Dataset, error) {
 	return made, nil
 }
 
-// withInputsUncached is WithInputs for a data set that no loader shares.
+// withInputsUncached implements WithInputs for a data set without a feature cache.
 func (d *Dataset) withInputsUncached(view *schemas.Schema) (*Dataset, error) {
 	switch {
 	case view.Inputs() == d.Schema.Inputs() && (d.Train.Len() > 0 || d.TrainRows == nil):
@@ -105,13 +108,13 @@ func (d *Dataset) withInputsUncached(view *schemas.Schema) (*Dataset, error) {
 		return d.withFeatures(view)
 	}
 	if _, plain := view.IDColumn(); plain >= 0 {
-		return nil, setting.Errorf("inputs", " is %s, which needs the rows of the data set",
+		return nil, setting.Errorf("inputs", " is %s, which requires the data set's original rows",
 			view.Inputs())
 	}
-	return d, nil // ids are the same in all inputs
+	return d, nil // ids do not depend on the input encoding
 }
 
-// withFeatures returns a copy of the data set with the features of its rows.
+// withFeatures returns a copy of the data set with features computed from its rows.
 func (d *Dataset) withFeatures(view *schemas.Schema) (_ *Dataset, err error) {
 	e := *d
 	e.Schema, e.features = view, nil
@@ -123,7 +126,7 @@ func (d *Dataset) withFeatures(view *schemas.Schema) (_ *Dataset, err error) {
 	return &e, nil
 }
 
-// withoutFeatures returns a copy of the data set with the statistics and labels of its rows.
+// withoutFeatures returns a copy of the data set that has statistics and labels, but no features.
 func (d *Dataset) withoutFeatures(view *schemas.Schema) (_ *Dataset, err error) {
 	e := *d
 	e.Schema, e.features = view, nil

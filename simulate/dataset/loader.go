@@ -12,23 +12,24 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// Loader reads each data set once, so that experiments with the same data share its memory. It is
-// safe for concurrent use. The zero value is ready.
+// Loader loads and caches data sets, so that experiments on the same data share one copy. It is
+// safe for concurrent use. The zero value is ready to use.
 type Loader struct {
-	// Schema reads the schema file of a data set of rows. If it is nil, the file is JSON.
+	// Schema reads the schema file of a tabular data set. If it is nil, the file is parsed as JSON.
 	Schema func(path string) (*schemas.Schema, error)
 
-	// Encode puts vectors in place of the rows' texts. Only a schema with an encoder needs it, and
-	// Schema must then fill in the encoder's digest and dim. It must be safe for concurrent use.
+	// Encode replaces the texts in rows with their embedding vectors. It is only required if the
+	// schema names a text encoder, in which case Schema must fill in the encoder's digest and
+	// dimension. It must be safe for concurrent use.
 	Encode func(s *schemas.Schema, rows []schemas.Row) error
 
-	// Doubtful is called for each file of which rows were skipped or whose numbers may be misread. It
-	// must be safe for concurrent use. It may be nil.
+	// Doubtful is called for each file that has skipped rows or validation warnings, such as
+	// numbers that may have been misread. It must be safe for concurrent use. It may be nil.
 	Doubtful func(path string, skipped validate.Skipped)
 
 	mu    sync.Mutex // guards loads
 	loads map[cacheKey]*cacheEntry
-	order []cacheKey // oldest first
+	order []cacheKey // keys of loads, oldest first
 }
 
 // cacheKey identifies a data set.
@@ -37,19 +38,18 @@ type cacheKey struct {
 	seed     uint64 // 0 if the seed does not change the data
 }
 
-// cacheEntry is a data set that is read only once.
+// cacheEntry holds the result of loading a data set once.
 type cacheEntry struct {
 	once sync.Once
 	set  *Dataset
 	err  error
 }
 
-// maxCached is how many data sets a loader keeps. A sweep seldom switches between more.
+// maxCached is the maximum number of data sets that a loader caches. A sweep rarely uses more.
 const maxCached = 4
 
-// Load returns a data set, and reads it if necessary. The seed determines generated data, and the
-// division into training and test data if the data set has none. The result is shared and
-// read-only.
+// Load returns a data set, reading it if it is not cached. The seed determines synthetic data, and
+// the train/test split if the data set does not define one. The result is shared and read-only.
 func (l *Loader) Load(s DataSettings, seed uint64) (*Dataset, error) {
 	d, err := l.LoadRows(s, seed)
 	if err != nil {
@@ -58,14 +58,15 @@ func (l *Loader) Load(s DataSettings, seed uint64) (*Dataset, error) {
 	return d.WithInputs(schemas.InputsStandard)
 }
 
-// LoadRows is Load, but rows may have no features and statistics until WithInputs makes them.
+// LoadRows is like Load, but tabular data may lack features and statistics until WithInputs
+// computes them.
 func (l *Loader) LoadRows(s DataSettings, seed uint64) (*Dataset, error) {
 	entry, err := s.find()
 	if err != nil {
 		return nil, setting.In("data", err)
 	}
 	key := cacheKey{settings: s}
-	key.settings.Public = 0 // set aside later, from the same data
+	key.settings.Public = 0 // public examples are split off later, so they do not affect loading
 	if entry.seeded(s) {
 		key.seed = seed
 	}
@@ -86,7 +87,8 @@ func (l *Loader) LoadRows(s DataSettings, seed uint64) (*Dataset, error) {
 	return one.set, nil
 }
 
-// entryFor returns the entry of a data set. If the loader is full, it drops the oldest entry.
+// entryFor returns the cache entry for a data set, creating it if necessary. If the cache is full,
+// it evicts the oldest entry.
 func (l *Loader) entryFor(key cacheKey) *cacheEntry {
 	l.mu.Lock()
 	defer l.mu.Unlock()

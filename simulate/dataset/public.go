@@ -20,39 +20,40 @@ func loadImages(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	return &Dataset{Train: train, Test: test}, checkMNISTVariant(s, &train)
 }
 
-// checkMNISTVariant refuses MNIST under the name of Fashion-MNIST, and the reverse.
+// checkMNISTVariant returns an error if MNIST's files are loaded as Fashion-MNIST, or vice versa.
 func checkMNISTVariant(s DataSettings, train *datasets.Set) error {
 	if which := samples.WhichMNIST(train); which != "" && which != s.Name {
 		return setting.At("name",
-			fmt.Errorf("the files in %s are those of %s; want that name, or another path", s.Path, which))
+			fmt.Errorf("the files in %s belong to %s; use that name or another path", s.Path, which))
 	}
 	return nil
 }
 
 // loadBanking reads customers' questions as bags of hashed n-grams.
 func loadBanking(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
-	// in 65,536 buckets n-grams of ten thousand short texts seldom collide
+	// With 65,536 buckets, the n-grams of ten thousand short texts rarely collide.
 	tokeniser := schemas.Tokeniser{Buckets: cmp.Or(s.Buckets, 1<<16), Words: cmp.Or(s.Words, 2),
 		Characters: cmp.Or(s.Characters, 4)}
 	train, test, _, err := samples.BANKING77(s.Path, tokeniser, cmp.Or(s.Length, 192))
 	return &Dataset{Train: train, Test: test, Tables: []int{tokeniser.Buckets + 1}}, err
 }
 
-// loadShakespeare reads the lines of all roles as characters.
+// loadShakespeare reads Shakespeare's plays as character sequences, grouped by speaking role.
 func loadShakespeare(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	train, test, roles, _, err := samples.ShakespeareRoles(s.Path, cmp.Or(s.Length, 80))
 	return &Dataset{Train: train, Test: test, Columns: map[string][]int32{"role": roles},
 		Natural: "role"}, err
 }
 
-// loadRetail predicts what customers of a shop buy next, from their last products.
+// loadRetail reads the Online Retail data set, for predicting a customer's next purchase from
+// recent ones.
 func loadRetail(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	if s.Form != "" && s.Form != "steps" && s.Form != "items" {
-		return nil, setting.Errorf("form", " %.40q, want steps or items", s.Form)
+		return nil, setting.Errorf("form", " is %.40q; expected steps or items", s.Form)
 	}
 	length := cmp.Or(s.Length, 20)
 	if length < 1 || length > 4096 {
-		return nil, setting.Errorf("length", " is %d, want 1 to 4096", length)
+		return nil, setting.Errorf("length", " is %d; expected 1 to 4096", length)
 	}
 	h, err := samples.OnlineRetail(s.Path, recommend.LeastItems)
 	if err != nil {

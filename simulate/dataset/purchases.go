@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// loadPurchases predicts from the built-in purchases of a web shop what each customer buys next.
+// loadPurchases loads the built-in web shop purchases, for predicting what each customer buys next.
 func loadPurchases(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	length := cmp.Or(s.Length, 20)
 	if err := setting.CheckRange("length", float64(length), 1, 1024); err != nil {
@@ -27,7 +27,7 @@ func loadPurchases(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	case "visit":
 		h = p.NextVisit()
 	default:
-		return nil, setting.Errorf("next", " is %.40q, want item or visit", s.Next)
+		return nil, setting.Errorf("next", " is %.40q; expected item or visit", s.Next)
 	}
 	d := &Dataset{Train: h.Windows(length), Schema: p.Schema(length), Natural: "customer",
 		Columns: map[string][]int32{"customer": perWindow(h, h.User)}, Tables: []int{h.MaxItem + 1}}

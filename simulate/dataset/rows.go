@@ -11,7 +11,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// loadShoppers returns the built-in sessions of a web shop. Each belongs to a region.
+// loadShoppers returns the built-in web shop sessions. Each session belongs to a region.
 func loadShoppers(_ *Loader, _ DataSettings, seed uint64) (*Dataset, error) {
 	schema, all, regions, err := samples.Shoppers()
 	if err != nil {
@@ -24,7 +24,7 @@ func loadShoppers(_ *Loader, _ DataSettings, seed uint64) (*Dataset, error) {
 	return (&rowsWithOwners{schema: schema, all: all, natural: "region", owners: of}).split(seed)
 }
 
-// loadTable returns a built-in table. Each row belongs to somebody.
+// loadTable returns a built-in table in which each row has an owner.
 func loadTable(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	t, err := samples.ReadTable(s.Name)
 	if err != nil {
@@ -49,7 +49,8 @@ func generateShop(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	}
 	if sessions < 10 || sessions > maxExamples || users < 1 || users > sessions {
 		return nil, setting.At("users",
-			fmt.Errorf("%d sessions of %d users, want 10 to %d sessions, and from 1 user to one for each session", sessions,
+			fmt.Errorf("cannot generate %d sessions for %d users; expected 10 to %d sessions, at least 1 "+
+				"user, and no more users than sessions", sessions,
 				users, maxExamples))
 	}
 	made, err := samples.GenerateShop(seed, users, max(users/4, 10), sessions)
@@ -63,24 +64,24 @@ func generateShop(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	return (&rowsWithOwners{schema: schema, all: all, natural: "user", owners: owners}).split(seed)
 }
 
-// maxExamples limits generated data.
+// maxExamples is the maximum size of a synthetic data set.
 const maxExamples = 5_000_000
 
-// rowsWithOwners are rows of a schema, each with its owner.
+// rowsWithOwners holds the rows of a schema and the owner of each row.
 type rowsWithOwners struct {
 	schema    *schemas.Schema
-	all, test []schemas.Row // test is nil if a part of all is for testing
-	natural   string        // column that names the owners; empty if there are none
-	owners    []int32       // owner's group for each row in all, and perhaps for each in test
-	validate  bool          // whether the validation part replaces the test part
-	names     []string      // of the groups; nil if they have none
+	all, test []schemas.Row // test is nil if the test rows are split off from all
+	natural   string        // column that identifies the owners; empty if there are none
+	owners    []int32       // owner index of each row in all, optionally followed by those of test
+	validate  bool          // whether the validation split replaces the test split
+	names     []string      // owner names, by index; nil if unknown
 }
 
-// split splits the rows as nodes do, and computes statistics from the training part. Partitions
-// can use the natural column and all columns of the schema with few values.
+// split divides the rows into training, validation and test splits in the same way as a node.
+// Partitions can then use the natural column and any schema column with few distinct values.
 func (r *rowsWithOwners) split(seed uint64) (*Dataset, error) {
 	if r.test != nil {
-		r.schema.Gather(slices.Concat(r.all, r.test)) // histories reach over both files
+		r.schema.Gather(slices.Concat(r.all, r.test)) // a history may span both files
 	}
 	parts := datasets.SplitFor(r.schema, r.all, r.test, seed)
 	if r.validate {
@@ -113,7 +114,8 @@ func (r *rowsWithOwners) split(seed uint64) (*Dataset, error) {
 	return d, err
 }
 
-// ownersOf returns the owners of a part's rows. It relies on Split not copying rows.
+// ownersOf returns the owners of the rows in a split. It identifies rows by address, so it relies
+// on splitting not copying them.
 func ownersOf(all []schemas.Row, owners []int32, part []schemas.Row) ([]int32, error) {
 	of := make(map[*float64]int32, len(all))
 	for i := range all {
@@ -123,14 +125,15 @@ func ownersOf(all []schemas.Row, owners []int32, part []schemas.Row) ([]int32, e
 	for k := range part {
 		owner, known := of[&part[k][0]]
 		if !known {
-			return nil, errors.New("a part has a row that is not in the data")
+			return nil, errors.New("a split contains a row that is not in the data set")
 		}
 		groups[k] = owner
 	}
 	return groups, nil
 }
 
-// loadSynthetic reads the data set of FedProx from a file, or generates it by the same recipe.
+// loadSynthetic reads the FedProx paper's synthetic data set from a file, or generates it as the
+// paper describes.
 func loadSynthetic(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	var train, test datasets.Set
 	var devices []int32
@@ -138,7 +141,8 @@ func loadSynthetic(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	switch {
 	case s.IID && (s.Alpha != 0 || s.Beta != 0):
 		return nil, setting.At("iid",
-			errors.New("devices cannot be alike (iid) and differ (alpha, beta); set only one of these"))
+			errors.New("iid cannot be combined with alpha or beta, which make the devices differ; set "+
+				"only one of these"))
 	case s.Path != "":
 		train, test, devices, _, err = samples.LEAF(s.Path)
 	default:
@@ -148,7 +152,7 @@ func loadSynthetic(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 		Natural: "device"}, err
 }
 
-// generateBlobs generates clouds of points, a fifth of them for testing.
+// generateBlobs generates clusters of points, and uses a fifth of the points for testing.
 func generateBlobs(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	for _, n := range []*struct {
 		key   string
@@ -161,7 +165,7 @@ func generateBlobs(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 			*n.value = n.usual
 		}
 		if *n.value < 2 || *n.value > n.limit {
-			return nil, setting.Errorf(n.key, " is %d, want 2 to %d", *n.value, n.limit)
+			return nil, setting.Errorf(n.key, " is %d; expected 2 to %d", *n.value, n.limit)
 		}
 	}
 	set, err := samples.Blobs(s.Examples, s.Features, s.Classes, blobDistance, seed)
@@ -172,5 +176,5 @@ func generateBlobs(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	return &Dataset{Train: train, Test: test}, nil
 }
 
-// blobDistance is the distance between blobs: most points can be told apart, but not all.
+// blobDistance is the distance between clusters. It makes most points separable, but not all.
 const blobDistance = .6

@@ -12,10 +12,11 @@ import (
 	"choir.example/model/data"
 )
 
-// loadUserRows reads the user's own rows from a file, and their schema.
+// loadUserRows reads the user's own data file and its schema.
 func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	if s.Path == "" || s.Schema == "" {
-		return nil, errors.New("want path, the file of rows, and schema, the file that describes its columns; choir data schema --draft FILE writes one")
+		return nil, errors.New("both path (the data file) and schema (the file that describes its " +
+			"columns) are required; generate a schema with choir data schema --draft FILE")
 	}
 	schema, err := l.schema(s.Schema)
 	if err != nil {
@@ -41,7 +42,7 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 			return nil, err
 		}
 	}
-	if s.By != "" && s.Test != "" { // a file of test rows need not name their owners
+	if s.By != "" && s.Test != "" { // the owner column is optional in the test file
 		if more, names, err := own.owners(s.Test, s.By, testLines, found.names); err == nil {
 			found.owners, found.names = append(found.owners, more...), names
 		}
@@ -58,15 +59,15 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	return d, nil
 }
 
-// encode puts vectors in place of the texts of columns with an encoder.
+// encode replaces texts with embedding vectors in the columns that have an encoder.
 func (l *Loader) encode(s *schemas.Schema, rows []schemas.Row) error {
 	i := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Encoder != "" })
 	switch {
 	case i < 0:
 		return nil
 	case l.Encode == nil:
-		return setting.Errorf("schema", ": column %s names an encoder, and this program runs none; "+
-			"use choir simulate", s.Columns[i].Name)
+		return setting.Errorf("schema", ": column %s requires a text encoder, which this program does "+
+			"not support; use choir simulate", s.Columns[i].Name)
 	}
 	return l.Encode(s, rows)
 }
@@ -78,7 +79,8 @@ type rowReader struct {
 	how    readers.CSV
 }
 
-// withFile opens the file or the folder of images that an option names, and reads it.
+// withFile opens the file or image directory at path and calls read. Errors are attributed to the
+// setting key.
 func (o *rowReader) withFile(key, path string, read func(io.Reader, readers.CSV) error) error {
 	how := o.how
 	f, err := how.Open(path, o.schema)
@@ -89,9 +91,10 @@ func (o *rowReader) withFile(key, path string, read func(io.Reader, readers.CSV)
 	return setting.At(key, read(f, how))
 }
 
-// read returns the rows of a file with their line numbers, and reports doubtful ones.
+// read returns the rows of a file with their line numbers. It reports skipped rows and validation
+// warnings to l.Doubtful.
 func (o *rowReader) read(l *Loader, key, path string) (all []schemas.Row, lines []int, err error) {
-	all = []schemas.Row{} // an empty file has rows, too: none
+	all = []schemas.Row{} // non-nil even if the file is empty
 	err = o.withFile(key, path, func(f io.Reader, how readers.CSV) error {
 		skipped, err := o.format.Read(f, path, o.schema, how, func(line int, row schemas.Row) error {
 			all, lines = append(all, row), append(lines, line)
@@ -106,8 +109,9 @@ func (o *rowReader) read(l *Loader, key, path string) (all []schemas.Row, lines 
 	return all, lines, err
 }
 
-// owners reads the column that names the owners of the rows on these lines. It returns groups in
-// order of first appearance, after those of the earlier names, and the names of all.
+// owners reads the column by, and returns the owner index of the row on each of the given lines.
+// Owners in earlier keep their indices, and new owners are numbered in order of first appearance.
+// names lists all owners by index.
 func (o *rowReader) owners(
 	path, by string, lines []int, earlier []string,
 ) (owners []int32, names []string, err error) {
@@ -130,7 +134,7 @@ func (o *rowReader) owners(
 		text := byLine[line]
 		if text == "" {
 			return nil, nil, setting.At("path",
-				fmt.Errorf("%s:%d: column %s, which names the row's owner, is empty", path, line, by))
+				fmt.Errorf("%s:%d: column %s, which identifies the row's owner, is empty", path, line, by))
 		}
 		if _, known := numbers[text]; !known {
 			numbers[text], names = int32(len(numbers)), append(names, text)

@@ -10,10 +10,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Root returns the certificate of the federation's root.
+// Root returns the federation's root certificate.
 func (f *Federation) Root() *x509.Certificate { return f.root }
 
-// Addresses returns the addresses of the first coordinators.
+// Addresses returns the addresses of the initial coordinators.
 func (f *Federation) Addresses() []string {
 	var out []string
 	for _, v := range f.voters {
@@ -22,8 +22,8 @@ func (f *Federation) Addresses() []string {
 	return out
 }
 
-// Credential makes a person's credential, certified by the root. For an officer it also admits the
-// key.
+// Credential issues a credential for a person, signed by the root. For an officer, it also admits
+// the key to the federation.
 func (f *Federation) Credential(role seal.Role, name string) (*seal.Credential, error) {
 	c, err := f.issueKey(role, name)
 	if err != nil || role != seal.RoleOfficer {
@@ -38,5 +38,5 @@ func (f *Federation) Credential(role seal.Role, name string) (*seal.Credential, 
 	return c, err
 }
 
-// admitTimeout is how long the coordinators may take to admit an officer.
+// admitTimeout is the timeout for admitting an officer.
 const admitTimeout = 20 * time.Second

@@ -14,23 +14,24 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// runningCoordinator is a coordinator that runs.
+// runningCoordinator is a coordinator that has been started.
 type runningCoordinator struct {
 	coordinatorSetup
 	c      *coordinator.Coordinator
 	cancel context.CancelFunc
 }
 
-// coordinatorSetup is what a coordinator is started with, and again after a kill. It must not keep
-// the memory of a killed coordinator alive.
+// coordinatorSetup holds everything needed to start a coordinator, or to restart it after a kill.
+// It must not reference the coordinator itself, so that a killed coordinator can be garbage
+// collected.
 type coordinatorSetup struct {
 	config coordinator.Config
 	deps   coordinator.Deps
-	done   chan error // receives what Run returned
+	done   chan error // receives the result of Run
 }
 
-// certificateLifetime returns how long certificates of coordinators and people are valid. That is
-// short for an experiment that saves its keys to be resumed.
+// certificateLifetime returns the validity period of coordinators' and people's certificates. The
+// period is short for a resumable experiment, because its keys are saved to disk.
 func (f *Federation) certificateLifetime() time.Duration {
 	if f.cfg.Deployed || f.cfg.Lasting == "" {
 		return coordinator.CertificateLife
@@ -41,16 +42,16 @@ func (f *Federation) certificateLifetime() time.Duration {
 // CoordinatorName returns the name of coordinator i, counted from 0.
 func CoordinatorName(i int) string { return fmt.Sprintf("c%d", i+1) }
 
-// coordinatorIdentity is what a coordinator keeps over restarts: its name, address and keys.
+// coordinatorIdentity holds a coordinator's name, address and keys, which persist across restarts.
 type coordinatorIdentity struct {
 	Name, Address string // the address is empty before the first start
-	Key           []byte // seed
+	Key           []byte // Ed25519 seed
 	Chain         [][]byte
-	IssuerKey     []byte // seed
-	Issuer        []byte // certificate
+	IssuerKey     []byte // Ed25519 seed
+	Issuer        []byte // issuer certificate
 }
 
-// newIdentity makes a coordinator's keys, certified by the root.
+// newIdentity generates a coordinator's keys and certifies them with the root key.
 func (f *Federation) newIdentity(name string) (*coordinatorIdentity, error) {
 	cred, err := f.issueKey(seal.RoleCoordinator, name)
 	if err != nil {
@@ -69,12 +70,12 @@ func (f *Federation) newIdentity(name string) (*coordinatorIdentity, error) {
 		IssuerKey: key.Seed(), Issuer: issuer}, nil
 }
 
-// startCoordinators opens all ports first, so that each coordinator knows the addresses of the
-// others.
+// startCoordinators starts all coordinators. It opens all ports first, so that each coordinator can
+// be given the addresses of the others.
 func (f *Federation) startCoordinators() (err error) {
 	var waiting []*runningCoordinator
 	defer func() {
-		for _, m := range waiting { // those that did not start
+		for _, m := range waiting { // coordinators that did not start
 			err = errors.Join(err, m.deps.Listener.Close())
 		}
 	}()
@@ -97,7 +98,7 @@ func (f *Federation) startCoordinators() (err error) {
 	return nil
 }
 
-// listen opens a coordinator's port, the same as before if it had one.
+// listen opens a coordinator's port, reusing its previous address if it has one.
 func (f *Federation) listen(s *coordinatorIdentity) (l net.Listener, err error) {
 	if s.Address != "" {
 		return f.cfg.Network.Relisten(s.Name, s.Address)
@@ -162,7 +163,8 @@ func (f *Federation) isRunning(m *runningCoordinator) bool {
 	return f.ctx.Err() == nil && f.running[m.config.Name] == m
 }
 
-// Kill stops a coordinator as a power cut would. Its directory stays. Observers may call Kill.
+// Kill stops a coordinator abruptly, as a power cut would. Its directory is kept. Kill may be
+// called from an observer.
 func (f *Federation) Kill(name string) {
 	f.mu.Lock()
 	m := f.running[name]
@@ -174,7 +176,7 @@ func (f *Federation) Kill(name string) {
 	f.killed[name] = m.coordinatorSetup
 	f.mu.Unlock()
 	m.c.Kill()
-	m.cancel() // its goroutines end, and nothing that they do reaches anybody
+	m.cancel() // stops its goroutines, which can no longer have any external effect
 }
 
 // Restart starts a killed coordinator again from its directory, on the same address.
@@ -186,7 +188,7 @@ func (f *Federation) Restart(name string) error {
 	if !killed {
 		return fmt.Errorf("restart: coordinator %s was not killed", name)
 	}
-	<-m.done // its memory is released
+	<-m.done // wait until the old instance has released its memory
 	l, err := f.cfg.Network.Relisten(name, m.config.Address)
 	if err != nil {
 		return err

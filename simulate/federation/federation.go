@@ -1,7 +1,7 @@
-// Package federation starts whole federations in one process: real coordinators and nodes, each
-// with its own directory and keys, that speak mutual TLS over a network with faults. The demo,
-// tests and experiments use it, so they show what a deployment does. Only the wire and the data
-// differ.
+// Package federation runs a complete federation in one process. It starts real coordinators and
+// nodes, each with its own directory and keys, which communicate over mutual TLS on a network that
+// supports fault injection. The demo, tests and experiments use it to reproduce the behaviour of a
+// deployment; only the network and the data differ.
 //
 //	f, err := federation.Start(ctx, federation.FederationConfig{
 //		Dir: dir, Coordinators: 3, Schema: schema, Parts: parts, …
@@ -35,49 +35,58 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// FederationConfig describes a federation in one process.
+// FederationConfig configures an in-process federation.
 type FederationConfig struct {
-	NoiseSeed *uint64 // of private jobs; nil: crypto/rand
-	// holds everything; must be empty or new, unless the federation is Lasting
+	NoiseSeed *uint64 // seed for the noise of private jobs; nil means crypto/rand
+	// Dir holds all of the federation's files. It must be empty or not exist, unless Lasting is
+	// set.
 	Dir          string
 	Cluster      string // name of the federation
 	Coordinators int
 	Schema       *schemas.Schema
-	Parts        []datasets.Parts // the data of each node, one entry for each
-	// writes rows of Parts as a file that nodes import; nil: readers.WriteCSV, which cannot write
-	// texts
+	Parts        []datasets.Parts // one entry per node, with that node's data
+	// WriteCSV writes rows from Parts to the file that a node imports. If it is nil,
+	// readers.WriteCSV is used, which cannot write text columns.
 	WriteCSV  func(w io.Writer, rows []schemas.Row) error
-	Heartbeat time.Duration // of raft; 0: the value of coordinator.DefaultConfig
-	// most updates that a coordinator commits together; 0: the value of coordinator.DefaultConfig
+	Heartbeat time.Duration // Raft heartbeat; 0 means the value in coordinator.DefaultConfig
+	// BatchUpdates is the maximum number of updates that a coordinator commits together. 0 means
+	// the value in coordinator.DefaultConfig.
 	BatchUpdates int
-	Variant      string // model variant that nodes serve; empty: the value of node.DefaultConfig
-	Serve        bool   // nodes run a prediction server on a free port
-	// longest time that a node waits for work in one call; 0: the value of node.DefaultConfig
+	Variant      string // model variant that nodes serve; empty means the value in node.DefaultConfig
+	Serve        bool   // if true, each node runs a prediction server on a free port
+	// Poll is the maximum time that a node waits for work in one poll. 0 means the value in
+	// node.DefaultConfig.
 	Poll    time.Duration
 	Log     *slog.Logger
 	Network *Network
-	// wall clock of all nodes and coordinators, safe for concurrent use; nil: time.Now
+	// Now is the wall clock of all nodes and coordinators. It must be safe for concurrent use. If
+	// it is nil, time.Now is used.
 	Now         func() time.Time
 	Coordinator coordinator.Observer
 	Node        func(name string) node.Observer // may be nil
 
-	// Deployed makes a federation that lasts for years of Now. Its nodes have these Names and no
-	// rows. They answer through Node.Handler, and refuse releases that do worse on their rows.
+	// Deployed simulates a long-lived deployment, in which Now may advance by years. The nodes are
+	// listed in Names and start without rows. They serve requests through Node.Handler, and reject
+	// releases that perform worse on their rows.
 	Deployed bool
 
-	// For experiments: nodes with these Names train in Lab instead of on Parts. If Algorithm is not
-	// nil, nodes and coordinators use it instead of the job's algorithm. Available says which nodes
-	// can take part in a round; nil: all of them.
+	// The following fields are for experiments. The nodes listed in Names train in Lab instead of
+	// on Parts. If Algorithm is not nil, nodes and coordinators use it instead of the job's
+	// algorithm. Available reports whether a node can participate in a round; if it is nil, all
+	// nodes can.
 	Names     []string
 	Lab       node.Simulation
 	Algorithm jobspec.Builder
 	Available func(job string, round uint64, node string) bool
 	Trusted   func(context.Context, fedavg.Work) (*fedavg.Update, error)
 
-	// Lasting identifies the experiment and its seed. If it is not empty, Start resumes the federation
-	// that it created in Dir before, even if that was killed, and refuses one with another identity.
-	// Dir then holds all that a restart needs, including the keys of coordinators and operator in
-	// files of mode 0600, but not the root's key. The caller must keep others out of Dir.
+	// Lasting makes the federation resumable. Its value identifies the experiment and seed. If it
+	// is not empty, Start resumes the federation that it created earlier in Dir, even after a
+	// crash, and returns an error if that federation has a different identifier.
+	//
+	// Dir then holds everything needed for a restart, including the coordinators' and operator's
+	// keys in files with mode 0600, but not the root key. The caller must prevent other users from
+	// accessing Dir.
 	Lasting string
 
 	tuneNode func(*node.Config, *node.Deps) // lets tests change a node; may be nil
@@ -87,26 +96,26 @@ type FederationConfig struct {
 type Federation struct {
 	cfg       FederationConfig
 	root      *x509.Certificate
-	authority *seal.Root       // nil after a restart, because the root's key is not kept
+	authority *seal.Root       // nil after a restart, because the root key is not saved
 	operator  *seal.Credential // credential of an operator
 
 	identities []*coordinatorIdentity
 	voters     []coordinator.Voter
-	mu         sync.Mutex // guards running, killed, and the cancel of each node
+	mu         sync.Mutex // guards running, killed, and each node's cancel function
 	running    map[string]*runningCoordinator
 	killed     map[string]coordinatorSetup // for Restart
 	nodes      map[string]*runningNode
-	names      []string // of nodes
+	names      []string // node names
 	ctx        context.Context
 	cancel     context.CancelFunc
-	// cancelled, with the reason as cause, when a coordinator or node stops unexpectedly
+	// healthy is cancelled when a coordinator or node stops unexpectedly. Its cause is the error.
 	healthy context.Context
 	fail    context.CancelCauseFunc
 }
 
-// Start creates a federation: its own root, coordinators, and nodes that enrol with tokens and
-// import their data as CSV into encrypted stores. It returns when all nodes are running. If the
-// federation is Lasting and exists, Start restarts it.
+// Start creates a federation with its own root key, coordinators and nodes. The nodes enrol with
+// tokens and import their data as CSV into encrypted stores. Start returns when all nodes are
+// running. If cfg.Lasting is set and the federation already exists, Start restarts it.
 func Start(ctx context.Context, cfg FederationConfig) (_ *Federation, err error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -139,7 +148,7 @@ func Start(ctx context.Context, cfg FederationConfig) (_ *Federation, err error)
 	return f, f.save()
 }
 
-// create makes all keys, and starts coordinators and nodes.
+// create generates all keys, and starts the coordinators and nodes.
 func (f *Federation) create() (err error) {
 	f.authority, err = seal.NewRoot(f.cfg.Cluster, f.cfg.Now(), randsource.Reader(f.ctx, "root"))
 	if err != nil {
@@ -164,12 +173,13 @@ func (f *Federation) create() (err error) {
 	}
 	tokens, err := f.tokens(len(f.nodeNames()))
 	if err != nil {
-		return fmt.Errorf("tokens for %d nodes: %w", len(f.nodeNames()), err)
+		return fmt.Errorf("create tokens for %d nodes: %w", len(f.nodeNames()), err)
 	}
 	return f.startNodes(func(i int, e *runningNode) error { return f.enrol(i, e, tokens[i]) })
 }
 
-// awaitBootstrap returns when the federation is founded. Until then, the call is unavailable.
+// awaitBootstrap waits until the coordinators have bootstrapped the federation. It retries an RPC
+// that is unavailable until then.
 func (f *Federation) awaitBootstrap() error {
 	return f.Retry(f.ctx, func(ctx context.Context) error {
 		_, err := f.Operator().ListCertificates(ctx, &choirv1.ListCertificatesRequest{})
@@ -177,14 +187,14 @@ func (f *Federation) awaitBootstrap() error {
 	})
 }
 
-// issueKey makes a key, certified by the root.
+// issueKey generates a key and certifies it with the root key.
 func (f *Federation) issueKey(role seal.Role, name string) (*seal.Credential, error) {
 	key, err := seal.NewKey(randsource.Reader(f.ctx, name))
 	if err != nil {
 		return nil, err
 	}
 	if f.authority == nil {
-		return nil, fmt.Errorf("certify %s %s: the root's key was not kept", role, name)
+		return nil, fmt.Errorf("certify %s %s: the root key is not available after a restart", role, name)
 	}
 	chain, err := f.authority.Certify(role, name, key.Public().(ed25519.PublicKey), f.cfg.Now(),
 		f.certificateLifetime())
@@ -194,7 +204,7 @@ func (f *Federation) issueKey(role seal.Role, name string) (*seal.Credential, er
 	return &seal.Credential{Chain: chain, Key: key}, nil
 }
 
-// Fingerprint returns the root's fingerprint.
+// Fingerprint returns the fingerprint of the root certificate.
 func (f *Federation) Fingerprint() string { return seal.Fingerprint(f.root.Raw) }
 
 // Nodes returns the names of the nodes.
@@ -203,7 +213,7 @@ func (f *Federation) Nodes() []string { return f.names }
 // Node returns a running node.
 func (f *Federation) Node(name string) *node.Node { return f.nodes[name].n }
 
-// Coordinators returns the names of the first coordinators.
+// Coordinators returns the names of the initial coordinators.
 func (f *Federation) Coordinators() []string {
 	var out []string
 	for _, v := range f.voters {
@@ -212,7 +222,7 @@ func (f *Federation) Coordinators() []string {
 	return out
 }
 
-// ClockChanged tells the coordinators that Now has jumped, so that they act on it at once.
+// ClockChanged notifies the coordinators that Now has jumped, so that they react immediately.
 func (f *Federation) ClockChanged() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -249,7 +259,7 @@ func (f *Federation) Close() error {
 	return ignoreClosed(errors.Join(errs...))
 }
 
-// ignoreClosed drops the error of a port that was closed already.
+// ignoreClosed returns nil if err is net.ErrClosed, and err otherwise.
 func ignoreClosed(err error) error {
 	if errors.Is(err, net.ErrClosed) {
 		return nil

@@ -8,26 +8,27 @@ import (
 	"sync"
 )
 
-// LastWarning remembers the latest warning or error that was logged. The zero value is ready.
+// LastWarning records the most recent warning or error that was logged. The zero value is ready to
+// use.
 type LastWarning struct {
 	mu   sync.Mutex // guards text
 	text string
 }
 
-// Watch returns a log that passes records on to log and remembers warnings and errors in w, even if
-// log drops them.
+// Watch returns a logger that forwards records to log. It also records warnings and errors in w,
+// even if log discards them.
 func (w *LastWarning) Watch(log *slog.Logger) *slog.Logger {
 	return slog.New(&warningHandler{next: log.Handler(), last: w})
 }
 
-// Text returns the warning with its attributes; it is empty if there was none.
+// Text returns the most recent warning with its attributes, or "" if there was none.
 func (w *LastWarning) Text() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.text
 }
 
-// warningHandler passes every record on, and keeps warnings and errors in last.
+// warningHandler forwards every record to next, and records warnings and errors in last.
 type warningHandler struct {
 	next  slog.Handler
 	attrs []slog.Attr

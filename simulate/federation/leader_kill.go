@@ -8,18 +8,19 @@ import (
 	"choir.example/coordinator"
 )
 
-// LeaderKill kills the leading coordinator during a training round, as a power cut would, at the
-// worst moment: when it holds a committed batch of the round and an update that is stored but not
-// committed.
+// LeaderKill tests failover by killing the leader during a training round, as a power cut would. It
+// picks the worst moment: when the leader holds both a committed batch of the round and an update
+// that is stored but not yet committed.
 //
-// To reach that moment it cuts links when nodes are about to send their updates. The first node can
-// reach only the leader, the last node nobody. Once the leader has committed a batch of its own,
-// the last node can reach the leader, too. When its update is stored there, the leader dies and all
-// links heal. If another coordinator takes the lead before that, as on an overloaded machine, the
-// round goes on unharmed and the next round is the target.
+// To create that state, LeaderKill cuts network links just before nodes send their updates. The
+// first node can reach only the leader, and the last node cannot reach any coordinator. Once the
+// leader has committed its own batch, the last node is allowed to reach the leader. When the leader
+// has stored that node's update, the leader is killed and all links are restored. If leadership
+// changes before then, which can happen on an overloaded machine, the round continues normally and
+// the next round becomes the target.
 //
-// The federation's observers must call the functions of Observer and Sending. Attach names the
-// federation. For masked jobs see At.
+// The federation's observers must call Sending and the callbacks that Observer returns. Use Attach
+// to set the federation. For masked jobs, see At.
 type LeaderKill struct {
 	job     string
 	network *Network
@@ -28,16 +29,16 @@ type LeaderKill struct {
 	mu           sync.Mutex // guards the fields below
 	round        uint64     // target round
 	f            *Federation
-	term         uint64 // of leader; of victim once it has died
+	term         uint64 // Raft term of the leader, or of the victim after the kill
 	leader       string
 	attempt      uint32
-	batched      bool // the leader has committed a batch of its own in this attempt
-	waiting      bool // the last node is about to send
+	batched      bool // true if the leader has committed its own batch in this attempt
+	waiting      bool // true if the last node is about to send its update
 	victim       string
 	diedAt       time.Time
 	failoverTime time.Duration
 	step         string        // see At
-	dead         chan struct{} // closed when the kill at that step is done
+	dead         chan struct{} // closed when the leader has been killed at step
 }
 
 // NewLeaderKill prepares to kill the leader in a round of a job.
@@ -59,16 +60,16 @@ func (k *LeaderKill) Observer() coordinator.Observer {
 		RoundClosed: k.onRoundClosed}
 }
 
-// Failover returns the round in which the leader died, and the time from then to the first batch
-// committed under a newer term, or to the end of the step that At named. ok is false if that has
-// not happened.
+// Failover returns the round in which the leader was killed, and how long the failover took. The
+// failover ends when the first batch is committed in a newer term, or when the step given to At is
+// complete. ok is false if no failover has completed.
 func (k *LeaderKill) Failover() (round uint64, took time.Duration, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.round, k.failoverTime, k.failoverTime > 0
 }
 
-// Victim returns the name of the killed coordinator, or "" before.
+// Victim returns the name of the killed coordinator, or "" if none has been killed yet.
 func (k *LeaderKill) Victim() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -83,7 +84,7 @@ func (k *LeaderKill) leading(name string, term uint64) {
 	}
 	k.leader, k.term, k.batched = name, term, false
 	if k.attempt > 0 {
-		// another coordinator may have taken the round's updates, so the leader may never get one
+		// Another coordinator may already have this round's updates, so target the next round.
 		k.round, k.attempt, k.waiting = k.round+1, 0, false
 		k.heal()
 	}
@@ -96,7 +97,7 @@ func (k *LeaderKill) heal() {
 	}
 }
 
-// Sending must be called by a node's observer before the first byte of an update leaves.
+// Sending must be called by a node's observer before the node starts to send an update.
 func (k *LeaderKill) Sending(node, job string, round uint64, attempt uint32) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -114,18 +115,19 @@ func (k *LeaderKill) Sending(node, job string, round uint64, attempt uint32) {
 	}
 }
 
-// beginAttempt starts a new attempt if the last one was abandoned too early. The caller holds k.mu.
+// beginAttempt resets the state when a new attempt starts, for example because the previous attempt
+// was abandoned before the kill. The caller holds k.mu.
 func (k *LeaderKill) beginAttempt(attempt uint32) {
 	if attempt > k.attempt {
 		if k.attempt > 0 {
-			k.heal() // the last node still tries to send its update for the abandoned attempt
+			k.heal() // the last node is still trying to send its update for the abandoned attempt
 		}
 		k.attempt, k.batched, k.waiting = attempt, false, false
 	}
 }
 
-// releaseLastNode lets the last node reach the leader if it waits and the leader has committed a
-// batch. The caller holds k.mu.
+// releaseLastNode lets the last node reach the leader, provided that the node is waiting and the
+// leader has committed a batch. The caller holds k.mu.
 func (k *LeaderKill) releaseLastNode() {
 	if k.waiting && k.batched {
 		nodes := k.f.Nodes()
@@ -133,13 +135,13 @@ func (k *LeaderKill) releaseLastNode() {
 	}
 }
 
-// followers returns the coordinators that do not lead. The caller holds k.mu.
+// followers returns all coordinators except the leader. The caller holds k.mu.
 func (k *LeaderKill) followers() []string {
 	return slices.DeleteFunc(k.f.Coordinators(), func(name string) bool { return name == k.leader })
 }
 
-// onBatch notes the leader's first batch. After the kill it stops the clock at a successor's first
-// batch.
+// onBatch records that the leader has committed its first batch. After the kill, it records the
+// failover time when the first batch of a newer term is committed.
 func (k *LeaderKill) onBatch(name string, e coordinator.RoundEvent, b coordinator.BatchEvent) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -9,24 +9,25 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// NewMemoryNetwork returns a network without sockets. It carries the same bytes as loopback, but
-// needs no system calls, and may have more ends than there are ports.
+// NewMemoryNetwork returns an in-memory network that uses no sockets. It carries the same bytes as
+// a loopback network, but needs no system calls and is not limited by the number of ports.
 func NewMemoryNetwork() *Network {
 	n := NewNetwork()
 	n.memory = map[string]*memoryListener{}
 	return n
 }
 
-// memoryBufferSize is how many bytes a connection buffers in each direction: one TLS record.
+// memoryBufferSize is the number of bytes that a connection buffers in each direction, enough for
+// one TLS record.
 const memoryBufferSize = 17 << 10
 
-// memoryListener is an end of a memory network.
+// memoryListener is a listener on an in-memory network.
 type memoryListener struct {
 	*bufconn.Listener
-	address *net.TCPAddr // unique in the network, but not an address of this machine
+	address *net.TCPAddr // unique within the network; not a real address on this machine
 }
 
-// listenMemory opens an end at an address, or at a new one if address is empty.
+// listenMemory opens a listener at address, or at a new address if address is empty.
 func (n *Network) listenMemory(name, address string) (net.Listener, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -54,7 +55,7 @@ func (l *memoryListener) Accept() (net.Conn, error) {
 // Addr returns the listener's address.
 func (l *memoryListener) Addr() net.Addr { return l.address }
 
-// dialMemory connects to an end.
+// dialMemory connects to the in-memory listener at address.
 func (n *Network) dialMemory(ctx context.Context, address string) (net.Conn, error) {
 	n.mu.Lock()
 	l := n.memory[address]
@@ -72,7 +73,7 @@ func (n *Network) dialMemory(ctx context.Context, address string) (net.Conn, err
 	return memoryConn{c, dialerAddr, l.address}, nil
 }
 
-// dialerAddr is the address of all dialling ends.
+// dialerAddr is the local address of every outgoing in-memory connection.
 var dialerAddr = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
 
 // memoryConn adds addresses to a connection.
@@ -81,8 +82,8 @@ type memoryConn struct {
 	local, remote net.Addr
 }
 
-// LocalAddr returns this end's address.
+// LocalAddr returns the local network address.
 func (c memoryConn) LocalAddr() net.Addr { return c.local }
 
-// RemoteAddr returns the other end's address.
+// RemoteAddr returns the remote network address.
 func (c memoryConn) RemoteAddr() net.Addr { return c.remote }

@@ -9,23 +9,23 @@ import (
 	"syscall"
 )
 
-// Network connects a federation in one process, over loopback TCP or in memory. Each end has a
-// name. Links between names can be cut and healed, and all traffic can be copied to a writer. Ends
-// share nothing but the bytes that they exchange.
+// Network connects the members of an in-process federation, over loopback TCP or in memory. Each
+// endpoint has a name. Links between endpoints can be cut and restored, and all traffic can be
+// copied to a writer. Endpoints share nothing except the bytes that they exchange.
 type Network struct {
 	mu      sync.Mutex        // guards the fields below
-	names   map[string]string // of listeners, by address
+	names   map[string]string // listener names, by address
 	cut     map[link]bool
 	conns   map[*linkConn]bool
-	sent    map[string]int64 // bytes by sender
+	sent    map[string]int64 // bytes sent, by endpoint name
 	capture io.Writer
-	memory  map[string]*memoryListener // by address; nil on loopback
+	memory  map[string]*memoryListener // listeners by address; nil for a loopback network
 }
 
-// link is a direction in which connections are opened.
+// link identifies the connections that the endpoint from opens to the endpoint to.
 type link struct{ from, to string }
 
-// NewNetwork returns a network without ends.
+// NewNetwork returns a loopback TCP network with no endpoints.
 func NewNetwork() *Network {
 	return &Network{names: map[string]string{}, cut: map[link]bool{}, conns: map[*linkConn]bool{},
 		sent: map[string]int64{}}
@@ -38,15 +38,16 @@ func (n *Network) Capture(w io.Writer) {
 	n.capture = w
 }
 
-// Sent returns how many bytes an end has sent, including TLS, on connections that it opened. Nodes
-// open all of theirs.
+// Sent returns the number of bytes, including TLS overhead, that an endpoint has sent on
+// connections that it opened. A node opens all of its connections, so this covers everything that a
+// node sends.
 func (n *Network) Sent(name string) int64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.sent[name]
 }
 
-// Listen opens a named end on a free port.
+// Listen opens a listener for the named endpoint on a free port.
 func (n *Network) Listen(name string) (net.Listener, error) {
 	if n.memory != nil {
 		return n.listenMemory(name, "")
@@ -59,7 +60,7 @@ func (n *Network) Listen(name string) (net.Listener, error) {
 	return l, nil
 }
 
-// Relisten opens a named end again, on its previous address.
+// Relisten reopens the named endpoint's listener on its previous address.
 func (n *Network) Relisten(name, address string) (net.Listener, error) {
 	if n.memory != nil {
 		return n.listenMemory(name, address)
@@ -78,7 +79,8 @@ func (n *Network) name(address, name string) {
 	n.names[address] = name
 }
 
-// Dialer returns the dial function of a named end. Dialling over a cut link fails at once.
+// Dialer returns the dial function for the named endpoint. Dialling over a cut link fails
+// immediately.
 func (n *Network) Dialer(from string) func(ctx context.Context, address string) (net.Conn, error) {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		n.mu.Lock()
@@ -111,7 +113,8 @@ func (n *Network) dial(ctx context.Context, address string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 }
 
-// Cut closes all connections that from opened to the ends in to, and refuses new ones.
+// Cut closes all connections that the endpoint from opened to the endpoints in to, and blocks new
+// ones.
 func (n *Network) Cut(from string, to ...string) {
 	n.mu.Lock()
 	var closing []*linkConn
@@ -129,7 +132,7 @@ func (n *Network) Cut(from string, to ...string) {
 	}
 }
 
-// Isolate cuts all links between an end and others, in both directions.
+// Isolate cuts the links between the named endpoint and the others, in both directions.
 func (n *Network) Isolate(name string, others ...string) {
 	n.Cut(name, others...)
 	for _, o := range others {
@@ -145,7 +148,7 @@ func (n *Network) Rejoin(name string, others ...string) {
 	}
 }
 
-// Heal allows connections from an end to the ends in to again.
+// Heal undoes Cut: it allows connections from the endpoint from to the endpoints in to.
 func (n *Network) Heal(from string, to ...string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -154,7 +157,7 @@ func (n *Network) Heal(from string, to ...string) {
 	}
 }
 
-// linkConn is a connection on a link.
+// linkConn is a connection that the network can cut and capture.
 type linkConn struct {
 	net.Conn
 	network *Network
@@ -169,21 +172,22 @@ func (c *linkConn) Close() error {
 	return c.Conn.Close()
 }
 
-// Read reads, and copies the bytes to the capture.
+// Read reads from the connection and copies the bytes to the network's capture writer.
 func (c *linkConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.network.recordTraffic(b[:n], "")
 	return n, err
 }
 
-// Write counts the bytes and copies them to the capture, before the other end can read them.
+// Write counts the bytes and copies them to the network's capture writer before the peer can read
+// them.
 func (c *linkConn) Write(b []byte) (int, error) {
 	c.network.recordTraffic(b, c.link.from)
 	return c.Conn.Write(b)
 }
 
-// recordTraffic captures bytes, and counts them for their sender. sender is empty for received
-// bytes.
+// recordTraffic copies b to the capture writer and adds its size to the sender's total. sender is
+// empty for received bytes.
 func (n *Network) recordTraffic(b []byte, sender string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -191,6 +195,6 @@ func (n *Network) recordTraffic(b []byte, sender string) {
 		n.sent[sender] += int64(len(b))
 	}
 	if n.capture != nil {
-		_, _ = n.capture.Write(b) // a buffer of a test
+		_, _ = n.capture.Write(b) // the writer is a test's in-memory buffer
 	}
 }

@@ -45,7 +45,8 @@ func (f *Federation) nodeNames() (names []string) {
 	return names
 }
 
-// startNodes calls begin for each node, a few at a time, and starts the nodes if all succeed.
+// startNodes calls begin for each node, at most four concurrently. If all calls succeed, it starts
+// the nodes.
 func (f *Federation) startNodes(begin func(i int, e *runningNode) error) error {
 	f.names = f.nodeNames()
 	var g errgroup.Group
@@ -64,7 +65,8 @@ func (f *Federation) startNodes(begin func(i int, e *runningNode) error) error {
 		}
 		f.nodes[f.names[i]] = e
 	}
-	for i := 0; err == nil && i < len(edges); i++ { // their observers may read f.nodes
+	// start only after f.nodes is complete, because observers may read it
+	for i := 0; err == nil && i < len(edges); i++ {
 		f.runNode(edges[i])
 	}
 	return err
@@ -86,17 +88,18 @@ func (f *Federation) runNode(e *runningNode) {
 	}()
 }
 
-// StopNode stops a node without waiting for it. Observers may call StopNode: from the node's own
-// Step, the node does not take that step of a masked round. The node tells the coordinators that it
-// leaves, unless its links are cut.
+// StopNode stops a node without waiting for it to exit. It may be called from an observer. If the
+// node's own Step observer calls it, the node does not perform that step of the masked round. The
+// node notifies the coordinators that it is leaving, unless its links are cut.
 func (f *Federation) StopNode(name string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.nodes[name].cancel()
 }
 
-// RestartNode stops a node, waits for it, and starts it again from its directory. It must not be
-// called by the node's observer, or beside Node or RestartNode for the same node, or beside Close.
+// RestartNode stops a node, waits for it to exit, and starts it again from its directory. It must
+// not be called from the node's observer, concurrently with Node or RestartNode for the same node,
+// or concurrently with Close.
 func (f *Federation) RestartNode(name string) error {
 	f.StopNode(name)
 	e := f.nodes[name]
@@ -136,8 +139,9 @@ func (f *Federation) newNode(name string) *runningNode {
 	if f.cfg.Poll > 0 {
 		config.Poll = f.cfg.Poll
 	}
-	config.Control = f.cfg.Lab == nil // nobody asks a node of an experiment for its status
-	// what nodes serve shall not depend on chance, and latencies not on training in the background
+	config.Control = f.cfg.Lab == nil // nodes in an experiment need no control socket
+	// Always serve the latest release, so that results are deterministic. Do not train local
+	// models, because background training would distort latencies.
 	config.ServeWorse, config.Alone = true, false
 	if f.cfg.Deployed {
 		config.Control, config.InProcess, config.ServeWorse = false, true, false
@@ -160,7 +164,7 @@ func (f *Federation) newNode(name string) *runningNode {
 	return &runningNode{config: config, deps: deps}
 }
 
-// enrol makes node i from a token and imports its data.
+// enrol enrols node i with a token and imports its data.
 func (f *Federation) enrol(i int, e *runningNode, text string) error {
 	name := e.config.Name
 	token, err := seal.ParseToken(text)
@@ -174,15 +178,15 @@ func (f *Federation) enrol(i int, e *runningNode, text string) error {
 		return err
 	}
 	if err := f.importRows(e.n.Store(), f.cfg.Parts[i], name); err != nil {
-		return fmt.Errorf("fill the store of %s: %w", name, err)
+		return fmt.Errorf("import the rows of %s: %w", name, err)
 	}
 	return nil
 }
 
-// maxTokensPerCall is the most tokens that a coordinator makes in one call.
+// maxTokensPerCall is the maximum number of tokens that a coordinator creates in one call.
 const maxTokensPerCall = 1000
 
-// tokens asks for n tokens, and repeats that until the coordinators answer.
+// tokens requests n enrolment tokens, retrying until the coordinators respond.
 func (f *Federation) tokens(n int) (tokens []string, err error) {
 	for len(tokens) < n && err == nil {
 		some := min(n-len(tokens), maxTokensPerCall)

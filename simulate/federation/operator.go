@@ -19,29 +19,30 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Operator returns a client with an operator's certificate. Each call goes to a running
-// coordinator. It fails with code Unavailable if none can answer. A stream also fails if its
-// coordinator dies.
+// Operator returns a client that uses an operator's certificate. Each call goes to a running
+// coordinator, and fails with code Unavailable if no coordinator can respond. A stream also fails
+// if its coordinator is killed.
 func (f *Federation) Operator() choirv1.OperatorsClient {
 	return choirv1.NewOperatorsClient(&failoverConn{f})
 }
 
-// Rollouts is like Operator, for promoting releases and taking them back.
+// Rollouts is like Operator, but returns a client for promoting and rolling back releases.
 func (f *Federation) Rollouts() choirv1.RolloutsClient {
 	return choirv1.NewRolloutsClient(&failoverConn{f})
 }
 
-// Encoders is like Operator, for uploading the pretrained encoders that jobs name.
+// Encoders is like Operator, but returns a client for uploading the pretrained encoders that jobs
+// use.
 func (f *Federation) Encoders() choirv1.EncodersClient {
 	return choirv1.NewEncodersClient(&failoverConn{f})
 }
 
-// failoverConn opens a connection for each call, to the first running coordinator.
+// failoverConn opens a new connection for each call, trying the running coordinators in order.
 type failoverConn struct{ f *Federation }
 
 var errNoCoordinator = status.Error(codes.Unavailable, "no coordinator is running")
 
-// addresses returns those of the running coordinators.
+// addresses returns the addresses of the running coordinators.
 func (a *failoverConn) addresses() (all []string) {
 	a.f.mu.Lock()
 	defer a.f.mu.Unlock()
@@ -61,8 +62,8 @@ func (a *failoverConn) connect(address string, wait bool) (*grpc.ClientConn, err
 		grpc.WithDefaultCallOptions(grpc.WaitForReady(wait)))
 }
 
-// Invoke makes one call. Like the command line, it asks the next coordinator if one is unavailable:
-// after a restart it may be behind for many seconds, until the leader tries it again.
+// Invoke performs a unary call. Like the CLI, it tries the next coordinator if one is unavailable.
+// A restarted coordinator can lag behind for many seconds, until the leader contacts it again.
 func (a *failoverConn) Invoke(
 	ctx context.Context, method string, args, reply any, opts ...grpc.CallOption,
 ) error {
@@ -81,7 +82,8 @@ func (a *failoverConn) Invoke(
 	return failed
 }
 
-// NewStream opens a stream on a connection that ends with it, or with ctx.
+// NewStream opens a stream on a new connection. The connection is closed when the stream finishes
+// or ctx is done.
 func (a *failoverConn) NewStream(
 	ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
@@ -101,11 +103,11 @@ func (a *failoverConn) NewStream(
 	return s, err
 }
 
-// electionTimeout is how long coordinators may take to elect a leader.
+// electionTimeout is the maximum time to wait for the coordinators to elect a leader.
 const electionTimeout = 30 * time.Second
 
-// Retry repeats a call while no coordinator answers, or one answers with a code in yet. It gives up
-// after electionTimeout, or when a coordinator or node has failed.
+// Retry repeats call while it fails with code Unavailable or with one of the codes in yet. It gives
+// up after 30 seconds, or when a coordinator or node has failed.
 func (f *Federation) Retry(
 	ctx context.Context, call func(ctx context.Context) error, yet ...codes.Code,
 ) error {
@@ -125,7 +127,7 @@ func (f *Federation) Retry(
 	}
 }
 
-// backOff waits a moment before another attempt, or until ctx ends.
+// backOff waits briefly before a retry, or until ctx is done.
 func backOff(ctx context.Context) {
 	timer := time.NewTimer(50 * time.Millisecond)
 	defer timer.Stop()
@@ -135,8 +137,8 @@ func backOff(ctx context.Context) {
 	}
 }
 
-// WaitJob follows a job until it ends, even if coordinators die, and returns its last status. It
-// calls each, which may be nil, with every status.
+// WaitJob waits until a job ends, even across coordinator failures, and returns its final status.
+// If each is not nil, it is called with every status.
 func (f *Federation) WaitJob(
 	ctx context.Context, name string, each func(*choirv1.JobStatus),
 ) (*choirv1.JobStatus, error) {
@@ -164,8 +166,9 @@ func (f *Federation) WaitJob(
 	}
 }
 
-// WatchJob returns a function that waits for a job's next status, until ctx ends. A status has the
-// attempts at rounds that have changed; after the loss of a leader it repeats earlier ones.
+// WatchJob returns a function that blocks until the job's next status arrives or ctx is done. Each
+// status contains only the round attempts that have changed. After a leader failure, earlier
+// attempts are repeated.
 func (f *Federation) WatchJob(ctx context.Context, name string) func() (*choirv1.JobStatus, error) {
 	var stream choirv1.Operators_WatchJobClient
 	return func() (s *choirv1.JobStatus, err error) {
@@ -175,8 +178,9 @@ func (f *Federation) WatchJob(ctx context.Context, name string) func() (*choirv1
 				return s, err
 			}
 		}
-		err = f.Retry(ctx, func(context.Context) error { // the stream outlives the attempt
-			// Nothing would end the wait for a coordinator that was killed after it was chosen.
+		err = f.Retry(ctx, func(context.Context) error { // use ctx, because the stream outlives this call
+			// Disable WaitForReady: it would block forever if the chosen coordinator has just been
+			// killed.
 			stream, err = f.Operator().WatchJob(ctx, &choirv1.GetJobRequest{Name: name, Changes: true},
 				grpc.WaitForReady(false))
 			if err == nil {
@@ -188,7 +192,7 @@ func (f *Federation) WatchJob(ctx context.Context, name string) func() (*choirv1
 	}
 }
 
-// Blob fetches a model or variant.
+// Blob downloads a model or variant.
 func (f *Federation) Blob(ctx context.Context, id []byte) ([]byte, error) {
 	return f.download(ctx, func() (chunkStream, error) {
 		return f.Operator().GetBlob(ctx, &choirv1.BlobRequest{Id: id})
@@ -204,11 +208,12 @@ func (f *Federation) Bundle(ctx context.Context) ([]byte, error) {
 
 type chunkStream = grpc.ServerStreamingClient[choirv1.BlobChunk]
 
-// download reads a stream, and waits for a leader if need be. It works in a failed federation too.
+// download reads a whole stream, waiting for a leader if necessary. It also works after a
+// coordinator or node has failed.
 func (f *Federation) download(
 	ctx context.Context, open func() (chunkStream, error),
 ) (body []byte, err error) {
-	_ = f.Retry(ctx, func(context.Context) error { // the stream may outlast the attempt
+	_ = f.Retry(ctx, func(context.Context) error { // the stream is not subject to Retry's timeout
 		var stream chunkStream
 		if stream, err = open(); err == nil {
 			body, err = readStream(stream.Recv)
@@ -237,7 +242,7 @@ func (f *Federation) Verify(bundle []byte) audit.Report {
 	return audit.Verify(bundle, f.Fingerprint(), f.cfg.Now())
 }
 
-// Leader returns the name of the leading coordinator, or "" if there is none.
+// Leader returns the name of the leader, or "" if there is none.
 func (f *Federation) Leader(ctx context.Context) string {
 	reply, err := f.Operator().GetStatus(ctx, &choirv1.StatusRequest{})
 	if err != nil {

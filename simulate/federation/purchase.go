@@ -8,8 +8,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// PurchaseJob is the job of choir demo: predict whether a web-shop session ends in a purchase. It
-// trains a perceptron with one hidden layer of 32 units by federated averaging.
+// PurchaseJob returns the job that choir demo runs, which predicts whether a web shop session ends
+// in a purchase. It uses federated averaging to train a multilayer perceptron with one hidden layer
+// of 32 units.
 func PurchaseJob(schema *schemas.Schema, nodes int, rounds, seed uint64) *choirv1.JobSpec {
 	return Job("purchase", schema, &fedavg.Settings{
 		Architecture: model.Architecture{Name: "mlp", Hidden: []int{32}},
@@ -17,14 +18,14 @@ func PurchaseJob(schema *schemas.Schema, nodes int, rounds, seed uint64) *choirv
 	}, nodes, rounds, seed)
 }
 
-// Job is a job of a demo. Each round needs all nodes, and is tried again if one is missing, so that
-// the model depends only on the seed.
+// Job returns the specification of a demo job. Each round requires all nodes and is retried if one
+// is missing, so the model depends only on the seed.
 func Job(
 	name string, schema *schemas.Schema, settings *fedavg.Settings, nodes int, rounds, seed uint64,
 ) *choirv1.JobSpec {
 	algorithm, err := jobspec.Encode(settings)
 	if err != nil {
-		panic(err) // the settings of demos always encode
+		panic(err) // encoding a demo's settings cannot fail
 	}
 	return &choirv1.JobSpec{
 		Name: name, Model: name, Schema: schema.Encode(), Algorithm: algorithm,

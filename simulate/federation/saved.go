@@ -20,38 +20,39 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// savedFederation is the file from which a lasting federation is restarted. It lies beside the
-// directories of coordinators and nodes, and is written once all nodes are enrolled. Before that
-// there is nothing to restart.
+// savedFederation is the content of the file from which a resumable federation is restarted. The
+// file is stored next to the coordinators' and nodes' directories. It is written once all nodes
+// have enrolled; a federation that is interrupted earlier is created again from scratch.
 type savedFederation struct {
 	Of         string // FederationConfig.Lasting
-	Root       []byte // certificate
+	Root       []byte // root certificate
 	Chain      [][]byte
-	Key        []byte                 // seed; with Chain the operator's
+	Key        []byte                 // Ed25519 seed; Key and Chain form the operator's credential
 	Identities []*coordinatorIdentity `json:"Seats"`
 	Nodes      []string
 
-	path string // of this file
+	path string // path of the file
 }
 
-// The files of a lasting federation. No coordinator or node has such a name.
+// File names used by a resumable federation. They cannot collide with the name of a coordinator or
+// node.
 const (
 	savedFile     = ".federation"
 	bootstrapFile = ".founding" // exists while the federation is being created
 )
 
-// ErrFederation means that a run cannot be resumed with these coordinators and nodes. Without their
-// directory it starts again, with the same result.
-var ErrFederation = errors.New("the run cannot be resumed with these coordinators and nodes")
+// ErrFederation indicates that a run cannot be resumed with its saved coordinators and nodes. If
+// their directory is removed, the run starts from scratch and produces the same result.
+var ErrFederation = errors.New("the run cannot be resumed with its saved coordinators and nodes")
 
-// Exists reports whether a directory has a lasting federation.
+// Exists reports whether dir contains a resumable federation; see FederationConfig.Lasting.
 func Exists(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, savedFile))
 	return err == nil
 }
 
-// load reads the federation in the directory. It returns nil if there is none, and clears what an
-// interrupted creation left.
+// load reads the saved federation. If there is none, it removes any files left by an interrupted
+// creation and returns nil.
 func (f *Federation) load() (*savedFederation, error) {
 	c, err := readSaved(filepath.Join(f.cfg.Dir, savedFile))
 	switch {
@@ -63,8 +64,8 @@ func (f *Federation) load() (*savedFederation, error) {
 	return c, c.check(&f.cfg, f.nodeNames(), f.cfg.Now())
 }
 
-// markBootstrapping notes that a federation is being created. The directory must be empty, or hold
-// only the rest of an interrupted creation.
+// markBootstrapping records that a federation is being created. The directory must be empty, or
+// contain only the files of an interrupted creation, which are removed.
 func (f *Federation) markBootstrapping() error {
 	entries, err := os.ReadDir(f.cfg.Dir)
 	if err != nil {
@@ -72,7 +73,8 @@ func (f *Federation) markBootstrapping() error {
 	}
 	named := func(name string) func(fs.DirEntry) bool { return func(e fs.DirEntry) bool { return e.Name() == name } }
 	if len(entries) > 0 && !slices.ContainsFunc(entries, named(bootstrapFile)) {
-		return fmt.Errorf("start federation: %s is not empty and has no federation; want a new or empty directory", f.cfg.Dir)
+		return fmt.Errorf("start federation: %s is not empty and contains no federation; use a new or "+
+			"empty directory", f.cfg.Dir)
 	}
 	for _, e := range slices.DeleteFunc(entries, named(bootstrapFile)) {
 		if err := os.RemoveAll(filepath.Join(f.cfg.Dir, e.Name())); err != nil {
@@ -98,7 +100,7 @@ func (f *Federation) save() error {
 	return os.Remove(filepath.Join(f.cfg.Dir, bootstrapFile))
 }
 
-// readSaved reads what save wrote.
+// readSaved reads the file that save wrote, and verifies its checksum.
 func readSaved(path string) (*savedFederation, error) {
 	b, err := seal.ReadPrivate(path)
 	if err != nil {
@@ -112,27 +114,27 @@ func readSaved(path string) (*savedFederation, error) {
 			return c, nil
 		}
 	}
-	return nil, fmt.Errorf("%s is damaged, or from another version of choir: %w", path,
+	return nil, fmt.Errorf("%s is damaged or was written by another version of choir: %w", path,
 		ErrFederation)
 }
 
-// check refuses a federation of another run, or one whose certificates have expired.
+// check rejects a saved federation that belongs to another run or whose certificates have expired.
 func (c *savedFederation) check(cfg *FederationConfig, nodes []string, now time.Time) error {
 	switch {
 	case c.Of != cfg.Lasting:
 		return fmt.Errorf("%s belongs to another experiment or seed: %w", c.path, ErrFederation)
 	case len(c.Identities) != cfg.Coordinators:
-		return fmt.Errorf("%s has %d coordinators, want %d: %w", c.path, len(c.Identities),
+		return fmt.Errorf("%s has %d coordinators; expected %d: %w", c.path, len(c.Identities),
 			cfg.Coordinators, ErrFederation)
 	case !slices.Equal(c.Nodes, nodes):
-		return fmt.Errorf("%s has other nodes: %w", c.path, ErrFederation)
+		return fmt.Errorf("%s has a different set of nodes: %w", c.path, ErrFederation)
 	}
 	root, err := x509.ParseCertificate(c.Root)
 	if err == nil {
 		_, err = seal.VerifyChain(c.Chain, root, now)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: certificate of its operator: %w (the clock says %s): %w", c.path, err,
+		return fmt.Errorf("%s: operator certificate: %w (current time: %s): %w", c.path, err,
 			now.UTC().Format(time.DateTime), ErrFederation)
 	}
 	return nil
@@ -145,7 +147,8 @@ func (f *Federation) restart(c *savedFederation) (err error) {
 	}
 	f.operator = &seal.Credential{Chain: c.Chain, Key: ed25519.NewKeyFromSeed(c.Key)}
 	f.identities = c.Identities
-	for _, s := range f.identities { // without its log, a coordinator would start with an empty one
+	// check for the Raft log, or the coordinator would silently start with an empty one
+	for _, s := range f.identities {
 		log := filepath.Join(f.cfg.Dir, s.Name, "raft.db")
 		if err == nil {
 			_, err = os.Stat(log)
@@ -154,7 +157,7 @@ func (f *Federation) restart(c *savedFederation) (err error) {
 	if err == nil {
 		err = f.startCoordinators()
 	}
-	if err == nil { // nodes with expired certificates ask for new ones at once
+	if err == nil { // wait for the coordinators, because nodes renew expired certificates immediately
 		err = f.Retry(f.ctx, func(ctx context.Context) error {
 			_, err := f.Operator().GetStatus(ctx, &choirv1.StatusRequest{})
 			return err

@@ -6,12 +6,13 @@ import (
 	"choir.example/coordinator"
 )
 
-// maskedSteps are the steps of a masked round, as node.Observer names them.
+// maskedSteps lists the steps of a masked round, using the names in node.Observer.
 var maskedSteps = []string{"keys", "shares", "input", "confirm", "unmask"}
 
-// At moves the kill to the beginning of a step of a masked round: keys, shares, input, confirm or
-// unmask. Confirm begins after the cut, and unmask after the charge. No node takes the step while
-// the leader lives. Call At before submitting the job; the nodes' observers must call Step.
+// At schedules the kill for the start of a step of a masked round: keys, shares, input, confirm or
+// unmask. The confirm step starts after the round stops accepting updates, and unmask after privacy
+// budgets are charged. No node performs the step until the leader has been killed. Call At before
+// submitting the job. The nodes' observers must call Step.
 func (k *LeaderKill) At(step string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -35,7 +36,7 @@ func (k *LeaderKill) Step(job string, round uint64, _ uint32, step string) {
 	k.mu.Unlock()
 }
 
-// onRoundClosed stops the clock after a kill in the last step.
+// onRoundClosed records the failover time if the leader was killed in the last step.
 func (k *LeaderKill) onRoundClosed(_ string, e coordinator.RoundEvent) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -44,8 +45,8 @@ func (k *LeaderKill) onRoundClosed(_ string, e coordinator.RoundEvent) {
 	}
 }
 
-// onStepEnded notes that the step of the kill has ended, which takes a new leader. The caller holds
-// k.mu.
+// onStepEnded records the failover time when the step in which the leader was killed ends. The step
+// can only end once there is a new leader. The caller holds k.mu.
 func (k *LeaderKill) onStepEnded() {
 	if k.victim != "" && k.failoverTime == 0 {
 		k.failoverTime = k.now().Sub(k.diedAt)

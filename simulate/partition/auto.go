@@ -2,18 +2,18 @@ package partition
 
 import "math/rand/v2"
 
-// autoKind is the kind that For chooses by the examples.
+// autoKind is the partition kind that Settings.For resolves based on the examples.
 const autoKind = "auto"
 
 const (
-	maxAutoNodes    = 20  // most nodes of kind auto, unless the examples have owners
-	maxAutoOwners   = 100 // most nodes if they have
-	minAutoExamples = 50  // fewest examples that it wants for a node, on average
+	maxAutoNodes    = 20  // maximum number of nodes if the examples have no owners
+	maxAutoOwners   = 100 // maximum number of nodes if the examples have owners
+	minAutoExamples = 50  // minimum average number of examples per node
 )
 
-// For replaces kind auto by a partition that suits the examples: by their owners if they have any,
-// with skewed labels if there are classes and enough examples, and otherwise at random. It returns
-// other settings as they are.
+// For replaces kind auto with a partition that suits the examples. It partitions by owner if the
+// examples have owners, with label skew if there are classes and enough examples, and otherwise
+// uniformly at random. Settings of any other kind are returned unchanged.
 func (s Settings) For(x Examples) Settings {
 	if s != (Settings{Kind: autoKind, Nodes: s.Nodes}) {
 		return s
@@ -36,7 +36,7 @@ func (s Settings) For(x Examples) Settings {
 	return s
 }
 
-// auto is kind auto for callers that do not use For.
+// auto implements kind auto for callers that do not call For first.
 type auto struct{}
 
 // Nodes implements Sized.

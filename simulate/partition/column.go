@@ -12,9 +12,9 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// Column gives each node the examples of one value of a column, such as a region, a user or a
-// device. With fewer nodes than values, random values share a node. With more, the nodes with the
-// most examples are split at random. An empty Name stands for the data set's natural column.
+// Column gives each node the examples that have one value in a column, such as a region, user or
+// device. If there are fewer nodes than values, randomly chosen values share a node. If there are
+// more, the largest parts are split at random. An empty Name selects the data set's natural column.
 type Column struct{ Name string }
 
 // groups returns the group of each example.
@@ -29,17 +29,18 @@ func (c Column) groups(x Examples) ([]int32, error) {
 		return groups, nil
 	case len(names) == 0:
 		return nil, setting.At("kind",
-			errors.New("the data set has no columns; want kind iid or dirichlet, for example"))
+			errors.New("the data set has no columns to partition by; use another kind, such as iid or "+
+				"dirichlet"))
 	case name == "":
 		return nil, setting.At("kind",
-			fmt.Errorf("the data set has no natural column; want kind column, and column one of %s",
+			fmt.Errorf("the data set has no natural column; use kind column and set column to one of %s",
 				strings.Join(names, ", ")))
 	default:
 		return nil, setting.Errorf("column", " %.40q: %s", name, nearest.OneOf(name, names))
 	}
 }
 
-// Nodes implements Sized: one node for each value that occurs.
+// Nodes implements Sized. It returns the number of distinct values in the column.
 func (c Column) Nodes(x Examples) int {
 	groups, err := c.groups(x)
 	if err != nil {
@@ -59,15 +60,16 @@ func (c Column) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error)
 		return nil, err
 	}
 	if len(groups) != len(x.Labels) {
-		return nil, fmt.Errorf("column %s has %d values, want %d", c.Name, len(groups),
+		return nil, fmt.Errorf("column %s has %d values; expected %d", c.Name, len(groups),
 			len(x.Labels))
 	}
 	return Regroup(groups, nodes, rng), nil
 }
 
-// Regroup gives each node the indices of one group's members, in order of group numbers. With fewer
-// nodes than groups it merges groups, with more it splits the largest ones, both at random. nodes
-// must be from 1 to len(groups).
+// Regroup returns the example indices of each node, given the group of each example. Normally each
+// node gets one group, in order of group number. If there are fewer nodes than groups, random
+// groups are merged. If there are more, the largest groups are split at random. nodes must be
+// between 1 and len(groups).
 func Regroup(groups []int32, nodes int, rng *rand.Rand) [][]int32 {
 	byGroup := map[int32][]int32{}
 	for i, g := range groups {
@@ -77,7 +79,7 @@ func Regroup(groups []int32, nodes int, rng *rand.Rand) [][]int32 {
 	for _, g := range slices.Sorted(maps.Keys(byGroup)) {
 		parts = append(parts, byGroup[g])
 	}
-	for len(parts) > nodes { // merge the last two of a random order
+	for len(parts) > nodes { // merge two random parts
 		rng.Shuffle(len(parts), func(i, j int) { parts[i], parts[j] = parts[j], parts[i] })
 		last := len(parts) - 1
 		parts[last-1] = append(slices.Clip(parts[last-1]), parts[last]...)
@@ -89,8 +91,9 @@ func Regroup(groups []int32, nodes int, rng *rand.Rand) [][]int32 {
 	return parts
 }
 
-// splitLargest splits the largest part at random until there are enough parts. The result is in
-// order, the largest first, except for the two parts that were split last: one is at each end.
+// splitLargest repeatedly splits the largest part in half at random until there is one part per
+// node. The result is sorted by decreasing size, except that the two halves of the last split are
+// placed first and last.
 func splitLargest(parts [][]int32, nodes int, rng *rand.Rand) [][]int32 {
 	slices.SortStableFunc(parts, bySizeDescending)
 	for {

@@ -8,19 +8,21 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// Dirichlet deals the examples of each label in shares drawn from Dir(Alpha) (Hsu et al. 2019; in
-// the form of Li et al. 2022, §4.1). The smaller Alpha, the fewer labels dominate a node. As in
-// that paper, a node that already has its fair share gets none of the remaining labels, and
-// everything is drawn again until every node has at least Least examples.
+// Dirichlet distributes the examples of each label among the nodes in proportions drawn from
+// Dir(Alpha) (Hsu et al. 2019, in the form used by Li et al. 2022, §4.1). With a smaller Alpha,
+// each node is dominated by fewer labels. As in Li et al., a node that already has the mean number
+// of examples receives none of the remaining labels, and the partition is redrawn until every node
+// has at least Least examples.
 type Dirichlet struct {
 	Alpha float64 // concentration, above 0
-	// fewest examples of a node; 0: 10, or a quarter of the fair share if that is less
+	// Least is the minimum number of examples per node. 0 means 10, or a quarter of the mean number
+	// per node if that is smaller.
 	Least int
 }
 
 const (
 	maxDraws          = 200 // attempts before the partition fails
-	drawsPerCandidate = 20  // attempts for each number of nodes that might work instead
+	drawsPerCandidate = 20  // attempts per candidate when searching for a node count to suggest
 )
 
 // Divide implements Partitioner.
@@ -29,13 +31,13 @@ func (d Dirichlet) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, err
 	case x.Classes < 2:
 		return nil, errNoLabels
 	case !validConcentration(d.Alpha):
-		return nil, setting.Errorf("alpha", " is %v, want 0.001 to 1000000", d.Alpha)
+		return nil, setting.Errorf("alpha", " is %v; expected 0.001 to 1000000", d.Alpha)
 	}
 	draw := func(nodes int) [][]int32 { return d.draw(x, nodes, rng) }
 	return drawWithMinSize(draw, len(x.Labels), nodes, d.Least, "alpha")
 }
 
-// draw draws once, whatever the sizes.
+// draw draws one partition without enforcing the minimum size.
 func (d Dirichlet) draw(x Examples, nodes int, rng *rand.Rand) [][]int32 {
 	parts := make([][]int32, nodes)
 	for _, list := range byLabel(x, rng) {
@@ -54,15 +56,16 @@ func (d Dirichlet) draw(x Examples, nodes int, rng *rand.Rand) [][]int32 {
 	return parts
 }
 
-// drawWithMinSize draws until the smallest part has least examples; 0 means the usual number. If
-// that fails, the error says what would work: the largest minimum of any draw, or the most nodes
-// that all have enough.
+// drawWithMinSize redraws until every part has at least asked examples; 0 selects the default
+// minimum. If all draws fail, the error suggests settings that would work: the largest minimum that
+// any draw achieved, or the largest number of nodes for which a draw succeeds.
 func drawWithMinSize(
 	draw func(nodes int) [][]int32, examples, nodes, asked int, parameter string,
 ) ([][]int32, error) {
 	minSize := defaultMinSize(asked, examples, nodes)
 	if minSize < 1 || minSize > examples/nodes {
-		return nil, setting.Errorf("least", " is %d, want 1 to %d, the mean number of examples of a node",
+		return nil, setting.Errorf("least", " is %d; expected 1 to %d, the mean number of examples "+
+			"per node",
 			minSize, examples/nodes)
 	}
 	best := 0
@@ -76,7 +79,8 @@ func drawWithMinSize(
 	}
 	if best > 0 {
 		return nil, setting.At("nodes",
-			fmt.Errorf("in each of %d draws, one of %d nodes had fewer than %d examples; want least of at most %d, or a larger %s",
+			fmt.Errorf("in all %d draws, at least one of the %d nodes had fewer than %d examples; set "+
+				"least to at most %d, or increase %s",
 				maxDraws, nodes, minSize, best, parameter))
 	}
 	fewer := largestFitting(nodes, func(n int) bool {
@@ -92,11 +96,12 @@ func drawWithMinSize(
 		noun = "node"
 	}
 	return nil, setting.At("nodes",
-		fmt.Errorf("in each of %d draws, one of %d nodes had no examples; want at most %d %s, or a larger %s", maxDraws, nodes, fewer, noun, parameter))
+		fmt.Errorf("in all %d draws, at least one of the %d nodes had no examples; use at most %d %s, "+
+			"or increase %s", maxDraws, nodes, fewer, noun, parameter))
 }
 
-// largestFitting returns the largest number below n for which fits is true. fits must be true for 1
-// and for all numbers below one that fits.
+// largestFitting returns the largest number below n for which fits is true, using binary search.
+// fits must be true for 1 and, if it is true for a number, for all smaller numbers.
 func largestFitting(n int, fits func(n int) bool) int {
 	low, high := 1, n // low fits, high does not
 	for high-low > 1 {
@@ -117,12 +122,11 @@ func minPartSize(parts [][]int32) int {
 	return n
 }
 
-// validConcentration reports whether a Dirichlet distribution with this parameter can be drawn
-// from.
+// validConcentration reports whether alpha is in the range that sampleDirichlet supports.
 func validConcentration(alpha float64) bool { return alpha >= 1e-3 && alpha <= 1e6 }
 
-// sampleDirichlet draws n shares that sum to 1. It works with logarithms of gamma variates, because
-// for a small alpha the variates are often smaller than any float.
+// sampleDirichlet draws n proportions that sum to 1. It works with the logarithms of gamma
+// variates, because the variates often underflow for a small alpha.
 func sampleDirichlet(alpha float64, n int, rng *rand.Rand) []float64 {
 	logs, top := make([]float64, n), math.Inf(-1)
 	for i := range logs {
@@ -140,9 +144,9 @@ func sampleDirichlet(alpha float64, n int, rng *rand.Rand) []float64 {
 	return logs
 }
 
-// sampleLogGamma draws the logarithm of a gamma variate of shape alpha and scale 1 (Marsaglia and
-// Tsang 2000, "A Simple Method for Generating Gamma Variables"). For a shape below 1 it uses one
-// that is larger by 1 (ibid. §6).
+// sampleLogGamma draws the logarithm of a gamma variate with shape alpha and scale 1 (Marsaglia and
+// Tsang 2000, "A Simple Method for Generating Gamma Variables"). For alpha below 1, it derives the
+// result from a variate with shape alpha+1 (ibid. §6).
 func sampleLogGamma(alpha float64, rng *rand.Rand) float64 {
 	if alpha < 1 {
 		return sampleLogGamma(alpha+1, rng) + math.Log(1-rng.Float64())/alpha
@@ -162,8 +166,8 @@ func sampleLogGamma(alpha float64, rng *rand.Rand) float64 {
 	}
 }
 
-// apportion divides n into whole numbers in proportion to shares, which may have any sum. It rounds
-// the borders between portions down. If all shares are 0, the portions differ by at most one.
+// apportion divides n into integers in proportion to shares, which need not sum to 1. It rounds the
+// cumulative boundaries down. If all shares are 0, the portions differ by at most one.
 func apportion(shares []float64, n int) []int {
 	sum := 0.0
 	for _, s := range shares {

@@ -9,8 +9,9 @@ import (
 )
 
 // Labels gives every node examples of exactly Each labels (Li et al. 2022, §4.1, #C = k). Node i
-// has label i modulo the number of classes. Its other labels are random, but labels without a node
-// come first, so that none is left over. The nodes with a label share its examples equally.
+// gets label i modulo the number of classes. Its other labels are random, but unassigned labels are
+// chosen first so that every label is used. The examples of a label are divided equally among the
+// nodes that have it.
 type Labels struct{ Each int }
 
 // Divide implements Partitioner.
@@ -23,7 +24,8 @@ func (l Labels) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error)
 	for label, list := range byLabel(x, rng) {
 		if len(list) < len(holders[label]) {
 			return nil, setting.At("nodes",
-				fmt.Errorf("label %d goes to %d nodes, but has only %d examples; want about %d nodes, or fewer labels for each",
+				fmt.Errorf("label %d is assigned to %d nodes but has only %d examples; use about %d nodes, "+
+					"or fewer labels per node",
 					label, len(holders[label]), len(list), max(1, nodes*len(list)/len(holders[label]))))
 		}
 		for i, chunk := range splitEvenly(list, max(len(holders[label]), 1)) {
@@ -42,16 +44,18 @@ func (l Labels) check(x Examples, nodes int) error {
 	case x.Classes < 2:
 		return errNoLabels
 	case l.Each < 1 || l.Each > x.Classes:
-		return setting.Errorf("labels", " is %d, want %d to %d, the number of classes", l.Each, minSize,
+		return setting.Errorf("labels", " is %d; expected %d to %d, the number of classes",
+			l.Each, minSize,
 			x.Classes)
 	case l.Each < minSize:
 		return setting.At("labels",
-			fmt.Errorf("%d labels for each of %d nodes do not cover all %d classes; want at least %d labels for each node", l.Each, nodes, x.Classes, minSize))
+			fmt.Errorf("%d labels for each of %d nodes cannot cover all %d classes; use at least %d "+
+				"labels per node", l.Each, nodes, x.Classes, minSize))
 	}
 	return nil
 }
 
-// nodesByLabel returns the nodes of each label, in order.
+// nodesByLabel assigns labels to nodes, and returns the sorted node indices for each label.
 func (l Labels) nodesByLabel(classes, nodes int, rng *rand.Rand) [][]int {
 	holders, mine := make([][]int, classes), make([][]bool, nodes)
 	take := func(node, label int) {

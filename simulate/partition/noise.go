@@ -7,19 +7,20 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// Noise deals examples as IID does, but node i of n, counted from 1, sees them with Gaussian noise
-// of variance Variance·i/n (Li et al. 2022, §4.2, noise-based feature skew). Nodes then differ only
-// in what their examples look like. An example has the same noise in every round; in the paper it
-// is drawn anew for each use.
+// Noise partitions examples like IID, but node i of n (counting from 1) adds Gaussian noise with
+// variance Variance·i/n to its features (Li et al. 2022, §4.2, noise-based feature skew). Nodes
+// therefore differ only in their feature distributions. An example gets the same noise in every
+// round, whereas the paper draws new noise for each use.
 type Noise struct {
 	IID
-	Variance float64 // of the last node, in squared units of a value
+	Variance float64 // noise variance on the last node, in squared feature units
 }
 
 // Divide implements Partitioner.
 func (n Noise) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
 	if !(n.Variance >= 0 && n.Variance <= 1e6) {
-		return nil, setting.Errorf("variance", " is %v, want above 0 and at most 1000000", n.Variance)
+		return nil, setting.Errorf("variance", " is %v; expected a value above 0 and at most 1000000",
+			n.Variance)
 	}
 	return n.IID.Divide(x, nodes, rng)
 }

@@ -1,14 +1,14 @@
-// Package partition decides which node holds which examples, for experiments on a data set that is
-// in one place. Nodes may have similar examples, or differ in their labels, their amounts of data,
-// or what their examples look like.
+// Package partition divides a central data set among simulated nodes, for the experiments in
+// package simulate. A partition can be IID, or skewed by label, quantity or feature distribution.
 //
 //	p, err := partition.Settings{Kind: "dirichlet", Nodes: 100, Alpha: .5}.Partitioner()
 //	parts, err := partition.Divide(p, examples, 100, seed)
 //	page += partition.NewPicture(parts, examples).SVG()
 //
-// Parts are indices of examples; nothing is copied. Every kind gives each example to exactly one
-// node, and the same arguments give the same parts. To add a partition, write a type with the
-// method Divide. This package knows nothing of models and reads no files.
+// A part is the list of one node's example indices; the examples are not copied. Every built-in
+// kind assigns each example to exactly one node, and is deterministic for the same arguments. To
+// add a kind of partition, implement Partitioner. This package does not depend on models and reads
+// no files.
 package partition
 
 import (
@@ -19,46 +19,50 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// Examples is what a partition knows of the examples.
+// Examples describes the examples that a Partitioner divides.
 type Examples struct {
-	Labels []int32 // class of each example; all 0 if examples have no single label
-	// labels are from 0 to Classes-1; 1 means that there are no labels
+	Labels []int32 // class of each example; all 0 if the examples do not have a single class label
+	// Classes is the number of classes, so labels range from 0 to Classes-1. It is 1 if there are
+	// no labels.
 	Classes int
-	// for each column, the group of each example, counted from 0
+	// Columns maps each column name to the group of each example. Groups are numbered from 0.
 	Columns map[string][]int32
-	// column that names the examples' original owners; empty if there is none
+	// Natural is the column that identifies the examples' original owners. It is empty if there is
+	// none.
 	Natural string
 }
 
-// Partitioner deals examples to nodes.
+// Partitioner assigns examples to nodes.
 type Partitioner interface {
-	// Divide returns the indices of each node's examples. Every node has at least one, and none twice.
-	// Two nodes may have the same example, though in this package they never do. rng is the only
-	// source of chance. nodes is at least 1 and at most the number of examples.
+	// Divide returns the indices of each node's examples. Every node must get at least one example,
+	// and no duplicates. Two nodes may share an example, although the built-in partitioners never
+	// do this. rng must be the only source of randomness. nodes is at least 1 and at most the
+	// number of examples.
 	Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error)
 }
 
-// Sized is a Partitioner that knows the usual number of nodes.
+// Sized is a Partitioner that provides a default number of nodes.
 type Sized interface {
 	Partitioner
 	Nodes(x Examples) int
 }
 
-// Distorter is a Partitioner whose nodes see their examples changed.
+// Distorter is a Partitioner that also modifies each node's feature values.
 type Distorter interface {
 	Partitioner
-	// Distort changes the values of a node's examples in place. node is from 0 to nodes-1. Distort
-	// gets a copy of all examples of the node, in the order of its part, before each training, and
-	// must always do the same to them: rng starts with the same numbers each time, different ones for
-	// each node.
+	// Distort modifies the feature values of a node's examples in place. node ranges from 0 to
+	// nodes-1. Before each local training, Distort receives a copy of all the node's examples, in
+	// the order of the node's part. It must make the same changes every time. rng has a different
+	// seed for each node, and the same seed in every call for that node.
 	Distort(node, nodes int, values []float32, rng *rand.Rand)
 }
 
 // defaultNodes is the number of nodes if neither the settings nor the data determine it.
 const defaultNodes = 10
 
-// Divide deals the examples to nodes; 0 stands for their usual number. It refuses parts that are
-// invalid: a node without examples, an example that does not exist, or one that a node has twice.
+// Divide assigns the examples to nodes using p. If nodes is 0, the default number is used. Divide
+// returns an error if p leaves a node without examples, uses an index that does not exist, or gives
+// a node the same example twice.
 func Divide(p Partitioner, x Examples, nodes int, seed uint64) ([][]int32, error) {
 	n := len(x.Labels)
 	if nodes == 0 {
@@ -69,11 +73,11 @@ func Divide(p Partitioner, x Examples, nodes int, seed uint64) ([][]int32, error
 	}
 	if nodes < 1 || nodes > n {
 		return nil, setting.At("partition.nodes",
-			fmt.Errorf("partition: %d nodes for %d examples, want 1 to %d", nodes, n, n))
+			fmt.Errorf("partition: %d nodes for %d examples; expected 1 to %d nodes", nodes, n, n))
 	}
 	for i, l := range x.Labels {
 		if l < 0 || int(l) >= x.Classes {
-			return nil, setting.Errorf("partition", ": example %d has label %d, want 0 to %d", i, l,
+			return nil, setting.Errorf("partition", ": example %d has label %d; expected 0 to %d", i, l,
 				x.Classes-1)
 		}
 	}
@@ -84,20 +88,22 @@ func Divide(p Partitioner, x Examples, nodes int, seed uint64) ([][]int32, error
 	return parts, check(parts, n, nodes)
 }
 
-// check returns an error for parts that Divide must not return.
+// check returns an error if parts is not a valid partition.
 func check(parts [][]int32, examples, nodes int) error {
 	if len(parts) != nodes {
-		return setting.Errorf("partition", ": %d parts for %d nodes", len(parts), nodes)
+		return setting.Errorf("partition", ": the partitioner returned %d parts for %d nodes",
+			len(parts), nodes)
 	}
-	// last node with each example, counted from 1; 0: none yet
+	// For each example, the last node (counting from 1) that was seen to have it, or 0.
 	holders := make([]int32, examples)
 	for i, part := range parts {
 		if len(part) == 0 {
-			return setting.Errorf("partition", ": node %d of %d has no example", i+1, nodes)
+			return setting.Errorf("partition", ": node %d of %d has no examples", i+1, nodes)
 		}
 		for _, e := range part {
 			if e < 0 || int(e) >= examples {
-				return setting.Errorf("partition", ": node %d has example %d, want 0 to %d", i+1, e, examples-1)
+				return setting.Errorf("partition", ": node %d has example index %d; expected 0 to %d",
+					i+1, e, examples-1)
 			}
 			if holders[e] == int32(i+1) {
 				return setting.Errorf("partition", ": node %d has example %d twice", i+1, e)
@@ -108,7 +114,7 @@ func check(parts [][]int32, examples, nodes int) error {
 	return nil
 }
 
-// IID deals all examples at random, in amounts that differ by at most one.
+// IID assigns examples uniformly at random, in parts whose sizes differ by at most one.
 type IID struct{}
 
 // Divide implements Partitioner.
@@ -116,9 +122,10 @@ func (IID) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
 	return splitEvenly(shuffled(len(x.Labels), rng), nodes), nil
 }
 
-// errNoLabels means that a partition needs labels that the examples do not have.
+// errNoLabels is returned by partitions that require class labels if the examples have none.
 var errNoLabels = setting.At("kind",
-	errors.New("the examples have no label with several classes; want kind iid, natural, column or quantity-dirichlet, for example"))
+	errors.New("the examples have no label with several classes; use another kind, such as iid, "+
+		"natural, column or quantity-dirichlet"))
 
 // indexRange returns the numbers from 0 to n-1.
 func indexRange(n int) []int32 {
@@ -135,7 +142,6 @@ func shuffled(n int, rng *rand.Rand) []int32 {
 	return order
 }
 
-// shuffle shuffles in place.
 func shuffle(list []int32, rng *rand.Rand) {
 	rng.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 }

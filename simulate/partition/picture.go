@@ -8,22 +8,25 @@ import (
 	"choir.example/internal/present/plot"
 )
 
-// Picture shows which node has which examples. Its JSON form is part of results.
+// Picture summarises how examples are distributed among nodes, for display. Its JSON form is
+// included in results.
 type Picture struct {
-	Examples []int `json:"examples"` // number of examples of each node
-	// number by node and class; nil if examples have no label
+	Examples []int `json:"examples"` // number of examples on each node
+	// Labels holds the number of examples by node and class. It is nil if the examples have no
+	// label.
 	Labels [][]int `json:"labels,omitempty"`
 
-	// name of the label, such as purchase; may be empty
+	// Label is the name of the label, such as purchase. It may be empty.
 	Label   string   `json:"label,omitempty"`
-	Classes []string `json:"classes,omitempty"` // names of the classes; nil: numbers
+	Classes []string `json:"classes,omitempty"` // class names; if nil, classes are shown by number
 
-	// column by which examples were dealt; empty if none, or if its values have no names
+	// Column is the column that the examples were partitioned by. It is empty if there is none, or
+	// if its values have no names.
 	Column string   `json:"column,omitempty"`
-	Values []string `json:"values,omitempty"` // value of each node's examples in Column
+	Values []string `json:"values,omitempty"` // each node's value in Column
 }
 
-// NewPicture counts the examples of parts.
+// NewPicture counts the examples and labels in each part.
 func NewPicture(parts [][]int32, x Examples) Picture {
 	var p Picture
 	for _, part := range parts {
@@ -40,10 +43,10 @@ func NewPicture(parts [][]int32, x Examples) Picture {
 	return p
 }
 
-// Spread says how much nodes differ.
+// Spread summarises how much the nodes' data differs.
 type Spread struct {
-	Least, Median, Most int // examples of a node
-	// mean number of labels that a node has; 0 without labels
+	Least, Median, Most int // minimum, median and maximum number of examples per node
+	// Labels is the mean number of distinct labels per node, or 0 if there are no labels.
 	Labels float64
 }
 
@@ -66,13 +69,13 @@ func (p Picture) Spread() Spread {
 	return s
 }
 
-// The most rows and columns in a picture.
+// The maximum number of rows and columns in a chart.
 const maxPictureNodes, maxPictureLabels = 60, 40
 
-// SVG draws the picture: a bar for each node, with a piece for each label. If there are many
-// labels, it draws a table with a row for each node and a column for each label, darker for more
-// examples. If there are more than 60 nodes it shows 60 of them, evenly spaced. If there are more
-// than 40 labels, several share a column.
+// SVG draws a stacked bar chart with one bar per node and one segment per label. If there are many
+// labels, it draws a heat map instead, with one row per node and one column per label; darker cells
+// have more examples. At most 60 nodes are shown, evenly spaced. If there are more than 40 labels,
+// several labels share a column.
 func (p Picture) SVG() string {
 	if len(p.Labels) == 0 || len(p.Labels[0]) <= plot.NumColours {
 		return p.drawBars().SVG()
@@ -80,7 +83,7 @@ func (p Picture) SVG() string {
 	return p.drawHeatmap().SVG()
 }
 
-// drawBars draws few labels, or none.
+// drawBars returns the bar chart, which is used for few or no labels.
 func (p Picture) drawBars() plot.Bars {
 	title, y, rows, nodes := p.rows()
 	b := plot.Bars{Title: title, XLabel: "examples", YLabel: y, Rows: rows}
@@ -110,7 +113,8 @@ func (p Picture) className(i int) string {
 	return fmt.Sprintf("label %d", i)
 }
 
-// Commonest returns the label with the most examples, and its share. The share is 0 without labels.
+// Commonest returns the most frequent label and the fraction of examples that have it. The fraction
+// is 0 if there are no labels.
 func (p Picture) Commonest() (name string, share float64) {
 	if len(p.Labels) == 0 {
 		return "", 0
@@ -125,15 +129,16 @@ func (p Picture) Commonest() (name string, share float64) {
 	return p.className(i), float64(of[i]) / float64(max(all, 1))
 }
 
-// rows returns the nodes that fit into the picture, and their captions.
+// rows returns the chart's title and y-axis label, and the captions and indices of the nodes to
+// show.
 func (p Picture) rows() (title, y string, names []string, nodes []int) {
-	title, y = "who holds what", "node"
+	title, y = "examples per node", "node"
 	if len(p.Values) > 0 {
 		y = "node and " + p.Column
 	}
 	all := len(p.Examples)
 	if all > maxPictureNodes {
-		title = fmt.Sprintf("who holds what: %d of %d nodes", maxPictureNodes, all)
+		title = fmt.Sprintf("examples per node: %d of %d nodes", maxPictureNodes, all)
 	}
 	shown := min(all, maxPictureNodes)
 	for i := range shown {
@@ -143,7 +148,7 @@ func (p Picture) rows() (title, y string, names []string, nodes []int) {
 	return title, y, names, nodes
 }
 
-// drawHeatmap draws many labels.
+// drawHeatmap returns the heat map, which is used for many labels.
 func (p Picture) drawHeatmap() plot.Heatmap {
 	title, y, rows, nodes := p.rows()
 	per := (len(p.Labels[0]) + maxPictureLabels - 1) / maxPictureLabels
@@ -160,7 +165,8 @@ func (p Picture) drawHeatmap() plot.Heatmap {
 	return h
 }
 
-// nodeCaption returns a node's caption: its number, and the value that its examples have.
+// nodeCaption returns a node's caption: its number, followed by its value in the partition column,
+// if any.
 func (p Picture) nodeCaption(node int) string {
 	if node < len(p.Values) {
 		return fmt.Sprintf("%d %s", node+1, p.Values[node])
@@ -168,7 +174,8 @@ func (p Picture) nodeCaption(node int) string {
 	return fmt.Sprint(node + 1)
 }
 
-// columnNames returns the labels from 0, or ranges if several share a column.
+// columnNames returns the heat map's column headings: label numbers from 0, or ranges if several
+// labels share a column.
 func columnNames(labels, per int) (names []string) {
 	for from := 0; from < labels; from += per {
 		if per == 1 {

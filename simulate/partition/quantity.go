@@ -7,19 +7,20 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// QuantityDirichlet deals random examples in amounts drawn from Dir(Alpha) (Li et al. 2022, §4.3, q
-// ~ Dir). Nodes differ only in how much they have. It draws again until every node has at least
-// Least examples.
+// QuantityDirichlet assigns random examples in amounts drawn from Dir(Alpha) (Li et al. 2022, §4.3,
+// q ~ Dir). Nodes differ only in their number of examples. The amounts are redrawn until every node
+// has at least Least examples.
 type QuantityDirichlet struct {
 	Alpha float64 // concentration, above 0
-	// fewest examples of a node; 0: 10, or a quarter of the fair share if that is less
+	// Least is the minimum number of examples per node. 0 means 10, or a quarter of the mean number
+	// per node if that is smaller.
 	Least int
 }
 
 // Divide implements Partitioner.
 func (q QuantityDirichlet) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
 	if !validConcentration(q.Alpha) {
-		return nil, setting.Errorf("alpha", " is %v, want 0.001 to 1000000", q.Alpha)
+		return nil, setting.Errorf("alpha", " is %v; expected 0.001 to 1000000", q.Alpha)
 	}
 	order := shuffled(len(x.Labels), rng)
 	draw := func(nodes int) [][]int32 {
@@ -29,18 +30,19 @@ func (q QuantityDirichlet) Divide(x Examples, nodes int, rng *rand.Rand) ([][]in
 	return drawWithMinSize(draw, len(order), nodes, q.Least, "alpha")
 }
 
-// QuantityLogNormal deals random examples: Least to each node, and the rest in proportion to
-// exp(Sigma·z), where z is a standard normal number for each node.
+// QuantityLogNormal gives each node Least random examples, and distributes the rest in proportion
+// to exp(Sigma·z), where z is drawn for each node from the standard normal distribution.
 type QuantityLogNormal struct {
-	Sigma float64 // 0 is like IID
-	// fewest examples of a node; 0: 10, or a quarter of the fair share if that is less
+	Sigma float64 // 0 gives equal sizes, as IID does
+	// Least is the minimum number of examples per node. 0 means 10, or a quarter of the mean number
+	// per node if that is smaller.
 	Least int
 }
 
 // Divide implements Partitioner.
 func (q QuantityLogNormal) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
 	if !(q.Sigma >= 0 && q.Sigma <= 10) {
-		return nil, setting.Errorf("sigma", " is %v, want above 0 and at most 10", q.Sigma)
+		return nil, setting.Errorf("sigma", " is %v; expected a value above 0 and at most 10", q.Sigma)
 	}
 	shares := make([]float64, nodes)
 	for i := range shares {
@@ -49,18 +51,20 @@ func (q QuantityLogNormal) Divide(x Examples, nodes int, rng *rand.Rand) ([][]in
 	return splitWithMinSize(q.Least, shares, shuffled(len(x.Labels), rng))
 }
 
-// QuantityPowerLaw deals random examples: Least to each node, and the rest in proportion to
-// r^-Exponent, where r is the node's rank, from 1, in a random order (Zipf's law).
+// QuantityPowerLaw gives each node Least random examples, and distributes the rest in proportion to
+// r^-Exponent (Zipf's law), where r is the node's rank in a random order, starting at 1.
 type QuantityPowerLaw struct {
-	Exponent float64 // 0 is like IID
-	// fewest examples of a node; 0: 10, or a quarter of the fair share if that is less
+	Exponent float64 // 0 gives equal sizes, as IID does
+	// Least is the minimum number of examples per node. 0 means 10, or a quarter of the mean number
+	// per node if that is smaller.
 	Least int
 }
 
 // Divide implements Partitioner.
 func (q QuantityPowerLaw) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
 	if !(q.Exponent >= 0 && q.Exponent <= 10) {
-		return nil, setting.Errorf("exponent", " is %v, want above 0 and at most 10", q.Exponent)
+		return nil, setting.Errorf("exponent", " is %v; expected a value above 0 and at most 10",
+			q.Exponent)
 	}
 	shares := make([]float64, nodes)
 	for i, place := range rng.Perm(nodes) {
@@ -69,12 +73,14 @@ func (q QuantityPowerLaw) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int
 	return splitWithMinSize(q.Least, shares, shuffled(len(x.Labels), rng))
 }
 
-// splitWithMinSize gives every node minSize examples of the list, and divides the rest by shares.
+// splitWithMinSize gives every node minSize examples from list, and divides the rest in proportion
+// to shares.
 func splitWithMinSize(minSize int, shares []float64, list []int32) ([][]int32, error) {
 	nodes := len(shares)
 	minSize = defaultMinSize(minSize, len(list), nodes)
 	if maxN := len(list) / nodes; minSize < 1 || minSize > maxN {
-		return nil, setting.Errorf("least", " is %d, want 1 to %d, the mean number of examples of a node",
+		return nil, setting.Errorf("least", " is %d; expected 1 to %d, the mean number of examples "+
+			"per node",
 			minSize, maxN)
 	}
 	sizes := apportion(shares, len(list)-nodes*minSize)

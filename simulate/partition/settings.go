@@ -10,35 +10,37 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// Settings name a partition and its parameters, as experiment files write them. The zero value of a
-// field stands for its usual value. A parameter that the kind does not have is an error.
+// Settings select a kind of partition and its parameters, as in the partition section of an
+// experiment file. A zero field selects the default. Setting a parameter that the kind does not
+// support is an error.
 type Settings struct {
-	// one of Kinds; usually iid
+	// Kind of partition, one of Kinds. The default is iid.
 	Kind string `json:"kind,omitempty" yaml:"kind"`
-	// usually 10; for column and natural, the number of values
-	Nodes int `json:"nodes,omitempty" yaml:"nodes" usual:"10, or one a value"`
+	// Number of nodes. The default is 10, or one node per distinct value for column and natural.
+	Nodes int `json:"nodes,omitempty" yaml:"nodes" usual:"10, or one node per distinct value"`
 
-	// shards: number for each node; usually 2
+	// For shards: the number of shards per node. The default is 2.
 	Shards int `json:"shards,omitempty" yaml:"shards" usual:"2"`
-	// labels: number for each node; usually 2
+	// For labels: the number of labels per node. The default is 2.
 	Labels int `json:"labels,omitempty" yaml:"labels" usual:"2"`
-	// dirichlet, quantity-dirichlet: concentration; usually 0.5
+	// For dirichlet and quantity-dirichlet: the concentration parameter. The default is 0.5.
 	Alpha float64 `json:"alpha,omitempty" yaml:"alpha" usual:"0.5"`
-	// quantity-lognormal: standard deviation of the logarithm of the size; usually 1
+	// For quantity-lognormal: the standard deviation of the logarithm of a node's size. The default
+	// is 1.
 	Sigma float64 `json:"sigma,omitempty" yaml:"sigma" usual:"1"`
-	// quantity-power-law: exponent; usually 1
+	// For quantity-power-law: the exponent. The default is 1.
 	Exponent float64 `json:"exponent,omitempty" yaml:"exponent" usual:"1"`
-	// dirichlet and quantity-…: fewest examples of a node; usually 10, or a quarter of the fair share
-	// if that is less
+	// For dirichlet and the quantity kinds: the minimum number of examples per node. The default is
+	// 10, or a quarter of the mean number per node if that is smaller.
 	Least  int    `json:"least,omitempty" yaml:"least" usual:"10 or less"`
-	Column string `json:"column,omitempty" yaml:"column"` // column: its name
-	// noise: variance for the last node; usually 0.1
+	Column string `json:"column,omitempty" yaml:"column"` // for kind column: the column's name
+	// For noise: the noise variance on the last node. The default is 0.1.
 	Variance float64 `json:"variance,omitempty" yaml:"variance" usual:"0.1"`
 }
 
-// kindInfo describes a partition.
+// kindInfo describes a kind of partition.
 type kindInfo struct {
-	keys  []string // parameters that it reads besides kind and nodes
+	keys  []string // supported parameters, other than kind and nodes
 	build func(s Settings) Partitioner
 }
 
@@ -67,9 +69,9 @@ var kinds = map[string]kindInfo{
 	}},
 }
 
-// defaultMinSize is the usual minimum of examples for a node if sizes are drawn: 10 as in Li et al.
-// 2022, or a quarter of the fair share if that is less. With a higher minimum, hardly any draw
-// would succeed.
+// defaultMinSize returns minSize, or the default minimum number of examples per node if minSize is
+// 0. The default is 10, as in Li et al. 2022, or a quarter of the mean number per node if that is
+// smaller. With a higher minimum, almost no random draw would succeed.
 func defaultMinSize(minSize, examples, nodes int) int {
 	if minSize != 0 {
 		return minSize
@@ -77,7 +79,7 @@ func defaultMinSize(minSize, examples, nodes int) int {
 	return min(10, max(1, examples/nodes/4))
 }
 
-// Kinds returns the names of all partitions in order.
+// Kinds returns the sorted names of all kinds of partition.
 func Kinds() []string { return slices.Sorted(maps.Keys(kinds)) }
 
 // Partitioner returns the partition that the settings name.
@@ -97,17 +99,18 @@ func (s Settings) Partitioner() (Partitioner, error) {
 		{"variance", s.Variance != 0},
 	} {
 		if f.set && !slices.Contains(k.keys, f.key) {
-			return nil, setting.Errorf("partition."+f.key, " is not for kind %s, but for %s", name,
+			return nil, setting.Errorf("partition."+f.key, " does not apply to kind %s, only to %s", name,
 				strings.Join(kindsWith(f.key), " and "))
 		}
 	}
 	if name == "column" && s.Column == "" {
-		return nil, setting.Errorf("partition.kind", " column wants column, its name")
+		return nil, setting.Errorf("partition.kind",
+			" is column, so partition.column must be set to a column name")
 	}
 	return k.build(s), nil
 }
 
-// kindsWith returns the kinds that read a parameter.
+// kindsWith returns the kinds that support a parameter.
 func kindsWith(key string) (names []string) {
 	for _, name := range Kinds() {
 		if slices.Contains(kinds[name].keys, key) {

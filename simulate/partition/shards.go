@@ -21,7 +21,8 @@ func (s Shards) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error)
 	}
 	if s.Each < 1 || s.Each > maxN {
 		return nil, setting.At("shards",
-			fmt.Errorf("%d shards for each node, want 1 to %d, the mean number of examples of a node",
+			fmt.Errorf("%d shards per node is out of range; expected 1 to %d, the mean number of examples "+
+				"per node",
 				s.Each, maxN))
 	}
 	order := indexRange(len(x.Labels))

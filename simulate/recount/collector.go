@@ -8,18 +8,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Collector collects what the nodes of a federation in one process hold. Unlike Recount it can check
-// masked rounds, because it sees each update before it is masked. Holding and Receipt are the
-// functions of a node.Observer; all nodes can share them. The zero value is ready, and it is safe
-// for concurrent use.
+// Collector collects updates and receipts from the nodes of an in-process federation. Unlike the
+// Recount function, it can verify masked rounds, because it sees each update before it is masked.
+// Use its Holding and Receipt methods as callbacks in a node.Observer; all nodes can share one
+// Collector. The zero value is ready to use, and it is safe for concurrent use.
 type Collector struct {
 	mu    sync.Mutex // guards the fields below
 	held  []Held
-	jobs  map[string][]*choirv1.JobSpec    // as submitted, and after each update
-	plain map[attemptKey]map[string][]byte // by node
+	jobs  map[string][]*choirv1.JobSpec    // each job's spec as submitted and after each job update
+	plain map[attemptKey]map[string][]byte // unmasked payloads, by attempt and node
 }
 
-// Job names a job that may have masked rounds. spec must not change afterwards.
+// Job registers a job that may have masked rounds. spec must not be modified afterwards.
 func (k *Collector) Job(spec *choirv1.JobSpec) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -29,7 +29,8 @@ func (k *Collector) Job(spec *choirv1.JobSpec) {
 	k.jobs[spec.Name] = []*choirv1.JobSpec{spec}
 }
 
-// Update names the next update of a Job that takes effect.
+// Update records the new spec of a job that was registered with Job. Call it for each job update
+// that takes effect, in order.
 func (k *Collector) Update(spec *choirv1.JobSpec) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -38,9 +39,9 @@ func (k *Collector) Update(spec *choirv1.JobSpec) {
 	}
 }
 
-// Holding keeps the plain payload of an update that a node is about to mask.
+// Holding records the unmasked payload of an update that a node is about to mask.
 func (k *Collector) Holding(job string, round uint64, number uint32, payload []byte) {
-	h, _, _ := updatecodec.ReadHeader(payload) // after an error Recount misses the update
+	h, _, _ := updatecodec.ReadHeader(payload) // if this fails, Recount reports the update as missing
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	a := attemptKey{job, round, number}
@@ -53,7 +54,7 @@ func (k *Collector) Holding(job string, round uint64, number uint32, payload []b
 	k.plain[a][h.Node] = payload
 }
 
-// Receipt keeps a receipt, and the payload that it confirms.
+// Receipt records a receipt and the payload that it confirms.
 func (k *Collector) Receipt(r audit.Receipt, payload []byte) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -1,6 +1,6 @@
 package recount
 
-// Keeper is an earlier name.
+// Keeper is the former name of Collector.
 //
 // Deprecated: Use [Collector].
 type Keeper = Collector

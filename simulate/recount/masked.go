@@ -16,23 +16,23 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maskedAttempt is what the records say of a masked attempt.
+// maskedAttempt holds the audit records of a masked attempt.
 type maskedAttempt struct {
 	opened    *audit.RoundOpened
-	run       audit.RunPlanned // zero without a plan
-	updated   int              // times that the job was updated before
+	run       audit.RunPlanned // zero if the job has no planned run
+	updated   int              // number of job updates before this attempt
 	steps     []int32
-	fixed     *audit.GroupsFixed // nil in a plain round
+	fixed     *audit.GroupsFixed // nil in an unmasked round
 	sharers   *audit.SharersFixed
 	confirmed *audit.GroupsConfirmed
 	summed    *audit.GroupsCounted
 	charges   int
-	before    *maskedAttempt // of the job's closed round before; may be nil
+	before    *maskedAttempt // the job's previous closed round; may be nil
 }
 
-// maskedSum is expectedSum for either kind of groups. The log does not say whether they were
-// prepared during the round before. If so, a member that dropped out has announced what it held
-// then.
+// maskedSum calls expectedSum, allowing for groups that were formed either in this round or in
+// advance during the previous round. The audit log does not record which. If the groups were formed
+// in advance, a member that dropped out announced the weight of its update from the previous round.
 func (k *Collector) maskedSum(
 	a attemptKey, r *attemptRecords, held []Held,
 ) (*fedavg.Sum, int, error) {
@@ -42,7 +42,8 @@ func (k *Collector) maskedSum(
 		return sum, leftOut, err
 	}
 	_, announced, _ := k.updates(attemptKey{a.job, b.opened.Round, b.opened.Attempt}, b,
-		slices.Concat(b.fixed.Members(b.opened.Cohort)...), nil) // its own recount reports the error
+		// any error is reported when the previous round is recounted
+		slices.Concat(b.fixed.Members(b.opened.Cohort)...), nil)
 	for _, h := range held {
 		delete(announced, h.Receipt.Node)
 	}
@@ -52,9 +53,10 @@ func (k *Collector) maskedSum(
 	return sum, leftOut, err
 }
 
-// expectedSum returns the sum that a closed masked round must have: that of the counted groups'
-// survivors, in the same encoding without masks. leftOut is the number of receipts in other groups.
-// ahead has updates that stand for the announcements of some other members; it may be nil.
+// expectedSum returns the correct sum for a closed masked round: the sum over the survivors of the
+// counted groups, in the same encoding but without masks. leftOut is the number of receipts in
+// other groups. ahead holds earlier updates from which some members' announced weights are taken;
+// it may be nil.
 func (k *Collector) expectedSum(
 	a attemptKey, r *maskedAttempt, held []Held, ahead map[string]*updatecodec.PendingUpdate,
 ) (_ *fedavg.Sum, leftOut int, _ error) {
@@ -76,7 +78,7 @@ func (k *Collector) expectedSum(
 			}
 		}
 		if confirmed := r.confirmed.Survivors[g]; uint64(survivors) != confirmed {
-			return nil, 0, fmt.Errorf("group %d confirmed the survivors %b, receipts are held by %b",
+			return nil, 0, fmt.Errorf("group %d confirmed the survivors %b, but receipts are held by %b",
 				number, confirmed, survivors)
 		}
 		var summed []*updatecodec.PendingUpdate
@@ -101,13 +103,13 @@ func (k *Collector) expectedSum(
 		leftOut -= len(summed)
 	}
 	if leftOut != len(r.summed.LeftOut) {
-		return nil, 0, fmt.Errorf("%d updates are recorded as left out, and %d receipts are of groups "+
-			"that were not counted", len(r.summed.LeftOut), leftOut)
+		return nil, 0, fmt.Errorf("%d updates are recorded as excluded, but %d receipts belong to "+
+			"groups that were not counted", len(r.summed.LeftOut), leftOut)
 	}
 	return total, leftOut, nil
 }
 
-// addSets adds to a group's sum the evaluations of its whole sets.
+// addSets adds the evaluations of a group's complete fixed sets to the group's sum.
 func (r *maskedAttempt) addSets(
 	round updatecodec.Round, sum *fedavg.Sum, group int, survivors secagg.Set, members []string,
 	updates map[string]*updatecodec.PendingUpdate,
@@ -129,30 +131,31 @@ func (r *maskedAttempt) addSets(
 	return nil
 }
 
-// check refuses records that do not describe a closed masked round.
+// check returns an error if the records do not describe a closed masked round.
 func (r *maskedAttempt) check() error {
 	if r.opened == nil || r.sharers == nil || r.confirmed == nil || r.summed == nil {
-		return errors.New("a record of its groups is missing")
+		return errors.New("an audit record of the round's groups is missing")
 	}
 	n := len(r.fixed.Groups)
 	unknown := func(number uint32) bool { return number < 1 || uint64(number) > uint64(n) }
 	if len(r.sharers.Sharers) != n || len(r.confirmed.Survivors) != n ||
 		slices.ContainsFunc(r.summed.Groups, unknown) {
-		return fmt.Errorf("its records are not all of %d groups", n)
+		return fmt.Errorf("the round's audit records do not all describe %d groups", n)
 	}
 	if r.charges > 1 {
-		return fmt.Errorf("it was charged %d times", r.charges)
+		return fmt.Errorf("the round was charged %d times", r.charges)
 	}
 	return nil
 }
 
-// updates returns the encoding of a round, and what its groups' members held.
+// updates returns a round's encoding, and the updates that the group members held before masking.
 func (k *Collector) updates(
 	a attemptKey, r *maskedAttempt, members []string, ahead map[string]*updatecodec.PendingUpdate,
 ) (round updatecodec.Round, updates map[string]*updatecodec.PendingUpdate, err error) {
 	if len(k.jobs[a.job]) <= r.updated {
 		return round, nil, errors.New(
-			"it is masked, so only a Collector that knows the job and its updates can recount it")
+			"the round is masked, so recounting it requires a Collector to which the job and its updates " +
+				"were given")
 	}
 	spec := k.jobs[a.job][r.updated]
 	job, err := jobspec.Parse(spec, nil)
@@ -172,27 +175,29 @@ func (k *Collector) updates(
 		p, err := fedavg.DecodePayload(k.plain[a][name])
 		if err == nil {
 			own := round
-			if round.Tally != nil { // other updates have their public weight already
+			if round.Tally != nil { // only tallies need this; other updates already have their public weight
 				own = round.SetCoarseWeight(&p.Update)
 			}
 			updates[name], err = own.NewPending(&p.Update, seeds.Derive("choir/node/v1", seed, name,
 				a.round))
 		}
 		if err != nil {
-			return round, nil, fmt.Errorf("what node %s held before masking: %w", name, err)
+			return round, nil, fmt.Errorf("unmasked update of node %s: %w", name, err)
 		}
 		maxWeight = max(maxWeight, updates[name].Weight())
 	}
-	// A tally that does not count all its node's rows does not tell what the node announced.
+	// If a tally does not cover all of a node's rows, the node's announced weight cannot be derived
+	// from it.
 	known := round.Tally == nil || maxWeight < fedavg.MaxWeight && r.run.Train == audit.Window{}
 	if unit := int64(1) << bits.Len64(maxWeight-1); r.fixed.Unit != unit && known {
-		return round, nil, fmt.Errorf("its unit is %d, and the weights need %d", r.fixed.Unit, unit)
+		return round, nil, fmt.Errorf("the round's weight unit is %d, but the weights require %d",
+			r.fixed.Unit, unit)
 	}
 	return round, updates, nil
 }
 
-// jobWithReview returns the job with the review that a round's updates have. The log does not say
-// which models were reviewed, but each choice has a length of its own.
+// jobWithReview returns the job with its review layout set to match a round's updates. The audit
+// log does not record which models were reviewed, but each possible layout has a distinct length.
 func jobWithReview(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]byte) jobspec.Job {
 	if len(r.Candidates) == 0 || job.Schema == nil {
 		return job
@@ -206,8 +211,8 @@ func jobWithReview(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]
 	return job
 }
 
-// evaluates reports whether a group sends evaluations: enough of any threshold of its sharers must
-// have validation rows.
+// evaluates reports whether a group sends evaluations. It does so only if every threshold-sized
+// subset of its sharers contains enough nodes with validation rows.
 func (r *maskedAttempt) evaluates(
 	group int, members []string, updates map[string]*updatecodec.PendingUpdate,
 ) bool {

@@ -1,15 +1,15 @@
-// Package recount checks from outside that a federation counted each accepted update exactly once.
-// It takes the nodes' receipts and the payloads that they signed, adds the payloads up again, and
-// compares the sums with the audit records. It knows nothing of coordinators or their state; it
-// shares with them only the definition of a sum.
+// Package recount verifies independently that a federation counted each accepted update exactly
+// once. It takes the nodes' receipts and the payloads that they signed, sums the payloads again,
+// and compares the sums with the audit records. It does not depend on coordinators or their state,
+// and shares only the definition of a sum with them.
 //
 //	tally := recount.Recount(held, records)
 //	if !tally.OK() { … tally.Problems … }
 //
-// Masked payloads do not add up to anything that can be compared. A Collector also sees the updates
-// before they are masked, and adds up those.
+// Masked payloads cannot be checked in this way. For masked rounds, use a Collector, which also
+// records the updates before they are masked and sums those instead.
 //
-// It does not check signatures: packages privacy/seal and privacy/audit do.
+// The package does not verify signatures; packages privacy/seal and privacy/audit do that.
 package recount
 
 import (
@@ -22,22 +22,22 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Held is what a node keeps of an update: a coordinator's receipt, and the payload that it
+// Held is a node's record of an update: a coordinator's receipt, and the payload that the receipt
 // confirms.
 type Held struct {
 	Receipt audit.Receipt
 	Payload []byte
 }
 
-// Tally is the outcome of a recount.
+// Tally is the result of a recount.
 type Tally struct {
 	Rounds   int // closed rounds that were recounted
-	Receipts int // receipts of nodes, without those for abandoned attempts
-	Counted  int // updates that the records count in these rounds
+	Receipts int // receipts held by nodes, excluding those for abandoned attempts
+	Counted  int // updates that were counted in these rounds, according to the audit records
 	Lost     int // receipts whose update was not counted
-	Twice    int // updates of nodes that were counted more than once in an attempt
+	Twice    int // extra updates from nodes that were counted more than once in an attempt
 	Problems []string
-	LeftOut  int // of Counted: masked updates in groups that were not unmasked
+	LeftOut  int // updates included in Counted whose group was never unmasked
 }
 
 // OK reports whether every receipt was counted once, and every committed sum of a closed round is
@@ -50,21 +50,22 @@ type attemptKey struct {
 	attempt uint32
 }
 
-// attemptRecords is what the records say of an attempt.
+// attemptRecords holds the audit records of an attempt.
 type attemptRecords struct {
-	counted   map[[32]byte]int // updates by digest
+	counted   map[[32]byte]int // how often each update was counted, by digest
 	nodes     map[string]int
 	closed    *audit.RoundClosed
 	abandoned bool
 	maskedAttempt
 }
 
-// Recount adds up the confirmed payloads of each round, and compares them with the records.
+// Recount sums the confirmed payloads of each round, and compares the sums with the audit records.
 func Recount(held []Held, records []audit.Record) Tally {
 	return (&Collector{held: held}).Recount(records)
 }
 
-// Recount is like the function Recount, for all that the keeper has now.
+// Recount is like the package-level Recount function, but uses everything that k has collected so
+// far.
 func (k *Collector) Recount(records []audit.Record) Tally {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -85,23 +86,24 @@ func (k *Collector) Recount(records []audit.Record) Tally {
 		mine[a] = append(mine[a], h)
 	}
 	var t Tally
-	last := map[string]*maskedAttempt{} // by job: its last closed round
+	last := map[string]*maskedAttempt{} // last closed round, by job
 	for _, a := range order {
 		switch r := rounds[a]; {
 		case r.closed != nil:
 			r.before, last[a.job] = last[a.job], &r.maskedAttempt
 			t.recountRound(k, a, r, mine[a])
-		case !r.abandoned && len(mine[a])+len(r.counted) > 0: // an abandoned attempt counts nobody
+		// updates of an abandoned attempt are not counted
+		case !r.abandoned && len(mine[a])+len(r.counted) > 0:
 			t.Receipts += len(mine[a])
 			t.Lost += len(mine[a])
-			t.addProblem(a, fmt.Errorf("nodes hold %d receipts, the attempt has no recorded end",
+			t.addProblem(a, fmt.Errorf("nodes hold %d receipts, but the attempt has no recorded end",
 				len(mine[a])))
 		}
 	}
 	return t
 }
 
-// readRecords notes each record in the round that at returns for its attempt.
+// readRecords files each audit record under its attempt. at returns the entry for an attempt.
 func readRecords(records []audit.Record, at func(attemptKey) *attemptRecords) {
 	runs, updated := map[string]audit.RunPlanned{}, map[string]int{} // by job
 	for _, r := range records {
@@ -161,15 +163,17 @@ func (t *Tally) recountRound(k *Collector, a attemptKey, r *attemptRecords, held
 	for _, h := range held {
 		if r.counted[h.Receipt.Update] == 0 {
 			t.Lost++
-			t.addProblem(a, fmt.Errorf("node %s holds a receipt, its update is not counted", h.Receipt.Node))
+			t.addProblem(a, fmt.Errorf("node %s holds a receipt, but its update was not counted",
+				h.Receipt.Node))
 		}
 	}
 	switch {
 	case len(held) != len(r.counted):
-		t.addProblem(a, fmt.Errorf("%d updates are counted, nodes hold %d receipts", len(r.counted),
+		t.addProblem(a, fmt.Errorf("%d updates were counted, but nodes hold %d receipts", len(r.counted),
 			len(held)))
 	case sum.Count != int64(r.closed.Count) || sum.Weight != r.closed.Weight:
-		t.addProblem(a, fmt.Errorf("closed with %d updates of weight %d, the receipts are for %d of %d",
+		t.addProblem(a, fmt.Errorf("the round closed with %d updates of total weight %d, but the "+
+			"receipts cover %d updates of total weight %d",
 			r.closed.Count, r.closed.Weight, sum.Count, sum.Weight))
 	case sum.Digest() != r.closed.Sum:
 		t.addProblem(a, fmt.Errorf("the committed sum is not the sum of the updates with receipts"))
@@ -183,7 +187,8 @@ func (t *Tally) addProblem(a attemptKey, err error) {
 
 // dedupeReceipts drops repeated receipts for the same update.
 func dedupeReceipts(held []Held) []Held {
-	seen := map[[32]byte]bool{} // the digest of an update covers its attempt
+	// an update's digest includes its attempt, so the digest alone is a unique key
+	seen := map[[32]byte]bool{}
 	return slices.DeleteFunc(slices.Clone(held), func(h Held) bool {
 		duplicate := seen[h.Receipt.Update]
 		seen[h.Receipt.Update] = true
@@ -191,8 +196,7 @@ func dedupeReceipts(held []Held) []Held {
 	})
 }
 
-// sum returns what the payloads add up to. It first checks that each is the one that its receipt
-// confirms.
+// sum returns the sum of the payloads, after checking that each payload matches its receipt.
 func (k *Collector) sum(
 	a attemptKey, r *attemptRecords, held []Held,
 ) (_ *fedavg.Sum, leftOut int, err error) {
@@ -213,7 +217,7 @@ func (k *Collector) sum(
 	return sum, 0, err
 }
 
-// sumPayloads sums plain payloads.
+// sumPayloads sums unmasked payloads.
 func sumPayloads(held []Held) (*fedavg.Sum, error) {
 	sum := &fedavg.Sum{}
 	for i, h := range held {
@@ -224,7 +228,8 @@ func sumPayloads(held []Held) (*fedavg.Sum, error) {
 		if i == 0 {
 			sum = fedavg.NewSum(shapeOf(p))
 		}
-		if len(p.Vectors) == 0 && len(p.Evaluations) > 0 { // an older node leaves out the review
+		// nodes running an older version omit the review scalars
+		if len(p.Vectors) == 0 && len(p.Evaluations) > 0 {
 			n := max(len(sum.Scalars), len(p.Scalars))
 			for _, scalars := range []*[]int64{&sum.Scalars, &p.Scalars} {
 				if len(*scalars) == 0 {

@@ -1,9 +1,11 @@
-// Command answers prints the shared and the personal answer for each test row of an experiment, for
-// bench/defaults.py. The label is a boolean or a number, and the column node says who holds a row.
+// Command answers prints the predictions of the federated model and of the personal model for each
+// test row of an experiment. bench/defaults.py uses it. The label must be boolean or numeric, and
+// the column named node identifies the node that holds each row.
 //
 //	go run ./simulate/internal/answers -model model.safetensors -train train.csv -test test.csv
 //
-// It prints one JSON object with the lists node, shared and served, in the order of the test rows.
+// The output is one JSON object with three lists, in the order of the test rows: node, shared (the
+// federated model's predictions) and served (the personal models' predictions).
 package main
 
 import (
@@ -20,7 +22,7 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// predictions has an entry for each test row. An answer is a probability or a number.
+// predictions has one entry for each test row. A prediction is a probability or a number.
 type predictions struct {
 	Node   []string  `json:"node"`
 	Shared []float64 `json:"shared"`
@@ -30,7 +32,7 @@ type predictions struct {
 func main() {
 	log.SetFlags(0)
 	files := dataset.DataSettings{Schema: "the model's", By: "node"}
-	path := flag.String("model", "", "the model that choir simulate run wrote")
+	path := flag.String("model", "", "model file written by choir simulate run")
 	flag.StringVar(&files.Path, "train", "", "the experiment's data.path")
 	flag.StringVar(&files.Test, "test", "", "the experiment's data.test")
 	seed := flag.Uint64("seed", 0, "the experiment's seed")
@@ -50,7 +52,7 @@ func run(ctx context.Context, path string, files dataset.DataSettings, seed uint
 		return fmt.Errorf("read %s: %w", path, err)
 	}
 	if !personal.SupportsModel(m) || m.Schema.LabelColumn().Kind == schemas.Category {
-		return fmt.Errorf("%s is no model of a table with a boolean or numeric label", path)
+		return fmt.Errorf("%s is not a tabular model with a boolean or numeric label", path)
 	}
 	loader := dataset.Loader{
 		Schema: func(string) (*schemas.Schema, error) { return m.Schema.WithInputs("") }}
@@ -65,10 +67,11 @@ func run(ctx context.Context, path string, files dataset.DataSettings, seed uint
 	return json.NewEncoder(os.Stdout).Encode(all)
 }
 
-// predict adapts the model to each node's rows, and has each test row answered by its own node.
+// predict personalises the model on each node's rows. It then predicts each test row with the
+// federated model and with the personal model of the row's node.
 func predict(ctx context.Context, m *model.Model, d *dataset.Dataset) (all predictions, err error) {
 	p, validation := m.Predictor(), byNode(d.ValidationRows, d.ValidationOwners)
-	adjust := map[int32]func([]schemas.Row, []float32){} // none for a node without training rows
+	adjust := map[int32]func([]schemas.Row, []float32){} // no entry for a node without training rows
 	for node, train := range byNode(d.TrainRows, d.Columns[d.Natural]) {
 		own, err := personal.Adapt(ctx, m, p, train, validation[node])
 		if err != nil {
