@@ -6,13 +6,17 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// CarryOver returns a recommender for a schema whose catalogue has grown, with what m has learnt
-// about its items. New items may stand anywhere in the list. The network must be that of m, but for
-// the number of items and for repeats. m must have float32 parameters.
+// CarryOver adapts a trained model to a changed schema. m must have float32 parameters.
 //
-// Any model that choir trains gets a schema that differs from its own only in keys, owners and
-// ignored columns. CarryOver returns m itself if there is nothing to change, or the schemas differ
-// in anything else.
+// If m is a recommender and the schema's item catalogue has grown, the result keeps what m has
+// learnt about the existing items. New items may appear anywhere in the catalogue. network must
+// equal m's network, except for the number of items and the repeats setting.
+//
+// If the schema differs from m's only in keys, owners and ignored columns, the result is a copy of
+// m with the new schema. This applies to every model except external ones.
+//
+// CarryOver returns m itself if there is nothing to change, or if the schemas differ in any other
+// way.
 func (m *Model) CarryOver(schema *schemas.Schema, network *Network) (*Model, error) {
 	if schema == nil || m.Schema == nil || m.Params == nil {
 		return m, nil
@@ -20,7 +24,8 @@ func (m *Model) CarryOver(schema *schemas.Schema, network *Network) (*Model, err
 	return m.format().carryOver(schema, network)
 }
 
-// carryOver changes nothing: only the trainer knows what its tensors mean.
+// carryOver returns an external model unchanged, because only its trainer can interpret the
+// tensors.
 func (m trainerFormat) carryOver(*schemas.Schema, *Network) (*Model, error) { return m.Model, nil }
 
 func (f nativeFormat) carryOver(schema *schemas.Schema, network *Network) (*Model, error) {
@@ -43,7 +48,7 @@ func (f nativeFormat) carryOver(schema *schemas.Schema, network *Network) (*Mode
 	if err == nil {
 		grown.Params, err = network.compiled.Inherit(m.Network.compiled, m.Params, ids)
 	}
-	if err == nil { // ids have no statistics
+	if err == nil { // id columns have no statistics, so the old ones still apply
 		grown.Statistics, err = schemas.DecodeStatistics(schema, m.Statistics.Encode())
 	}
 	if err != nil {

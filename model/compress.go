@@ -9,9 +9,9 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Distilling returns the network with a loss for soft targets, which Soften makes from outputs:
-// softmax becomes soft-labels; logistic and squared already take them. Parameters and outputs stay
-// the same.
+// Distilling returns the same network with a loss that accepts soft targets (see Soften). The
+// softmax loss becomes soft-labels; logistic and squared already accept soft targets. Parameters
+// and outputs are unchanged.
 func (n *Network) Distilling() (*Network, error) {
 	spec := n.Spec()
 	switch spec.Loss {
@@ -19,14 +19,15 @@ func (n *Network) Distilling() (*Network, error) {
 		spec.Loss = "soft-labels"
 	case "logistic", "squared":
 	default:
-		return nil, fmt.Errorf("distil: loss %s has no soft targets, want softmax, logistic or squared",
+		return nil, fmt.Errorf("distil: loss %s does not support soft targets; expected softmax, "+
+			"logistic or squared",
 			spec.Loss)
 	}
 	return spec.Compile()
 }
 
-// Soften turns outputs for any number of examples into soft targets, in place: logits become
-// probabilities, real numbers stay.
+// Soften converts the outputs for any number of examples to soft targets, in place. Logits become
+// probabilities; regression outputs are unchanged.
 func (n *Network) Soften(out []float32) {
 	switch n.compiled.Spec.Loss {
 	case "softmax", "soft-labels":
@@ -42,20 +43,22 @@ func (n *Network) Soften(out []float32) {
 	}
 }
 
-// PruneInt8 sets the given share of a network's weights to 0, those of the smallest magnitude in
-// all layers together, and rounds the others to int8. Norms and other parameters stay. Files store
-// the result without its zeros.
+// PruneInt8 sets the given fraction of a network's weights to 0 and quantises the remaining weights
+// to int8. It removes the weights with the smallest magnitude across all layers. Normalisation
+// layers and other parameters are unchanged. Model files store the result without the zeros.
 //
-// x is any number of examples, such as public or made-up ones, or nil. With them, the biases of
-// dense layers and convolutions make up for what the missing weights added on average, so that more
-// weights can go for the same accuracy.
+// x holds any number of examples, such as public or synthetic ones, and may be nil. If examples are
+// given, the biases of dense and convolutional layers are corrected for the mean contribution of
+// the removed weights. This allows more pruning at the same accuracy.
 //
-// Magnitudes do not compare between layers into which a batch norm is folded. So those relative to
-// each output's weights decide if they change a convolutional network's outputs for x far less;
-// without x, if the network has frozen layers, as imported ones do.
+// Magnitudes are not comparable between layers that have a batch norm folded in, so weights can
+// instead be ranked relative to the other weights of the same output. This ranking is used if it
+// changes a convolutional network's outputs on x much less. Without x, it is used if the network
+// has frozen layers, as imported networks do.
 func PruneInt8(n *Network, params []float32, share float64, x []float32) ([]Int8Tensor, error) {
 	if !(share > 0 && share < 1) {
-		return nil, fmt.Errorf("prune a share of %v of the weights, want more than 0 and less than 1",
+		return nil, fmt.Errorf("the share of weights to prune is %v; expected more than 0 and "+
+			"less than 1",
 			share)
 	}
 	if len(params) != n.Size() || !Finite(params) {
@@ -68,11 +71,12 @@ func PruneInt8(n *Network, params []float32, share float64, x []float32) ([]Int8
 	return out, err
 }
 
-// pruned returns the parameters without a share of the weights.
+// pruned returns a copy of the parameters in which the given fraction of the weights is zero.
 func (n *Network) pruned(params []float32, share float64, x []float32) []float32 {
 	by := func(rule func(flat.Layout, []float32, float64)) []float32 {
 		pruned := slices.Clone(params)
-		// counts beside a network stay: their magnitudes do not compare with its weights
+		// Do not prune a counts layer: its magnitudes are not comparable with the network's
+		// weights.
 		rule(cmp.Or(n.trained, n).compiled.Tensors, pruned, share)
 		if net := n.compiled.Net; net != nil && len(x) > 0 {
 			net.CorrectBiases(params, pruned, x)
@@ -96,7 +100,8 @@ func (n *Network) pruned(params []float32, share float64, x []float32) []float32
 
 func isConvolution(l LayerInfo) bool { return l.Kind == "conv" }
 
-// outputSquaredError sums the squared differences between the outputs of two sets of parameters.
+// outputSquaredError returns the sum of squared differences between the outputs on x with
+// parameters a and with parameters b.
 func (n *Network) outputSquaredError(a, b, x []float32) (sum float64) {
 	before := make([]float32, len(x)/n.Inputs()*n.Outputs())
 	after := slices.Clone(before)

@@ -2,10 +2,12 @@ package model
 
 import "choir.example/model/internal/families"
 
-// MaxCountedItems bounds the ids of a model of counts. Nodes send a count for each pair of them.
+// MaxCountedItems is the maximum number of item ids in a counts model. The limit exists because
+// nodes send a count for each pair of items.
 const MaxCountedItems = families.MaxCountedItems
 
-// Pairs is the number of counts that CountPairs writes; 0 for a network without counts.
+// Pairs returns the length of the table that CountPairs returns, or 0 if the network has no counts
+// layer.
 func (n *Network) Pairs() int {
 	if t := n.compiled.Tally(1, 0); t != nil {
 		return t.Len()
@@ -13,16 +15,16 @@ func (n *Network) Pairs() int {
 	return 0
 }
 
-// CountPairs counts how often each item followed each other one closely, in histories x with the
-// next items y. Row a of the square table says what followed item a, and row 0 how often each item
-// came at all. The tables of several nodes add up exactly.
+// CountPairs counts how often each item closely followed each other item, given histories x and
+// their next items y. The result is a square table: row a counts the items that followed item a,
+// and row 0 holds each item's total count. Tables from several nodes can be summed exactly.
 func (n *Network) CountPairs(x, y []float32) ([]int32, error) {
 	return n.compiled.Tally(1, 0).Contribute(nil, x, y, nil)
 }
 
-// SetCounts replaces the counted ones of a network's parameters by what follows from a table of
-// CountPairs, or from a sum of such tables. The result has the same bits on every processor.
-// Negative counts, which only a liar sends, are read as 0.
+// SetCounts sets the parameters of the network's counts layer from a table returned by CountPairs,
+// or from a sum of such tables. The result is bit-identical on every processor. Negative counts,
+// which only a Byzantine node would send, are treated as 0.
 func SetCounts[T int32 | int64](n *Network, params []float32, table []T) {
 	families.Advance(n.compiled.Tally(1, 0), params, table)
 }

@@ -17,13 +17,15 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// ExternalName names the architecture, and the one layer, of a model that another program trains.
+// ExternalName is the architecture name of a model that another program (a trainer) trains. It is
+// also the kind of that model's only layer.
 const ExternalName = families.ExternalKind
 
-// ErrExternal says that only a model's own trainer can run it.
+// ErrExternal is returned for an external model that only its trainer can run.
 var ErrExternal = families.ErrExternal
 
-// External says what the parameters of an external model are, and holds its other tensors.
+// External describes the tensors that make up an external model's parameters, and holds the model's
+// other tensors.
 type External = external.External
 
 // IsExternal reports whether another program trains and runs the network.
@@ -34,17 +36,18 @@ func (a Architecture) IsExternal() bool {
 	return a.Name == ExternalName || len(a.Layers) > 0 && a.Layers[0].Kind == ExternalName
 }
 
-// ReadExternal reads the safetensors file that an external architecture starts from. The model has
-// no schema yet; schema only decides the loss, and may be nil.
+// ReadExternal reads the initial model of an external architecture from its safetensors file. The
+// result has no schema yet. The schema argument only selects the loss, and may be nil.
 func (a Architecture) ReadExternal(
 	h Head, input []int, outputs int, schema *schemas.Schema,
 ) (*Model, error) {
 	if a.Layers != nil || a.Hidden != nil {
-		return nil, setting.Errorf("architecture", ": an external model has its layers in its trainer")
+		return nil, setting.Errorf("architecture", ": an external model's layers are defined by its "+
+			"trainer; remove layers and hidden")
 	}
 	if a.Model == "" {
 		return nil, setting.Errorf("architecture",
-			": external needs model, the safetensors file that the training starts from")
+			": name: external requires model, the safetensors file that training starts from")
 	}
 	file, err := os.ReadFile(a.Model)
 	if err != nil {
@@ -70,7 +73,8 @@ func (a Architecture) ReadExternal(
 	return m, err
 }
 
-// trainerFormat is the format of an external model: its trainer's own tensors.
+// trainerFormat is the format of an external model, which keeps the tensors as its trainer saved
+// them.
 type trainerFormat struct{ *Model }
 
 func (m trainerFormat) predictor() *Predictor {
@@ -82,8 +86,8 @@ func (m trainerFormat) encode() ([]byte, error) {
 	return bytes.Join(parts, nil), err
 }
 
-// ExternalFile returns the file of an external model in parts that share the model's memory. The
-// first part is the header; the parameters follow it.
+// ExternalFile returns the file of an external model as a list of byte slices that share the
+// model's memory. The first slice is the header; the parameters follow.
 func (m *Model) ExternalFile() ([][]byte, error) { return m.format().externalFile() }
 
 func (m trainerFormat) externalFile() ([][]byte, error) {
@@ -91,7 +95,8 @@ func (m trainerFormat) externalFile() ([][]byte, error) {
 		return nil, err
 	}
 	if len(m.Params) != m.Network.Size() {
-		return nil, fmt.Errorf("%d parameters do not fit an external architecture", len(m.Params))
+		return nil, fmt.Errorf("the model has %d parameters, which does not match its external "+
+			"architecture", len(m.Params))
 	}
 	err := m.External.CheckFinite(0, m.Params)
 	if err == nil && m.Schema != nil {
@@ -107,10 +112,11 @@ func (m trainerFormat) externalFile() ([][]byte, error) {
 	return external.Encode(m.External, description, m.Params)
 }
 
-// decodeExternal reads what ExternalFile wrote. The model shares the file's memory.
+// decodeExternal decodes the output of ExternalFile. The model shares the file's memory.
 func decodeExternal(f *safetensors.File) (m *Model, err error) {
 	if f.Metadata[safetensors.Key] == "" {
-		return nil, errors.New("a trainer saved it; name it as architecture.model in a job")
+		return nil, errors.New("the file was saved by a trainer; to use it, set it as " +
+			"architecture.model in a job")
 	}
 	if m, err = modelFromFile(f.Metadata[safetensors.Key]); err != nil {
 		return nil, err
@@ -120,7 +126,7 @@ func decodeExternal(f *safetensors.File) (m *Model, err error) {
 	}
 	parts, err := m.ExternalFile()
 	if err == nil && !bytes.Equal(parts[0][8:], f.Header) {
-		err = errors.New("it is not in canonical form")
+		err = errors.New("the file is not in canonical form")
 	}
 	return m, err
 }
@@ -135,20 +141,21 @@ func (m trainerFormat) export() ([]byte, error) {
 	return bytes.Join(parts, nil), err
 }
 
-// native prefers the trainer's layers to its graph. Its errors say why there is no such model.
+// native converts an external model to one that choir can run itself. It uses the trainer's layer
+// list if possible, and otherwise its ONNX graph. The error explains why conversion is impossible.
 func (m trainerFormat) native() (_ *Model, err error) {
 	e, native := m.External, *m.Model
 	switch {
 	case m.Schema != nil && m.Schema.Inputs() == textvalue.Inputs:
-		return nil, fmt.Errorf("%w: it reads texts", ErrExternal)
+		return nil, fmt.Errorf("%w: the model reads text", ErrExternal)
 	case len(e.Personal) > 0:
 		err = errors.New("each node has personal tensors")
 	case len(e.Frozen) > 0:
-		err = errors.New("only trainers have the values of its frozen tensors")
+		err = errors.New("only the trainers have the values of the model's frozen tensors")
 	case e.Layers != nil:
 		native.Network, native.Params, err = m.fromLayers()
 	default:
-		err = errors.New("it has no graph; save it with choir.serve(net, example=x)")
+		err = errors.New("the model has no ONNX graph; save it with choir.serve(net, example=x)")
 	}
 	if err != nil && e.Graph != nil && len(e.Personal)+len(e.Frozen) == 0 {
 		native.Network, native.Params, err = m.fromGraph()
@@ -160,7 +167,7 @@ func (m trainerFormat) native() (_ *Model, err error) {
 	return &native, nil
 }
 
-// compile returns the network of these layers, which must fit the model's examples and outputs.
+// compile builds a network from the layers, which must match the model's input and output shapes.
 func (m trainerFormat) compile(layers []LayerSpec) (*Network, error) {
 	spec := m.Network.Spec()
 	spec.Layers = slices.Clone(layers)
@@ -172,7 +179,7 @@ func (m trainerFormat) compile(layers []LayerSpec) (*Network, error) {
 	case err != nil:
 		return nil, err
 	case n.compiled.Net == nil || !slices.Equal(n.OutputShape(), m.Network.OutputShape()):
-		return nil, fmt.Errorf("its layers have outputs of shape %v", n.OutputShape())
+		return nil, fmt.Errorf("the trainer's layers have the wrong output shape, %v", n.OutputShape())
 	case m.Schema != nil:
 		err = n.compiled.CheckTables(m.Schema)
 	}
@@ -192,7 +199,8 @@ func (m trainerFormat) fromLayers() (*Network, []float32, error) {
 	return n, params, err
 }
 
-// onnx returns the trainer's graph with the model's tensors, or else choir's own graph.
+// onnx returns the trainer's graph filled with the model's tensors. If the trainer saved no graph,
+// onnx exports the model converted to choir's layers.
 func (m trainerFormat) onnx(o ONNXOptions) ([]byte, error) {
 	if m.External.Graph != nil {
 		file := onnx.FillInitializers(m.External.Graph, external.InOriginalTypes(m.External, m.Params))

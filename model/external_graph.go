@@ -13,14 +13,16 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// graphParityProperty is the property by which a trainer says that its graph gives the same answers
-// as it does itself. A graph knows nothing of a predictor function, for example.
+// graphParityProperty is the ONNX metadata key with which a trainer declares that its graph gives
+// the same predictions as the trainer itself. They can differ, for example because the graph does
+// not include a custom predictor function.
 const graphParityProperty = "choir.answers"
 
-// fromGraph imports the trainer's graph. It reads the job's features and gives the job's outputs.
+// fromGraph imports the trainer's ONNX graph. The resulting network has the job's features as
+// inputs and the job's outputs as outputs.
 func (m trainerFormat) fromGraph() (*Network, []float32, error) {
 	if m.Schema == nil {
-		return nil, nil, errors.New("it has no schema")
+		return nil, nil, errors.New("the model has no schema")
 	}
 	g, err := onnxfile.Read(onnx.FillInitializers(m.External.Graph,
 		external.All(m.External, m.Params)), nil)
@@ -32,8 +34,8 @@ func (m trainerFormat) fromGraph() (*Network, []float32, error) {
 
 func (m trainerFormat) importGraph(g *onnxfile.Graph) (*Network, []float32, error) {
 	if g.Metadata[graphParityProperty] != "true" {
-		return nil, nil, errors.New("its graph may not give the trainer's answers: it has a predictor, " +
-			"hooks or branches, or an earlier choir.py saved it")
+		return nil, nil, errors.New("the model's ONNX graph may not match the trainer's predictions: " +
+			"the trainer uses a predictor function, hooks or branches, or an older choir.py saved the model")
 	}
 	in := importer.InputOf(m.Schema)
 	in.Numbers = true
@@ -41,10 +43,10 @@ func (m trainerFormat) importGraph(g *onnxfile.Graph) (*Network, []float32, erro
 	if err != nil {
 		return nil, nil, err
 	}
-	// a trainer's job may have nodes that speak no later version
+	// The job's nodes may not support later protocol versions.
 	if nn.Protocol(r.Spec.Layers) > protocol.ImportedModels.Version() {
-		return nil, nil, errors.New("its graph has reductions, masks or other formulas, " +
-			"which only a pushed model may have")
+		return nil, nil, errors.New("the model's ONNX graph uses reductions, masks or other operations " +
+			"that are supported only in pushed models")
 	}
 	n, err := m.compile(r.Spec.Layers)
 	if err == nil {

@@ -2,7 +2,8 @@ package model
 
 import "errors"
 
-// fromGraph refuses. Web pages do without the importer, which would make them much larger.
+// fromGraph always returns an error. The WebAssembly build omits the importer, which would make it
+// much larger.
 func (trainerFormat) fromGraph() (*Network, []float32, error) {
-	return nil, nil, errors.New("web pages import no graphs; take the release's int8 variant")
+	return nil, nil, errors.New("web pages cannot import ONNX graphs; use the release's int8 variant")
 }

@@ -12,7 +12,8 @@ import (
 	"choir.example/model/internal/external"
 )
 
-// format says where a model's tensors are: in choir's own order, or under the names of a trainer.
+// format abstracts how a model's tensors are stored: in choir's own layout, or under the names that
+// an external trainer gave them.
 type format interface {
 	predictor() *Predictor
 	native() (*Model, error)
@@ -23,12 +24,12 @@ type format interface {
 	onnx(ONNXOptions) ([]byte, error)
 }
 
-// What each format needs of a model's family.
+// The capabilities that each format requires of a model's family.
 var (
-	nativeFormatNeeds = capability.Part{Name: "a file without the names of a trainer's tensors",
-		Needs: capability.Native, Instead: "take the file of a release"}
-	trainerFormatNeeds = capability.Part{Name: "a file of a trainer's tensors",
-		Needs: capability.Trainer, Instead: "encode it without them"}
+	nativeFormatNeeds = capability.Part{Name: "a model file in choir's native format",
+		Needs: capability.Native, Instead: "use the model file of a release"}
+	trainerFormatNeeds = capability.Part{Name: "a model file with an external trainer's tensors",
+		Needs: capability.Trainer, Instead: "encode the model without those tensors"}
 )
 
 func (m *Model) format() format {
@@ -38,33 +39,33 @@ func (m *Model) format() format {
 	return nativeFormat{m}
 }
 
-// Encode returns the model as a safetensors file, always the same bytes for the same model. A
-// tensor's name is that of its layer, a dot, and weight or bias. Weights are outputs × inputs; int8
-// weights come with a scale for each output. The metadata key "choir" holds the name, variant,
-// architecture and schema, and the federated statistics that standardise features.
+// Encode returns the model as a safetensors file. The encoding is deterministic. Tensors are named
+// <layer>.weight and <layer>.bias. Weights have the shape outputs × inputs, and int8 weights have a
+// scale for each output. The metadata key "choir" holds the name, variant, architecture and schema,
+// and the federated statistics that standardise features.
 //
-// The file of a model without a schema has only the architecture beside the tensors.
+// If the model has no schema, the file holds only the architecture and the tensors.
 func (m *Model) Encode() ([]byte, error) { return m.format().encode() }
 
-// Export returns a safetensors file for other programs. That of an external model has the types
-// that its tensors began with.
+// Export returns a safetensors file for use by other programs. For an external model, the tensors
+// are converted back to their original data types.
 func (m *Model) Export() ([]byte, error) { return m.format().export() }
 
 // ErrFormat is wrapped by every error about a malformed model file.
 var ErrFormat = errors.New("not a model file")
 
-// Decode reads what Encode wrote for a model with a schema. Any other input, shapes that do not
-// fit, or values that are not finite give an error that wraps ErrFormat.
+// Decode decodes the output of Encode for a model that has a schema. It returns an error that wraps
+// ErrFormat for any other input, including mismatched shapes and values that are not finite.
 func Decode(b []byte) (*Model, error) {
 	m, err := DecodeAny(b)
 	if err == nil && m.Schema == nil {
-		return nil, fmt.Errorf("%w: metadata: it has no schema", ErrFormat)
+		return nil, fmt.Errorf("%w: metadata: the model has no schema", ErrFormat)
 	}
 	return m, err
 }
 
-// DecodeAny is Decode for any file of a model, also one without a schema. The parameters of an
-// external model share the memory of b.
+// DecodeAny is like Decode but also accepts a model without a schema. The parameters of an external
+// model share the memory of b.
 func DecodeAny(b []byte) (*Model, error) {
 	m, err := decode(b)
 	if err != nil {
@@ -79,7 +80,7 @@ func decode(b []byte) (*Model, error) {
 		return nil, err
 	}
 	if f.HasAttachments() {
-		return nil, errors.New("it carries an encoder; package predict loads such files")
+		return nil, errors.New("the file includes a text encoder; load it with package predict")
 	}
 	if _, named := f.Metadata[external.Key]; named {
 		return decodeExternal(f)
@@ -104,8 +105,8 @@ func decode(b []byte) (*Model, error) {
 	return m, err
 }
 
-// CheckFile returns an error if b is not the file of a model or a network. It does not check the
-// content.
+// CheckFile returns an error if b does not have the structure of a model or network file. It does
+// not validate the contents.
 func CheckFile(b []byte) error {
 	f, err := safetensors.Read(b)
 	if err == nil {
@@ -114,26 +115,26 @@ func CheckFile(b []byte) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrFormat, err)
 	}
-	if f.CheckCanonical() != nil { // a trainer's tensors and frozen ones have another order
+	if f.CheckCanonical() != nil { // external and frozen tensors are ordered differently
 		_, err = DecodeAny(b)
 	}
 	return err
 }
 
-// checkSupports returns an error unless the network's family has what a format needs. The error is
-// about a file, so it names no key of a job.
+// checkSupports returns an error if the network's family lacks a capability that the format
+// requires. The error concerns a file, so it does not name a job key.
 func (n *Network) checkSupports(format capability.Part) error {
 	return errors.Unwrap(capability.Check(format, n.compiled.Part))
 }
 
-// nativeFormat is the format of models that choir runs by itself.
+// nativeFormat is the format of models that choir can run without an external trainer.
 type nativeFormat struct{ *Model }
 
 func (m nativeFormat) native() (*Model, error) { return m.Model, nil }
 func (m nativeFormat) export() ([]byte, error) { return m.encode() }
 
 func (m nativeFormat) externalFile() ([][]byte, error) {
-	return nil, errors.New("the model has no tensors of a trainer")
+	return nil, errors.New("the model is not an external model")
 }
 
 func (m nativeFormat) predictor() *Predictor {

@@ -13,20 +13,23 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// Head says how a network ends, for labels that leave a choice. The zero value leaves the
-// architecture as it is.
+// Head configures a network's output layer, for label kinds that have several options. The zero
+// value leaves the architecture unchanged.
 type Head struct {
 	// for a numeric label: lower and upper quantile of a prediction interval, such as [0.1, 0.9]
 	Quantiles []float64 `json:"quantiles,omitempty" yaml:"quantiles"`
-	// for a label of kind id: neural, counts (co-occurrence) or both; usually neural
+	// for a label of kind id: the type of recommender, which is neural, counts (co-occurrence) or
+	// both; default neural
 	Recommend string `json:"recommend,omitempty" yaml:"recommend"`
-	// for co-occurrence counts: the n-th newest item of a history weighs 1/n^recency; usually 1.5
+	// for co-occurrence counts: the n-th newest item of a history has weight 1/n^recency; default
+	// 1.5
 	Recency float64 `json:"recency,omitempty" yaml:"recency" usual:"1.5"`
-	// for a label of kind id: also offer items that a customer has, such as milk, and measure
-	// repeated purchases
+	// for a label of kind id: also recommend items that a customer has already bought, such as
+	// milk, and include repeat purchases in the metrics
 	Repeats bool `json:"repeats,omitempty" yaml:"repeats"`
-	// how the last layer starts: random, or base-rate, where the first model gives every row the
-	// label's share or mean. That lets rare labels be learnt; usually random
+	// initialisation of the last layer: random or base-rate. With base-rate, the initial model
+	// predicts the label's frequency or mean for every row, which helps with rare labels; default
+	// random
 	Init string `json:"init,omitempty" yaml:"init"`
 }
 
@@ -43,35 +46,36 @@ const (
 	RecommendBoth   = "both"
 )
 
-// recommenders has the kind of the last layer for each value of Head.Recommend that adds one.
+// recommenders maps each value of Head.Recommend that adds a final layer to the kind of that layer.
 var recommenders = map[string]string{RecommendCounts: families.CountsKind,
 	RecommendBoth: families.MixedKind}
 
-// maxNeighbours is how many neighbours of an item a model of counts keeps.
+// maxNeighbours is the maximum number of neighbours per item that a counts model keeps.
 const maxNeighbours = 64
 
-// CheckLabel returns an error for settings that do not suit a kind of label.
+// CheckLabel returns an error if a setting does not apply to the given kind of label.
 func (h Head) CheckLabel(kind schemas.Kind) error {
 	switch {
 	case len(h.Quantiles) > 0 && kind != schemas.Numeric:
-		return setting.Errorf("quantiles", " are for a numeric label")
+		return setting.Errorf("quantiles", " require a numeric label")
 	case h.Recommend != "" && kind != schemas.ID:
-		return setting.Errorf("recommend", " is for a label of kind id with a history")
+		return setting.Errorf("recommend", " requires a label of kind id with a history")
 	case h.Repeats && kind != schemas.ID:
-		return setting.Errorf("repeats", " is for a label of kind id with a history")
+		return setting.Errorf("repeats", " requires a label of kind id with a history")
 	case h.Init == InitBaseRate && kind == "":
-		return setting.Errorf("init", " is %s, which is for rows with a schema; leave init out", h.Init)
+		return setting.Errorf("init", " is %s, which requires data with a schema; remove init", h.Init)
 	}
 	return nil
 }
 
-// Family returns the family of an architecture with this head. It checks and compiles nothing.
+// Family returns the model family of an architecture with this head. It does not validate or
+// compile the architecture.
 func (h Head) Family(a Architecture) Family {
 	named := []LayerSpec{a.familyLayer(), {Kind: recommenders[h.Recommend]}}
 	return family.Wrap(families.Part(slices.Concat(named[:1], a.Layers, named[1:])), nil)
 }
 
-// Spec is Architecture.Spec for an architecture with this head.
+// Spec is like Architecture.Spec but also applies this head.
 func (h Head) Spec(a Architecture, input []int, outputs int, ids ...int) (Spec, error) {
 	if len(h.Quantiles) > 0 {
 		if err := losses.CheckQuantiles(h.Quantiles); err != nil {
@@ -86,9 +90,10 @@ func (h Head) Spec(a Architecture, input []int, outputs int, ids ...int) (Spec, 
 	case recommenders[h.Recommend] != "":
 		spec, err = h.withCounts(spec, outputs)
 	case h.Recommend != "" && h.Recommend != RecommendNeural:
-		return spec, setting.Errorf("recommend", " is %.40q, want neural, counts or both", h.Recommend)
+		return spec, setting.Errorf("recommend", " is %.40q; expected neural, counts or both",
+			h.Recommend)
 	case h.Recency != 0:
-		return spec, setting.Errorf("recency", " is for recommend: counts or both")
+		return spec, setting.Errorf("recency", " requires recommend: counts or both")
 	}
 	if err == nil {
 		err = h.checkInit(spec)
@@ -100,30 +105,31 @@ func (h Head) Spec(a Architecture, input []int, outputs int, ids ...int) (Spec, 
 	return spec, err
 }
 
-// checkInit returns an error if the layers cannot start as the head says.
+// checkInit returns an error if h.Init is invalid or the layers do not support it.
 func (h Head) checkInit(spec Spec) error {
 	switch h.Init {
 	case "", InitRandom:
 		return nil
 	case InitBaseRate:
 	default:
-		return setting.Errorf("init", " is %.40q, want %s or %s", h.Init, InitRandom, InitBaseRate)
+		return setting.Errorf("init", " is %.40q; expected %s or %s", h.Init, InitRandom, InitBaseRate)
 	}
 	c, err := families.Compile(nn.Spec(spec))
 	switch {
 	case err != nil:
 		return err
 	case c.Trained == nil || c.Trained.Net == nil:
-		return setting.Errorf("init", " is %s, which is for neural networks; leave init out", h.Init)
+		return setting.Errorf("init", " is %s, which applies only to neural networks; remove init",
+			h.Init)
 	}
 	if err := c.Trained.Net.CheckBaseRate(); err != nil {
-		return setting.Errorf("init", " is %s, which %w; add one, or leave init out", h.Init, err)
+		return setting.Errorf("init", " is %s, which %w; add one, or remove init", h.Init, err)
 	}
 	return nil
 }
 
-// Initial returns the first parameters of a network whose Spec has this head. t are the statistics
-// of its rows; nil if it has no schema.
+// Initial returns the initial parameters of a network that was built with this head. t holds the
+// statistics of the training rows, and is nil if there is no schema.
 func (h Head) Initial(n *Network, t *schemas.Statistics, seed uint64) []float32 {
 	params := n.Initial(seed)
 	if net := n.compiled.Net; h.Init == InitBaseRate && t != nil && net != nil && net.CheckBaseRate() == nil {
@@ -132,7 +138,8 @@ func (h Head) Initial(n *Network, t *schemas.Statistics, seed uint64) []float32 
 	return params
 }
 
-// withCounts puts counts behind the layers, or in their place.
+// withCounts appends a co-occurrence counts layer to the network, or replaces the network with one,
+// depending on h.Recommend.
 func (h Head) withCounts(spec Spec, items int) (Spec, error) {
 	if err := setting.CheckRange("recency", h.Recency, 0, nn.MaxRecency); err != nil {
 		return spec, err

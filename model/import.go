@@ -15,43 +15,46 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// MaxONNX is the largest size in bytes of an ONNX file with its external data.
+// MaxONNX is the maximum size in bytes of an ONNX file, including its external data.
 const MaxONNX = onnxfile.MaxBytes
 
-// ONNXSource holds what an ONNX file does not say about its model.
+// ONNXSource holds the information that ImportONNX needs in addition to the file.
 type ONNXSource struct {
-	// Schema describes the rows that the graph reads. Without it the model is a network alone.
+	// Schema describes the rows that the graph reads. If it is nil, the result is a bare network
+	// without a schema or statistics.
 	Schema *schemas.Schema
-	// Rows of the schema give the model's statistics: the stand-ins for missing values that the
-	// model has no answer to, and the synthetic rows of self-tests and students.
+	// Rows are used to compute the model's statistics. The statistics provide the imputed values
+	// for missing inputs that the model cannot handle, and the synthetic rows for self-tests and
+	// distillation.
 	Rows []schemas.Row
-	// Positive is the graph's class that means true for a boolean label. Default: a word such as yes
-	// or 1, or else the second class.
+	// Positive is the graph's class that means true for a boolean label. The default is the class
+	// with a name such as yes or 1, or else the second class.
 	Positive string
-	// Codes names the columns of categories that the model knows by their numbers, such as store 205,
-	// and not by their places in the schema's list.
+	// Codes lists the category columns that the model reads as numeric codes, such as store 205,
+	// rather than as indices into the schema's list of categories.
 	Codes []string
-	// Unmatched is called for each column with categories that only the model knows, or that only the
-	// schema lists. It may be nil.
+	// Unmatched is called for each column that has categories which appear only in the model or
+	// only in the schema. It may be nil.
 	Unmatched func(column string, onlyModel, onlySchema []string)
-	// Warn is called if the file has unknown keys or an untested version, with which the model may
-	// give other predictions than the original. It may be nil.
+	// Warn is called if the file has unknown keys or an untested version, in which case predictions
+	// may differ from the original model's. It may be nil.
 	Warn func(warning string)
-	// Dir is the file's folder, for external data; nil forbids them. Use the FS of an os.Root, so
-	// that links cannot lead out of the folder.
+	// Dir is the directory from which the file's external data is read; nil disallows external
+	// data. Use the FS of an os.Root, so that symbolic links cannot escape the directory.
 	Dir fs.FS
 }
 
-// ImportONNX turns an ONNX graph into a float32 model of choir's own layers or trees.
+// ImportONNX converts an ONNX graph to a float32 model made of choir's own layers or trees.
 //
-// The graph gets the schema's raw values, by name or in column order, and pixels in their own range.
-// Its outputs are logits unless it ends in a sigmoid or softmax; for a numeric label its output is
-// the number itself. docs/how-to/import-models.md lists the operators and limits.
+// The graph receives the schema's raw values, matched by name or in column order; pixel values are
+// not rescaled. Its outputs are treated as logits unless it ends in a sigmoid or softmax. For a
+// numeric label, the output is the predicted value. docs/how-to/import-models.md lists the
+// supported operators and limits.
 //
-// A file of Model.ONNX holds its schema and statistics, and comes back with the same answers. Its
-// int8 weights become float32.
+// A file written by Model.ONNX includes its schema and statistics, and gives the same predictions
+// after import. Its int8 weights become float32.
 //
-// The file may also be XGBoost's own JSON, or LightGBM's own text.
+// The file may also be in XGBoost's JSON format or LightGBM's text format.
 func ImportONNX(file []byte, from ONNXSource) (*Model, error) {
 	if modelimport.KindOf(file) != modelimport.Other {
 		g, err := importer.ReadBooster(file, from.Schema)
@@ -73,7 +76,7 @@ func ImportONNX(file []byte, from ONNXSource) (*Model, error) {
 	return m, nil
 }
 
-// warn looks for warnings only if the caller wants them: that may read the whole file again.
+// warn calls find only if a Warn callback is set, because find may read the whole file again.
 func (from ONNXSource) warn(find func() []string) {
 	if from.Warn == nil {
 		return
@@ -86,7 +89,8 @@ func (from ONNXSource) warn(find func() []string) {
 func (from ONNXSource) model(g *onnxfile.Graph) (*Model, error) {
 	switch own := g.Metadata[onnx.Description] != ""; {
 	case len(from.Codes) > 0 && (own || from.Schema == nil):
-		return nil, errors.New("codes are for another program's model, with a schema")
+		return nil, errors.New("codes apply only to a model from another program that is imported with " +
+			"a schema")
 	case own:
 		return from.reimportExported(g)
 	case from.Schema == nil:
@@ -110,13 +114,13 @@ func (from ONNXSource) model(g *onnxfile.Graph) (*Model, error) {
 	return m, m.check()
 }
 
-// statistics returns those of the rows, for the inputs that the graph reads.
+// statistics computes the statistics of from.Rows for the inputs that the graph reads.
 func (from ONNXSource) statistics(g *onnxfile.Graph) (*schemas.Statistics, error) {
 	if err := from.Schema.Validate(); err != nil {
 		return nil, err
 	}
 	if len(from.Rows) == 0 {
-		return nil, errors.New("a model with a schema needs rows for its statistics")
+		return nil, errors.New("importing a model with a schema requires rows to compute its statistics")
 	}
 	for i, row := range from.Rows {
 		if err := from.Schema.Check(row); err != nil {
@@ -130,7 +134,7 @@ func (from ONNXSource) statistics(g *onnxfile.Graph) (*schemas.Statistics, error
 	return schemas.NewStatistics(view, schemas.Collect(view, from.Rows))
 }
 
-// networkFromImport returns the importer's result as a network alone.
+// networkFromImport converts the importer's result to a model without a schema.
 func networkFromImport(r importer.Result, err error) (*Model, error) {
 	if err != nil {
 		return nil, err

@@ -7,18 +7,20 @@ import (
 	"choir.example/model/internal/external"
 )
 
-// Memory estimates the bytes that a model takes to predict.
+// Memory is an estimate of the memory, in bytes, that a model needs for prediction.
 type Memory struct {
 	Model     int64 // parameters, schema and statistics
 	Predictor int64 // rearranged copies of weights in each Predictor
-	Workspace int64 // buffers of each prediction that runs
+	Workspace int64 // buffers for each concurrent prediction
 }
 
-// headerExpansion is how many times larger schema and statistics are than their text in a file.
+// headerExpansion is the ratio of the in-memory size of the schema and statistics to their size in
+// the file header.
 const headerExpansion = 8
 
-// MemoryOf estimates the memory of the model in a file, without reading its parameters. An external
-// model counts as its native form if it may have one.
+// MemoryOf estimates the memory that the model in a file needs, without decoding its parameters. If
+// an external model might be convertible to choir's own layers, the estimate is for the converted
+// model.
 func MemoryOf(file []byte) (Memory, error) {
 	m, err := memoryOf(file)
 	if err != nil {
@@ -68,5 +70,5 @@ func externalMemory(m *Model, f *safetensors.File) (need Memory, err error) {
 	if n, err := (trainerFormat{m}).compile(e.Layers); err == nil {
 		return n.memory(false), nil
 	}
-	return Memory{Model: body, Predictor: 2 * body}, nil // only reading a graph would tell its layers
+	return Memory{Model: body, Predictor: 2 * body}, nil // a guess: the ONNX graph is not parsed
 }

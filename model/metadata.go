@@ -10,8 +10,8 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// description returns the text beside the tensors of a model that passed its checks. A model
-// without a schema has only its architecture there.
+// description returns the JSON metadata that is stored with the tensors. The model must be valid.
+// For a model without a schema, the metadata holds only the architecture.
 func (m *Model) description() (string, error) {
 	if m.Schema == nil {
 		b, err := json.Marshal(m.Network.compiled.Spec)
@@ -22,7 +22,7 @@ func (m *Model) description() (string, error) {
 	return string(b), err
 }
 
-// metadata is the part of a model file beside its tensors.
+// metadata is the JSON metadata that a model file stores with its tensors.
 type metadata struct {
 	Name       string          `json:"name"`
 	Variant    string          `json:"variant"`
@@ -33,8 +33,9 @@ type metadata struct {
 	Thresholds
 }
 
-// fileSpec is an architecture in a file. A multilayer perceptron has only its widths, the older
-// form; any other lists its layers. Exactly one of the two is set.
+// fileSpec is the stored form of an architecture. A multilayer perceptron uses the older short
+// form, Inputs and Hidden. Any other architecture lists its Layers. Exactly one of the two forms is
+// set.
 type fileSpec struct {
 	Inputs int   `json:"inputs,omitempty"`
 	Hidden []int `json:"hidden,omitempty"`
@@ -46,7 +47,7 @@ type fileSpec struct {
 
 func newFileSpec(s Spec) fileSpec {
 	if hidden, ok := nn.Spec(s).Hidden(); ok && CheckMLP(s.Input[0], hidden) == nil {
-		// compile reads the short form only within these limits
+		// compile accepts the short form only within CheckMLP's limits.
 		return fileSpec{Inputs: s.Input[0], Hidden: hidden}
 	}
 	return fileSpec{Input: s.Input, Layers: s.Layers, Loss: s.Loss}
@@ -99,7 +100,8 @@ func fromMetadata(text string) (*Model, error) {
 	return m, nil
 }
 
-// isNetwork reports whether metadata describe a network alone, whose layers stand at the top.
+// isNetwork reports whether the metadata describes a bare network without a schema, which has
+// "layers" as a top-level key.
 func isNetwork(text string) bool {
 	var top struct{ Layers json.RawMessage }
 	return json.Unmarshal([]byte(text), &top) == nil && top.Layers != nil

@@ -7,19 +7,19 @@ import (
 	"choir.example/internal/eval"
 )
 
-// Evaluation is how well a model does on some examples, in integers that add up exactly over nodes.
-// The histograms count the logits of positive and negative examples by Bin. They are nil without
-// examples, and for models with several classes. A logit that is NaN counts as infinitely wrong, so
-// that a model with nonsense answers never looks better for it.
+// Evaluation holds a model's results on a set of examples, as integers that can be summed exactly
+// across nodes. The histograms count the logits of positive and negative examples by Bin. They are
+// nil if there are no examples, and for multi-class models. A NaN logit counts as infinitely wrong,
+// so that invalid outputs never improve a model's metrics.
 type Evaluation = eval.Evaluation
 
-// Chance is how well a classifier does that only knows how frequent each class is.
+// Chance holds the metrics of a baseline classifier that uses only the class frequencies.
 type Chance = eval.Chance
 
 // Bins is the number of bins of a score histogram.
 const Bins = eval.Bins
 
-// scorer writes the logits of each row, as a Predictor does.
+// scorer computes the logits of each row. Predictor implements it.
 type scorer interface {
 	Predict(x, logits []float32)
 }
@@ -27,33 +27,34 @@ type scorer interface {
 // Evaluate runs the predictor over len(y) rows of features x with labels y, 0 or 1.
 func Evaluate(p scorer, x, y []float32) Evaluation { return EvaluateClasses(p, 1, x, y) }
 
-// EvaluateClasses is Evaluate for a model with one logit for each of several classes: y holds the
-// class of each row, and the result has no histograms.
+// EvaluateClasses is like Evaluate, for a multi-class model with one logit per class. y holds the
+// class of each row. The result has no histograms.
 func EvaluateClasses(p scorer, classes int, x, y []float32) Evaluation {
 	logits := make([]float32, len(y)*classes)
 	p.Predict(x, logits)
 	return Measure(logits, classes, y)
 }
 
-// Measure is EvaluateClasses for predictions that were made already.
+// Measure is like EvaluateClasses but takes logits that were already computed.
 func Measure(logits []float32, classes int, y []float32) (e Evaluation) {
 	return eval.Measure(logits, classes, y)
 }
 
-// Reported returns the sums of examples that another program measured, with their mean loss.
+// Reported builds an Evaluation from results that another program reported: the number of examples,
+// the number of correct predictions, and the mean loss.
 func Reported(examples, correct int, loss float64) Evaluation {
 	return eval.Reported(examples, correct, loss)
 }
 
-// LossOfAUCWithin reports whether e's AUC is at most ppm millionths below that of ref, computed
-// with exact integers. It is false if an evaluation lacks a class.
+// LossOfAUCWithin reports whether e's AUC is at most ppm millionths below ref's AUC. It uses exact
+// integer arithmetic. It returns false if either evaluation lacks a class.
 func LossOfAUCWithin(ref, e Evaluation, ppm int64) bool {
 	return eval.LossOfAUCWithin(ref, e, ppm)
 }
 
-// ExactAUC is the area under the ROC curve of the scores themselves. Tied pairs count half. A score
-// that is NaN counts as infinitely wrong, as in an Evaluation. The result is 0.5 if a class is
-// absent.
+// ExactAUC returns the area under the ROC curve, computed from the scores rather than from
+// histograms. Tied pairs count half. A NaN score counts as infinitely wrong, as in an Evaluation.
+// The result is 0.5 if a class is absent.
 func ExactAUC(scores, y []float32) float64 {
 	if auc := eval.AUC(scores, y); !math.IsNaN(auc) {
 		return auc
@@ -61,29 +62,30 @@ func ExactAUC(scores, y []float32) float64 {
 	return 0.5
 }
 
-// Probability is the probability of the positive class for a logit.
+// Probability converts a logit to the probability of the positive class.
 func Probability(logit float32) float64 { return eval.Probability(logit) }
 
-// Correct reports whether an example's outputs name the class of its target. Of several logits the
-// first largest one names the class. A single logit names class 1 if it is above 0, and otherwise
-// class 0; if it is NaN it is never correct.
+// Correct reports whether an example's outputs predict its target class. With several logits, the
+// predicted class is the index of the largest, or of the first in a tie. A single logit predicts
+// class 1 if it is above 0, and class 0 otherwise; a NaN logit is never correct.
 func Correct(outputs []float32, target float32) bool { return eval.Correct(outputs, target) }
 
-// CrossEntropy is the loss of an example's outputs in nat: logistic for a single logit, softmax for
-// several. It is NaN if an output is NaN, or the largest of several is infinite.
+// CrossEntropy returns the loss of an example's outputs in nats: the logistic loss for a single
+// logit, or the softmax loss for several. It returns NaN if an output is NaN, or if the largest of
+// several outputs is infinite.
 func CrossEntropy(outputs []float32, target float32) float64 {
 	return eval.CrossEntropy(outputs, target)
 }
 
-// Scores turns a network's outputs for a label with two classes into scores for AUC, higher for the
-// second class. With one output for each example this is the output itself, with two the second
-// minus the first. With more classes the result is nil.
+// Scores converts the outputs of a binary classifier to scores for AUC; a higher score favours the
+// second class. With one output per example, the score is that output. With two, it is the second
+// output minus the first. With more classes, Scores returns nil.
 func Scores(outputs []float32, classes int) []float32 { return eval.Scores(outputs, classes) }
 
-// ChanceOf returns the chance level for labels y; classes is 1 for a yes-or-no label.
+// ChanceOf returns the class-frequency baseline for the labels y. classes is 1 for a boolean label.
 func ChanceOf(y []float32, classes int) (c Chance) { return eval.ChanceOf(y, classes) }
 
-// Accuracy is the share of examples, 0 to 1, whose outputs name the right class, see Correct.
+// Accuracy returns the fraction of examples, 0 to 1, that are classified correctly; see Correct.
 func Accuracy(outputs []float32, classes int, targets []float32) (float64, error) {
 	if err := checkOutputs(outputs, classes, targets); err != nil {
 		return 0, fmt.Errorf("accuracy: %w", err)
@@ -91,10 +93,10 @@ func Accuracy(outputs []float32, classes int, targets []float32) (float64, error
 	return eval.Accuracy(outputs, classes, targets), nil
 }
 
-// F1 is the harmonic mean of precision and recall, 0 to 1. For a single logit it is that of class
-// 1; for several, the unweighted mean over the classes that occur as a prediction or a target. A
-// class without a correct prediction has 0. For a single logit it is 0 also if class 1 never
-// occurs.
+// F1 returns the harmonic mean of precision and recall, 0 to 1. For a single logit, it is the F1
+// score of class 1, and is 0 if class 1 never occurs. For several logits, it is the unweighted mean
+// over the classes that occur as a prediction or a target. A class with no correct prediction
+// scores 0.
 func F1(outputs []float32, classes int, targets []float32) (float64, error) {
 	if err := checkOutputs(outputs, classes, targets); err != nil {
 		return 0, fmt.Errorf("F1: %w", err)
@@ -102,9 +104,9 @@ func F1(outputs []float32, classes int, targets []float32) (float64, error) {
 	return eval.F1(outputs, classes, targets), nil
 }
 
-// AUC is the area under the ROC curve, 0 to 1: the share of pairs of a positive and a negative
-// example in which the positive one has the higher score. Tied pairs count half. Without such a
-// pair it returns ErrOneClass.
+// AUC returns the area under the ROC curve, 0 to 1. This is the fraction of positive-negative pairs
+// in which the positive example has the higher score. Tied pairs count half. AUC returns
+// ErrOneClass if either class is absent.
 func AUC(scores, targets []float32) (float64, error) {
 	if err := checkBinary(scores, targets); err != nil {
 		return 0, fmt.Errorf("AUC: %w", err)
@@ -112,9 +114,9 @@ func AUC(scores, targets []float32) (float64, error) {
 	return eval.AUC(scores, targets), nil
 }
 
-// AveragePrecision is the area under the steps of the precision-recall curve, 0 to 1, without
-// interpolation: the sum over all thresholds, highest first, of precision times the gain in recall.
-// Equal scores share a threshold. If a class is absent it returns ErrOneClass.
+// AveragePrecision returns the area under the precision-recall curve without interpolation, 0 to 1.
+// This is the sum, over all thresholds from highest to lowest, of the precision times the increase
+// in recall. Equal scores share a threshold. It returns ErrOneClass if either class is absent.
 func AveragePrecision(scores, targets []float32) (float64, error) {
 	if err := checkBinary(scores, targets); err != nil {
 		return 0, fmt.Errorf("average precision: %w", err)
@@ -122,8 +124,8 @@ func AveragePrecision(scores, targets []float32) (float64, error) {
 	return eval.AveragePrecision(scores, targets), nil
 }
 
-// LogLoss is the mean cross entropy in nats, at least 0: logistic for a single logit, softmax for
-// several.
+// LogLoss returns the mean cross entropy in nats, which is at least 0. It uses the logistic loss
+// for a single logit and the softmax loss for several.
 func LogLoss(outputs []float32, classes int, targets []float32) (float64, error) {
 	if err := checkOutputs(outputs, classes, targets); err != nil {
 		return 0, fmt.Errorf("log loss: %w", err)
@@ -131,8 +133,8 @@ func LogLoss(outputs []float32, classes int, targets []float32) (float64, error)
 	return eval.LogLoss(outputs, classes, targets), nil
 }
 
-// Perplexity is e to the power of LogLoss, at least 1: the number of equally likely classes that
-// would give the same loss. It is infinite for a loss above 709 nats.
+// Perplexity returns e to the power of LogLoss, which is at least 1. This is the number of equally
+// likely classes that would give the same loss. It is infinite for a loss above 709 nats.
 func Perplexity(outputs []float32, classes int, targets []float32) (float64, error) {
 	loss, err := LogLoss(outputs, classes, targets)
 	if err != nil {
@@ -141,16 +143,18 @@ func Perplexity(outputs []float32, classes int, targets []float32) (float64, err
 	return math.Exp(loss), nil
 }
 
-// CalibrationError is the expected calibration error, 0 to 1 (Guo et al. 2017, §2, equation 3): the
-// mean distance between how sure the model is and how often it is right, over equal bins in (0, 1],
-// weighted by their examples. A probability of 0 belongs to the first bin. For a single logit it
-// compares the probability of class 1 with its frequency; for several, the probability of the
-// predicted class with the accuracy.
+// CalibrationError returns the expected calibration error, 0 to 1 (Guo et al. 2017, §2, equation
+// 3). This is the mean absolute difference between confidence and accuracy over equal-width bins in
+// (0, 1], weighted by the number of examples in each bin. A probability of 0 belongs to the first
+// bin.
+//
+// For a single logit, it compares the probability of class 1 with that class's frequency. For
+// several logits, it compares the probability of the predicted class with the accuracy.
 func CalibrationError(
 	outputs []float32, classes int, targets []float32, bins int,
 ) (float64, error) {
 	if bins < 1 || bins > 1<<20 {
-		return 0, fmt.Errorf("calibration error: %d bins, want 1 to 2^20", bins)
+		return 0, fmt.Errorf("calibration error: got %d bins; expected 1 to 2^20", bins)
 	}
 	if err := checkOutputs(outputs, classes, targets); err != nil {
 		return 0, fmt.Errorf("calibration error: %w", err)
@@ -158,8 +162,8 @@ func CalibrationError(
 	return eval.CalibrationError(outputs, classes, targets, bins), nil
 }
 
-// RMSE is the root of the mean squared error, at least 0, in the unit of the targets, which may be
-// any finite numbers.
+// RMSE returns the root mean squared error, in the unit of the targets. The targets may be any
+// finite numbers.
 func RMSE(predictions, targets []float32) (float64, error) {
 	if err := checkRegression(predictions, targets); err != nil {
 		return 0, fmt.Errorf("RMSE: %w", err)
@@ -167,7 +171,7 @@ func RMSE(predictions, targets []float32) (float64, error) {
 	return eval.RMSE(predictions, targets), nil
 }
 
-// MAE is the mean absolute error, at least 0, in the unit of the targets, which may be any finite
+// MAE returns the mean absolute error, in the unit of the targets. The targets may be any finite
 // numbers.
 func MAE(predictions, targets []float32) (float64, error) {
 	if err := checkRegression(predictions, targets); err != nil {
@@ -176,13 +180,14 @@ func MAE(predictions, targets []float32) (float64, error) {
 	return eval.MAE(predictions, targets), nil
 }
 
-// Rank is the rank of the target among all items by descending score, 1 for the best. It ranks
-// against every item, as a sample of them would give results that are too good (Krichene and Rendle
-// 2020). Items in seen, such as those a user already has, are left out; they may repeat. An item
-// with the same score as the target is ranked before it, so that a model with equal scores for
-// everything gets no high ranks. Rank returns an error if there are no items (ErrEmpty), if a score
-// is not finite (ErrNaN), if the target or a seen item is not an index of scores, or if the target
-// was seen.
+// Rank returns the target's rank among all items by descending score; 1 is best. It ranks against
+// every item, because ranking against a sample would give overly optimistic results (Krichene and
+// Rendle 2020). Items in seen, such as those that a user already has, are excluded; seen may
+// contain duplicates. Items that tie with the target rank before it, so that a model which gives
+// every item the same score does not rank well.
+//
+// Rank returns an error if there are no items (ErrEmpty), if a score is not finite (ErrNaN), if the
+// target or a seen item is not a valid index into scores, or if the target is in seen.
 func Rank(scores []float32, target int, seen []int32) (int, error) {
 	if err := checkRank(scores, target, seen); err != nil {
 		return 0, fmt.Errorf("rank: %w", err)
@@ -190,8 +195,8 @@ func Rank(scores []float32, target int, seen []int32) (int, error) {
 	return eval.Rank(scores, target, seen), nil
 }
 
-// HitRate is HR@k, 0 to 1: the share of ranks that are at most k. With one target for each example
-// this is also recall at k.
+// HitRate returns HR@k, 0 to 1: the fraction of ranks that are at most k. With one target per
+// example, this equals recall at k.
 func HitRate(ranks []int, k int) (float64, error) {
 	if err := checkRanks(ranks, k); err != nil {
 		return 0, fmt.Errorf("hit rate: %w", err)
@@ -199,8 +204,8 @@ func HitRate(ranks []int, k int) (float64, error) {
 	return eval.HitRate(ranks, k), nil
 }
 
-// NDCG is NDCG@k, 0 to 1, for one target for each example: the mean of 1/log2(1+rank), with 0 for
-// ranks beyond k. The best possible order has the value 1, so no further division is needed.
+// NDCG returns NDCG@k, 0 to 1, for one target per example. It is the mean of 1/log2(1+rank), where
+// ranks beyond k contribute 0. The ideal ranking scores 1, so no further normalisation is needed.
 func NDCG(ranks []int, k int) (float64, error) {
 	if err := checkRanks(ranks, k); err != nil {
 		return 0, fmt.Errorf("NDCG: %w", err)
@@ -208,5 +213,5 @@ func NDCG(ranks []int, k int) (float64, error) {
 	return eval.NDCG(ranks, k), nil
 }
 
-// Bin is the bin of a logit in a score histogram. z must not be NaN.
+// Bin returns the index of the score histogram bin for the logit z, which must not be NaN.
 func Bin(z float64) int { return eval.Bin(z) }

@@ -8,22 +8,23 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// The public metrics validate their arguments here, because package eval does not. Each returns an
-// error without examples (ErrEmpty), for outputs that are NaN or infinite (ErrNaN), and for invalid
-// targets.
+// The exported metrics validate their arguments here, because package eval does not. Each metric
+// returns an error if there are no examples (ErrEmpty), if an output is NaN or infinite (ErrNaN),
+// or if a target is invalid.
 
 // ErrOneClass is returned by metrics that need positive and negative examples.
-var ErrOneClass = errors.New("all targets are of one class")
+var ErrOneClass = errors.New("all targets belong to the same class")
 
-// checkOutputs returns an error if outputs and targets are invalid or do not fit together.
+// checkOutputs returns an error if the outputs or targets are invalid, or if their lengths do not
+// match.
 func checkOutputs(outputs []float32, classes int, targets []float32) error {
 	switch {
 	case classes < 1:
-		return fmt.Errorf("%d classes, want at least 1", classes)
+		return fmt.Errorf("the number of classes is %d; expected at least 1", classes)
 	case len(targets) == 0:
 		return ErrEmpty
 	case len(outputs)%classes != 0 || len(outputs)/classes != len(targets):
-		return fmt.Errorf("%d outputs of %d classes for %d targets",
+		return fmt.Errorf("%d outputs with %d per example do not match %d targets",
 			len(outputs), classes, len(targets))
 	}
 	if i := flat.IndexNonFinite(outputs); i >= 0 {
@@ -32,13 +33,14 @@ func checkOutputs(outputs []float32, classes int, targets []float32) error {
 	top := float32(max(classes, 2) - 1)
 	for i, y := range targets {
 		if !(y >= 0 && y <= top) || y != float32(int(y)) {
-			return fmt.Errorf("example %d: target %v, want a whole number from 0 to %v", i, y, top)
+			return fmt.Errorf("example %d: target is %v; expected an integer from 0 to %v", i, y, top)
 		}
 	}
 	return nil
 }
 
-// checkBinary is checkOutputs for scores whose order matters. Both classes must occur.
+// checkBinary is like checkOutputs for the scores of a binary classifier. It also requires that
+// both classes occur.
 func checkBinary(scores, targets []float32) error {
 	if err := checkOutputs(scores, 1, targets); err != nil {
 		return err
@@ -54,7 +56,7 @@ func checkRegression(predictions, targets []float32) error {
 	case len(targets) == 0:
 		return ErrEmpty
 	case len(predictions) != len(targets):
-		return fmt.Errorf("%d predictions for %d targets", len(predictions), len(targets))
+		return fmt.Errorf("got %d predictions but %d targets", len(predictions), len(targets))
 	}
 	if i := max(flat.IndexNonFinite(predictions), flat.IndexNonFinite(targets)); i >= 0 {
 		return fmt.Errorf("example %d: prediction %v, target %v: %w",
@@ -71,14 +73,15 @@ func checkRank(scores []float32, target int, seen []int32) error {
 		return fmt.Errorf("score of item %d is %v: %w", i, scores[i], ErrNaN)
 	}
 	if target < 0 || target >= len(scores) {
-		return fmt.Errorf("target %d, want 0 to %d", target, len(scores)-1)
+		return fmt.Errorf("target is %d; expected 0 to %d", target, len(scores)-1)
 	}
 	for _, item := range seen {
 		switch {
 		case item < 0 || int(item) >= len(scores):
-			return fmt.Errorf("seen item %d, want 0 to %d", item, len(scores)-1)
+			return fmt.Errorf("a seen item is %d; expected 0 to %d", item, len(scores)-1)
 		case int(item) == target:
-			return fmt.Errorf("the target %d was seen, so it is not in the ranking", target)
+			return fmt.Errorf("target %d is among the seen items, which are excluded from the ranking",
+				target)
 		}
 	}
 	return nil
@@ -89,11 +92,11 @@ func checkRanks(ranks []int, k int) error {
 		return ErrEmpty
 	}
 	if k < 1 {
-		return fmt.Errorf("k is %d, want at least 1", k)
+		return fmt.Errorf("k is %d; expected at least 1", k)
 	}
 	for i, rank := range ranks {
 		if rank < 1 {
-			return fmt.Errorf("example %d: rank %d, want at least 1", i, rank)
+			return fmt.Errorf("example %d: rank is %d; expected at least 1", i, rank)
 		}
 	}
 	return nil

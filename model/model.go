@@ -1,5 +1,5 @@
-// Package model has the models that a federation trains and serves: their architectures, training
-// in one place, predictions, metrics and files.
+// Package model implements the models that a federation trains and serves: architectures, local
+// training, prediction, metrics and the model file format.
 //
 //	network, err := model.MLP(16, 32).Compile()
 //	params := network.Initial(seed)
@@ -7,8 +7,9 @@
 //	_, err = trainer.Train(ctx, params, x, y, model.TrainConfig{Epochs: 5, Rate: 0.1})
 //	model.NewPredictor(network, params).Predict(x, logits)
 //
-// The work is done in the packages under internal, which DESIGN.md lists. Package model knows
-// nothing of rounds; package predict answers for raw values.
+// The implementation is in the packages under internal, which DESIGN.md lists. Package model is
+// independent of federated rounds, and works on feature vectors. To predict from raw column values,
+// use package predict.
 package model
 
 import (
@@ -23,33 +24,34 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// Model is a complete model: everything a node needs to answer predictions. Either Params (float32)
-// or Quantised (int8) is set. A model of images, characters or histories, which no schema
-// describes, has a Network and parameters alone.
+// Model holds everything that a node needs to serve predictions. Exactly one of Params (float32)
+// and Quantised (int8) is set. A model whose data has no schema, such as raw images, characters or
+// histories, has only a Network and parameters.
 type Model struct {
-	Name string // name under which it is released, UTF-8
-	// float32 or student with Params; int8, pruned-int8 or student-int8 with Quantised
+	Name string // name under which the model is released; valid UTF-8
+	// Variant is float32 or student if Params is set, and int8, pruned-int8 or student-int8 if
+	// Quantised is set.
 	Variant    string
-	Network    *Network            // architecture, whose input is the schema's features
-	Schema     *schemas.Schema     // describes the rows that it predicts for
-	Statistics *schemas.Statistics // for the same schema, to standardise features
-	Params     []float32           // finite values, as many as the network's Size
-	Quantised  []Int8Tensor        // one for each of the network's Tensors
-	// what a node does with values that the schema does not know: UnseenRefuse, or empty to answer
-	// anyway
+	Network    *Network            // the architecture; its input is the schema's features
+	Schema     *schemas.Schema     // describes the input rows
+	Statistics *schemas.Statistics // standardises the features of Schema
+	Params     []float32           // Network.Size() finite values
+	Quantised  []Int8Tensor        // one for each of Network.Tensors()
+	// Unseen is the policy for values that are not in the schema. UnseenRefuse rejects the row; an
+	// empty string predicts anyway.
 	Unseen string
 	Thresholds
 	External *External // nil unless another program trains the model
 }
 
-// Thresholds say when an answer says more or less than probabilities. They are probabilities from 0
-// to 1; 0 stands for none.
+// Thresholds holds the decision thresholds that are applied to predicted probabilities. Each is a
+// probability from 0 to 1; 0 disables it.
 type Thresholds struct {
-	Alert  float64 `json:"alert,omitempty"`  // a yes-or-no label: from here on the answer is an alert
-	Unsure float64 `json:"unsure,omitempty"` // several classes: below this the answer names none
+	Alert  float64 `json:"alert,omitempty"`  // boolean label: alert at or above this probability
+	Unsure float64 `json:"unsure,omitempty"` // category label: abstain below this probability
 }
 
-// Check returns an error for a threshold that is no probability.
+// Check returns an error if a threshold is not between 0 and 1.
 func (t Thresholds) Check() error {
 	return cmp.Or(setting.CheckRange("alert", t.Alert, 0, 1), setting.CheckRange("unsure",
 		t.Unsure, 0, 1))
@@ -59,15 +61,18 @@ func (t Thresholds) Check() error {
 // range, get no prediction.
 const UnseenRefuse = "refuse"
 
-// Predictor returns a new predictor that reads the model. It rearranges copies of large weights for
-// speed, so make a new one after changing Params; NewPredictor copies no weights of a network.
+// Predictor returns a new predictor for the model. For speed, the predictor keeps rearranged copies
+// of large weight matrices, so create a new one after changing Params. NewPredictor, by contrast,
+// does not copy a network's weights.
 func (m *Model) Predictor() *Predictor { return m.format().predictor() }
 
-// Native returns a model that choir runs by itself: m, or for an external one the same function in
-// choir's layers. The error wraps ErrExternal if there is none.
+// Native returns a model that choir can run without an external trainer. This is m itself unless m
+// is external, in which case it is the equivalent model made of choir's layers. If there is no such
+// equivalent, the error wraps ErrExternal.
 func (m *Model) Native() (*Model, error) { return m.format().native() }
 
-// Evaluate measures a classifier on rows of its schema. Package task measures any model.
+// Evaluate evaluates a classifier on rows of its schema. To evaluate other kinds of model, use
+// package task.
 func (m *Model) Evaluate(rows []schemas.Row) Evaluation {
 	x, y := m.Statistics.Matrix(rows)
 	return EvaluateClasses(m.Predictor(), m.Network.Outputs(), x, y)
@@ -76,25 +81,26 @@ func (m *Model) Evaluate(rows []schemas.Row) Evaluation {
 // check returns an error for a model that Decode would reject.
 func (m *Model) check() error {
 	if !utf8.ValidString(m.Name) {
-		return fmt.Errorf("its name is not UTF-8")
+		return fmt.Errorf("the model's name is not valid UTF-8")
 	}
 	if err := cmp.Or(checkUnseen(m.Unseen), m.Thresholds.Check()); err != nil {
 		return err
 	}
 	if m.Schema == nil || m.Statistics == nil {
-		return fmt.Errorf("it has no schema or no statistics")
+		return fmt.Errorf("the model has no schema or no statistics")
 	}
 	if m.Statistics.Schema().Digest() != m.Schema.Digest() {
-		return fmt.Errorf("its statistics belong to another schema")
+		return fmt.Errorf("the model's statistics belong to a different schema")
 	}
 	if got, want := m.Statistics.Schema().Inputs(), m.Schema.Inputs(); got != want {
-		return fmt.Errorf("its statistics are for %s inputs, and its schema has %s ones", got, want)
+		return fmt.Errorf("the model's statistics are for %s inputs, but its schema has %s inputs",
+			got, want)
 	}
 	if err := m.checkShape(); err != nil {
 		return err
 	}
 	if (m.Params == nil) == (m.Quantised == nil) {
-		return fmt.Errorf("it needs either float or quantised parameters")
+		return fmt.Errorf("the model must have either float or quantised parameters, but not both")
 	}
 	if err := checkVariant(m.Variant, m.Quantised != nil); err != nil {
 		return err
@@ -108,7 +114,7 @@ func (m *Model) checkParameters() error {
 		return layout.CheckInt8(m.Quantised)
 	}
 	if len(m.Params) != m.Network.Size() {
-		return fmt.Errorf("%d parameters, want %d", len(m.Params), m.Network.Size())
+		return fmt.Errorf("the model has %d parameters; expected %d", len(m.Params), m.Network.Size())
 	}
 	if i := flat.IndexNonFinite(m.Params); i >= 0 {
 		return fmt.Errorf("%s is %v: %w", layout.Parameter(i), m.Params[i], ErrNaN)
@@ -135,14 +141,14 @@ func checkVariant(name string, quantised bool) error {
 	want := slices.DeleteFunc(Variants(),
 		func(v string) bool { return strings.HasSuffix(v, VariantInt8) != quantised })
 	if !slices.Contains(want, name) {
-		return fmt.Errorf("variant %.20q, want one of %v", name, want)
+		return fmt.Errorf("variant is %.20q; expected one of %v", name, want)
 	}
 	return nil
 }
 
 func checkUnseen(rule string) error {
 	if rule != "" && rule != UnseenRefuse {
-		return fmt.Errorf("unseen is %.20q, want %s or nothing", rule, UnseenRefuse)
+		return fmt.Errorf("unseen is %.20q; expected %s or an empty value", rule, UnseenRefuse)
 	}
 	return nil
 }
@@ -150,19 +156,20 @@ func checkUnseen(rule string) error {
 // checkShape returns an error if the architecture does not fit the schema.
 func (m *Model) checkShape() error {
 	if m.Network == nil {
-		return fmt.Errorf("it has no architecture")
+		return fmt.Errorf("the model has no architecture")
 	}
 	if want, shape := m.Schema.Input(), m.Network.compiled.Spec.Input; !slices.Equal(shape, want) {
-		return fmt.Errorf("%s inputs for %s features", strings.Trim(fmt.Sprint(shape), "[]"),
+		return fmt.Errorf("the network has %s inputs, but the schema has %s features",
+			strings.Trim(fmt.Sprint(shape), "[]"),
 			strings.Trim(fmt.Sprint(want), "[]"))
 	}
 	if n, want := m.Network.Outputs(), m.Network.outputsFor(m.Schema); n != want {
-		return fmt.Errorf("%d outputs for label %s, want %d", n, m.Schema.Label, want)
+		return fmt.Errorf("the network has %d outputs, but label %s needs %d", n, m.Schema.Label, want)
 	}
 	return m.Network.compiled.CheckTables(m.Schema)
 }
 
-// outputsFor is the number of outputs that the network needs for a schema's label.
+// outputsFor returns the number of outputs that the network needs for a schema's label.
 func (n *Network) outputsFor(s *schemas.Schema) int {
 	if n.HasWindow() && s.LabelColumn().Kind == schemas.Numeric {
 		return WindowOutputs

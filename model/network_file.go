@@ -6,20 +6,20 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// EncodeNetwork returns an architecture and its parameters as a safetensors file, always the same
-// bytes for the same network: the file of a Model without a schema. Parameters that are not finite
-// are an error.
+// EncodeNetwork encodes an architecture and its parameters as a safetensors file, like Model.Encode
+// for a model without a schema. The encoding is deterministic. It returns an error if a parameter
+// is not finite.
 func EncodeNetwork(network *Network, params []float32) ([]byte, error) {
 	return (&Model{Network: network, Params: params}).Encode()
 }
 
-// EncodeInt8Network is EncodeNetwork for quantised tensors.
+// EncodeInt8Network is like EncodeNetwork for quantised tensors.
 func EncodeInt8Network(network *Network, tensors []Int8Tensor) ([]byte, error) {
 	return (&Model{Network: network, Quantised: tensors}).Encode()
 }
 
-// EncodeTrained returns the file of a model that was trained in one place. schema and stats are nil
-// if the examples are not rows.
+// EncodeTrained encodes a model that was trained locally, outside a federation. schema and stats
+// are nil if the training data has no schema.
 func EncodeTrained(network *Network, params []float32, schema *schemas.Schema,
 	stats *schemas.Statistics) ([]byte, error) {
 	m := Model{Network: network, Params: params}
@@ -29,14 +29,15 @@ func EncodeTrained(network *Network, params []float32, schema *schemas.Schema,
 	return m.Encode()
 }
 
-// DecodeNetwork reads what EncodeNetwork wrote, into params, or EncodeInt8Network, into quantised.
-// Any other input gives an error that wraps ErrFormat.
+// DecodeNetwork decodes the output of EncodeNetwork, returning params, or of EncodeInt8Network,
+// returning quantised. For any other input it returns an error that wraps ErrFormat.
 func DecodeNetwork(
 	b []byte,
 ) (network *Network, params []float32, quantised []Int8Tensor, err error) {
 	m, err := DecodeAny(b)
 	if err == nil && m.Schema != nil {
-		err = fmt.Errorf("%w: metadata: it has a schema", ErrFormat)
+		err = fmt.Errorf("%w: metadata: the model has a schema; expected a network without one",
+			ErrFormat)
 	}
 	if err != nil {
 		return nil, nil, nil, err

@@ -7,30 +7,38 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// ONNX returns the model as an ONNX file that needs no other file. Its inputs are the schema's
-// columns, without label and times, by name, with the shape [batch, 1]: numbers are float32, NaN if
-// missing; categories are strings, empty if missing; booleans; ids are int64, 0 if missing. A
-// sequence has the shape [batch, length], and so does a text, whose n-grams the caller has hashed.
+// ONNX exports the model as a self-contained ONNX file. The graph has one named input for each
+// column of the schema, except the label and time columns. Each input has the shape [batch, 1] and
+// a type that depends on the column:
 //
-// The graph computes features like Statistics.Features, but in float32, and it never rejects a
-// value: a number outside its column's range becomes the nearest end of the range, and an unknown
-// category or id counts as missing, as on nodes unless the model says otherwise. The outputs are
-// "output", the same as Predictor's, and for a classifier "probability": that of the positive
-// label, with the shape [batch], or of each class. A numeric label has "value", in its own unit.
-// The metadata property "choir" is that of Encode.
+//   - numeric: float32, NaN if missing
+//   - category: string, empty if missing
+//   - boolean: bool
+//   - id: int64, 0 if missing
 //
-// The graph of a model of images, or without a schema, is that of its Network with that property.
-// Pixels are shares of their range.
+// Sequence and text inputs have the shape [batch, length]. The caller must hash a text's n-grams.
+//
+// The graph computes features like Statistics.Features, but in float32, and never rejects a value.
+// A number outside its column's range is clamped to the range, and an unknown category or id is
+// treated as missing. Nodes do the same unless Model.Unseen is set.
+//
+// The output named "output" matches Predictor's. A classifier also has "probability", which holds
+// the probability of the positive label (shape [batch]) or of each class. A model with a numeric
+// label also has "value", in the label's unit. The metadata property "choir" is the same as in
+// Encode.
+//
+// For an image model or a model without a schema, the graph is that of the bare Network plus this
+// property. The caller must scale pixel values to [0, 1].
 func (m *Model) ONNX() ([]byte, error) { return m.ONNXWith(ONNXOptions{}) }
 
-// ONNXOptions change the inputs of an exported graph.
+// ONNXOptions configures the inputs of an exported graph.
 type ONNXOptions struct {
-	// MissingBooleans makes each boolean column that is not required a float32: 1, 0, or NaN if it
-	// is missing.
+	// MissingBooleans exports each optional boolean column as a float32 input, which is 1, 0, or
+	// NaN for a missing value.
 	MissingBooleans bool
 }
 
-// ONNXWith is ONNX with options.
+// ONNXWith is like ONNX but accepts options.
 func (m *Model) ONNXWith(o ONNXOptions) ([]byte, error) {
 	if err := schemas.WithoutEncoder(m.Schema, "an ONNX file"); err != nil {
 		return nil, err

@@ -16,20 +16,22 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// reimportExported returns the float32 model behind a graph that Model.ONNX has written. The
-// metadata describe it, and the graph has its parameters, which may have changed. Any other change
-// is an error, because the metadata would no longer say what the graph computes.
+// reimportExported imports a graph that Model.ONNX wrote, as a float32 model. The architecture
+// comes from the metadata, and the parameters come from the graph, where they may have been
+// modified. Any other modification is an error, because the metadata would no longer describe the
+// graph.
 func (from ONNXSource) reimportExported(g *onnxfile.Graph) (*Model, error) {
 	m, err := modelFromFile(g.Metadata[onnx.Description])
 	if err != nil {
 		return nil, fmt.Errorf("%w; export the model again", err)
 	}
 	if from.Schema != nil && (m.Schema == nil || m.Schema.Digest() != from.Schema.Digest()) {
-		return nil, errors.New("choir exported the graph for another schema; leave the schema out")
+		return nil, errors.New("choir exported this graph with a different schema; import it without " +
+			"a schema")
 	}
 	m.Variant = VariantFloat32
 	if m.Network.checkSupports(trainerFormatNeeds) == nil && m.Schema != nil {
-		// A trainer's graph is imported as it stands, for its job's features.
+		// An external trainer's graph is imported as is; its inputs are the job's features.
 		m.Network, m.Params, err = trainerFormat{m}.importGraph(g)
 		return m, err
 	}
@@ -37,13 +39,13 @@ func (from ONNXSource) reimportExported(g *onnxfile.Graph) (*Model, error) {
 		err = m.checkExport(g)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the graph is not as choir exported it: %w; only its weights may "+
-			"change, so export the model again", err)
+		return nil, fmt.Errorf("the graph was modified after choir exported it: %w; only the weights "+
+			"may be changed, so export the model again", err)
 	}
 	return m, nil
 }
 
-// checkExport exports the model again, and compares the graphs.
+// checkExport exports the model again and returns an error if the result differs from g.
 func (m Model) checkExport(g *onnxfile.Graph) (err error) {
 	rounded := func(name string) bool {
 		t := g.Constants[strings.TrimSuffix(name, onnx.Scales)]
@@ -66,7 +68,7 @@ func (m Model) checkExport(g *onnxfile.Graph) (err error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(want.Constants)) {
 		a, b := g.Constants[name], want.Constants[name]
-		// Rounding again may choose other scales.
+		// Quantising again may give different scales, so their values are not compared.
 		if a == nil || a.Type != b.Type || !slices.Equal(a.Shape, b.Shape) ||
 			!rounded(name) && !(slices.Equal(a.Ints, b.Ints) &&
 				slices.EqualFunc(a.Floats, b.Floats, almostEqual)) {
@@ -76,7 +78,7 @@ func (m Model) checkExport(g *onnxfile.Graph) (err error) {
 	return sameOperators(g, want)
 }
 
-// optionsOf returns the options with which the model was exported as g.
+// optionsOf infers the options that were used to export the model as g.
 func (m Model) optionsOf(g *onnxfile.Graph) ONNXOptions {
 	floatForBoolean := func(c schemas.Column) bool {
 		return c.Kind == schemas.Boolean && slices.ContainsFunc(g.Inputs, func(in onnxfile.Value) bool {
@@ -87,8 +89,8 @@ func (m Model) optionsOf(g *onnxfile.Graph) ONNXOptions {
 		MissingBooleans: m.Schema != nil && slices.ContainsFunc(m.Schema.Columns, floatForBoolean)}
 }
 
-// almostEqual allows for the last bits, in which constants that follow from statistics may differ
-// between processors.
+// almostEqual reports whether a and b are equal except for their last bits. Constants derived from
+// statistics can differ that much between processors.
 func almostEqual(a, b float32) bool {
 	return a == b || a != a && b != b || math.Abs(float64(a-b)) <= 0x1p-22*math.Abs(float64(b))
 }
@@ -102,11 +104,11 @@ func sameOperators(g, want *onnxfile.Graph) error {
 	}
 	switch {
 	case len(g.Nodes) != len(want.Nodes):
-		return fmt.Errorf("it has %d operators, want %d", len(g.Nodes), len(want.Nodes))
+		return fmt.Errorf("the graph has %d operators; expected %d", len(g.Nodes), len(want.Nodes))
 	case g.Opsets[""] != want.Opsets[""]:
-		return fmt.Errorf("it has opset %d, want %d", g.Opsets[""], want.Opsets[""])
+		return fmt.Errorf("the graph has opset %d; expected %d", g.Opsets[""], want.Opsets[""])
 	case !reflect.DeepEqual(g.Inputs, want.Inputs) || !reflect.DeepEqual(g.Outputs, want.Outputs):
-		return errors.New("its inputs or outputs differ")
+		return errors.New("the graph's inputs or outputs differ")
 	}
 	return nil
 }

@@ -17,14 +17,15 @@ import (
 // checks it and returns a Network.
 type Spec nn.Spec
 
-// LayerSpec describes one layer. Kinds says which fields a kind takes; any other field is an error.
+// LayerSpec describes one layer. Kinds lists the fields that each kind of layer accepts; setting
+// any other field is an error.
 type LayerSpec = nn.LayerSpec
 
-// SpecError says what is wrong with an architecture, and in which part.
+// SpecError describes an error in an architecture and where it occurs.
 type SpecError = nn.SpecError
 
-// Compile checks the architecture and makes a Network from it. Its errors name the layer, and wrap
-// a SpecError.
+// Compile validates the architecture and builds a Network from it. Its errors name the layer and
+// wrap a SpecError.
 func (s Spec) Compile() (*Network, error) {
 	c, err := families.Compile(nn.Spec(s))
 	if err != nil {
@@ -33,14 +34,14 @@ func (s Spec) Compile() (*Network, error) {
 	return newNetwork(c), nil
 }
 
-// Half returns the architecture with all layers but the last half as wide.
+// Half returns the architecture with the width of every layer except the last halved.
 func (s Spec) Half() Spec { return Spec(catalogue.Half(nn.Spec(s))) }
 
-// Kinds lists the kinds of layers, each with the fields that it takes beside name, kind and from,
-// as in "dense (units, activation)".
+// Kinds lists the kinds of layers, each with the fields that it accepts in addition to name, kind
+// and from. An example entry is "dense (units, activation)".
 func Kinds() []string {
 	kinds := families.Kinds()
-	delete(kinds, ExternalName) // no list of layers has these
+	delete(kinds, ExternalName) // users cannot list these two kinds as layers
 	delete(kinds, TreesName)
 	names := slices.Sorted(maps.Keys(kinds))
 	for i, name := range names {
@@ -51,12 +52,13 @@ func Kinds() []string {
 	return names
 }
 
-// Losses lists the losses by name.
+// Losses returns the names of the supported losses.
 func Losses() []string { return losses.Names() }
 
-// WindowOutputs is the number of outputs of a model with a window: the value, and both ends.
+// WindowOutputs is the number of outputs of a model with a prediction interval: the value and the
+// interval's two bounds.
 const WindowOutputs = losses.WindowOutputs
 
-// WindowLoss returns the name of the loss for a number and two of its quantiles, such as
-// "window 0.1 0.9".
+// WindowLoss returns the name of the loss that trains a value together with a prediction interval
+// between two quantiles, such as "window 0.1 0.9".
 func WindowLoss(low, high float64) string { return losses.WindowLoss(low, high) }

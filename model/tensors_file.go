@@ -9,11 +9,11 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// ReadTensors returns the network's parameters from a safetensors file of another program, such as
-// save_file of safetensors.torch. The file has exactly the network's tensors, as float32 with their
-// outputs first. They have the same names as in our files, or shapes that tell them apart.
-// Convolutions are in PyTorch's order, unless the file has our metadata or only our order fits
-// their shapes.
+// ReadTensors reads the network's parameters from a safetensors file written by another program,
+// such as save_file in safetensors.torch. The file must contain exactly the network's tensors, as
+// float32 with the output axis first. The tensors must have the same names as in choir's files, or
+// shapes that identify them uniquely. Convolution weights are assumed to be in PyTorch's layout,
+// unless the file has choir's metadata or their shapes fit only choir's layout.
 func (n *Network) ReadTensors(file []byte) ([]float32, error) {
 	f, err := safetensors.Read(file)
 	if err != nil {
@@ -21,7 +21,7 @@ func (n *Network) ReadTensors(file []byte) ([]float32, error) {
 	}
 	for _, t := range f.Tensors {
 		if t.DType != "F32" {
-			return nil, fmt.Errorf("%w: tensor %.40q is of type %.20q, want F32: float32", ErrFormat,
+			return nil, fmt.Errorf("%w: tensor %.40q has type %.20q; expected F32 (float32)", ErrFormat,
 				t.Name, t.DType)
 		}
 	}

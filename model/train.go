@@ -17,53 +17,58 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// TrainConfig says how to train.
+// TrainConfig holds the settings for training.
 type TrainConfig = nn.TrainConfig
 
-// Training is the result of a training.
+// Training is the result of a call to Trainer.Train.
 type Training = nn.Training
 
-// Optimiser says how a gradient becomes a step. The zero value is plain SGD, which takes its steps
-// during the backward pass and never stores a gradient. All others cost an additional pass over the
-// parameters.
+// Optimiser configures how gradients update the parameters. The zero value is plain SGD, which
+// applies its updates during the backward pass and never stores a gradient. All other optimisers
+// need an additional pass over the parameters.
 type Optimiser = nn.Optimiser
 
-// Schedule says how the learning rate changes during training. The zero value keeps it constant.
+// Schedule configures how the learning rate changes during training. The zero value keeps it
+// constant.
 type Schedule = nn.Schedule
 
-// Private turns a training into DP-SGD (Abadi et al. 2016, Algorithm 1). A unit is what it hides:
-// an example, or all examples of a user. Each step sums the clipped gradients of a sample of units.
-// Adjust, TrainConfig.Clip and the optimiser see this sum only after Noise.
+// Private configures differentially private training with DP-SGD (Abadi et al. 2016, Algorithm 1).
+// The privacy unit is one example, or all examples of one user. Each step sums the clipped
+// gradients of a sample of units. Adjust, TrainConfig.Clip and the optimiser see this sum only
+// after Noise has been applied.
 //
-// No error depends on the examples, and there may be none. A unit adds nothing if one of its
-// targets or ids is out of range, or if an input, a loss or its squared norm is not finite.
+// No error depends on the examples, and the set of examples may be empty. A unit contributes
+// nothing if one of its targets or ids is out of range, or if an input, a loss or its squared
+// gradient norm is not finite.
 //
-// Dropout is off, and Training.Loss stays 0. Epochs, Seed and the trainer's batch size are ignored.
-// A schedule counts each step as an epoch.
+// Dropout is disabled, and Training.Loss stays 0. Epochs, Seed and the trainer's batch size are
+// ignored. A learning rate schedule treats each step as an epoch.
 type Private = nn.Private
 
-// Source hands out examples a few at a time, so that they need not all be in memory.
+// Source streams examples in small batches, so that they need not all be in memory.
 type Source = family.Source
 
-// DivergedError is a Trainer's ErrDiverged. It says where numbers stopped being finite.
+// DivergedError is the error with which a Trainer reports ErrDiverged. It records where values
+// became NaN or infinite.
 type DivergedError = nn.DivergedError
 
-// Errors of training that callers may test for.
+// Sentinel errors from training, for use with errors.Is.
 var (
 	ErrEmpty    = flat.ErrEmpty
 	ErrTarget   = nn.ErrTarget
-	ErrID       = nn.ErrID // about an id that is not in its table
+	ErrID       = nn.ErrID // an id is outside its embedding table
 	ErrNaN      = flat.ErrNaN
 	ErrDiverged = nn.ErrDiverged
 )
 
-// Trainer trains a network on batches. It owns its buffers and allocates nothing during steps. It
-// is not for concurrent use: run one Trainer in each goroutine, and one goroutine on each core.
+// Trainer trains a network on batches. It owns its buffers and does not allocate during training
+// steps. It is not safe for concurrent use: run one Trainer per goroutine, and one goroutine per
+// core.
 type Trainer struct {
 	network   *Network
-	tally     family.Tally // nil if everything learns by gradients
-	gradients *nn.Trainer  // nil if nothing does
-	cache     family.Cache // of the examples with this digest
+	tally     family.Tally // learns from summed counts; nil if the model uses only gradients
+	gradients *nn.Trainer  // nil if the model uses no gradients
+	cache     family.Cache // valid for the examples whose hash is digest
 	digest    uint64
 	seed      maphash.Seed
 }
@@ -83,12 +88,16 @@ func NewTrainer(network *Network, batch int) (*Trainer, error) {
 	return t, err
 }
 
-// Train trains params, as many as the network's Size, in place. x holds the examples one after the
-// other, and y their targets. The last, smaller batch of an epoch is used as well. On any error
-// params are unchanged. An error names the first example or target that the network cannot use. It
-// wraps ErrDiverged if the loss or a parameter becomes NaN or infinite. If ctx ends, Train stops
-// before the next step and returns ctx's error. Counts become those of these examples.
-// Trees take a round in each epoch, and report no loss. Private says what differs in private training.
+// Train trains params in place; params must hold Network.Size() values. x holds consecutive
+// examples, and y holds their targets. The final, smaller batch of an epoch is also used.
+//
+// On any error, params is unchanged. An error about invalid input identifies the first example or
+// target that the network cannot use. The error wraps ErrDiverged if the loss or a parameter
+// becomes NaN or infinite. If ctx is cancelled, Train stops before the next step and returns ctx's
+// error.
+//
+// A counts layer is replaced by the counts of these examples. Trees run one boosting round per
+// epoch and report no loss. See Private for the differences in private training.
 func (t *Trainer) Train(
 	ctx context.Context, params, x, y []float32, cfg TrainConfig,
 ) (done Training, err error) {
@@ -106,8 +115,9 @@ func (t *Trainer) Train(
 		func(trained []float32) (Training, error) { return t.gradients.Train(ctx, trained, x, y, cfg) })
 }
 
-// TrainFrom is Train for the examples of a source. It gives the same bits if the source shuffles
-// all examples with rng.Shuffle. A private training gets its examples from Private.Draw instead.
+// TrainFrom is like Train but reads examples from a Source. The result is bit-identical to Train's
+// if the source shuffles all examples with rng.Shuffle. Private training gets its examples from
+// Private.Draw instead.
 func (t *Trainer) TrainFrom(
 	ctx context.Context, params []float32, from Source, cfg TrainConfig,
 ) (Training, error) {
@@ -121,18 +131,19 @@ func (t *Trainer) TrainFrom(
 		func() ([]int32, error) { return t.tally.ContributeFrom(params, from, &t.cache) }, train)
 }
 
-// trainsInRounds reports whether each epoch is a round of the tally.
+// trainsInRounds reports whether the model is trained by one tally round per epoch, as trees are.
 func (t *Trainer) trainsInRounds() bool {
 	return t.gradients == nil && t.network.compiled.Part.Rounds != 1
 }
 
-// trainWithTally trains a model that has a tally.
+// trainWithTally trains a model that learns at least partly from a tally, which is a vector of
+// summed counts or histograms.
 func (t *Trainer) trainWithTally(
 	ctx context.Context, params []float32, cfg TrainConfig,
 	contribute func() ([]int32, error), train func(trained []float32) (Training, error),
 ) (done Training, err error) {
 	if len(params) != t.network.Size() {
-		return done, fmt.Errorf("train: %d parameters, want %d", len(params), t.network.Size())
+		return done, fmt.Errorf("train: got %d parameters; expected %d", len(params), t.network.Size())
 	}
 	if cfg.Private != nil {
 		return done, fmt.Errorf("train: %w", t.network.CheckPrivate())
@@ -150,7 +161,7 @@ func (t *Trainer) trainWithTally(
 	return done, err
 }
 
-// runTallyRounds takes a round of the tally for each epoch.
+// runTallyRounds computes and applies the tally once per epoch.
 func (t *Trainer) runTallyRounds(
 	ctx context.Context, params []float32, cfg TrainConfig, contribute func() ([]int32, error),
 ) (done Training, err error) {
@@ -169,8 +180,8 @@ func (t *Trainer) runTallyRounds(
 	return done, nil
 }
 
-// Loss is the mean loss of params on examples, without dropout and without a step. It changes
-// neither, and returns the same errors as Train for invalid input.
+// Loss returns the mean loss of params on the examples, without dropout. It modifies neither params
+// nor the examples. For invalid input it returns the same errors as Train.
 func (t *Trainer) Loss(params, x, y []float32) (float64, error) {
 	if t.tally != nil {
 		return 0, errNoLoss
@@ -178,7 +189,7 @@ func (t *Trainer) Loss(params, x, y []float32) (float64, error) {
 	return t.gradients.Loss(params, x, y)
 }
 
-// LossFrom is Loss for the examples of a source.
+// LossFrom is like Loss but reads examples from a Source.
 func (t *Trainer) LossFrom(params []float32, from Source) (float64, error) {
 	if t.tally != nil {
 		return 0, errNoLoss
@@ -187,11 +198,11 @@ func (t *Trainer) LossFrom(params []float32, from Source) (float64, error) {
 }
 
 var errNoLoss = errors.New(
-	"loss: counts and trees take no steps on batches; use a trainer of Network.Trained")
+	"loss: counts and trees have no training loss; create a Trainer for Network.Trained instead")
 
-// Touched returns the ranges of the parameters that the last Train may have changed, in order:
-// everything except frozen layers and the embedding rows that no example read. It is valid until
-// the next call.
+// Touched returns, in order, the parameter ranges that the last call to Train may have changed.
+// These are all parameters except frozen layers and embedding rows that no example used. The result
+// is valid until the next call.
 func (t *Trainer) Touched() []Range {
 	if t.gradients == nil {
 		return nil
@@ -199,8 +210,8 @@ func (t *Trainer) Touched() []Range {
 	return t.gradients.Touched()
 }
 
-// Reset undoes the last Train: it copies the touched parameters from global, to which params was
-// equal before.
+// Reset undoes the last call to Train by copying the touched ranges from global to params. params
+// must have been equal to global before that call.
 func (t *Trainer) Reset(params, global []float32) {
 	if t.gradients != nil {
 		t.gradients.Reset(params, global)
@@ -215,7 +226,8 @@ func (n *Network) CheckBatch(rows int) error {
 	return n.compiled.Net.CheckBatch(rows)
 }
 
-// CheckLogitAdjustment returns an error if the network's loss has no class for each output.
+// CheckLogitAdjustment returns an error if the network's loss does not support logit adjustment,
+// which requires one output per class.
 func (n *Network) CheckLogitAdjustment() error { return n.compiled.Spec.CheckLogitAdjustment() }
 
 // CheckNegatives returns an error if the network cannot train with TrainConfig.Negatives.
@@ -230,19 +242,20 @@ func (n *Network) CheckNegatives() error {
 func (n *Network) CheckPrivate() error {
 	return capability.Check(n.compiled.Part, capability.Part{Name: "private training",
 		Needs:   capability.ExampleGradients,
-		Instead: "train without it"})
+		Instead: "train without differential privacy"})
 }
 
-// Proximal returns FedProx's term (Li et al. 2020, §3.2) for TrainConfig.Adjust: it pulls
-// parameters back to the global ones by mu times their distance. It keeps global and only reads it.
+// Proximal returns FedProx's proximal term (Li et al. 2020, §3.2), for use as TrainConfig.Adjust.
+// The term pulls the parameters towards the global parameters by mu times their difference. The
+// function retains global but does not modify it.
 func Proximal(global []float32, mu float64) func(at int, params, grad []float32) {
 	return nn.Proximal(global, mu)
 }
 
-// DrawNegatives fills the columns behind the chosen item of each example with other items, drawn
-// uniformly. The losses bpr and sampled-softmax rank the chosen item above them. width is the
-// number of columns, chosen the column of the chosen item, and items the number of items, at least
-// two. Call it before each epoch, from TrainConfig.Redraw.
+// DrawNegatives fills the columns after each example's chosen item with other items, sampled
+// uniformly. The losses bpr and sampled-softmax rank the chosen item above these negatives. width
+// is the number of columns, chosen is the column of the chosen item, and items is the total number
+// of items, at least two. Call it before each epoch, from TrainConfig.Redraw.
 func DrawNegatives(x []float32, width, chosen, items int, rng *rand.Rand) {
 	nn.DrawNegatives(x, width, chosen, items, rng)
 }

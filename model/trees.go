@@ -8,17 +8,18 @@ import (
 	"choir.example/model/internal/families"
 )
 
-// TreesName names the architecture of gradient-boosted trees; see docs/reference/trees.md.
+// TreesName is the architecture name of gradient-boosted trees; see docs/reference/trees.md.
 const TreesName = families.TreesKind
 
-// familyLayer is the layer that the architecture's name and its keys stand for, if the name is a
-// family's.
+// familyLayer returns the single layer that the architecture's name and tree settings describe. It
+// is meaningful only if the name is that of a model family, such as trees.
 func (a Architecture) familyLayer() LayerSpec {
 	return LayerSpec{Kind: a.Name, Trees: a.Trees, Depth: a.Depth, Bins: a.Bins, Rate: a.Rate,
 		LeafRows: a.LeafRows}
 }
 
-// withTrees replaces the name trees by their layer for a schema. It leaves what checkTrees refuses.
+// withTrees replaces the name trees with the corresponding layer for a schema. It leaves an invalid
+// architecture unchanged, so that checkTrees reports the error.
 func (a Architecture) withTrees(s *schemas.Schema) Architecture {
 	if a.Name != TreesName || a.Layers != nil || a.Hidden != nil || s == nil || s.Bins() == nil ||
 		families.CheckTrees(a.familyLayer()) != nil {
@@ -30,19 +31,21 @@ func (a Architecture) withTrees(s *schemas.Schema) Architecture {
 	return a
 }
 
-// checkTrees returns an error if the architecture still has the name or the keys of trees.
+// checkTrees returns an error if the name trees or a tree setting remains, which means that
+// withTrees could not convert the architecture.
 func (a Architecture) checkTrees() error {
 	switch {
 	case a.Name != TreesName && (a.Trees != 0 || a.Depth != 0 || a.Bins != 0 || a.Rate != 0):
-		return setting.Errorf("architecture", ": trees, depth, bins and rate are for name: trees")
+		return setting.Errorf("architecture", ": trees, depth, bins and rate require name: trees")
 	case a.Name != TreesName && a.LeafRows != 0:
-		return setting.Errorf("architecture.leaf_rows", " is for name: trees")
+		return setting.Errorf("architecture.leaf_rows", " requires name: trees")
 	case a.Name != TreesName:
 		return nil
 	case a.Hidden != nil:
-		return setting.Errorf("architecture.hidden", " is for mlp and wide-deep, not for %q", a.Name)
+		return setting.Errorf("architecture.hidden", " applies only to mlp and wide-deep, not to %q",
+			a.Name)
 	}
 	return cmp.Or(setting.In("architecture", families.CheckTrees(a.familyLayer())),
 		setting.Errorf("architecture.name",
-			" is trees, which read only the columns of a schema, as bins; use a neural network here"))
+			" is trees, which can read only binned columns of a schema; use a neural network for this data"))
 }

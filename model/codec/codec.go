@@ -1,10 +1,11 @@
-// Package codec rounds vectors of numbers to integers on a public grid, and packs integers into
-// bytes. Integers add up exactly in any order, which federated sums rely on. It knows nothing about
-// layers or schemas.
+// Package codec quantises vectors of floats to integers on a public grid, and packs the integers
+// into bytes. Federated aggregation relies on this, because integer sums are exact in any order.
+// The package is independent of layers and schemas.
 //
-// A coordinate x in [-Range, Range] becomes the integer round(x/Step), with Step = Range/2^23, or
-// larger with fewer bits. Coordinates outside saturate and are counted. Integers are packed at the
-// least width that holds all of them, so each vector has exactly one encoding.
+// [Grid.Quantise] maps a coordinate x in [-Range, Range] to the integer round(x/Step), where Step
+// is Range/2^23, or larger if the grid has fewer bits. Coordinates outside the range saturate and
+// are counted. [PackInts] uses the smallest byte width that holds all the integers, so each vector
+// has exactly one encoding.
 package codec
 
 import (
@@ -21,18 +22,19 @@ import (
 // MaxQ is the largest magnitude on any grid.
 const MaxQ = 1 << 23
 
-// Int is the type of integers that can be packed.
+// Int is the set of integer types that can be packed.
 type Int interface{ ~int32 | ~int64 }
 
 // Grid maps real coordinates to integers.
 type Grid struct {
 	Range float64 // largest magnitude that does not saturate; positive and finite
-	// bits of an integer with its sign, 2 to 24; 0 for 24. Fewer bits make the step coarser, and
-	// updates smaller
+	// Bits is the width of an integer including its sign, 2 to 24; 0 means 24. Fewer bits give a
+	// coarser step and smaller updates.
 	Bits int
 }
 
-// Limit is the largest magnitude on this grid: MaxQ, or what the bits allow.
+// Limit returns the largest magnitude of an integer on this grid: MaxQ for 24 bits, otherwise the
+// largest value that fits in Bits.
 func (g Grid) Limit() int32 {
 	if g.Bits == 0 || g.Bits == 24 {
 		return MaxQ
@@ -40,23 +42,24 @@ func (g Grid) Limit() int32 {
 	return 1<<(g.Bits-1) - 1
 }
 
-// Step is the distance between neighbours on the grid.
+// Step returns the distance between neighbouring grid points.
 func (g Grid) Step() float64 { return g.Range / float64(g.Limit()) }
 
-// AllowsClip reports whether a clip norm leaves updates room: 0, for no clipping, or at least one
-// step of the grid. Below one step only zero would be within the norm.
+// AllowsClip reports whether a clipping norm is usable on this grid. The norm must be 0 (no
+// clipping) or at least one step, because a smaller norm would allow only the zero vector.
 func (g Grid) AllowsClip(norm float64) bool { return norm == 0 || norm >= g.Step() }
 
-// ClipSquared is the largest squared norm of the integers for a clip norm of at least one step,
-// chosen so that their real norm is at most clip. It is at least 1, because 0 would mean no bound.
+// ClipSquared converts a clipping norm of at least one step to a bound on the squared norm of the
+// quantised integers. A vector within the bound has a real norm of at most clip. The result is at
+// least 1, because 0 would mean no bound.
 func (g Grid) ClipSquared(clip float64) int64 {
 	n := math.Floor(clip / g.Step())
 	return int64(max(1, min(n*n, 1<<62)))
 }
 
-// Quantise rounds x to the grid, half to even, writes it to q, of the same length, and returns the
-// number of saturated coordinates. A coordinate that is NaN or infinite is an error and leaves q
-// undefined.
+// Quantise rounds x to the grid (ties to even), writes the result to q and returns the number of
+// saturated coordinates. q must be as long as x. If a coordinate is NaN or infinite, Quantise
+// returns an error and the contents of q are undefined.
 func (g Grid) Quantise(x []float32, q []int32) (saturated int, err error) {
 	if err := check(x, q); err != nil {
 		return 0, err
@@ -64,8 +67,8 @@ func (g Grid) Quantise(x []float32, q []int32) (saturated int, err error) {
 	return kernel.ToFixed(q, x, 1/g.Step(), float64(g.Limit())), nil
 }
 
-// AddTo adds weight times x on the grid to acc, of the same length. A coordinate that is NaN or
-// infinite is an error and leaves acc as it was.
+// AddTo quantises x, multiplies it by weight and adds it to acc, which must be as long as x. If a
+// coordinate is NaN or infinite, AddTo returns an error and leaves acc unchanged.
 func (g Grid) AddTo(acc []int64, x []float32, weight int32) (saturated int, err error) {
 	q := make([]int32, len(acc))
 	if saturated, err = g.Quantise(x, q); err == nil {
@@ -74,8 +77,8 @@ func (g Grid) AddTo(acc []int64, x []float32, weight int32) (saturated int, err 
 	return saturated, err
 }
 
-// QuantiseRandomly is Quantise with random rounding up or down, so that the expected result is x
-// (Alistarh et al. 2017, "QSGD", §3). The same random numbers from source give the same integers.
+// QuantiseRandomly is like Quantise but uses stochastic rounding, so that the result is unbiased
+// (Alistarh et al. 2017, "QSGD", §3). The result is deterministic for a given state of source.
 func (g Grid) QuantiseRandomly(
 	x []float32, q []int32, source *rand.PCG,
 ) (saturated int, err error) {
@@ -95,10 +98,10 @@ func (g Grid) QuantiseRandomly(
 	return saturated, nil
 }
 
-// check returns an error for coordinates that are not finite, or that do not fit into q.
+// check returns an error if x and q differ in length or a coordinate of x is not finite.
 func check(x []float32, q []int32) error {
 	if len(x) != len(q) {
-		return fmt.Errorf("quantise: %d coordinates into %d", len(x), len(q))
+		return fmt.Errorf("quantise: the input has %d coordinates, but the output has %d", len(x), len(q))
 	}
 	if top := kernel.MaxAbs(x); top-top == 0 {
 		return nil
@@ -106,15 +109,15 @@ func check(x []float32, q []int32) error {
 	return nonFiniteError(x)
 }
 
-// nonFiniteError names the first coordinate that is NaN or infinite.
+// nonFiniteError returns an error that identifies the first NaN or infinite coordinate.
 func nonFiniteError(x []float32) error {
 	i := slices.IndexFunc(x, func(v float32) bool { return v-v != 0 })
 	return fmt.Errorf("quantise: coordinate %d is %v", i, x[i])
 }
 
-// Clip scales q in place so that the squared L2 norm of the integers is at most clipSquared. As it
-// works on integers, rounding cannot push an honest update over the bound. A bound of 0 changes
-// nothing.
+// Clip scales q in place so that its squared L2 norm is at most clipSquared. Clipping is applied
+// after quantisation, so rounding cannot push an honest update over the bound. A bound of 0
+// disables clipping.
 func Clip(q []int32, clipSquared int64) {
 	if clipSquared <= 0 {
 		return
@@ -139,32 +142,33 @@ func normSquared(q []int32) float64 {
 	return s
 }
 
-// PackInts appends the least width in bytes that holds all integers, 1 to 8, and then the integers
-// in little-endian two's complement at that width.
+// PackInts appends the encoding of v to dst. The first byte is the smallest width in bytes (1 to 8)
+// that holds every integer. The integers follow at that width, in little-endian two's complement.
 func PackInts[T Int](dst []byte, v []T) []byte { return PackWidth(dst, v, Width(v)) }
 
-// PackWidth is PackInts for callers that already know Width(v).
+// PackWidth is like PackInts, for callers that have already computed Width(v).
 func PackWidth[T Int](dst []byte, v []T, width int) []byte {
 	dst = append(dst, byte(width))
-	start, size := len(dst), len(v)*width+8 // room for the last 8-byte store
+	start, size := len(dst), len(v)*width+8 // extra space for the last 8-byte store
 	dst = slices.Grow(dst, size)
 	out := dst[start : start+size]
 	packBody(out, v, width)
 	return dst[:start+len(v)*width]
 }
 
-// packBody writes the integers at a width into out, which has eight spare bytes at the end.
+// packBody writes each integer to out using width bytes. out must have eight spare bytes at the
+// end.
 func packBody[T Int](out []byte, v []T, width int) {
 	done := 0
 	switch width {
-	case 2: // four at a time
+	case 2: // four integers per 64-bit word
 		done = len(v) / 4 * 2
 		for i := range done / 2 {
 			q := v[4*i : 4*i+4 : 4*i+4]
 			binary.LittleEndian.PutUint64(out[8*i:], uint64(uint16(q[0]))|uint64(uint16(q[1]))<<16|
 				uint64(uint16(q[2]))<<32|uint64(q[3])<<48)
 		}
-	case 3: // eight in three words
+	case 3: // eight integers per three 64-bit words
 		done = len(v) / 8 * 4
 		const low = 1<<24 - 1
 		for i := range done / 4 {
@@ -187,13 +191,13 @@ func packBody[T Int](out []byte, v []T, width int) {
 	}
 }
 
-// Width is the least width in bytes, 1 to 8, that holds all of v.
+// Width returns the smallest width in bytes, 1 to 8, that holds every integer in v.
 func Width[T Int](v []T) int {
 	sign := 31 // right shift that leaves only the sign
 	if T(1)<<31 > 0 {
 		sign = 63
 	}
-	// union of the bits of all values, where a negative x counts as -1-x; four at a time
+	// OR together the bits of all values, four at a time. A negative x is treated as -1-x.
 	var a, b, c, d T
 	i := 0
 	for ; i+4 <= len(v); i += 4 {
@@ -214,11 +218,11 @@ func Width[T Int](v []T) int {
 	return width
 }
 
-// UnpackInts reads integers of the given width. It is an error if they would fit a smaller width,
-// or do not fit T.
+// UnpackInts decodes integers of the given byte width. It returns an error if they would all fit in
+// a smaller width, or if they do not fit in T.
 func UnpackInts[T Int](width int, body []byte) ([]T, error) {
 	if width < 1 || width > 8 || len(body)%width != 0 {
-		return nil, fmt.Errorf("%d bytes are no integers of width %d", len(body), width)
+		return nil, fmt.Errorf("%d bytes cannot be decoded as integers of width %d", len(body), width)
 	}
 	v := make([]T, len(body)/width)
 	if err := intcodec.CheckWidth[T](width, intcodec.Unpack(v, body, width)); err != nil {

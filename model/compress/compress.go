@@ -1,7 +1,8 @@
-// Package compress makes smaller models from a trained one: by int8 quantisation, by pruning, or by
-// distillation into a student of any architecture. None of them uses a private row. Quantisation
-// reads only the weights; the others also read public rows, or synthetic ones that are drawn from
-// the federated statistics.
+// Package compress derives smaller models from a trained model, by int8 quantisation ([Int8]),
+// pruning ([Prune]) or distillation into a student of any architecture ([Distil]).
+//
+// None of these methods uses private rows. Quantisation reads only the weights. Pruning and
+// distillation also read public rows, or synthetic rows sampled from the federated statistics.
 package compress
 
 import (
@@ -14,8 +15,9 @@ import (
 
 // Int8 quantises a float model's weights to symmetric int8 with one scale for each output channel
 // (Jacob et al. 2018, §2.1; Krishnamoorthi 2018, §3.1). Biases stay float32; activations are
-// quantised row by row during predictions. The result shares the model's schema and statistics. If
-// its inputs are raw, it has further layers that standardise them before they are rounded.
+// quantised row by row at prediction time. The result shares the model's schema and statistics. If
+// the model has raw inputs, the result has extra layers that standardise the inputs before they are
+// quantised.
 func Int8(m *model.Model) (*model.Model, error) {
 	network, params, err := withStandardisedInputs(m)
 	var tensors []model.Int8Tensor
@@ -33,9 +35,10 @@ func Int8(m *model.Model) (*model.Model, error) {
 	return &q, nil
 }
 
-// Prune returns the int8 model without the given share of the float model's weights, those of the
-// smallest magnitude; see model.PruneInt8. x are public rows of features that correct the biases;
-// nil stands for synthetic rows, or for none if they cannot be drawn.
+// Prune returns an int8 model in which the given fraction of the weights, those with the smallest
+// magnitude, is zero; see model.PruneInt8. x holds the features of public rows, which are used to
+// correct the biases. If x is nil, Prune uses synthetic rows, or skips the correction if it cannot
+// generate suitable rows.
 func Prune(m *model.Model, share float64, x []float32) (*model.Model, error) {
 	if x == nil && m.Schema != nil && correctsOnSynthetic(m) {
 		x = m.Statistics.Synthetic(min(biasCorrectionRows, 1+biasCorrectionValues/m.Network.Inputs()), 0)
@@ -53,25 +56,28 @@ func Prune(m *model.Model, share float64, x []float32) (*model.Model, error) {
 	return &q, nil
 }
 
-// correctsOnSynthetic reports whether synthetic rows may correct a pruned model's biases. Noise
-// says nothing about what an imported network, which has frozen layers, makes of images.
+// correctsOnSynthetic reports whether synthetic rows are suitable for correcting a pruned model's
+// biases. They are unsuitable for texts and sequences. They are also unsuitable for imported image
+// networks (recognised by their frozen layers), which respond very differently to noise and to real
+// images.
 func correctsOnSynthetic(m *model.Model) bool {
 	imported := slices.ContainsFunc(m.Network.Tensors(), func(t model.Tensor) bool { return t.Frozen })
 	return !hasTextOrSequence(m.Schema) && (m.Schema.Image == nil || !imported)
 }
 
-// So many synthetic rows correct biases, or fewer if they have more than so many features.
+// Bias correction uses biasCorrectionRows synthetic rows, or fewer if the rows would hold more than
+// biasCorrectionValues values in total.
 const (
 	biasCorrectionRows   = 1000
 	biasCorrectionValues = 1 << 24
 )
 
-// Synthesises reports whether synthetic rows of a schema resemble real ones enough to teach a
-// student. Texts, histories and images do not: their words, items and pixels are drawn
-// independently of each other.
+// Synthesises reports whether synthetic rows of a schema are realistic enough to train a student.
+// It returns false for texts, sequences and images, because their words, items and pixels are
+// sampled independently of each other.
 func Synthesises(s *schemas.Schema) bool { return s.Image == nil && !hasTextOrSequence(s) }
 
-// hasTextOrSequence reports whether a column holds several words or items.
+// hasTextOrSequence reports whether the schema has a text or sequence column.
 func hasTextOrSequence(s *schemas.Schema) bool {
 	return slices.ContainsFunc(s.Columns,
 		func(c schemas.Column) bool { return c.Kind == schemas.Text || c.Kind == schemas.Sequence })

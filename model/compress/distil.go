@@ -10,30 +10,31 @@ import (
 	"choir.example/model"
 )
 
-// DistilConfig says how a student is trained.
+// DistilConfig holds the settings for training a student.
 type DistilConfig struct {
-	Hidden int // width of its one hidden layer; Student replaces it
+	Hidden int // width of the single hidden layer; ignored if Student is set
 	Rows   int // number of synthetic rows
-	Epochs int // passes over them
-	Batch  int // rows in a step
-	// learning rate of the first epoch, which falls linearly
+	Epochs int // number of passes over the rows
+	Batch  int // batch size in rows
+	// Rate is the learning rate of the first epoch. It decays linearly.
 	Rate float64
-	// softens the teacher's answers; 1 keeps them as they are. It is 1 for a student whose last layer
-	// is not a dense one without activation
+	// Temperature softens the teacher's outputs; 1 leaves them unchanged. It is forced to 1 unless
+	// the student's last layer is dense and has no activation.
 	Temperature float64
-	Seed        uint64 // for the rows, the student's initial parameters and the order
+	Seed        uint64 // seeds the synthetic rows, initialisation and shuffling
 
-	// architecture of the student; nil for one hidden layer. It has the teacher's input and number of
-	// outputs. The student's loss is the teacher's, so that its answers mean the same
+	// Student is the student's architecture; nil means one hidden layer. It must have the teacher's
+	// input shape and number of outputs. The student uses the teacher's loss, so that the outputs
+	// of both have the same meaning.
 	Student   *model.Spec
-	Optimiser model.Optimiser // starts anew in each epoch
-	Clip      float64         // largest L2 norm of a batch's gradient; 0 for no clipping
+	Optimiser model.Optimiser // its state is reset in each epoch
+	Clip      float64         // maximum L2 norm of a batch's gradient; 0 disables clipping
 	Progress  Progress        // may be nil
 
-	regression bool // the label is a number, so an output is no logit
+	regression bool // the label is numeric, so outputs are not logits
 }
 
-// Progress is told each stage of a distillation, in words for people.
+// Progress receives a human-readable description of each stage of a distillation.
 type Progress interface{ Begin(stage string) }
 
 func (cfg DistilConfig) reportStage(format string, args ...any) {
@@ -42,32 +43,34 @@ func (cfg DistilConfig) reportStage(format string, args ...any) {
 	}
 }
 
-// maxValues is the largest number of values in the rows, or in the answers to them: 1 GiB.
+// maxValues limits the number of float32 values in the training rows, and in the teacher's outputs,
+// to 1 GiB each.
 const maxValues = 1 << 28
 
-// check returns an error that names a setting out of range. width is the number of features.
+// check returns an error if a setting is out of range. width is the number of features.
 func (cfg DistilConfig) check(width int) error {
 	switch {
 	case cfg.Rows < 1 || int64(cfg.Rows)*int64(width) > maxValues:
-		return fmt.Errorf("%d rows of %d features, want 1 to %d rows", cfg.Rows, width, maxValues/width)
+		return fmt.Errorf("requested %d rows of %d features; expected 1 to %d rows",
+			cfg.Rows, width, maxValues/width)
 	case cfg.Epochs < 0:
-		return fmt.Errorf("%d epochs, want at least 0", cfg.Epochs)
+		return fmt.Errorf("the number of epochs is %d; expected at least 0", cfg.Epochs)
 	case !(cfg.Temperature > 0) || math.IsInf(cfg.Temperature, 0):
-		return fmt.Errorf("temperature %v, want a finite number above 0", cfg.Temperature)
+		return fmt.Errorf("the temperature is %v; expected a finite number above 0", cfg.Temperature)
 	}
 	return nil
 }
 
-// Distil trains a student on the teacher's softened answers to synthetic rows (Hinton, Vinyals and
-// Dean 2015, §2: both targets and the student's logits are divided by the temperature during
-// training). The student shares the teacher's schema and statistics, and learns from nothing else
-// beside the teacher. Where the teacher has raw inputs, the student has standard ones.
+// Distil trains a student on the teacher's softened outputs for synthetic rows (Hinton, Vinyals and
+// Dean 2015, §2: both the targets and the student's logits are divided by the temperature during
+// training). The student shares the teacher's schema and statistics, and learns only from the
+// teacher. If the teacher has raw inputs, the student has standardised inputs.
 func Distil(ctx context.Context, teacher *model.Model, cfg DistilConfig) (*model.Model, error) {
 	return distilledFrom(ctx, teacher, cfg, nil, nil)
 }
 
-// DistilRows is Distil with given rows of features x, such as public ones, instead of synthetic
-// rows. It does not read cfg.Rows.
+// DistilRows is like Distil but trains on the feature rows x, such as public data, instead of
+// synthetic rows. It ignores cfg.Rows.
 func DistilRows(
 	ctx context.Context, teacher *model.Model, cfg DistilConfig, x []float32,
 ) (*model.Model, error) {
@@ -76,16 +79,16 @@ func DistilRows(
 	return distilledFrom(ctx, teacher, cfg, x[:cfg.Rows*inputs], nil)
 }
 
-// DistilAnswers is DistilRows for a teacher of which only the outputs for x are known: logits, or
-// standardised numbers. like gives the student its name, schema, statistics and loss; its
-// parameters are not read.
+// DistilAnswers is like DistilRows but takes the teacher's precomputed outputs for x (logits or
+// standardised numbers) instead of the teacher itself. The student takes its name, schema,
+// statistics and loss from the model like, whose parameters are not read.
 func DistilAnswers(
 	ctx context.Context, like *model.Model, cfg DistilConfig, x, answers []float32,
 ) (*model.Model, error) {
 	inputs := like.Network.Inputs()
 	cfg.Rows = len(x) / inputs
 	if want := cfg.Rows * like.Network.Outputs(); len(answers) != want {
-		return nil, fmt.Errorf("distil model %s: %d outputs for %d rows, want %d", like.Name,
+		return nil, fmt.Errorf("distil model %s: got %d outputs for %d rows; expected %d", like.Name,
 			len(answers), cfg.Rows, want)
 	}
 	return distilledFrom(ctx, like, cfg, x[:cfg.Rows*inputs], slices.Clone(answers))
@@ -101,7 +104,8 @@ func distilledFrom(
 	return student, nil
 }
 
-// distil draws the rows x if they are nil, and likewise asks the teacher for y, which it changes.
+// distil generates synthetic rows if x is nil, and computes the teacher's outputs if y is nil. It
+// modifies y.
 func distil(
 	ctx context.Context, teacher *model.Model, cfg DistilConfig, x, y []float32,
 ) (*model.Model, error) {
@@ -136,8 +140,8 @@ func distil(
 	return student, nil
 }
 
-// studentTemplate returns a teacher's student without network and parameters, and the shape of its
-// input.
+// studentTemplate returns a copy of the teacher to be used as the student, and the student's input
+// shape. The caller sets the network and parameters.
 func studentTemplate(teacher *model.Model) (_ *model.Model, input []int, err error) {
 	m := *teacher
 	m.Quantised, m.Variant = nil, model.VariantStudent
@@ -153,7 +157,7 @@ func studentTemplate(teacher *model.Model) (_ *model.Model, input []int, err err
 	return &m, m.Schema.Input(), nil
 }
 
-// numElements is the number of values in a shape.
+// numElements returns the number of values in a tensor of the given shape.
 func numElements(shape []int) int {
 	n := 1
 	for _, axis := range shape {
@@ -162,7 +166,7 @@ func numElements(shape []int) int {
 	return n
 }
 
-// trainingSet returns rows as the student reads them, and the teacher's outputs for them.
+// trainingSet returns the rows in the student's input format, and the teacher's outputs for them.
 func (cfg DistilConfig) trainingSet(
 	ctx context.Context, teacher *model.Model, x, y []float32,
 ) (_, _ []float32, err error) {
@@ -175,7 +179,7 @@ func (cfg DistilConfig) trainingSet(
 		}
 	}
 	if !model.Finite(y) {
-		return nil, nil, fmt.Errorf("the teacher's answers are not finite")
+		return nil, nil, fmt.Errorf("the teacher's outputs are not finite")
 	}
 	if teacher.Statistics != nil {
 		_, x, y, err = teacher.Statistics.Standardised(x, y)
@@ -191,14 +195,15 @@ func (cfg DistilConfig) teacherOutputs(
 	p, inputs, outputs := teacher.Predictor(), teacher.Network.Inputs(), teacher.Network.Outputs()
 	y := make([]float32, cfg.Rows*outputs)
 	for from := 0; from < cfg.Rows && ctx.Err() == nil; from += atOnce {
-		cfg.reportStage("the teacher has answered %d of %d rows", from, cfg.Rows)
+		cfg.reportStage("computing the teacher's predictions: %d of %d rows", from, cfg.Rows)
 		to := min(from+atOnce, cfg.Rows)
 		p.Predict(x[from*inputs:to*inputs], y[from*outputs:to*outputs])
 	}
 	return y, ctx.Err()
 }
 
-// trainStudent returns the parameters of a student that has learnt the softened outputs y for x.
+// trainStudent softens the teacher's outputs y, trains the student on x and y, and returns the
+// student's parameters.
 func (cfg DistilConfig) trainStudent(
 	ctx context.Context, student *model.Network, x, y []float32,
 ) ([]float32, error) {
@@ -212,8 +217,9 @@ func (cfg DistilConfig) trainStudent(
 	student.Soften(y)
 	params := student.Initial(cfg.Seed)
 	for epoch := range cfg.Epochs {
-		cfg.reportStage("student, epoch %d of %d", epoch+1, cfg.Epochs)
-		rate := cfg.Rate * float64(cfg.Epochs-epoch) / float64(cfg.Epochs) // falls linearly to settle
+		cfg.reportStage("training the student: epoch %d of %d", epoch+1, cfg.Epochs)
+		// linear decay helps convergence
+		rate := cfg.Rate * float64(cfg.Epochs-epoch) / float64(cfg.Epochs)
 		if _, err := trainer.Train(ctx, params, x, y, model.TrainConfig{Epochs: 1, Rate: rate,
 			Seed: cfg.Seed + uint64(epoch), Optimiser: cfg.Optimiser, Clip: cfg.Clip}); err != nil {
 			return nil, err
@@ -222,7 +228,7 @@ func (cfg DistilConfig) trainStudent(
 	return params, nil
 }
 
-// student returns the student's network, and the same one with the loss for soft targets.
+// student returns the student's network, and a copy for training whose loss accepts soft targets.
 func (cfg DistilConfig) student(
 	teacher *model.Network, input []int,
 ) (network, learning *model.Network, err error) {
@@ -235,7 +241,7 @@ func (cfg DistilConfig) student(
 	}
 	if !slices.Equal(spec.Input, input) ||
 		!slices.Equal(network.OutputShape(), teacher.OutputShape()) {
-		return nil, nil, fmt.Errorf("the student turns %v into %v, and the model %v into %v",
+		return nil, nil, fmt.Errorf("the student maps shape %v to %v, but the teacher maps %v to %v",
 			spec.Input, network.OutputShape(), input, teacher.OutputShape())
 	}
 	switch spec.Loss {
@@ -243,13 +249,14 @@ func (cfg DistilConfig) student(
 	case "softmax", "soft-labels":
 		spec.Loss = "soft-labels"
 	default:
-		spec.Loss = "squared" // scores and numbers have no probabilities
+		spec.Loss = "squared" // scores and regression outputs are not probabilities
 	}
 	learning, err = spec.Compile()
 	return network, learning, err
 }
 
-// architecture returns the student's architecture, with the loss that it has in the end.
+// architecture returns the student's architecture with the loss of the finished model, not the
+// soft-target loss used for training.
 func (cfg DistilConfig) architecture(
 	teacher *model.Network, input []int,
 ) (spec model.Spec, err error) {
@@ -265,7 +272,7 @@ func (cfg DistilConfig) architecture(
 	return spec, nil
 }
 
-// defaultStudent returns the usual student, which has one hidden layer.
+// defaultStudent returns the default student, which has one hidden layer.
 func (cfg DistilConfig) defaultStudent(teacher *model.Network, input []int) (model.Spec, error) {
 	if err := model.CheckMLP(numElements(input), []int{cfg.Hidden}); err != nil {
 		return model.Spec{}, err
@@ -274,26 +281,28 @@ func (cfg DistilConfig) defaultStudent(teacher *model.Network, input []int) (mod
 	if slices.ContainsFunc(spec.Layers, func(l model.LayerSpec) bool {
 		return l.Rows != nil && l.Kind != "forest"
 	}) {
-		return spec, fmt.Errorf("the model reads ids, so its student needs an architecture that does, too")
+		return spec, fmt.Errorf("the model reads ids, so the student needs an architecture that also " +
+			"reads ids")
 	}
 	return model.Architecture{Name: "mlp", Hidden: []int{cfg.Hidden}}.Spec(input, teacher.Outputs())
 }
 
-// canUndoTemperature reports whether the outputs are a multiple of the last layer's parameters.
+// canUndoTemperature reports whether the last layer is linear, so that scaling its parameters
+// scales the outputs by the same factor.
 func canUndoTemperature(network *model.Network) bool {
 	layers := network.Spec().Layers
 	last := layers[len(layers)-1]
 	return last.Kind == "dense" && last.Activation == ""
 }
 
-// undoTemperature undoes the temperature: the student learnt logits that were divided by it, so its
-// output layer is multiplied by it.
+// undoTemperature multiplies the output layer by the temperature, because the student was trained
+// on logits that were divided by it.
 func undoTemperature(network *model.Network, params []float32, temperature float32) {
 	if temperature == 1 {
 		return
 	}
 	tensors := network.Tensors()
-	last := tensors[len(tensors)-2] // weights, then the bias
+	last := tensors[len(tensors)-2] // the last two tensors are the weights and the bias
 	for i := range params[last.Offset:] {
 		params[last.Offset+i] *= temperature
 	}

@@ -9,18 +9,20 @@ import (
 	"choir.example/model"
 )
 
-// Raw inputs differ in size by orders of magnitude, and so do the weights that read them. With one
-// scale for a row of inputs, int8 would round an age beside an income to 0, and with one for an
-// output the income's weight. Pruning would drop that weight first.
+// Raw inputs can differ by orders of magnitude, and so can their weights. With one int8 scale per
+// input row, an age next to an income would be rounded to 0. With one scale per output, the
+// income's small weight would be rounded to 0, and pruning would remove it first. This file avoids
+// these problems by standardising the inputs before compression.
 
-// inputScale says where a value lies: within a few times size of mean.
+// inputScale describes the distribution of an input: its values lie within a few multiples of size
+// from mean.
 type inputScale struct{ mean, size float32 }
 
 var unitScale = inputScale{0, 1}
 
-// withStandardisedInputs returns a network that computes the same as the model's, but standardises
-// raw inputs before each dense layer that reads them. Any other model keeps its network and
-// parameters.
+// withStandardisedInputs returns a network and parameters that compute the same function as the
+// model, but standardise raw inputs before each dense layer that reads them. For a model without
+// raw inputs, it returns the network and parameters unchanged.
 func withStandardisedInputs(m *model.Model) (*model.Network, []float32, error) {
 	if m.Schema == nil || m.Schema.Inputs() != schemas.InputsRaw || len(m.Params) != m.Network.Size() {
 		return m.Network, m.Params, nil
@@ -34,7 +36,7 @@ func withStandardisedInputs(m *model.Model) (*model.Network, []float32, error) {
 		info := infos[i]
 		own := slices.Clone(rest[:info.Parameters])
 		rest = rest[info.Parameters:]
-		l.Name, l.From = info.Name, info.From // default names count layers
+		l.Name, l.From = info.Name, info.From // default names depend on the position, which may change
 		in := spreads[info.From[0]]
 		if l.Kind == "dense" && slices.ContainsFunc(in, inputScale.needsStandardising) {
 			name := fmt.Sprintf("standardise.%d", i+1)
@@ -59,8 +61,8 @@ func (s inputScale) needsStandardising() bool {
 	return s.size < .25 || s.size > 4 || max(s.mean, -s.mean) > 4
 }
 
-// inputScales measures the inputs on synthetic rows. The size of an input is its deviation, or
-// more if some values lie very far out.
+// inputScales estimates the mean and size of each input from synthetic rows. The size is the
+// standard deviation, or larger if there are extreme outliers.
 func inputScales(m *model.Model) []inputScale {
 	width, x := m.Network.Inputs(), m.Statistics.Synthetic(biasCorrectionRows, 0)
 	out := make([]inputScale, width)
@@ -74,7 +76,7 @@ func inputScales(m *model.Model) []inputScale {
 			squares, farthest = squares+d*d/biasCorrectionRows, max(farthest, d)
 		}
 		size := max(math.Sqrt(squares), farthest/4)
-		if size <= 1e-6*math.Abs(mean) { // it hardly varies
+		if size <= 1e-6*math.Abs(mean) { // the input is nearly constant
 			size = max(math.Abs(mean), 1)
 		}
 		out[k] = inputScale{float32(mean), float32(size)}
@@ -82,8 +84,8 @@ func inputScales(m *model.Model) []inputScale {
 	return out
 }
 
-// outputScales returns the spreads of a layer's outputs. Layers that mix their inputs are taken to
-// give standardised ones.
+// outputScales returns the mean and size of each output of a layer. Layers that mix their inputs
+// are assumed to produce standardised outputs.
 func outputScales(
 	l model.LayerSpec, info model.LayerInfo, params []float32, known map[string][]inputScale,
 ) (out []inputScale) {
@@ -110,8 +112,9 @@ func outputScales(
 	return out
 }
 
-// standardise returns the parameters of a scale layer that standardises inputs, and changes those
-// of the dense layer behind it so that its outputs stay the same.
+// standardise returns the parameters of a scale layer that standardises the inputs. It adjusts the
+// parameters of the following dense layer in place, so that the dense layer's outputs do not
+// change.
 func standardise(in []inputScale, dense []float32) []float32 {
 	outputs := len(dense) / (len(in) + 1)
 	scale, shifts := make([]float32, 2*len(in)), make([]float64, outputs)

@@ -1,12 +1,13 @@
-// Package csource writes a model of a table as C99, for microcontrollers. The code goes from raw
-// values to the answer of package predict. It needs no heap, no C library and no mutable globals.
+// Package csource exports a tabular model as C99 source code for microcontrollers. The generated
+// code computes the same prediction from raw column values as package predict. It needs no heap, no
+// C library and no mutable globals.
 //
 //	files, err := csource.Generate(m, "visit")
 //	err = os.WriteFile("visit.c", files.Source, 0o644)
 //
-// It takes networks and trees that read numbers, booleans, categories and ids. It does not take
-// models of texts, histories or images, nor recommenders. docs/reference/predictions.md describes
-// the C side.
+// The package supports networks and trees that read numbers, booleans, categories and ids. It does
+// not support recommenders, or models that read texts, sequences or images.
+// docs/reference/predictions.md describes the C API.
 package csource
 
 import (
@@ -20,20 +21,20 @@ import (
 	"choir.example/model/internal/families"
 )
 
-// Files are the C text of a model, in ASCII.
+// Files holds the generated C code of a model, in ASCII.
 type Files struct {
-	Source []byte // complete: it begins with Header
+	Source []byte // self-contained: starts with a copy of Header
 	Header []byte // only the declarations
 }
 
 var validPrefix = regexp.MustCompile(`^[a-z][a-z0-9]*(_[a-z0-9]+)*$`)
 
-// Generate returns the C text of a model. All its global names begin with the prefix and an
-// underscore. An empty prefix stands for choir_ and the model's name.
+// Generate returns the C code of a model. Every global name starts with the prefix and an
+// underscore. If prefix is empty, it defaults to choir_ followed by the model's name.
 func Generate(m *model.Model, prefix string) (Files, error) {
 	if prefix = cmp.Or(prefix, identifier("choir", m.Name)); !validPrefix.MatchString(prefix) {
-		return Files{}, fmt.Errorf("export to C: prefix %.60q, want a letter and then a-z, 0-9 "+
-			"and single underscores, such as shop_visit", prefix)
+		return Files{}, fmt.Errorf("export to C: invalid prefix %.60q; expected a letter followed by "+
+			"a-z, 0-9 and single underscores, such as shop_visit", prefix)
 	}
 	files, err := generate(m, prefix)
 	if err != nil {
@@ -44,7 +45,8 @@ func Generate(m *model.Model, prefix string) (Files, error) {
 
 func generate(m *model.Model, prefix string) (Files, error) {
 	if err := schemas.WithoutEncoder(m.Schema, "a C file"); err != nil {
-		return Files{}, fmt.Errorf("%w; ONNX and web pages take such a student, but C takes no texts", err)
+		return Files{}, fmt.Errorf("%w; such a student can be exported to ONNX or a web page, but C "+
+			"export does not support text columns", err)
 	}
 	m, err := m.Native()
 	if err != nil {
@@ -53,7 +55,7 @@ func generate(m *model.Model, prefix string) (Files, error) {
 	if err := checkTable(m.Schema); err != nil {
 		return Files{}, err
 	}
-	if _, err := m.Encode(); err != nil { // which checks the model
+	if _, err := m.Encode(); err != nil { // Encode validates the model
 		return Files{}, err
 	}
 	p, fields := &program{}, fieldsOf(m.Schema)
@@ -64,18 +66,18 @@ func generate(m *model.Model, prefix string) (Files, error) {
 	}
 	p.emitOutputs(m, y)
 	if p.overflow {
-		return Files{}, errors.New("the range of a column is too narrow or too wide; " +
-			"change its unit in the schema, and train again")
+		return Files{}, errors.New("the range of a column is too narrow or too wide; change the " +
+			"column's unit in the schema and train again")
 	}
 	header := declarations(m, fields, p.stack)
 	return Files{Source: withPrefix(header+p.definitions(), prefix), Header: withPrefix(header,
 		prefix)}, nil
 }
 
-// unsupported returns the error for a model that has no C form.
+// unsupported returns the error for a model that cannot be exported to C.
 func unsupported(format string, args ...any) error {
-	return fmt.Errorf(format+"; C is for networks and trees that read a table: "+
-		"export to ONNX, or predict with a node", args...)
+	return fmt.Errorf(format+"; C export supports only networks and trees on tabular data: export "+
+		"to ONNX, or predict with a node", args...)
 }
 
 func checkTable(s *schemas.Schema) error {
@@ -95,7 +97,8 @@ func checkTable(s *schemas.Schema) error {
 	return nil
 }
 
-// emitModel adds the model itself, from its features x to its logits or numbers.
+// emitModel emits the code that computes the model's logits or regression outputs from the features
+// x.
 func (p *program) emitModel(m *model.Model, x vector) (vector, error) {
 	layers := m.Network.Layers()
 	switch layers[len(layers)-1].Kind {

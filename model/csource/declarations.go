@@ -16,25 +16,25 @@ const header = `/* Model %s (%s), written by choir model export. Do not edit.
 extern "C" {
 #endif
 
-/* One row. Begin with $clear, and set the values that you have. */
+/* One input row. Call $clear first, then set the values that you have. */
 typedef struct {
 %s} $input;
 
 typedef struct {
-%s  int warnings; /* values that were unknown or out of range, and were replaced */
+%s  int warnings; /* number of unknown or out-of-range values that were replaced */
 } $answer;
 
 enum {
   $ok,
   $missing, /* a required value is missing */
-  $unknown, /* a value is unknown or out of range, and the model refuses it */
+  $unknown, /* the model rejected an unknown or out-of-range value */
   $not_finite /* the model's output is not a number */
 };
 
-/* Makes all values missing. */
+/* Marks all values as missing. */
 void $clear($input *in);
 
-/* Returns $ok, and only then the answer is valid. It is reentrant. */
+/* Computes a prediction, which is valid only if the result is $ok. Reentrant. */
 int $predict(const $input *in, $answer *answer);
 %s
 #ifdef __cplusplus
@@ -44,17 +44,17 @@ int $predict(const $input *in, $answer *answer);
 `
 
 const labelDeclaration = `
-/* Returns the name of a class in UTF-8, or an empty string for any other number. */
+/* Returns the name of a class in UTF-8, or an empty string if label is not a class. */
 const char *$label(int label);
 `
 
-// declarations returns the header. stack is in bytes.
+// declarations returns the C header. stack is the stack space used by arrays, in bytes.
 func declarations(m *model.Model, fields []field, stack int) string {
 	var members strings.Builder
 	for _, f := range fields {
 		ctype, _, values := f.representation()
 		if zone := m.Schema.Zone(); f.Part != "" && zone != "" {
-			values += "; in the zone " + quoted(zone)
+			values += "; in time zone " + quoted(zone)
 		}
 		if f.Required {
 			values += "; required"
@@ -68,7 +68,8 @@ func declarations(m *model.Model, fields []field, stack int) string {
 	return fmt.Sprintf(header, quoted(m.Name), m.Variant, stack, &members, outputMembers(m), more)
 }
 
-// representation returns a member's C type, its missing value, and its values in words.
+// representation returns a struct member's C type, the C expression for a missing value, and a
+// description of the valid values.
 func (f field) representation() (ctype, missing, values string) {
 	switch {
 	case f.Hashed:
@@ -83,7 +84,7 @@ func (f field) representation() (ctype, missing, values string) {
 	return "double ", "$nan()", fmt.Sprintf("%v to %v; NaN if missing", f.Min, f.Max)
 }
 
-// categoryComment returns the first categories for a comment.
+// categoryComment lists the first few categories, for use in a C comment.
 func categoryComment(categories []string) string {
 	const maxListed = 12
 	var names []string

@@ -2,7 +2,7 @@ package csource
 
 import "slices"
 
-// dense adds a dense layer. It stores no weights for inputs that are always zero.
+// dense emits a dense layer. It omits the weights of inputs that are always zero.
 func (p *program) dense(l layer) vector {
 	x, w, positions := l.in[0], l.tensors[0], l.outputs/l.Units
 	if positions > 1 {
@@ -35,7 +35,7 @@ func (p *program) dense(l layer) vector {
 	return y
 }
 
-// selectIndices returns the values at some places.
+// selectIndices returns the values at the indices for which wanted returns true.
 func selectIndices[T any](values []T, wanted func(at int) bool) (kept []T) {
 	for at, v := range values {
 		if wanted(at) {
@@ -45,8 +45,8 @@ func selectIndices[T any](values []T, wanted func(at int) bool) (kept []T) {
 	return kept
 }
 
-// sparse adds weights without their zeros, and a bit for each, if that is smaller. Otherwise the
-// mask is a null pointer.
+// sparse emits the non-zero weights and a bit mask of their positions, if that is smaller than the
+// full array. Otherwise it emits all weights and returns a null pointer as the mask.
 func (p *program) sparse(all []int8) (weights, mask string) {
 	bits := packBits(all)
 	others := slices.DeleteFunc(slices.Clone(all), func(w int8) bool { return w == 0 })

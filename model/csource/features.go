@@ -9,8 +9,9 @@ import (
 	"choir.example/model"
 )
 
-// features begins predict: it reads the struct as Schema.ReadInputs does, and computes features as
-// Statistics.RowFeatures does. It also adds the function clear.
+// features emits the first part of the C function predict, which reads the input struct like
+// Schema.ReadInputs and computes features like Statistics.RowFeatures. It also emits the C function
+// clear.
 func (p *program) features(m *model.Model, fields []field) vector {
 	p.functions.WriteString("void $clear($input *in) {\n")
 	p.emit("$notes notes;\nnotes.missing = notes.replaced = notes.refused = 0;")
@@ -40,7 +41,8 @@ func (p *program) features(m *model.Model, fields []field) vector {
 	return x
 }
 
-// read returns a call of a routine that reads the member, with further arguments.
+// read returns a C call to the routine that reads the field's struct member. more holds additional
+// arguments.
 func (f field) read(routine, more string) string {
 	required := 0
 	if f.Required {
@@ -49,7 +51,8 @@ func (f field) read(routine, more string) string {
 	return fmt.Sprintf("$%s(&notes, %d, in->%s%s)", routine, required, f.member, more)
 }
 
-// number writes the features of a numeric column, and marks those that are always zero.
+// number emits the code for a numeric column's features, and marks the features that are always
+// zero.
 func (p *program) number(t *schemas.Statistics, f field, to string, zero []bool) {
 	value := f.read("number", ", "+p.doubles(f.Min, f.Max))
 	pieces := schemas.PiecesOf(t, f.index)
@@ -79,7 +82,7 @@ func (p *program) number(t *schemas.Statistics, f field, to string, zero []bool)
 	}
 }
 
-// missingInput returns the raw input for a missing value.
+// missingInput returns the C expression that replaces a missing value in a model with raw inputs.
 func (p *program) missingInput(t *schemas.Statistics, f field) string {
 	if v := schemas.MissingOf(t, f.index); !math.IsNaN(float64(v)) {
 		return p.float(v)
@@ -87,7 +90,7 @@ func (p *program) missingInput(t *schemas.Statistics, f field) string {
 	return "(float)$nan()"
 }
 
-// oneHot writes the features of a boolean or a category.
+// oneHot emits the code for the features of a boolean or category column.
 func (p *program) oneHot(t *schemas.Statistics, f field, to string) {
 	index := f.read("boolean", "")
 	if f.Kind == schemas.Category {
@@ -105,7 +108,8 @@ func (p *program) oneHot(t *schemas.Statistics, f field, to string) {
 	}
 }
 
-// categoryIndex returns an expression for the index of a text among the categories, or -1.
+// categoryIndex returns a C expression for the index of the field's string among its categories.
+// The expression is -1 if the string is not found.
 func (p *program) categoryIndex(f field) string {
 	warns := 1
 	if f.Open {
@@ -115,7 +119,7 @@ func (p *program) categoryIndex(f field) string {
 		fmt.Sprintf(", %s, %d, %d", p.stringTable(f.Categories), len(f.Categories), warns))
 }
 
-// id returns an expression for the number of an id, which is 0 if the id is missing.
+// id returns a C expression for the index of an id. The expression is 0 if the id is missing.
 func (p *program) id(f field) string {
 	bounds := fmt.Sprintf(", %d, %d", int(f.Min), int(f.Max))
 	switch {

@@ -7,14 +7,16 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A schema may come from anybody. Its names enter the C text in three ways only: by identifier, by
-// quoted in comments, and as numbers by program.stringTable. There are no string literals.
+// Schemas are untrusted input. To prevent code injection, their names reach the C code in only
+// three ways: through the function identifier, through the function quoted (in comments), and as
+// byte values through program.stringTable. The generated code has no string literals.
 
-// maxNameLen is the number of a name's bytes that identifiers and comments keep.
+// maxNameLen is the length in bytes to which names are truncated in identifiers and comments.
 const maxNameLen = 48
 
-// identifier returns first and the ASCII words of a name, in lower case and joined by underscores.
-// first keeps it apart from keywords and from the macros of headers.
+// identifier returns a C identifier made of first and the ASCII words of name, in lower case and
+// joined by underscores. The prefix first prevents clashes with keywords and with macros from
+// headers.
 func identifier(first, name string) string {
 	words := strings.FieldsFunc(name[:min(len(name), maxNameLen)],
 		func(r rune) bool { return !isAlphanumeric(r) })
@@ -25,8 +27,8 @@ func isAlphanumeric(r rune) bool {
 	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
 }
 
-// quoted returns a name for a comment. Bytes that could end the comment, form a trigraph or join
-// lines are written in hexadecimal, as are all others that are not known to be harmless.
+// quoted quotes a name for use in a C comment. All bytes that are not known to be safe are escaped
+// in hexadecimal, including those that could end the comment, form a trigraph or join lines.
 func quoted(name string) string {
 	var b strings.Builder
 	for _, c := range []byte(name[:min(len(name), maxNameLen)]) {
@@ -42,20 +44,21 @@ func quoted(name string) string {
 	return `"` + b.String() + `"`
 }
 
-// withPrefix puts the prefix in place of each $.
+// withPrefix replaces each $ in text with the prefix and an underscore.
 func withPrefix(text, prefix string) []byte {
 	return []byte(strings.ReplaceAll(text, "$", prefix+"_"))
 }
 
-// field is a column that the model reads, as a member of the C struct.
+// field is an input column of the model, together with its member name in the C struct.
 type field struct {
 	*schemas.Column
-	index  int // among the schema's columns
+	index  int // index in the schema's columns
 	member string
 }
 
-// fieldsOf names the members. A column whose name needs no change keeps it, and any other gets a
-// number if its name is taken.
+// fieldsOf returns the input columns and gives each a unique member name. Columns whose names are
+// already valid identifiers take precedence. Any other column gets a numeric suffix if its member
+// name is taken.
 func fieldsOf(s *schemas.Schema) (fields []field) {
 	taken := map[string]bool{}
 	for i := range s.Columns {

@@ -8,20 +8,21 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// layer is a layer with all that its C text needs.
+// layer holds everything that is needed to generate the C code of a layer.
 type layer struct {
 	model.LayerSpec
 	in      []vector
-	shapes  [][]int // of the inputs
+	shapes  [][]int // input shapes
 	outputs int
-	// in order; a float32 model has only Floats, in the order of memory
+	// The layer's tensors, in order. In a float32 model only Floats is set, in the in-memory
+	// layout.
 	tensors []model.Int8Tensor
 }
 
-// layerKinds has a function for each kind of layer, which adds it and returns its output. The
-// layer's activation is not its concern.
+// layerKinds maps each kind of layer to a function that emits the layer's code and returns its
+// output. The caller emits the activation.
 var layerKinds = map[string]func(p *program, l layer) vector{
-	"activation": (*program).concat, // a copy, since others may read the input
+	"activation": (*program).concat, // copies the input, which other layers may read
 	"add":        func(p *program, l layer) vector { return p.elementwise(l, "add") },
 	"channels":   (*program).selection,
 	"concat":     (*program).concat,
@@ -42,8 +43,8 @@ var layerKinds = map[string]func(p *program, l layer) vector{
 // channels returns the length of the last axis of input i.
 func (l layer) channels(i int) int { return l.shapes[i][len(l.shapes[i])-1] }
 
-// forEachPosition calls add once, inside a loop over the positions of x if it has several. add gets
-// the parts of y and x at one position.
+// forEachPosition calls add once to emit the code for one position, and wraps that code in a C loop
+// if x has several positions. add receives the slices of y and x at the current position.
 func (p *program) forEachPosition(positions int, y, x vector, add func(y, x vector)) {
 	if positions == 1 {
 		add(y, x)
@@ -56,7 +57,7 @@ func (p *program) forEachPosition(positions int, y, x vector, add func(y, x vect
 	add(part(y), part(x))
 }
 
-// network adds the layers of a neural network.
+// network emits the layers of a neural network.
 func (p *program) network(m *model.Model, x vector) (y vector, _ error) {
 	values, tensors := map[string]vector{"input": x}, tensorsOf(m)
 	shapes := map[string][]int{"input": m.Network.Spec().Input}
@@ -67,7 +68,7 @@ func (p *program) network(m *model.Model, x vector) (y vector, _ error) {
 			l.in, l.shapes = append(l.in, values[from]), append(l.shapes, shapes[from])
 		}
 		if !ok {
-			return y, unsupported("layer %s of kind %s has no C form here", info.Name, l.Kind)
+			return y, unsupported("layer %s of kind %s cannot be exported to C", info.Name, l.Kind)
 		}
 		for _, n := range info.Output {
 			l.outputs *= n
@@ -100,7 +101,7 @@ func tensorsOf(m *model.Model) (all []model.Int8Tensor) {
 
 func identityLayer(_ *program, l layer) vector { return l.in[0] }
 
-// appendTo copies a part of x behind those that y has got so far.
+// appendTo emits code that copies x[from:to] into y, after the values that were already appended.
 func (p *program) appendTo(y *vector, x vector, from, to int) {
 	p.emit("$copy(%s + %d, %s + %d, %d);", y.name, len(y.zero), x.name, from, to-from)
 	for i := from; i < to; i++ {
@@ -136,14 +137,14 @@ func (p *program) elementwise(l layer, routine string) vector {
 	y := p.vector(l.outputs)
 	p.emit("$copy(%s, %s, %d);", y.name, l.in[0].name, y.len)
 	for _, x := range l.in[1:] {
-		p.forEachPosition(y.len/x.len, y, y, func(y, _ vector) { // x may have a factor for each channel
+		p.forEachPosition(y.len/x.len, y, y, func(y, _ vector) { // x may be broadcast per channel
 			p.emit("$%s(%s, %s, %d);", routine, y.name, x.name, y.len)
 		})
 	}
 	return y
 }
 
-// affine adds a layer that has a factor and a bias for each value.
+// affine emits a layer that has a scale factor and a bias for each value.
 func (p *program) affine(l layer, routine string) vector {
 	y := p.vector(l.outputs)
 	p.forEachPosition(y.len/l.channels(0), y, l.in[0], func(y, x vector) {

@@ -7,12 +7,14 @@ import (
 	"choir.example/model"
 )
 
-// outputMembers declares the outputs, with the names that a node gives them.
+// outputMembers returns the member declarations of the C output struct. The names match those in a
+// node's predictions.
 func outputMembers(m *model.Model) string {
 	switch label := m.Schema.LabelColumn(); {
 	case label.Kind == schemas.Category:
-		return fmt.Sprintf("  int label; /* the likeliest class, from 0; -1 if the model is unsure */\n"+
-			"  double probabilities[%d]; /* %s */\n", len(label.Categories), categoryComment(label.Categories))
+		return fmt.Sprintf("  int label; /* most likely class, counted from 0; -1 if the model "+
+			"abstains */\n  double probabilities[%d]; /* %s */\n",
+			len(label.Categories), categoryComment(label.Categories))
 	case m.Network.HasWindow():
 		return "  double value;\n  double window[2]; /* prediction interval */\n"
 	case label.Kind == schemas.Numeric:
@@ -24,7 +26,8 @@ func outputMembers(m *model.Model) string {
 	return "  double probability;\n"
 }
 
-// emitOutputs ends predict: it turns the model's outputs y into the answer, as package task does.
+// emitOutputs emits the last part of the C function predict, which converts the model's outputs y
+// to a prediction in the same way as package task.
 func (p *program) emitOutputs(m *model.Model, y vector) {
 	p.emit("if ($any_nan(%s, %d)) return $not_finite;", y.name, y.len)
 	switch label := m.Schema.LabelColumn(); label.Kind {
@@ -45,7 +48,8 @@ func (p *program) emitOutputs(m *model.Model, y vector) {
 	p.emit("return $ok;")
 }
 
-// emitRegressionOutput converts a number and its window to the label's unit.
+// emitRegressionOutput emits code that converts the predicted value and its prediction interval to
+// the label's unit.
 func (p *program) emitRegressionOutput(m *model.Model, y vector) {
 	label := schemas.TargetOf(m.Schema)
 	shift, scale := m.Statistics.TargetScale()

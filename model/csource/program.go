@@ -10,30 +10,32 @@ import (
 	"strings"
 )
 
-// routines has the C functions that programs call, one a paragraph, each below those that it calls.
+// routines holds the C helper functions that generated code calls. They are separated by blank
+// lines, and each one follows the functions that it calls.
 //
 //go:embed routines.c.in
 var routines string
 
-// program is C text in the making. $ stands for the prefix.
+// program accumulates the C code being generated. $ is a placeholder for the name prefix.
 type program struct {
 	tables    strings.Builder // constant arrays
-	functions strings.Builder // exported ones other than predict
-	body      strings.Builder // of predict
-	count     int             // of tables and vectors
-	stack     int             // bytes in the arrays of predict
-	overflow  bool            // whether a constant is not finite
+	functions strings.Builder // exported functions other than predict
+	body      strings.Builder // body of predict
+	count     int             // number of tables and vectors declared so far
+	stack     int             // total size of predict's local arrays, in bytes
+	overflow  bool            // true if any constant is not finite
 }
 
 // vector is a local array of floats.
 type vector struct {
 	name string
 	len  int
-	// zero marks the places that are always 0, such as unused ramps; it is nil if none are known
+	// zero marks the elements that are always 0, such as unused piecewise-linear features. It is
+	// nil if no such element is known.
 	zero []bool
 }
 
-// isZero reports whether a place is known to be always 0.
+// isZero reports whether element i is known to be always 0.
 func (v vector) isZero(i int) bool { return v.zero != nil && v.zero[i] }
 
 // emit adds a statement to predict.
@@ -43,7 +45,7 @@ func (p *program) emit(format string, args ...any) {
 	}
 }
 
-// vector declares an array, and leaves it uninitialised.
+// vector declares an uninitialised array of n floats.
 func (p *program) vector(n int) vector {
 	p.count++
 	p.stack += 4 * n
@@ -52,14 +54,16 @@ func (p *program) vector(n int) vector {
 	return v
 }
 
-// zeros declares an array of zeros. An initialiser would make compilers call memset.
+// zeros declares an array and fills it with zeros. It avoids an initialiser, for which compilers
+// would call memset.
 func (p *program) zeros(n int) vector {
 	v := p.vector(n)
 	p.emit("$zero(%s, %d);", v.name, n)
 	return v
 }
 
-// table adds a constant array and returns its name. C has no empty arrays, so it may add a 0.
+// table emits a constant array and returns its name. C does not allow empty arrays, so an empty
+// table gets a single 0.
 func table[T any](p *program, ctype string, values []T, literal func(T) string) string {
 	if len(values) == 0 {
 		values = make([]T, 1)
@@ -84,7 +88,7 @@ func (p *program) doubles(v ...float64) string { return table(p, "double", v, p.
 func (p *program) int8s(v []int8) string       { return table(p, "int8_t", v, decimal) }
 func (p *program) bytes(v []byte) string       { return table(p, "uint8_t", v, decimal) }
 
-// indices adds whole numbers from 0 on, in the narrowest type that holds them.
+// indices emits a table of non-negative integers, using the narrowest C type that holds them.
 func indices[T int | float32](p *program, v []T) string {
 	ctype := "int32_t"
 	if top := slices.Max(append([]T{0}, v...)); top < 1<<8 {
@@ -95,7 +99,8 @@ func indices[T int | float32](p *program, v []T) string {
 	return table(p, ctype, v, decimal)
 }
 
-// stringTable adds texts, each behind its length. They may have any bytes, also 0.
+// stringTable emits a table of length-prefixed strings. The strings may contain any byte, including
+// 0.
 func (p *program) stringTable(texts []string) string {
 	var all []byte
 	for _, text := range texts {
@@ -105,7 +110,7 @@ func (p *program) stringTable(texts []string) string {
 	return p.bytes(all)
 }
 
-// packBits returns flags as bits, the lowest bit of a byte first.
+// packBits packs flags into bits, starting with the least significant bit of each byte.
 func packBits[T int8 | byte](flags []T) []byte {
 	bits := make([]byte, (len(flags)+7)/8)
 	for i, flag := range flags {
@@ -121,7 +126,7 @@ func decimal[T int | int8 | byte | float32](v T) string { return strconv.Itoa(in
 func (p *program) float(v float32) string  { return p.literal(float64(v), 32) + "f" }
 func (p *program) double(v float64) string { return p.literal(v, 64) }
 
-// literal returns the shortest decimal that has the same bits.
+// literal returns the shortest C literal that parses back to exactly v.
 func (p *program) literal(v float64, bits int) string {
 	p.overflow = p.overflow || math.IsNaN(v-v)
 	text := strconv.FormatFloat(v, 'g', -1, bits)
@@ -133,8 +138,8 @@ func (p *program) literal(v float64, bits int) string {
 
 var routineName = regexp.MustCompile(`(?m)^static [^$]*(\$\w+\()`)
 
-// definitions returns all text below the declarations. It has only the routines that are called,
-// because compilers warn about others.
+// definitions returns the C code that follows the declarations. It includes only the routines that
+// are called, because compilers warn about unused functions.
 func (p *program) definitions() string {
 	code := p.functions.String() + "int $predict(const $input *in, $answer *answer) {\n" +
 		p.body.String() + "}\n"

@@ -10,15 +10,17 @@ import (
 	"choir.example/model/internal/trees"
 )
 
-// flatTrees holds boosted trees node by node, each left child behind its parent.
+// flatTrees holds the nodes of boosted trees in pre-order, so each left child directly follows its
+// parent.
 type flatTrees struct {
 	rightOffsets []int // distance to the right child; 0 for a leaf
-	inputs       []int // twice the input, plus 1 if a missing value goes right
-	// the last bin that goes left; or firstSet plus the place in sets; for a leaf its row in values
+	inputs       []int // 2 × input index, plus 1 if missing values go right
+	// For a threshold split, the last bin that goes left. For a set split, firstSet plus the offset
+	// in sets. For a leaf, its row in values.
 	conditions []int
 	values     []float32
-	sets       []byte         // a bit for each bin that goes right
-	setOffsets map[string]int // of each distinct set
+	sets       []byte         // bit sets of the bins that go right
+	setOffsets map[string]int // offset in sets of each distinct set
 }
 
 const firstSet = trees.MaxBins + 1
@@ -49,7 +51,7 @@ func (g *flatTrees) setOffset(set []byte) int {
 	return g.setOffsets[string(set)]
 }
 
-// paramsOf returns the parameters of trees. A file may call them int8, but they stay floats.
+// paramsOf returns the parameters of a tree model. They are floats even in the int8 variant.
 func paramsOf(m *model.Model) (params []float32) {
 	for _, t := range tensorsOf(m) {
 		params = append(params, t.Floats...)
@@ -68,7 +70,7 @@ const walkBoosted = `for (long tree = 0; tree < %[1]d; tree++) {
   $add(%[9]s, %[10]s + %[5]s[at] * %[11]dL, %[11]d);
 }`
 
-// boosted adds choir's own trees, which read bins.
+// boosted emits trees trained by choir, whose inputs are bin numbers.
 func (p *program) boosted(m *model.Model, x vector) (vector, error) {
 	c, err := families.Compile(nn.Spec(m.Network.Spec()))
 	if err != nil {
@@ -96,10 +98,10 @@ const walkForest = `for (long tree = 0; tree < %[1]d; tree++) {
   for (long i = 0; i < %[7]d; i++) sums[%[8]s[tree] + i] += (double)%[9]s[%[5]s[at] * %[7]dL + i];
 }`
 
-// forest adds imported trees. The type forest.Forest explains the tables.
+// forest emits imported trees. See forest.Forest for the layout of the tables.
 func (p *program) forest(m *model.Model, x vector) (vector, error) {
 	f := families.ForestShape(nn.Spec(m.Network.Spec())).View(paramsOf(m))
-	if _, err := f.Depths(); err != nil { // the C code trusts all indices
+	if _, err := f.Depths(); err != nil { // validate indices, which the C code does not check
 		return vector{}, err
 	}
 	p.stack += 8 * f.Sums

@@ -8,31 +8,34 @@ import (
 )
 
 type (
-	// Draft is a schema that the rows of a file fit, with notes about what only a person can
-	// decide.
+	// Draft is a schema inferred from the rows of a file, with notes on the decisions that the user
+	// must make.
 	Draft = infer.Draft
-	// DraftOptions say what the caller knows about the columns of a file.
+	// DraftOptions holds the caller's hints about the columns of a file.
 	DraftOptions = infer.DraftOptions
-	// Ignored is a column of the file that the draft leaves out.
+	// Ignored describes a column of the file that the draft omits.
 	Ignored = infer.Ignored
 )
 
-// ErrLabel is wrapped by errors about a file whose label must be named, or named otherwise.
+// ErrLabel is wrapped by the error returned when no label column can be chosen. The caller must
+// name the label, or name a different one.
 var ErrLabel = infer.ErrLabel
 
-// Draft reads a whole file and drafts a schema for it. The file can then be read with this schema
-// and the same how. See [infer.FromReader].
+// Draft reads a whole file and infers a schema for it. The file can then be read with that schema
+// and the same format options. See [infer.FromReader].
 func (f Format) Draft(r io.Reader, name string, how CSV) (*Draft, error) {
 	return infer.FromReader(readers.Format(f), r, name, how)
 }
 
-// DraftFor is Draft with options. The file must be read with the draft's How. See [infer.FromFile].
+// DraftFor is like Draft but accepts hints about the columns. Afterwards, the file must be read
+// with the format options in the draft's How field. See [infer.FromFile].
 func (f Format) DraftFor(r io.ReadSeeker, name string, how CSV, want DraftOptions) (*Draft, error) {
 	return infer.FromFile(readers.Format(f), r, name, how, want)
 }
 
-// ToShare returns a table's schema with only those words that people have set, or that a draft of
-// its rows might list: frequent ones that do not look personal. See [infer.ToShare].
+// ToShare returns a version of a table's schema that is suitable for sharing. It keeps only the
+// categories and ids that a user configured in set, or that a draft would list: frequent values
+// that do not look personal. See [infer.ToShare].
 func ToShare(table, set *Schema, rows func(each func(Row)) error) (*Schema, error) {
 	return infer.ToShare(table, set, rows)
 }

@@ -11,27 +11,29 @@ import (
 )
 
 type (
-	// CSV says how a file of rows is written, where the file itself does not show it, and what to do
-	// about bad rows. The zero value detects what it can, and accepts no bad row. The fields
-	// are documented at [choir.example/internal/data/readers/parse.Config].
+	// CSV holds the format options that cannot be detected from a file, and the policy for bad
+	// rows. The zero value detects what it can and accepts no bad rows. The fields are documented
+	// at [choir.example/internal/data/readers/parse.Config].
 	CSV = readers.CSV
-	// Room limits the memory and temporary files of Parquet files, workbooks and images.
+	// Room limits the memory and temporary disk space used to read Parquet files, workbooks and
+	// images.
 	Room = readers.Room
-	// Dialect is how the earlier files of a table were written.
+	// Dialect records the format options of the files previously imported into a table.
 	Dialect = dialects.Dialect
-	// OddForms are the forms in which one file has contradicted a Dialect.
+	// OddForms holds the format options in which a single file contradicted a Dialect.
 	OddForms = dialects.OddForms
-	// Skipped describes the bad rows that were left out, and what else of a file was not read.
+	// Skipped reports the bad rows that were skipped, and any other parts of a file that were not
+	// read.
 	Skipped = validate.Skipped
-	// BadRow is the error for a row that can be left out.
+	// BadRow is the error for an invalid row that can be skipped.
 	BadRow = validate.BadRow
-	// BadRows receives bad rows.
+	// BadRows is the interface through which a reader reports bad rows.
 	BadRows = validate.BadRows
-	// Fault is one thing that is wrong in a row.
+	// Fault describes one validation error in a row.
 	Fault = validate.Fault
 )
 
-// Values of CSV.Numbers. Each one shows 1249.5.
+// Values of CSV.Numbers. Each value is the number 1249.5 written in that format.
 const (
 	NumbersPoint          = dialects.NumbersPoint
 	NumbersComma          = dialects.NumbersComma
@@ -53,68 +55,68 @@ const (
 	EncodingGBK     = dialects.EncodingGBK
 )
 
-// Errors that the errors of readers wrap.
+// Sentinel errors that the readers wrap.
 var (
-	ErrUnknownColumn = validate.ErrUnknownColumn // neither in the schema nor in its Ignore
+	ErrUnknownColumn = validate.ErrUnknownColumn // a column is not in the schema or its Ignore list
 	ErrMissingColumn = validate.ErrMissingColumn // the file lacks a column of the schema
-	ErrLabelWords    = validate.ErrLabelWords    // a boolean label has words such as 1 and 2
-	ErrMissingWord   = validate.ErrMissingWord   // a word may stand for a missing value
-	ErrDecimalComma  = validate.ErrDecimalComma  // a number such as 1,5 needs a setting
-	ErrThousands     = validate.ErrThousands     // a number may be a thousand times as much
+	ErrLabelWords    = validate.ErrLabelWords    // a boolean label has values such as 1 and 2
+	ErrMissingWord   = validate.ErrMissingWord   // a word may denote a missing value
+	ErrDecimalComma  = validate.ErrDecimalComma  // a number such as 1,5 needs a format option
+	ErrThousands     = validate.ErrThousands     // ambiguous decimal or thousands separator
 	ErrEncoding      = validate.ErrEncoding      // not UTF-8, and no encoding was detected
 	ErrOtherFile     = validate.ErrOtherFile     // the file is not text, or has no rows
-	ErrStrict        = growth.ErrStrict          // a schema with Grow would take the row
+	ErrStrict        = growth.ErrStrict          // the row would be accepted with Schema.Grow
 )
 
-// Options describe a file of rows in words, as configuration files and flags do.
+// Options holds a data file's format options as they appear in configuration files and flags.
 type Options dialects.Options
 
-// How converts the options. Its error names the first invalid one.
+// How converts the options to a Format and a CSV. The error names the first invalid option.
 func (o Options) How() (Format, CSV, error) {
 	format, how, err := readers.Configure(dialects.Options(o))
 	return Format(format), how, err
 }
 
-// Format is the format of a file of rows. For images and labels, which are two files, see ReadIDX.
+// Format is the format of a data file. For images and labels in two separate files, see ReadIDX.
 type Format string
 
-// Formats of one file.
+// Supported file formats.
 const (
-	FormatCSV   = Format(readers.FormatCSV)   // a table: CSV, Parquet or a workbook, see CSV.Read
-	FormatJSONL = Format(readers.FormatJSONL) // one JSON object in each line, see ReadJSONL
-	// a label, a tab and a text in each line, see ReadText
+	FormatCSV   = Format(readers.FormatCSV)   // CSV, Parquet or a workbook; see CSV.Read
+	FormatJSONL = Format(readers.FormatJSONL) // one JSON object per line; see ReadJSONL
+	// FormatText has a label, a tab and a text on each line; see ReadText.
 	FormatText = Format(readers.FormatText)
 )
 
-// Read calls each for every row of a file in this format; an empty format is detected.
+// Read calls each for every row of a file in this format. If f is empty, the format is detected.
 func (f Format) Read(
 	r io.Reader, name string, s *Schema, how CSV, each func(line int, row Row) error,
 ) (Skipped, error) {
 	return readers.Format(f).Read(r, name, s, how, each)
 }
 
-// Check reads a file of rows as an import would, but keeps none, and grows no schema.
+// Check validates a data file as an import would, without storing any rows or extending the schema.
 func (f Format) Check(r io.Reader, name string, s *Schema, how CSV) (Skipped, error) {
 	return readers.Format(f).Check(r, name, s, how)
 }
 
-// Plain converts a file of rows to CSV that every version of choir reads without settings. See
-// [readers.Format.Plain].
+// Plain converts a data file to CSV that every version of choir can read without format options.
+// See [readers.Format.Plain].
 func (f Format) Plain(
 	r io.Reader, name string, s *Schema, how CSV, w io.Writer,
 ) (rows int, _ Skipped, err error) {
 	return readers.Format(f).Plain(r, name, s, how, w)
 }
 
-// Column is ColumnOf with the zero CSV.
+// Column is like ColumnOf with the default format options.
 func (f Format) Column(
 	r io.Reader, name string, s *Schema, column string, each func(line int, text string) error,
 ) error {
 	return f.ColumnOf(r, name, s, CSV{}, column, each)
 }
 
-// ColumnOf calls each for every row of a file, with its line and the text of one column, which may
-// be in the schema or in its Ignore. The other columns are not checked.
+// ColumnOf calls each for every row of a file, passing the line number and the text of one column.
+// The column may be in the schema or in its Ignore list. Other columns are not validated.
 func (f Format) ColumnOf(
 	r io.Reader, name string, s *Schema, how CSV, column string,
 	each func(line int, text string) error,
@@ -122,12 +124,12 @@ func (f Format) ColumnOf(
 	return readers.Format(f).ColumnOf(r, name, s, how, column, each)
 }
 
-// ReadCSV reads a file with the zero CSV.
+// ReadCSV calls each for every row of a CSV file, using the default format options.
 func ReadCSV(r io.Reader, name string, s *Schema, each func(line int, row Row) error) error {
 	return readers.ReadCSV(r, name, s, each)
 }
 
-// ReadJSONL calls each for every line of a file with one JSON object in each line, with the line's
+// ReadJSONL reads a file with one JSON object per line, and calls each with every row and its line
 // number. See [readers.ReadJSONL].
 func ReadJSONL(
 	r io.Reader, name string, s *Schema, skipBad int, each func(line int, row Row) error,
@@ -135,24 +137,25 @@ func ReadJSONL(
 	return readers.ReadJSONL(r, name, s, skipBad, each)
 }
 
-// ReadText calls each for every line of a file of labelled texts: a label, a tab, and the text up
-// to the end of the line. See [readers.ReadText].
+// ReadText reads a file of labelled texts and calls each for every line. A line holds a label, a
+// tab and the text. See [readers.ReadText].
 func ReadText(
 	r io.Reader, name string, s *Schema, skipBad int, each func(line int, row Row) error,
 ) (Skipped, error) {
 	return readers.ReadText(r, name, s, skipBad, each)
 }
 
-// ReadIDX reads images and their labels in MNIST's IDX format (http://yann.lecun.com/exdb/mnist),
-// each plain or gzip, and calls each for every image, numbered from 1. See [readers.ReadIDX].
+// ReadIDX reads images and their labels in MNIST's IDX format (http://yann.lecun.com/exdb/mnist).
+// Either file may be gzip-compressed. It calls each for every image, numbered from 1. See
+// [readers.ReadIDX].
 func ReadIDX(
 	images, labels io.Reader, s *Schema, positive int, each func(n int, row Row) error,
 ) error {
 	return readers.ReadIDX(images, labels, s, positive, each)
 }
 
-// PixelSchema returns a schema for ReadIDX: numeric columns p0, p1 and so on from 0 to 255, and the
-// boolean label.
+// PixelSchema returns a schema for ReadIDX. It has numeric columns p0, p1 and so on, each with the
+// range 0 to 255, and a boolean label.
 func PixelSchema(name string, pixels int, label string) (*Schema, error) {
 	return readers.PixelSchema(name, pixels, label)
 }

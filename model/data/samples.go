@@ -3,16 +3,18 @@ package data
 import "choir.example/internal/data/samples"
 
 type (
-	// Table is a built-in public table whose rows belong to somebody.
+	// Table is a built-in public data set with a natural partition: each row belongs to an owner,
+	// such as a help desk or a state.
 	Table = samples.Table
-	// Purchases are the built-in purchases of a web shop (Chen, Sain and Guo 2012).
+	// Purchases is the built-in data set of web-shop purchases (Chen, Sain and Guo 2012).
 	Purchases = samples.Purchases
-	// Shop is a generated web shop: users, items, sessions in which a user looks at an item, and
-	// the purchases that some sessions end in.
+	// Shop is a synthetic web-shop data set. It has users, items, sessions in which a user views an
+	// item, and the purchases that result from some sessions.
 	Shop = samples.Shop
 )
 
-// Shoppers returns the built-in data set as rows, and the region, 1 to 9, of each row.
+// Shoppers returns the built-in data set of web-shop sessions as rows, and each row's region, 1 to
+// 9.
 func Shoppers() (s *Schema, rows []Row, regions []int, err error) { return samples.Shoppers() }
 
 // ShoppersSchema returns the schema of the built-in data set: web-shop sessions, and whether they
@@ -26,7 +28,7 @@ func ShoppersCSV() ([]byte, error) { return samples.ShoppersCSV() }
 // ShoppersNotice returns the source and licence of the built-in data set.
 func ShoppersNotice() string { return samples.ShoppersNotice() }
 
-// ReadTable returns a built-in table: questions, loans or trips.
+// ReadTable returns the built-in table with the given name: questions, loans or trips.
 func ReadTable(name string) (*Table, error) { return samples.ReadTable(name) }
 
 // ReadPurchases returns the built-in purchases. See [samples.ReadPurchases].
@@ -35,21 +37,22 @@ func ReadPurchases() (*Purchases, error) { return samples.ReadPurchases() }
 // TablesNotice returns the sources and licences of the built-in tables.
 func TablesNotice() string { return samples.TablesNotice() }
 
-// GenerateShop generates a shop. See [samples.GenerateShop].
+// GenerateShop generates a synthetic web-shop data set. See [samples.GenerateShop].
 func GenerateShop(seed uint64, users, items, sessions int) (*Shop, error) {
 	return samples.GenerateShop(seed, users, items, sessions)
 }
 
-// ShopSchema returns the schema of a shop's sessions.
+// ShopSchema returns the schema of the sessions in a Shop.
 func ShopSchema() (*Schema, error) { return samples.ShopSchema() }
 
-// Blobs generates examples for tests and trials. See [samples.Blobs].
+// Blobs generates examples from Gaussian clusters, for tests and quick experiments. See
+// [samples.Blobs].
 func Blobs(examples, features, classes int, apart float64, seed uint64) (Set, error) {
 	return samples.Blobs(examples, features, classes, apart, seed)
 }
 
 // FedProxSynthetic generates the data set Synthetic(alpha, beta) of Li et al. 2020, "Federated
-// Optimization in Heterogeneous Networks", §5.1, in the form of the paper's repository. See
+// Optimization in Heterogeneous Networks", §5.1, following the code in the paper's repository. See
 // [samples.FedProxSynthetic].
 func FedProxSynthetic(
 	alpha, beta float64, iid bool, seed uint64,
@@ -57,14 +60,14 @@ func FedProxSynthetic(
 	return samples.FedProxSynthetic(alpha, beta, iid, seed)
 }
 
-// FashionMNIST reads Fashion-MNIST (Xiao et al. 2017), or another data set in the same four files
-// of a directory, with or without .gz: images of height × width × 1 with values pixel/255, in
-// classes 0 to 9.
+// FashionMNIST reads Fashion-MNIST (Xiao et al. 2017), or any data set with the same four files,
+// from a directory. The files may have a .gz suffix. Images have the shape height × width × 1 and
+// the values pixel/255. Classes are 0 to 9.
 func FashionMNIST(dir string) (train, test Set, err error) { return samples.FashionMNIST(dir) }
 
-// WhichMNIST distinguishes mnist and fashion-mnist by their training examples, as the files have
-// the same names and shapes: Fashion-MNIST has exactly 6,000 images of each class, and MNIST does
-// not. See [samples.WhichMNIST].
+// WhichMNIST returns "mnist" or "fashion-mnist" depending on the training examples. The two data
+// sets have the same file names and shapes, but only Fashion-MNIST has exactly 6,000 images of each
+// class. See [samples.WhichMNIST].
 func WhichMNIST(train *Set) string { return samples.WhichMNIST(train) }
 
 // OnlineRetail reads the purchases of a web shop (Chen, Sain and Guo 2012) from purchases.csv in a
@@ -81,22 +84,22 @@ func BANKING77(
 	return samples.BANKING77(dir, tok, length)
 }
 
-// TinyShakespeare reads input.txt in a directory for a language model of characters. See
-// [samples.TinyShakespeare].
+// TinyShakespeare reads input.txt from a directory as data for a character-level language model.
+// See [samples.TinyShakespeare].
 func TinyShakespeare(dir string, window int) (train, validation Set, alphabet []rune, err error) {
 	return samples.TinyShakespeare(dir, window)
 }
 
-// ShakespeareRoles reads the same file, divided by speaking roles as in LEAF (Caldas et al. 2018).
-// See [samples.ShakespeareRoles].
+// ShakespeareRoles reads the same file as TinyShakespeare, partitioned by speaking role as in LEAF
+// (Caldas et al. 2018). See [samples.ShakespeareRoles].
 func ShakespeareRoles(
 	dir string, window int,
 ) (train, test Set, owners []int32, roles []string, err error) {
 	return samples.ShakespeareRoles(dir, window)
 }
 
-// LEAF reads a data set that is divided among users, in LEAF's JSON layout (Caldas et al. 2018):
-// one object with train and test. See [samples.LEAF].
+// LEAF reads a data set that is partitioned by user, in LEAF's JSON layout (Caldas et al. 2018).
+// The file holds one object with the keys train and test. See [samples.LEAF].
 func LEAF(path string) (train, test Set, owners []int32, users []string, err error) {
 	return samples.LEAF(path)
 }

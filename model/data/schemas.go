@@ -14,33 +14,38 @@ type (
 	Column = schemas.Column
 	// Kind is the type of a column's values.
 	Kind = schemas.Kind
-	// Row is one example: the values of all columns, in the schema's order; NaN if one is missing.
+	// Row is one example. It holds the values of all columns in schema order, with NaN for a
+	// missing value.
 	Row = schemas.Row
-	// Values are the values that a caller of predictions gives for one column, one for each row.
+	// Values holds one column of a prediction request, with one value per row.
 	Values = schemas.Values
-	// RowBuffer is reusable memory for rows. The zero value is ready.
+	// RowBuffer is reusable memory for rows. The zero value is ready to use.
 	RowBuffer = schemas.RowBuffer
-	// Unseen is called for a value that a column does not know, with what was used instead.
+	// Unseen is a callback for a value that a column does not accept, such as a new category. It
+	// also receives a description of what was used instead.
 	Unseen = schemas.Unseen
-	// Statistics holds federated sums, and standardises features by them.
+	// Statistics holds sums over the rows of all nodes, and uses them to standardise features.
 	Statistics = schemas.Statistics
-	// Seen is what statistics know of one column.
+	// Seen summarises the distribution of one column, as recorded in the statistics.
 	Seen = schemas.Seen
-	// Quantile is an edge of a bin or ramp, with the shares of the values at it and above it.
+	// Quantile describes the edge of a bin or piecewise-linear segment, with the fractions of
+	// values at the edge and between it and the next edge.
 	Quantile = schemas.Quantile
-	// Bin describes an input that is the number of a bin.
+	// Bin describes a model input whose value is a bin number.
 	Bin = schemas.Bin
-	// Bounded are statistics that one row or user can move only so far, so that noise can hide it.
+	// Bounded holds statistics with bounded sensitivity for differential privacy. One row or user
+	// can change them only by a limited amount, which noise can hide.
 	Bounded = schemas.Bounded
-	// BoundedPart names some of the sums, and the largest L2 norm of what a unit adds to them.
+	// BoundedPart describes a subset of the Bounded sums, and the maximum L2 norm of one privacy
+	// unit's contribution to them.
 	BoundedPart = schemas.BoundedPart
-	// Holdings knows which items each owner has, and since when.
+	// Holdings records which items each row owner already has, and when they were acquired.
 	Holdings = schemas.Holdings
 	// Terms converts rows from one schema to another. It is safe for concurrent use.
 	Terms = schemas.Terms
 	// Keys computes the keys that identify rows. It is safe for concurrent use.
 	Keys = schemas.Keys
-	// Tokeniser turns text into the ids of its hashed n-grams, without a vocabulary.
+	// Tokeniser converts text to the ids of its hashed n-grams. It needs no vocabulary.
 	Tokeniser = schemas.Tokeniser
 )
 
@@ -49,115 +54,117 @@ const (
 	Numeric  = schemas.Numeric  // a number in [Min, Max]
 	Category = schemas.Category // one of Categories
 	Boolean  = schemas.Boolean  // true or false
-	ID       = schemas.ID       // a whole number in [Min, Max] that identifies something
-	Text     = schemas.Text     // words, stored as up to Length hashed n-grams
-	Sequence = schemas.Sequence // up to Length ids of earlier events, the newest last
-	Time     = schemas.Time     // time of the row; it orders sequences and is not a feature
-	Key      = schemas.Key      // hash of a text that identifies the row; it is not a feature
+	ID       = schemas.ID       // an integer identifier in [Min, Max]
+	Text     = schemas.Text     // text, stored as up to Length hashed n-grams
+	Sequence = schemas.Sequence // up to Length ids of earlier events, newest last
+	Time     = schemas.Time     // the row's timestamp; orders sequences; not a feature
+	Key      = schemas.Key      // hash of a string that identifies the row; not a feature
 	Image    = schemas.Image    // all pixels of an image, read from PNG or JPEG
 )
 
-// Kinds of a model's inputs, for Schema.WithInputs.
+// Input encodings of a model, for Schema.WithInputs.
 const (
-	InputsStandard  = schemas.InputsStandard  // a number is one standardised input
-	InputsPiecewise = schemas.InputsPiecewise // a number is ramps between its quantiles
-	InputsBins      = schemas.InputsBins      // a column is the number of a bin, for trees
-	InputsRaw       = schemas.InputsRaw       // a column is its value, for imported networks
-	// the same with NaN if it is missing, for imported trees
+	InputsStandard  = schemas.InputsStandard  // each number is one standardised input
+	InputsPiecewise = schemas.InputsPiecewise // numbers are piecewise linear between quantiles
+	InputsBins      = schemas.InputsBins      // each column is a bin number, for trees
+	InputsRaw       = schemas.InputsRaw       // unchanged values, for imported networks
+	// InputsRawNaN is like InputsRaw, but a missing value is NaN. Imported trees use it.
 	InputsRawNaN = schemas.InputsRawNaN
 )
 
-// Parts of a time, for Column.Part.
+// Components of a timestamp, for Column.Part.
 const (
 	PartHour    = schemas.PartHour
 	PartWeekday = schemas.PartWeekday
 	PartMonth   = schemas.PartMonth
 )
 
-// MaxFeatures is the largest length of a feature vector that is no image.
+// MaxFeatures is the maximum length of a feature vector. It does not apply to images.
 const MaxFeatures = schemas.MaxFeatures
 
 // StatGrid is the fixed-point unit of statistics: a value is scaled to [0, 1] by its column's range
 // and counted in units of 2^-22.
 const StatGrid = schemas.StatGrid
 
-// ErrDates is wrapped by errors about dates in which day and month could be swapped.
+// ErrDates is wrapped by errors about dates whose day and month order is ambiguous.
 var ErrDates = schemas.ErrDates
 
 // ErrNewID is wrapped by errors about an id, such as an item, that the schema does not have yet.
 var ErrNewID = schemas.ErrNewID
 
-// ParseSchema reads a schema from JSON. Unknown keys, keys in the wrong case, duplicate keys, text
-// after the end, and everything that Validate rejects are errors.
+// ParseSchema parses a schema from JSON. It returns an error for unknown keys, keys in the wrong
+// case, duplicate keys, trailing text, and anything that Validate rejects.
 func ParseSchema(b []byte) (*Schema, error) { return schemas.ParseSchema(b) }
 
-// PartCategories returns the categories that a column for a part must have, or nil if there is no
-// such part.
+// PartCategories returns the categories required of a column that holds a timestamp component, such
+// as PartHour. It returns nil for an unknown component.
 func PartCategories(part string) []string { return schemas.PartCategories(part) }
 
-// Collect sums over rows what standardisation needs, in StatLen's layout. Each row adds at most
-// 2^22 to an entry. The statistics of several nodes are the sums of their entries.
+// Collect computes the sums over rows that standardisation needs, in the layout described at
+// Schema.StatLen. Each row adds at most 2^22 to an entry. To combine several nodes, add their
+// results element by element.
 func Collect(s *Schema, rows []Row) []int64 { return schemas.Collect(s, rows) }
 
-// NewStatistics returns the statistics for sums in Collect's layout, which it copies. Sums that no
-// rows can have are an error.
+// NewStatistics builds statistics from a copy of sums, which must be in Collect's layout. It
+// returns an error if no set of rows could have produced the sums.
 func NewStatistics(s *Schema, sums []int64) (*Statistics, error) {
 	return schemas.NewStatistics(s, sums)
 }
 
-// DecodeStatistics reads what Encode wrote for the same schema. The result's Schema has the inputs
-// that the encoding names.
+// DecodeStatistics decodes the output of Statistics.Encode for the same schema. The result's Schema
+// uses the input encoding that is recorded in b.
 func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
 	return schemas.DecodeStatistics(s, b)
 }
 
-// CollectBounded sums over units, each with the mean of its rows. users is nil if each row is a
-// unit.
+// CollectBounded computes Bounded sums in which each privacy unit contributes the mean of its rows.
+// users lists the row indices of each user; if it is nil, each row is its own unit.
 func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 	return schemas.CollectBounded(s, rows, users)
 }
 
-// NoisedStatistics returns statistics near to noised Bounded sums over so many units. Noise gives
-// sums that no rows have, such as negative counts. The result has the same bits on every processor.
+// NoisedStatistics returns valid statistics that are close to noised Bounded sums over the given
+// number of privacy units. Noise can produce impossible sums, such as negative counts, which it
+// corrects. The result is bit-identical on every processor.
 func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, error) {
 	return schemas.NoisedStatistics(s, noised, units)
 }
 
-// NewHoldings returns the holdings in rows, which are in the order of their files. It returns nil
-// unless the schema has a time, and gathers a history of its label.
+// NewHoldings returns the items that each row owner has in rows, which must be in file order. It
+// returns nil unless the schema has a time column and builds a history from its label.
 func NewHoldings(s *Schema, rows []Row) *Holdings { return schemas.NewHoldings(s, rows) }
 
-// NewTerms returns the conversion from one schema to another.
+// NewTerms returns a converter for rows from one schema to another.
 func NewTerms(from, to *Schema) *Terms { return schemas.NewTerms(from, to) }
 
-// NewKeys returns what computes the keys of a schema's rows, nil if the schema has no key.
+// NewKeys returns a Keys for the schema's rows, or nil if the schema has no key.
 func NewKeys(s *Schema) *Keys { return schemas.NewKeys(s) }
 
-// TimeOf returns the time that the value of a time column stands for: a date such as 20200304, or
-// by its size seconds, milliseconds, microseconds or nanoseconds since 1970. It is zero if the
-// value is missing or too large.
+// TimeOf converts the value of a time column to a time. The value is either a date such as 20200304
+// or a Unix time, whose unit (seconds, milliseconds, microseconds or nanoseconds) is inferred from
+// its magnitude. TimeOf returns the zero time if the value is missing or too large.
 func TimeOf(x float64) time.Time { return schemas.StoredTime(x) }
 
-// Zoneless reports whether a text is a date, or a date and time, that names no zone. A time column
-// reads it as UTC, although it may be a local time.
+// Zoneless reports whether text is a date, or a date and time, without a time zone. A time column
+// reads such a value as UTC, although it may be a local time.
 func Zoneless(text string) bool { return schemas.Zoneless(text) }
 
-// OwnerHashes is the max of a hashed owner column whose schema names none.
+// OwnerHashes is the default max of a hashed owner column.
 const OwnerHashes = schemas.OwnerHashes
 
-// HashOwner returns the value of an id in a hashed owner column with the range 1 to OwnerHashes.
+// HashOwner returns the value of an id in a hashed owner column whose range is 1 to OwnerHashes.
 // See [schemas.HashOwner].
 func HashOwner(id string) float64 { return schemas.HashOwner(id) }
 
 type (
-	// Growth is a copy of a schema that takes new categories, ids and ranges from the values that
-	// are read into it, if the schema has Grow.
+	// Growth is a copy of a schema that is extended with new categories, ids and ranges as values
+	// are read, if the schema has Grow set.
 	Growth = growth.Growth
-	// Grown says what a schema has taken, column by column, and what it could not take.
+	// Grown reports, per column, what was added to a schema and which values could not be added.
 	Grown = growth.Grown
-	// GrownColumn is the growth of one column.
+	// GrownColumn reports what was added to one column.
 	GrownColumn = growth.GrownColumn
 )
 
-// NewGrowth starts from a valid schema, which it never changes.
+// NewGrowth returns a Growth for a valid schema. It never modifies s.
 func NewGrowth(s *Schema) *Growth { return growth.New(s) }

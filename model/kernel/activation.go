@@ -2,8 +2,8 @@ package kernel
 
 import "math"
 
-// Activate is dst = act(x); dst may be x. Sigmoid is accurate to four units in the last place, Tanh
-// to seven.
+// Activate computes dst = act(x); dst may alias x. Sigmoid is accurate to four units in the last
+// place, and Tanh to seven.
 func Activate(dst, x []float32, act Activation) {
 	for lo, hi := range blocks(len(dst)) {
 		d, x := dst[lo:hi], x[lo:hi]
@@ -24,8 +24,8 @@ func Activate(dst, x []float32, act Activation) {
 	}
 }
 
-// asClamp divides an activation into a clamp, which kernels apply before they store a result, and
-// what is left to do.
+// asClamp splits an activation into a clamp to [low, high], which kernels apply before they store a
+// result, and a remaining activation to apply afterwards.
 func asClamp(act Activation) (low, high float32, rest Activation) {
 	low, high = float32(math.Inf(-1)), float32(math.Inf(1))
 	switch act {
@@ -37,7 +37,8 @@ func asClamp(act Activation) (low, high float32, rest Activation) {
 	return low, high, act
 }
 
-// ActivationGrad multiplies grad by the derivative of act, computed from y, the result of act.
+// ActivationGrad multiplies grad by the derivative of act, which it computes from the activation's
+// output y.
 func ActivationGrad(grad, y []float32, act Activation) {
 	for lo, hi := range blocks(len(grad)) {
 		g, y := grad[lo:hi], y[lo:hi]
@@ -56,24 +57,24 @@ func ActivationGrad(grad, y []float32, act Activation) {
 	}
 }
 
-// GELU is dst = x·Φ(x), with the standard normal distribution function Φ; dst may be x. The error
-// is below 1e-6·max(1, |x|), and below 1e-5 for any negative x.
+// GELU computes dst = x·Φ(x), where Φ is the standard normal distribution function; dst may alias
+// x. The error is below 1e-6·max(1, |x|), and below 1e-5 for any negative x.
 func GELU(dst, x []float32) {
 	for lo, hi := range blocks(len(dst)) {
 		active.gelu(dst[lo:hi], x[lo:hi])
 	}
 }
 
-// Exp is dst = e^x, accurate to two units in the last place. Results below the smallest normal
-// float32 may be zero.
+// Exp computes dst = e^x, accurate to two units in the last place. Results below the smallest
+// normal float32 may be zero.
 func Exp(dst, x []float32) {
 	for lo, hi := range blocks(len(dst)) {
 		active.expSum(dst[lo:hi], x[lo:hi], 0)
 	}
 }
 
-// Softmax is dst = e^x / Σ e^x over one row; dst may be x. It returns log Σ e^x. If x contains NaN
-// or +Inf, all results are NaN.
+// Softmax computes dst = e^x / Σ e^x over one row; dst may alias x. It returns log Σ e^x. If x
+// contains NaN or +Inf, all results are NaN.
 func Softmax(dst, x []float32) (logSum float32) {
 	if len(x) == 0 {
 		return float32(math.Inf(-1))
@@ -86,9 +87,9 @@ func Softmax(dst, x []float32) (logSum float32) {
 	return top + float32(math.Log(sum))
 }
 
-// SoftmaxCrossEntropy replaces m rows of n logits by the gradient of scale·Σ cross entropy with
-// respect to them, scale·(softmax − one-hot), and returns Σ cross entropy, unscaled. Targets are
-// classes, whole numbers in [0, n).
+// SoftmaxCrossEntropy returns the summed cross entropy of m rows of n logits. It overwrites the
+// logits with their gradient multiplied by scale: scale·(softmax − one-hot). The returned loss is
+// not scaled. Targets are class indices in [0, n).
 func SoftmaxCrossEntropy(logits, targets []float32, m, n int, scale float32) (loss float64) {
 	for i := range m {
 		row, class := logits[i*n:][:n], int(targets[i])

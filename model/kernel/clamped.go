@@ -1,9 +1,9 @@
 package kernel
 
-// The activations of mobile networks are made of clamps (Howard et al. 2019, "Searching for
-// MobileNetV3", §5.2). Their gradients are plain Go on all paths.
+// This file implements the piecewise-linear activations of mobile networks (Howard et al. 2019,
+// "Searching for MobileNetV3", §5.2). Their gradients have no assembly implementation.
 
-// relu6Go is dst = x clamped to [0, 6].
+// relu6Go sets dst to x clamped to [0, 6].
 func relu6Go(dst, x []float32) {
 	for i, v := range x[:len(dst)] {
 		dst[i] = min(max(v, 0), 6)
@@ -18,7 +18,7 @@ func hardSigmoidGo(dst, x []float32) {
 	}
 }
 
-// clampGrad multiplies grad by slope where y lies between 0 and top, and clears it elsewhere.
+// clampGrad multiplies grad by slope where 0 < y < top, and sets it to 0 elsewhere.
 func clampGrad(grad, y []float32, top, slope float32) {
 	for i, v := range y[:len(grad)] {
 		if v > 0 && v < top {
@@ -29,8 +29,8 @@ func clampGrad(grad, y []float32, top, slope float32) {
 	}
 }
 
-// HardSwish is dst = x·HardSigmoid(x); dst may be x. It is no Activation, because its derivative
-// does not follow from its result.
+// HardSwish computes dst = x·HardSigmoid(x); dst may alias x. It is not an Activation, because its
+// derivative cannot be computed from its output.
 func HardSwish(dst, x []float32) {
 	for lo, hi := range blocks(len(dst)) {
 		active.hardSwish(dst[lo:hi], x[lo:hi])

@@ -2,18 +2,20 @@ package kernel
 
 import "fmt"
 
-// Taps describes a row of windows of a depthwise convolution. At an image's edge a window has only
-// a part of the kernel's rows and columns. Counts are at least 1, and distances are in float32s.
+// Taps describes one row of sliding windows in a depthwise convolution. At the edge of an image, a
+// window covers only some of the kernel's rows and columns. Counts are at least 1, and distances
+// are measured in float32 elements.
 type Taps struct {
 	Windows, Channels int
-	Rows, Columns     int // of a window, in pixels
+	Rows, Columns     int // window size in pixels
 	Step              int // distance between windows
 	Width             int // distance between rows of the image
-	WeightColumn      int // distance between columns of the weights; their rows are Channels apart
+	WeightColumn      int // distance between weight columns; weight rows are Channels apart
 }
 
-// Depthwise writes a pixel for each window: act(bias + Σ pixel·weight), channel by channel. src and
-// weights begin with the first window's first pixel and its weights.
+// Depthwise writes one output pixel per window, computing act(bias + Σ pixel·weight) separately for
+// each channel. src starts at the first pixel of the first window, and weights starts at that
+// pixel's weights.
 func Depthwise(dst, src, weights, bias []float32, t Taps, act Activation) {
 	t.check(len(dst), len(src), len(weights), len(bias))
 	dst = dst[:t.Windows*t.Channels]
@@ -23,7 +25,8 @@ func Depthwise(dst, src, weights, bias []float32, t Taps, act Activation) {
 		return
 	}
 	low, high, act := asClamp(act)
-	limit := max(1, block/(t.Rows*t.Columns*t.Channels)) // as assembly is not preempted
+	// keep calls short: assembly is not preemptible
+	limit := max(1, block/(t.Rows*t.Columns*t.Channels))
 	for i, part := 0, t; i < t.Windows; i += limit {
 		part.Windows = min(limit, t.Windows-i)
 		active.depthwise(dst[i*t.Channels:], src[i*t.Step:], weights, bias, part, low, high)
@@ -52,7 +55,7 @@ func (t Taps) check(dst, src, weights, bias int) {
 		dst < t.Windows*t.Channels || bias < t.Channels ||
 		src < (t.Windows-1)*t.Step+(t.Rows-1)*t.Width+t.Columns*t.Channels ||
 		weights < (t.Columns-1)*t.WeightColumn+t.Rows*t.Channels {
-		panic(fmt.Sprintf("kernel: %+v of %d floats, %d weights and %d biases to %d",
+		panic(fmt.Sprintf("kernel: slices are too short for %+v: src %d, weights %d, bias %d, dst %d",
 			t, src, weights, bias, dst))
 	}
 }

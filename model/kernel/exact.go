@@ -2,20 +2,21 @@ package kernel
 
 import "math"
 
-// DotColumns is the largest number of columns for AddDots. Up to here, sums of products of integers
-// on the grid are exact in float64, which the assembly uses.
+// DotColumns is the maximum row length for AddDots. Up to this length, dot products of integers on
+// the quantisation grid are exact in float64, which the assembly uses.
 const DotColumns = 512
 
-// dotPadding is the unit to which rows in scratch are filled up. As much space lies between them,
-// so that they do not all compete for the same cache lines.
+// dotPadding is the multiple to which rows in scratch are padded. It is also the gap between rows,
+// which keeps them from competing for the same cache lines.
 const dotPadding = 8
 
-// DotScratch is the length of scratch that AddDots needs for a number of rows.
+// DotScratch returns the length of the scratch buffer that AddDots needs for the given number of
+// rows.
 func DotScratch(rows int) int { return rows * (DotColumns + dotPadding) }
 
-// AddDots adds the exact dot product of every two rows i and j ≤ i to dst[i·len(x)+j]. dst has
-// len(x)×len(x) elements, and those above the diagonal are not touched. All rows have the same
-// length, at most DotColumns, and elements in ±2^23. scratch is overwritten.
+// AddDots adds the exact dot product of rows i and j to dst[i·len(x)+j], for all j ≤ i. dst has
+// len(x)×len(x) elements; those above the diagonal are not modified. All rows must have the same
+// length, at most DotColumns, and elements within ±2^23. scratch is overwritten.
 func AddDots(dst []int64, x [][]int32, scratch []float64) {
 	n := len(x)
 	dst, scratch = dst[:n*n], scratch[:DotScratch(n)]
@@ -27,13 +28,13 @@ func AddDots(dst []int64, x [][]int32, scratch []float64) {
 	}
 	for _, row := range x {
 		if len(row) != len(x[0]) {
-			panic("kernel: rows of several lengths")
+			panic("kernel: rows have different lengths")
 		}
 	}
 	active.addDots(dst, x, scratch)
 }
 
-// AddScaled is acc += w·q, modulo 2^64.
+// AddScaled computes acc += w·q, modulo 2^64.
 func AddScaled(acc []int64, q []int32, w int32) {
 	q = q[:len(acc)]
 	for lo, hi := range blocks(len(acc)) {
@@ -41,8 +42,9 @@ func AddScaled(acc []int64, q []int32, w int32) {
 	}
 }
 
-// AddFixed is acc += w·round(x·inverse), half to even, clamped to ±limit. It returns the number of
-// elements outside the limit. NaN counts as outside and adds nothing.
+// AddFixed computes acc += w·round(x·inverse), where x·inverse is clamped to ±limit and ties round
+// to even. It returns the number of elements that were clamped. NaN counts as clamped and adds
+// nothing.
 func AddFixed(acc []int64, x []float32, inverse, limit float64, w int32) (saturated int) {
 	x = x[:len(acc)]
 	for i, v := range x {
@@ -55,8 +57,8 @@ func AddFixed(acc []int64, x []float32, inverse, limit float64, w int32) (satura
 	return saturated
 }
 
-// AddScaledDouble is acc += w·q in float64. It rounds the product and then the sum, for the same
-// bits on every path.
+// AddScaledDouble computes acc += w·q in float64. It rounds the product and the sum separately (no
+// fused multiply-add), so all implementations give bit-identical results.
 func AddScaledDouble(acc []float64, q []int32, w float64) {
 	q = q[:len(acc)]
 	for lo, hi := range blocks(len(acc)) {

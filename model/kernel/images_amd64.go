@@ -1,6 +1,6 @@
 package kernel
 
-// depthwiseOf adapts a depthwise convolution in assembly, which has distances in bytes.
+// depthwiseOf wraps an assembly depthwise convolution, converting distances from elements to bytes.
 func depthwiseOf(
 	f func(dst, src, weights, bias *float32, windows, channels, rows, columns, step, width,
 		weightColumn int, low, high float32),
@@ -11,7 +11,8 @@ func depthwiseOf(
 	}
 }
 
-// winogradOf adapts the transforms in assembly to 2, 4 and 6 vectors.
+// winogradOf wraps the assembly Winograd transforms, which must be passed in the order of their
+// output counts: 2, 4 and 6 vectors.
 func winogradOf(
 	f ...func(dst *float32, dstRow, dstColumn int, src *float32, srcRow, srcColumn, groups, n int),
 ) func(dst, src Grid, rows, outputs, n int) {

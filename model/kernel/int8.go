@@ -6,24 +6,27 @@ import (
 	"unsafe"
 )
 
-// panelOutputs is the number of outputs in a panel of int8 weights. A word for each fills a cache
-// line.
+// panelOutputs is the number of outputs in a panel of int8 weights. One 32-bit word per output
+// fills exactly one cache line.
 const panelOutputs = 16
 
-// panelWords is the size of a panel for k inputs.
+// panelWords returns the size, in 32-bit words, of a panel for k inputs.
 func panelWords(k int) int { return panelOutputs * (1 + (k+3)/4) }
 
-// PackedInt8 is the length of the result of PackInt8 for n outputs and k inputs.
+// PackedInt8 returns the length of the slice that PackInt8 fills for n outputs and k inputs.
 func PackedInt8(n, k int) int { return (n + panelOutputs - 1) / panelOutputs * panelWords(k) }
 
-// PackInt8 arranges weights of n outputs × k inputs in the order in which products read them.
-// It is the same on all paths, so files may hold it.
+// PackInt8 rearranges weights of n outputs × k inputs into the order in which int8 products read
+// them. The layout is the same for every implementation, so it can be stored in files.
 //
-// The weights form panels of 16 outputs, and zeros fill the last one. A word holds four inputs of
-// one output, the first in its low byte, and a panel has a row of 16 words for every four inputs.
-// Before these comes a row with -128·Σ weights for each output: the correction for instructions
-// that need unsigned inputs, to which 128 was added. The very first correction is odd if any
-// weight is -128, which only the plainest loop multiplies exactly.
+// The weights are grouped into panels of 16 outputs; the last panel is padded with zeros. Each
+// 32-bit word holds the weights of four inputs for one output, with the first in its low byte. A
+// panel has one row of 16 words for every four inputs.
+//
+// Each panel starts with an extra row that holds -128·Σ weights for each output. It corrects the
+// result of instructions that require unsigned inputs, for which 128 is added to every input. The
+// lowest bit of the very first correction is set if any weight is -128, because only the simplest
+// pure Go loop multiplies that value exactly.
 func PackInt8(packed []int32, weights []int8, n, k int) {
 	clear(packed[:PackedInt8(n, k)])
 	for j := range n {
@@ -38,12 +41,12 @@ func PackInt8(packed []int32, weights []int8, n, k int) {
 	}
 }
 
-// Int8Stride is the distance between two rows of k inputs for ProductInt8.
+// Int8Stride returns the row stride that ProductInt8 requires for rows of k inputs.
 func Int8Stride(k int) int { return (k + 3) &^ 3 }
 
-// ProductInt8 is the exact product dst = a·weightsᵀ for dst of m×n, a of m rows with k inputs,
-// Int8Stride(k) apart, and packed weights of n×k. k is at most 2^16. Values between the rows of a
-// are ignored.
+// ProductInt8 computes the exact product dst = a·weightsᵀ. dst is m×n. a has m rows of k inputs
+// with stride Int8Stride(k); the padding between rows is ignored. packed holds the n×k weights from
+// PackInt8. k must be at most 2^16.
 func ProductInt8(dst []int32, a []int8, packed []int32, m, n, k int) {
 	if m == 0 || n == 0 || k == 0 {
 		clear(dst[:m*n])
@@ -54,22 +57,22 @@ func ProductInt8(dst []int32, a []int8, packed []int32, m, n, k int) {
 		p.inBands(Identity)
 		return
 	}
-	for i := range m { // plain Go shares multiplications only among several rows
+	for i := range m { // a weight is -128; pure Go is exact for single rows
 		p.dst, p.a, p.m = dst[i*n:], a[i*Int8Stride(k):], 1
 		productInt8Go(p)
 	}
 }
 
-// Int8Layer is a dense layer with int8 weights within ±127, and from 1 to 2^16 inputs.
+// Int8Layer is a dense layer with int8 weights in [-127, 127]. It has 1 to 2^16 inputs.
 type Int8Layer struct {
 	Inputs, Outputs int
 	Packed          []int32   // from PackInt8
-	Scales, Bias    []float32 // of each output
-	Narrow          bool      // whether QuantiseNarrow made the weights
+	Scales, Bias    []float32 // one value per output
+	Narrow          bool      // true if the weights come from QuantiseNarrow
 }
 
-// Apply is ProductInt8 and Rescale in one, with the same bits. a has a row for each of the scales.
-// A Narrow layer may overwrite a.
+// Apply computes ProductInt8 followed by Rescale in one pass, with bit-identical results. a has one
+// row for each element of scales. If the layer is Narrow, Apply may overwrite a.
 func (l *Int8Layer) Apply(dst Matrix, a []int8, scales []float32, act Activation) {
 	if len(scales) == 0 || l.Outputs == 0 {
 		return
@@ -80,25 +83,26 @@ func (l *Int8Layer) Apply(dst Matrix, a []int8, scales []float32, act Activation
 		rowScales: scales, scales: l.Scales[:l.Outputs], bias: l.Bias[:l.Outputs]}.inBands(act)
 }
 
-// QuantiseNarrow is QuantiseRow for the weights of one output, with a scale that is about half as
-// large again. AVX2 can then add four products in 16 bits, which makes it a third faster.
+// QuantiseNarrow is like QuantiseRow for the weights of one output, but uses a scale that is about
+// 1.5 times as large. AVX2 can then sum four products in 16 bits, which makes it a third faster.
 //
-// The four weights are 0, 1, 4 and 5 of each eight, or 2, 3, 6 and 7. Their positive ones add up to
-// at most 128, and so do the negative ones: 255·128 is below 2^15.
+// In each block of eight weights, the groups of four are 0, 1, 4, 5 and 2, 3, 6, 7. The scale
+// ensures that a group's positive weights sum to at most 128 in magnitude, as do its negative
+// weights. The sum of products then fits, because 255·128 is below 2^15.
 func QuantiseNarrow(q []int8, x []float32) float32 {
 	var top float64
 	for at := 0; at < len(x); at += 8 {
-		var sums [4]float64 // of two groups, by sign
+		var sums [4]float64 // positive and negative sums of both groups
 		for i, v := range x[at:min(at+8, len(x))] {
 			sums[i&2|int(math.Float32bits(v)>>31)] += math.Abs(float64(v))
 		}
 		top = max(top, sums[0], sums[1], sums[2], sums[3])
 	}
-	return quantiseBy(q, x, float32(top/126)) // rounding adds up to 2
+	return quantiseBy(q, x, float32(top/126)) // 126, as rounding can add up to 2 to a sum
 }
 
-// int8Product is one call of a path. A path that rescales, and finds scales, writes the bits of
-// float32s to dst, clamped to the range from low to high.
+// int8Product holds the arguments of one call to path.productInt8. If the path supports rescaling
+// and scales is set, the call writes float32 bit patterns to dst, clamped to [low, high].
 type int8Product struct {
 	dst       []int32
 	dstStride int
@@ -111,14 +115,15 @@ type int8Product struct {
 	low, high               float32
 }
 
-// A band is the rows that pass over all panels together. Their inputs and outputs should stay in
-// the second-level cache, but each band reads all weights again.
+// A band is a group of rows that is multiplied by all panels before the next group starts. Bands
+// should be small enough for their inputs and outputs to stay in the L2 cache, but not too small,
+// because each band reads all weights again.
 const (
 	bandBytes = 1 << 17
-	bandRows  = 64 // at least, unless their inputs alone exceed 4·bandBytes
+	bandRows  = 64 // minimum rows per band, unless their inputs exceed 4·bandBytes
 )
 
-// inBands checks the lengths of the slices, and computes the product.
+// inBands checks the lengths of the slices and computes the product band by band.
 func (p int8Product) inBands(act Activation) {
 	stride, m := Int8Stride(p.k), p.m
 	_, _, _ = p.dst[(m-1)*p.dstStride+p.n-1], p.a[m*stride-1], p.packed[PackedInt8(p.n, p.k)-1]
@@ -139,7 +144,7 @@ func (p int8Product) inBands(act Activation) {
 	}
 }
 
-// finish does what the path has left to do, in place.
+// finish applies, in place, the rescaling and activation that the active path did not apply itself.
 func (p *int8Product) finish(act Activation) {
 	for i := range p.m {
 		sums := p.dst[i*p.dstStride:][:p.n]
@@ -152,7 +157,7 @@ func (p *int8Product) finish(act Activation) {
 	}
 }
 
-// panel returns the panel that begins with output j.
+// panel returns the panel that contains output j.
 func (p *int8Product) panel(j int) []int32 {
 	return p.packed[j/panelOutputs*panelWords(p.k):][:panelWords(p.k)]
 }

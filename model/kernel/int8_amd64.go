@@ -1,41 +1,42 @@
 package kernel
 
-// AVX2 multiplies unsigned by signed bytes, and adds the products in pairs in 16 bits, where they
-// saturate. Each of these forms of a tile keeps the sums exact in its own way.
+// AVX2 multiplies unsigned bytes by signed bytes and adds pairs of products in 16 bits, with
+// saturation. Each of these tile forms avoids saturation in a different way, so that the sums are
+// exact.
 const (
-	formSigned   = iota // moves the sign of each input to its weights
+	formSigned   = iota // transfers the sign of each input to its weights
 	formUnsigned        // for inputs from 0 to 127, as after ReLU
-	formNarrow          // for weights of QuantiseNarrow, and inputs to which 128 was added
+	formNarrow          // for weights from QuantiseNarrow and inputs offset by 128
 )
 
-// stripesCall has the arguments of a tile of AVX2, which multiplies stripes of equal height by one
-// panel, or by half of it. Distances are in bytes.
+// stripesCall holds the arguments of an AVX2 int8 tile kernel. The kernel multiplies stripes
+// (groups of rows) of equal height by one panel, or by half a panel. Distances are in bytes.
 type stripesCall = struct {
 	dst       *int32
 	dstStride int
 	a         *int8
 	aStride   int
-	weights   *int32 // at the row of corrections
+	weights   *int32 // points to the panel's row of corrections
 	stripes   int
-	columns   int // of a masked tile
+	columns   int // number of columns, for a masked tile
 
-	// The tile prefetches the next panel, which begins at this distance from the weights, and moves
-	// on by ahead for each eight inputs.
+	// The kernel prefetches the next panel, which starts next bytes after weights. The prefetch
+	// address advances by ahead bytes for every eight inputs.
 	next, ahead int
 
-	rowScales, scales, bias *float32 // nil: the tile stores integers
+	rowScales, scales, bias *float32 // if nil, the kernel stores integers
 	low, high               float32
 }
 
 const stripeRows = 4
 
-// productInt8AVX2 passes all rows over one panel after the other.
+// productInt8AVX2 multiplies all rows by each panel in turn.
 func productInt8AVX2(p int8Product) {
 	tiles := &stripesInt8AVX2[p.prepareAVX2()]
 	stride, whole, left := Int8Stride(p.k), p.m/stripeRows, p.m%stripeRows
 	c := stripesCall{dstStride: 4 * p.dstStride, aStride: stride, next: 4 * panelWords(p.k),
 		low: p.low, high: p.high}
-	ahead := min(64, 128/max(whole, 1)+1) // so that the whole stripes together fetch the panel
+	ahead := min(64, 128/max(whole, 1)+1) // spread the prefetch over the full stripes
 	for j := 0; j < p.n; j += c.columns {
 		var width int
 		width, c.columns = widthAVX2(p.n - j)
@@ -74,7 +75,8 @@ func (p *int8Product) prepareAVX2() (form int) {
 	return formUnsigned
 }
 
-// widthAVX2 chooses the tile for the next of the columns that are left, and says how many it does.
+// widthAVX2 selects the tile width for the given number of remaining columns. It returns the index
+// of that width and the number of columns that the tile computes.
 func widthAVX2(left int) (width, columns int) {
 	switch {
 	case left >= 16:
@@ -85,7 +87,7 @@ func widthAVX2(left int) (width, columns int) {
 	return 0, left
 }
 
-// from returns the call that begins at row i and column j.
+// from returns the arguments for a kernel call that starts at row i and column j.
 func (p *int8Product) from(c *stripesCall, i, j int) stripesCall {
 	c.dst, c.a = &p.dst[i*p.dstStride+j], &p.a[i*c.aStride]
 	if p.scales != nil {
@@ -94,12 +96,13 @@ func (p *int8Product) from(c *stripesCall, i, j int) stripesCall {
 	return *c
 }
 
-// tileInt8 computes a few rows of ProductInt8 with VNNI, like tile. Each vector is a panel. Strides
-// are in bytes; k counts words; only a masked tile reads count, its number of columns.
+// tileInt8 is a VNNI kernel that computes a few rows of ProductInt8; compare the type tile. Each
+// vector covers one panel. Strides are in bytes, and k is in 32-bit words. count is the number of
+// columns, and is read only by masked tiles.
 type tileInt8 func(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k,
 	count int)
 
-// productInt8VNNI passes all rows over four panels at a time, and then over single ones.
+// productInt8VNNI multiplies all rows by four panels at a time, and then by each remaining panel.
 func productInt8VNNI(p int8Product) {
 	tiles, stride := tilesInt8AVX512, Int8Stride(p.k)
 	for j, w := 0, len(tiles[0])-1; j < p.n; {

@@ -1,6 +1,6 @@
 package kernel
 
-// setLoopsNEON gives a path the NEON kernels that walk along vectors.
+// setLoopsNEON sets the path's vector kernels to their NEON implementations.
 func (p *path) setLoopsNEON() {
 	p.axpby, p.axpy, p.scale = axpbyNEON, axpyNEON, scaleNEON
 	p.add, p.multiply, p.multiplyTo = addNEON, multiplyNEON, multiplyToNEON
@@ -19,7 +19,7 @@ func (p *path) setLoopsNEON() {
 	p.addScaled, p.addScaledDouble = addScaledNEON, addScaledDoubleNEON
 }
 
-// productInt8NEON passes all rows over one panel after the other.
+// productInt8NEON multiplies all rows by each panel in turn.
 func productInt8NEON(p int8Product) {
 	stride := Int8Stride(p.k)
 	for j := 0; j < p.n; j += panelOutputs {

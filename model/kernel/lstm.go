@@ -1,10 +1,12 @@
 package kernel
 
-// LSTMGrad is the backward step of an LSTM's cell, c = f·lastC + i·g and h = o·tanh(c), for one
-// example of at most 2^16 units. gates holds i, o, f and g, and receives the gradients of their
-// sums. dc holds the gradient of c from the next step, and receives that of lastC. In the first
-// step lastC is nil, and dc is of no use afterwards. dh is the gradient of h. It may be
-// overwritten, as may spare. All slices but gates have one value for each unit.
+// LSTMGrad computes the backward step of an LSTM cell, c = f·lastC + i·g and h = o·tanh(c), for one
+// example with at most 2^16 units.
+//
+// On entry, gates holds i, o, f and g; on return, it holds the gradients of their pre-activations.
+// On entry, dc holds the gradient of c from the next time step; on return, it holds the gradient of
+// lastC. For the first time step, lastC is nil and dc is undefined on return. dh is the gradient of
+// h. dh and spare may be overwritten. Every slice except gates has one value per unit.
 func LSTMGrad(gates, tanhC, lastC, dh, dc, spare []float32) {
 	h := len(dc)
 	in, out, forget, g := gates[:h], gates[h:2*h], gates[2*h:3*h], gates[3*h:4*h]
@@ -30,7 +32,8 @@ func LSTMGrad(gates, tanhC, lastC, dh, dc, spare []float32) {
 	copy(forget, spare)
 }
 
-// mulActivationGrad writes x·y times the derivative of the activation whose result is a.
+// mulActivationGrad sets dst to x·y times the derivative of act, where a is the activation's
+// output.
 func mulActivationGrad(dst, x, y, a []float32, act Activation) {
 	Multiply(dst, x, y)
 	ActivationGrad(dst, a, act)

@@ -1,25 +1,28 @@
 package kernel
 
-// Lanes is the number of columns in a tile. Unused ones are present as well.
+// Lanes is the number of columns in a sorting network's tile. A tile always has all of them, even
+// if some are unused.
 const Lanes = 64
 
-// Network is a sorting network: it sorts all columns of a tile at once, without branches. It is a
-// list of pairs of rows; for each pair, the smaller values move to the first row and the larger
-// ones to the second. The pairs do not depend on the values (Knuth, The Art of Computer
-// Programming, vol. 3, §5.3.4). It is immutable.
+// Network is a sorting network that sorts all columns of a tile at once, without branches. It is a
+// fixed list of row pairs that does not depend on the data (Knuth, The Art of Computer Programming,
+// vol. 3, §5.3.4). For each pair, the smaller values move to the first row and the larger values to
+// the second. A Network is immutable.
 type Network struct {
 	rows  int
-	pairs []int32 // two rows a pair
+	pairs []int32 // two row indices per pair
 }
 
-// NewNetwork returns a network that moves the values with ranks lo to hi-1 of each column to the
-// rows lo to hi-1, with smaller values above them and larger ones below. With lo 0 and hi equal to
-// rows it sorts the columns. Otherwise the order within each of the three parts is undefined, which
-// takes fewer pairs. It is Batcher's merge exchange (Knuth, §5.2.2, algorithm M) for any number of
-// rows, without the pairs that have no effect on the result.
+// NewNetwork returns a network that moves the values with ranks lo to hi-1 in each column to rows
+// lo to hi-1. Smaller values move to earlier rows and larger values to later rows. If lo is 0 and
+// hi is rows, the network sorts the columns completely. Otherwise the order within each of the
+// three ranges is undefined, which needs fewer comparisons.
+//
+// The network is Batcher's merge exchange (Knuth, §5.2.2, algorithm M) for any number of rows,
+// without the pairs that do not affect the result.
 func NewNetwork(rows, lo, hi int) *Network {
 	if rows < 0 || lo < 0 || hi < lo || hi > rows {
-		panic("kernel: no such rows of a network")
+		panic("kernel: invalid row range for a sorting network")
 	}
 	n := &Network{rows: rows}
 	for i, j := range mergeExchange(rows) {
@@ -31,7 +34,7 @@ func NewNetwork(rows, lo, hi int) *Network {
 	return n
 }
 
-// Rows is the number of rows in a tile.
+// Rows returns the number of rows in a tile.
 func (n *Network) Rows() int { return n.rows }
 
 // mergeExchange yields Batcher's pairs in order.
@@ -56,10 +59,11 @@ func mergeExchange(rows int) func(yield func(i, j int) bool) {
 	}
 }
 
-// prune walks from the last pair to the first. It drops a pair if both rows end in the same part
-// and no later pair uses them, because such a pair would only change the order within the part.
+// prune removes unnecessary pairs, working backwards from the last one. It drops a pair if both
+// rows belong to the same range (below lo, lo to hi-1, or from hi) and no later pair uses them.
+// Such a pair would only change the order within the range.
 func (n *Network) prune(lo, hi int) {
-	part := make([]int, n.rows) // 0, 1 or 2; used if a kept pair reads the row
+	part := make([]int, n.rows) // each row's range (0, 1 or 2), or used once a kept pair reads it
 	for i := range part {
 		if i >= lo {
 			part[i]++
@@ -82,10 +86,11 @@ func (n *Network) prune(lo, hi int) {
 	n.pairs = append([]int32(nil), n.pairs[kept:]...)
 }
 
-// pairsInCall is the largest number of pairs in one call, which is not preempted.
+// pairsInCall is the maximum number of pairs in one assembly call, which cannot be preempted.
 const pairsInCall = 4096
 
-// Sort runs the network on a tile, rows of Lanes elements whose columns are sorted separately.
+// Sort runs the network on a tile, which has Lanes elements per row. Each column is sorted
+// independently.
 func (n *Network) Sort(tile []int32) {
 	tile = tile[:n.rows*Lanes]
 	for pairs := n.pairs; len(pairs) > 0; {
@@ -95,7 +100,7 @@ func (n *Network) Sort(tile []int32) {
 	}
 }
 
-// AddRows is sum += each row of a tile, column by column.
+// AddRows adds every row of a tile to sum, column by column.
 func AddRows(sum *[Lanes]int64, tile []int32) {
 	for len(tile) > 0 {
 		part := tile[:min(len(tile), block)]

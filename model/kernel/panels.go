@@ -1,23 +1,26 @@
 package kernel
 
-// Panels is a matrix that is laid out for many products: panel after panel of a few columns, each
-// contiguous. Tiles walk down the columns of b. In a wide row-major matrix each step lands in
-// another page, and with rows of 1,024 floats also in the same set of the cache.
+// Panels is a matrix stored in a cache-friendly layout for repeated products. It is split into
+// panels of a few columns, and each panel is contiguous in memory.
+//
+// Tile kernels read down the columns of b. In a wide row-major matrix, each step would touch a
+// different memory page. With rows of 1,024 floats, each step would also map to the same cache set.
 type Panels struct {
 	data     []float32
 	k, n     int
-	backward bool // whether products begin with the last panel
+	backward bool // true if products start with the last panel
 }
 
-// Reversed returns the same matrix, whose products read the panels in the opposite order and give
-// the same bits. If products take turns, each begins with what the last one has left in the cache.
+// Reversed returns the same matrix, but its products read the panels in the opposite order. The
+// results are bit-identical. If a caller alternates between the two orders, each product starts
+// with the panels that the previous one left in the cache.
 func (b Panels) Reversed() Panels {
 	b.backward = !b.backward
 	return b
 }
 
-// panelWidth is the number of columns in a panel: those of the tallest tile. Plain Go has no tiles,
-// and needs long rows.
+// panelWidth returns the number of columns in a panel, which is the width of the tile with the most
+// rows. The pure Go path has no tiles and is faster with long rows.
 func panelWidth() int {
 	if active.width == 1 {
 		return 256
@@ -25,15 +28,15 @@ func panelWidth() int {
 	return max(16, 2*active.width)
 }
 
-// panelRows is the least number of rows that make two stripes of at least four.
+// panelRows is the minimum number of rows for the panel kernel: two stripes of at least four rows.
 const panelRows = 8
 
-// PanelsOf lays out b of k×n in buffer, which holds k·n floats.
+// PanelsOf copies the k×n matrix b into buffer in panel layout. buffer must hold k·n floats.
 func PanelsOf(buffer []float32, b Matrix, k, n int) Panels {
 	b.checkLength("b", k, n)
 	p, width := Panels{data: buffer[:k*n], k: k, n: n}, panelWidth()
 	whole := n / width * width
-	const tall = 8 // rows that are read side by side
+	const tall = 8 // number of rows that are read together
 	for l := 0; l < k && whole > 0; l += tall {
 		Move(Grid{p.data[l*width:], k * width, width}, Grid{b.Data[l*b.Stride:], width, b.Stride},
 			n/width, min(tall, k-l), width, false)
@@ -44,7 +47,8 @@ func PanelsOf(buffer []float32, b Matrix, k, n int) Panels {
 	return p
 }
 
-// PanelsOfTransposed lays out bᵀ for b of n×k in buffer, which holds k·n floats.
+// PanelsOfTransposed copies the transpose of the n×k matrix b into buffer in panel layout. buffer
+// must hold k·n floats.
 func PanelsOfTransposed(buffer []float32, b Matrix, k, n int) Panels {
 	b.checkLength("b", n, k)
 	p, width := Panels{data: buffer[:k*n], k: k, n: n}, panelWidth()
@@ -55,7 +59,7 @@ func PanelsOfTransposed(buffer []float32, b Matrix, k, n int) Panels {
 	return p
 }
 
-// Product is dst = act(beta·dst + alpha·a·b + bias) for dst of m×n and a of m×k.
+// Product computes dst = act(beta·dst + alpha·a·b + bias), where dst is m×n and a is m×k.
 func (b Panels) Product(dst, a Matrix, m int, alpha float32, e Epilogue) {
 	if m == 0 || b.n == 0 {
 		return
@@ -64,7 +68,7 @@ func (b Panels) Product(dst, a Matrix, m int, alpha float32, e Epilogue) {
 	a.checkLength("a", m, b.k)
 	p := product{dstStride: dst.Stride, aRow: a.Stride, aCol: 1, k: b.k, alpha: alpha,
 		add: dst.scale(m, b.n, e.Beta), relu: e.Activation == ReLU}
-	const near = 1 << 15 // floats of a that stay in the second-level cache while all panels pass
+	const near = 1 << 15 // floats of a that stay in the L2 cache across all panels
 	tall, width := max(1, near/max(b.k, 1)/MaxEvenRows)*MaxEvenRows, panelWidth()
 	for i := 0; i < m; i += tall {
 		p.m = min(tall, m-i)
@@ -92,7 +96,7 @@ func (b Panels) Product(dst, a Matrix, m int, alpha float32, e Epilogue) {
 	dst.activate(m, b.n, e.Activation)
 }
 
-// Products is the function Products with these panels as b, and an alpha of 1.
+// Products is like the package function Products, with these panels as b and alpha set to 1.
 func (b Panels) Products(r Repeat, dst Matrix, a Strided, m int, e Epilogue) {
 	for j, width, part := 0, panelWidth(), e; j < b.n; j += width {
 		n := min(width, b.n-j)
@@ -103,13 +107,13 @@ func (b Panels) Products(r Repeat, dst Matrix, a Strided, m int, e Epilogue) {
 	}
 }
 
-// DeepTNScratch is the number of float32s of scratch that DeepTN needs.
+// DeepTNScratch returns the length of the scratch buffer that DeepTN needs.
 func DeepTNScratch(m, n, k int) int { return min(k, panelDepth) * (m + n) }
 
-// DeepTN is TN for a large k, such as all steps of a batch of sequences. It first copies parts of a
-// and b into the order in which tiles read them.
+// DeepTN is like TN but optimised for a large k, such as all time steps of a batch of sequences. It
+// first copies blocks of a and b into the order in which tile kernels read them.
 func DeepTN(dst, a, b Matrix, m, n, k int, alpha, beta float32, scratch []float32) {
-	if min(m, n) < 4*EvenRows || k == 0 { // too few products for each copied value
+	if min(m, n) < 4*EvenRows || k == 0 { // too small for the copying to be worthwhile
 		TN(dst, a, b, m, n, k, alpha, beta)
 		return
 	}

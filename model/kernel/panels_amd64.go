@@ -1,13 +1,15 @@
 package kernel
 
-// panelTile computes a few rows of a panel with a depth of k, and prefetches half as many floats
-// from ahead as it reads from b. Strides are in bytes; flags are those of a tile.
+// panelTile is a kernel that computes a few rows of the product with one panel, over k steps. It
+// prefetches from ahead half as many floats as it reads from b. Strides are in bytes, and flags are
+// the same as for the type tile.
 type panelTile func(dst *float32, dstStride int, a *float32, aRow int, b, ahead *float32, k int,
 	alpha float32, bias *float32, flags int)
 
-// panelAVX2 divides the product like tiled, and gives the same bits. A part of the panel comes from
-// far memory for its first stripe, and is near for the others. So the first two stripes each
-// prefetch half of the next part.
+// panelAVX2 splits the product in the same way as tiled and gives bit-identical results. The first
+// stripe of rows would have to load each part of the panel from main memory, while later stripes
+// find it in the cache. To hide that latency, the first two stripes each prefetch half of the next
+// part.
 func panelAVX2(p product, next []float32) {
 	const width, lowest, highest = 16, 4, 6
 	parts := (p.k + maxDepth - 1) / maxDepth

@@ -4,7 +4,7 @@ import "golang.org/x/sys/cpu"
 
 //go:generate go -C gen run . ..
 
-// available lists the paths that this processor supports, the fastest last.
+// available lists the paths that this processor supports, with the fastest last.
 func available() []*path {
 	paths := []*path{portable}
 	x := cpu.X86
@@ -18,7 +18,8 @@ func available() []*path {
 	return paths
 }
 
-// The AVX2 assembly for int8 only handles whole vectors, and plain Go does the rest.
+// avx2 is the AVX2 path. Its int8 assembly handles only whole vectors; pure Go handles the
+// remainder.
 var avx2 = &path{
 	name:       "avx2",
 	width:      8,
@@ -101,7 +102,7 @@ var avx2 = &path{
 	},
 }
 
-// avx512 is the AVX-512 path. Without VNNI it uses AVX2 for int8 products.
+// avx512 returns the AVX-512 path. Without VNNI, it uses AVX2 for int8 products.
 func avx512(vnni bool) *path {
 	p := &path{
 		name:       "avx512",

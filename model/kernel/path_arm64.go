@@ -1,11 +1,12 @@
 package kernel
 
-// available lists the paths of this processor, the fastest last. Every arm64 processor has NEON.
+// available lists the paths that this processor supports, with the fastest last. Every arm64
+// processor has NEON.
 func available() []*path { return []*path{portable, neon} }
 
 var neon = newNEON()
 
-// newNEON returns the NEON path, which uses plain Go for the kernels that it lacks.
+// newNEON returns the NEON path. Kernels without a NEON implementation fall back to pure Go.
 func newNEON() *path {
 	p := *portable
 	p.name, p.width = "neon", 4
@@ -19,7 +20,8 @@ func newNEON() *path {
 	return &p
 }
 
-// transposeInSquares leaves to plain Go what is too thin for the assembly's squares of 4 by 4.
+// transposeInSquares transposes a matrix with the assembly kernel, which works on 4×4 blocks. It
+// falls back to pure Go if there are fewer than 4 rows or columns.
 func transposeInSquares(dst []float32, dstStride int, src []float32, srcStride, rows, cols int) {
 	if min(rows, cols) < 4 {
 		transposeGo(dst, dstStride, src, srcStride, rows, cols)

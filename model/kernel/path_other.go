@@ -2,5 +2,5 @@
 
 package kernel
 
-// available lists the paths of this processor, the fastest last.
+// available lists the paths that this processor supports, with the fastest last.
 func available() []*path { return []*path{portable} }

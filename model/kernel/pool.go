@@ -2,17 +2,18 @@ package kernel
 
 import "fmt"
 
-// Pool describes a row of square windows over an image with channels. Distances are in float32s.
+// Pool describes one row of square pooling windows over a multi-channel image. Distances are
+// measured in float32 elements.
 type Pool struct {
 	Columns  int // number of windows, at least 1
 	Channels int // channels of the image, at least 1; each is pooled separately
-	Kernel   int // side of a window in pixels, at least 1
+	Kernel   int // side length of a window in pixels, at least 1
 	Step     int // distance between windows
 	Width    int // distance between rows of the image
 }
 
-// MaxPool writes the largest value of each channel in each window, or NaN if one is NaN. src begins
-// with the first window's first pixel. dst has one pixel for each window.
+// MaxPool writes the maximum of each channel in each window to dst, or NaN if any of the values is
+// NaN. src starts at the first pixel of the first window. dst has one pixel per window.
 func MaxPool(dst, src []float32, p Pool) {
 	p.check(len(dst), len(src))
 	for lo, part := 0, p.part(); lo < p.Columns; lo += part.Columns {
@@ -21,10 +22,11 @@ func MaxPool(dst, src []float32, p Pool) {
 	}
 }
 
-// RoutePool passes the gradient of each window to the place in dst, the gradient of the image,
-// where src first equals the largest value, which MaxPool wrote to top. The rest of the window gets
-// 0. With add, which overlapping windows need, it adds to dst instead. The content of grad is
-// undefined afterwards.
+// RoutePool is the backward pass of MaxPool. dst is the gradient of the image, grad is the gradient
+// of the windows, and top is the output of MaxPool. Each window's gradient goes to the first
+// position where src equals the window's maximum; the other positions get 0. If add is true,
+// RoutePool adds to dst instead, as overlapping windows require. The contents of grad are undefined
+// afterwards.
 func RoutePool(dst, grad, src, top []float32, p Pool, add bool) {
 	p.check(len(grad), len(src))
 	p.check(len(top), len(dst))
@@ -41,12 +43,13 @@ func (p Pool) check(windows, image int) {
 	if p.Columns < 1 || p.Channels < 1 || p.Kernel < 1 || p.Step < 0 || p.Width < 0 ||
 		windows < p.Columns*p.Channels ||
 		image < (p.Columns-1)*p.Step+(p.Kernel-1)*p.Width+p.Kernel*p.Channels {
-		panic(fmt.Sprintf("kernel: %+v of an image of %d floats to %d", p, image, windows))
+		panic(fmt.Sprintf("kernel: slices are too short for %+v: the image has %d floats and the "+
+			"output has %d", p, image, windows))
 	}
 }
 
-// part returns a Pool with no more windows than one call may handle, because assembly is not
-// preempted.
+// part returns p limited to the number of windows that one kernel call may handle. Calls must be
+// short because assembly cannot be preempted.
 func (p Pool) part() Pool {
 	if each := p.Kernel * p.Kernel * p.Channels; p.Columns*each > block {
 		p.Columns = max(1, block/each)

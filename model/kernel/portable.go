@@ -2,9 +2,9 @@ package kernel
 
 import "math"
 
-// portable is the path in plain Go. Its loops are written so that the compiler removes the bounds
-// checks. A product is converted explicitly before it is added to something, because some
-// processors would otherwise fuse the two operations.
+// portable is the pure Go path. Its loops are written so that the compiler can eliminate bounds
+// checks. Each product is explicitly converted before it is added, which prevents the compiler from
+// using fused multiply-add on processors that have it.
 var portable = &path{
 	name:            "go",
 	width:           1,
@@ -151,7 +151,8 @@ func sumGo(x []float32) float32 {
 	return (s0 + s1) + (s2 + s3)
 }
 
-// Magnitudes have the same order as integers, with NaN above all others.
+// maxAbsGo compares bit patterns. Absolute values have the same order as their bit patterns read as
+// integers, with NaN largest.
 func maxAbsGo(x []float32) float32 {
 	const magnitude = 1<<31 - 1
 	var t0, t1, t2, t3 uint32
@@ -184,7 +185,7 @@ func reluGo(dst, x []float32) {
 	x = x[:len(dst)]
 	for i, v := range x {
 		bits := math.Float32bits(v)
-		if v <= 0 { // on integers this compiles without a jump
+		if v <= 0 { // selecting between integers compiles without a branch
 			bits = 0
 		}
 		dst[i] = math.Float32frombits(bits)

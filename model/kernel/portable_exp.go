@@ -2,22 +2,22 @@ package kernel
 
 import "math"
 
-// The exponential and functions made from it use the same approximations as the assembly, in
-// float32. Package math is several times slower, and on some processors it is assembly with other
-// last bits.
+// The exponential and the functions derived from it use the same float32 approximations as the
+// assembly. Package math is several times slower, and its last bits differ on processors for which
+// it has its own assembly.
 
-// expGo is dst = e^x. With n = round(x/ln 2) and r = x - n·ln 2, in two parts, it is 2^n times a
-// polynomial of degree 7 in r (Cephes, expf.c).
+// expGo computes dst = e^x. Let n = round(x/ln 2) and r = x - n·ln 2, where ln 2 is split into two
+// constants for accuracy. The result is 2^n times a polynomial of degree 7 in r (Cephes, expf.c).
 func expGo(dst, x []float32) {
 	x = x[:len(dst)]
 	for i, v := range x {
-		if v > 100 { // beyond, the result is Inf or 0
+		if v > 100 { // outside [-110, 100], the result is 0 or Inf
 			v = 100
 		}
 		if v < -110 {
 			v = -110
 		}
-		const half = 0x1.8p23 // so large that a float32 has no fraction: adding it rounds
+		const half = 0x1.8p23 // adding this constant rounds a float32 to an integer
 		shifted := float32(v*1.44269504088896341) + half
 		n := shifted - half
 		r := v - float32(n*0.693359375) - float32(n*-2.12194440e-4)
@@ -28,12 +28,12 @@ func expGo(dst, x []float32) {
 		p = float32(r*p) + .5
 		y := float32(float32(r*r)*p) + r + 1
 		power := int32(math.Float32bits(shifted) - math.Float32bits(half))
-		first := power >> 1 // in two steps, as 2^n alone may not be a float32
+		first := power >> 1 // scale in two steps, as 2^n may not fit in a float32
 		dst[i] = y * powerOfTwo(first) * powerOfTwo(power-first)
 	}
 }
 
-// powerOfTwo is 2^n for n in [-126, 127].
+// powerOfTwo returns 2^n for n in [-126, 127].
 func powerOfTwo(n int32) float32 { return math.Float32frombits(uint32(n+127) << 23) }
 
 func expSumGo(dst, x []float32, shift float32) (sum float32) {
@@ -42,7 +42,7 @@ func expSumGo(dst, x []float32, shift float32) (sum float32) {
 		dst[i] = v - shift
 	}
 	expGo(dst, dst)
-	var long float64 // in float32, many small values beside the largest, 1, would be rounded away
+	var long float64 // a float32 sum would lose small terms next to the largest term, 1
 	for _, e := range dst {
 		long += float64(e)
 	}
@@ -60,8 +60,8 @@ func sigmoidGo(dst, x []float32) {
 	}
 }
 
-// tanhGo is x·P(x²)/Q(x²), fitted up to the point where the hyperbolic tangent is 1 in float32
-// (Eigen, generic_fast_tanh_float).
+// tanhGo uses the rational approximation x·P(x²)/Q(x²), fitted up to the point where tanh rounds to
+// 1 in float32 (Eigen, generic_fast_tanh_float).
 func tanhGo(dst, x []float32) {
 	x = x[:len(dst)]
 	for i, v := range x {
@@ -82,12 +82,12 @@ func tanhGo(dst, x []float32) {
 		q := float32(s*1.19825839466702e-6) + 1.18534705686654e-4
 		q = float32(s*q) + 2.26843463243900e-3
 		q = float32(s*q) + 4.89352518554385e-3
-		dst[i] = v * (p / q) // near 1 for v near 0, so that even subnormal v lose no digit
+		dst[i] = v * (p / q) // p/q ≈ 1 near 0, so subnormal v lose no precision
 	}
 }
 
-// geluGo takes Φ(x) as 1/2 + x·P(x²)/Q(x²), up to the point where it is 1 in float32. The
-// coefficients follow from those for erf in Eigen's generic_fast_erf_float.
+// geluGo approximates Φ(x) by 1/2 + x·P(x²)/Q(x²), up to the point where Φ rounds to 1 in float32.
+// The coefficients are derived from those for erf in Eigen's generic_fast_erf_float.
 func geluGo(dst, x []float32) {
 	x = x[:len(dst)]
 	for i, v := range x {

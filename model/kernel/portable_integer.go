@@ -6,7 +6,8 @@ import (
 	"unsafe"
 )
 
-// clampFinite returns s within ±limit, and 0 for NaN, and whether it was outside.
+// clampFinite clamps s to ±limit and reports whether it was outside that range. NaN becomes 0 and
+// counts as outside.
 func clampFinite(s, limit float64) (clamped float64, outside bool) {
 	switch {
 	case s > limit:
@@ -49,11 +50,11 @@ func toFixedRandomlyGo(
 	return saturated
 }
 
-// roundingMagic is a float64 whose neighbours are whole numbers. Adding it rounds half to even, and
-// leaves the result in its lower bits.
+// roundingMagic is a float64 so large that adjacent values differ by 1. Adding it rounds a number
+// to an integer (ties to even) and leaves that integer in the low bits.
 const roundingMagic = 0x1.8p52
 
-// signBit is 1 for a negative number and 0 otherwise, without a jump.
+// signBit returns 1 for a negative number and 0 otherwise, without branching.
 func signBit(x float64) int32 { return int32(math.Float64bits(x) >> 63) }
 
 func fromFixedGo(dst []float32, q []int32, step float64) {
@@ -115,11 +116,12 @@ func rowInt8Go(dst []int32, x, weights []int8) {
 	copy(dst, sums[:])
 }
 
-// sharedDepth is the number of products whose sum fits 21 bits: 64·128·127 is below 2^20.
+// sharedDepth is the number of products whose sum fits in 21 bits: 64·128·127 is below 2^20.
 const sharedDepth = 64
 
-// addThreeRows adds the products of x, y and z with the weights of a panel. The rows have 21 bits
-// each of an int64, and so share each multiplication.
+// addThreeRows multiplies the rows x, y and z by the weights of a panel and adds the results to
+// sums. It packs the three rows into 21-bit fields of an int64, so that one multiplication serves
+// all three.
 func addThreeRows(sums *[3][panelOutputs]int32, x, y, z, weights []int8) {
 	var shared [panelOutputs]int64
 	join := func(x, y, z int8) int64 { return int64(x) + int64(y)<<21 + int64(z)<<42 }
@@ -130,14 +132,15 @@ func addThreeRows(sums *[3][panelOutputs]int32, x, y, z, weights []int8) {
 	}
 	const half, mask = 1 << 20, 1<<21 - 1
 	for j := range shared {
-		v := shared[j] + half + half<<21 // so that no part borrows from the next
+		v := shared[j] + half + half<<21 // offset the fields so that none borrows from the next
 		sums[0][j] += int32(v&mask) - half
 		sums[1][j] += int32(v>>21&mask) - half
 		sums[2][j] += int32(v >> 42)
 	}
 }
 
-// addToPanel is not inlined, so that its values stay in registers.
+// addToPanel adds the products of four packed inputs and their weights to sums. It is not inlined,
+// so that its values stay in registers.
 //
 //go:noinline
 func addToPanel(sums *[panelOutputs]int64, w *[panelOutputs][4]int8, x0, x1, x2, x3 int64) {

@@ -22,7 +22,8 @@ func routePoolGo(dst, grad, src, top []float32, p Pool, add bool) {
 	})
 }
 
-// each calls first for each window and its first pixel, and then tap for each of its pixels.
+// each iterates over the windows. For each window, it calls first with the first pixel, and then
+// tap with every pixel.
 func (p Pool) each(first, tap func(window, at int)) {
 	for x := range p.Columns {
 		first(x*p.Channels, x*p.Step)
@@ -38,7 +39,7 @@ func maximumGo(dst, x, y []float32) {
 	x, y = x[:len(dst)], y[:len(dst)]
 	for i, v := range x {
 		largest := math.Float32bits(v)
-		if w := y[i]; w > v || w != w { // as integers, so that it is no jump
+		if w := y[i]; w > v || w != w { // select between integers to avoid a branch
 			largest = math.Float32bits(w)
 		}
 		dst[i] = math.Float32frombits(largest)

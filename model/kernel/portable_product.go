@@ -8,7 +8,7 @@ func productGo(p product) {
 	}
 }
 
-// plain computes one product.
+// plain computes a single product in pure Go, ignoring p.repeat.
 func (p *product) plain() {
 	block, blocks := p.blocks()
 	for i := range p.m {
@@ -28,7 +28,7 @@ func (p *product) plain() {
 	}
 }
 
-// blockGo adds a block of k columns to a row.
+// blockGo adds the contribution of one block of k columns of a to a row of the result.
 func (p *product) blockGo(row, a, b []float32, k int) {
 	at := func(l int) float32 { return p.alpha * a[l*p.aCol] }
 	l := 0

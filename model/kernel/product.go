@@ -5,7 +5,7 @@ import "fmt"
 // Activation is a function that a product can apply to each element of the result.
 type Activation uint8
 
-// The activations. NaN stays NaN under all of them.
+// The supported activations. All of them propagate NaN.
 const (
 	Identity Activation = iota
 	ReLU
@@ -18,54 +18,58 @@ const (
 // Matrix is a view of row-major data: element (i, j) is Data[i*Stride+j].
 type Matrix struct {
 	Data []float32
-	// distance between rows, at least the number of columns; less in a source with overlapping rows,
-	// such as windows of an image
+	// Stride is the distance between rows. It is at least the number of columns, except in a source
+	// matrix with overlapping rows, such as the sliding windows of an image.
 	Stride int
 }
 
-// Strided is a matrix with any distances between its elements, and whose columns come in blocks:
-// element (i, j) is Data[i*Row+j%Block*Column+j/Block*Jump]. The windows of an image have this
-// form, with a block for each column of pixels. So do, transposed, all windows' values at one
+// Strided is a matrix view with arbitrary strides, whose columns are grouped into blocks. Element
+// (i, j) is Data[i*Row+j%Block*Column+j/Block*Jump].
+//
+// The sliding windows of an image have this form, with one row per window and one block per column
+// of pixels. So does the transposed view, in which a row holds the values of all windows at one
 // position.
 type Strided struct {
 	Data                     []float32
 	Row, Column, Block, Jump int
 }
 
-// Epilogue is applied to a product before it is written: dst = act(beta·dst + a·b + bias).
+// Epilogue holds the operations that are applied to a product before it is stored: dst =
+// act(beta·dst + a·b + bias).
 type Epilogue struct {
-	Beta       float32   // 0 to ignore the old content of dst
-	Bias       []float32 // one for each column, or nil
+	Beta       float32   // factor for the existing contents of dst; 0 overwrites them
+	Bias       []float32 // one value per column, or nil
 	Activation Activation
 }
 
-// NTScratch is the number of float32s of scratch that NT needs.
+// NTScratch is the length of the scratch buffer that NT needs.
 const NTScratch = 2 * panel * panelDepth
 
-// If the rows of NN are a multiple of EvenRows and at most MaxEvenRows, all its tiles are equally
-// high. The bits of a row then depend neither on its place nor on the number of rows.
+// If the number of rows passed to NN is a multiple of EvenRows and at most MaxEvenRows, all tiles
+// have the same height. A row's result is then bit-identical regardless of its position and of the
+// number of rows.
 const (
 	EvenRows    = 12
 	MaxEvenRows = 48
 )
 
-// A panel is the part that NT holds transposed: 64 columns with a depth of 256 fit the innermost
-// cache.
+// NT transposes one panel at a time. A panel of 64 columns with a depth of 256 fits in the
+// innermost cache.
 const (
 	panel      = 64
 	panelDepth = 256
 )
 
-// product is dst = alpha·a·b, plus dst if add, plus bias unless nil, and then max(0, ·) if relu. a
-// has Strided's form, so that it may be transposed, or repeat one row; a block of 0 stands for all
-// k columns.
+// product describes the operation dst = alpha·a·b. It then adds the old dst if add is set, adds
+// bias if it is not nil, and applies max(0, ·) if relu is set. a is addressed like a Strided, so it
+// can be transposed or repeat a single row. If block is 0, all k columns form one block.
 type product struct {
 	dst, a, b  []float32
 	dstStride  int
 	aRow, aCol int
 	block      int
 	jump       int
-	repeat     Repeat // 0 times means once
+	repeat     Repeat // Times == 0 means once
 	bStride    int
 	m, n, k    int // dst has m rows and n columns, each a sum of k products
 	alpha      float32
@@ -74,8 +78,8 @@ type product struct {
 	relu       bool
 }
 
-// NN is dst = act(beta·dst + a·b + bias) for dst of m×n, a of m×k, b of k×n: the forward pass, with
-// weights of inputs × outputs.
+// NN computes dst = act(beta·dst + a·b + bias), where dst is m×n, a is m×k and b is k×n. This is
+// the forward pass of a dense layer whose weights are stored as inputs × outputs.
 func NN(dst, a, b Matrix, m, n, k int, e Epilogue) {
 	if m == 0 || n == 0 {
 		return
@@ -98,19 +102,20 @@ func NN(dst, a, b Matrix, m, n, k int, e Epilogue) {
 	dst.activate(m, n, e.Activation)
 }
 
-// Repeat says how often a product is computed, and by how many floats dst and a advance each time.
+// Repeat specifies how many times a product is computed, and by how many floats dst and a advance
+// after each one.
 type Repeat struct{ Times, Dst, A int }
 
-// Products is dst = act(beta·dst + alpha·a·b + bias) for dst of m×n, a of m×k, b of k×n, where k
-// consists of whole blocks. It may be repeated for several dst and a in order, and a later product
-// may add to the result of an earlier one. Convolutions use it for rows of the output, and for the
-// gradients of weights and input.
+// Products computes dst = act(beta·dst + alpha·a·b + bias), where dst is m×n, a is m×k and b is
+// k×n. k must be a multiple of a.Block. The product is repeated r.Times times in order, advancing
+// dst and a each time; a later product may add to the result of an earlier one. Convolutions use
+// Products for their output rows, and for the gradients of the weights and the input.
 func Products(r Repeat, dst Matrix, a Strided, b Matrix, m, n, k int, alpha float32, e Epilogue) {
 	if m == 0 || n == 0 || r.Times == 0 {
 		return
 	}
 	if min(r.Times, r.Dst, r.A) < 0 {
-		panic(fmt.Sprintf("kernel: products repeated %+v", r))
+		panic(fmt.Sprintf("kernel: negative value in Repeat %+v", r))
 	}
 	Matrix{dst.Data[(r.Times-1)*r.Dst:], dst.Stride}.checkWritable("dst", m, n)
 	Strided{a.Data[(r.Times-1)*r.A:], a.Row, a.Column, a.Block, a.Jump}.checkLength("a", m, k)
@@ -135,8 +140,9 @@ func Products(r Repeat, dst Matrix, a Strided, b Matrix, m, n, k int, alpha floa
 	}
 }
 
-// TN is dst = beta·dst + alpha·aᵀ·b for dst of m×n, a of k×m, b of k×n: the gradient of the
-// weights. With alpha = -rate and beta = 1 it is a step of SGD, without storing the gradient.
+// TN computes dst = beta·dst + alpha·aᵀ·b, where dst is m×n, a is k×m and b is k×n. This is the
+// gradient of a dense layer's weights. With alpha = -rate and beta = 1, it performs an SGD step
+// without storing the gradient.
 func TN(dst, a, b Matrix, m, n, k int, alpha, beta float32) {
 	if m == 0 || n == 0 {
 		return
@@ -148,15 +154,15 @@ func TN(dst, a, b Matrix, m, n, k int, alpha, beta float32) {
 	p := product{dst: dst.Data, dstStride: dst.Stride, a: a.Data, aRow: 1, aCol: a.Stride, b: b.Data,
 		bStride: b.Stride,
 		m:       m, n: n, k: k, alpha: alpha, add: add}
-	if n == 1 && dst.Stride == 1 { // a single column becomes a row, which fills the vectors
+	if n == 1 && dst.Stride == 1 { // compute a single column as a row, so that it vectorises
 		p.a, p.aRow, p.aCol, p.b, p.bStride = b.Data, 1, b.Stride, a.Data, a.Stride
 		p.m, p.n, p.dstStride = 1, m, m
 	}
 	active.product(p)
 }
 
-// NT is dst = beta·dst + a·bᵀ for dst of m×n, a of m×k, b of n×k: the gradient with respect to a
-// layer's input. scratch holds NTScratch float32s.
+// NT computes dst = beta·dst + a·bᵀ, where dst is m×n, a is m×k and b is n×k. This is the gradient
+// with respect to a dense layer's input. scratch must hold NTScratch elements.
 func NT(dst, a, b Matrix, m, n, k int, beta float32, scratch []float32) {
 	if m == 0 || n == 0 {
 		return
@@ -168,7 +174,7 @@ func NT(dst, a, b Matrix, m, n, k int, beta float32, scratch []float32) {
 	add := dst.scale(m, n, beta)
 	switch {
 	case m < 4 || k == 0:
-		for i := range m { // for a few rows, products with one column are faster than transposing
+		for i := range m { // with few rows, dot products are faster than transposing
 			p := product{dst: dst.Data[i*dst.Stride:], dstStride: 1, a: b.Data, aRow: b.Stride, aCol: 1,
 				b: a.Data[i*a.Stride:],
 				m: n, k: k, add: add}
@@ -184,18 +190,18 @@ func NT(dst, a, b Matrix, m, n, k int, beta float32, scratch []float32) {
 	}
 }
 
-// tileNT adds the dot products of a few rows of a with count times four rows of b to dst. k
-// consists of whole vectors. Strides are in bytes.
+// tileNT is a kernel that adds to dst the dot products of a few rows of a with 4·count rows of b. k
+// must be a multiple of the vector width. Strides are in bytes.
 type tileNT func(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride, k,
 	count int)
 
-// productByDots computes dst = a·bᵀ as dot products, and transposes nothing. This is best if a has
-// too few rows to fill the vectors of transposedLeft.
+// productByDots computes dst = a·bᵀ with dot products, without transposing. It is the fastest
+// method if a has too few rows for transposedLeft to fill a vector.
 func productByDots(dst, a, b Matrix, m, n, k int, add bool) {
 	for i := 0; i < m && !add; i++ {
 		clear(dst.Data[i*dst.Stride:][:n])
 	}
-	const near = 1 << 12 // floats of b that stay in the innermost cache
+	const near = 1 << 12 // number of floats of b that stay in the innermost cache
 	tiles, limit := active.tilesNT, max(1, near/k/4)
 	for j := 0; j < n; j += 4 * limit {
 		for i, stripes := 0, (m+len(tiles)-1)/len(tiles); i < m; stripes-- {
@@ -207,8 +213,9 @@ func productByDots(dst, a, b Matrix, m, n, k int, add bool) {
 	}
 }
 
-// transposedLeft computes dstᵀ = b·aᵀ. It transposes panels of a before and of dst after the
-// product. This is best for a few rows of a and a large b, which is read in place.
+// transposedLeft computes dstᵀ = b·aᵀ. It transposes panels of a before the product, and panels of
+// dst afterwards. It is the fastest method if a has few rows and b is large, because b is read in
+// place.
 func transposedLeft(dst, a, b Matrix, m, n, k int, add bool, scratch []float32) {
 	at, out := scratch[:panel*panelDepth], scratch[panel*panelDepth:]
 	for l := 0; l < k; l += panelDepth {
@@ -232,8 +239,8 @@ func transposedLeft(dst, a, b Matrix, m, n, k int, add bool, scratch []float32) 
 	}
 }
 
-// transposedRight computes dst = a·(bᵀ) and transposes panels of b. This is best if b is small
-// compared to a.
+// transposedRight computes dst = a·(bᵀ) by transposing panels of b. It is the fastest method if b
+// is small compared to a.
 func transposedRight(dst, a, b Matrix, m, n, k int, add bool, scratch []float32) {
 	for l := 0; l < k; l += panelDepth {
 		depth := min(panelDepth, k-l)
@@ -248,11 +255,11 @@ func transposedRight(dst, a, b Matrix, m, n, k int, add bool, scratch []float32)
 	}
 }
 
-// Transpose is dst = srcᵀ for src of rows × cols.
+// Transpose computes dst = srcᵀ, where src is rows × cols.
 func Transpose(dst, src Matrix, rows, cols int) {
 	dst.checkWritable("dst", cols, rows)
 	src.checkLength("src", rows, cols)
-	const tall = 256 // rows in a call, as assembly is not preempted
+	const tall = 256 // rows and columns per call; assembly is not preemptible
 	for i := 0; i < rows; i += tall {
 		for j := 0; j < cols; j += tall {
 			active.transpose(dst.Data[j*dst.Stride+i:], dst.Stride, src.Data[i*src.Stride+j:], src.Stride,
@@ -261,8 +268,8 @@ func Transpose(dst, src Matrix, rows, cols int) {
 	}
 }
 
-// AddColumnSums is dst += alpha·(sum over the m rows of x) for x of m×n and dst of length n: the
-// step of a bias.
+// AddColumnSums computes dst += alpha·(sum of the m rows of x), where x is m×n and dst has length
+// n. This is the gradient step for a bias.
 func AddColumnSums(dst, x []float32, m, n int, alpha float32) {
 	if n == 0 {
 		return
@@ -303,7 +310,8 @@ func (p product) dots() {
 	}
 }
 
-// activate applies the activations that product does not.
+// activate applies act to the matrix, unless it is Identity or ReLU, which the product kernels
+// already handle.
 func (m Matrix) activate(rows, cols int, act Activation) {
 	if act <= ReLU {
 		return
@@ -314,8 +322,8 @@ func (m Matrix) activate(rows, cols int, act Activation) {
 	}
 }
 
-// scale multiplies dst by beta, and reports whether a product must be added to it. With beta 0 it
-// changes nothing, as dst is overwritten.
+// scale multiplies the matrix by beta and reports whether a product must be added to it. If beta is
+// 0, it leaves the matrix unchanged, because the product will overwrite it.
 func (m Matrix) scale(rows, cols int, beta float32) (add bool) {
 	if beta != 0 && beta != 1 {
 		for i := range rows {
@@ -329,7 +337,8 @@ func (m Matrix) scale(rows, cols int, beta float32) (add bool) {
 func (m Matrix) checkWritable(name string, rows, cols int) {
 	m.checkLength(name, rows, cols)
 	if rows > 1 && m.Stride < cols {
-		panic(fmt.Sprintf("kernel: rows of %s, %d floats long, lie %d apart", name, cols, m.Stride))
+		panic(fmt.Sprintf("kernel: rows of %s overlap: their length is %d, but the stride is %d",
+			name, cols, m.Stride))
 	}
 }
 
@@ -338,18 +347,19 @@ func (m Matrix) checkWritable(name string, rows, cols int) {
 func (m Matrix) checkLength(name string, rows, cols int) {
 	if rows > 0 && cols > 0 && (m.Stride < 0 || len(m.Data) < (rows-1)*m.Stride+cols) || rows < 0 ||
 		cols < 0 {
-		panic(fmt.Sprintf("kernel: %s of %d floats with rows %d apart is not %d×%d",
+		panic(fmt.Sprintf("kernel: %s (%d floats, stride %d) cannot hold a %d×%d matrix",
 			name, len(m.Data), m.Stride, rows, cols))
 	}
 }
 
-// checkLength panics if the columns are not whole blocks, or the data are too short for rows × cols
-// elements.
+// checkLength panics if cols is not a multiple of the block size, or if the data are too short for
+// rows × cols elements.
 func (s Strided) checkLength(name string, rows, cols int) {
 	if rows < 0 || cols < 0 || s.Block < 1 || cols%s.Block != 0 || min(s.Row, s.Column, s.Jump) < 0 ||
 		rows > 0 && cols > 0 &&
 			len(s.Data) <= (rows-1)*s.Row+(cols/s.Block-1)*s.Jump+(s.Block-1)*s.Column {
-		panic(fmt.Sprintf("kernel: %s of %d floats, rows %d and columns %d apart, %d to a block, %d from block to block, is not %d×%d",
+		panic(fmt.Sprintf("kernel: %s (%d floats, row stride %d, column stride %d, block %d, jump %d) "+
+			"cannot hold a %d×%d matrix",
 			name, len(s.Data), s.Row, s.Column, s.Block, s.Jump, rows, cols))
 	}
 }

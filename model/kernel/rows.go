@@ -2,8 +2,8 @@ package kernel
 
 import "math"
 
-// Normalise is a layer norm of one row, in place: x = (x - mean)/√(variance + epsilon)·weight +
-// bias. The row has from 1 to 2^16 elements.
+// Normalise applies layer normalisation to one row, in place: x = (x - mean)/√(variance +
+// epsilon)·weight + bias. The row must have 1 to 2^16 elements.
 func Normalise(x, weight, bias []float32, epsilon float32) {
 	n := float32(len(x))
 	active.shift(x, -active.sum(x)/n)
@@ -11,11 +11,12 @@ func Normalise(x, weight, bias []float32, epsilon float32) {
 	active.affine(x, weight[:len(x)], bias[:len(x)], float32(1/math.Sqrt(float64(variance+epsilon))))
 }
 
-// SoftmaxRows is Softmax in place for each row of x. Their width is a multiple of 8, and at most
-// 2^12. Results below 1e-26 may be zero. Short rows are much faster than one by one.
+// SoftmaxRows applies Softmax in place to each row of x. width must be a multiple of 8 and at most
+// 2^12. Results below 1e-26 may be zero. For short rows, it is much faster than calling Softmax on
+// each row.
 func SoftmaxRows(x []float32, width int) {
 	if width < 8 || width > 1<<12 || width%8 != 0 || len(x)%width != 0 {
-		panic("kernel: no such rows for a softmax")
+		panic("kernel: invalid row width for SoftmaxRows")
 	}
 	for limit := block / width * width; len(x) > 0; x = x[min(limit, len(x)):] {
 		part := x[:min(limit, len(x))]

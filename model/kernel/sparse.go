@@ -5,12 +5,12 @@ import (
 	"math"
 )
 
-// Behind max pooling, at least three quarters of a convolution's output have no gradient. The two
-// products of its backward pass then take less time if they skip the zeros. Unlike the other
-// products, they make no NaN of zero times infinity.
+// If a convolution is followed by max pooling, at least three quarters of its output gradient is
+// zero. The sparse products in this file speed up its backward pass by skipping those zeros. Unlike
+// the dense products, they do not turn zero times infinity into NaN.
 
-// Windows is a matrix whose rows are the windows of an image, line by line. Value j of block l of
-// the window in line y and column x is Data[y*Down+x*Right+l*Jump+j].
+// Windows is a matrix view whose rows are the sliding windows of an image, in row-major order.
+// Value j of block l of the window at line y and column x is Data[y*Down+x*Right+l*Jump+j].
 type Windows struct {
 	Data                []float32
 	Lines, Columns      int
@@ -18,21 +18,27 @@ type Windows struct {
 	Blocks, Block, Jump int
 }
 
-// strip adds sparse rows times some columns of b to dst, and keeps the sums of a row in registers.
-// For each row, list has its offset in dst and its number of terms, and then each term's offset in
-// b and its factor. Offsets and numbers are the bits of integers.
+// strip is a kernel that multiplies sparse rows by a fixed number of columns of b and adds the
+// result to dst. It keeps the sums of a row in registers.
+//
+// list is a sequence of pairs. Each row starts with the pair (offset in dst, number of terms),
+// followed by one pair (offset in b, factor) per term. Offsets and counts are integers stored as
+// float32 bit patterns.
 type strip struct {
 	columns int
 	add     func(dst, b, list *float32, rows int)
 }
 
-// SparseScratch is the number of float32s of scratch that the sparse products need.
+// SparseScratch returns the length of the scratch buffer that SparseToWindows and SparseFromWindows
+// need.
 func SparseScratch(windows, filters int) int { return 2 * (windows + 1) * (filters + 1) }
 
-// SparseBlock reports whether the sparse products can be fast for blocks of this length.
+// SparseBlock reports whether the sparse products have a fast implementation for blocks of length
+// n.
 func SparseBlock(n int) bool { return len(active.strips) > 0 && n >= 64 && n%active.width == 0 }
 
-// MostlyZero reports whether x has enough zeros for the sparse products to be the faster ones.
+// MostlyZero reports whether x has enough zeros for the sparse products to be faster than the dense
+// ones.
 func MostlyZero(x []float32) bool {
 	others := 0
 	for _, v := range x {
@@ -41,11 +47,11 @@ func MostlyZero(x []float32) bool {
 	return 3*others <= len(x)
 }
 
-// nonzero is 0 for ±0, and otherwise 1. It has no branch, which no processor could predict.
+// nonzero returns 0 for ±0 and 1 otherwise. It avoids a branch, which would be unpredictable.
 func nonzero(v float32) int { return int((math.Float32bits(v)&(1<<31-1) + (1<<31 - 1)) >> 31) }
 
-// SparseToWindows is dst += d·w for d of windows × filters and w of filters × values of a window:
-// the gradient of an image. Windows may overlap.
+// SparseToWindows computes dst += d·w, where d is windows × filters and w is filters × window size.
+// This is the gradient of a convolution's input image. Windows may overlap.
 func SparseToWindows(dst Windows, d, w Matrix, filters int, scratch []float32) {
 	if !dst.check(d, w, filters) {
 		return
@@ -63,8 +69,8 @@ func SparseToWindows(dst Windows, d, w Matrix, filters int, scratch []float32) {
 	}
 }
 
-// SparseFromWindows is dst += dᵀ·src for d of windows × filters and dst of filters × values of a
-// window: the transposed gradient of the weights.
+// SparseFromWindows computes dst += dᵀ·src, where d is windows × filters and dst is filters ×
+// window size. This is the transposed gradient of a convolution's weights.
 func SparseFromWindows(dst, d Matrix, src Windows, filters int, scratch []float32) {
 	if !src.check(d, dst, filters) {
 		return
@@ -83,8 +89,8 @@ func SparseFromWindows(dst, d Matrix, src Windows, filters int, scratch []float3
 	}
 }
 
-// appendTerms writes those of n values of x that are not zero to the list, from at on, and returns
-// its new end. The values lie stride apart, and value i has the offset first+i·step.
+// appendTerms reads n values from x with the given stride, and writes the non-zero ones to list
+// starting at index at. Value i gets the offset first+i·step. It returns the new end of the list.
 func appendTerms(list []float32, at int, x []float32, stride, n, first, step int) int {
 	for i := range n {
 		v := x[i*stride]
@@ -94,14 +100,15 @@ func appendTerms(list []float32, at int, x []float32, stride, n, first, step int
 	return at
 }
 
-// closeRow writes the head of the row that begins at at, and returns its end.
+// closeRow writes the header pair of the row that starts at index at, and returns the row's end.
 func closeRow(list []float32, at, end, offset int) int {
 	list[at] = math.Float32frombits(uint32(offset))
 	list[at+1] = math.Float32frombits(uint32(end-at-2) / 2)
 	return end
 }
 
-// addSparse adds the rows of a list for n columns: by the widest strips, and the rest in plain Go.
+// addSparse multiplies the sparse rows in list by n columns of b and adds the result to dst. It
+// uses the widest strip kernels that fit, and a Go loop for the remaining columns.
 func addSparse(dst, b, list []float32, rows, n int) {
 	j := 0
 	for _, s := range active.strips {
@@ -117,8 +124,8 @@ func addSparse(dst, b, list []float32, rows, n int) {
 	}
 }
 
-// check panics unless the windows, their gradients d and the weights w are complete, with offsets
-// that fit a list. It reports whether there is anything to compute.
+// check panics if the data of the windows, their gradients d or the weights w are too short, or if
+// an offset would not fit in 32 bits. It reports whether there is anything to compute.
 func (v Windows) check(d, w Matrix, filters int) bool {
 	sizes := min(v.Lines, v.Columns, v.Blocks, v.Block, filters)
 	if sizes == 0 {
@@ -127,7 +134,7 @@ func (v Windows) check(d, w Matrix, filters int) bool {
 	last := (v.Lines-1)*v.Down + (v.Columns-1)*v.Right
 	if min(sizes, v.Down, v.Right, v.Jump) < 0 || max(last, filters*w.Stride) > math.MaxInt32 ||
 		len(v.Data) < last+(v.Blocks-1)*v.Jump+v.Block {
-		panic(fmt.Sprintf("kernel: %d floats are not %d×%d windows of %d blocks of %d",
+		panic(fmt.Sprintf("kernel: %d floats cannot hold %d×%d windows with %d blocks of length %d",
 			len(v.Data), v.Lines, v.Columns, v.Blocks, v.Block))
 	}
 	d.checkLength("d", v.Lines*v.Columns, filters)

@@ -2,14 +2,14 @@ package kernel
 
 // MomentumStep configures Momentum. Nesterov's variant differs only in FromV and FromG.
 type MomentumStep struct {
-	Keep  float32 // of the velocity
+	Keep  float32 // fraction of the velocity that is kept (the momentum)
 	Decay float32 // weight decay, added to the gradient
-	FromV float32 // rate; Nesterov: rate·Keep
-	FromG float32 // 0; Nesterov: rate
+	FromV float32 // the learning rate; for Nesterov, rate·Keep
+	FromG float32 // 0; for Nesterov, the learning rate
 }
 
-// Momentum is, element by element, g' = g + Decay·w; v = Keep·v + g'; w -= FromV·v + FromG·g'. Only
-// w and v are written.
+// Momentum performs one step of SGD with momentum. For each element it computes g' = g + Decay·w; v
+// = Keep·v + g'; w -= FromV·v + FromG·g'. Only w and v are modified.
 func Momentum(w, v, g []float32, s MomentumStep) {
 	for lo, hi := range blocks(len(w)) {
 		active.momentum(w[lo:hi], v[lo:hi], g[lo:hi], s.Keep, s.Decay, s.FromV, s.FromG)
@@ -24,16 +24,17 @@ func Momentum(w, v, g []float32, s MomentumStep) {
 //	RMSprop     0      1     ρ      1-ρ   η            1            1
 //	Adagrad     0      1     1      1     η            1            1
 type AdaptiveStep struct {
-	KeepM, AddM float32 // first moment
-	KeepV, AddV float32 // second moment
+	KeepM, AddM float32 // coefficients of the first moment
+	KeepV, AddV float32 // coefficients of the second moment
 	Rate        float32
-	Root        float32 // factor of √v
+	Root        float32 // multiplies √v
 	Epsilon     float32
-	Shrink      float32 // factor of w
+	Shrink      float32 // multiplies w
 }
 
-// Adaptive is, element by element, m = KeepM·m + AddM·g; v = KeepV·v + AddV·g²; w = Shrink·w -
-// Rate·m/(Root·√v + Epsilon). Only w, m and v are written. With KeepM 0 and AddM 1, m may be g.
+// Adaptive performs one step of an adaptive optimiser such as Adam. For each element it computes m
+// = KeepM·m + AddM·g; v = KeepV·v + AddV·g²; w = Shrink·w - Rate·m/(Root·√v + Epsilon). Only w, m
+// and v are modified. If KeepM is 0 and AddM is 1, m may alias g.
 func Adaptive(w, m, v, g []float32, s AdaptiveStep) {
 	for lo, hi := range blocks(len(w)) {
 		active.adaptive(w[lo:hi], m[lo:hi], v[lo:hi], g[lo:hi], s)

@@ -2,7 +2,7 @@
 
 package kernel
 
-// boolToInt converts a flag for assembly.
+// boolToInt converts a flag to 0 or 1, to pass it to assembly.
 func boolToInt(flag bool) int {
 	if flag {
 		return 1
@@ -10,9 +10,9 @@ func boolToInt(flag bool) int {
 	return 0
 }
 
-// tiledDots computes dot products with tiles of rows by four. If rows are missing at the end, the
-// last one is repeated. Each row is converted to float64 once, and filled up with zeros to whole
-// vectors.
+// tiledDots returns an implementation of AddDots that uses tiles of rows × 4 dot products. An
+// incomplete tile at the end repeats the last row. Each row is converted to float64 once and padded
+// with zeros to whole vectors.
 func tiledDots(
 	widen func([]float64, []int32), tile func(dst *[16]int64, a, b *[4]*float64, n int), rows int,
 ) func([]int64, [][]int32, []float64) {
@@ -51,7 +51,7 @@ func tiledDots(
 	}
 }
 
-// strided adapts a transposition in assembly, which has strides in bytes.
+// strided wraps an assembly transpose, converting strides from elements to bytes.
 func strided(
 	t func(dst *float32, dstStride int, src *float32, srcStride, rows, cols int),
 ) func([]float32, int, []float32, int, int, int) {
@@ -62,16 +62,17 @@ func strided(
 	}
 }
 
-// tile computes a few rows of a product: count times the tile's width along them or, if masked,
-// count columns. It sums over blocks of k products; jump leads from the end of a block in a to the
-// next. Strides and jump are in bytes.
+// tile is a kernel that computes a few rows of a product. An unmasked kernel computes count
+// adjacent tiles. A masked kernel computes one tile and uses count lanes of its last vector. The
+// kernel sums over blocks of k products each; jump is the distance in a from the end of one block
+// to the start of the next. Strides and jump are in bytes.
 type tile func(dst *float32, dstStride int, a *float32, aRow, aCol int, b *float32, bStride int, k,
 	blocks, jump, count int, alpha float32, bias *float32, flags int)
 
-// Flags of a tile.
+// Flags of a tile kernel.
 const (
-	flagAdd   = 1 // add to the content of dst
-	flagScale = 2 // multiply by alpha; flagAdd always does
+	flagAdd   = 1 // add to the existing contents of dst
+	flagScale = 2 // multiply by alpha; implied by flagAdd
 	flagReLU  = 4
 	flagBias  = 8
 )
@@ -94,16 +95,17 @@ func (p *product) flags() int {
 	return flags
 }
 
-// fullVectors is the number of whole vectors in the tiles at each index of a table's row. Those at
-// 0 and 2 have an additional vector with a mask.
+// fullVectors gives the number of unmasked vectors of the tile at each index in a row of the tile
+// table. The tiles at indices 0 and 2 also have one masked vector.
 var fullVectors = [6]int{0, 1, 1, 2, 4, 8}
 
 // masked reports whether the tile at index w has a masked vector.
 func masked(w int) bool { return w == 0 || w == 2 }
 
-// tiled computes the product with tiles of vectors of width columns. b is read in place, never
-// packed: blocks of maxDepth by maxBlock/maxDepth elements of it stay in the second-level cache
-// while all rows pass over them. Each call of a tile takes far less than 100 µs.
+// tiled computes the product with tile kernels whose vectors hold width floats. b is read in place
+// and never packed. It is processed in blocks of maxDepth × maxBlock/maxDepth elements, which stay
+// in the L2 cache while all rows are multiplied by them. Each kernel call takes far less than 100
+// µs.
 func (p *product) tiled(tiles [][6]tile, width int) {
 	if p.k == 0 {
 		productGo(*p)
@@ -116,9 +118,10 @@ func (p *product) tiled(tiles [][6]tile, width int) {
 	p.once(tiles, width)
 }
 
-const maxDepth, maxBlock = 256, 1 << 17 // floats
+const maxDepth, maxBlock = 256, 1 << 17 // in floats
 
-// once computes one product, block by block if the blocks of a's columns are deep.
+// once computes a single product, ignoring p.repeat. If the column blocks of a are longer than
+// maxDepth, it handles one block at a time.
 func (p *product) once(tiles [][6]tile, width int) {
 	block, blocks := p.blocks()
 	if blocks == 1 || block <= maxDepth {
@@ -135,21 +138,21 @@ func (p *product) once(tiles [][6]tile, width int) {
 	}
 }
 
-// cut divides a product into parts that are neither too deep nor too wide. If there are several
-// blocks, each part has whole ones.
+// cut splits a product along k and n into parts that fit in the cache. If a has several column
+// blocks, no block is split between parts.
 func (p *product) cut(tiles [][6]tile, width int) {
 	if p.k <= maxDepth && p.n <= maxBlock/maxDepth {
 		p.rows(tiles, width)
 		return
 	}
 	block, blocks := p.blocks()
-	unit := 1 // of depth
+	unit := 1 // each part's depth is a multiple of unit
 	if blocks > 1 {
 		unit = block
 	}
 	limit := maxDepth
 	if blocks == 1 && p.m > 2 && p.m <= MaxEvenRows && p.k*p.n > 4*maxBlock && p.n >= 256 {
-		limit = 16 // b comes from far memory, which is fetched ahead for only a few rows at a time
+		limit = 16 // b is not cached, and the prefetcher tracks only a few rows at a time
 	}
 	parts := (p.k + limit - 1) / limit
 	depth := (p.k/unit + parts - 1) / parts * unit
@@ -171,11 +174,13 @@ func (p *product) cut(tiles [][6]tile, width int) {
 	}
 }
 
-// In a product of at most this depth, such as the gradient of a small batch, choosing a stripe's
-// tiles would take a tenth of its time. So several stripes share one choice.
+// shallowDepth is the largest k at which several stripes share one selection of tiles. In such a
+// shallow product, for example the gradient of a small batch, selecting tiles for each stripe would
+// take a tenth of the time.
 const shallowDepth = 64
 
-// rows divides the product into as few stripes as possible, with similar numbers of rows.
+// rows splits the product's rows into as few stripes (groups of rows) as possible, with similar
+// heights, and computes them.
 func (p *product) rows(tiles [][6]tile, width int) {
 	if p.m <= len(tiles) {
 		p.stripes(&tiles[p.m-1], width, 0, p.m, 1)
@@ -186,7 +191,7 @@ func (p *product) rows(tiles [][6]tile, width int) {
 		rows := (p.m - i + stripes - 1) / stripes
 		times := 1
 		if p.k <= shallowDepth {
-			times = min(8, p.m-i-(rows-1)*stripes) // at most all that are as high
+			times = min(8, p.m-i-(rows-1)*stripes) // only stripes that have the same height
 		}
 		p.stripes(&tiles[rows-1], width, i, rows, times)
 		i += rows * times
@@ -194,8 +199,8 @@ func (p *product) rows(tiles [][6]tile, width int) {
 	}
 }
 
-// stripes computes some stripes of equal height from row first on: with the widest tile as far as
-// possible, and the last columns with a mask.
+// stripes computes the given number of stripes of equal height, starting at row first. It uses the
+// widest tile that fits, and a masked tile for the last columns.
 func (p *product) stripes(tiles *[6]tile, width, first, height, times int) {
 	flags := p.flags()
 	var bias *float32

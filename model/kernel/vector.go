@@ -2,50 +2,50 @@ package kernel
 
 import "math"
 
-// Axpy is dst += a·x.
+// Axpy computes dst += a·x.
 func Axpy(dst []float32, a float32, x []float32) {
 	for lo, hi := range blocks(len(dst)) {
 		active.axpy(dst[lo:hi], x[lo:hi], a)
 	}
 }
 
-// Axpby is dst = b·dst + a·x. With a = -rate and b = 1 - rate·decay it is a step of SGD with weight
-// decay.
+// Axpby computes dst = b·dst + a·x. With a = -rate and b = 1 - rate·decay, this is an SGD step with
+// weight decay.
 func Axpby(dst []float32, a float32, x []float32, b float32) {
 	for lo, hi := range blocks(len(dst)) {
 		active.axpby(dst[lo:hi], x[lo:hi], a, b)
 	}
 }
 
-// Scale is x *= a.
+// Scale computes x *= a.
 func Scale(x []float32, a float32) {
 	for lo, hi := range blocks(len(x)) {
 		active.scale(x[lo:hi], a)
 	}
 }
 
-// Add is dst = x + y; dst may be either.
+// Add computes dst = x + y; dst may alias x or y.
 func Add(dst, x, y []float32) {
 	for lo, hi := range blocks(len(dst)) {
 		active.add(dst[lo:hi], x[lo:hi], y[lo:hi])
 	}
 }
 
-// Multiply is dst = x·y, element by element; dst may be either.
+// Multiply computes the element-wise product dst = x·y; dst may alias x or y.
 func Multiply(dst, x, y []float32) {
 	for lo, hi := range blocks(len(dst)) {
 		active.multiply(dst[lo:hi], x[lo:hi], y[lo:hi])
 	}
 }
 
-// AddProduct is dst += x·y, element by element.
+// AddProduct computes dst += x·y element-wise.
 func AddProduct(dst, x, y []float32) {
 	for lo, hi := range blocks(len(dst)) {
 		active.multiplyTo(dst[lo:hi], x[lo:hi], y[lo:hi])
 	}
 }
 
-// Fold is dst += Σ weights[i]·inputs[i].
+// Fold computes dst += Σ weights[i]·inputs[i].
 func Fold(dst []float32, inputs [][]float32, weights []float32) {
 	weights = weights[:len(inputs)]
 	for i, x := range inputs {
@@ -53,7 +53,7 @@ func Fold(dst []float32, inputs [][]float32, weights []float32) {
 	}
 }
 
-// Dot is Σ x·y.
+// Dot returns the dot product Σ x·y.
 func Dot(x, y []float32) float32 {
 	if len(x) <= block {
 		return active.dot(x, y[:len(x)])
@@ -65,7 +65,7 @@ func Dot(x, y []float32) float32 {
 	return float32(s)
 }
 
-// Sum is Σ x.
+// Sum returns the sum of the elements of x.
 func Sum(x []float32) float32 {
 	var s float64
 	for lo, hi := range blocks(len(x)) {
@@ -74,9 +74,9 @@ func Sum(x []float32) float32 {
 	return float32(s)
 }
 
-// SumSquares is Σ x². It sums in float32 within blocks of 2^16 elements, with at least 16 partial
-// sums in assembly and four in plain Go, and in float64 between blocks. If the squares of a block
-// exceed float32, the result is infinite.
+// SumSquares returns Σ x². Within each block of 2^16 elements it sums in float32, with at least 16
+// partial sums in assembly and four in pure Go. The blocks are summed in float64. If a block's sum
+// overflows float32, the result is infinite.
 func SumSquares(x []float32) float64 {
 	var s float64
 	for lo, hi := range blocks(len(x)) {
@@ -85,7 +85,8 @@ func SumSquares(x []float32) float64 {
 	return s
 }
 
-// MaxAbs is the largest magnitude, 0 for an empty slice, and NaN if an element is NaN.
+// MaxAbs returns the largest absolute value in x. It returns 0 for an empty slice, and NaN if any
+// element is NaN.
 func MaxAbs(x []float32) float32 {
 	var top float32
 	for lo, hi := range blocks(len(x)) {
@@ -94,7 +95,8 @@ func MaxAbs(x []float32) float32 {
 	return top
 }
 
-// Max is the largest element, -Inf for an empty slice, and NaN if an element is NaN.
+// Max returns the largest element of x. It returns -Inf for an empty slice, and NaN if any element
+// is NaN.
 func Max(x []float32) float32 {
 	top := float32(math.Inf(-1))
 	for lo, hi := range blocks(len(x)) {

@@ -2,12 +2,12 @@ package kernel
 
 import "fmt"
 
-// WinogradLanes divides the length of the vectors that Winograd transforms.
+// WinogradLanes is the granularity of Winograd: its vector length n must be a multiple of it.
 const WinogradLanes = 16
 
-// winogradMatrices are, by their number of rows, Bᵀ, and Aᵀ of F(4, 3) and of F(2, 5), for the
-// points 0, 1, -1, 2, -2 and infinity (Lavin and Gray 2016, "Fast Algorithms for Convolutional
-// Neural Networks", §4.3).
+// winogradMatrices holds the transform matrices, indexed by their number of rows: Bᵀ (6), Aᵀ of
+// F(4, 3) (4) and Aᵀ of F(2, 5) (2). They use the points 0, 1, -1, 2, -2 and infinity (Lavin and
+// Gray 2016, "Fast Algorithms for Convolutional Neural Networks", §4.3).
 var winogradMatrices = [7][]float32{
 	6: {4, 0, -5, 0, 1, 0, 0, -4, -4, 1, 1, 0, 0, 4, -4, -1, 1, 0,
 		0, -2, -1, 2, 1, 0, 0, 2, -1, -2, 1, 0, 0, 4, 0, -5, 0, 1},
@@ -15,13 +15,14 @@ var winogradMatrices = [7][]float32{
 	2: {1, 1, 1, 1, 1, 0, 0, 1, -1, 2, -2, 1},
 }
 
-// Winograd transforms each row of src, six vectors of length n, to a row of dst with 6, 4 or 2
-// vectors. With 6 it is the input transform of Winograd's convolution along one axis; with 4 and 2
-// the output transform for kernels of 3 and 5. A value that is not finite may turn all results of
-// its row and lane into NaN.
+// Winograd applies a transform of Winograd's convolution along one axis. It maps each row of src,
+// which has six vectors of length n, to a row of dst with 6, 4 or 2 vectors, as given by outputs. 6
+// selects the input transform. 4 and 2 select the output transforms for kernel sizes 3 and 5. A
+// value that is not finite may turn all results in its row and lane into NaN.
 func Winograd(dst, src Grid, rows, outputs, n int) {
 	if rows < 1 || n < 1 || n%WinogradLanes != 0 || outputs != 6 && outputs != 4 && outputs != 2 {
-		panic(fmt.Sprintf("kernel: Winograd of %d rows to %d vectors of %d", rows, outputs, n))
+		panic(fmt.Sprintf("kernel: invalid Winograd sizes: %d rows, %d output vectors, vector length %d",
+			rows, outputs, n))
 	}
 	dst.checkLength("dst", rows, outputs, n)
 	src.checkLength("src", rows, 6, n)
@@ -30,7 +31,7 @@ func Winograd(dst, src Grid, rows, outputs, n int) {
 		transform = winogradByProducts
 	}
 	for lo, hi := range blocks(n) {
-		limit := block / (hi - lo) // rows in a call, as assembly is not preempted
+		limit := block / (hi - lo) // rows per call; assembly is not preemptible
 		for i := 0; i < rows; i += limit {
 			transform(Grid{dst.Data[i*dst.Row+lo:], dst.Row, dst.Column},
 				Grid{src.Data[i*src.Row+lo:], src.Row, src.Column}, min(limit, rows-i), outputs, hi-lo)

@@ -12,11 +12,13 @@ import (
 	"choir.example/model"
 )
 
-// openEncoder checks and opens the encoder of a column. The file is nil if the release lacks it.
+// openEncoder verifies and opens the text encoder of a column. file is nil if the release does not
+// include the encoder.
 func openEncoder(c *schemas.Column, file []byte) (textEncoder, error) {
 	if file == nil {
-		return nil, fmt.Errorf("column %s needs the encoder %s, which the file does not carry; take "+
-			"the file of choir model pull, or add it with choir model export FILE --to NEW.safetensors",
+		return nil, fmt.Errorf("column %s needs the text encoder %s, which is not in the file; use a "+
+			"file from choir model pull, or add the encoder with choir model export FILE --to "+
+			"NEW.safetensors",
 			c.Name, c.Encoder)
 	}
 	if id := blob.ID(file); hex.EncodeToString(id[:]) != c.Digest {
@@ -27,7 +29,8 @@ func openEncoder(c *schemas.Column, file []byte) (textEncoder, error) {
 		return nil, fmt.Errorf("%w: %w", model.ErrFormat, err)
 	}
 	if e.Width() != c.Dim {
-		return nil, fmt.Errorf("%w: the vectors of column %s have %d numbers, want %d", model.ErrFormat,
+		return nil, fmt.Errorf("%w: the encoder of column %s produces vectors of length %d; expected %d",
+			model.ErrFormat,
 			c.Name, e.Width(), c.Dim)
 	}
 	return e, nil

@@ -2,7 +2,8 @@ package predict
 
 import "choir.example/internal/data/schemas"
 
-// openEncoder refuses. Web pages do without encoders, which would make them much larger.
+// openEncoder always returns an error. The WebAssembly build omits text encoders, which would make
+// it much larger.
 func openEncoder(c *schemas.Column, _ []byte) (textEncoder, error) {
 	return nil, schemas.NoEncoder(c, "a web page")
 }

@@ -1,11 +1,12 @@
-// Package predict answers from a release file as a node does: named raw values go in, and the
-// outputs of the node's prediction server come out.
+// Package predict makes predictions from a release file without a node. It takes raw values by
+// column name and returns the same outputs as a node's prediction server.
 //
 //	release, err := predict.Load(file)
 //	answer, err := release.Predict(map[string]any{"pages": 14, "city": "Ulm"}, predict.Options{})
 //
-// It needs no node, network or file system, and compiles to WebAssembly. It has none of a node's
-// private data: a recommender must be given the history, and there is no output "reply".
+// The package needs no network or file system, and compiles to WebAssembly. It has no access to a
+// node's private data, so the caller must pass the history to a recommender, and the output "reply"
+// is not available.
 package predict
 
 import (
@@ -22,10 +23,10 @@ import (
 	"choir.example/model/task"
 )
 
-// Release is a loaded release file. It is safe for concurrent use. Its fields describe it, and
-// changing them has no effect on its answers.
+// Release is a loaded release file. It is safe for concurrent use. Its exported fields are
+// informational; changing them does not affect predictions.
 type Release struct {
-	Name    string   // of the model
+	Name    string   // name of the model
 	Variant string   // such as float32 or int8
 	Inputs  []string // names of the columns other than the label, in the schema's order
 	Labels  []string // the label's categories, in the order of the output "probabilities"
@@ -33,16 +34,16 @@ type Release struct {
 
 	model      *model.Model
 	release    *predictor.Release
-	noHoldings *schemas.Holdings // empty; nil unless the model reads the histories of owners
+	noHoldings *schemas.Holdings // empty Holdings; nil unless the model reads row owners' histories
 	texts      []encodedColumn
 }
 
-// Load reads a file of choir model pull or choir train. The caller must not change the bytes
-// afterwards. The error wraps model.ErrFormat for a file that is no model with a schema, and
-// model.ErrExternal for a model that only its trainer can run.
+// Load loads a model file written by choir model pull or choir train. The caller must not modify
+// the bytes afterwards. The error wraps model.ErrFormat if the file is not a model with a schema,
+// and model.ErrExternal if only the model's trainer can run it.
 //
-// If a text column names an encoder, the file must carry it, as those of these commands do. In
-// WebAssembly such a model is refused.
+// If a text column names an encoder, the file must include that encoder; files from these two
+// commands do. Such models are rejected in WebAssembly.
 func Load(file []byte) (*Release, error) {
 	head, encoders, err := safetensors.Detach(file)
 	if err != nil {
@@ -72,42 +73,43 @@ func Load(file []byte) (*Release, error) {
 	return r, nil
 }
 
-// Options ask for more or less than the default answer.
+// Options configures a prediction. The zero value gives the default outputs.
 type Options struct {
-	Items   int  // number of items that a recommender offers, 1 to 100; 0 means 10
+	Items   int  // number of items to recommend, 1 to 100; 0 means 10
 	Reasons bool // add the output "reasons": up to three inputs that contributed most
-	// Filter narrows the items that a recommender offers; nil for all.
+	// Filter restricts the items that a recommender may return; nil allows all items.
 	Filter *Filter
 }
 
-// Filter names items as files do. One that the release does not know gives a warning.
+// Filter restricts recommendations. Items are named as in data files. An item that is not in the
+// release's catalogue causes a warning.
 type Filter struct {
-	Exclude    []string // are not offered
-	Candidates []string // no others are offered; nil means all, and an empty list none
+	Exclude    []string // items that must not be recommended
+	Candidates []string // if not nil, only these items may be recommended; empty allows none
 }
 
-// Answer is a release's answer for one row.
+// Answer is the prediction for one row.
 type Answer struct {
-	// Outputs depend on the label:
+	// Outputs depends on the kind of label:
 	//
-	//	boolean   probability, and alert if the release has that threshold
-	//	category  label, which is empty below the threshold unsure, and probabilities
+	//	boolean   probability, and alert if the release has an alert threshold
+	//	category  label (empty if confidence is below the unsure threshold) and probabilities
 	//	numeric   value, and window if the release has a prediction interval
 	//	id        items and scores
 	Outputs []task.Tensor
-	// Warnings name values that the release does not know, and what it used instead.
+	// Warnings describes unknown or out-of-range input values, and what was used instead.
 	Warnings []string
 }
 
-// Predict answers for one row of values by column name. A value is a string, a bool, an integer, a
-// float64 or a json.Number; a history is a slice of these, the oldest first. A string may spell a
-// value of any column. An input that is absent, nil or NaN is missing. Integers keep all their
-// digits, so they may be 64-bit ids. An image is a []byte with a PNG or JPEG file of any size, or a
-// string with its base64.
+// Predict returns the prediction for one row, given as values by column name. A value is a string,
+// a bool, an integer, a float64 or a json.Number. A history is a slice of such values, oldest
+// first. A value of any column may be given as a string. An input that is absent, nil or NaN is
+// missing. Integers keep their full precision, so they may be 64-bit ids. An image is a []byte that
+// holds a PNG or JPEG file of any size, or the same file as a base64 string.
 //
-// An unknown category or id counts as missing, and a number out of range as the nearest bound. Both
-// give a warning, or an error if the release's job said "unseen: refuse". A text that is
-// longer than its encoder reads loses its end, and gives a warning.
+// An unknown category or id is treated as missing, and an out-of-range number is clamped to the
+// column's range. Both cause a warning, or an error if the release's job set "unseen: refuse". A
+// text that exceeds its encoder's maximum length is truncated, with a warning.
 func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 	var warnings predictor.Warnings
 	rows, err := r.read(values, &warnings)
@@ -129,7 +131,8 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
-	// A node tries a release on many rows before it serves it. That would slow down Load.
+	// A node self-tests a release on many rows before serving it. That would make Load slow, so
+	// check each prediction instead.
 	for _, t := range outputs {
 		if slices.ContainsFunc(t.Numbers, func(x float64) bool { return math.IsNaN(x - x) }) {
 			return Answer{}, fmt.Errorf("model %s: output %s is not a number", r.Name, t.Name)
@@ -138,10 +141,10 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 	return Answer{Outputs: outputs, Warnings: warnings.Lines()}, nil
 }
 
-// read converts values to a single row, in the order of their names.
+// read converts values to a single row. It processes the inputs sorted by name.
 func (r *Release) read(values map[string]any, w *predictor.Warnings) ([]schemas.Row, error) {
 	if len(values) == 0 {
-		return nil, errors.New("inputs: none given")
+		return nil, errors.New("inputs: no values were given")
 	}
 	names, column := slices.Sorted(maps.Keys(values)), make([]any, len(values))
 	for i, name := range names {
@@ -163,7 +166,8 @@ func (r *Release) read(values map[string]any, w *predictor.Warnings) ([]schemas.
 		return rows, err
 	}
 	if _, stranger := r.noHoldings.Complete(rows[0], 0); stranger {
-		w.Add(r.noHoldings.Owner, 0, "a model file has no histories", "give one, or ask a node")
+		w.Add(r.noHoldings.Owner, 0, "a model file does not contain customer histories",
+			"pass the history as an input, or predict with a node")
 	}
 	return rows, nil
 }

@@ -6,7 +6,7 @@ import (
 	"choir.example/internal/predict/predictor"
 )
 
-// textEncoder makes the vector of a text, and reports whether it has read only its beginning.
+// textEncoder computes the embedding vector of a text, and reports whether the text was truncated.
 type textEncoder interface {
 	Round(text string) (_ textvalue.Rounded, cut bool)
 }
@@ -14,11 +14,12 @@ type textEncoder interface {
 // encodedColumn is a column that names an encoder.
 type encodedColumn struct {
 	name     string
-	from, to int // its values in a row
+	from, to int // range of the column's values within a row
 	encoder  textEncoder
 }
 
-// encodedColumns opens the encoders of a schema. files has them by their digests.
+// encodedColumns opens the text encoders that a schema names. files maps each encoder's digest to
+// its file.
 func encodedColumns(s *schemas.Schema, files map[string][]byte) (all []encodedColumn, err error) {
 	for i := range s.Columns {
 		c := &s.Columns[i]
@@ -35,7 +36,7 @@ func encodedColumns(s *schemas.Schema, files map[string][]byte) (all []encodedCo
 	return all, nil
 }
 
-// encode replaces the column's text in a row by its vector.
+// encode replaces the column's text in a row with its embedding vector.
 func (c *encodedColumn) encode(row schemas.Row, w *predictor.Warnings) {
 	values := row[c.from:c.to]
 	if textvalue.FormOf(values) != textvalue.Text {
@@ -44,6 +45,6 @@ func (c *encodedColumn) encode(row schemas.Row, w *predictor.Warnings) {
 	vector, cut := c.encoder.Round(textvalue.TextOf(values))
 	textvalue.PutVector(values, vector)
 	if cut {
-		w.Add(c.name, 0, "the text is longer than the encoder reads", "its end is left out")
+		w.Add(c.name, 0, "the text exceeds the encoder's maximum length", "it was truncated")
 	}
 }

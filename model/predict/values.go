@@ -10,10 +10,11 @@ import (
 	"choir.example/internal/encoding/jsonvalue"
 )
 
-// asJSON converts a Go value to what a node decodes from the JSON of a request.
+// asJSON converts a Go value to the representation that a node gets by decoding a JSON request.
 func asJSON(value any) (_ any, err error) {
 	v := reflect.ValueOf(value)
-	if v.Kind() != reflect.Slice || v.Type().Elem().Kind() == reflect.Uint8 { // bytes are no history
+	// a []byte is not a history
+	if v.Kind() != reflect.Slice || v.Type().Elem().Kind() == reflect.Uint8 {
 		return scalar(value)
 	}
 	list := make([]any, v.Len())
@@ -25,7 +26,8 @@ func asJSON(value any) (_ any, err error) {
 	return list, nil
 }
 
-// scalar is asJSON for a single value. It refuses a float32, which may have lost digits of an id.
+// scalar is like asJSON for a single value. It rejects a float32, which may already have lost
+// digits of an id.
 func scalar(value any) (any, error) {
 	if n, ok := value.(json.Number); ok {
 		return jsonvalue.Number(string(n)), nil
@@ -44,5 +46,6 @@ func scalar(value any) (any, error) {
 	case v.CanUint():
 		return jsonvalue.Number(strconv.FormatUint(v.Uint(), 10)), nil
 	}
-	return nil, fmt.Errorf("a %T, want a string, a bool, an integer or a float64", value)
+	return nil, fmt.Errorf("the value has type %T; expected a string, a bool, an integer or a float64",
+		value)
 }

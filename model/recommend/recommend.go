@@ -1,5 +1,6 @@
-// Package recommend makes examples for recommenders from the histories of users, scores all items
-// for a user, and ranks the item that came next among them.
+// Package recommend trains and evaluates recommenders on user histories. [Windows], [Pairs] and
+// [Ranked] build the training examples and evaluation queries. [Scorer] scores all items for a user
+// and computes the rank of the item that the user chose next.
 package recommend
 
 import (
@@ -11,33 +12,36 @@ import (
 	"choir.example/model"
 )
 
-// Negatives is how many items are drawn for each one that a user has (He et al. 2017, §4.4: 3 to 6
-// are best).
+// Negatives is the number of negative items sampled for each item that a user has (He et al. 2017,
+// §4.4: 3 to 6 work best).
 const Negatives = 4
 
-// LeastItems is the fewest items that a user needs to be included, as in published results.
+// LeastItems is the minimum number of items that a user must have to be included. It matches
+// published results.
 const LeastItems = 5
 
-// StepValues is the number of values in a step of user and item.
+// StepValues is the number of values in one step of a sequence: a user and an item.
 const StepValues = 2
 
-// Examples are what a recommender learns from, and the queries that measure it.
+// Examples holds a recommender's training examples and its evaluation queries.
 type Examples struct {
 	Train            datasets.Set
 	Validation, Test Queries
-	// Redraw draws new negatives for an epoch. It is nil if there are none.
+	// Redraw samples new negative items for an epoch. It is nil if the examples have no negatives.
 	Redraw func(epoch int)
-	// Scorer scores all items for a query. It is nil if the network does so by itself.
+	// Scorer scores all items for a query. It is nil if the network already outputs a score for
+	// every item.
 	Scorer *Scorer
 }
 
-// Queries ask for the next item of each user.
+// Queries holds one evaluation example per user, whose target is the user's next item.
 type Queries struct {
 	datasets.Set
 	Seen [][]int32 // the items that each user has already
 }
 
-// Windows has an example for each item: the newest items before it, alone or each with its user.
+// Windows builds one example per item in the histories, whose input is the length most recent items
+// before it. If users is true, each input item is paired with its user.
 func Windows(h *datasets.Histories, length int, users bool) *Examples {
 	e := &Examples{Train: h.Windows(length)}
 	e.Validation.Set, e.Validation.Seen = h.Queries(length, false)
@@ -55,8 +59,8 @@ func Windows(h *datasets.Histories, length int, users bool) *Examples {
 	return e
 }
 
-// WithUsers turns windows of items into windows of steps, each a user and an item. users has the
-// user of each example. An empty step has user 0.
+// WithUsers converts sequences of items to sequences of (user, item) steps. users holds the user of
+// each example. A padding step has user 0.
 func WithUsers(s *datasets.Set, users []int32) {
 	width := s.Values()
 	x := make([]float32, 0, len(s.X)*StepValues)
@@ -70,7 +74,8 @@ func WithUsers(s *datasets.Set, users []int32) {
 	s.X, s.Input = x, []int{width, StepValues}
 }
 
-// Pairs has examples of a user and an item: those that the user has, and negatives.
+// Pairs builds (user, item) examples, both for the items that each user has and for sampled
+// negatives.
 func Pairs(h *datasets.Histories, seed uint64) *Examples {
 	e := userQueries(h, &Scorer{pairs: true, items: h.MaxItem + 1})
 	e.Train = h.Pairs(Negatives, seed)
@@ -81,9 +86,9 @@ func Pairs(h *datasets.Histories, seed uint64) *Examples {
 	return e
 }
 
-// Ranked has examples of a user, an item that the user has, and negatives, of which the first item
-// is to be ranked highest. items is the number of items in an example. Redraw must be called before
-// the first epoch.
+// Ranked builds examples for ranking losses. Each holds a user, an item that the user has, and
+// sampled negatives; the first item should rank highest. items is the total number of items per
+// example. Redraw must be called before the first epoch.
 func Ranked(h *datasets.Histories, items int, seed uint64) *Examples {
 	e := userQueries(h, &Scorer{items: h.MaxItem + 1})
 	width := 1 + items
@@ -102,7 +107,7 @@ func Ranked(h *datasets.Histories, items int, seed uint64) *Examples {
 	return e
 }
 
-// userQueries has queries that name a user and nothing else.
+// userQueries builds queries whose only input is the user.
 func userQueries(h *datasets.Histories, scorer *Scorer) *Examples {
 	e := &Examples{Scorer: scorer}
 	e.Validation.Set, e.Validation.Seen = h.Queries(1, false)

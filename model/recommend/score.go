@@ -11,16 +11,17 @@ import (
 // ErrNotAll is returned for an architecture that cannot score all items at once.
 var ErrNotAll = errors.New("the architecture cannot score all items at once")
 
-// Scorer scores all items for a user with a network that learnt from a few items at a time. A
-// network of pairs is asked about each item. For a network that ranks, another one is compiled that
-// has the same parameters and reads all items in one example.
+// Scorer scores all items for a user with a network that was trained on a few items at a time. A
+// network trained on Pairs is run once per item. For a network trained on Ranked, the Scorer
+// compiles a wider network with the same parameters that reads all items in one example.
 type Scorer struct {
 	pairs   bool
 	items   int
 	network *model.Network
 }
 
-// Compile makes the network that scores. spec describes the network that learnt.
+// Compile prepares the network that is used for scoring. spec and network describe the trained
+// model.
 func (s *Scorer) Compile(spec model.Spec, network *model.Network) error {
 	s.network = network
 	if s.pairs {
@@ -43,7 +44,7 @@ func (s *Scorer) Compile(spec model.Spec, network *model.Network) error {
 	return nil
 }
 
-// oneToN are the numbers 1 to n.
+// oneToN returns the integers 1 to n.
 func oneToN(n int) []int {
 	all := make([]int, n)
 	for i := range all {
@@ -52,12 +53,12 @@ func oneToN(n int) []int {
 	return all
 }
 
-// Predictor computes the scores with these parameters.
+// Predictor returns a predictor that computes scores with the given parameters.
 func (s *Scorer) Predictor(params []float32) *model.Predictor {
 	return model.NewPredictor(s.network, params)
 }
 
-// example asks for the scores of all items for a user.
+// example returns the input that scores all items for a user.
 func (s *Scorer) example(user float32) []float32 {
 	x := make([]float32, 0, 2*s.items)
 	if !s.pairs {
@@ -72,8 +73,8 @@ func (s *Scorer) example(user float32) []float32 {
 	return x
 }
 
-// Ranks returns the place of each user's next item among all items that the user does not have, 1
-// for the best. s is nil if the network scores all items by itself.
+// Ranks returns the rank of each user's next item among all items that the user does not already
+// have; 1 is best. s may be nil if the network outputs a score for every item.
 func (s *Scorer) Ranks(p *model.Predictor, q *Queries) ([]int, error) {
 	ranks, scores := make([]int, len(q.Y)), make([]float32, q.Classes)
 	width := len(q.X) / len(q.Y)
@@ -83,7 +84,7 @@ func (s *Scorer) Ranks(p *model.Predictor, q *Queries) ([]int, error) {
 			x = s.example(x[0])
 		}
 		p.Predict(x, scores)
-		seen := append([]int32{0}, q.Seen[i]...) // id 0 is no item
+		seen := append([]int32{0}, q.Seen[i]...) // id 0 is padding, not an item
 		var err error
 		if ranks[i], err = model.Rank(scores, int(y), seen); err != nil {
 			return nil, fmt.Errorf("user %d: %w", i, err)

@@ -9,19 +9,22 @@ import (
 	"choir.example/model"
 )
 
-// ReasonsShown is how many columns Reasons names for a row.
+// ReasonsShown is the maximum number of columns that Reasons returns per row.
 const ReasonsShown = 3
 
-// Reasons names for each row of x the columns that spoke for its answer, the strongest first: yes
-// for a boolean label, the named class for others. A column's weight is how much the answer's
-// logit, or the logarithm of its probability, falls when the column's value is missing. Rows with
-// fewer such columns have empty names at the end.
+// Reasons returns, for each row of x, the names of the columns that contributed most to the
+// prediction, strongest first. For a boolean label these are the columns that favour true;
+// otherwise they favour the predicted class.
+//
+// It uses occlusion: a column's contribution is the decrease in the logit, or in the log
+// probability of the class, when the column's value is replaced by a missing value. If too few
+// columns contribute, the row is padded with empty names.
 func Reasons(p Predictor, s *schemas.Schema, outputs int, x []float32) Tensor {
 	return occlusionReasons(p, s, outputs, x, blankFeatures(s))
 }
 
-// ReasonsOfModel is Reasons for a predictor of m. It also suits raw inputs, where zero is a value
-// like any other: a column is compared with its stand-in for a missing value.
+// ReasonsOfModel is like Reasons for a predictor of m. It also supports raw inputs, where zero is
+// an ordinary value: it replaces each column with the column's imputed value instead.
 func ReasonsOfModel(p Predictor, m *model.Model, x []float32) Tensor {
 	if schemas.IsRaw(m.Schema) {
 		return occlusionReasons(p, m.Schema, m.Network.Outputs(), x, schemas.StandIns(m.Statistics))
@@ -29,9 +32,10 @@ func ReasonsOfModel(p Predictor, m *model.Model, x []float32) Tensor {
 	return Reasons(p, m.Schema, m.Network.Outputs(), x)
 }
 
-// occlusionReasons compares each column with its part of the row blank.
+// occlusionReasons measures each column's contribution by replacing its features with those in
+// blank.
 func occlusionReasons(p Predictor, s *schemas.Schema, outputs int, x, blank []float32) Tensor {
-	width, classes := s.Features(), s.Classes() // a window may follow the classes
+	width, classes := s.Features(), s.Classes() // outputs may also include interval bounds
 	rows := len(x) / width
 	out, without := make([]float32, rows*outputs), make([]float32, rows*outputs)
 	p.Predict(x, out)
@@ -78,8 +82,9 @@ func occlusionReasons(p Predictor, s *schemas.Schema, outputs int, x, blank []fl
 	return names
 }
 
-// blankFeatures returns the inputs of a row without values. A missing value has a bin of its own,
-// and can be a reason. NaN has none, so a model of bins averages over all of them.
+// blankFeatures returns the features that replace an occluded column. They are 0, except that
+// binned inputs are NaN. A missing value has its own bin and can itself be a reason. NaN has no
+// bin, so a model with binned inputs averages over all bins.
 func blankFeatures(s *schemas.Schema) []float32 {
 	blank := make([]float32, s.Features())
 	for i, b := range s.Bins() {
@@ -90,8 +95,8 @@ func blankFeatures(s *schemas.Schema) []float32 {
 	return blank
 }
 
-// logScore is how strongly a row of outputs speaks for an answer: the logit of yes, or the
-// logarithm of a class's probability.
+// logScore returns how strongly a row of outputs supports a prediction: the logit for a boolean
+// label, or otherwise the log probability of the predicted class.
 func logScore(outputs []float32, prediction int) float64 {
 	if len(outputs) == 1 {
 		return float64(outputs[0])

@@ -7,17 +7,17 @@ import (
 	"choir.example/model"
 )
 
-// binaryTask is the task of a yes-or-no label. A model has one output, the logit of yes.
+// binaryTask is the task for a boolean label. The model has one output, the logit of true.
 type binaryTask struct{}
 
 func newBinaryTask(*schemas.Schema, *schemas.Statistics) (Task, error) { return binaryTask{}, nil }
 
-// Measure counts scores in histograms, from which AUC and average precision follow.
+// Measure counts the scores in histograms, from which AUC and average precision are computed.
 func (binaryTask) Measure(outputs, y []float32) model.Evaluation {
 	return model.Measure(outputs, 1, y)
 }
 
-// Check compares the histograms with the number of examples.
+// Check verifies that the histograms are consistent with the number of examples.
 func (binaryTask) Check(e *model.Evaluation, limit int64) error {
 	if err := CheckCounts(e, limit); err != nil {
 		return err
@@ -29,24 +29,25 @@ func (binaryTask) Check(e *model.Evaluation, limit int64) error {
 		return nil
 	}
 	if len(e.Positives) != model.Bins || len(e.Negatives) != model.Bins {
-		return fmt.Errorf("histograms of %d and %d bins, want %d",
+		return fmt.Errorf("the histograms have %d and %d bins; expected %d",
 			len(e.Positives), len(e.Negatives), model.Bins)
 	}
 	var total int64
 	for i := range e.Positives {
 		p, n := e.Positives[i], e.Negatives[i]
 		if p < 0 || n < 0 || p > e.Examples || n > e.Examples {
-			return fmt.Errorf("bin %d: counts %d and %d", i, p, n)
+			return fmt.Errorf("histogram bin %d has invalid counts %d and %d", i, p, n)
 		}
 		total += p + n
 	}
 	if total != e.Examples {
-		return fmt.Errorf("histograms hold %d examples, want %d", total, e.Examples)
+		return fmt.Errorf("the histograms hold %d examples; expected %d", total, e.Examples)
 	}
 	return nil
 }
 
-// CheckCounts is the part of Check that all tasks have in common.
+// CheckCounts validates the fields that all tasks share: the number of examples (at most limit),
+// the number of correct predictions, and the loss.
 func CheckCounts(e *model.Evaluation, limit int64) error {
 	if e.Examples < 0 || e.Examples > limit {
 		return fmt.Errorf("%d examples is outside [0, %d]", e.Examples, limit)
@@ -55,18 +56,19 @@ func CheckCounts(e *model.Evaluation, limit int64) error {
 		return fmt.Errorf("%d correct of %d examples", e.Correct, e.Examples)
 	}
 	if e.Loss < 0 || e.Loss > e.Examples<<26 {
-		return fmt.Errorf("loss %d is outside [0, 64 nat an example]", e.Loss)
+		return fmt.Errorf("the loss sum %d is outside the range of 0 to 64 nats per example", e.Loss)
 	}
 	return nil
 }
 
-// Figures begins with the area under the ROC curve.
+// Figures returns the metrics of a boolean label. The primary metric is AUC.
 func (binaryTask) Figures() []Figure {
 	return []Figure{{"auc", "AUC", false, auc},
 		{"average_precision", "average precision", false, averagePrecision}, accuracy, loss}
 }
 
-// Score also has the F1 of yes, and the calibration error.
+// Score computes the exact metrics, including the F1 score of the positive class and the
+// calibration error.
 func (binaryTask) Score(outputs, y []float32) ([]Value, error) {
 	return score(outputs, 1, y, "accuracy", "f1", "auc", "average_precision", "log_loss",
 		"calibration_error")
@@ -77,7 +79,7 @@ func (binaryTask) Within(reference, variant *model.Evaluation, ppm int64) bool {
 	return model.LossOfAUCWithin(*reference, *variant, ppm)
 }
 
-// auc is the area under the ROC curve. It is unknown if all examples have one label.
+// auc returns the area under the ROC curve, or Unknown if all examples have the same label.
 func auc(e *model.Evaluation) int64 {
 	if all(e.Positives) == 0 || all(e.Negatives) == 0 {
 		return Unknown
@@ -85,7 +87,8 @@ func auc(e *model.Evaluation) int64 {
 	return e.AUCMillionths()
 }
 
-// averagePrecision is that of model.AveragePrecision, where the scores in a bin count as equal.
+// averagePrecision computes model.AveragePrecision from the histograms, treating the scores in a
+// bin as tied.
 func averagePrecision(e *model.Evaluation) int64 {
 	positives := all(e.Positives)
 	if positives == 0 || all(e.Negatives) == 0 {
@@ -108,8 +111,8 @@ func all(counts []int64) (sum int64) {
 	return sum
 }
 
-// Answer returns the probability of yes, and whether it reaches the threshold of an alert, if there
-// is one.
+// Answer returns the probability of true. If an alert threshold is set, it also returns whether the
+// probability reaches that threshold.
 func (binaryTask) Answer(t model.Thresholds, outputs []float32) []Tensor {
 	probability := Tensor{Name: "probability", Numbers: make([]float64, len(outputs))}
 	for i, z := range outputs {

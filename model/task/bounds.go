@@ -5,11 +5,12 @@ import (
 	"choir.example/model"
 )
 
-// A masked evaluation has a length and a width that do not depend on a node's rows. So each task
-// has a method Bounds. For a model with so many outputs and up to so many examples, it returns the
-// bins of each histogram, and the further sums.
+// Under secure aggregation, the length and bit width of an evaluation must not depend on a node's
+// rows. Each task therefore has a Bounds method. Given the number of model outputs and the maximum
+// number of examples, it returns the number of bins per histogram and the layout and range of
+// Evaluation.Sums.
 
-// maxSumPerExample is the most that an example adds to a further sum.
+// maxSumPerExample is the maximum that one example adds to an entry of Evaluation.Sums.
 const maxSumPerExample = 1 << 26
 
 func (binaryTask) Bounds(int, int64) (bins int, sums []family.Span) { return model.Bins, nil }

@@ -11,27 +11,32 @@ import (
 	"choir.example/model"
 )
 
-// multiclassTask is the task of a label with several classes. A model has one logit for each.
+// multiclassTask is the task for a category label. The model has one logit per class.
 type multiclassTask struct {
-	labels []string // nil if only sums are judged
+	labels []string // nil if the task only evaluates existing sums
 }
 
 func newMulticlassTask(s *schemas.Schema, _ *schemas.Statistics) (Task, error) {
 	label := s.LabelColumn()
 	if len(label.Categories) < 2 {
-		return nil, fmt.Errorf("label %s has one category, want at least two", label.Name)
+		return nil, fmt.Errorf("label %s has only one category; at least two are required", label.Name)
 	}
 	return multiclassTask{label.Categories}, nil
 }
 
-// confidenceBins is the number of bins, of equal width, for how sure a model is: the probability of
-// the class that it names.
+// confidenceBins is the number of equal-width bins for a model's confidence, which is the
+// probability of the predicted class.
 const confidenceBins = 100
 
-// The sums of a category are, one after the other: for each class the examples that the model named
-// so rightly; for each class how often it was named plus how often it was right; and for each bin
-// of sureness, lowest first, the examples, those answered rightly, and the sum of the probabilities
-// in units of 2^-20.
+// categorySums is a view of Evaluation.Sums for a category label. The sums are stored in this
+// order:
+//
+//   - per class, the true positives;
+//   - per class, the number of times that it was predicted plus the number of times that it was the
+//     label;
+//   - per confidence bin (lowest first), the number of examples;
+//   - per confidence bin, the number of correct predictions;
+//   - per confidence bin, the sum of the confidences, in units of 2^-20.
 type categorySums struct{ truePositives, f1Denominators, examples, correct, confidence []int64 }
 
 func sumsOfCategory(sums []int64) (s categorySums) {
@@ -47,7 +52,7 @@ func sumsOfCategory(sums []int64) (s categorySums) {
 	return s
 }
 
-// Measure counts what accuracy, macro F1 and calibration follow from.
+// Measure computes the counts from which accuracy, macro F1 and calibration error are derived.
 func (multiclassTask) Measure(outputs, y []float32) model.Evaluation {
 	if len(y) == 0 {
 		return model.Evaluation{}
@@ -71,8 +76,8 @@ func (multiclassTask) Measure(outputs, y []float32) model.Evaluation {
 	return e
 }
 
-// argmaxProbability writes the probability of each class to p, and returns the first most probable
-// class with its probability. The probability is 0 if the outputs give none.
+// argmaxProbability writes the probability of each class to p, and returns the most probable class
+// (the first in a tie) and its probability. If the softmax is NaN, all probabilities are 0.
 func argmaxProbability(outputs []float32, p []float64) (class int, sure float64) {
 	top, sum := slices.Max(outputs), 0.0
 	for c, z := range outputs {
@@ -90,48 +95,52 @@ func argmaxProbability(outputs []float32, p []float64) (class int, sure float64)
 	return class, p[class]
 }
 
-// Check compares the parts of the sums with each other. Nodes of protocol V1 send no sums.
+// Check verifies that the sums are consistent with each other. Sums may be empty, because nodes
+// that use protocol V1 do not send them.
 func (multiclassTask) Check(e *model.Evaluation, limit int64) error {
 	if err := CheckCounts(e, limit); err != nil {
 		return err
 	}
 	if len(e.Positives) > 0 || len(e.Negatives) > 0 {
-		return errors.New("histograms of scores, which a label with several classes does not have")
+		return errors.New("unexpected score histograms for a category label")
 	}
 	if len(e.Sums) == 0 {
 		return nil
 	}
 	if n := len(e.Sums) - 3*confidenceBins; n < 4 || n%2 != 0 {
-		return fmt.Errorf("%d further sums, want two for each class and %d", len(e.Sums),
+		return fmt.Errorf("got %d metric sums; expected two for each class plus %d", len(e.Sums),
 			3*confidenceBins)
 	}
 	if slices.Min(e.Sums) < 0 {
-		return errors.New("further sums below 0")
+		return errors.New("a metric sum is negative")
 	}
 	s := sumsOfCategory(e.Sums)
 	for i, n := range s.examples {
 		if n > e.Examples || s.correct[i] > n || s.confidence[i] > n<<20 {
-			return fmt.Errorf("bin %d of %d: %d answers, %d right, sureness %d", i+1, confidenceBins, n,
+			return fmt.Errorf("confidence bin %d of %d is inconsistent: %d examples, %d correct, "+
+				"confidence sum %d", i+1, confidenceBins, n,
 				s.correct[i],
 				s.confidence[i])
 		}
 	}
 	for c, n := range s.f1Denominators {
 		if n > 2*e.Examples || 2*s.truePositives[c] > n {
-			return fmt.Errorf("class %d: right %d times, named %d times", c, s.truePositives[c], n)
+			return fmt.Errorf("class %d is inconsistent: %d true positives with an F1 denominator of %d",
+				c, s.truePositives[c], n)
 		}
 	}
-	// nodes of protocol V1 may have added examples without sums
+	// Nodes that use protocol V1 may have contributed examples without sums.
 	if n := all(s.examples); n > e.Examples || all(s.f1Denominators) != 2*n || all(s.truePositives) != all(s.correct) ||
 		all(s.correct) > e.Correct {
-		return fmt.Errorf("further sums of %d examples, %d of them right, in an evaluation of %d and %d",
+		return fmt.Errorf("the metric sums (%d examples, %d correct) are inconsistent with the "+
+			"evaluation (%d examples, %d correct)",
 			n,
 			all(s.truePositives), e.Examples, e.Correct)
 	}
 	return nil
 }
 
-// Figures begins with the accuracy.
+// Figures returns the metrics of a category label. The primary metric is accuracy.
 func (multiclassTask) Figures() []Figure {
 	return []Figure{accuracy,
 		{"surest_80", "accuracy of the surest 80 %", false, requireAllCounted(accuracyAtCoverage)},
@@ -140,7 +149,8 @@ func (multiclassTask) Figures() []Figure {
 		{"calibration_error", "calibration error", true, requireAllCounted(calibration)}, loss}
 }
 
-// Score has the macro F1, and how right the surest 80 % are. Two classes also have an AUC.
+// Score computes the exact metrics, including macro F1 and the accuracy on the most confident 80%
+// of examples. With two classes, it also computes AUC.
 func (c multiclassTask) Score(outputs, y []float32) ([]Value, error) {
 	classes := len(outputs) / max(len(y), 1)
 	keys := []string{"accuracy", "f1", "auc", "log_loss", "perplexity", "calibration_error"}
@@ -169,7 +179,7 @@ func (multiclassTask) Within(reference, variant *model.Evaluation, ppm int64) bo
 	return left.Mul(left, big.NewInt(1e6)).Cmp(right.Mul(right, big.NewInt(ppm))) <= 0
 }
 
-// requireAllCounted makes a figure unknown if the sums do not cover all examples.
+// requireAllCounted wraps a metric so that it is Unknown if the sums do not cover all examples.
 func requireAllCounted(of func(s *categorySums) int64) func(e *model.Evaluation) int64 {
 	return func(e *model.Evaluation) int64 {
 		if len(e.Sums) == 0 {
@@ -183,8 +193,8 @@ func requireAllCounted(of func(s *categorySums) int64) func(e *model.Evaluation)
 	}
 }
 
-// coveredPart returns how many examples are the surest 80 %, and the bin in which the last of them
-// lies with the number of examples in the bins above.
+// coveredPart locates the most confident 80% of examples. It returns their number, the bin that
+// holds the least confident of them, and the number of examples in higher bins.
 func (s *categorySums) coveredPart() (want int64, bin int, above int64) {
 	want = (4*all(s.examples) + 4) / 5
 	for bin = confidenceBins - 1; bin > 0 && above+s.examples[bin] < want; bin-- {
@@ -193,8 +203,8 @@ func (s *categorySums) coveredPart() (want int64, bin int, above int64) {
 	return want, bin, above
 }
 
-// accuracyAtCoverage is the accuracy of the surest 80 %. Of the bin in which they end, it counts
-// the same share of right answers as of examples.
+// accuracyAtCoverage returns the accuracy on the most confident 80% of examples. The bin at the
+// boundary contributes correct predictions in proportion to the examples taken from it.
 func accuracyAtCoverage(s *categorySums) int64 {
 	want, bin, above := s.coveredPart()
 	right := all(s.correct[bin+1:]) * 1e6
@@ -204,13 +214,14 @@ func accuracyAtCoverage(s *categorySums) int64 {
 	return right / want
 }
 
-// thresholdAtCoverage is the lower end of the bin in which the surest 80 % end.
+// thresholdAtCoverage returns the confidence threshold for 80% coverage, which is the lower edge of
+// the bin at the boundary.
 func thresholdAtCoverage(s *categorySums) int64 {
 	_, bin, _ := s.coveredPart()
 	return int64(bin) * 1e6 / confidenceBins
 }
 
-// macroF1 is the mean F1 of the classes that are a label or an answer.
+// macroF1 returns the mean F1 score of the classes that occur as a label or a prediction.
 func macroF1(s *categorySums) int64 {
 	var sum, present int64
 	for c, n := range s.f1Denominators {
@@ -222,7 +233,8 @@ func macroF1(s *categorySums) int64 {
 	return sum / present
 }
 
-// calibration is the expected calibration error over bins of 5 % (see model.CalibrationError).
+// calibration returns the expected calibration error over bins of width 0.05 (see
+// model.CalibrationError).
 func calibration(s *categorySums) int64 {
 	const joined = confidenceBins / 20
 	var apart int64
@@ -233,8 +245,8 @@ func calibration(s *categorySums) int64 {
 	return ratio(apart, all(s.examples)<<20)
 }
 
-// Answer returns the most probable class and the probabilities of all. Below the threshold the
-// label is empty.
+// Answer returns the most probable class and the probabilities of all classes. The label is empty
+// if the confidence is below t.Unsure.
 func (c multiclassTask) Answer(t model.Thresholds, outputs []float32) []Tensor {
 	classes := len(c.labels)
 	n := len(outputs) / classes

@@ -2,13 +2,14 @@ package task
 
 import "choir.example/internal/data/schemas"
 
-// Filter narrows the items that a recommender may offer, for all rows of a request. It has ids.
+// Filter restricts, by item id, the items that a recommender may return. It applies to all rows of
+// a request.
 type Filter struct {
-	Exclude    []int32 // are not offered
-	Candidates []int32 // no others are offered; nil means all, and an empty list none
+	Exclude    []int32 // items that must not be recommended
+	Candidates []int32 // if not nil, only these items may be recommended; empty allows none
 }
 
-// Apply rules out items in rows of width outputs.
+// Apply marks the filtered items as excluded in outputs, which has width scores per row.
 func (f Filter) Apply(outputs []float32, width int) {
 	var wanted []bool
 	if f.Candidates != nil {
@@ -32,7 +33,7 @@ func (f Filter) Apply(outputs []float32, width int) {
 // Catalogue finds a recommender's items by name.
 type Catalogue = schemas.Catalogue
 
-// CatalogueOf indexes the items of a recommender's task. It returns nil for any other task.
+// CatalogueOf returns the item catalogue of a recommender's task, or nil for any other task.
 func CatalogueOf(t Task) *Catalogue {
 	if recommender, ok := t.(nextItemTask); ok {
 		return schemas.NewCatalogue(recommender.label)

@@ -13,26 +13,26 @@ import (
 	"choir.example/model/kernel"
 )
 
-// nextItemTask is the task of a label of kind id: which item comes next for somebody with a
-// history. A model has a score for each id up to the largest. Ranks and answers leave out the items
-// that the owner has, unless the model offers repeats.
+// nextItemTask is the task for a label of kind id: predicting a row owner's next item from their
+// history. The model outputs a score for every id up to the maximum. Ranks and recommendations
+// exclude items that the owner already has, unless the model allows repeats.
 type nextItemTask struct {
-	label    *schemas.Column // nil if only sums are judged
-	from, to int             // where the history lies among the features
-	k        int             // items in an answer
-	repeats  bool            // whether items that the owner has are offered again
+	label    *schemas.Column // nil if the task only evaluates existing sums
+	from, to int             // range of the history within the features
+	k        int             // number of items to recommend
+	repeats  bool            // true if items that the owner has can be recommended again
 }
 
-// defaultTopK is how many items an answer usually has, and the lowest rank that counts.
+// defaultTopK is the default number of recommended items, and the cut-off rank of the metrics.
 const defaultTopK = 10
 
-// ndcgDiscounts are 1/log2(1+rank) in millionths, for each rank from 1.
+// ndcgDiscounts holds 1/log2(1+rank) in millionths, for ranks starting at 1.
 var ndcgDiscounts = [defaultTopK]int64{1_000_000, 630_930, 500_000, 430_677, 386_853, 356_207,
 	333_333, 315_465,
 	301_030, 289_065}
 
-// newNextItemTask returns the task of a schema whose label is an id, or says what its history
-// lacks.
+// newNextItemTask returns the task for a schema whose label is an id. It returns an error if the
+// schema has no valid history column.
 func newNextItemTask(s *schemas.Schema, _ *schemas.Statistics) (Task, error) {
 	label, features := s.LabelColumn(), s.FeatureColumns()
 	from := slices.IndexFunc(features, func(c schemas.Column) bool { return c.Of == label.Name })
@@ -41,15 +41,17 @@ func newNextItemTask(s *schemas.Schema, _ *schemas.Statistics) (Task, error) {
 		return newNextItemTaskFromRows(label, features)
 	case !slices.ContainsFunc(s.Columns,
 		func(c schemas.Column) bool { return c.Kind == schemas.Time }):
-		return nil, fmt.Errorf("label %s is predicted from the history %s, which needs an order; want a column of kind time",
+		return nil, fmt.Errorf("label %s is predicted from the history %s, which must be ordered by "+
+			"time; add a column of kind time",
 			label.Name, features[from].Name)
 	}
 	for _, c := range s.Columns {
 		switch by := c.Name == features[from].By; {
 		case by && !c.Owner:
-			return nil, fmt.Errorf("column %s says whose history it is, and must stay on the node; want owner: true", c.Name)
+			return nil, fmt.Errorf("column %s identifies the customer whose history is used, and must "+
+				"stay on the node; set owner: true", c.Name)
 		case (by || c.Kind == schemas.Time) && !c.Required:
-			return nil, fmt.Errorf("history %s needs column %s in every row; want required: true",
+			return nil, fmt.Errorf("history %s needs column %s in every row; set required: true",
 				features[from].Name, c.Name)
 		}
 	}
@@ -57,36 +59,37 @@ func newNextItemTask(s *schemas.Schema, _ *schemas.Statistics) (Task, error) {
 		nil
 }
 
-// newNextItemTaskFromRows returns the task of a schema whose rows hold their histories. The history
-// is the one sequence with the label's max.
+// newNextItemTaskFromRows returns the task for a schema in which each row contains its own history.
+// The history is the only sequence column whose max equals the label's max.
 func newNextItemTaskFromRows(label *schemas.Column, features []schemas.Column) (Task, error) {
 	isHistory := func(c schemas.Column) bool {
 		return c.Kind == schemas.Sequence && c.Of == "" && c.Max == label.Max
 	}
 	from := slices.IndexFunc(features, isHistory)
-	gathered := "a column of kind sequence, with of: " + label.Name +
-		" and by: the column of its owner"
+	gathered := "a column of kind sequence with of: " + label.Name +
+		" and with by: set to the customer column"
 	switch {
 	case label.Hashed || len(label.Categories) > 0:
-		return nil, fmt.Errorf("label %s has names, and a written history only numbers; number the "+
-			"items from 1, or add %s", label.Name, gathered)
+		return nil, fmt.Errorf("label %s has named items, but a history stored in each row can hold "+
+			"only numbers; number the items from 1, or add %s", label.Name, gathered)
 	case from < 0:
-		return nil, fmt.Errorf("label %s is an id, which models predict from a history; want %s, "+
-			"or one with max: %v that each row writes out", label.Name, gathered, int(label.Max))
+		return nil, fmt.Errorf("label %s is an id, which models predict from a history; add %s, or a "+
+			"sequence column with max: %v that holds the history in each row",
+			label.Name, gathered, int(label.Max))
 	case label.Min < 1:
-		return nil, fmt.Errorf("label %s has ids from %v, and history %s from 1; number the items "+
-			"from 1", label.Name, label.Min, features[from].Name)
+		return nil, fmt.Errorf("the ids of label %s start at %v, but those of history %s start at 1; "+
+			"number the items from 1", label.Name, label.Min, features[from].Name)
 	}
 	to := from + features[from].Length
 	if other := slices.IndexFunc(features[to:], isHistory); other >= 0 {
-		return nil, fmt.Errorf("both %s and %s may be the history of label %s; give the one that is "+
-			"not a larger max", features[from].Name, features[to+other].Name, label.Name)
+		return nil, fmt.Errorf("both %s and %s could be the history of label %s; give a larger max to "+
+			"the column that is not the history", features[from].Name, features[to+other].Name, label.Name)
 	}
 	return nextItemTask{label: label, from: from, to: to, k: defaultTopK}, nil
 }
 
-// WithItems returns a recommender's task whose answers have k items, and any other task as it is.
-// k is a whole number in any type.
+// WithItems returns a copy of a recommender's task that recommends k items. It returns any other
+// task unchanged. k may be of any type that formats as an integer.
 func WithItems(t Task, k any) (Task, error) {
 	const maxItems = 100
 	recommender, ok := t.(nextItemTask)
@@ -94,13 +97,14 @@ func WithItems(t Task, k any) (Task, error) {
 		return t, nil
 	}
 	if recommender.k, _ = strconv.Atoi(fmt.Sprint(k)); recommender.k < 1 || recommender.k > maxItems {
-		return nil, fmt.Errorf("k is %.20q, want a number of items from 1 to %d", fmt.Sprint(k), maxItems)
+		return nil, fmt.Errorf("k is %.20q; expected a number of items from 1 to %d",
+			fmt.Sprint(k), maxItems)
 	}
 	return recommender, nil
 }
 
-// Measure counts the examples on each rank of the item that came next. Examples whose item is
-// left out do not count.
+// Measure counts how many examples have their true next item at each rank. Examples whose next item
+// is excluded are skipped.
 func (nextItemTask) Measure(outputs, y []float32) (e model.Evaluation) {
 	if len(y) == 0 {
 		return e
@@ -115,9 +119,9 @@ func (nextItemTask) Measure(outputs, y []float32) (e model.Evaluation) {
 		}
 		e.Examples++
 		e.Loss += int64(clampError(max(0, float64(kernel.Softmax(shares, scores)-target))) * errorGrid)
-		rank := -1 // without the target itself
+		rank := -1 // the loop also counts the target itself
 		for _, z := range scores {
-			if !(z < target) { // also if one of them is no number
+			if !(z < target) { // also true if either score is NaN
 				rank++
 			}
 		}
@@ -131,28 +135,28 @@ func (nextItemTask) Measure(outputs, y []float32) (e model.Evaluation) {
 	return e
 }
 
-// Check compares the ranks with the number of examples.
+// Check verifies that the rank counts are consistent with the number of examples.
 func (nextItemTask) Check(e *model.Evaluation, limit int64) error {
 	if err := CheckCounts(e, limit); err != nil {
 		return err
 	}
 	switch {
 	case len(e.Positives) > 0 || len(e.Negatives) > 0:
-		return errors.New("histograms of scores, which a label of kind id does not have")
-	case e.Correct == 0 && len(e.Sums) == 0: // a sum over nodes drops counts that are all 0
+		return errors.New("unexpected score histograms for a label of kind id")
+	case e.Correct == 0 && len(e.Sums) == 0: // summing over nodes drops all-zero counts
 		return nil
 	case len(e.Sums) != len(ndcgDiscounts):
-		return fmt.Errorf("%d further sums, want one for each rank up to %d", len(e.Sums),
+		return fmt.Errorf("got %d metric sums; expected one for each rank up to %d", len(e.Sums),
 			len(ndcgDiscounts))
 	case slices.Min(e.Sums) < 0 || slices.Max(e.Sums) > e.Examples || all(e.Sums) > e.Examples:
-		return fmt.Errorf("ranks of more than %d examples, or below 0", e.Examples)
+		return fmt.Errorf("the rank counts are negative or exceed the %d examples", e.Examples)
 	case e.Sums[0] != e.Correct:
-		return fmt.Errorf("%d examples on the first rank, and %d correct", e.Sums[0], e.Correct)
+		return fmt.Errorf("%d examples have rank 1, but %d are counted as correct", e.Sums[0], e.Correct)
 	}
 	return nil
 }
 
-// Figures begins with NDCG@10.
+// Figures returns the metrics of a recommender. The primary metric is NDCG@10.
 func (nextItemTask) Figures() []Figure {
 	return []Figure{
 		{"ndcg@10", "NDCG@10", false, func(e *model.Evaluation) int64 {
@@ -166,7 +170,7 @@ func (nextItemTask) Figures() []Figure {
 		}}, loss}
 }
 
-// sumDCG is the sum of all gains in millionths.
+// sumDCG returns the sum of the discounted gains of all examples, in millionths.
 func sumDCG(e *model.Evaluation) (sum int64) {
 	for i, n := range e.Sums {
 		sum += n * ndcgDiscounts[i]
@@ -174,7 +178,7 @@ func sumDCG(e *model.Evaluation) (sum int64) {
 	return sum
 }
 
-// Score computes the same figures.
+// Score computes the same metrics as Figures.
 func (t nextItemTask) Score(outputs, y []float32) ([]Value, error) {
 	return fromSums(t, outputs, y)
 }
@@ -193,8 +197,8 @@ func (nextItemTask) Within(reference, variant *model.Evaluation, ppm int64) bool
 	return left.Cmp(right.Mul(right, big.NewInt(ppm))) <= 0
 }
 
-// Answer returns the best items that are not left out, the best first, and their
-// probabilities. If there are fewer, the last ones are empty.
+// Answer returns the highest-scoring items that are not excluded, best first, and their
+// probabilities. If too few items remain, the last entries are empty.
 func (t nextItemTask) Answer(_ model.Thresholds, outputs []float32) []Tensor {
 	ids := int(t.label.Max) + 1
 	width := min(t.k, ids-int(t.label.Min))
@@ -213,8 +217,9 @@ func (t nextItemTask) Answer(_ model.Thresholds, outputs []float32) []Tensor {
 	return []Tensor{items, scores}
 }
 
-// softmaxAt writes the softmax of a row at its best places, the highest first. Only these get an
-// exponential in float64: for a whole catalogue it would take as long as the model.
+// softmaxAt writes the softmax probabilities of a row at the indices in best, which are sorted by
+// descending score. It computes float64 exponentials only for those indices, because doing so for
+// the whole catalogue would take as long as running the model.
 func softmaxAt(dst []float64, row []float32, best []int, scratch []float32) {
 	if len(best) == 0 {
 		return
@@ -231,7 +236,7 @@ func softmaxAt(dst []float64, row []float32, best []int, scratch []float32) {
 	}
 }
 
-// name returns an id as files write it.
+// name returns the item's name as it appears in data files.
 func (t nextItemTask) name(id int) string {
 	if len(t.label.Categories) > 0 {
 		return t.label.Categories[id-1]
@@ -239,7 +244,7 @@ func (t nextItemTask) name(id int) string {
 	return strconv.Itoa(id)
 }
 
-// topK returns the places of the n highest scores, the highest first, without those left out.
+// topK returns the indices of the n highest scores, highest first, skipping excluded items.
 func topK(scores []float32, n int) []int {
 	places := make([]int, 0, n+1)
 	for i, z := range scores {
@@ -256,11 +261,11 @@ func topK(scores []float32, n int) []int {
 	return places
 }
 
-// excludedScore is the score of an item that is no possible answer.
+// excludedScore is the score that marks an item as excluded from recommendations.
 var excludedScore = float32(math.Inf(-1))
 
-// LeaveOut rules out more items than a history holds. has is empty, or lists for each row of
-// outputs all items that its owner has.
+// LeaveOut excludes all items that each row's owner already has, which may be more than fit in the
+// history column. has is either empty or holds one list of items per row of outputs.
 func LeaveOut(outputs []float32, has [][]int32) {
 	for i, items := range has {
 		ids := len(outputs) / len(has)
@@ -270,7 +275,8 @@ func LeaveOut(outputs []float32, has [][]int32) {
 	}
 }
 
-// RuledOut returns the items that a task leaves out, given those that each row's owner has.
+// RuledOut returns the items to exclude for each row, given the items that each row's owner has. It
+// returns nil if the task allows repeats.
 func RuledOut(t Task, has [][]int32) [][]int32 {
 	if recommender, ok := t.(nextItemTask); ok && recommender.repeats {
 		return nil
@@ -278,8 +284,8 @@ func RuledOut(t Task, has [][]int32) [][]int32 {
 	return has
 }
 
-// excludingPredictor is a predictor that leaves out ids that are no items, and without repeats the
-// items of each row's history.
+// excludingPredictor wraps a predictor to exclude ids that are not items. Unless the task allows
+// repeats, it also excludes the items in each row's history.
 type excludingPredictor struct {
 	Predictor
 	nextItemTask
@@ -294,7 +300,7 @@ func (p excludingPredictor) Predict(x, outputs []float32) {
 	for i := range rows {
 		scores, width := outputs[i*ids:(i+1)*ids], len(x)/rows
 		for k, z := range scores {
-			if z == excludedScore { // a model cannot leave out items by itself
+			if z == excludedScore { // a -Inf from the model must not count as an exclusion
 				scores[k] = -math.MaxFloat32
 			}
 		}

@@ -7,21 +7,21 @@ import (
 	"choir.example/model"
 )
 
-// Figure says how good a model is in one respect.
+// Figure describes a metric, such as AUC or accuracy.
 type Figure struct {
 	Key   string // name in JSON, such as auc
-	Title string // name for people, such as AUC
-	Lower bool   // whether less is better
-	// compute computes the figure in millionths from the sums, or returns Unknown
+	Title string // display name, such as AUC
+	Lower bool   // true if lower values are better
+	// compute returns the metric in millionths, or Unknown if the sums do not determine it.
 	compute func(e *model.Evaluation) int64
 }
 
-// Unknown is the value of a figure that does not follow from the sums, such as the AUC of examples
-// with one label.
+// Unknown is the value of a metric that cannot be computed from the sums, such as the AUC of
+// examples that all have the same label.
 const Unknown = math.MinInt64
 
-// Values returns the figures of a task in millionths, in their order. It returns nil without
-// examples.
+// Values returns the metrics of an evaluation in millionths, in the order of t.Figures. It returns
+// nil if there are no examples.
 func Values(t Task, e *model.Evaluation) (values []int64) {
 	if e.Examples == 0 {
 		return nil
@@ -32,9 +32,9 @@ func Values(t Task, e *model.Evaluation) (values []int64) {
 	return values
 }
 
-// Better reports whether a model with values a is better than one with values b: by the first
-// figure, or by the last one if the first ones are equal or unknown. Nil stands for a model that
-// was not measured.
+// Better reports whether a model with the metrics a is better than a model with the metrics b, both
+// as returned by Values. It compares the first metric, or the last metric if the first is equal or
+// unknown. A nil slice means that the model was not evaluated.
 func Better(t Task, a, b []int64) bool {
 	if len(a) == 0 || len(b) == 0 {
 		return len(a) > 0
@@ -48,7 +48,7 @@ func Better(t Task, a, b []int64) bool {
 	return false
 }
 
-// accuracy and loss are figures of every task that tells classes apart.
+// accuracy and loss are the metrics that all classification tasks share.
 var (
 	accuracy = Figure{"accuracy", "accuracy", false,
 		func(e *model.Evaluation) int64 { return ratio(e.Correct, e.Examples) }}
@@ -56,8 +56,8 @@ var (
 		func(e *model.Evaluation) int64 { return ratio(e.Loss, e.Examples<<20) }}
 )
 
-// ratio returns part/whole in millionths, rounded to the nearest. Neither is negative, and the
-// result must fit 63 bits. It is Unknown if whole is 0.
+// ratio returns part/whole in millionths, rounded to the nearest integer. Both arguments must be
+// non-negative, and the result must fit in 63 bits. It returns Unknown if whole is 0.
 func ratio(part, whole int64) int64 {
 	if whole <= 0 {
 		return Unknown

@@ -10,18 +10,18 @@ import (
 	"choir.example/model"
 )
 
-// regressionTask is the task of a numeric label. A model's output is the label, standardised by the
-// federated statistics.
+// regressionTask is the task for a numeric label. The model predicts the label standardised with
+// the federated statistics.
 type regressionTask struct {
-	stats       *schemas.Statistics // nil if only sums are judged
-	hasInterval bool                // whether the ends of a window follow each value
+	stats       *schemas.Statistics // nil if the task only evaluates existing sums
+	hasInterval bool                // true if prediction interval bounds follow each value
 }
 
 func newRegressionTask(_ *schemas.Schema, stats *schemas.Statistics) (Task, error) {
 	return regressionTask{stats: stats}, nil
 }
 
-// width is the number of outputs for a row.
+// width returns the number of outputs per row.
 func (n regressionTask) width() int {
 	if n.hasInterval {
 		return model.WindowOutputs
@@ -29,17 +29,21 @@ func (n regressionTask) width() int {
 	return 1
 }
 
-// interval returns the window of a row's outputs. Its ends are learnt apart, so they may cross.
+// interval returns the prediction interval from a row's outputs. The two bounds are learnt
+// independently and may cross, so it sorts them.
 func (n regressionTask) interval(row []float32) (low, high float64) {
 	return n.stats.Value(min(row[1], row[2])), n.stats.Value(max(row[1], row[2]))
 }
 
-// The sums of a number are, over all examples: errors without their sign, squared errors, labels,
-// squared labels, and the exponent of the unit. All but the last are in units of the label's
-// deviation, rounded up to a power of two, which the exponent tells: so they suit cents and
-// millions alike. Labels are counted from the mean. Then come the number of windows, those that
-// hold their label, and their widths. The number of windows shares its place with the remainders of
-// the squared errors; see remainders.go.
+// Indices into Evaluation.Sums for a numeric label. Each entry is a sum over all examples.
+//
+// The first five entries are absolute errors, squared errors, labels (minus their mean), squared
+// labels, and the exponent of the unit. The unit of the first four is the label's standard
+// deviation rounded up to a power of two, so that the sums work for labels of any magnitude.
+//
+// The last three entries are the number of prediction intervals, the number that contain their
+// label, and their widths. sumIntervals is also used for the remainders of the squared errors; see
+// remainders.go.
 const (
 	sumAbsErrors = iota
 	sumSquares
@@ -53,15 +57,15 @@ const (
 )
 
 const (
-	errorGrid        = 1 << 20 // errors and labels are sums in units of 2^-20
-	squareGrid       = 1 << 14 // squares in units of 2^-14
-	maxError         = 1 << 6  // the largest error that counts, in deviations
+	errorGrid        = 1 << 20 // errors and labels are summed in units of 2^-20
+	squareGrid       = 1 << 14 // squares are summed in units of 2^-14
+	maxError         = 1 << 6  // errors are capped at this many standard deviations
 	exponentBias     = 1 << 10 // added to exponents, so that they are positive
-	correctTolerance = .2      // a value is correct if it misses the label by at most this share
+	correctTolerance = .2      // maximum relative error of a prediction that counts as correct
 )
 
-// Measure sums up errors in the label's own unit. The loss is the squared error of standardised
-// labels.
+// Measure sums the errors on the label's original scale. The loss is the squared error of the
+// standardised labels.
 func (n regressionTask) Measure(outputs, y []float32) (e model.Evaluation) {
 	if len(y) == 0 {
 		return e
@@ -95,43 +99,43 @@ func (n regressionTask) Measure(outputs, y []float32) (e model.Evaluation) {
 	return e
 }
 
-// clampError returns at most farthest, also for NaN.
+// clampError caps x at maxError. NaN becomes maxError.
 func clampError(x float64) float64 { return eval.CapLoss(x, maxError) }
 
-// unit returns the exponent of the power of two that the label's deviation is rounded up to, and
-// the label's mean.
+// unit returns the base-2 exponent of the label's standard deviation, rounded up, and the label's
+// mean.
 func (n regressionTask) unit() (exponent int, mean float64) {
 	mean, deviation := eval.LabelScale(n.stats)
 	_, exponent = math.Frexp(deviation)
 	return min(max(exponent, 1-exponentBias), exponentBias), mean
 }
 
-// Check compares the sums with each other.
+// Check verifies that the sums are consistent with each other.
 func (regressionTask) Check(e *model.Evaluation, limit int64) error {
 	if err := CheckCounts(e, limit); err != nil {
 		return err
 	}
 	switch n := e.Examples; {
 	case len(e.Positives) > 0 || len(e.Negatives) > 0:
-		return fmt.Errorf("histograms of scores, which a numeric label does not have")
+		return fmt.Errorf("unexpected score histograms for a numeric label")
 	case n == 0 && len(e.Sums) == 0:
 		return nil
 	case len(e.Sums) != numberSums:
-		return fmt.Errorf("%d further sums, want %d", len(e.Sums), numberSums)
+		return fmt.Errorf("got %d metric sums; expected %d", len(e.Sums), numberSums)
 	case e.Sums[sumAbsErrors] < 0 || e.Sums[sumSquares] < 0 || e.Sums[sumLabelSquares] < 0:
-		return fmt.Errorf("errors or squares below 0")
+		return fmt.Errorf("a sum of absolute errors or of squares is negative")
 	case n == 0:
-		return fmt.Errorf("further sums without examples")
+		return fmt.Errorf("there are metric sums but no examples")
 	case e.Sums[sumCovered] < 0 || e.Sums[sumCovered] > numIntervals(e) || e.Sums[sumWidths] < 0:
-		return fmt.Errorf("windows that do not fit %d examples", n)
+		return fmt.Errorf("the prediction interval sums are inconsistent with %d examples", n)
 	case e.Sums[sumExponents]%n != 0 || e.Sums[sumExponents]/n > 2*exponentBias ||
 		e.Sums[sumExponents] < 0:
-		return fmt.Errorf("nodes measured in different units")
+		return fmt.Errorf("the nodes computed their errors in different units")
 	}
 	return nil
 }
 
-// Figures begins with the root of the mean squared error, in the label's unit.
+// Figures returns the metrics of a numeric label. The primary metric is RMSE, in the label's unit.
 func (regressionTask) Figures() []Figure {
 	return []Figure{
 		{"rmse", "RMSE", true, func(e *model.Evaluation) int64 {
@@ -163,7 +167,7 @@ func meanOf(e *model.Evaluation, sum int) float64 {
 	return float64(e.Sums[sum]) / float64(e.Examples)
 }
 
-// toLabelUnit converts deviations to millionths of the label's unit.
+// toLabelUnit converts x from the evaluation's power-of-two unit to millionths of the label's unit.
 func toLabelUnit(e *model.Evaluation, x float64) int64 {
 	if len(e.Sums) != numberSums || e.Examples == 0 {
 		return Unknown
@@ -175,13 +179,13 @@ func toLabelUnit(e *model.Evaluation, x float64) int64 {
 	return int64(math.RoundToEven(x))
 }
 
-// rSquared is R²: the share of the labels' variance that the model explains.
+// rSquared returns R², the fraction of the labels' variance that the model explains.
 func rSquared(e *model.Evaluation) int64 {
 	if len(e.Sums) != numberSums || e.Examples == 0 {
 		return Unknown
 	}
 	mean := meanOf(e, sumLabels) / errorGrid
-	square := float64(mean * mean) // a product of its own: a fused operation would round otherwise
+	square := float64(mean * mean) // the conversion prevents a fused multiply-add
 	variance := meanOf(e, sumLabelSquares)/squareGrid - square
 	if variance <= 0 {
 		return Unknown
@@ -190,13 +194,13 @@ func rSquared(e *model.Evaluation) int64 {
 	return int64(math.RoundToEven(max(1-share, -1e6) * 1e6))
 }
 
-// Score computes the same figures.
+// Score computes the same metrics as Figures.
 func (n regressionTask) Score(outputs, y []float32) ([]Value, error) {
 	return fromSums(n, outputs, y)
 }
 
-// Within compares the roots of the mean squared errors: that of the variant may be larger by ppm
-// millionths of the reference's.
+// Within compares the RMSEs. The variant's RMSE may exceed the reference's by ppm millionths of the
+// reference's RMSE.
 func (regressionTask) Within(reference, variant *model.Evaluation, ppm int64) bool {
 	if len(reference.Sums) != numberSums || len(variant.Sums) != numberSums {
 		return false
@@ -213,7 +217,8 @@ func (regressionTask) Within(reference, variant *model.Evaluation, ppm int64) bo
 		product(reference, 1e6+ppm, 1e6+ppm, variant.Examples)) <= 0
 }
 
-// Answer returns the label in its own unit, and its window if the model has one.
+// Answer returns the predicted value in the label's unit, and the prediction interval if the model
+// has one.
 func (n regressionTask) Answer(_ model.Thresholds, outputs []float32) []Tensor {
 	rows := len(outputs) / n.width()
 	value := Tensor{Name: "value", Numbers: make([]float64, rows)}

@@ -7,12 +7,15 @@ import (
 	"choir.example/model"
 )
 
-// The grid of squared errors is too coarse for errors below a hundredth of the label's deviation.
-// So each example also adds what the grid has cut off. Older nodes take part in the same sums, so
-// there is no further place for these remainders: they lie in sumIntervals. Each is raised by
-// remainderMark, so that their sum exceeds the number of examples, which no count of windows does.
+// The fixed-point grid for squared errors is too coarse for errors below a hundredth of the label's
+// standard deviation. Each example therefore also adds the remainder that the grid truncates.
+//
+// Older nodes contribute to the same sums, so no entry can be added for the remainders; they are
+// stored in sumIntervals instead. remainderMark is added to each remainder, so that their sum
+// exceeds the number of examples. A count of prediction intervals never does, which distinguishes
+// the two uses.
 const (
-	remainderBits = 25 // by which a remainder's grid is finer than squareGrid
+	remainderBits = 25 // extra bits of precision beyond squareGrid
 	remainderMark = 2
 )
 
@@ -35,7 +38,7 @@ func remainders(e *model.Evaluation) int64 {
 	return max(e.Sums[sumIntervals]-remainderMark*e.Examples, 0)
 }
 
-// numIntervals returns the number of examples whose answer has a window.
+// numIntervals returns the number of examples that have a prediction interval.
 func numIntervals(e *model.Evaluation) int64 {
 	switch {
 	case len(e.Sums) != numberSums:
@@ -48,7 +51,8 @@ func numIntervals(e *model.Evaluation) int64 {
 	return 0
 }
 
-// meanSquaredError returns the mean squared error, in the squared unit.
+// meanSquaredError returns the mean squared error, in the square of the evaluation's power-of-two
+// unit.
 func meanSquaredError(e *model.Evaluation) float64 {
 	mean := meanOf(e, sumSquares)
 	if rest := remainders(e); rest > 0 {
@@ -57,13 +61,14 @@ func meanSquaredError(e *model.Evaluation) float64 {
 	return mean / squareGrid
 }
 
-// exactSquares returns the sum of the squared errors on the remainders' grid.
+// exactSquares returns the sum of the squared errors at the finer precision of the remainders.
 func exactSquares(e *model.Evaluation) *big.Int {
 	sum := big.NewInt(e.Sums[sumSquares])
 	return sum.Add(sum.Lsh(sum, remainderBits), big.NewInt(remainders(e)))
 }
 
-// Coarsen rounds the remainders into the squared errors, for coordinators before protocol 4.
+// Coarsen rounds the remainders into the sum of squared errors, for coordinators that use a
+// protocol version below 4.
 func (regressionTask) Coarsen(e *model.Evaluation) {
 	if !hasRemainders(e) {
 		return

@@ -8,19 +8,20 @@ import (
 	"choir.example/model"
 )
 
-// Value is a figure of outputs that are all in one place.
+// Value is a metric computed directly from outputs, rather than from sums over nodes.
 type Value struct {
 	Key   string
 	Value float64
-	// whether it compares probabilities with the truth, which needs outputs that are logits
+	// OfProbabilities is true if the metric evaluates predicted probabilities, so it is meaningful
+	// only if the outputs are logits.
 	OfProbabilities bool
 }
 
-// calibrationBins is the number of bins of Guo et al. 2017.
+// calibrationBins is the number of bins for the calibration error, as in Guo et al. 2017.
 const calibrationBins = 15
 
-// score computes the figures of a task exactly. It leaves out those that the examples do not have,
-// such as the AUC of one class, and infinite ones.
+// score computes the metrics named by keys exactly. It omits metrics that are infinite or undefined
+// for the examples, such as AUC when only one class occurs.
 func score(
 	outputs []float32, classes int, y []float32, keys ...string,
 ) (values []Value, err error) {
@@ -47,7 +48,7 @@ func score(
 		case "calibration_error":
 			value, err = model.CalibrationError(outputs, classes, y, calibrationBins)
 		default:
-			return nil, fmt.Errorf("there is no figure %s", key)
+			return nil, fmt.Errorf("unknown metric %s", key)
 		}
 		if errors.Is(err, model.ErrOneClass) || math.IsInf(value, 0) {
 			continue
@@ -60,7 +61,7 @@ func score(
 	return values, nil
 }
 
-// fromSums is the Score of a task whose figures follow from its sums without loss.
+// fromSums implements Score for a task whose metrics can be computed exactly from its sums.
 func fromSums(t Task, outputs, y []float32) ([]Value, error) {
 	if len(y) == 0 {
 		return nil, model.ErrEmpty
@@ -69,7 +70,7 @@ func fromSums(t Task, outputs, y []float32) ([]Value, error) {
 	return Known(t, &e), nil
 }
 
-// Known returns the figures that follow from the sums.
+// Known returns the metrics that can be computed from the sums, omitting those that are Unknown.
 func Known(t Task, e *model.Evaluation) (values []Value) {
 	metrics := t.Figures()
 	for i, v := range Values(t, e) {

@@ -1,13 +1,14 @@
-// Package task says what a model is asked, which follows from the kind of its schema's label. A
-// task knows how good a model is, whether a smaller variant is good enough, and what the prediction
-// server answers:
+// Package task defines the prediction tasks: binary classification, multi-class classification,
+// regression and next-item recommendation. The kind of the schema's label selects the task. A
+// [Task] computes a model's metrics, decides whether a compressed variant passes the quality gate,
+// and converts model outputs to predictions:
 //
 //	t, err := task.OfModel(m)
 //	sums := task.Evaluate(t, predictor, x, y)      // on nodes; the sums of all nodes add up exactly
 //	ok := t.Within(&whole, &small, 2000)           // on coordinators: may the small variant be released?
 //	answer := t.Answer(thresholds, outputs)        // in the prediction server
 //
-// A new kind of label is a file with a type that implements Task, and a row in tasks.
+// To support a new kind of label, add a type that implements Task and register it in the tasks map.
 package task
 
 import (
@@ -21,34 +22,36 @@ import (
 	"choir.example/model"
 )
 
-// Task is what a model is asked. Coordinators decide by Check, Within and the figures, and replay
-// these decisions from their logs. So for given sums, their results must never change.
+// Task evaluates a model and interprets its outputs, for one kind of label. Coordinators base
+// decisions on Check, Within and the metrics, and replay those decisions from their logs. For given
+// sums, these results must therefore never change.
 type Task interface {
-	// Measure returns the sums over examples with a row of outputs each.
+	// Measure returns the evaluation sums for the examples. outputs has one row per label in y.
 	Measure(outputs, y []float32) model.Evaluation
-	// Check returns an error for sums that no model gives on up to most examples.
+	// Check returns an error if no model could have produced the sums on at most limit examples.
 	Check(e *model.Evaluation, limit int64) error
-	// Figures lists what follows from the sums. The first figure is the one that a gate bounds.
+	// Figures lists the metrics that are computed from the sums. The first is the primary metric,
+	// which quality gates use.
 	Figures() []Figure
-	// Score returns the figures of outputs that are all in one place, exactly.
+	// Score computes exact metrics directly from the outputs, rather than from sums over nodes.
 	Score(outputs, y []float32) ([]Value, error)
-	// Within reports whether a variant's first figure is at most ppm millionths worse than that of the
-	// reference, exactly. Without that figure it is false.
+	// Within reports whether a variant's primary metric is at most ppm millionths worse than the
+	// reference's. The comparison is exact. It returns false if the metric is unknown.
 	Within(reference, variant *model.Evaluation, ppm int64) bool
-	// Answer returns what the prediction server sends for rows of outputs. The tensors are empty, but
-	// complete in all else, if there are none.
+	// Answer converts rows of outputs to the tensors that the prediction server returns. If there
+	// are no rows, the tensors have no values but still have their names, types and widths.
 	Answer(t model.Thresholds, outputs []float32) []Tensor
 }
 
-// taskKind is a row of the table of tasks.
+// taskKind holds the implementations for one kind of label.
 type taskKind struct {
-	sums Task // judges sums, whatever the label's values are
-	// of returns the task that also measures and answers, or says what the schema lacks. Only a
-	// numeric label needs the statistics.
+	sums Task // only evaluates existing sums; needs no schema
+	// of returns the full task, which also supports Measure and Answer, or an error if the schema
+	// is unsuitable. Only a numeric label needs the statistics.
 	of func(s *schemas.Schema, stats *schemas.Statistics) (Task, error)
 }
 
-// tasks is the table of tasks by the kind of the label.
+// tasks maps each kind of label to its task.
 var tasks = map[schemas.Kind]taskKind{
 	schemas.Boolean:  {binaryTask{}, newBinaryTask},
 	schemas.Category: {multiclassTask{}, newMulticlassTask},
@@ -56,20 +59,21 @@ var tasks = map[schemas.Kind]taskKind{
 	schemas.ID:       {nextItemTask{}, newNextItemTask},
 }
 
-// For returns the task of models of a schema, with the federated statistics that they learnt with.
-// The error names the column that no task takes, and what would do.
+// For returns the task for a schema. stats holds the federated statistics that the model was
+// trained with. If the schema is unsuitable, the error names the column and suggests a fix.
 func For(s *schemas.Schema, stats *schemas.Statistics) (Task, error) {
 	label := s.LabelColumn()
 	k, ok := tasks[label.Kind]
 	if !ok {
-		return nil, fmt.Errorf("label %s is a column of kind %s, which no model predicts; want boolean, numeric, category or id",
+		return nil, fmt.Errorf("label %s is a column of kind %s, which models cannot predict; expected "+
+			"boolean, numeric, category or id",
 			label.Name, label.Kind)
 	}
 	return k.of(s, stats)
 }
 
-// OfModel returns the task of a model with a schema. Unlike For it knows how the network ends. It
-// does not read the parameters.
+// OfModel returns the task for a model that has a schema. Unlike For, it takes account of the
+// network's prediction interval and repeats setting. It does not read the parameters.
 func OfModel(m *model.Model) (Task, error) {
 	t, err := For(m.Schema, m.Statistics)
 	switch t := t.(type) {
@@ -83,11 +87,12 @@ func OfModel(m *model.Model) (Task, error) {
 	return t, err
 }
 
-// Of returns the task of a schema before there are statistics. It judges sums.
+// Of returns the task for a schema when no statistics are available yet. The task can evaluate
+// existing sums.
 func Of(s *schemas.Schema) (Task, error) { return For(s, nil) }
 
-// LabelKind returns the kind of the label in an encoded schema, empty if there is none. It reads
-// nothing else, because schemas in logs may be older or newer than this program.
+// LabelKind returns the kind of the label in an encoded schema, or "" if there is no label. It
+// decodes nothing else, because schemas in logs may come from older or newer versions of choir.
 func LabelKind(schema []byte) schemas.Kind {
 	var s struct {
 		Label   string
@@ -106,8 +111,8 @@ func LabelKind(schema []byte) schemas.Kind {
 	return ""
 }
 
-// ByKind returns the task that judges sums of models for a kind of label, whatever its values are.
-// For an unknown kind it is that of a boolean label.
+// ByKind returns a task that evaluates existing sums for the given kind of label, without a schema.
+// For an unknown kind, it returns the task for a boolean label.
 func ByKind(kind schemas.Kind) Task {
 	if k, ok := tasks[kind]; ok {
 		return k.sums
@@ -115,8 +120,8 @@ func ByKind(kind schemas.Kind) Task {
 	return binaryTask{}
 }
 
-// ForClasses returns the task that judges sums of models with one output for each of several
-// classes, or with a single one for yes and no.
+// ForClasses returns a task that evaluates existing sums for a classifier with the given number of
+// outputs. One output means a boolean label; more mean one output per class.
 func ForClasses(classes int) Task {
 	if classes > 1 {
 		return multiclassTask{}
@@ -129,8 +134,9 @@ type Predictor interface {
 	Predict(x, outputs []float32)
 }
 
-// Asking is a Predictor that may fail, such as a trainer. After the first error it asks no more,
-// and its outputs mean nothing. It is safe for concurrent use if Ask is.
+// Asking adapts a prediction function that can fail, such as a call to an external trainer, to a
+// Predictor. After the first error it stops calling Ask, and its outputs are meaningless; check
+// Err. It is safe for concurrent use if Ask is.
 type Asking struct {
 	Ask func(x, outputs []float32) error
 	err atomic.Pointer[error]
@@ -147,7 +153,7 @@ func (a *Asking) Predict(x, outputs []float32) {
 	}
 }
 
-// Err returns the first error.
+// Err returns the first error from Ask, or nil.
 func (a *Asking) Err() error {
 	if err := a.err.Load(); err != nil {
 		return *err
@@ -155,8 +161,9 @@ func (a *Asking) Err() error {
 	return nil
 }
 
-// Outputs returns a model's predictor for a task: it leaves out answers that a row rules out, such
-// as items that somebody has already. Measure and Answer want its outputs.
+// Outputs wraps a model's predictor for a task. The result excludes predictions that are invalid
+// for a row, such as items that the customer already has. Measure and Answer expect the outputs of
+// the wrapped predictor.
 func Outputs(t Task, p Predictor) Predictor {
 	if t, ok := t.(interface{ outputs(p Predictor) Predictor }); ok {
 		return t.outputs(p)
@@ -164,11 +171,11 @@ func Outputs(t Task, p Predictor) Predictor {
 	return p
 }
 
-// maxOutputsPerBatch is how many outputs are measured at a time: 16 MiB.
+// maxOutputsPerBatch is the maximum number of outputs that are evaluated at a time (16 MiB).
 const maxOutputsPerBatch = 1 << 22
 
-// Evaluate returns the sums of a model with a number of outputs, over the examples x with labels y.
-// For has see LeaveOut.
+// Evaluate returns a model's evaluation sums over the examples x with labels y. outputs is the
+// number of model outputs per example. See LeaveOut for the meaning of has.
 func Evaluate(
 	t Task, p Predictor, outputs int, x, y []float32, has ...[]int32,
 ) (sum model.Evaluation) {
@@ -189,7 +196,7 @@ func Evaluate(
 	return sum
 }
 
-// EvaluateByBatch is Evaluate for rows, whose features it makes a few at a time.
+// EvaluateByBatch is like Evaluate but takes rows, and computes their features one batch at a time.
 func EvaluateByBatch(
 	t Task, p Predictor, outputs int, stats *schemas.Statistics, rows []schemas.Row, has ...[]int32,
 ) (sum model.Evaluation) {
@@ -206,7 +213,8 @@ func EvaluateByBatch(
 	return sum
 }
 
-// EvaluateRows returns the sums of a model over rows of its schema. owned may be nil.
+// EvaluateRows returns a model's evaluation sums over rows of its schema. owned holds the items
+// that each row owner already has, and may be nil.
 func EvaluateRows(
 	m *model.Model, rows []schemas.Row, owned *schemas.Holdings,
 ) (model.Evaluation, error) {
@@ -214,11 +222,11 @@ func EvaluateRows(
 	if err != nil {
 		return model.Evaluation{}, err
 	}
-	if m.Schema.Image != nil { // the features of all would take three times the rows' memory
+	if m.Schema.Image != nil { // features for all rows would triple the rows' memory
 		return EvaluateByBatch(t, m.Predictor(), m.Network.Outputs(), m.Statistics, rows), nil
 	}
 	x, y := m.Statistics.Matrix(rows)
 	return Evaluate(t, m.Predictor(), m.Network.Outputs(), x, y, owned.Before(rows)...), nil
 }
 
-var errSums = errors.New("further sums, which the label does not have")
+var errSums = errors.New("unexpected metric sums for a boolean label")

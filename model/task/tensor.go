@@ -1,16 +1,16 @@
 package task
 
-// Tensor is a named part of an answer: numbers, flags or texts, one or Width of them for each row.
-// Exactly one of the slices is not nil.
+// Tensor is one named output of a prediction. It holds numbers, booleans or strings, with one value
+// or Width values per row. Exactly one of the slices is non-nil.
 type Tensor struct {
 	Name    string
-	Width   int // values of a row, in an axis of their own; 0 for one value without such an axis
+	Width   int // length of the second axis; 0 means one value per row and no second axis
 	Numbers []float64
 	Flags   []bool
 	Texts   []string
 }
 
-// Datatype is the name of the values' type in the Open Inference Protocol.
+// Datatype returns the name of the values' type in the Open Inference Protocol.
 func (t *Tensor) Datatype() string {
 	switch {
 	case t.Flags != nil:
@@ -21,10 +21,10 @@ func (t *Tensor) Datatype() string {
 	return "FP64"
 }
 
-// Len is the number of values.
+// Len returns the number of values.
 func (t *Tensor) Len() int { return len(t.Numbers) + len(t.Flags) + len(t.Texts) }
 
-// Value is the i-th value: a number, a boolean or a text.
+// Value returns the i-th value as a float64, bool or string.
 func (t *Tensor) Value(i int) any {
 	switch {
 	case t.Flags != nil:

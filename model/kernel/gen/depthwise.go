@@ -5,8 +5,9 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// byVectors emits body for n lanes, once for each of the sizes in vectors, and once with a mask for
-// the last lanes: masked stores are slow on AMD's processors. body advances its own pointers.
+// byVectors emits code that processes n lanes. It emits a loop around body for each vector count in
+// sizes, and then one masked copy of body for the remaining lanes. Only the tail is masked, because
+// masked stores are slow on AMD processors. body must advance its own pointers.
 func (g *generator) byVectors(n reg.GPVirtual, sizes []int, body func(vectors int)) {
 	for _, vectors := range sizes {
 		loop, done := g.label("whole"), g.label("fewer")
@@ -27,7 +28,8 @@ func (g *generator) byVectors(n reg.GPVirtual, sizes []int, body func(vectors in
 	g.Label(done)
 }
 
-// times emits a loop that runs as often as an argument says, at least once.
+// times emits a loop whose iteration count is the function argument param. The count must be at
+// least 1.
 func (g *generator) times(param string, body func()) {
 	left, loop := g.word(param), g.label(param)
 	g.Label(loop)
@@ -42,13 +44,13 @@ func (g *generator) copyOf(r reg.Register) reg.GPVirtual {
 	return c
 }
 
-// clamp limits v to the range from low to high. In this order of operands NaN stays.
+// clamp limits v to [low, high]. The operand order is chosen so that NaN propagates.
 func (g *generator) clamp(v, low, high reg.Register) {
 	g.VMAXPS(v, low, v)
 	g.VMINPS(v, high, v)
 }
 
-// depthwise emits a depthwise convolution of a row of windows. The lanes are channels.
+// depthwise emits the depthwise convolution of one row of windows. Each lane handles one channel.
 func (g *generator) depthwise() {
 	g.begin("depthwise", "func(dst, src, weights, bias *float32, "+
 		"windows, channels, rows, columns, step, width, weightColumn int, low, high float32)",
@@ -56,7 +58,7 @@ func (g *generator) depthwise() {
 	low, high, pixel := g.scalar("low"), g.scalar("high"), g.word("channels")
 	g.SHLQ(operand.U8(2), pixel)
 	g.times("windows", func() {
-		at := g.GP64() // offset of the channels in a pixel
+		at := g.GP64() // byte offset of the current channels within a pixel
 		g.XORQ(at, at)
 		g.byVectors(g.word("channels"), []int{8, 4, 2, 1}, func(vectors int) {
 			sums := g.taps(at, pixel, vectors)
@@ -73,14 +75,15 @@ func (g *generator) depthwise() {
 	g.end()
 }
 
-// pointer loads an argument and adds an offset.
+// pointer loads a pointer argument and adds an offset to it.
 func (g *generator) pointer(param string, offset reg.Register) reg.GPVirtual {
 	p := g.word(param)
 	g.ADDQ(offset, p)
 	return p
 }
 
-// taps emits the loops over one window, and returns the sums of some vectors of channels.
+// taps emits the loops over one window for the given number of channel vectors, and returns the
+// registers that hold the sums.
 func (g *generator) taps(at, pixel reg.GPVirtual, vectors int) (sums []reg.VecVirtual) {
 	vector := func(base reg.Register, j int) reg.VecVirtual {
 		return g.load(operand.Mem{Base: base, Disp: j * g.bytes()})
@@ -105,7 +108,7 @@ func (g *generator) taps(at, pixel reg.GPVirtual, vectors int) (sums []reg.VecVi
 	return sums
 }
 
-// clamps emits the activations of mobile networks. They round as those in plain Go do.
+// clamps emits ReLU6, HardSigmoid and HardSwish. They round exactly like the pure Go versions.
 func (g *generator) clamps() {
 	g.each("relu6", "dst x", "", "is dst = x clamped to [0, 6].", 4, func() func(w *walk) {
 		zero, six := g.zero(), g.float32s(6)

@@ -7,8 +7,9 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// tilesNT emits the tiles of a·bᵀ for few rows of a, and their table. Only AVX2 has them: AVX-512
-// transposes a, as its masks are cheap.
+// tilesNT emits the tile kernels that compute a·bᵀ when a has few rows, and a table of those
+// kernels. It does so only for AVX2. The AVX-512 code transposes a instead, because its masked
+// operations are cheap.
 func (g *generator) tilesNT() {
 	if g.wide() {
 		return
@@ -22,7 +23,7 @@ func (g *generator) tilesNT() {
 	fmt.Fprint(&g.tables, "}\n")
 }
 
-// tileNT emits one tile. Its vectors lie along k, and their lanes are added up in the end.
+// tileNT emits one tile kernel. It vectorises along k and sums the lanes at the end.
 func (g *generator) tileNT(name string, rows int) {
 	g.begin(name,
 		"func(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride, k, count int)",

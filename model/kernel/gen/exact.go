@@ -10,7 +10,7 @@ import (
 // columns is the number of columns in a sorting network's tile.
 const columns = 64
 
-// network emits the kernels over tiles of columns.
+// network emits the kernels of the sorting network, which work on tiles of columns.
 func (g *generator) network() {
 	g.begin("exchange", "func(tile, pairs []int32)",
 		"sorts the two rows of each pair, column by column.")
@@ -44,7 +44,8 @@ func (g *generator) network() {
 	g.addRows()
 }
 
-// addRows reads the tile several times, so that the sums fit eight registers.
+// addRows emits the kernel that sums the rows of a tile. The kernel makes several passes over the
+// tile, so that the sums of each pass fit in eight registers.
 func (g *generator) addRows() {
 	g.begin("addRows", "func(sum *[64]int64, tile []int32)", "adds up rows, column by column.")
 	const sums = 8
@@ -78,14 +79,14 @@ func (g *generator) addRows() {
 	g.end()
 }
 
-// exact emits products and sums of 32-bit integers in 64 bits and in float64. These kernels only
-// handle whole vectors of eight-byte elements, and Go does the rest.
+// exact emits the kernels that multiply and sum 32-bit integers in int64 and float64. They handle
+// only whole vectors of eight-byte elements; Go code handles the remainder.
 func (g *generator) exact() {
 	g.widen()
 	g.dotTile()
 	g.wideSum("addScaled", "acc []int64, q []int32, w int32", "is acc += w·q.",
 		func() func(v, acc reg.VecVirtual) {
-			w := g.scalar("w") // an integer, loaded by its 32 bits
+			w := g.scalar("w") // w is an int32; only its bits are broadcast
 			return func(v, acc reg.VecVirtual) {
 				g.VPMULDQ(v, w, v)
 				g.VPADDQ(v, acc, acc)
@@ -101,7 +102,7 @@ func (g *generator) exact() {
 		})
 }
 
-// wideSum emits a loop over acc, with elements of eight bytes, and q, with elements of four.
+// wideSum emits a loop that accumulates q (four-byte elements) into acc (eight-byte elements).
 func (g *generator) wideSum(name, params, doc string, prepare func() func(v, acc reg.VecVirtual)) {
 	g.begin(name, "func("+params+")", doc)
 	step := prepare()
@@ -145,7 +146,7 @@ func (g *generator) wideSum(name, params, doc string, prepare func() func(v, acc
 	g.end()
 }
 
-// widen emits the conversion to float64.
+// widen emits the kernel that converts int32 to float64.
 func (g *generator) widen() {
 	g.begin("widen", "func(dst []float64, q []int32)", "is dst = q.")
 	dst, q, n := g.GP64(), g.GP64(), g.GP64()
@@ -168,8 +169,9 @@ func (g *generator) widen() {
 	g.end()
 }
 
-// dotTile emits the dot products of some rows with four others, for float64s that hold integers. As
-// long as no sum in a lane exceeds 2^53, nothing is rounded, with or without fused operations.
+// dotTile emits the kernel that computes the dot products of 2 rows (4 for AVX-512) with four other
+// rows. The inputs are float64s that hold integers. The results are exact, with or without fused
+// operations, as long as no lane's sum exceeds 2^53.
 func (g *generator) dotTile() {
 	rows := 2
 	if g.wide() {
@@ -218,8 +220,8 @@ func (g *generator) dotTile() {
 	g.end()
 }
 
-// addLanes stores the sum of the whole numbers in the lanes of v. It adds them as integers, because
-// the float sum might not be exact.
+// addLanes stores in m the sum of v's lanes, which hold integer values. It converts them to int64
+// first, because a floating-point sum might not be exact.
 func (g *generator) addLanes(v reg.VecVirtual, m operand.Mem) {
 	if g.wide() {
 		g.VCVTPD2QQ(v, v)
@@ -241,7 +243,7 @@ func (g *generator) addLanes(v reg.VecVirtual, m operand.Mem) {
 	g.MOVQ(sum, m)
 }
 
-// fold64 adds up the 64-bit words of an AVX-512 vector in its first word.
+// fold64 sums the 64-bit lanes of an AVX-512 vector into its first lane.
 func (g *generator) fold64(v reg.VecVirtual) {
 	t, x := g.ZMM(), v.AsX()
 	g.VEXTRACTI64X4(operand.U8(1), v, t.AsY())

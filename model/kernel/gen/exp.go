@@ -5,7 +5,7 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// Coefficients of the approximations, the highest power first.
+// Coefficients of the polynomial approximations, highest power first.
 var (
 	expPolynomial = []float64{1.9875691500e-4, 1.3981999507e-3, 8.3334519073e-3, 4.1665795894e-2,
 		1.6666665459e-1, .5}
@@ -13,7 +13,8 @@ var (
 		5.12229709037114e-8, 1.48572235717979e-5, 6.37261928875436e-4, 4.89352455891786e-3}
 	tanhDenominator = []float64{1.19825839466702e-6, 1.18534705686654e-4, 2.26843463243900e-3,
 		4.89352518554385e-3}
-	// Φ(x) is 1/2 + x·P(x²)/Q(x²) up to ±normalEnd; see geluGo in package kernel.
+	// Φ(x) is approximated by 1/2 + x·P(x²)/Q(x²) for |x| ≤ normalEnd; see geluGo in package
+	// kernel.
 	normalNumerator = []float64{1.055746660e-10, -2.145990475e-08, 3.254634398e-06,
 		1.763618782e-04, 4.554209307e-03, 3.661506798e-02, 3.989422545e-01}
 	normalDenominator = []float64{6.382026949e-05, 1.869768302e-03, 2.949277530e-02,
@@ -22,13 +23,13 @@ var (
 
 const normalEnd = 5.6
 
-// exponential returns a function that replaces x by e^x. With n = round(x/ln 2) and r = x - n·ln 2,
-// in two parts, it is 2^n times a polynomial of degree 7 in r (Cephes, expf.c: relative error below
-// 2e-7).
+// exponential returns a function that emits code to replace x with e^x. Let n = round(x/ln 2) and r
+// = x - n·ln 2, where ln 2 is split into two constants for accuracy. The result is 2^n times a
+// polynomial of degree 7 in r (Cephes, expf.c: relative error below 2e-7).
 func (g *generator) exponential() func(x reg.VecVirtual) {
-	high, low := g.float32s(100), g.float32s(-110) // beyond, the result is Inf or 0
+	high, low := g.float32s(100), g.float32s(-110) // outside this range, e^x is Inf or 0
 	return func(x reg.VecVirtual) {
-		g.VMINPS(x, high, x) // in this order NaN stays
+		g.VMINPS(x, high, x) // this operand order propagates NaN
 		g.VMAXPS(x, low, x)
 		n, p, square := g.vec(), g.vec(), g.vec()
 		g.VMULPS(g.data(1.44269504088896341), x, n)
@@ -43,13 +44,13 @@ func (g *generator) exponential() func(x reg.VecVirtual) {
 	}
 }
 
-// timesPower multiplies x by 2^n for whole n in ±160.
+// timesPower multiplies x by 2^n, where n is an integer within ±160.
 func (g *generator) timesPower(n, x reg.VecVirtual) {
 	if g.wide() {
 		g.VSCALEFPS(n, x, x)
 		return
 	}
-	half, bias := g.vec(), g.words(127) // in two steps, as 2^n alone may not be a float32
+	half, bias := g.vec(), g.words(127) // two steps, as 2^n may not fit in a float32
 	g.VCVTPS2DQ(n, n)
 	g.VPSRAD(operand.Imm(1), n, half)
 	g.VPSUBD(half, n, n)
@@ -70,7 +71,8 @@ func (g *generator) exponentials() {
 		exp(x)
 		w.put(x, "dst")
 		w.orElse(x, g.zero())
-		// Kahan's summation, as many small values beside the largest, 1, would be rounded away
+		// Use Kahan summation. Otherwise the many small terms would be lost when added to the
+		// largest term, which is 1.
 		g.VSUBPS(lost, x, x)
 		next := g.vec()
 		g.VADDPS(x, sum, next)
@@ -100,7 +102,7 @@ func (g *generator) gelu() {
 		high, low := g.float32s(normalEnd), g.float32s(-normalEnd)
 		return func(w *walk) {
 			x, within, square, p, q := w.get("x"), g.vec(), g.vec(), g.vec(), g.vec()
-			g.VMAXPS(x, low, x) // in this order NaN stays
+			g.VMAXPS(x, low, x) // this operand order propagates NaN
 			g.VMINPS(x, high, within)
 			g.VMULPS(within, within, square)
 			g.polynomial(square, p, normalNumerator...)
@@ -113,27 +115,27 @@ func (g *generator) gelu() {
 	})
 }
 
-// tanh is x·P(x²)/Q(x²), fitted up to the point where tanh is 1 in float32 (Eigen,
-// generic_fast_tanh_float: accurate to a few units in the last place).
+// tanh emits the rational approximation x·P(x²)/Q(x²), fitted up to the point where tanh rounds to
+// 1 in float32 (Eigen, generic_fast_tanh_float: accurate to a few units in the last place).
 func (g *generator) tanh() {
 	g.each("tanh", "dst x", "", "is dst = tanh x.", 2, func() func(w *walk) {
 		const end = 7.90531110763549805
 		high, low := g.float32s(end), g.float32s(-end)
 		return func(w *walk) {
 			x, square, p, q := w.get("x"), g.vec(), g.vec(), g.vec()
-			g.VMINPS(x, high, x) // in this order NaN stays
+			g.VMINPS(x, high, x) // this operand order propagates NaN
 			g.VMAXPS(x, low, x)
 			g.VMULPS(x, x, square)
 			g.polynomial(square, p, tanhNumerator...)
 			g.polynomial(square, q, tanhDenominator...)
-			g.VDIVPS(q, p, p) // near 1 for x near 0, so that even subnormal x lose no digit
+			g.VDIVPS(q, p, p) // P/Q ≈ 1 near 0, so subnormal x lose no precision
 			g.VMULPS(x, p, p)
 			w.put(p, "dst")
 		}
 	})
 }
 
-// polynomial evaluates a polynomial at x. Coefficients start with that of the highest power.
+// polynomial evaluates a polynomial at x. The coefficients are ordered highest power first.
 func (g *generator) polynomial(x, dst reg.Register, coefficients ...float64) {
 	g.VMOVUPS(g.data(coefficients[0]), dst)
 	for _, c := range coefficients[1:] {

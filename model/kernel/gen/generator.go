@@ -12,16 +12,16 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// generator emits kernels for one instruction set, whose vectors have width float32s. The same code
-// serves both sets, except for masks and integers. Operands are in Go's order, with the destination
-// last.
+// generator emits kernels for one instruction set (AVX2 or AVX-512), whose vectors hold width
+// float32 values. Both sets share the generator code, except for masks and integer operations.
+// Operands are in Go assembler order, with the destination last.
 type generator struct {
 	*build.Context
 	name   string
 	width  int
-	tables strings.Builder // Go source after the declarations
+	tables strings.Builder // Go source to append after the function declarations
 	consts map[string]operand.Mem
-	mask   reg.Register // selects lanes, nil for all: an opmask, or a vector of signs
+	mask   reg.Register // active lanes, as an opmask or sign-bit vector; nil means all
 	labels int
 }
 
@@ -32,13 +32,14 @@ func newGenerator(name string, width int) *generator {
 	return g
 }
 
-// wide reports whether the set is AVX-512.
+// wide reports whether the instruction set is AVX-512.
 func (g *generator) wide() bool { return g.width == 16 }
 
-// bytes is the size of a vector.
+// bytes returns the size of a vector in bytes.
 func (g *generator) bytes() int { return 4 * g.width }
 
-// begin starts a function whose name ends with the instruction set.
+// begin starts an assembly function. It appends the name of the instruction set to the function's
+// name.
 func (g *generator) begin(name, signature, doc string) {
 	g.Function(name + g.name)
 	g.Attributes(attr.NOSPLIT)
@@ -47,8 +48,8 @@ func (g *generator) begin(name, signature, doc string) {
 	g.Doc(name + g.name + " " + doc)
 }
 
-// end returns from a function. It first clears the upper halves of the vectors, which would slow
-// down the following Go code.
+// end emits the return from a function. It first clears the upper halves of the vector registers,
+// because leaving them dirty would slow down the Go code that follows.
 func (g *generator) end() {
 	g.VZEROUPPER()
 	g.RET()
@@ -97,7 +98,8 @@ func (g *generator) address(param string) operand.Mem {
 	return b.Addr
 }
 
-// scalar fills a vector with a 32-bit argument, and double with a float64 argument.
+// scalar broadcasts a 32-bit argument to all lanes of a vector. double does the same for a float64
+// argument.
 func (g *generator) scalar(param string) reg.VecVirtual {
 	v := g.vec()
 	g.VBROADCASTSS(g.address(param), v)
@@ -118,7 +120,8 @@ func (g *generator) constant(name string, c operand.Constant) operand.Mem {
 	return g.consts[name]
 }
 
-// float32s fills a vector with x, float64s with a float64, and words with a 32-bit pattern.
+// float32s broadcasts x to all lanes of a vector. float64s does the same for a float64, and words
+// for a 32-bit pattern.
 func (g *generator) float32s(x float64) reg.VecVirtual {
 	return g.words(math.Float32bits(float32(x)))
 }
@@ -136,10 +139,10 @@ func (g *generator) float64s(x float64) reg.VecVirtual {
 	return v
 }
 
-// data returns a vector of x in memory, as an operand that needs no register.
+// data returns a memory operand that holds x in every lane, so that the constant needs no register.
 func (g *generator) data(x float64) operand.Mem { return g.dataWords(math.Float32bits(float32(x))) }
 
-// dataWords is data for a 32-bit pattern.
+// dataWords is like data for a 32-bit pattern.
 func (g *generator) dataWords(bits uint32) operand.Mem {
 	name := fmt.Sprintf("data%08x", bits)
 	if _, ok := g.consts[name]; !ok {
@@ -153,11 +156,11 @@ func (g *generator) dataWords(bits uint32) operand.Mem {
 	return g.consts[name]
 }
 
-// setMask selects the first n lanes, or all if n is larger.
+// setMask selects the first n lanes, or all lanes if n exceeds the vector width.
 func (g *generator) setMask(n reg.Register) {
 	if g.wide() {
 		bits, lanes, k := g.GP64(), g.GP64(), g.K()
-		g.MOVQ(operand.I32(16), lanes) // BZHIQ looks at the lowest byte only
+		g.MOVQ(operand.I32(16), lanes) // clamp n, because BZHIQ reads only its low byte
 		g.CMPQ(n, lanes)
 		g.CMOVQLT(n, lanes)
 		g.MOVQ(operand.I32(-1), bits)
@@ -177,8 +180,8 @@ func (g *generator) setMask(n reg.Register) {
 	g.mask = v
 }
 
-// signs returns a table of eight words of ones and eight of zeros. A mask for n lanes begins 8-n
-// words into it.
+// signs returns a table of eight all-ones words followed by eight zero words. The mask for n lanes
+// starts at word 8-n.
 func (g *generator) signs() operand.Mem {
 	if m, ok := g.consts["signs"]; ok {
 		return m
@@ -233,8 +236,8 @@ func (g *generator) orElse(v, other reg.Register) {
 	}
 }
 
-// choose writes yes to lanes for which a comparison of x with y is true, and no to the others. The
-// predicate is VCMPPS's.
+// choose sets each lane of dst to yes if the comparison of x with y is true, and to no otherwise.
+// predicate is a VCMPPS predicate.
 func (g *generator) choose(predicate int, y, x operand.Op, yes, no, dst reg.Register) {
 	if g.wide() {
 		k := g.K()
@@ -247,16 +250,16 @@ func (g *generator) choose(predicate int, y, x operand.Op, yes, no, dst reg.Regi
 	g.VBLENDVPS(m, yes, no, dst)
 }
 
-// Predicates of VCMPPS and VCMPPD: x OP y. The first three are false for NaN.
+// Predicates of VCMPPS and VCMPPD, read as x OP y. The first three are false if an operand is NaN.
 const (
 	equal     = 0
 	less      = 17
 	lessEqual = 18
-	unordered = 3 // one is NaN
+	unordered = 3 // either operand is NaN
 	ordered   = 7
 )
 
-// and is the bitwise and of two vectors.
+// and emits the bitwise AND of two vectors.
 func (g *generator) and(x operand.Op, y, dst reg.Register) {
 	if g.wide() {
 		g.VPANDD(x, y, dst)
@@ -281,7 +284,8 @@ func (g *generator) xor(x operand.Op, y, dst reg.Register) {
 	}
 }
 
-// round rounds float32s with a mode of VROUNDPS; 8 rounds to the nearest, half to even.
+// round rounds float32 lanes with the given VROUNDPS mode. Mode 8 rounds to nearest, with ties to
+// even.
 func (g *generator) round(mode int, x, dst reg.Register) {
 	if g.wide() {
 		g.VRNDSCALEPS(operand.U8(mode), x, dst)
@@ -290,7 +294,8 @@ func (g *generator) round(mode int, x, dst reg.Register) {
 	}
 }
 
-// fold reduces a vector to its first lane by op, whose order must not matter.
+// fold reduces the lanes of v with op and leaves the result in the first lane. op must be
+// commutative and associative.
 func (g *generator) fold(v reg.VecVirtual, op func(x, y, dst reg.Register)) reg.VecVirtual {
 	if g.wide() {
 		high, low := g.ZMM(), v.AsY()
@@ -317,7 +322,8 @@ func (g *generator) returnWord(v reg.VecVirtual) {
 	g.end()
 }
 
-// raw emits an instruction that avo does not know. It reads all operands and writes the last.
+// raw emits an instruction that avo does not support. The instruction is assumed to read all
+// operands and write the last one.
 func (g *generator) raw(opcode string, ops ...operand.Op) {
 	g.Instruction(&ir.Instruction{Opcode: opcode, Operands: ops, Inputs: ops,
 		Outputs: ops[len(ops)-1:]})

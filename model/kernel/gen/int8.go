@@ -7,11 +7,12 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// panelRow is the bytes in a row of a panel of int8 weights: four inputs of 16 outputs.
+// panelRow is the size in bytes of one row of an int8 weight panel: four inputs for each of 16
+// outputs.
 const panelRow = 64
 
-// productsInt8 emits the products of int8 rows and panels. The two instruction sets share nothing
-// here: only AVX-512 has a dot product of bytes.
+// productsInt8 emits the kernels that multiply int8 rows by weight panels. The two instruction sets
+// share no code here, because only AVX-512 has a byte dot-product instruction.
 func (g *generator) productsInt8() {
 	if g.wide() {
 		g.tilesVNNI()
@@ -36,7 +37,8 @@ func (g *generator) productsInt8() {
 	fmt.Fprint(&g.tables, "}\n")
 }
 
-// signsOfBytes emits two kernels over whole vectors of bytes.
+// signsOfBytes emits signs8, which detects negative bytes, and flipSigns, which adds 128 to each
+// byte. Both handle only whole vectors.
 func (g *generator) signsOfBytes() {
 	each := func(step func(at operand.Mem)) {
 		at, n, loop, test := g.GP64(), g.GP64(), g.label("loop"), g.label("test")
@@ -66,18 +68,19 @@ func (g *generator) signsOfBytes() {
 	g.end()
 }
 
-// stripes emits a tile of AVX2 in one of the forms of int8_amd64.go in package kernel.
+// stripes generates one AVX2 int8 tile kernel, in one of the forms (Signed, Unsigned or Narrow)
+// that int8_amd64.go in package kernel describes.
 type stripes struct {
 	*generator
 	tile
 	form    string
 	a       rowsAt
 	weights reg.GPVirtual
-	ones    operand.Op // 16-bit integers
+	ones    operand.Op // a vector of 16-bit ones
 	acc     [][]reg.VecVirtual
 }
 
-// stripesCall is the type of that name in package kernel.
+// stripesCall is the definition of the struct type stripesCall in package kernel.
 const stripesCall = "struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; " +
 	"stripes, columns, next, ahead int; rowScales, scales, bias *float32; low, high float32}"
 
@@ -113,14 +116,14 @@ func (s *stripes) emit() {
 	s.start()
 	s.sum(fetch, ahead)
 	s.finish(dst)
-	s.LEAQ(operand.Mem{Base: first, Index: s.a.stride, Scale: 4}, first) // only 4 rows repeat
+	s.LEAQ(operand.Mem{Base: first, Index: s.a.stride, Scale: 4}, first) // only 4-row tiles loop
 	s.LEAQ(operand.Mem{Base: dst.base, Index: dst.stride, Scale: 4}, dst.base)
 	s.DECQ(s.field("stripes"))
 	s.JNZ(operand.LabelRef(stripe))
 	s.end()
 }
 
-// start gives the accumulators their first values.
+// start initialises the accumulators.
 func (s *stripes) start() {
 	s.weights, s.acc = s.get("weights"), make([][]reg.VecVirtual, s.rows)
 	for i := range s.acc {
@@ -134,12 +137,13 @@ func (s *stripes) start() {
 	}
 }
 
-// weight is the address of vector j for a step of four inputs. Step -1 has the corrections.
+// weight returns the address of weight vector j for a step of four inputs. Step -1 holds the
+// correction terms.
 func (s *stripes) weight(step, j int) operand.Mem {
 	return operand.Mem{Base: s.weights, Disp: (1+step)*panelRow + j*s.bytes()}
 }
 
-// sum adds all products: eight inputs at a time, and then four.
+// sum accumulates all products, eight inputs at a time and then any remaining four.
 func (s *stripes) sum(fetch, ahead reg.GPVirtual) {
 	left := s.copyOf(s.a.stride)
 	loop, rest, done := s.label("loop"), s.label("rest"), s.label("done")
@@ -178,7 +182,7 @@ func (s *stripes) inputs(step, row int) reg.VecVirtual {
 	return x
 }
 
-// step adds the products of four inputs.
+// step accumulates the products of four inputs.
 func (s *stripes) step(step int) {
 	weights := s.loadWeights(step)
 	for i := range s.rows {
@@ -199,7 +203,8 @@ func (s *stripes) step(step int) {
 	}
 }
 
-// twoSteps adds the products of eight inputs. It widens them half as often as step does.
+// twoSteps accumulates the products of eight inputs. It widens to 32 bits half as often as step
+// does.
 func (s *stripes) twoSteps() {
 	first, second := s.loadWeights(0), s.loadWeights(1)
 	for i := range s.rows {
@@ -220,7 +225,7 @@ func (s *stripes) widen(sums, acc reg.VecVirtual) {
 	s.VPADDD(sums, acc, acc)
 }
 
-// finish stores the accumulators, as floats if there are scales.
+// finish stores the accumulators. If the call has scales, it first converts them to scaled floats.
 func (s *stripes) finish(dst rowsAt) {
 	if s.masked {
 		s.setMask(s.get("columns"))

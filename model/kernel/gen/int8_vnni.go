@@ -7,8 +7,8 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// tilesVNNI emits the tiles of ProductInt8 for AVX-512: rows of a times panels, each of which is
-// one vector wide. Each step handles four inputs.
+// tilesVNNI emits the AVX-512 tile kernels of ProductInt8. They multiply rows of a by weight
+// panels, each of which is one vector wide. Each step handles four inputs.
 func (g *generator) tilesVNNI() {
 	fmt.Fprint(&g.tables, "\n// tilesInt8AVX512 are by rows, from 1, and vectors: masked, 1, 4.\n"+
 		"var tilesInt8AVX512 = [][]tileInt8{\n")

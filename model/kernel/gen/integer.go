@@ -25,7 +25,8 @@ func (g *generator) integers() {
 	g.bytesOfInts()
 }
 
-// fromFixed computes in float64, so that only the product is rounded.
+// fromFixed emits the kernel for FromFixed. It computes in float64, so that only the product is
+// rounded.
 func (g *generator) fromFixed() {
 	g.begin("fromFixed", "func(dst []float32, q []int32, step float64)", "is FromFixed.")
 	step := g.double("step")
@@ -51,8 +52,8 @@ func (g *generator) fromFixed() {
 	g.end()
 }
 
-// toFixed computes in float64, which turns one vector of x into two. It counts values outside the
-// limit.
+// toFixed emits the kernel for ToFixed or ToFixedRandomly. It computes in float64, so each vector
+// of x becomes two vectors. The kernel counts the values outside the limit.
 func (g *generator) toFixed(randomly bool) {
 	if randomly {
 		g.begin("toFixedRandomly",
@@ -93,7 +94,7 @@ func (g *generator) toFixed(randomly bool) {
 func (g *generator) withinLimit(
 	x, inverse, low, high reg.VecVirtual, count reg.GPVirtual,
 ) (s [2]reg.VecVirtual) {
-	const notLessEqual = 6 // or NaN
+	const notLessEqual = 6 // also true for NaN
 	outside, within := g.GP64(), g.label("within")
 	magnitude := g.vec()
 	var ks [2]reg.OpmaskVirtual
@@ -125,7 +126,7 @@ func (g *generator) withinLimit(
 	return s
 }
 
-// magnitude drops the signs of float64s.
+// magnitude sets dst to the absolute values of the float64 lanes of v.
 func (g *generator) magnitude(v, dst reg.VecVirtual) {
 	name := "magnitudes"
 	if _, ok := g.consts[name]; !ok {
@@ -139,7 +140,7 @@ func (g *generator) magnitude(v, dst reg.VecVirtual) {
 	g.VANDPD(g.consts[name], v, dst)
 }
 
-// halfToDouble converts one half of the float32s of x.
+// halfToDouble converts the lower or upper half of the float32 lanes of x to float64.
 func (g *generator) halfToDouble(x reg.VecVirtual, half int) reg.VecVirtual {
 	d := g.vec()
 	g.extractHalf(x, d, half)
@@ -160,7 +161,7 @@ func (g *generator) extractHalf(x, d reg.VecVirtual, half int) {
 	}
 }
 
-// halfToInt rounds s, half to even, into one half of x.
+// halfToInt rounds s to int32 (ties to even) and stores the result in one half of x.
 func (g *generator) halfToInt(s, x reg.VecVirtual, half int) {
 	if g.wide() {
 		g.VCVTPD2DQ(s, s.AsY())
@@ -176,8 +177,8 @@ func (g *generator) halfToInt(s, x reg.VecVirtual, half int) {
 func (g *generator) clampDouble(s, low, high reg.VecVirtual, count reg.GPVirtual) {
 	clamped, bits := g.vec(), g.GP64()
 	g.VMINPD(high, s, clamped)
-	g.VMAXPD(low, clamped, clamped) // NaN became a limit
-	const notEqual = 4              // or NaN
+	g.VMAXPD(low, clamped, clamped) // NaN lanes now equal a limit
+	const notEqual = 4              // also true for NaN
 	if g.wide() {
 		changed, isNumber := g.K(), g.K()
 		g.VCMPPD(operand.U8(notEqual), s, clamped, changed)
@@ -195,7 +196,8 @@ func (g *generator) clampDouble(s, low, high reg.VecVirtual, count reg.GPVirtual
 	g.ADDQ(bits, count)
 }
 
-// roundRandomly rounds s down, or up if random/2^32 is below the fraction.
+// roundRandomly rounds s up if random/2^32 is less than the fractional part of s, and down
+// otherwise.
 func (g *generator) roundRandomly(s, random reg.VecVirtual, half int) {
 	u, fraction, one := g.vec(), g.vec(), g.float64s(1)
 	g.extractHalf(random, u, half)
@@ -203,7 +205,7 @@ func (g *generator) roundRandomly(s, random reg.VecVirtual, half int) {
 		g.VCVTUDQ2PD(u.AsY(), u)
 		g.VMULPD(g.float64s(0x1p-32), u, u)
 		g.VRNDSCALEPD(operand.U8(9), s, fraction)
-	} else { // there are only signed conversions
+	} else { // AVX2 has only signed conversions
 		flipped := g.words(1 << 31)
 		g.VPXOR(flipped.AsX(), u.AsX(), u.AsX())
 		g.VCVTDQ2PD(u.AsX(), u)
@@ -227,8 +229,8 @@ func (g *generator) roundRandomly(s, random reg.VecVirtual, half int) {
 	g.VMOVAPD(floor, s)
 }
 
-// bytesOfInts emits the kernels over int8. AVX2 has no byte masks, so its kernels only handle whole
-// vectors, and Go does the rest.
+// bytesOfInts emits the element-wise int8 kernels. AVX2 has no byte masks, so its kernels handle
+// only whole vectors and Go code handles the remainder.
 func (g *generator) bytesOfInts() {
 	narrow := map[string]int{"q": 1}
 	g.begin("quantise", "func(q []int8, x []float32, inverse float32)", "is Quantise.")

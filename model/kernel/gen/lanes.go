@@ -9,29 +9,31 @@ import (
 	"strings"
 )
 
-// laneLoop is a NEON kernel that walks along slices of equal length.
+// laneLoop describes a NEON kernel that iterates over slices of equal length.
 //
-// Its body is a list of steps for one vector, separated by semicolons or lines. A step is a key of
-// laneOpcodes followed by its operands, the destination first. An operand is a scalar parameter, a
-// float32 constant such as #1.5, or any other name, which gets a register. There are three more
-// steps: "load x" and "store x" move between the slice x and the register x, and "once x" comes
-// before x is summed. The last elements are loaded one by one into all lanes, and once clears all
-// lanes but the first. So an element's result does not depend on its position.
+// The body lists the steps for one vector, separated by semicolons or newlines. A step is a key of
+// laneOpcodes followed by its operands, with the destination first. An operand is a scalar
+// parameter, a float32 constant such as #1.5, or any other name, which is assigned a register.
+//
+// There are three special steps. "load x" and "store x" move data between the slice x and the
+// register x. "once x" must precede any step that adds x to a sum. The trailing elements of a slice
+// are loaded one at a time and broadcast to all lanes, and "once" then clears all lanes except the
+// first. This makes an element's result independent of its position in the slice.
 type laneLoop struct {
 	name, body string
-	params     string // each with its own type
+	params     string // parameter list; each parameter has an explicit type
 
 	double bool       // a vector has 2 elements instead of 4
-	copies int        // vectors in one pass of the main loop; 0 means 4
-	total  *reduction // how the registers named total become the result; nil without a result
+	copies int        // unroll factor of the main loop; 0 means 4
+	total  *reduction // reduces the registers named "total" to the result; nil if there is no result
 }
 
-// reduction describes the result of a laneLoop.
+// reduction describes how a laneLoop computes its result.
 type reduction struct {
-	result string   // its type
-	start  string   // constant that each lane starts with; empty means 0
-	merge  string   // combines two vectors
-	across []string // bring the lanes of a vector together in the first
+	result string   // Go type of the result
+	start  string   // initial value of each lane; empty means 0
+	merge  string   // opcode that combines two vectors
+	across []string // opcodes that reduce a vector to its first lane
 }
 
 var (
@@ -44,24 +46,26 @@ func largest(start string) *reduction {
 	return &reduction{"float32", start, "fmax.4s", []string{"fmaxv.4s"}}
 }
 
-// laneWalk prints one laneLoop. R0 counts the elements that are left.
+// laneWalk holds the state for emitting one laneLoop. R0 holds the number of remaining elements.
 type laneWalk struct {
 	*neon
 	laneLoop
 	steps  [][]string
 	slices map[string]laneSlice
 	shared map[string]int // registers of scalars and constants
-	own    map[string]int // first registers of other names, which have one for each copy
-	used   int            // number of vector registers
+	own    map[string]int // first register of each other name; one per unrolled copy
+	used   int            // number of vector registers in use
 }
 
-// laneSlice is a slice of a laneWalk. It has two pointers, since it may be loaded and stored.
+// laneSlice is a slice parameter of a laneWalk. It has separate pointer registers for loads and
+// stores.
 type laneSlice struct {
 	from, to string
-	size     int // of an element, in bytes
+	size     int // element size in bytes
 }
 
-// laneLoop prints a kernel: passes of several vectors, then of one, then of one element.
+// laneLoop emits a kernel with three loops: over several vectors at a time, over single vectors,
+// and over single elements.
 func (a *neon) laneLoop(l laneLoop) {
 	l.copies = cmp.Or(l.copies, 4)
 	w := &laneWalk{neon: a, laneLoop: l, slices: map[string]laneSlice{},
@@ -112,13 +116,13 @@ func (w *laneWalk) parameters() {
 	}
 }
 
-// share copies size bytes of R15 to all lanes of a new register.
+// share broadcasts the low size bytes of R15 to all lanes of a new register.
 func (w *laneWalk) share(name string, size int) {
 	w.shared[name] = w.take(1)
 	w.op("VDUP R15, V%d.%s", w.shared[name], arrangements[size])
 }
 
-// take returns the first of n new vector registers.
+// take allocates n consecutive vector registers and returns the first.
 func (w *laneWalk) take(n int) int {
 	if w.used += n; w.used > 32 {
 		log.Fatalf("%s needs more than 32 registers", w.name)
@@ -126,7 +130,8 @@ func (w *laneWalk) take(n int) int {
 	return w.used - n
 }
 
-// registers gives each operand its registers, and fills those of constants and totals.
+// registers allocates registers for each operand, and initialises those that hold constants and
+// totals.
 func (w *laneWalk) registers() {
 	for _, step := range w.steps {
 		for _, name := range step[1:] {
@@ -164,7 +169,7 @@ func (w *laneWalk) declare(name string) {
 	w.share(name, 4)
 }
 
-// register returns the register of an operand in copy c.
+// register returns the register of an operand in unrolled copy c.
 func (w *laneWalk) register(name string, c int) int {
 	if r, ok := w.shared[name]; ok {
 		return r
@@ -172,8 +177,9 @@ func (w *laneWalk) register(name string, c int) int {
 	return w.own[name] + c
 }
 
-// pass prints the body for some vectors of some lanes. The copies of a step follow each other, so
-// that a processor that runs instructions in order, like the Cortex-A53, seldom waits for a result.
+// pass emits one loop iteration that processes copies vectors of lanes elements each. It
+// interleaves the copies step by step, so that an in-order processor such as the Cortex-A53 rarely
+// stalls.
 func (w *laneWalk) pass(copies, lanes int) {
 	for _, step := range w.steps {
 		s, first := w.slices[step[1]], w.register(step[1], 0)
@@ -198,7 +204,7 @@ func (w *laneWalk) pass(copies, lanes int) {
 	}
 }
 
-// load fills registers from first on with the next elements of a slice.
+// load loads the next elements of a slice into consecutive registers, starting at first.
 func (w *laneWalk) load(s laneSlice, first, copies, lanes int) {
 	switch bytes := lanes * s.size; {
 	case lanes == 1:

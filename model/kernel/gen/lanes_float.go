@@ -11,7 +11,7 @@ const (
 	gradients   = "grad []float32, y []float32"
 )
 
-// floatLoops are the elementwise functions, reductions and optimiser steps. FMAX and FMIN return
+// floatLoops lists the element-wise functions, reductions and optimiser steps. FMAX and FMIN return
 // NaN if either operand is NaN.
 var floatLoops = []laneLoop{
 	{name: "axpy", params: twoFloats + ", a float32",
@@ -80,8 +80,9 @@ var floatLoops = []laneLoop{
 		fdiv.4s dst dst q; fmul.4s dst dst within; fadd.4s dst dst #0.5; fmul.4s dst dst x; store dst`},
 }
 
-// laneExp is dst = e^x, computed like generator.exponential. It overwrites x. A word with only its
-// lowest bit set is the float32 0x1p-149, so the bias of exponents, 127, is written as 0x7fp-149.
+// laneExp holds the steps for dst = e^x, using the same method as generator.exponential. It
+// overwrites x. Constants must be written as float32 values, so the integer exponent bias 127 is
+// written as 0x7fp-149, which has the same bit pattern.
 var laneExp = `
 	fmin.4s x x #100; fmax.4s x x #-110; fmul.4s n x #1.44269504088896341; frintn.4s n n
 	fmls.4s x n #0.693359375; fmls.4s x n #-2.12194440e-4` + horner("p", "x", expPolynomial) + `
@@ -91,8 +92,9 @@ var laneExp = `
 	add.4s n n #0x7fp-149; shl.4s#23 n n; fmul.4s dst dst n
 `
 
-// horner evaluates a polynomial at x. Coefficients start with that of the highest power. FMLA would
-// save nothing, because it overwrites the coefficient, which would have to be copied first.
+// horner returns the steps that evaluate a polynomial at x. The coefficients are ordered highest
+// power first. FMLA would not be faster, because it overwrites the coefficient, which would have to
+// be copied first.
 func horner(dst, x string, coefficients []float64) string {
 	var steps strings.Builder
 	from := fmt.Sprint("#", coefficients[0])

@@ -1,14 +1,16 @@
 package main
 
-// clampDouble widens x, multiplies it by inverse and clamps it to ±limit. It counts the elements
-// outside the limit. NaN is one of them, and stays until a conversion to an integer makes it 0.
+// clampDouble holds the steps that widen x to float64, multiply it by inverse and clamp it to
+// ±limit. They count the elements outside the limit. NaN is counted too, and propagates until the
+// conversion to an integer turns it into 0.
 const clampDouble = `
 	load x; fcvtl.2d x x; fmul.2d x x inverse
 	facge.2d t limit x; mvn.16b t t; once t; sub.2d total total t
 	fmin.2d x x limit; fneg.2d t limit; fmax.2d x x t
 `
 
-// integerLoops give the same bits as plain Go, so they fuse no operations.
+// integerLoops lists the kernels that read or write integers. They must be bit-identical to the
+// pure Go versions, so they use no fused floating-point operations.
 var integerLoops = []laneLoop{
 	{name: "quantise", params: "q []int8, x []float32, inverse float32",
 		body: `
@@ -38,8 +40,9 @@ var integerLoops = []laneLoop{
 		load q; load acc; sxtl.2d q q; scvtf.2d q q; fmul.2d q q w; fadd.2d acc acc q; store acc`},
 }
 
-// rowInt8 prints one row of an int8 product: 16 columns at a time, then 4, then 1. The
-// weights have words rows, stride bytes apart.
+// rowInt8 emits the kernel for one row of an int8 matrix product. It computes 16 columns at a time,
+// then 4, then 1. The argument words is the number of weight rows, and stride is the distance
+// between them in bytes.
 func (a *neon) rowInt8() {
 	a.function("rowInt8NEON", "(dst []int32, a *int8, weights *int32, stride, words int)")
 	for i, name := range []string{"dst_base", "dst_len", "a", "weights", "stride", "words"} {
@@ -51,11 +54,12 @@ func (a *neon) rowInt8() {
 	a.op("RET")
 }
 
-// columnsInt8 computes the next columns of a row. ARMv8.0 has no dot product of bytes. So products
-// are widened to 16 bits, where two of them fit, as no weight is -128. They are then added in pairs
-// to two sums a column, which meet at the end.
+// columnsInt8 emits the code for the next columns of a row. ARMv8.0 has no byte dot-product
+// instruction, so products are widened to 16 bits. The sum of two products fits in 16 bits because
+// no weight is -128. These sums are added pairwise into two accumulators per column, which are
+// combined at the end.
 func (a *neon) columnsInt8(columns int) {
-	const weights, inputs, products, sums = 0, 24, 8, 16 // first registers
+	const weights, inputs, products, sums = 0, 24, 8, 16 // first register of each group
 	vectors := (columns + 3) / 4
 	for i := range 2 * vectors {
 		a.lanewise("eor.16b", sums+i, sums+i, sums+i)

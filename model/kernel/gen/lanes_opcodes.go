@@ -1,7 +1,7 @@
 package main
 
-// laneOpcodes are the vector instructions that the loops use. A key is the mnemonic, the
-// arrangement of the result (for fmaxv, of the operand), and the immediate if there is one.
+// laneOpcodes lists the vector instructions that the loops use. Each key consists of the mnemonic,
+// the arrangement of the result (for fmaxv, of the operand), and the immediate if there is one.
 var laneOpcodes = map[string]encoding{
 	"add.2d":      {0x4ee08400, "add v%d.2d, v%d.2d, v%d.2d"},
 	"add.4s":      {0x4ea08400, "add v%d.4s, v%d.4s, v%d.4s"},

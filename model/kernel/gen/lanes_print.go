@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// laneLoops prints all NEON kernels but those of float products.
+// laneLoops emits all NEON kernels except those for float matrix products.
 func (a *neon) laneLoops() {
 	for _, l := range slices.Concat(integerLoops, floatLoops) {
 		a.laneLoop(l)
@@ -15,13 +15,14 @@ func (a *neon) laneLoops() {
 	a.rowInt8()
 }
 
-// By size in bytes: how a vector is divided, and what moves its lowest bytes.
+// These maps are keyed by element size in bytes. They give the vector arrangement, and the
+// instruction that moves a single element.
 var (
 	arrangements = map[int]string{1: "B16", 4: "S4", 8: "D2"}
 	scalarMoves  = map[int]string{4: "FMOVS", 8: "FMOVD"}
 )
 
-// lanewise prints one of laneOpcodes.
+// lanewise emits the instruction laneOpcodes[key] with the given registers.
 func (a *neon) lanewise(key string, registers ...int) {
 	e, ok := laneOpcodes[key]
 	if !ok || strings.Count(e.text, "%") != len(registers) {
@@ -30,7 +31,8 @@ func (a *neon) lanewise(key string, registers ...int) {
 	a.word(e, registers...)
 }
 
-// whileLeft prints a loop that runs body and takes n from the register left, while it has n.
+// whileLeft emits a loop that runs body and subtracts n from the register left, as long as left is
+// at least n.
 func (a *neon) whileLeft(left string, n int, body func()) {
 	again, done := a.newLabel("again"), a.newLabel("done")
 	a.op("SUBS $%d, %s", n, left)
@@ -43,7 +45,8 @@ func (a *neon) whileLeft(left string, n int, body func()) {
 	a.op("ADD $%d, %s", n, left)
 }
 
-// storeLanes stores the lowest bytes of n registers from first on, and advances the pointer.
+// storeLanes stores the low bytes of n consecutive registers, starting at first, and advances the
+// pointer.
 func (a *neon) storeLanes(pointer string, first, n, bytes int) {
 	if bytes == 16 {
 		a.op("VST1.P %s, %d(%s)", laneList(first, n), 16*n, pointer)
@@ -58,7 +61,7 @@ func (a *neon) storeLanes(pointer string, first, n, bytes int) {
 	}
 }
 
-// laneList names n registers from first on.
+// laneList returns the assembler syntax for a list of n consecutive registers, starting at first.
 func laneList(first, n int) string {
 	names := make([]string, n)
 	for i := range names {

@@ -2,8 +2,8 @@ package main
 
 import "github.com/mmcloughlin/avo/reg"
 
-// lstmGrad emits the backward step of an LSTM's cell. It rounds where the single kernels do. It
-// mostly waits for memory, so the AVX-512 path uses it, too.
+// lstmGrad emits the fused backward step of an LSTM cell. It rounds at the same points as the
+// separate kernels. It is memory-bound, so the AVX-512 path also uses this AVX2 version.
 func (g *generator) lstmGrad() {
 	if g.wide() {
 		return

@@ -1,5 +1,5 @@
-// Command gen writes the assembly of package kernel: AVX2, AVX-512 and NEON, their Go
-// declarations, and the tables of tiles.
+// Command gen generates the AVX2, AVX-512 and NEON assembly of package kernel, together with the Go
+// declarations and the tables of tile kernels.
 //
 //	go run . DIRECTORY
 package main
@@ -53,7 +53,7 @@ func main() {
 	}
 }
 
-// write compiles what the generator holds and prints assembly, declarations and tables.
+// write compiles the generated functions and writes the assembly, declarations and tables to dir.
 func (g *generator) write(dir string) error {
 	file, err := g.Result()
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// move emits copies of short vectors.
+// move emits the kernel for Move, which copies or adds short vectors.
 func (g *generator) move() {
 	g.begin("move", "func(dst *float32, dstRow, dstColumn int, src *float32, srcRow, srcColumn int, rows, cols, n, add int)",
 		"is Move; strides are in bytes.")
@@ -28,7 +28,8 @@ func (g *generator) move() {
 	g.end()
 }
 
-// moveVectors copies or adds some vectors.
+// moveVectors copies the given number of vectors to the destination, or adds them to it if the add
+// argument is set.
 func (g *generator) moveVectors(to, from operand.Mem, vectors int) {
 	var values []reg.VecVirtual
 	for j := range vectors {

@@ -1,12 +1,12 @@
 package main
 
-// transposeFloats emits the transposition of at least 4 rows by 4 columns, in squares of that size.
-// The last square of a row or column overlaps the one before. Strides are in bytes.
+// transposeFloats emits a kernel that transposes a matrix of at least 4 rows and 4 columns in 4×4
+// blocks. The last block of a row or column may overlap the previous one. Strides are in bytes.
 func (a *neon) transposeFloats() {
 	a.function("transposeNEON",
 		"(dst *float32, dstStride int, src *float32, srcStride, rows, cols int)")
 	a.loadPairs(0, "dst", "src", "rows")
-	a.op("SUB $4, R4") // the first row and column of the last square
+	a.op("SUB $4, R4") // R4, R5 = first row and column of the last block
 	a.op("SUB $4, R5")
 	a.squares("R6", "R4", func() {
 		a.op("MADD R6, R2, R3, R8")
@@ -20,7 +20,8 @@ func (a *neon) transposeFloats() {
 	a.op("RET")
 }
 
-// squares runs body with index at 0, 4, 8 and so on, and finally at last.
+// squares emits a loop that runs body with the register index set to 0, 4, 8 and so on, and finally
+// to the value of the register last.
 func (a *neon) squares(index, last string, body func()) {
 	loop := a.newLabel("square")
 	a.op("MOVD ZR, %s", index)
@@ -33,7 +34,7 @@ func (a *neon) squares(index, last string, body func()) {
 	a.op("BLT %s", loop)
 }
 
-// transposeSquare transposes 4 by 4 floats from R10 to R11.
+// transposeSquare transposes a 4×4 block of floats from the address in R10 to the address in R11.
 func (a *neon) transposeSquare() {
 	for i := range 4 {
 		a.op("VLD1.P (R10)(R3), [V%d.S4]", i)
@@ -49,7 +50,7 @@ func (a *neon) transposeSquare() {
 	}
 }
 
-// moveFloats emits Move for a grid that is not empty. Strides are in bytes.
+// moveFloats emits the kernel for Move. The grid must not be empty. Strides are in bytes.
 func (a *neon) moveFloats() {
 	a.function("moveNEON", "(dst *float32, dstRow, dstColumn int, src *float32, "+
 		"srcRow, srcColumn, rows, cols, n, add int)")
@@ -60,7 +61,7 @@ func (a *neon) moveFloats() {
 	a.moveGrid(true)
 }
 
-// moveGrid copies or adds all vectors, and returns.
+// moveGrid emits the loops that copy or add all vectors of the grid, followed by a return.
 func (a *neon) moveGrid(add bool) {
 	row, column := a.newLabel("row"), a.newLabel("column")
 	a.label(row)

@@ -6,11 +6,13 @@ import (
 	"strings"
 )
 
-// neonTile is a tile of up to 4 rows by 16 columns. Each element is one chain of fused
-// multiplications and additions in the order of k, so its value does not depend on the tile's shape.
+// neonTile generates a matrix product tile of up to 4 rows by 16 columns. Each element is computed
+// by a single chain of fused multiply-adds in order of k, so its value does not depend on the
+// tile's shape.
 //
-// NEON has no masks. In a tile of 5 to 15 columns the last vector ends at the last column and
-// overlaps its neighbour; both compute the same values there. Narrower tiles load single lanes.
+// NEON has no masks. In a tile of 5 to 15 columns, the last vector ends at the last column and
+// overlaps the previous vector; both compute the same values in the overlap. Narrower tiles load
+// individual lanes. Registers are assigned as follows:
 //
 //	R0, R1      dst, dstStride      R8 to R11  position in each row of a   V0 to V3    a
 //	R2, R3, R4  a, aRow, aCol       R12, R13   steps and blocks left       V4 to V11   b, twice
@@ -20,8 +22,8 @@ import (
 type neonTile struct {
 	*neon
 	rows, vectors int
-	lanes         int  // used in each vector; less than 4 only if there is one vector
-	overlaps      bool // whether the last vector is at R16
+	lanes         int  // lanes used per vector; less than 4 only if vectors is 1
+	overlaps      bool // true if the last vector is at offset R16
 }
 
 const neonTileRows = 4
@@ -30,25 +32,26 @@ var (
 	fmlaVectors = encoding{0x4e20cc00, "fmla v%d.4s, v%d.4s, v%d.4s"}
 	fmulVectors = encoding{0x6e20dc00, "fmul v%d.4s, v%d.4s, v%d.4s"}
 	faddVectors = encoding{0x4e20d400, "fadd v%d.4s, v%d.4s, v%d.4s"}
-	fmaxVectors = encoding{0x4e20f400, "fmax v%d.4s, v%d.4s, v%d.4s"} // NaN stays
+	fmaxVectors = encoding{0x4e20f400, "fmax v%d.4s, v%d.4s, v%d.4s"} // propagates NaN
 
 	loadAtOffset  = encoding{0x3ce06800, "ldr q%d, [x%d, x%d]"}
 	storeAtOffset = encoding{0x3ca06800, "str q%d, [x%d, x%d]"}
 )
 
-// fmlaLane multiplies a vector by one lane of another, and adds.
+// fmlaLane returns the instruction that multiplies a vector by one lane of another vector and
+// accumulates the product.
 func fmlaLane(lane int) encoding { return withLane(0x4f801000, "fmla", lane) }
 
-// fmulLane only multiplies.
+// fmulLane is like fmlaLane but does not accumulate.
 func fmulLane(lane int) encoding { return withLane(0x4f809000, "fmul", lane) }
 
-// withLane completes an instruction whose last operand is one lane.
+// withLane returns the encoding of an instruction whose last operand is the given lane.
 func withLane(word uint32, mnemonic string, lane int) encoding {
 	return encoding{word | uint32(lane&1<<21|lane>>1<<11),
 		fmt.Sprintf("%s v%%d.4s, v%%d.4s, v%%d.s[%d]", mnemonic, lane)}
 }
 
-// products emits the tiles, their table, and the kernels that rearrange floats.
+// products emits the matrix product tiles, their table, and the transpose and move kernels.
 func (a *neon) products() {
 	table := "\n// tilesNEON are by rows, from 1. The masked tile takes any count below 16.\n" +
 		"var tilesNEON = [][6]tile{\n"
@@ -72,14 +75,15 @@ func (a *neon) beginTile(name string) {
 	a.op("VMOVI $0, V13.B16")
 }
 
-// loadPairs loads each named argument and its successor into registers from first on.
+// loadPairs loads each named argument, and the argument that follows it, into consecutive registers
+// starting at first.
 func (a *neon) loadPairs(first int, names ...string) {
 	for i, name := range names {
 		a.op("LDP %s, (R%d, R%d)", a.argument(name), first+2*i, first+2*i+1)
 	}
 }
 
-// wholeTile emits the function for count times 16 columns, and returns its name.
+// wholeTile emits the function that computes count blocks of 16 columns, and returns its name.
 func (a *neon) wholeTile(rows int) string {
 	name := fmt.Sprintf("tile%dx4NEON", rows)
 	a.beginTile(name)
@@ -94,7 +98,8 @@ func (a *neon) wholeTile(rows int) string {
 	return name
 }
 
-// edgeTile emits the function for count columns, from 1 to 15, and returns its name.
+// edgeTile emits the function that computes the remaining count columns (1 to 15), and returns its
+// name.
 func (a *neon) edgeTile(rows int) string {
 	name := fmt.Sprintf("tile%dEdgeNEON", rows)
 	a.beginTile(name)
@@ -113,10 +118,10 @@ func (a *neon) edgeTile(rows int) string {
 	return name
 }
 
-// sum returns the register of vector j in row i.
+// sum returns the accumulator register of vector j in row i.
 func (t neonTile) sum(i, j int) int { return 16 + 4*i + j }
 
-// each calls do for all sums.
+// each calls do for every accumulator.
 func (t neonTile) each(do func(sum, i, j int)) {
 	for j := range t.vectors {
 		for i := range t.rows {
@@ -125,7 +130,8 @@ func (t neonTile) each(do func(sum, i, j int)) {
 	}
 }
 
-// emit computes the tile once. Within a block, the faster loops take as many steps as they can.
+// emit emits the code that computes one tile. Within a block, the unrolled loops handle as many
+// steps of k as they can.
 func (t neonTile) emit() {
 	t.op("MOVD R2, R8")
 	t.op("MOVD R5, R14")
@@ -145,7 +151,7 @@ func (t neonTile) emit() {
 	for i := 1; i < t.rows; i++ {
 		t.op("ADD R3, R%d, R%d", 7+i, 8+i)
 	}
-	if t.rows == 4 && t.overlaps { // in narrow tiles the loop's own instructions weigh more
+	if t.rows == 4 && t.overlaps { // unroll more, as loop overhead matters in narrow tiles
 		t.adjacent(4, 8, func() { t.fourAlongRows(); t.fourAlongRows() })
 	}
 	t.adjacent(4, 4, t.fourAlongRows)
@@ -158,7 +164,8 @@ func (t neonTile) emit() {
 	t.epilogue()
 }
 
-// adjacent repeats a body of several steps, provided that the stride in a register is one float.
+// adjacent emits a loop whose body handles several steps of k. The loop is skipped unless the
+// stride in the given register is one float.
 func (t neonTile) adjacent(stride, steps int, body func()) {
 	loop, rest, skip := t.newLabel("loop"), t.newLabel("rest"), t.newLabel("skip")
 	t.op("CMP $4, R%d", stride)
@@ -174,8 +181,9 @@ func (t neonTile) adjacent(stride, steps int, body func()) {
 	t.label(skip)
 }
 
-// beginTransposed takes the first two steps in a transposed a, if it can, and then goes to begun.
-// It saves clearing the sums, which matters in gradients of weights: their depth is only the batch.
+// beginTransposed emits a fast start for a transposed a, which computes the first two steps of k
+// and jumps to begun. This avoids clearing the accumulators. The saving matters for weight
+// gradients, where k is only the batch size.
 func (t neonTile) beginTransposed(begun string) {
 	otherwise := t.newLabel("clear")
 	t.op("CMP $4, R3")
@@ -187,7 +195,8 @@ func (t neonTile) beginTransposed(begun string) {
 	t.label(otherwise)
 }
 
-// twoColumns takes two steps in a transposed a, where one load has a column of all four rows.
+// twoColumns emits two steps of k for a transposed a, where one load reads a column of all four
+// rows.
 func (t neonTile) twoColumns(first func(lane int) encoding) {
 	for step := range 2 {
 		t.op("VLD1.P (R8)(R4), [V%d.S4]", step)
@@ -197,8 +206,8 @@ func (t neonTile) twoColumns(first func(lane int) encoding) {
 	t.each(func(sum, i, j int) { t.word(fmlaLane(i), sum, 8+j, 1) })
 }
 
-// fourAlongRows takes four steps with one load for each row of a. It loads b a step ahead, since
-// small cores execute in order.
+// fourAlongRows emits four steps of k with one load per row of a. It loads b one step ahead,
+// because small cores execute in order.
 func (t neonTile) fourAlongRows() {
 	t.load(4, 14, 6)
 	for i := range t.rows {
@@ -212,7 +221,8 @@ func (t neonTile) fourAlongRows() {
 	}
 }
 
-// singleSteps takes the remaining steps, at least one, with any strides.
+// singleSteps emits a loop over the remaining steps of k, for any strides. At least one step must
+// remain.
 func (t neonTile) singleSteps() {
 	loop := t.newLabel("single")
 	t.label(loop)
@@ -225,8 +235,9 @@ func (t neonTile) singleSteps() {
 	t.op("CBNZ R12, %s", loop)
 }
 
-// epilogue scales, adds what dst holds, adds the bias, clamps and stores. A step of SGD only adds
-// to dst. Its sums are short, so it has a faster epilogue of its own.
+// epilogue scales the accumulators, adds the existing dst and the bias, applies ReLU and stores the
+// result, as the flags request. An SGD step only adds to dst and has a small k, so it gets its own
+// faster epilogue.
 func (t neonTile) epilogue() {
 	general, end := t.newLabel("general"), t.newLabel("end")
 	t.op("MOVD R0, R15")
@@ -271,10 +282,11 @@ func (t neonTile) when(flag uint, body func()) {
 	t.label(skip)
 }
 
-// stay is the stride of a load that does not advance.
+// stay is the stride argument for a load that does not advance its pointer.
 const stay = -1
 
-// load reads a row of the tile into vectors from v on. base and stride are numbers of registers.
+// load reads a row of the tile into consecutive vector registers starting at v. base and stride are
+// register numbers.
 func (t neonTile) load(v int, base, stride int) {
 	if t.lanes < 4 {
 		t.op("%s (R%d), F%d", t.scalarMove(), base, v)
@@ -297,7 +309,8 @@ func (t neonTile) load(v int, base, stride int) {
 	}
 }
 
-// store writes vectors from v on to a row of dst, and advances to the next row.
+// store writes consecutive vector registers, starting at v, to a row of dst and advances to the
+// next row.
 func (t neonTile) store(v int) {
 	if t.lanes < 4 {
 		t.op("%s F%d, (R15)", t.scalarMove(), v)
@@ -322,7 +335,8 @@ func (t neonTile) scalarMove() string {
 	return "FMOVD"
 }
 
-// adjoining lists the vectors from v on that follow each other in memory.
+// adjoining returns the list of the vector registers, starting at v, that are contiguous in memory.
+// It excludes an overlapping last vector.
 func (t neonTile) adjoining(v int) string {
 	var names []string
 	for j := range t.vectors {

@@ -10,7 +10,7 @@ import (
 const panelSignature = "func(dst *float32, dstStride int, a *float32, aRow int, " +
 	"b, ahead *float32, k int, alpha float32, bias *float32, flags int)"
 
-// panelTiles emits the tiles for panels of two vectors, and the table that lists them.
+// panelTiles emits the tiles for panels that are two vectors wide, and the table that lists them.
 func (g *generator) panelTiles() {
 	if g.wide() {
 		return
@@ -25,8 +25,9 @@ func (g *generator) panelTiles() {
 	fmt.Fprint(&g.tables, "}\n")
 }
 
-// panelTile emits a tile whose b and rows of a are contiguous. It sums in the order of the general
-// tile. Meanwhile it prefetches its rows of dst, and one vector from ahead for each step of k.
+// panelTile emits a tile for the case where b and the rows of a are contiguous. It sums in the same
+// order as the general tile. It also prefetches its rows of dst, and one vector from the pointer
+// ahead for each step of k.
 func (g *generator) panelTile(name string, t tile) {
 	const unroll, line = 4, 64
 	g.begin(name, panelSignature, fmt.Sprintf("computes %d rows of a panel.", t.rows))

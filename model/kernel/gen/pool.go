@@ -5,7 +5,8 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// pools emits kernels for a row of windows. The lanes are channels.
+// pools emits the forward and backward max-pooling kernels for one row of windows. Each lane
+// handles one channel.
 func (g *generator) pools() {
 	const sizes = "columns, channels, kernel, step, width int"
 	g.begin("maxPool", "func(dst, src *float32, "+sizes+")",
@@ -15,7 +16,7 @@ func (g *generator) pools() {
 		func(src operand.Mem) { g.loadTo(src, top) },
 		func(src operand.Mem) {
 			x, largest := g.load(src), g.vec()
-			g.VMAXPS(x, top, largest) // in this order NaN of x stays
+			g.VMAXPS(x, top, largest) // this operand order propagates a NaN in x
 			g.choose(unordered, top, top, top, largest, top)
 		},
 		func() { g.store(top, operand.Mem{Base: dst}) })
@@ -35,7 +36,7 @@ func (g *generator) pools() {
 			g.choose(equal, largest, x, left, zero, hit)
 			g.xor(hit, left, left)
 			src.Index, src.Scale = further, 1
-			only := g.label("only") // reading next to the last masked store would wait for it
+			only := g.label("only") // skip the load, which would stall on the last masked store
 			g.CMPQ(g.address("add"), operand.I32(0))
 			g.JEQ(operand.LabelRef(only))
 			g.VADDPS(g.load(src), hit, hit)
@@ -45,8 +46,9 @@ func (g *generator) pools() {
 		func() {})
 }
 
-// windows emits loops over the channels, a vector at a time, over the windows of a row, and over
-// the pixels of a window in src. outs have one pixel for each window.
+// windows emits three nested loops: over the channels (one vector at a time), over the windows of a
+// row, and over the pixels of a window in src. Each pointer in outs advances by one pixel per
+// window.
 func (g *generator) windows(
 	src reg.GPVirtual, outs []reg.GPVirtual, before, tap func(src operand.Mem), after func(),
 ) {

@@ -7,7 +7,7 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// rowwise emits the kernels of layer norms and of attention.
+// rowwise emits the kernels for layer normalisation and attention.
 func (g *generator) rowwise() {
 	g.each("shift", "dst", "a", "is dst += a.", 4, func() func(w *walk) {
 		a := g.scalar("a")
@@ -26,12 +26,13 @@ func (g *generator) rowwise() {
 			w.put(v, "dst")
 		}
 	})
-	if !g.wide() { // AVX-512 uses it, too
+	if !g.wide() { // the AVX-512 path also uses the AVX2 version
 		g.softmaxRows()
 	}
 }
 
-// softmaxRows makes three passes over all rows, so that no row waits for the one before it.
+// softmaxRows emits the kernel for SoftmaxRows. It makes three passes over all rows, so that the
+// processor can overlap the work on consecutive rows.
 func (g *generator) softmaxRows() {
 	g.begin("softmaxRows", "func(x []float32, width int)", "is SoftmaxRows.")
 	first, end, width := g.GP64(), g.GP64(), g.word("width")
@@ -47,7 +48,7 @@ func (g *generator) softmaxRows() {
 		g.CMPQ(at, to)
 		g.JCS(operand.LabelRef(loop))
 	}
-	// rows reduces each row, and applies the result to its elements.
+	// rows reduces each row to one value, and then applies that value to each element of the row.
 	rows := func(start float64, reduce, apply func(...operand.Op)) {
 		row, next, loop := g.copyOf(first), g.GP64(), g.label("row")
 		g.Label(loop)
@@ -65,12 +66,12 @@ func (g *generator) softmaxRows() {
 		g.CMPQ(row, end)
 		g.JCS(operand.LabelRef(loop))
 	}
-	rows(math.Inf(-1), g.VMAXPS, g.VSUBPS) // a NaN stays in its place, and then spoils the sum
+	rows(math.Inf(-1), g.VMAXPS, g.VSUBPS) // a NaN stays in place and later makes the sum NaN
 	exp, least := g.exponential(), g.float32s(-60)
 	vectors(first, end, func(m operand.Mem) {
 		v, tiny := g.load(m), g.vec()
 		g.VCMPPS(operand.U8(less), least, v, tiny)
-		g.VMAXPS(v, least, v) // no subnormal numbers, which are slow
+		g.VMAXPS(v, least, v) // avoid subnormal results, which are slow
 		exp(v)
 		g.VANDNPS(v, tiny, v)
 		g.store(v, m)

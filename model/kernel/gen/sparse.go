@@ -7,7 +7,7 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// strips emits the kernels of sparse products and their table, the widest first.
+// strips emits the sparse product kernels and their table, widest kernel first.
 func (g *generator) strips() {
 	fmt.Fprintf(&g.tables, "\nvar strips%s = []strip{\n", g.name)
 	for _, vectors := range []int{12, 8, 4, 2, 1} {
@@ -18,12 +18,14 @@ func (g *generator) strips() {
 	fmt.Fprint(&g.tables, "}\n")
 }
 
-// strip emits one kernel. The type strip in package kernel describes the list.
+// strip emits one sparse product kernel. The type strip in package kernel describes the format of
+// the list argument.
 func (g *generator) strip(name string, vectors int) {
 	g.begin(name, "func(dst, b, list *float32, rows int)",
 		fmt.Sprintf("adds sparse rows times %d vectors of b.", vectors))
 	dst, b, list, rows := g.word("dst"), g.word("b"), g.word("list"), g.word("rows")
-	// next returns the address in base that the list's next pair names, and passes the pair.
+	// next consumes the next pair in the list, and returns the address in base that the pair's
+	// offset refers to.
 	next := func(base reg.GPVirtual) operand.Mem {
 		at := g.GP64()
 		g.MOVL(operand.Mem{Base: list}, at.As32())
@@ -31,7 +33,7 @@ func (g *generator) strip(name string, vectors int) {
 		g.ADDQ(operand.I32(8), list)
 		return operand.Mem{Base: at}
 	}
-	second := operand.Mem{Base: list, Disp: -4} // of the pair just passed
+	second := operand.Mem{Base: list, Disp: -4} // second element of the pair just consumed
 	row, term, done := g.label("row"), g.label("term"), g.label("done")
 	g.Label(row)
 	to, terms := next(dst), g.GP32()

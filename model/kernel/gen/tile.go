@@ -7,23 +7,24 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// A tile is a part of the destination that stays in registers: rows × vectors accumulators. For
-// every step of k it loads its vectors of b, broadcasts one element of a for each row, and
-// multiplies and adds. It finds elements of a by a row stride and a column stride, so that the same
-// tile works for a and aᵀ, and by a jump between blocks of k columns, so that it also works for
-// windows of an image.
+// A tile is a block of a matrix product's result that is held in rows × vectors accumulator
+// registers. For each step of k, the kernel loads its vectors of b, broadcasts one element of a per
+// row, and multiplies and accumulates.
+//
+// Elements of a are addressed with a row stride and a column stride, so the same kernel works for a
+// and aᵀ. An extra jump between blocks of k columns makes it work for windows of an image too.
 type tile struct {
 	rows, vectors int
-	masked        bool         // whether the last vector only uses its first lanes
-	lanes         reg.Register // mask of these lanes
+	masked        bool         // true if only the first lanes of the last vector are used
+	lanes         reg.Register // mask that selects those lanes
 }
 
-// shapes lists the tiles of an instruction set. With more rows, fewer vectors fit into the
-// registers.
+// shapes lists the tile shapes for the instruction set. The more rows a tile has, the fewer vectors
+// fit in the registers.
 func (g *generator) shapes() (shapes []tile) {
-	maxRows, widths := 6, map[int]int{1: 6, 2: 6, 4: 2, 8: 1} // of 16 registers; vectors: rows
+	maxRows, widths := 6, map[int]int{1: 6, 2: 6, 4: 2, 8: 1} // 16 registers; vectors → max rows
 	if g.wide() {
-		maxRows, widths = 14, map[int]int{1: 14, 2: 14, 4: 6, 8: 2} // of 32
+		maxRows, widths = 14, map[int]int{1: 14, 2: 14, 4: 6, 8: 2} // 32 registers
 	}
 	for rows := 1; rows <= maxRows; rows++ {
 		for _, v := range []int{1, 2, 4, 8} {
@@ -40,10 +41,10 @@ func (g *generator) shapes() (shapes []tile) {
 
 const tileSignature = "func(dst *float32, dstStride int, a *float32, aRow, aCol int, b *float32, bStride int, k, blocks, jump, count int, alpha float32, bias *float32, flags int)"
 
-// Flags of a tile; strides are in bytes. tiling.go has the same.
+// Flags of a tile kernel. They must match those in tiling.go. The kernel's strides are in bytes.
 const (
-	flagAdd   = 1 // add to the content of dst
-	flagScale = 2 // multiply by alpha; flagAdd always does
+	flagAdd   = 1 // add to the existing contents of dst
+	flagScale = 2 // multiply by alpha; implied by flagAdd
 	flagReLU  = 4
 	flagBias  = 8
 )
@@ -76,11 +77,12 @@ func (g *generator) tiles() {
 	fmt.Fprint(&g.tables, "},\n}\n")
 }
 
-// split is the number of steps of k with their own accumulators, so that additions need not wait
-// for each other: a core can have eight in progress.
+// split returns the number of consecutive steps of k that get separate accumulators. Separate
+// accumulators keep additions independent, and a core can have eight additions in flight.
 func (t tile) split() int { return max(1, min(4, (t.rows*t.vectors+7)/(t.rows*t.vectors))) }
 
-// tile emits one tile. It moves along the rows of dst and b, count times the tile's width.
+// tile emits one tile kernel. An unmasked kernel computes count adjacent tiles, moving along the
+// rows of dst and b.
 func (g *generator) tile(t tile) {
 	what := fmt.Sprintf("computes %d rows of %d vectors, count times along the row.",
 		t.rows, t.vectors)
@@ -109,7 +111,7 @@ func (g *generator) tile(t tile) {
 	g.end()
 }
 
-// behind emits f with the mask, if vector j has one.
+// behind calls f with the tile's lane mask active if j is the last vector.
 func (g *generator) behind(t tile, j int, f func()) {
 	if j == t.vectors-1 {
 		g.mask = t.lanes
@@ -118,7 +120,8 @@ func (g *generator) behind(t tile, j int, f func()) {
 	g.mask = nil
 }
 
-// operand returns vector j of a row in memory, or loads it if it has a mask.
+// operand returns m as the memory operand for vector j. If the vector is masked, it loads the
+// vector and returns the register instead.
 func (g *generator) operand(t tile, j int, m operand.Mem) (op operand.Op) {
 	if !t.masked || j < t.vectors-1 {
 		return m
@@ -145,7 +148,7 @@ func (g *generator) rowsAt(base, stride reg.GPVirtual, rows int) rowsAt {
 	return r
 }
 
-// row is the address of row i, of at most 14.
+// row returns the address of row i, for i < 14.
 func (r rowsAt) row(i int) operand.Mem {
 	switch i {
 	case 0:
@@ -161,7 +164,7 @@ func (r rowsAt) row(i int) operand.Mem {
 	case 13:
 		return operand.Mem{Base: r.base7, Index: r.stride3, Scale: 2}
 	}
-	return operand.Mem{Base: r.base, Index: r.stride, Scale: uint8(i)} // 1, 2, 4, 8
+	return operand.Mem{Base: r.base, Index: r.stride, Scale: uint8(i)} // i is 1, 2, 4 or 8
 }
 
 // accumulate emits the loop over k and returns the sums, row by row.
@@ -232,7 +235,7 @@ func (g *generator) accumulate(t tile) [][]reg.VecVirtual {
 // multiply adds one step of k to the accumulators.
 func (g *generator) multiply(t tile, a rowsAt, b reg.GPVirtual, acc [][]reg.VecVirtual) {
 	at := func(j int) operand.Mem { return operand.Mem{Base: b, Disp: j * g.bytes()} }
-	if t.rows == 1 { // b is used only once, directly from memory
+	if t.rows == 1 { // b is used only once, so read it directly from memory
 		x := g.vec()
 		g.VBROADCASTSS(a.row(0), x)
 		for j := range t.vectors {
@@ -257,7 +260,8 @@ func (g *generator) multiply(t tile, a rowsAt, b reg.GPVirtual, acc [][]reg.VecV
 	}
 }
 
-// epilogue scales, adds what dst holds, adds the bias, clamps and stores.
+// epilogue scales the accumulators, adds the existing dst and the bias, applies ReLU and stores the
+// result, as the flags request.
 func (g *generator) epilogue(t tile, acc [][]reg.VecVirtual) {
 	each := func(do func(i, j int, v reg.VecVirtual)) {
 		for i := range acc {
@@ -298,13 +302,13 @@ func (g *generator) epilogue(t tile, acc [][]reg.VecVirtual) {
 	g.TESTQ(operand.U32(flagReLU), flags)
 	g.JEQ(operand.LabelRef(store))
 	zero := g.zero()
-	each(func(_, _ int, v reg.VecVirtual) { g.VMAXPS(v, zero, v) }) // in this order NaN stays
+	// this operand order propagates NaN
+	each(func(_, _ int, v reg.VecVirtual) { g.VMAXPS(v, zero, v) })
 	g.Label(store)
 	each(func(i, j int, v reg.VecVirtual) { g.behind(t, j, func() { g.store(v, at(i, j)) }) })
 }
 
-// peak emits a loop of independent multiplications and additions, to measure the most that a core
-// can do.
+// peak emits a loop of independent multiply-adds, for measuring a core's peak throughput.
 func (g *generator) peak() {
 	g.begin("peak", "func(n int)", "does n times 12 vectors of multiplications and additions.")
 	n := g.word("n")

@@ -5,8 +5,9 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// transpose emits dst = srcᵀ in blocks of width × width, which are transposed in registers. At the
-// edges the last row is read in place of missing ones, and the extra results are not stored.
+// transpose emits the kernel for dst = srcᵀ. It transposes blocks of width × width in registers. At
+// the edges it reads the last row again in place of missing rows, and does not store the extra
+// results.
 func (g *generator) transpose() {
 	g.begin("transpose", "func(dst *float32, dstStride int, src *float32, srcStride, rows, cols int)",
 		"is dst = srcᵀ; strides are in bytes, rows and cols those of src.")
@@ -45,8 +46,8 @@ func (g *generator) transpose() {
 	g.end()
 }
 
-// transposeBlock transposes one block. At an edge, rows and cols are the remaining size of src, and
-// it jumps to leave after the last column.
+// transposeBlock transposes one block. For an edge block, rows and cols hold the remaining size of
+// src, and the code jumps to the label leave after the last column.
 func (g *generator) transposeBlock(
 	from, srcStride, to, dstStride, rows, cols reg.Register, leave string,
 ) {
@@ -89,8 +90,8 @@ func (g *generator) transposeBlock(
 	g.mask = nil
 }
 
-// turned transposes a square of vectors: first within groups of four lanes, by pairs and pairs of
-// pairs, and then the groups.
+// turned transposes a square matrix held in vector registers. It first transposes within groups of
+// four lanes, by interleaving elements and then pairs, and then rearranges the groups.
 func (g *generator) turned(v []reg.VecVirtual) []reg.VecVirtual {
 	n := len(v)
 	pairs := make([]reg.VecVirtual, n)
@@ -99,7 +100,7 @@ func (g *generator) turned(v []reg.VecVirtual) []reg.VecVirtual {
 		g.VUNPCKLPS(v[i+1], v[i], pairs[i])
 		g.VUNPCKHPS(v[i+1], v[i], pairs[i+1])
 	}
-	quads := make([]reg.VecVirtual, n) // quads[4r+c]: column c of each lane, of rows 4r to 4r+3
+	quads := make([]reg.VecVirtual, n) // quads[4r+c]: column c of rows 4r to 4r+3, per 128-bit lane
 	for i := 0; i < n; i += 4 {
 		for c := range 4 {
 			quads[i+c] = g.vec()
@@ -120,9 +121,9 @@ func (g *generator) turned(v []reg.VecVirtual) []reg.VecVirtual {
 			continue
 		}
 		low, high, low2, high2 := g.vec(), g.vec(), g.vec(), g.vec()
-		g.VSHUFF32X4(operand.U8(0x88), quads[4+c], quads[c], low)     // lanes 0, 2 of both
-		g.VSHUFF32X4(operand.U8(0xdd), quads[4+c], quads[c], high)    // lanes 1, 3
-		g.VSHUFF32X4(operand.U8(0x88), quads[12+c], quads[8+c], low2) // of the next two
+		g.VSHUFF32X4(operand.U8(0x88), quads[4+c], quads[c], low)     // lanes 0 and 2 of both
+		g.VSHUFF32X4(operand.U8(0xdd), quads[4+c], quads[c], high)    // lanes 1 and 3 of both
+		g.VSHUFF32X4(operand.U8(0x88), quads[12+c], quads[8+c], low2) // same for the next two quads
 		g.VSHUFF32X4(operand.U8(0xdd), quads[12+c], quads[8+c], high2)
 		g.VSHUFF32X4(operand.U8(0x88), low2, low, out[c])
 		g.VSHUFF32X4(operand.U8(0x88), high2, high, out[4+c])

@@ -7,15 +7,16 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// walk is a position in several slices of equal length, vector by vector.
+// walk tracks the current position while a kernel iterates over several slices of equal length, one
+// vector at a time.
 type walk struct {
 	*generator
 	pointers map[string]reg.GPVirtual
-	sizes    map[string]int // bytes in an element, if not 4
-	offset   int            // index of the present vector's first element
+	sizes    map[string]int // element size in bytes, if not 4
+	offset   int            // index of the current vector's first element
 }
 
-// at returns the address of the present vector in the named slice.
+// at returns the address of the current vector in the named slice.
 func (w *walk) at(slice string) operand.Mem {
 	return operand.Mem{Base: w.pointers[slice], Disp: w.offset * w.size(slice)}
 }
@@ -30,8 +31,9 @@ func (w *walk) size(slice string) int {
 func (w *walk) get(slice string) reg.VecVirtual  { return w.load(w.at(slice)) }
 func (w *walk) put(v reg.Register, slice string) { w.store(v, w.at(slice)) }
 
-// along emits a loop over slices; the first one determines the length. It processes unroll vectors
-// at a time, and then single vectors with a mask that only matters for the last.
+// along emits a loop over the named slices; the first slice determines the length. The main loop
+// processes unroll vectors at a time. A tail loop then processes single vectors with a mask, which
+// affects only the last vector.
 func (g *generator) along(
 	slices string, sizes map[string]int, unroll int, step func(w *walk, u int),
 ) {
@@ -74,7 +76,8 @@ func (g *generator) along(
 	g.Label(done)
 }
 
-// each emits a kernel that works element by element. prepare loads scalars and returns the step.
+// each emits an element-wise kernel. prepare loads the scalars and returns the function that emits
+// the loop body.
 func (g *generator) each(
 	name, slices, scalars, doc string, unroll int, prepare func() func(w *walk),
 ) {
@@ -139,7 +142,7 @@ func (g *generator) elementwise() {
 		zero := g.zero()
 		return func(w *walk) {
 			v := w.get("x")
-			g.VMAXPS(v, zero, v) // in this order NaN stays
+			g.VMAXPS(v, zero, v) // this operand order propagates NaN
 			w.put(v, "dst")
 		}
 	})
@@ -147,7 +150,7 @@ func (g *generator) elementwise() {
 	g.steps()
 }
 
-// gradients emits multiplications by the derivatives of activations.
+// gradients emits the kernels that multiply a gradient by an activation's derivative.
 func (g *generator) gradients() {
 	g.each("reluGrad", "grad y", "", "zeroes grad where y <= 0.", 4, func() func(w *walk) {
 		zero := g.zero()
@@ -178,7 +181,7 @@ func (g *generator) gradients() {
 	})
 }
 
-// steps emits the steps of optimisers.
+// steps emits the kernels for optimiser steps.
 func (g *generator) steps() {
 	g.each("momentum", "w v g", "keep, decay, fromV, fromG", "is Momentum.", 2, func() func(w *walk) {
 		keep, decay, fromV, fromG := g.scalar("keep"), g.scalar("decay"), g.scalar("fromV"),
@@ -245,7 +248,7 @@ func (g *generator) reductions() {
 	g.along("x", nil, lanes, func(w *walk, u int) { g.VADDPS(w.get("x"), acc[u], acc[u]) })
 	sum(acc)
 
-	// Magnitudes have the same order as integers, with NaN above all others.
+	// Absolute values have the same order as their bit patterns read as integers, with NaN largest.
 	g.begin("maxAbs", "func(x []float32) float32", "is the largest magnitude.")
 	acc = start()
 	magnitude := g.words(1<<31 - 1)
@@ -262,8 +265,8 @@ func (g *generator) reductions() {
 	g.max()
 }
 
-// max uses a second accumulator whose lanes become all ones, which is NaN, at the first NaN,
-// because VMAXPS forgets NaN.
+// max emits the kernel that finds the largest element. VMAXPS does not propagate NaN, so a second
+// accumulator records it: a lane that sees NaN becomes all ones, which is itself a NaN.
 func (g *generator) max() {
 	g.begin("max", "func(x []float32) float32", "is the largest element.")
 	lowest, nans := g.words(0xff800000), g.zero()
@@ -284,6 +287,6 @@ func (g *generator) max() {
 	})
 	g.fold(nans, func(x, y, dst reg.Register) { g.VPOR(x, y, dst) })
 	g.fold(top, func(x, y, dst reg.Register) { g.VMAXPS(x, y, dst) })
-	g.VPOR(nans.AsX(), top.AsX(), top.AsX()) // all ones is NaN
+	g.VPOR(nans.AsX(), top.AsX(), top.AsX()) // an all-ones bit pattern is a NaN
 	g.returnWord(top)
 }

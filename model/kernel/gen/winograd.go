@@ -7,7 +7,7 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// winogradMatrices are those of winograd.go in package kernel.
+// winogradMatrices holds the same transform matrices as winograd.go in package kernel.
 var winogradMatrices = [][][6]float64{
 	{{4, 0, -5, 0, 1, 0}, {0, -4, -4, 1, 1, 0}, {0, 4, -4, -1, 1, 0}, {0, -2, -1, 2, 1, 0},
 		{0, 2, -1, -2, 1, 0}, {0, 4, 0, -5, 0, 1}},
@@ -15,7 +15,8 @@ var winogradMatrices = [][][6]float64{
 	{{1, 1, 1, 1, 1, 0}, {0, 1, -1, 2, -2, 1}},
 }
 
-// winograd emits a kernel for each matrix, named by its number of rows.
+// winograd emits a kernel for each transform matrix. Each kernel is named after the matrix's number
+// of rows.
 func (g *generator) winograd() {
 	for _, matrix := range winogradMatrices {
 		g.begin(fmt.Sprint("winograd", len(matrix)),
@@ -40,7 +41,8 @@ func (g *generator) winograd() {
 	}
 }
 
-// transform multiplies six vectors by a matrix. Each of its rows has a 1, where the sum starts.
+// transform multiplies six vectors by a matrix. Every row of the matrix must contain a 1; the sum
+// starts with that term.
 func (g *generator) transform(matrix [][6]float64, to, from rowsAt) {
 	var x []reg.VecVirtual
 	for j := range 6 {
