@@ -1,5 +1,5 @@
-// Package live holds tests only: they build the choir binary, start it as real processes from the
-// files in deploy/local, kill and break them as the world does, and look at what they print. They
-// know the program as a stranger does, by its commands, files and documents; of the packages they
-// use the reader of audit bundles alone.
+// Package live contains end-to-end tests only. They build the choir binary, run it as real
+// processes configured from deploy/local, inject crashes and other failures, and check the output.
+// The tests treat choir as a black box and use only its commands, files and documentation, apart
+// from the package that reads audit bundles.
 package live

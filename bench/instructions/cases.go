@@ -9,10 +9,11 @@ import (
 	"choir.example/model/kernel"
 )
 
-// benchCase is something to count. prepare returns the work, and is not counted.
+// benchCase is a workload whose instructions are counted. prepare sets the workload up and returns
+// the function to measure. The setup is not counted.
 type benchCase struct {
 	name         string
-	multiplyAdds int // 0 unless it is a single product
+	multiplyAdds int // 0 unless the case is a single matrix product
 	prepare      func() (work func() error, err error)
 }
 
@@ -26,7 +27,7 @@ func allCases() []benchCase {
 	}
 }
 
-// runAll does the work of each case between the marks.
+// runAll runs the workload of each case between calls to beginCount and endCount.
 func runAll(cases []benchCase) error {
 	if err := kernel.Check(); err != nil {
 		return err
@@ -46,7 +47,8 @@ func runAll(cases []benchCase) error {
 	return nil
 }
 
-// beginCount and endCount are found by their names in qemu's log.
+// beginCount and endCount mark the start and end of a measurement. The counter looks for their
+// names in qemu's log.
 //
 //go:noinline
 func beginCount() {}
@@ -54,20 +56,21 @@ func beginCount() {}
 //go:noinline
 func endCount() {}
 
-// randomValues returns n numbers from -.05 to .05.
+// randomValues returns n numbers between -0.05 and 0.05.
 func randomValues(n int) []float32 {
 	x := make([]float32, n)
 	const period = 101
 	for i := range min(n, period) {
 		x[i] = float32(i*37%period-period/2) / 1000
 	}
-	for i := period; i < n; i *= 2 { // a loop over all would fill qemu's log
+	for i := period; i < n; i *= 2 { // setting each element in a loop would flood qemu's log
 		copy(x[i:], x[:i])
 	}
 	return x
 }
 
-// matmulCase is a product of m×k by k×n with the epilogue that it has in training.
+// matmulCase returns a case that multiplies an m×k matrix by a k×n matrix, with the same epilogue
+// (such as bias and activation) as in training.
 func matmulCase(order string, m, n, k int) benchCase {
 	return benchCase{fmt.Sprintf("%s/%dx%dx%d", order, m, n, k), m * n * k,
 		func() (func() error, error) {
@@ -89,7 +92,7 @@ func matmulCase(order string, m, n, k int) benchCase {
 		}}
 }
 
-// twoNN returns the perceptron on which FedAvg was first measured.
+// twoNN returns the "2NN" multilayer perceptron of the original FedAvg paper.
 func twoNN() (*model.Network, error) {
 	return model.Spec{Input: []int{784}, Loss: "softmax", Layers: []model.LayerSpec{
 		{Kind: "dense", Units: 200, Activation: "relu"},
@@ -98,7 +101,8 @@ func twoNN() (*model.Network, error) {
 	}}.Compile()
 }
 
-// trainingCase is a call of Train for one step of SGD, with its checks of the data and the result.
+// trainingCase returns a case that calls Train for one SGD step. The count includes Train's
+// validation of the data and the result.
 func trainingCase(batch int) benchCase {
 	return benchCase{fmt.Sprint("train/2nn/", batch), 0, func() (func() error, error) {
 		network, err := twoNN()
@@ -116,7 +120,7 @@ func trainingCase(batch int) benchCase {
 	}}
 }
 
-// predictionCase is that of one row.
+// predictionCase returns a case that predicts one row.
 func predictionCase(name string, quantised bool) benchCase {
 	return benchCase{name, 0, func() (func() error, error) {
 		network, err := twoNN()
@@ -133,7 +137,7 @@ func predictionCase(name string, quantised bool) benchCase {
 			predictor = model.NewInt8Predictor(network, tensors)
 		}
 		x, out := randomValues(network.Inputs()), make([]float32, network.Outputs())
-		predictor.Predict(x, out) // makes its buffers
+		predictor.Predict(x, out) // the first call allocates the buffers
 		return func() error { predictor.Predict(x, out); return nil }, nil
 	}}
 }

@@ -1,6 +1,7 @@
-// Command instructions counts the arm64 instructions of products, training steps and predictions,
-// in plain Go and with NEON. It builds itself for arm64 and runs under qemu-aarch64 as a
-// Cortex-A53. A count is not a time: it knows nothing of caches, or of what an instruction costs.
+// Command instructions counts the arm64 instructions executed by matrix products, training steps
+// and predictions, both in plain Go and with NEON. It builds itself for arm64 and runs under
+// qemu-aarch64 as a Cortex-A53. Instruction counts are not timings: they ignore caches and the cost
+// of each instruction.
 //
 //	go run ./bench/instructions
 package main
@@ -18,7 +19,8 @@ import (
 func main() {
 	log.SetFlags(0)
 	pattern := flag.String("run", "", "count only the cases that match this regular expression")
-	guest := flag.Bool("guest", false, "run the cases and count nothing, as under qemu")
+	guest := flag.Bool("guest", false, "only run the cases, without counting (used internally "+
+		"under qemu)")
 	flag.Parse()
 	cases, err := matching(*pattern)
 	switch {
@@ -33,7 +35,7 @@ func main() {
 	}
 }
 
-// matching returns the cases whose names match, at least one.
+// matching returns the cases whose names match pattern. It returns an error if none match.
 func matching(pattern string) (cases []benchCase, err error) {
 	names, err := regexp.Compile(pattern)
 	if err != nil {
@@ -50,7 +52,8 @@ func matching(pattern string) (cases []benchCase, err error) {
 	return cases, nil
 }
 
-// compare counts the cases on both paths and prints a table.
+// compare counts the instructions of each case with the Go kernels and with the NEON kernels, and
+// prints a table.
 func compare(cases []benchCase, pattern string) error {
 	dir, err := os.MkdirTemp("", "instructions")
 	if err != nil {
@@ -66,10 +69,10 @@ func compare(cases []benchCase, pattern string) error {
 	counts := map[string][]int{}
 	for _, path := range []string{"go", "neon"} {
 		if counts[path], err = trace(path, program, "-guest", "-run", pattern); err != nil {
-			return fmt.Errorf("count on path %s: %w", path, err)
+			return fmt.Errorf("count instructions with the %s kernels: %w", path, err)
 		}
 		if len(counts[path]) != len(cases) {
-			return fmt.Errorf("qemu's log has %d of %d cases", len(counts[path]), len(cases))
+			return fmt.Errorf("qemu's log contains only %d of %d cases", len(counts[path]), len(cases))
 		}
 	}
 	fmt.Printf("%-18s %10s %10s %8s  %s\n", "", "go", "neon", "go/neon", "neon per multiply-add")

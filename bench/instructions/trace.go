@@ -10,7 +10,8 @@ import (
 	"os/exec"
 )
 
-// trace runs a program under qemu on a path of kernels, and returns the count of each case.
+// trace runs a program under qemu with the kernel implementation named by path ("go" or "neon"),
+// and returns the instruction count of each case.
 func trace(path string, program ...string) ([]int, error) {
 	options := []string{"-cpu", "cortex-a53", "-d", "in_asm,exec,nochain", "-D", "/dev/stdout"}
 	qemu := exec.Command("qemu-aarch64", append(options, program...)...)
@@ -25,22 +26,22 @@ func trace(path string, program ...string) ([]int, error) {
 	}
 	counts, err := count(log)
 	if err != nil {
-		_ = qemu.Process.Kill() // nobody reads its log any more
+		_ = qemu.Process.Kill() // qemu's log is no longer being read
 	}
 	return counts, errors.Join(err, qemu.Wait())
 }
 
-// counter sums the instructions in qemu's log. qemu lists the instructions of a block when it
-// translates it, and writes a line each time that a thread executes the block:
+// counter adds up the instructions in qemu's log. qemu lists the instructions of a block when it
+// translates the block, and writes a Trace line each time a thread executes it:
 //
 //	IN: main.values
 //	0x000b1234:  d1000421  sub x1, x1, #1
 //	Trace 0: 0x7f0c4c000100 [00000000/00000000000b1234/00000001/00000000] main.values
 type counter struct {
-	sizes     map[string]int // instructions of each block, by its address without leading zeros
-	block     string         // the block that is being listed
+	sizes     map[string]int // instruction count by block address (without leading zeros)
+	block     string         // address of the block that qemu is currently listing
 	thread    string         // the thread that is being counted, if any
-	preempted bool           // whether that thread is in Go's scheduler, which depends on the clock
+	preempted bool           // the thread is in Go's scheduler (timing-dependent, not counted)
 	counts    []int
 }
 
@@ -64,7 +65,7 @@ func count(log io.Reader) ([]int, error) {
 	return c.counts, lines.Err()
 }
 
-// addInstruction notes an instruction of a block.
+// addInstruction adds one instruction to the size of the block that qemu is listing.
 func (c *counter) addInstruction(line []byte) {
 	if c.block == "" {
 		address, _, _ := bytes.Cut(line[2:], []byte(":"))
@@ -74,7 +75,7 @@ func (c *counter) addInstruction(line []byte) {
 	c.sizes[c.block]++
 }
 
-// addExecution adds a block to the current count.
+// addExecution handles a Trace line by adding the size of the executed block to the current count.
 func (c *counter) addExecution(line []byte) error {
 	thread, rest, _ := bytes.Cut(line, []byte(":"))
 	_, function, _ := bytes.Cut(rest, []byte("] "))

@@ -1,15 +1,16 @@
 //go:build unix
 
-// Command int8 measures int8 predictions on one core: all-MiniLM-L6-v2 against onnxruntime's int8,
-// and that encoder, ResNet-18 and MobileNet v2 against our float32. It exits with 1 if a ratio
-// misses its goal.
+// Command int8 benchmarks int8 inference on one core. It compares choir's int8 all-MiniLM-L6-v2
+// with onnxruntime's int8 version. It also compares int8 with choir's own float32 for that encoder,
+// ResNet-18 and MobileNet v2. It exits with status 1 if a speedup is below its goal.
 //
 //	go run ./bench/int8 -python python3 -questions banking77/test.csv
 //
-// The two sides of a row take turns, and the median of the turns' ratios counts. Times are CPU
-// times, and those of a question include its tokenising. Run it in the repository's root. Python
-// needs onnxruntime, tokenizers 0.23 and huggingface_hub, which downloads the encoders. To export
-// the networks once, with random weights, it also needs torchvision and onnxscript.
+// The two implementations in each comparison run alternately, and the result is the median speedup
+// over all repetitions. Times are CPU times and include tokenisation for texts. Run the command in
+// the repository root. Python needs onnxruntime, tokenizers 0.23 and huggingface_hub, which
+// downloads the encoders. The first run exports the image networks with random weights, and also
+// needs torchvision and onnxscript.
 package main
 
 import (
@@ -34,16 +35,18 @@ import (
 )
 
 var (
-	python      = flag.String("python", "python3", "the Python `program`")
-	questions   = flag.String("questions", "", "CSV `file` with a header, and texts in its first column")
-	models      = flag.String("models", "build/networks", "`directory` that keeps the exported networks")
-	repetitions = flag.Int("turns", 31, "number of turns")
+	python    = flag.String("python", "python3", "the Python `program`")
+	questions = flag.String("questions", "", "CSV `file` with a header row and texts in the "+
+		"first column")
+	models = flag.String("models", "build/networks",
+		"`directory` in which the exported networks are cached")
+	repetitions = flag.Int("turns", 31, "number of repetitions")
 )
 
-// Work in one turn.
+// Number of texts and images processed in one repetition.
 const textsPerRepetition, imagesPerRepetition = 40, 3
 
-// A timedFunc does one turn's work, and returns the time for each piece of it.
+// A timedFunc runs one repetition and returns the mean time per text or image.
 type timedFunc func(turn int) time.Duration
 
 type comparison struct {
@@ -64,7 +67,7 @@ func main() {
 
 func run() error {
 	if *questions == "" || *repetitions < 1 {
-		return errors.New("want -questions FILE, and at least one turn")
+		return errors.New("-questions FILE is required, and -turns must be at least 1")
 	}
 	texts, err := readTexts(*questions)
 	if err != nil {
@@ -87,8 +90,9 @@ func run() error {
 		}
 		rows = append(rows, r)
 	}
-	fmt.Printf("kernel %s, onnxruntime %s, %d turns\n", kernel.Path(), rival.Version, *repetitions)
-	fmt.Printf("%-17s %-17s %8s %9s %6s %5s\n", "int8", "against", "ours, ms",
+	fmt.Printf("kernel %s, onnxruntime %s, %d repetitions\n",
+		kernel.Path(), rival.Version, *repetitions)
+	fmt.Printf("%-17s %-17s %8s %9s %6s %5s\n", "int8", "against", "ours (ms)",
 		"theirs", "ratio", "goal")
 	for _, r := range rows {
 		err = errors.Join(err, r.compare())
@@ -96,10 +100,11 @@ func run() error {
 	return cmp.Or(rival.err, err)
 }
 
-// compare prints a row, and returns an error if it misses its goal.
+// compare runs the comparison and prints its table row. It returns an error if the speedup is below
+// the goal.
 func (r comparison) compare() error {
 	var ours, theirs, ratios []float64
-	_, _ = r.ours(0), r.theirs(0) // to allocate
+	_, _ = r.ours(0), r.theirs(0) // warm up, so that buffers are allocated
 	for turn := range *repetitions {
 		a, b := 1e3*r.ours(turn).Seconds(), 1e3*r.theirs(turn).Seconds()
 		ours, theirs, ratios = append(ours, a), append(theirs, b), append(ratios, b/a)
@@ -107,14 +112,14 @@ func (r comparison) compare() error {
 	fmt.Printf("%-17s %-17s %8.2f %9.2f %6.2f %5.1f\n", r.name, r.baselineName, median(ours),
 		median(theirs), median(ratios), r.goal)
 	if !(median(ratios) >= r.goal) {
-		return fmt.Errorf("%s misses its goal against %s", r.name, r.baselineName)
+		return fmt.Errorf("the speedup of %s over %s is below its goal", r.name, r.baselineName)
 	}
 	return nil
 }
 
 func median(x []float64) float64 { return slices.Sorted(slices.Values(x))[len(x)/2] }
 
-// readTexts returns the texts of each turn, drawn from the whole file.
+// readTexts returns the texts for each repetition, sampled at random from the whole file.
 func readTexts(path string) ([][]string, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -123,7 +128,7 @@ func readTexts(path string) ([][]string, error) {
 	defer f.Close()
 	records, err := csv.NewReader(f).ReadAll()
 	if err != nil || len(records) < 2 {
-		return nil, fmt.Errorf("read %s: %w", path, cmp.Or(err, errors.New("it has no texts")))
+		return nil, fmt.Errorf("read %s: %w", path, cmp.Or(err, errors.New("the file contains no texts")))
 	}
 	texts, rng := make([][]string, *repetitions), rand.New(rand.NewPCG(1, 1))
 	for i := range *repetitions * textsPerRepetition {
@@ -152,7 +157,8 @@ func encoderRows(r *onnxRuntime, texts [][]string) ([]comparison, error) {
 		{name, "float32", 1.5, sides[textencoder.Int8], sides[textencoder.Float32]}}, nil
 }
 
-// imagePredictors returns the predictors that a node would have for the variants of a network.
+// imagePredictors returns timed functions for the int8 and float32 variants of a network. They use
+// the same predictors as a node.
 func imagePredictors(name string) (rounded, whole timedFunc, err error) {
 	path := filepath.Join(*models, name+"-legacy.onnx")
 	if _, err := os.Stat(path); err != nil {
@@ -198,6 +204,6 @@ func timed(pieces int, piece func(turn, i int)) timedFunc {
 
 func cpuTime() time.Duration {
 	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // it fails only for wrong arguments
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only for invalid arguments
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

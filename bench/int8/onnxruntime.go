@@ -15,10 +15,10 @@ import (
 //go:embed rival.py
 var onnxRuntimeScript string
 
-// onnxRuntime is the process of rival.py. It keeps the first error.
+// onnxRuntime is a running rival.py process. It records the first error in err.
 type onnxRuntime struct {
-	Folder  string // of the encoder for sentence-transformers
-	Version string // of onnxruntime
+	Folder  string // directory of the encoder, in sentence-transformers format
+	Version string // onnxruntime version
 
 	cmd *exec.Cmd
 	in  io.WriteCloser
@@ -50,19 +50,19 @@ func startONNXRuntime(python string) (*onnxRuntime, error) {
 	return r, nil
 }
 
-// encode returns the time that onnxruntime takes for the texts, one by one.
+// encode returns the total time that onnxruntime takes to encode the texts one at a time.
 func (r *onnxRuntime) encode(texts []string) (took time.Duration) {
 	err := json.NewEncoder(r.in).Encode(texts)
 	if err == nil {
 		err = r.out.Decode(&took)
 	}
 	if err != nil && r.err == nil {
-		r.err = fmt.Errorf("ask onnxruntime: %w", err)
+		r.err = fmt.Errorf("encode with onnxruntime: %w", err)
 	}
 	return took
 }
 
 func (r *onnxRuntime) stop() {
-	_ = r.in.Close() // which ends the script
-	_ = r.cmd.Wait() // it has printed its own errors
+	_ = r.in.Close() // closing stdin ends the script
+	_ = r.cmd.Wait() // the script prints its own errors
 }

@@ -1,14 +1,16 @@
-/* libchoir: a whole choir node inside your program. It opens no listener.
- * docs/how-to/embed.md says how to build it, and lists the keys of the configuration.
+/* libchoir embeds a complete choir node in your program. It opens no listening socket.
+ * docs/how-to/embed.md explains how to build it and lists the configuration keys.
  *
- * Strings   All are UTF-8 and end with NUL. The library copies its arguments and keeps no pointer.
- * Results   Each call returns a choir_result and sets *out: to the message of an error, to the
- *           JSON of an answer, or to NULL if it succeeds without one. You own that string; release
- *           it with choir_free. Pass NULL as out if you want neither.
+ * Strings   All strings are NUL-terminated UTF-8. The library copies its arguments and retains no
+ *           pointers.
+ * Results   Each call returns a choir_result and sets *out to an error message, to a JSON result,
+ *           or to NULL if the call succeeds without a result. You own that string and must free it
+ *           with choir_free. Pass NULL as out to ignore it.
  * Threads   Any thread may call any function at any time, except from a signal handler. Calls
- *           block, so keep them off the thread of a user interface.
- * Mistakes  NULL for a string, a closed or invented handle and bad JSON give errors.
- * Process   The library holds a Go runtime: do not dlclose it, or call it in a child after fork.
+ *           block, so do not make them on a UI thread.
+ * Errors    A NULL string, a closed or invalid handle, or malformed JSON returns an error.
+ * Process   The library contains a Go runtime. Do not dlclose it, and do not call it in a child
+ *           process after fork.
  */
 #ifndef CHOIR_H
 #define CHOIR_H
@@ -19,71 +21,75 @@
 extern "C" {
 #endif
 
-/* A handle of an open node. It is never 0, and never used for another node. */
+/* A handle to an open node. It is never 0 and is never reused for another node. */
 typedef uint64_t choir_node;
 
 typedef int choir_result;
 enum {
   CHOIR_OK = 0,
-  CHOIR_ERROR = 1,        /* the message says what is wrong */
+  CHOIR_ERROR = 1,        /* *out describes the error */
   CHOIR_NOT_ENROLLED = 2, /* from choir_open: call choir_enrol first */
-  CHOIR_CLOSED = 3        /* the handle is not that of an open node */
+  CHOIR_CLOSED = 3        /* the handle does not refer to an open node */
 };
 
-/* Makes the node a member of the token's federation. The configuration is JSON, at least
- * {"name": "till-7", "dir": "/data/choir"}; the token is the text from choir token create.
- * It needs the network, gives up after a minute, and may be repeated. */
+/* Enrols the node in the token's federation. config is JSON and must contain at least
+ * {"name": "till-7", "dir": "/data/choir"}. token is the output of choir token create.
+ * The call needs network access, times out after a minute, and is safe to retry. */
 choir_result choir_enrol(const char *config, const char *token, char **out);
 
-/* Starts an enrolled node in the background and sets *node, to 0 after an error. It needs no
- * network: stored releases answer as soon as it returns. A directory can be open only once. */
+/* Starts an enrolled node in the background and stores its handle in *node (0 on error). It needs
+ * no network access: stored releases can make predictions as soon as the call returns. Only one
+ * node at a time can open a directory. */
 choir_result choir_open(const char *config, choir_node *node, char **out);
 
-/* Waits for calls under way and stops the node. The handle is closed even after an error. */
+/* Waits for calls in progress and stops the node. The handle is closed even if the call fails. */
 choir_result choir_close(choir_node node, char **out);
 
-/* Makes the table that a schema names, or lets its schema grow. The schema has the keys of a schema
- * file, as JSON. To set the same one again changes nothing. */
+/* Creates the table that a schema names, or extends that table's schema. schema is JSON with the
+ * same keys as a schema file. Setting the same schema again has no effect. */
 choir_result choir_set_schema(choir_node node, const char *schema, char **out);
 
-/* Stores a batch of up to 10,000 rows and 8 MiB durably: all rows, or none. Rows are JSON objects,
- * one on each line, or CSV with a header. A batch is stored once for each key, so you may repeat
- * a call. With the key "", a table that has no key column takes equal batches for one.
- * Answer: {"table": "shop", "added": 2, ...} */
+/* Stores a batch of up to 10,000 rows and 8 MiB, durably and atomically. rows is either JSON Lines
+ * or CSV with a header. key is an idempotency key: a batch is stored only once per key, so the call
+ * is safe to retry. If key is "" and the table has no key column, identical batches are stored
+ * only once.
+ * Result: {"table": "shop", "added": 2, ...} */
 choir_result choir_add_rows(choir_node node, const char *table, const char *rows, const char *key,
                             char **out);
 
-/* Predicts for one row, such as {"pages": 14, "device": "mobile"}. It fails until the node has a
- * release of the model.
- * Answer: {"parameters": {"prediction_id": "...", ...},
+/* Makes a prediction for one row, such as {"pages": 14, "device": "mobile"}. It fails until the
+ * node has a release of the model.
+ * Result: {"parameters": {"prediction_id": "...", ...},
  *          "outputs": [{"name": "probability", "data": [0.31], ...}], ...} */
 choir_result choir_predict(choir_node node, const char *model, const char *row, char **out);
 
-/* Predicts for a request of the Open Inference Protocol (docs/reference/predictions.md), which can have many
- * rows, and ask for reasons or a number of items. The answer is that of choir_predict. */
+/* Makes predictions for an Open Inference Protocol request (docs/reference/predictions.md). The
+ * request can contain many rows, and can ask for reasons or for a number of recommended items.
+ * The result has the same format as for choir_predict. */
 choir_result choir_infer(choir_node node, const char *model, const char *request, char **out);
 
-/* Turns the outcome of a prediction into a stored row: {"prediction_id": "...", "outcome": true}.
- * Answer: {"examples": 1, ...} */
+/* Stores the actual outcome of a prediction as a row: {"prediction_id": "...", "outcome": true}.
+ * Result: {"examples": 1, ...} */
 choir_result choir_feedback(choir_node node, const char *model, const char *feedback, char **out);
 
-/* Says that the device is ready, as when it charges on Wi-Fi. The node tells the coordinators at
- * once and takes tasks whatever its hours say, until choir_pause or choir_resume. It starts no
- * round itself, and does not wait for one. */
+/* Marks the device as ready to train, for example while it is charging on Wi-Fi. The node notifies
+ * the coordinators immediately and accepts tasks regardless of its training hours, until
+ * choir_pause or choir_resume is called. The call neither starts a round nor waits for one. */
 choir_result choir_train_now(choir_node node, char **out);
 
-/* Stops training until choir_train_now or choir_resume. Training under way stops before its next
- * step; the call does not wait for that. An update that is already made is still delivered.
- * Predictions, rows, feedback and the download of releases go on. */
+/* Stops training until choir_train_now or choir_resume is called. Training in progress stops before
+ * its next step, and the call does not wait for that. A completed update is still delivered.
+ * Predictions, adding rows, feedback and downloads of releases continue to work. */
 choir_result choir_pause(choir_node node, char **out);
 
-/* Ends choir_pause and choir_train_now: the node trains within its hours. */
+/* Cancels choir_pause or choir_train_now, so that the node follows its training hours again. */
 choir_result choir_resume(choir_node node, char **out);
 
-/* Answers with the JSON of choir node status: "rows", "models", "doing", "resting", "sent", ... */
+/* Returns the same JSON as choir node status, with keys such as "rows", "models", "doing",
+ * "resting" and "sent". */
 choir_result choir_status(choir_node node, char **out);
 
-/* Releases a string from *out. NULL is allowed. */
+/* Frees a string that was returned in *out. text may be NULL. */
 void choir_free(char *text);
 
 #ifdef __cplusplus

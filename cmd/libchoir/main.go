@@ -1,6 +1,6 @@
 //go:build cgo
 
-// Libchoir is package node/mobile as a C library. choir.h documents its functions.
+// Libchoir exposes package node/mobile as a C library. Its functions are documented in choir.h.
 //
 //	CGO_ENABLED=1 go build -buildmode=c-shared -o libchoir.so ./cmd/libchoir
 package main
@@ -9,7 +9,8 @@ package main
 #include <stdlib.h>
 #include "choir.h"
 
-// With this name cgo declares the parameters as choir.h does, so the compiler compares the two.
+// This typedef makes cgo declare string parameters as const, as choir.h does. The C compiler
+// can then check that the exported functions match the header.
 typedef const char choir_text;
 */
 import "C"
@@ -27,21 +28,23 @@ import (
 func main() {}
 
 var (
-	nodes      sync.Map // *mobile.Node by handle
+	nodes      sync.Map // maps a handle to its *mobile.Node
 	lastHandle atomic.Uint64
 )
 
-// nodeByHandle returns the node of a handle, or nil, whose methods return mobile.ErrClosed.
+// nodeByHandle returns the node for a handle, or nil if the handle is unknown. The methods of a nil
+// node return mobile.ErrClosed.
 func nodeByHandle(handle C.choir_node) *mobile.Node {
 	found, _ := nodes.Load(handle)
 	n, _ := found.(*mobile.Node)
 	return n
 }
 
-// args are the strings of a call.
+// args holds the string arguments of a call from C.
 type args = []*C.choir_text
 
-// callWithResult calls f with copies of the strings, and hands its result or error to C.
+// callWithResult calls f with Go copies of the C strings. It stores f's result or error message in
+// *out and returns the matching result code.
 func callWithResult(out **C.char, texts args, f func([]string) (string, error)) C.choir_result {
 	text, err := callGuarded(texts, f)
 	if err != nil {
@@ -64,17 +67,18 @@ func callWithResult(out **C.char, texts args, f func([]string) (string, error)) 
 	return C.CHOIR_ERROR
 }
 
-// callGuarded refuses NULL, and keeps a panic of the call from ending the host.
+// callGuarded calls f with Go copies of the C strings. It rejects NULL arguments, and converts a
+// panic into an error so that the host program does not crash.
 func callGuarded(texts args, f func([]string) (string, error)) (_ string, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("a bug in choir; please report it: %v", p)
+			err = fmt.Errorf("internal error in choir; please report it as a bug: %v", p)
 		}
 	}()
 	var copies []string
 	for i, text := range texts {
 		if text == nil {
-			return "", fmt.Errorf("string %d of the call is NULL", i+1)
+			return "", fmt.Errorf("string argument %d is NULL", i+1)
 		}
 		copies = append(copies, C.GoString((*C.char)(text)))
 	}
@@ -94,7 +98,7 @@ func choir_enrol(config, token *C.choir_text, out **C.char) C.choir_result {
 //export choir_open
 func choir_open(config *C.choir_text, node *C.choir_node, out **C.char) C.choir_result {
 	if node == nil {
-		return call(out, nil, func([]string) error { return errors.New("node is NULL") })
+		return call(out, nil, func([]string) error { return errors.New("the node argument is NULL") })
 	}
 	*node = 0
 	return call(out, args{config}, func(s []string) error {
@@ -110,7 +114,7 @@ func choir_open(config *C.choir_text, node *C.choir_node, out **C.char) C.choir_
 //export choir_close
 func choir_close(node C.choir_node, out **C.char) C.choir_result {
 	n := nodeByHandle(node)
-	if n != nil { // otherwise another thread may be opening a node with this handle
+	if n != nil { // an unknown handle may belong to a node that another thread is opening
 		defer nodes.Delete(node)
 	}
 	return call(out, nil, func([]string) error { return n.Close() })

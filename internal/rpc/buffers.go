@@ -7,18 +7,18 @@ import (
 )
 
 // bufferPool is a pool of the buffers into which gRPC reads from a connection. gRPC's own pools
-// clear a buffer before each use, which costs more than the copy that follows. This one does not,
-// because gRPC always overwrites the whole buffer. Each server and each connection has its own
-// pool.
+// zero a buffer before each use, which costs more than the copy that follows. bufferPool skips the
+// zeroing, because gRPC always overwrites the whole buffer. Each server and each client connection
+// has its own pool.
 type bufferPool []*sizeClass
 
 type sizeClass struct {
 	size int
-	free sync.Pool // of *[]byte with this capacity
+	free sync.Pool // holds *[]byte values whose capacity is size
 }
 
-// newBufferPool makes a pool with sizes for small messages, for frames, for read and write buffers,
-// and for half a chunk and a whole one, with the few bytes around them.
+// newBufferPool returns a pool with size classes for small messages, HTTP/2 frames, read and write
+// buffers, and half and whole chunks including their message overhead.
 func newBufferPool() bufferPool {
 	var b bufferPool
 	for _, size := range []int{1 << 10, 4 << 10, 16 << 10, 32 << 10, ChunkBytes/2 + 4<<10,
@@ -28,8 +28,8 @@ func newBufferPool() bufferPool {
 	return b
 }
 
-// Get returns a buffer of the given length. Those that are longer than a chunk are not from the
-// pool.
+// Get returns a buffer of the given length. Buffers above the largest size class are allocated
+// rather than pooled.
 func (b bufferPool) Get(length int) *[]byte {
 	for _, s := range b {
 		if length > s.size {
@@ -45,7 +45,7 @@ func (b bufferPool) Get(length int) *[]byte {
 	return mem.NopBufferPool{}.Get(length)
 }
 
-// Put gives a buffer back to the pool.
+// Put returns a buffer to the pool.
 func (b bufferPool) Put(p *[]byte) {
 	for _, s := range b {
 		if cap(*p) == s.size {

@@ -14,12 +14,12 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// codec is gRPC's codec for protobuf messages with fewer copies of the chunks of models and
-// updates. The bytes on the wire are the same. It sends a blob's chunk out of the slice in which it
-// is, so the sender must not change that slice afterwards. It copies a chunk once when it arrives.
+// codec is a gRPC protobuf codec that makes fewer copies of model and update chunks than the
+// default codec. The wire format is the same. A blob chunk is sent without copying, so the sender
+// must not modify the slice afterwards. A received chunk is copied once.
 //
-// An upload's chunk is copied before it is sent, because the node reuses its memory. gRPC may still
-// read a chunk after the call has ended, and a coordinator's acknowledgement proves nothing.
+// An upload chunk is copied before it is sent, because the node reuses its memory. gRPC may still
+// read a chunk after the call has returned, even if the coordinator has acknowledged it.
 type codec struct {
 	encoding.CodecV2
 	pool bufferPool
@@ -27,7 +27,8 @@ type codec struct {
 
 func newCodec() codec { return codec{encoding.GetCodecV2("proto"), newBufferPool()} }
 
-// Copied is a message whose sender reuses the chunk's memory. The copy makes no garbage.
+// Copied wraps a BlobChunk whose data the sender will reuse. The codec copies the data into a
+// pooled buffer before sending it.
 type Copied struct{ *choirv1.BlobChunk }
 
 // Marshal writes the chunk first, and the message's other fields after it.
@@ -62,9 +63,9 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	return mem.BufferSlice{mem.SliceBuffer(head), body, mem.SliceBuffer(rest)}, nil
 }
 
-// Unmarshal copies a chunk out of the buffers in which it arrived, if it is the first field of its
-// message. gRPC's codec reads all other messages, also malformed ones. The chunk goes into the
-// memory of the chunk that v has.
+// Unmarshal decodes a message. If its first field is a chunk, Unmarshal copies the chunk directly
+// from the receive buffers, reusing the memory of v's existing chunk. All other messages, including
+// malformed ones, go to gRPC's default codec.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	switch m := v.(type) {
 	case *choirv1.UploadRequest:
@@ -82,14 +83,14 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	return c.CodecV2.Unmarshal(data, v)
 }
 
-// merge adds the fields after the chunk to a message.
+// merge decodes the fields that follow the chunk into m.
 func merge(m proto.Message, rest []byte) error {
 	return proto.UnmarshalOptions{Merge: true}.Unmarshal(rest, m)
 }
 
-// firstBytes returns the bytes of the given field and the rest of the message after it. It returns
-// nil if the message does not begin with that field, or is malformed. The bytes go into room if
-// they fit.
+// firstBytes returns the value of a message's first field and the bytes that follow it. It returns
+// nil if the first field is not the given field or is malformed. The value is stored in room if it
+// fits.
 func firstBytes(data mem.BufferSlice, field protowire.Number, room []byte) (chunk, rest []byte) {
 	r := data.Reader()
 	defer r.Close()

@@ -16,9 +16,9 @@ import (
 // Dialer connects to an address.
 type Dialer = func(ctx context.Context, address string) (net.Conn, error)
 
-// Dial returns a client's connection. It connects only when a call is made. Errors of calls have
-// the text of the server, or say what went wrong on the way to it, without what gRPC adds to them.
-// Code and reason stay.
+// Dial returns a gRPC client connection, which connects on first use. The error of a failed call
+// contains only the server's message or the underlying connection error, without gRPC's additional
+// text. The status code and reason are preserved.
 func Dial(address string, dial Dialer, config *tls.Config,
 	options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	c := &dialRecorder{}
@@ -30,11 +30,11 @@ func Dial(address string, dial Dialer, config *tls.Config,
 	}, options...)...)
 }
 
-// dialRecorder records why the last attempt to connect failed, because gRPC's errors have only its
-// own text about it.
+// dialRecorder records the error of the last connection attempt, because gRPC reports that error
+// only as part of its own message text.
 type dialRecorder struct {
 	mu      sync.Mutex // guards failure
-	failure error      // nil if it succeeded
+	failure error      // nil if the last attempt succeeded
 }
 
 func (c *dialRecorder) record(err error) {
@@ -43,7 +43,7 @@ func (c *dialRecorder) record(err error) {
 	c.failure = err
 }
 
-// watch returns a dialer that also records why it failed.
+// watch wraps dial so that its errors are recorded.
 func (c *dialRecorder) watch(dial Dialer) Dialer {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := dial(ctx, address)
@@ -54,13 +54,13 @@ func (c *dialRecorder) watch(dial Dialer) Dialer {
 	}
 }
 
-// recordingCredentials records in a connector how each TLS handshake ended.
+// recordingCredentials records the result of each TLS handshake in a dialRecorder.
 type recordingCredentials struct {
 	credentials.TransportCredentials
 	connector *dialRecorder
 }
 
-// ClientHandshake does the TLS handshake.
+// ClientHandshake performs the TLS handshake and records its result.
 func (h recordingCredentials) ClientHandshake(ctx context.Context, authority string,
 	raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	records := &RecordBatcher{Conn: raw}
@@ -77,11 +77,12 @@ func (h recordingCredentials) Clone() credentials.TransportCredentials {
 	return recordingCredentials{h.TransportCredentials.Clone(), h.connector}
 }
 
-// withCause replaces gRPC's text in a call's error by the cause.
+// withCause removes gRPC's additional text from a call's error. If the connection failed, it uses
+// the recorded connection error as the message.
 func (c *dialRecorder) withCause(err error) error {
 	s, ok := status.FromError(err)
 	if err == nil || !ok {
-		return err // such as io.EOF
+		return err // not a gRPC status, for example io.EOF
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,7 +110,7 @@ func (c *dialRecorder) stream(ctx context.Context, desc *grpc.StreamDesc, conn *
 	return &causeStream{s, c}, nil
 }
 
-// causeStream is a stream whose errors go through plain.
+// causeStream is a client stream that passes its errors through dialRecorder.withCause.
 type causeStream struct {
 	grpc.ClientStream
 	connector *dialRecorder

@@ -9,8 +9,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// PutEncoder gives coordinators the file of an encoder, and reports whether they have it. Without a
-// file it only asks. progress may be nil.
+// PutEncoder uploads a text encoder's file to the coordinators and reports whether they have stored
+// it. If file is empty, it only checks whether they already have the encoder. progress may be nil.
 func PutEncoder(
 	ctx context.Context, to choirv1.EncodersClient, id [32]byte, file []byte,
 	progress func(done, total uint64),
@@ -33,7 +33,7 @@ func PutEncoder(
 			progress(uint64(done), uint64(len(file)))
 		}
 	}
-	if err != nil && !errors.Is(err, io.EOF) { // CloseAndRecv returns the reason for io.EOF
+	if err != nil && !errors.Is(err, io.EOF) { // after io.EOF, CloseAndRecv returns the real error
 		return false, err
 	}
 	reply, err := stream.CloseAndRecv()

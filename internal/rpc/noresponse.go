@@ -12,13 +12,14 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ErrClosed means that a server with a valid certificate closed the connection without an answer.
-// With TLS 1.3 this is how a client learns that the server refused its certificate: by then the
-// client has already finished its side of the handshake.
+// ErrClosed means that a server with a valid certificate closed the connection without responding.
+// With TLS 1.3 this is how a client learns that the server rejected its certificate, because the
+// client has already finished its side of the handshake by then.
 var ErrClosed = errors.New("the server closed the connection")
 
-// NoResponseError is the error of a call that no server answered, with gRPC's code. It wraps
-// ErrClosed, or the error in the server's certificate, or nothing if the network was the cause.
+// NoResponseError is the error of a call that received no response from a server. It carries the
+// gRPC status code. It wraps ErrClosed or the error from verifying the server's certificate, and
+// wraps nothing after a network failure.
 type NoResponseError struct {
 	status *status.Status
 	cause  error
@@ -29,12 +30,12 @@ func (u *NoResponseError) Error() string { return u.status.Message() }
 // GRPCStatus returns gRPC's status.
 func (u *NoResponseError) GRPCStatus() *status.Status { return u.status }
 
-// Unwrap returns the cause, or nil if it was the network.
+// Unwrap returns the cause, or nil after a network failure.
 func (u *NoResponseError) Unwrap() error { return u.cause }
 
-// DialOnce is like Dial, for a connection that has only one call or stream at a time. If no server
-// answered, the call's error is an *Unanswered. gRPC itself only has a text about what happened to
-// the connection.
+// DialOnce is like Dial, for a connection that carries only one call or stream at a time. If no
+// server responds, the call returns a *NoResponseError. This lets callers inspect the cause, which
+// gRPC itself reports only as text.
 func DialOnce(address string, dial Dialer, config *tls.Config,
 	options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	o := &callTracker{}
@@ -42,10 +43,10 @@ func DialOnce(address string, dial Dialer, config *tls.Config,
 		grpc.WithChainUnaryInterceptor(o.unary), grpc.WithChainStreamInterceptor(o.stream))...)
 }
 
-// callTracker records how far a call came.
+// callTracker records how far the current call progressed.
 type callTracker struct {
 	mu        sync.Mutex // guards the fields below
-	cause     error      // as in NoResponseError
+	cause     error      // see NoResponseError
 	gotStatus bool       // the call's status came from the server
 }
 
@@ -59,15 +60,15 @@ func (o *callTracker) wrapTLS(config *tls.Config) *tls.Config {
 		defer o.mu.Unlock()
 		o.cause = err
 		if err == nil {
-			o.cause = ErrClosed // if no answer follows
+			o.cause = ErrClosed // reported only if no response follows
 		}
 		return err
 	}
 	return config
 }
 
-// HandleRPC records that the server's status arrived, at the end of its answer. This method and the
-// next three implement stats.Handler.
+// HandleRPC records the arrival of the server's status, which ends its response. This method and
+// the next three implement stats.Handler.
 func (o *callTracker) HandleRPC(_ context.Context, event stats.RPCStats) {
 	if _, ok := event.(*stats.InTrailer); ok {
 		o.mu.Lock()
@@ -87,7 +88,7 @@ func (*callTracker) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.C
 // HandleConn does nothing.
 func (*callTracker) HandleConn(context.Context, stats.ConnStats) {}
 
-// begin prepares for the next call.
+// begin resets the tracker for a new call.
 func (o *callTracker) begin() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -114,7 +115,7 @@ func (o *callTracker) stream(
 	return &explainedStream{s, o}, nil
 }
 
-// explainedStream is a stream whose last error explain has changed.
+// explainedStream is a client stream that passes its receive errors through callTracker.explain.
 type explainedStream struct {
 	grpc.ClientStream
 	call *callTracker
@@ -122,7 +123,7 @@ type explainedStream struct {
 
 func (s *explainedStream) RecvMsg(m any) error { return s.call.explain(s.ClientStream.RecvMsg(m)) }
 
-// explain turns an error that did not come from the server into an *Unanswered.
+// explain converts an error that did not come from the server into a *NoResponseError.
 func (o *callTracker) explain(err error) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()

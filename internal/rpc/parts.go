@@ -10,22 +10,24 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Most tasks repeat their job and their keys, and receipts their signer's chain. A node names those
-// that it has by their digests, and coordinators leave them out.
+// Most tasks repeat the same job and keys, and most receipts repeat the same certificate chain. To
+// save bandwidth, a node sends the digests of the parts that it has cached, and the coordinator
+// omits those parts.
 
-// Limits of what a poll may name and ask for.
+// Limits on a node's poll request.
 const (
-	MaxKnown       = 8        // parts, and models
-	MaxInlineBytes = 64 << 10 // bytes
+	MaxKnown       = 8        // maximum number of cached parts, and of cached models, listed
+	MaxInlineBytes = 64 << 10 // maximum size of a model sent inline in the response
 )
 
-// Parts returns the parts of a task that may be left out. They share its memory. To restore one,
-// merge it into the task.
+// Parts returns the parts of a task that a coordinator may omit. The parts share memory with t. To
+// restore an omitted part, merge it into the task.
 func Parts(t *choirv1.Task) []*choirv1.Task {
 	return []*choirv1.Task{{Job: t.Job}, {Keys: t.Keys}}
 }
 
-// OmitParts removes the known parts from a task, and returns their digests.
+// OmitParts removes from t the parts whose digests are in known, and returns the digests of the
+// removed parts.
 func OmitParts(t *choirv1.Task, known [][]byte) (omitted [][]byte) {
 	if known = known[:min(len(known), MaxKnown)]; len(known) == 0 {
 		return nil
@@ -45,13 +47,14 @@ func OmitParts(t *choirv1.Task, known [][]byte) (omitted [][]byte) {
 	return omitted
 }
 
-// ChainDigest names a chain of certificates.
+// ChainDigest returns the digest that identifies a certificate chain.
 func ChainDigest(chain [][]byte) []byte { return Digest(&choirv1.Receipt{Chain: chain}) }
 
-// Digest names a message by the first half of its SHA-256. Programs that encode it differently only
-// save nothing.
+// Digest identifies a message by the first 16 bytes of the SHA-256 of its encoding. If two versions
+// of choir encode a message differently, the digests do not match and the message is simply sent in
+// full.
 func Digest(m proto.Message) []byte {
-	// It cannot fail for a message that was decoded before, or is about to be sent.
+	// Marshal cannot fail for a message that was just decoded or is about to be sent.
 	encoded, _ := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	sum := sha256.Sum256(encoded)
 	return sum[:16]

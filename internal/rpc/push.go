@@ -13,14 +13,16 @@ import (
 )
 
 const (
-	// MaxPushedSets is the largest size of a push's validation and public sets together, in bytes.
+	// MaxPushedSets is the maximum combined size, in bytes, of the validation and public data sets
+	// sent with Push.
 	MaxPushedSets = 320 << 20
-	// maxPushedJob is the largest job that fits the first message of a push.
+	// maxPushedJob is the maximum size of a job that fits in the first message of a push.
 	maxPushedJob = 4<<20 - 1<<10
 )
 
-// Push submits a job with the file of the model that it starts from. If one message cannot hold the
-// job, its sets follow it in parts, which coordinators take from protocol 4 on.
+// Push submits a job together with the file of its initial model. If the job does not fit in one
+// message, its validation and public data sets are sent in separate chunks, which requires protocol
+// 4 or later.
 func Push(
 	ctx context.Context, to choirv1.RolloutsClient, job *choirv1.SubmitJobRequest, model []byte,
 ) (*choirv1.SubmitJobReply, error) {
@@ -40,13 +42,14 @@ func Push(
 		err = stream.Send(&choirv1.PushRequest{Body: &choirv1.PushRequest_Model{Model: part}})
 		part = &choirv1.BlobChunk{}
 	}
-	if err != nil && !errors.Is(err, io.EOF) { // CloseAndRecv returns the reason for io.EOF
+	if err != nil && !errors.Is(err, io.EOF) { // after io.EOF, CloseAndRecv returns the real error
 		return nil, err
 	}
 	return stream.CloseAndRecv()
 }
 
-// jobMessages returns the messages of a push before those of its model.
+// jobMessages returns the messages that Push sends before the model: the job and, if the job is too
+// large, chunks of its data sets.
 func jobMessages(job *choirv1.SubmitJobRequest) []*choirv1.PushRequest {
 	first := &choirv1.PushRequest_Job{Job: job}
 	all := []*choirv1.PushRequest{{Body: first}}
@@ -64,8 +67,8 @@ func jobMessages(job *choirv1.SubmitJobRequest) []*choirv1.PushRequest {
 	return all
 }
 
-// NextOfModel returns the next message of a push that is no part of a set. It adds those to
-// the job.
+// NextOfModel returns the next message of a push that is not a chunk of the validation or public
+// data set. It appends any such chunks to job.
 func NextOfModel(
 	stream interface {
 		Recv() (*choirv1.PushRequest, error)
@@ -79,7 +82,8 @@ func NextOfModel(
 		job.Validation = append(job.Validation, m.GetValidation()...)
 		job.Public = append(job.Public, m.GetPublic()...)
 		if len(job.Validation)+len(job.Public) > MaxPushedSets {
-			return nil, fmt.Errorf("its sets have more than %d bytes", MaxPushedSets)
+			return nil, fmt.Errorf("the job's validation and public data sets exceed %d bytes",
+				MaxPushedSets)
 		}
 	}
 }

@@ -14,21 +14,22 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// Reasons; docs/internals/wire.md lists all of them.
+// Machine-readable reasons that a coordinator attaches to gRPC errors. docs/internals/wire.md lists
+// all of them.
 const (
-	NameDeleted = "NAME_DELETED" // a new job has the name of a deleted one
-	// a finished job does not continue if the request names no number of rounds
+	NameDeleted = "NAME_DELETED" // a new job has the same name as a deleted job
+	// NoRounds means that a request to continue a finished job did not specify a number of rounds.
 	NoRounds      = "NO_ROUNDS"
-	CanaryWorse   = "CANARY_WORSE"   // a canary does worse than the release before
-	CanaryUnknown = "CANARY_UNKNOWN" // too few answers tell how a canary does
-	CanaryNoData  = "CANARY_NO_DATA" // nodes may send no counts of a canary, so waiting does not help
+	CanaryWorse   = "CANARY_WORSE"   // the canary performs worse than the previous release
+	CanaryUnknown = "CANARY_UNKNOWN" // there are too few predictions to evaluate the canary
+	CanaryNoData  = "CANARY_NO_DATA" // nodes may not report canary counts, so waiting will not help
 )
 
 // reasonDomain distinguishes choir's reasons from those of other software.
 const reasonDomain = "choir"
 
-// WithReason adds a reason to the status of an error, for callers that have to tell apart errors
-// with the same code.
+// WithReason adds a machine-readable reason to an error's gRPC status, so that callers can
+// distinguish errors with the same status code.
 func WithReason(err error, reason string) error {
 	return withInfo(err, &errdetails.ErrorInfo{Reason: reason})
 }
@@ -37,12 +38,13 @@ func withInfo(err error, info *errdetails.ErrorInfo) error {
 	info.Domain = reasonDomain
 	s, detailErr := status.Convert(err).WithDetails(info)
 	if detailErr != nil {
-		return err // the caller gets code and text only
+		return err // the caller still gets the code and message
 	}
 	return s.Err()
 }
 
-// Reason returns the reason that a coordinator gave, or "" if it gave none.
+// Reason returns the machine-readable reason that a coordinator attached to err, or "" if there is
+// none.
 func Reason(err error) string { return infoOf(err).GetReason() }
 
 func infoOf(err error) *errdetails.ErrorInfo {
@@ -54,7 +56,8 @@ func infoOf(err error) *errdetails.ErrorInfo {
 	return nil
 }
 
-// Error returns the status of an error with a code and arguments, which must be plain texts.
+// Error returns a gRPC status error that carries r's message, reason code and arguments. The
+// arguments must be plain text.
 func Error(code codes.Code, r *reasons.Reason) error {
 	info := &errdetails.ErrorInfo{Reason: string(r.Code), Metadata: map[string]string{}}
 	for i, arg := range r.Args {
@@ -63,7 +66,8 @@ func Error(code codes.Code, r *reasons.Reason) error {
 	return withInfo(status.Error(code, r.Sentence()), info)
 }
 
-// Cause returns the reason of a call's error, also if an older coordinator sent only a sentence.
+// Cause returns the structured reason for a failed call. If an older coordinator sent only a
+// message, Cause parses the reason from that message.
 func Cause(err error) *reasons.Reason {
 	text, info := status.Convert(err).Message(), infoOf(err)
 	if info == nil {
@@ -78,8 +82,8 @@ func Cause(err error) *reasons.Reason {
 
 func argKey(i int) string { return "arg" + strconv.Itoa(i+1) }
 
-// HasCode reports whether a call failed with the code. err may join the errors of several calls, of
-// which status.Code would look only at the first.
+// HasCode reports whether a call failed with the given status code. Unlike status.Code, which looks
+// only at the first error, it checks every error joined in err.
 func HasCode(err error, code codes.Code) bool {
 	switch err := err.(type) {
 	case interface{ GRPCStatus() *status.Status }:
@@ -92,11 +96,12 @@ func HasCode(err error, code codes.Code) bool {
 	return false
 }
 
-// RemoteError returns the error with the text of the other end only, without what gRPC adds to it.
-// Code and reason stay.
+// RemoteError returns an error whose text is only the server's message, without gRPC's prefix. The
+// status code and reason are preserved.
 func RemoteError(err error) error {
 	s := status.Convert(err)
-	// The message of a wrapped error includes what the caller has added.
+	// Leave the message of a wrapped error alone, because it includes context that the caller
+	// added.
 	if p := s.Proto(); p != nil && errors.Unwrap(err) == nil {
 		p.Message = Cause(err).String()
 		s = status.FromProto(p)
@@ -109,8 +114,8 @@ type remoteError struct{ status *status.Status }
 func (s remoteError) Error() string              { return s.status.Message() }
 func (s remoteError) GRPCStatus() *status.Status { return s.status }
 
-// RetryAfterError returns the error of a busy server: the caller keeps its connection, and calls
-// again after d.
+// RetryAfterError returns the error with which a busy server asks the caller to keep its connection
+// and retry after d.
 func RetryAfterError(d time.Duration, text string) error {
 	s := status.New(codes.ResourceExhausted, text)
 	if with, err := s.WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(d)}); err == nil {
@@ -119,7 +124,8 @@ func RetryAfterError(d time.Duration, text string) error {
 	return s.Err()
 }
 
-// RetryAfter returns how long a busy server asked the caller to wait; 0 for any other error.
+// RetryAfter returns how long a busy server asked the caller to wait. It returns 0 for any other
+// error.
 func RetryAfter(err error) time.Duration {
 	for _, detail := range status.Convert(err).Details() {
 		if info, ok := detail.(*errdetails.RetryInfo); ok {

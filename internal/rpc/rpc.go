@@ -1,7 +1,8 @@
-// Package rpc has the gRPC settings that servers and clients of choir share, so that models and
-// updates move fast: the size of a chunk, and windows and buffers that fit it. It also tells
-// callers why a call failed as a value instead of gRPC's text: the reason that a coordinator gave,
-// or how far an unanswered call came.
+// Package rpc holds the gRPC settings and helpers that choir's servers and clients share.
+// [ServerOptions] and [ClientOptions] set flow-control windows and buffers that suit the chunk
+// size, so that models and updates transfer quickly. The package also provides structured errors in
+// place of gRPC's text: [Reason] returns the reason that a coordinator gave, and [NoResponseError]
+// describes a call that received no response.
 package rpc
 
 import (
@@ -14,22 +15,21 @@ import (
 	"google.golang.org/grpc/keepalive"
 )
 
-// ChunkBytes is how much of an envelope or blob one message of a stream carries.
+// ChunkBytes is the number of bytes of an envelope or blob that one stream message carries.
 const ChunkBytes = 256 << 10
 
 const (
-	streamWindow = 1 << 20 // how far a sender may be ahead of the reader: four chunks
+	streamWindow = 1 << 20 // per-stream flow-control window: four chunks
 	connWindow   = 2 << 20
-	// Buffers of a connection. They are small because it may be idle for long, and TLS returns at most
-	// 16 KiB at a time.
+	// Per-connection buffer sizes. They are small because a connection may be idle for a long time,
+	// and TLS returns at most 16 KiB per read.
 	readBufferSize  = 32 << 10
 	writeBufferSize = 128 << 10
 )
 
-// keepaliveParams lets a client notice within a minute that the other end of a connection is gone;
-// TCP alone needs a quarter of an hour. The client sends pings only during calls, so idle
-// connections cost nothing. A coordinator disconnects clients that ping more often than every 30
-// seconds.
+// keepaliveParams lets a client detect a dead connection within a minute; TCP alone takes 15
+// minutes. The client sends pings only during calls, so idle connections cost nothing. A
+// coordinator disconnects clients that ping more often than every 30 seconds.
 var keepaliveParams = keepalive.ClientParameters{Time: 40 * time.Second, Timeout: 10 * time.Second}
 
 // ServerOptions returns the options for every gRPC server.
@@ -42,14 +42,16 @@ func ServerOptions() []grpc.ServerOption {
 	}
 }
 
-// ClientOptions returns the options for clients that move models or updates over a fast line.
+// ClientOptions returns the options for clients that transfer models or updates over a fast
+// connection.
 func ClientOptions() []grpc.DialOption {
 	return append(EdgeClientOptions(), grpc.WithInitialWindowSize(streamWindow),
 		grpc.WithInitialConnWindowSize(connWindow))
 }
 
-// EdgeClientOptions is ClientOptions for a line that may be slow. Its windows start at 64 KiB and
-// follow the line, so that answers do not queue behind a megabyte of a download.
+// EdgeClientOptions is like ClientOptions, for a connection that may be slow. Its flow-control
+// windows start at 64 KiB and adapt to the bandwidth, so that responses do not queue behind a
+// megabyte of download data.
 func EdgeClientOptions() []grpc.DialOption {
 	return []grpc.DialOption{
 		experimental.WithBufferPool(newBufferPool()),

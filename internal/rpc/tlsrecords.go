@@ -7,21 +7,24 @@ import (
 	"choir.example/internal/platform/memory"
 )
 
-// maxRecordBytes is the most that one TLS record carries.
+// maxRecordBytes is the maximum payload of one TLS record.
 const maxRecordBytes = 16 << 10
 
-// RecordBatcher lies under a TLS connection, and passes the records of one write on together.
-// Package tls makes a system call for each, and each call wakes the reader.
+// RecordBatcher is a net.Conn that sits below a TLS connection and combines the TLS records of one
+// write into a single write. Without it, package tls makes a system call for each record, and each
+// call wakes the receiver.
 type RecordBatcher struct {
 	net.Conn
-	pendingBytes atomic.Int64 // plain bytes of the write under way; the records are longer
+	pendingBytes atomic.Int64 // plaintext size of the current write; the records are larger
 	buffered     []byte       // guarded by the TLS connection, which writes one record at a time
 }
 
-// Over returns the connection to write to, given the TLS connection on top of r.
+// Over wraps secure, the TLS connection on top of r, so that r learns the size of each write. Write
+// to the returned connection instead of secure.
 func (r *RecordBatcher) Over(secure net.Conn) net.Conn { return sizeReportingConn{secure, r} }
 
-// Write holds a record back unless it may be the last of its write.
+// Write buffers a TLS record. It flushes the buffer when the record may be the last one of the
+// current write.
 func (r *RecordBatcher) Write(record []byte) (int, error) {
 	awaited := int(r.pendingBytes.Load())
 	last := len(r.buffered)+len(record) >= awaited
@@ -46,7 +49,8 @@ func (r *RecordBatcher) Write(record []byte) (int, error) {
 	return len(record), nil
 }
 
-// sizeReportingConn tells RecordBatcher how long each write is. It takes one write at a time.
+// sizeReportingConn reports the size of each large write to a RecordBatcher. Writes must not be
+// concurrent.
 type sizeReportingConn struct {
 	net.Conn
 	records *RecordBatcher

@@ -15,49 +15,51 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// SpareDir is the directory of the second copies, in a node's directory.
+// SpareDir is the subdirectory of a node's directory that holds the spare copies of mirrored files.
 const SpareDir = "spare"
 
-// ErrLost says that a file existed, and that neither it nor its spare is sound.
-var ErrLost = errors.New("is damaged or missing, and has no sound spare")
+// ErrLost is returned when a file existed, but neither the file nor its spare copy is intact.
+var ErrLost = errors.New("is damaged or missing, and has no intact spare copy")
 
-// Mirrored is a file with a spare copy. It need not exist. Calls for one file must not be
-// concurrent.
+// Mirrored is a file that is stored twice, as a primary copy and a spare copy. The file does not
+// have to exist. Calls for the same file must not be concurrent.
 type Mirrored struct {
-	Dir  string // the node's
-	Name string // a path in Dir; its last element is authenticated with the contents
+	Dir  string // the node's directory
+	Name string // path relative to Dir; the base name is authenticated with the contents
 	Box  *seal.Box
-	// Check says whether the contents of a file without a Box are sound.
+	// Check validates the contents of an unencrypted file. It is used if Box is nil.
 	Check func(contents []byte) error
-	// Private refuses a file that other users may read.
+	// Private makes Read reject a file that other users can read.
 	Private bool
 }
 
-// MirroredIn returns a sealed file. It has the format of package sealedfile.
+// MirroredIn returns a Mirrored file that is encrypted with box. Each copy has the same format as a
+// [File].
 func MirroredIn(dir, name string, box *seal.Box) Mirrored {
 	return Mirrored{Dir: dir, Name: name, Box: box}
 }
 
-// Path returns the path of the first copy.
+// Path returns the path of the primary copy.
 func (f Mirrored) Path() string { return filepath.Join(f.Dir, f.Name) }
 
 func (f Mirrored) sparePath() string { return filepath.Join(f.Dir, SpareDir, f.Name) }
 
-// Paths names both copies, for a message.
+// Paths returns the paths of both copies, formatted for use in a message.
 func (f Mirrored) Paths() string { return f.Path() + " and " + f.sparePath() }
 
-// Exists reports whether there may be a copy, sound or not.
+// Exists reports whether either copy exists, even if it is damaged. It also returns true if that
+// cannot be determined.
 func (f Mirrored) Exists() bool {
 	_, first := os.Stat(f.Path())
 	_, spare := os.Stat(f.sparePath())
 	return !errors.Is(first, fs.ErrNotExist) || !errors.Is(spare, fs.ErrNotExist)
 }
 
-// fileCopy is one copy as it was read.
+// fileCopy is the result of reading one copy of a Mirrored file.
 type fileCopy struct {
 	stored, plain   []byte
-	intact, damaged bool  // neither if it is missing
-	err             error // no damage, such as a lack of permission
+	intact, damaged bool  // both are false if the copy is missing
+	err             error // an error other than damage, such as permission denied
 }
 
 func (f Mirrored) readCopy(path string) (c fileCopy) {
@@ -82,8 +84,9 @@ func (f Mirrored) readCopy(path string) (c fileCopy) {
 
 func (f Mirrored) label() []byte { return []byte(filepath.Base(f.Name)) }
 
-// Read returns the contents, and whether the file exists. It mends a damaged or missing copy from
-// the other. Of two sound copies the first counts: older programs write only that one.
+// Read returns the contents and whether the file exists. It repairs a damaged or missing copy from
+// the other copy. If both copies are intact but differ, the primary copy wins, because older
+// versions of choir write only that copy.
 func (f Mirrored) Read() (plain []byte, found bool, err error) {
 	first, spare := f.readCopy(f.Path()), f.readCopy(f.sparePath())
 	switch {
@@ -92,11 +95,11 @@ func (f Mirrored) Read() (plain []byte, found bool, err error) {
 			RecordRepair(f.Dir, filepath.Join(SpareDir, f.Name), "copied again")
 		}
 		if !bytes.Equal(first.stored, spare.stored) {
-			_ = f.writeSpare(first.stored) // the next Write reports a failure
+			_ = f.writeSpare(first.stored) // the next Write reports any error
 		}
 		return first.plain, true, nil
 	case first.err == nil && spare.intact:
-		if writeWithDir(f.Path(), spare.stored) == nil { // otherwise the spare goes on serving
+		if writeWithDir(f.Path(), spare.stored) == nil { // on failure, keep reading from the spare copy
 			RecordRepair(f.Dir, f.Name, "restored from its spare")
 		}
 		return spare.plain, true, nil
@@ -107,7 +110,7 @@ func (f Mirrored) Read() (plain []byte, found bool, err error) {
 	return nil, false, fmt.Errorf("%s %w", f.Path(), ErrLost)
 }
 
-// ReadJSON decodes the contents into v. It leaves v alone if the file does not exist.
+// ReadJSON decodes the contents as JSON into v. It leaves v unchanged if the file does not exist.
 func (f Mirrored) ReadJSON(v any) error {
 	plain, found, err := f.Read()
 	if !found {
@@ -116,7 +119,7 @@ func (f Mirrored) ReadJSON(v any) error {
 	return json.Unmarshal(plain, v)
 }
 
-// Write replaces the contents durably. When it returns nil, no older copy is left.
+// Write replaces the contents durably. If it succeeds, neither copy holds the old contents.
 func (f Mirrored) Write(plain []byte) error {
 	if f.Box != nil {
 		plain = f.Box.Seal(f.label(), plain)
@@ -127,7 +130,7 @@ func (f Mirrored) Write(plain []byte) error {
 	return f.writeSpare(plain)
 }
 
-// WriteJSON is Write for the JSON encoding of v.
+// WriteJSON encodes v as JSON and calls Write.
 func (f Mirrored) WriteJSON(v any) error {
 	plain, err := json.Marshal(v)
 	if err != nil {
@@ -136,8 +139,8 @@ func (f Mirrored) WriteJSON(v any) error {
 	return f.Write(plain)
 }
 
-// writeSpare removes a spare that it cannot write, as on a full disk: an old one would bring back
-// an old state.
+// writeSpare writes the spare copy. If that fails, for example on a full disk, it removes the spare
+// copy, because a stale copy could later restore outdated state.
 func (f Mirrored) writeSpare(stored []byte) error {
 	if writeWithDir(f.sparePath(), stored) == nil {
 		return nil
@@ -145,7 +148,7 @@ func (f Mirrored) writeSpare(stored []byte) error {
 	return f.RemoveSpare()
 }
 
-// RemoveSpare durably removes the second copy.
+// RemoveSpare durably removes the spare copy.
 func (f Mirrored) RemoveSpare() error { return remove(f.sparePath()) }
 
 // Remove removes both copies.

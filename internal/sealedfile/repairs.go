@@ -10,24 +10,26 @@ import (
 	"choir.example/internal/platform/osfile"
 )
 
-// RepairsDir has a file for each mended one, in a node's directory. So the running node also tells
-// of what a command has mended while it was stopped.
+// RepairsDir is the subdirectory of a node's directory that holds one record per repaired file.
+// Storing the records lets the node also report repairs that a CLI command made while the node was
+// stopped.
 const RepairsDir = "mended"
 
-// repairRetention is how long a node tells of a mended file.
+// repairRetention is how long a node reports a repaired file.
 const repairRetention = 30 * 24 * time.Hour
 
-// Mended says that a damaged or missing file was mended.
+// Mended records that a damaged or missing file was repaired.
 //
-// The public type node.Mended is an alias of it, so its name is permanent.
+// The public type node.Mended is an alias of this type, so it must not be renamed.
 type Mended struct {
-	File string    `json:"file"` // in the node's directory
+	File string    `json:"file"` // path relative to the node's directory
 	How  string    `json:"how"`
-	Time time.Time `json:"time"` // by the machine's clock
+	Time time.Time `json:"time"` // according to the system clock
 }
 
-// RecordRepair records how a file of a node's directory was mended. A full disk loses only the
-// note. Files are mended before the node knows its own time, so notes go by the machine's clock.
+// RecordRepair records how a file in a node's directory was repaired. Errors are ignored, so on a
+// full disk only the record is lost. The record uses the system clock, because repairs happen
+// before the node's own clock is available.
 func RecordRepair(dir, file, how string) {
 	notes := filepath.Join(dir, RepairsDir)
 	note, err := json.Marshal(Mended{filepath.ToSlash(file), how, time.Now().UTC()})
@@ -36,15 +38,16 @@ func RecordRepair(dir, file, how string) {
 	}
 }
 
-// Repairs returns what was mended in the last 30 days, sorted by file. It removes older notes.
+// Repairs returns the repairs of the last 30 days, sorted by file. It deletes older records.
 func Repairs(dir string) (all []Mended) {
-	entries, _ := os.ReadDir(filepath.Join(dir, RepairsDir)) // most nodes have none
+	// on most nodes the directory does not exist
+	entries, _ := os.ReadDir(filepath.Join(dir, RepairsDir))
 	for _, e := range entries {
 		path := filepath.Join(dir, RepairsDir, e.Name())
 		note, err := os.ReadFile(path)
 		var m Mended
 		if err != nil || json.Unmarshal(note, &m) != nil {
-			continue // it may be being written
+			continue // the record may still be being written
 		}
 		if time.Since(m.Time) > repairRetention {
 			_ = os.Remove(path)

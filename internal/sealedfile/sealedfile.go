@@ -1,15 +1,15 @@
-// Package sealedfile keeps a small piece of state in one encrypted file. The file is replaced as a
-// whole, so a crash leaves either the old contents or the new ones.
+// Package sealedfile stores a small piece of state in an encrypted file. The file is replaced
+// atomically, so a crash leaves either the old or the new contents.
 //
 //	f := sealedfile.In(dir, "roster", box)
 //	err := f.Write(plain)
 //	plain, found, err := f.Read()
 //
-// A [Mirrored] file holds what a node must not lose, such as its privacy ledger. It is written
-// twice, and either copy repairs the other. [RecordRepair] keeps a record of each repair.
+// A [Mirrored] file holds state that a node must not lose, such as its privacy ledger. It is stored
+// in two copies, and a damaged copy is repaired from the other. [RecordRepair] records each repair.
 //
-// The package never replaces a lost file, and gives no advice in its errors: only the caller knows
-// what is still safe without the file.
+// The package never recreates a lost file, and its errors suggest no fix, because only the caller
+// can decide what is still safe without the file.
 package sealedfile
 
 import (
@@ -23,16 +23,16 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// File is a sealed file, which need not exist.
+// File is an encrypted file. The file does not have to exist.
 type File struct {
 	Path string
 	Box  *seal.Box
-	// Label is authenticated with the contents, so that one file cannot stand in for another. It is
-	// part of the stored format.
+	// Label is authenticated with the contents, so that one file cannot be substituted for another.
+	// It is part of the stored format.
 	Label string
 }
 
-// In returns the file of a name in a directory. The name is its label.
+// In returns the File with the given name in dir. The name is also its label.
 func In(dir, name string, box *seal.Box) File {
 	return File{Path: filepath.Join(dir, name), Box: box, Label: name}
 }
@@ -41,7 +41,7 @@ func In(dir, name string, box *seal.Box) File {
 // file is damaged, or was sealed under another key or label.
 func (f File) Read() (plain []byte, found bool, err error) { return f.read(os.ReadFile) }
 
-// ReadPrivate is Read, but also refuses a file that other users may read.
+// ReadPrivate is like Read, but rejects a file that other users can read.
 func (f File) ReadPrivate() (plain []byte, found bool, err error) {
 	return f.read(seal.ReadPrivate)
 }
@@ -58,7 +58,7 @@ func (f File) read(readFile func(string) ([]byte, error)) (plain []byte, found b
 	return plain, err == nil, err
 }
 
-// ReadJSON decodes the contents into v. It leaves v alone if the file does not exist.
+// ReadJSON decodes the contents as JSON into v. It leaves v unchanged if the file does not exist.
 func (f File) ReadJSON(v any) error {
 	plain, found, err := f.Read()
 	if !found {
@@ -74,7 +74,7 @@ func (f File) Write(plain []byte) error {
 	return seal.WriteFile(f.Path, sealed)
 }
 
-// WriteJSON is Write for the JSON encoding of v.
+// WriteJSON encodes v as JSON and calls Write.
 func (f File) WriteJSON(v any) error {
 	plain, err := json.Marshal(v)
 	if err != nil {
@@ -83,8 +83,8 @@ func (f File) WriteJSON(v any) error {
 	return f.Write(plain)
 }
 
-// WriteUnsynced is Write without waiting for the disk. The contents survive the process, but not a
-// power cut.
+// WriteUnsynced is like Write, but does not sync to disk. The contents survive a process crash, but
+// may be lost in a power failure.
 func (f File) WriteUnsynced(plain []byte) error {
 	temporary := filepath.Join(filepath.Dir(f.Path), "."+filepath.Base(f.Path))
 	if err := os.WriteFile(temporary, f.Box.Seal([]byte(f.Label), plain), 0o600); err != nil {

@@ -1,5 +1,6 @@
-// Command demofloor reads the results of several runs of `choir demo -o json` and fails if a run,
-// or their mean, is below the required quality. Its argument is the number of runs.
+// Command demofloor checks the quality of the demo. It reads the output of one or more runs of
+// `choir demo -o json` from standard input, and fails if any run or the mean over all runs misses a
+// threshold. Its argument is the expected number of runs.
 package main
 
 import (
@@ -50,15 +51,15 @@ func main() {
 	if len(os.Args) > 1 {
 		want, err = strconv.Atoi(os.Args[1])
 	}
-	expect(err == nil && len(runs) == want, "%d runs, want %d", len(runs), want)
-	expect(sum/float64(len(runs)) >= 0.927, "mean federated AUC %.4f, at least .927",
+	expect(err == nil && len(runs) == want, "%d runs (expected %d)", len(runs), want)
+	expect(sum/float64(len(runs)) >= 0.927, "mean federated AUC %.4f (minimum 0.927)",
 		sum/float64(len(runs)))
 	if failed {
 		os.Exit(1)
 	}
 }
 
-// readResults decodes the results.
+// readResults decodes a stream of JSON results, one per run.
 func readResults(r io.Reader) (runs []result, err error) {
 	for d := json.NewDecoder(r); ; {
 		var one result
@@ -74,24 +75,27 @@ func readResults(r io.Reader) (runs []result, err error) {
 func check(r result, expect func(bool, string, ...any)) {
 	fed, local, central := r.Metrics["federated"].AUC, r.Metrics["local_mean"].AUC,
 		r.Metrics["central"].AUC
-	expect(r.Seconds <= 60, "seed %d: %.1f s, at most 60", r.Seed, r.Seconds)
-	expect(fed >= 0.920, "federated AUC %.4f, at least .920", fed)
-	expect(fed-local >= 0.015, "%.4f above the mean of local models (%.4f), at least .015", fed-local,
+	expect(r.Seconds <= 60, "seed %d took %.1f s (maximum 60 s)", r.Seed, r.Seconds)
+	expect(fed >= 0.920, "federated AUC %.4f (minimum 0.920)", fed)
+	expect(fed-local >= 0.015, "federated AUC is %.4f above the local models' mean of %.4f "+
+		"(minimum 0.015)", fed-local,
 		local)
-	expect(central >= 0.922, "central AUC %.4f, at least .922", central)
-	expect(fed-central <= 0.01 && central-fed <= 0.01, "%.4f from central, at most .01", fed-central)
+	expect(central >= 0.922, "pooled AUC %.4f (minimum 0.922)", central)
+	expect(fed-central <= 0.01 && central-fed <= 0.01,
+		"federated AUC differs from pooled AUC by %.4f (maximum 0.01)", fed-central)
 	auc := map[string]float64{}
 	for _, v := range r.Variants {
 		auc[v.Name] = v.AUC
 	}
-	expect(near(auc["int8"], auc["float32"], 0.001), "int8 %.4f, within .001 of float32 %.4f",
+	expect(near(auc["int8"], auc["float32"], 0.001),
+		"int8 AUC %.4f (must be within 0.001 of the float32 AUC %.4f)",
 		auc["int8"], auc["float32"])
 	expect(near(auc["student-int8"], auc["float32"], 0.005),
-		"student-int8 %.4f, within .005 of float32", auc["student-int8"])
-	expect(r.Audit.Verified, "the audit log verifies")
+		"student-int8 AUC %.4f (must be within 0.005 of the float32 AUC)", auc["student-int8"])
+	expect(r.Audit.Verified, "audit log verification")
 	f := r.Failover
 	expect(f.Round > 0 && f.Lost == 0 && f.Twice == 0 && f.Receipts == f.Counted && f.Receipts > 0 &&
-		f.Seconds <= 3, "failover %+v: nothing lost, nothing twice, at most 3 s", f)
+		f.Seconds <= 3, "failover %+v (no update may be lost or counted twice; maximum 3 s)", f)
 }
 
 func near(a, b, d float64) bool { return a-b <= d && b-a <= d }

@@ -1,4 +1,4 @@
-// Package kubeobjects holds tests only: Kubernetes' own validation reads the objects in
-// deploy/kubernetes. It is a module of its own, so that nothing else depends on what Kubernetes
-// depends on.
+// Package kubeobjects contains tests only. They check the objects in deploy/kubernetes with
+// Kubernetes' own validation code. It is a separate module so that no other module inherits
+// Kubernetes' dependencies.
 package kubeobjects

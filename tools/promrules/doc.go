@@ -1,4 +1,4 @@
-// Package promrules holds tests only: Prometheus' own parsers read the alert rules and the
-// dashboard in deploy/monitoring. It is a module of its own, so that nothing else depends on what
-// Prometheus depends on.
+// Package promrules contains tests only. They check the alert rules and the dashboard in
+// deploy/monitoring with Prometheus' own parsers. It is a separate module so that no other module
+// inherits Prometheus' dependencies.
 package promrules

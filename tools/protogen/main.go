@@ -1,7 +1,10 @@
-// Command protogen generates the Go code of a proto file with nothing installed but Go: it compiles
-// the file itself and runs the plugins that the tools module pins.
+// Command protogen generates Go code from .proto files and needs only Go to be installed. It
+// compiles the files itself instead of using protoc, and runs the plugin versions that the tools
+// module pins.
 //
-//	protogen [-private] ROOT FILE…    (paths of files below ROOT; the code lands beside them)
+//	protogen [-private] ROOT FILE...
+//
+// Each FILE is relative to ROOT, and the generated code is written next to it.
 package main
 
 import (
@@ -24,7 +27,8 @@ import (
 )
 
 func main() {
-	private := flag.Bool("private", false, "keep the names out of protobuf's global registries")
+	private := flag.Bool("private", false, "do not register the generated types in protobuf's "+
+		"global registries")
 	flag.Parse()
 	if flag.NArg() < 2 {
 		fmt.Fprintln(os.Stderr, "usage: protogen [-private] ROOT FILE...")
@@ -64,8 +68,9 @@ func generate(ctx context.Context, root string, names []string) error {
 	return nil
 }
 
-// unregister gives generated code registries of its own. The global ones panic when a program
-// links two packages of one public protocol. protoc-gen-go has no option for this.
+// unregister rewrites generated code to use private protobuf registries. The global registries
+// panic if a program links two packages generated from the same public .proto file, and
+// protoc-gen-go has no option to avoid them.
 func unregister(path string) error {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -78,7 +83,8 @@ func unregister(path string) error {
 		"protoimpl.DescBuilder{\n": "FileRegistry: new(protoregistry.Files),",
 	} {
 		if strings.Count(code, after) != 1 {
-			return fmt.Errorf("%s: want %q once; has protoc-gen-go changed?", path, after)
+			return fmt.Errorf("%s: expected exactly one %q; the output of protoc-gen-go may have changed",
+				path, after)
 		}
 		code = strings.Replace(code, after, after+line+"\n", 1)
 	}
@@ -88,7 +94,7 @@ func unregister(path string) error {
 	return os.WriteFile(path, b, 0o644)
 }
 
-// add adds a file after its imports.
+// add adds a file to the request, preceded by the files that it imports.
 func add(req *pluginpb.CodeGeneratorRequest, seen map[string]bool, f protoreflect.FileDescriptor) {
 	if seen[f.Path()] {
 		return
@@ -100,7 +106,7 @@ func add(req *pluginpb.CodeGeneratorRequest, seen map[string]bool, f protoreflec
 	req.ProtoFile = append(req.ProtoFile, protoutil.ProtoFromFileDescriptor(f))
 }
 
-// run sends the request to a plugin and writes the files of its answer.
+// run sends the request to a plugin and writes the files in the plugin's response.
 func run(ctx context.Context, plugin, root string, req *pluginpb.CodeGeneratorRequest) error {
 	in, err := proto.Marshal(req)
 	if err != nil {

@@ -29,7 +29,7 @@ func writeArchive(out string, id releaseVersion, b binary, shared []file) error 
 	})
 }
 
-// add writes a file, or a directory without a body, to an archive.
+// add writes one entry to a tar archive. body is nil for a directory.
 func add(t *tar.Writer, h tar.Header, body []byte) error {
 	h.Size = int64(len(body))
 	if err := t.WriteHeader(&h); err != nil {
@@ -39,7 +39,7 @@ func add(t *tar.Writer, h tar.Header, body []byte) error {
 	return err
 }
 
-// create writes a file.
+// create creates a file and calls write to fill it.
 func create(path string, write func(io.Writer) error) error {
 	f, err := os.Create(path)
 	if err != nil {

@@ -10,19 +10,19 @@ import (
 	"strings"
 )
 
-// binary is choir for one platform.
+// binary is the choir executable for one platform.
 type binary struct {
 	os, arch string
-	variant  string // variant of arch for containers
-	debian   string // Debian's name of arch; empty if there is no package
+	variant  string // architecture variant in container images, such as v7
+	debian   string // Debian architecture name; empty if no package is built
 	path     string
 	info     *buildinfo.BuildInfo
 }
 
-// platform is the binary's platform in file names.
+// platform returns the name of the binary's platform as used in file names.
 func (b binary) platform() string { return b.os + "_" + b.arch + b.variant }
 
-// program is the binary's name in its archive.
+// program returns the binary's file name in its archive.
 func (b binary) program() string {
 	if b.os == "windows" {
 		return "choir.exe"
@@ -30,7 +30,7 @@ func (b binary) program() string {
 	return "choir"
 }
 
-// platforms are the platforms of a release.
+// platforms returns the platforms that a release supports.
 func platforms() []binary {
 	return []binary{
 		{os: "linux", arch: "amd64", debian: "amd64"},
@@ -41,7 +41,8 @@ func platforms() []binary {
 	}
 }
 
-// choosePlatforms returns the platforms in a list with commas, or all for an empty list.
+// choosePlatforms returns the platforms in a comma-separated list, or all platforms if the list is
+// empty.
 func choosePlatforms(list string) ([]binary, error) {
 	if list == "" {
 		return platforms(), nil
@@ -53,7 +54,8 @@ func choosePlatforms(list string) ([]binary, error) {
 	names := strings.Split(list, ",")
 	for _, name := range names {
 		if !slices.Contains(known, name) {
-			return nil, fmt.Errorf("platform %q: want one of %s", name, strings.Join(known, ", "))
+			return nil, fmt.Errorf("unknown platform %q; expected one of %s",
+				name, strings.Join(known, ", "))
 		}
 	}
 	return slices.DeleteFunc(platforms(),
@@ -65,7 +67,7 @@ func build(root, work string, id releaseVersion, all []binary) ([]binary, error)
 	for i := range all {
 		b := &all[i]
 		b.path = filepath.Join(work, "choir_"+b.platform())
-		// Raspberry Pi OS installs armhf packages on ARMv6, too
+		// Use GOARM=6, because Raspberry Pi OS also installs armhf packages on ARMv6.
 		err := compile(root, b.path, id, "GOOS="+b.os, "GOARCH="+b.arch, "GOARM=6", "GOAMD64=v1",
 			"GOARM64=v8.0")
 		if err != nil {
@@ -78,8 +80,8 @@ func build(root, work string, id releaseVersion, all []binary) ([]binary, error)
 	return all, nil
 }
 
-// compile builds choir into a file. The state of the checkout is left out, because Go does not
-// record it in every checkout.
+// compile builds choir and writes the binary to path. It disables VCS stamping, because Go does not
+// record VCS information in every kind of checkout.
 func compile(root, path string, id releaseVersion, environment ...string) error {
 	flags := fmt.Sprintf("-s -w -X main.release=%s -X main.commit=%s", id.version, id.commit)
 	c := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", path, "-ldflags", flags,

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 )
 
-// releaseFiles returns the files of a release in a directory, but for SHA256SUMS.
+// releaseFiles returns the release files in a directory, except SHA256SUMS.
 func releaseFiles(dir string) ([]string, error) {
 	var all []string
 	for _, pattern := range []string{"choir-*.whl", "choir-*.tgz", "choir_*"} {
@@ -22,7 +22,7 @@ func releaseFiles(dir string) ([]string, error) {
 	return all, nil
 }
 
-// writeChecksums writes SHA256SUMS, which sha256sum -c reads.
+// writeChecksums writes SHA256SUMS in the format that sha256sum -c reads.
 func writeChecksums(out string) error {
 	paths, err := releaseFiles(out)
 	if err != nil {
@@ -39,7 +39,7 @@ func writeChecksums(out string) error {
 	return os.WriteFile(filepath.Join(out, "SHA256SUMS"), sums.Bytes(), 0o644)
 }
 
-// fileSHA256 is the SHA-256 of a file, in hex.
+// fileSHA256 returns the SHA-256 of a file in hex.
 func fileSHA256(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -16,11 +16,11 @@ import (
 	"github.com/goreleaser/nfpm/v2/files"
 )
 
-// installPaths maps a shared file, or a directory of them, to where a package installs it. deploy/
-// is not below /usr/share/doc, because small containers leave that out.
+// installPaths maps each shared file or directory to its location in the Debian package. deploy/ is
+// installed outside /usr/share/doc, because minimal container images exclude that directory.
 var installPaths = []struct {
 	from, to string
-	kind     string // of nfpm
+	kind     string // nfpm content type
 	change   func([]byte) []byte
 }{
 	{from: "README.md", to: "/usr/share/doc/choir/README.md"},
@@ -52,30 +52,31 @@ var installPaths = []struct {
 		to: "/usr/lib/systemd/system/choir-trainer@.service", change: systemdUnit},
 }
 
-// maintainerScripts are what the package manager runs: postinst, prerm and postrm.
+// maintainerScripts holds the scripts that the package manager runs: postinst, prerm and postrm.
 //
 //go:embed debian
 var maintainerScripts embed.FS
 
 const maintainer = "The choir maintainers <maintainers@choir.example>"
 
-// copyright is Debian's copyright file for a licence that every Debian system has.
+// copyright is the Debian copyright file. It refers to the licence text that every Debian system
+// includes.
 const copyright = `Copyright 2026 the authors of choir.
 
-choir is distributed under the Apache License, version 2.0, which stands in /usr/share/common-licenses/Apache-2.0.
-The licences of the modules in its binary stand in /usr/share/doc/choir/THIRD_PARTY_LICENSES.
+choir is distributed under the Apache License, version 2.0; see /usr/share/common-licenses/Apache-2.0.
+The licences of the modules in its binary are in /usr/share/doc/choir/THIRD_PARTY_LICENSES.
 `
 
-// lintianOverrides are warnings that Debian's checker should leave out. The .gitignore keeps the
-// keys in copies of its folder out of git.
+// lintianOverrides lists the warnings that lintian, Debian's package checker, should suppress. The
+// .gitignore file is shipped on purpose: it keeps keys out of git when users copy its directory.
 const lintianOverrides = `choir: statically-linked-binary [usr/bin/choir]
 choir: package-contains-vcs-control-file [usr/share/choir/deploy/local/.gitignore]
 `
 
-// changelog formats the changes for Debian's tools.
+// changelog is the format string for the Debian changelog.
 const changelog = `choir (%s) unstable; urgency=medium
 
-  * What changed stands in CHANGELOG.md.
+  * See CHANGELOG.md for the list of changes.
 
  -- %s  %s
 `
@@ -86,13 +87,13 @@ func writeDeb(out, work string, id releaseVersion, b binary, shared []file) erro
 	if err := os.CopyFS(staged.dir, maintainerScripts); err != nil {
 		return err
 	}
-	version := strings.ReplaceAll(id.name(), "-", "~") // ~ sorts before the release
+	version := strings.ReplaceAll(id.name(), "-", "~") // ~ sorts a pre-release before the release
 	staged.add(b.path, "/usr/bin/choir", "", 0o755)
 	staged.write("/usr/share/doc/choir/copyright", "", []byte(copyright))
 	staged.write("/usr/share/doc/choir/changelog.gz", "",
 		gzipped(fmt.Appendf(nil, changelog, version, maintainer, id.time.Format(time.RFC1123Z))))
 	staged.write("/usr/share/lintian/overrides/choir", "", []byte(lintianOverrides))
-	// links in docs need it
+	// Relative links in the documentation need this symlink.
 	staged.add("../../choir/deploy", "/usr/share/doc/choir/deploy", files.TypeSymlink, 0)
 	for _, f := range shared {
 		staged.install(f)
@@ -105,10 +106,9 @@ func writeDeb(out, work string, id releaseVersion, b binary, shared []file) erro
 		Name: "choir", Arch: b.debian, Platform: "linux", MTime: id.time, Section: "science",
 		Priority: "optional",
 		Version:  version, VersionSchema: "none", Maintainer: maintainer,
-		Description: "federated learning for fleets of edge nodes\n" +
-			"Nodes train one model on data that stays with them and send sealed updates\n" +
-			"to a few replicated coordinators. One binary is coordinator, node and\n" +
-			"command line.",
+		Description: "federated learning for fleets of edge nodes\nNodes train a common model on their " +
+			"local data and send encrypted updates\nto a few replicated coordinators. A single binary " +
+			"provides the coordinator,\nthe node and the command-line interface.",
 		DisableGlobbing: true,
 		Overridables: nfpm.Overridables{
 			Contents: staged.contents, Depends: []string{"passwd"},
@@ -121,7 +121,7 @@ func writeDeb(out, work string, id releaseVersion, b binary, shared []file) erro
 		func(w io.Writer) error { return deb.Default.Package(info, w) })
 }
 
-// stagingDir is a directory with the files of a package, for nfpm.
+// stagingDir is a temporary directory in which a package's files are collected for nfpm.
 type stagingDir struct {
 	dir      string
 	id       releaseVersion
@@ -129,7 +129,7 @@ type stagingDir struct {
 	err      error
 }
 
-// install adds a shared file to each place where it belongs.
+// install adds a shared file to the package at every matching location in installPaths.
 func (s *stagingDir) install(f file) {
 	for _, place := range installPaths {
 		rest, inside := strings.CutPrefix(f.path, place.from)
@@ -157,16 +157,19 @@ func (s *stagingDir) add(from, to, kind string, mode os.FileMode) {
 		FileInfo: &files.ContentFileInfo{Owner: "root", Group: "root", Mode: mode, MTime: s.id.time}})
 }
 
-// relocatePaths replaces paths in a text by the paths in a package.
+// relocatePaths rewrites the paths in a text to the locations where the package installs those
+// files.
 func relocatePaths(text []byte) []byte {
 	return []byte(strings.NewReplacer("/usr/local/bin/choir", "/usr/bin/choir", " docs/",
 		" /usr/share/doc/choir/docs/", "deploy/", "/usr/share/choir/deploy/").Replace(string(text)))
 }
 
-// systemdUnit is a systemd unit without its comment about installing it.
+// systemdUnit adapts a systemd unit for the package. It replaces the comment about manual
+// installation and rewrites the paths.
 func systemdUnit(text []byte) []byte {
 	_, body, _ := bytes.Cut(text, []byte("\n[Unit]\n"))
-	return relocatePaths(append([]byte("# How to start it for the first time: docs/how-to/install.md\n\n[Unit]\n"), body...))
+	return relocatePaths(append([]byte("# For first-time setup, see docs/how-to/install.md\n\n"+
+		"[Unit]\n"), body...))
 }
 
 func gzipped(text []byte) []byte {

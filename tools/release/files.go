@@ -10,17 +10,17 @@ import (
 	"strings"
 )
 
-// file is a file of a release, with the path that it has in an archive.
+// file is a file in a release, with its path inside the archive.
 type file struct {
 	path string
 	body []byte
 }
 
-// sharedFiles are the files that are the same on all platforms.
+// sharedFiles returns the files that are the same on all platforms.
 func sharedFiles(root, work string, id releaseVersion, binaries []binary) ([]file, error) {
 	files, err := trackedFiles(root, "LICENSE", "README.md", "CHANGELOG.md", "docs", "deploy",
 		"examples",
-		":(glob)**/DESIGN.md") // docs link to them
+		":(glob)**/DESIGN.md") // the documentation links to these files
 	if err != nil {
 		return nil, err
 	}
@@ -32,8 +32,8 @@ func sharedFiles(root, work string, id releaseVersion, binaries []binary) ([]fil
 	return append(append(files, file{"THIRD_PARTY_LICENSES", licences}), printed...), err
 }
 
-// trackedFiles reads the files below some paths that git tracks. Other files may be the keys of a
-// federation that somebody tried.
+// trackedFiles reads the git-tracked files under the given paths. It skips untracked files, which
+// may include the keys of a federation that someone ran in the checkout.
 func trackedFiles(root string, names ...string) (files []file, err error) {
 	listed, err := git(root, append([]string{"ls-files", "--"}, names...)...)
 	if err != nil {
@@ -49,7 +49,8 @@ func trackedFiles(root string, names ...string) (files []file, err error) {
 	return files, nil
 }
 
-// generatedFiles returns the files that choir itself prints on this machine.
+// generatedFiles returns the shell completions and the man page. It generates them by running choir
+// on this machine.
 func generatedFiles(
 	root, work string, id releaseVersion, binaries []binary,
 ) (files []file, err error) {
@@ -59,7 +60,7 @@ func generatedFiles(
 			choir = b.path
 		}
 	}
-	if choir == "" { // not a platform of a release
+	if choir == "" { // no release binary runs on this machine
 		choir = filepath.Join(work, "choir")
 		if err := compile(root, choir, id); err != nil {
 			return nil, err
@@ -80,7 +81,7 @@ func generatedFiles(
 	return files, nil
 }
 
-// mode makes scripts executable.
+// mode returns the file's permissions. Scripts are executable.
 func (f file) mode() fs.FileMode {
 	if bytes.HasPrefix(f.body, []byte("#!")) {
 		return 0o755
@@ -88,7 +89,8 @@ func (f file) mode() fs.FileMode {
 	return 0o644
 }
 
-// prepareOutputDir makes a directory, or removes the files of an earlier release from it.
+// prepareOutputDir creates a directory if necessary, and removes any files of an earlier release
+// from it.
 func prepareOutputDir(dir string) error {
 	old, err := releaseFiles(dir)
 	if err != nil {

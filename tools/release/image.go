@@ -25,8 +25,8 @@ import (
 // containerUser is the user id that the image runs as.
 const containerUser = 65532
 
-// writeImage writes choir_VERSION_oci.tar: one image for each Linux, in one index, as
-// deploy/container/Containerfile makes it.
+// writeImage writes choir_VERSION_oci.tar, an OCI index with one image for each Linux architecture.
+// The images match what deploy/container/Containerfile builds.
 func writeImage(out, work string, id releaseVersion, binaries []binary, shared []file) error {
 	index := mutate.IndexMediaType(v1.ImageIndex(empty.Index), types.OCIImageIndex)
 	var first v1.Image
@@ -45,7 +45,7 @@ func writeImage(out, work string, id releaseVersion, binaries []binary, shared [
 			mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: b.container()}})
 	}
 	if first == nil {
-		return nil // no Linux was asked for
+		return nil // no Linux platform was selected
 	}
 	name := "choir:" + strings.ReplaceAll(id.name(), "+", "-")
 	dir := filepath.Join(work, "image")
@@ -53,7 +53,7 @@ func writeImage(out, work string, id releaseVersion, binaries []binary, shared [
 	if err != nil {
 		return err
 	}
-	// containerd stores a name as it is, and Docker looks it up fully qualified
+	// containerd stores the name verbatim, and Docker looks up the fully qualified name.
 	names := map[string]string{"org.opencontainers.image.ref.name": name,
 		"io.containerd.image.name": "docker.io/library/" + name}
 	if err := l.AppendIndex(index, layout.WithAnnotations(names)); err != nil {
@@ -70,7 +70,8 @@ func writeImage(out, work string, id releaseVersion, binaries []binary, shared [
 		func(w io.Writer) error { return writeTree(w, dir, id) })
 }
 
-// dockerManifest is for versions of Docker that cannot read an index. It names one image.
+// dockerManifest returns a manifest.json for versions of Docker that cannot read an OCI index. It
+// refers to a single image.
 func dockerManifest(name string, image v1.Image) ([]byte, error) {
 	m, err := image.Manifest()
 	if err != nil {
@@ -85,7 +86,7 @@ func (b binary) container() *v1.Platform {
 	return &v1.Platform{OS: b.os, Architecture: b.arch, Variant: b.variant}
 }
 
-// imageOf is the image for one platform.
+// imageOf returns the container image for one platform.
 func imageOf(id releaseVersion, b binary, shared []file) (v1.Image, error) {
 	content, err := layer(id, b, shared)
 	if err != nil {
@@ -122,9 +123,10 @@ func imageOf(id releaseVersion, b binary, shared []file) (v1.Image, error) {
 	return mutate.ConfigFile(image, conf)
 }
 
-// layer has the image's files: the binary, licences, CA certificates, a directory for temporary
-// files, and a directory for state that the user owns. The last one contains a copy of deploy/local,
-// so that a first federation needs no other files; engines copy it to each new volume.
+// layer returns the image's only layer as a tar archive. It contains the binary, licences, CA
+// certificates, /tmp, and a state directory owned by containerUser. The state directory holds a
+// copy of deploy/local, so that a first federation needs no other files. Container engines copy
+// that directory into each new volume.
 func layer(id releaseVersion, b binary, shared []file) ([]byte, error) {
 	program, err := os.ReadFile(b.path)
 	if err != nil {
@@ -166,14 +168,14 @@ func layer(id releaseVersion, b binary, shared []file) ([]byte, error) {
 func caCertificates() []byte {
 	all := []byte("# From Mozilla's NSS trust store. Licence: https://mozilla.org/MPL/2.0/\n")
 	for root := range bundle.Roots() {
-		if root.Constraint == nil { // PEM cannot say that trust is limited
+		if root.Constraint == nil { // PEM cannot express trust constraints
 			all = append(all, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
 		}
 	}
 	return all
 }
 
-// writeTree writes a directory as a tar.
+// writeTree writes a directory tree as a tar archive.
 func writeTree(w io.Writer, dir string, id releaseVersion) error {
 	t := tar.NewWriter(w)
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {

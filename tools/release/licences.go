@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// licences are the licence texts of the modules in the binaries and of Go's library.
+// licences returns the licence texts of the modules in the binaries and of the Go standard library.
 func licences(root string, binaries []binary) ([]byte, error) {
 	modules := map[string]bool{}
 	for _, b := range binaries {
@@ -22,7 +22,7 @@ func licences(root string, binaries []binary) ([]byte, error) {
 	return licencesOf(root, modules)
 }
 
-// licencesOf are the licence texts of modules and of Go's library.
+// licencesOf returns the licence texts of the given modules and of the Go standard library.
 func licencesOf(root string, modules map[string]bool) ([]byte, error) {
 	list := exec.Command("go", append([]string{"list", "-m", "-f", "{{.Path}} {{.Version}}\t{{.Dir}}"},
 		slices.Sorted(maps.Keys(modules))...)...)
@@ -65,7 +65,7 @@ func appendLicence(all *bytes.Buffer, name, dir string) error {
 		found = true
 	}
 	if !found {
-		return fmt.Errorf("%s has no licence in %s", name, dir)
+		return fmt.Errorf("no licence file for %s was found in %s", name, dir)
 	}
 	return nil
 }

@@ -1,14 +1,14 @@
-// Command release makes the files that choir is installed from, out of a checkout, without network
-// and without root:
+// Command release builds choir's release artefacts from a checkout. It needs neither network access
+// nor root:
 //
-//	go -C tools run ./release                     into dist/, with the version that git knows
+//	go -C tools run ./release                     write to dist/, with the version from git
 //	go -C tools run ./release --version v1.2.3
 //	go -C tools run ./release --platform linux_arm64
-//	go -C tools run ./release --npm               only the package for npm
+//	go -C tools run ./release --npm               build only the npm package
 //
-// These are archives with the binary for each platform, Debian packages, an OCI image for three of
-// them, lists of the modules in each binary, a wheel for Python, a package for npm, and SHA256SUMS.
-// The same commit and the same version of Go give the same bytes.
+// The artefacts are a binary archive for each platform, Debian packages, an OCI image for the three
+// Linux architectures, a software bill of materials for each binary, a Python wheel, an npm package
+// and SHA256SUMS. Builds are reproducible: the same commit and Go version produce the same bytes.
 package main
 
 import (
@@ -21,14 +21,14 @@ import (
 )
 
 func main() {
-	root := flag.String("source", "..", "the checkout")
+	root := flag.String("source", "..", "path of the source checkout")
 	out := flag.String("out", "",
-		"where the files go, in the place of an earlier release; default: dist in the checkout")
+		"output directory, in which any earlier release is replaced; default: dist in the checkout")
 	version := flag.String("version", "",
-		"version of the release, such as v1.2.3; default: git's tag, or the commit's date and hash")
+		"version of the release, such as v1.2.3; default: the git tag, or the commit's date and hash")
 	only := flag.String("platform", "",
-		"platforms to build, with commas, such as linux_amd64,linux_armv7; default: all")
-	npm := flag.Bool("npm", false, "make only the package for npm")
+		"comma-separated platforms to build, such as linux_amd64,linux_armv7; default: all")
+	npm := flag.Bool("npm", false, "build only the npm package")
 	flag.Parse()
 	if *out == "" {
 		*out = filepath.Join(*root, "dist")
@@ -45,7 +45,7 @@ func main() {
 	}
 }
 
-// release makes all files.
+// release builds all release artefacts.
 func release(root, out, version, only string) error {
 	wanted, err := choosePlatforms(only)
 	if err != nil {

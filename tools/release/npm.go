@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// wasmProgram is the package that becomes choir.wasm.
+// wasmProgram is the package that is compiled to choir.wasm.
 const wasmProgram = "./web/wasm"
 
 // writeNPM writes web/npm and the WebAssembly predictor as choir-VERSION.tgz, for npm install.
@@ -42,11 +42,13 @@ func writeNPM(root, out, work string, id releaseVersion) error {
 	})
 }
 
-// wasmFiles are choir.wasm, the wasm_exec.js of the Go that compiled it, and their licences.
+// wasmFiles builds choir.wasm and returns it with the matching wasm_exec.js from the Go toolchain
+// and their licences.
 func wasmFiles(root, work string) ([]file, error) {
 	program := filepath.Join(work, "choir.wasm")
 	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w", "-o", program}
-	// Inlining adds 2 % to the download in these packages. The long loops are elsewhere.
+	// Disable inlining in these packages. It adds 2 % to the download size, and the hot loops are
+	// in other packages.
 	for _, name := range []string{"model", "internal/data/schemas", "model/internal/families",
 		"model/internal/nn", "internal/encoding/safetensors"} {
 		args = append(args, "-gcflags=choir.example/"+name+"=-l")
@@ -79,7 +81,7 @@ func wasmFiles(root, work string) ([]file, error) {
 	return append(files, file{"THIRD_PARTY_LICENSES", texts}), err
 }
 
-// goForWasm runs the go command for WebAssembly, and returns what it prints.
+// goForWasm runs the go command with WebAssembly as its target and returns its output.
 func goForWasm(root string, args ...string) (string, error) {
 	c := exec.Command("go", args...)
 	c.Dir, c.Stderr = root, os.Stderr
@@ -89,7 +91,7 @@ func goForWasm(root string, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// releaseNPM makes only the package for npm, which takes seconds.
+// releaseNPM builds only the npm package, which takes a few seconds.
 func releaseNPM(root, out, version string) error {
 	id, err := readReleaseVersion(root, version)
 	if err != nil {

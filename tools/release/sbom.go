@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// bom is a software bill of materials in the format CycloneDX 1.6 (ECMA-424).
+// bom is a software bill of materials in CycloneDX 1.6 format (ECMA-424).
 type bom struct {
 	Format       string       `json:"bomFormat"`
 	Spec         string       `json:"specVersion"`

@@ -14,19 +14,19 @@ import (
 	"golang.org/x/mod/semver"
 )
 
-// releaseVersion is the version and the time of a release. The time is that of its commit, so that
-// a later build gives the same files.
+// releaseVersion holds the version, commit and timestamp of a release. The timestamp is the commit
+// time, so that builds are reproducible.
 type releaseVersion struct {
-	version string // as in choir version: v1.2.3, or v0.0.0-TIME-COMMIT
+	version string // as printed by choir version: v1.2.3 or v0.0.0-TIME-COMMIT
 	commit  string
 	time    time.Time
 }
 
-// name is the version in file names.
+// name returns the version as used in file names, without the leading v.
 func (id releaseVersion) name() string { return strings.TrimPrefix(id.version, "v") }
 
-// readReleaseVersion asks git. The environment variable SOURCE_DATE_EPOCH replaces the commit's
-// time.
+// readReleaseVersion reads the commit and its time from git, and also derives the version if none
+// is given. The environment variable SOURCE_DATE_EPOCH overrides the commit time.
 func readReleaseVersion(root, version string) (releaseVersion, error) {
 	id := releaseVersion{version: version}
 	gitLog, err := git(root, "log", "-1", "--format=%H %ct")
@@ -48,13 +48,14 @@ func readReleaseVersion(root, version string) (releaseVersion, error) {
 	}
 	if !semver.IsValid(id.version) ||
 		semver.Canonical(id.version) != strings.TrimSuffix(id.version, semver.Build(id.version)) {
-		return id, fmt.Errorf("version %q: want one such as v1.2.3 or v1.2.3-rc1", version)
+		return id, fmt.Errorf("invalid version %q; expected a version such as v1.2.3 or v1.2.3-rc1",
+			version)
 	}
 	return id, nil
 }
 
-// versionOf is the version that Go gives to the commit: its tag, or a version of time and hash that
-// sorts after the last tag. Uncommitted changes add +dirty.
+// versionOf returns the version that Go would assign to the commit: its tag, or a pseudo-version
+// that sorts after the latest tag. It appends +dirty if there are uncommitted changes.
 func versionOf(root string, id releaseVersion) (string, error) {
 	changes, err := git(root, "status", "--porcelain")
 	if err != nil {

@@ -16,16 +16,16 @@ import (
 	"golang.org/x/mod/semver"
 )
 
-// wheelFormat is the WHEEL file of a package in pure Python.
+// wheelFormat is the content of the WHEEL file for a pure-Python package.
 const wheelFormat = `Wheel-Version: 1.0
 Generator: choir-release
 Root-Is-Purelib: true
 Tag: py3-none-any
 `
 
-// writeWheel writes python/choir as choir-VERSION-py3-none-any.whl, with the files and metadata
-// that pip builds. It does not call the build backend, so that a release needs no network and its
-// bytes do not depend on the machine's Python and zlib.
+// writeWheel writes python/choir as choir-VERSION-py3-none-any.whl, with the same files and
+// metadata that pip would build. It does not call the build backend, so a release needs no network
+// and its bytes do not depend on the machine's Python or zlib.
 func writeWheel(root, out string, id releaseVersion) error {
 	p, err := readProject(root)
 	if err != nil {
@@ -55,8 +55,8 @@ func writeWheel(root, out string, id releaseVersion) error {
 		func(w io.Writer) error { return writeZip(w, files, id.time) })
 }
 
-// project is the [project] table of pyproject.toml. It has no dependencies: choir uses what a
-// script has imported.
+// project is the [project] table of pyproject.toml. It has no dependencies field, because the
+// Python package uses only libraries that the user's script has already imported.
 type project struct {
 	Name           string
 	Description    string
@@ -67,7 +67,8 @@ type project struct {
 	Dynamic        []string
 }
 
-// readProject rejects unknown keys, which the wheel would otherwise silently lack.
+// readProject reads the [project] table of pyproject.toml. It rejects unknown keys, which would
+// otherwise be silently missing from the wheel.
 func readProject(root string) (project, error) {
 	var tables struct{ Project project }
 	keys, err := toml.DecodeFile(filepath.Join(root, "pyproject.toml"), &tables)
@@ -101,7 +102,8 @@ func (p project) metadata(version string) []byte {
 	return text
 }
 
-// wheelRecord lists the files of a wheel with their digests and sizes, and itself without.
+// wheelRecord returns the RECORD file, which lists each file of a wheel with its digest and size.
+// RECORD lists itself without a digest or size.
 func wheelRecord(path string, files []file) file {
 	var list []byte
 	for _, f := range files {
@@ -128,8 +130,8 @@ func writeZip(w io.Writer, files []file, modified time.Time) error {
 	return z.Close()
 }
 
-// pythonVersion is a version as PEP 440 spells it. A pre-release other than an alpha, a beta or a
-// candidate becomes a development release, named by its time.
+// pythonVersion converts the version to PEP 440 format. A pre-release other than an alpha, beta or
+// release candidate becomes a development release numbered by its timestamp.
 func pythonVersion(id releaseVersion) string {
 	pre, local := semver.Prerelease(id.version), semver.Build(id.version)
 	version := strings.TrimSuffix(id.name(), pre+local)

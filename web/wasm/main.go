@@ -1,9 +1,9 @@
 //go:build js
 
-// Command wasm is choir.wasm: it holds one release, and answers for choir.js.
+// Command wasm is compiled to choir.wasm. It holds one release and makes predictions for choir.js.
 //
-// It calls the global function that its argument names with two functions. load(bytes) and
-// predict(json) return the replies of package bridge.
+// Its argument is the name of a global JavaScript function. At startup it calls that function with
+// two callbacks, load(bytes) and predict(json), which return the JSON replies of package bridge.
 package main
 
 import (

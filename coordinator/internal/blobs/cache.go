@@ -3,16 +3,16 @@ package blobs
 import "slices"
 
 const (
-	cacheBytes   = 48 << 20 // limit for all blobs in memory
+	cacheBytes   = 48 << 20 // maximum total size of the cached blobs
 	cacheBlobs   = 6        // enough for a model or the variants of a release
-	cacheSeenIDs = 64       // ids of blobs that were read once
+	cacheSeenIDs = 64       // maximum number of remembered ids of blobs that were read once
 )
 
-// blobCache keeps blobs that were requested more than once. A model that a cohort fetches stays in
-// memory; a batch that is merged once does not. The zero value is empty. It is not safe for
-// concurrent use.
+// blobCache is an LRU cache of blobs that were requested more than once. A model that a whole
+// cohort fetches is cached, but a batch that is merged once is not. The zero value is an empty
+// cache. It is not safe for concurrent use.
 type blobCache struct {
-	seen [][32]byte   // read once, oldest first
+	seen [][32]byte   // ids of blobs that were read once, oldest first
 	kept []cachedBlob // least recently used first
 }
 
@@ -31,7 +31,7 @@ func (m *blobCache) get(id [32]byte) ([]byte, bool) {
 	return k.body, true
 }
 
-// add records that a blob was read, and keeps it from the second time on.
+// add records that a blob was read, and caches the blob if this is its second read.
 func (m *blobCache) add(id [32]byte, body []byte) {
 	i := slices.Index(m.seen, id)
 	if i < 0 {
@@ -44,7 +44,7 @@ func (m *blobCache) add(id [32]byte, body []byte) {
 	m.keep(id, body)
 }
 
-// keep adds a blob and drops the least recently used ones beyond the limits.
+// keep caches a blob and evicts the least recently used blobs until the cache is within its limits.
 func (m *blobCache) keep(id [32]byte, body []byte) {
 	if len(body) > cacheBytes {
 		return

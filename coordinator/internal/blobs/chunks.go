@@ -12,11 +12,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// windowBytes is how much of a blob on disk each download holds.
+// windowBytes is the size of the buffer that each download uses to read a blob from disk.
 const windowBytes = 128 << 10
 
-// ErrOffset says that a download is to begin behind the end of its blob.
-var ErrOffset = errors.New("the offset is behind the blob's end")
+// ErrOffset is returned when a download starts at an offset beyond the end of the blob.
+var ErrOffset = errors.New("the offset is beyond the end of the blob")
 
 // Send streams a blob in chunks. The first chunk carries the id and the length.
 func Send(id, body []byte, send func(*choirv1.BlobChunk) error) error {
@@ -24,14 +24,15 @@ func Send(id, body []byte, send func(*choirv1.BlobChunk) error) error {
 	return c.write(body)
 }
 
-// IsShared reports whether a blob is on this disk, and fits into the store's memory.
+// IsShared reports whether a blob is on the local disk and small enough for the in-memory cache,
+// where concurrent downloads can share it.
 func (s *Store) IsShared(id [32]byte) bool {
 	file := s.Size(id)
 	return file > 0 && file <= cacheBytes
 }
 
-// Serve streams a blob from an offset on, in chunks of at least a size. Callers share a blob that
-// fits into the store's memory, and read a larger one from its file.
+// Serve streams a blob, starting at offset, in chunks of at least size bytes. Callers share one
+// in-memory copy of a blob that fits in the cache. A larger blob is read from its file.
 func (s *Store) Serve(
 	ctx context.Context, id [32]byte, offset uint64, size int, send func(*choirv1.BlobChunk) error,
 ) error {
@@ -49,12 +50,12 @@ func (s *Store) Serve(
 	return c.write(body[offset:])
 }
 
-// sendAll is Send for a reader.
+// sendAll is like Send but reads the blob from r.
 func sendAll(id []byte, r *Reader, send func(*choirv1.BlobChunk) error) error {
 	return newChunker(&choirv1.BlobChunk{Id: id}, rpc.ChunkBytes, copyingSender(send)).copy(r)
 }
 
-// copyingSender gives a sender chunks that it may keep.
+// copyingSender wraps send so that it receives a copy of each chunk's data, which it may retain.
 func copyingSender(send func(*choirv1.BlobChunk) error) func(*choirv1.BlobChunk) error {
 	return func(m *choirv1.BlobChunk) error {
 		m.Data = slices.Clone(m.Data)
@@ -62,14 +63,14 @@ func copyingSender(send func(*choirv1.BlobChunk) error) func(*choirv1.BlobChunk)
 	}
 }
 
-// chunker cuts a blob into messages.
+// chunker splits a blob into BlobChunk messages.
 type chunker struct {
 	next *choirv1.BlobChunk
 	size int
 	send func(*choirv1.BlobChunk) error
 
 	began time.Time
-	sent  int // bytes
+	sent  int // bytes sent so far
 }
 
 func newChunker(first *choirv1.BlobChunk, size int, send func(*choirv1.BlobChunk) error) *chunker {
@@ -77,13 +78,15 @@ func newChunker(first *choirv1.BlobChunk, size int, send func(*choirv1.BlobChunk
 }
 
 const (
-	// rateSampleBytes is how many bytes show a line's pace. Buffers on the way take the first at once.
+	// rateSampleBytes is the number of bytes to send before estimating a connection's throughput.
+	// The first bytes only fill network buffers, so they would give too high an estimate.
 	rateSampleBytes = 256 << 10
-	// chunkTime is what a larger chunk may take at that pace.
+	// chunkTime is the target time for sending one chunk at the estimated throughput.
 	chunkTime = 20 * time.Millisecond
 )
 
-// nextSize lets chunks grow on a fast line, where each message costs more than its bytes.
+// nextSize returns the size of the next chunk. Chunks grow on a fast connection, where the
+// per-message overhead dominates.
 func (c *chunker) nextSize() int {
 	if c.sent < rateSampleBytes {
 		return c.size
@@ -92,7 +95,8 @@ func (c *chunker) nextSize() int {
 	return max(c.size, min(c.sent/int(chunkTimes), windowBytes))
 }
 
-// write sends at least one chunk. gRPC reads b later, so it must not change.
+// write sends b in one or more chunks. gRPC reads b asynchronously, so the caller must not modify
+// it.
 func (c *chunker) write(b []byte) error {
 	for {
 		n := min(len(b), c.nextSize())
@@ -105,7 +109,8 @@ func (c *chunker) write(b []byte) error {
 	}
 }
 
-// copy sends r from the first chunk's offset on. A chunk's data are valid until its send returns.
+// copy sends the contents of r, starting at the first chunk's offset. The data of a chunk is valid
+// only until send returns.
 func (c *chunker) copy(r *Reader) error {
 	if c.next.Total = uint64(r.Size()); c.next.Offset > c.next.Total {
 		return ErrOffset
@@ -144,16 +149,16 @@ func Receive(recv func() (*choirv1.BlobChunk, error)) (body, id []byte, err erro
 	return body, first.Id, nil
 }
 
-// receiveRest hands the bytes of a blob stream to use, from its first chunk to its end.
+// receiveRest passes the data of each chunk of a blob stream to use, starting with first.
 func receiveRest(
 	first *choirv1.BlobChunk, recv func() (*choirv1.BlobChunk, error), use func([]byte) error,
 ) (err error) {
 	if first.Total > MaxBytes {
-		return fmt.Errorf("blob of %d bytes, at most %d are allowed", first.Total, MaxBytes)
+		return fmt.Errorf("the blob has %d bytes; the maximum is %d", first.Total, MaxBytes)
 	}
 	for m, got := first, uint64(0); ; {
 		if got += uint64(len(m.Data)); got > first.Total {
-			return fmt.Errorf("%d bytes instead of %d", got, first.Total)
+			return fmt.Errorf("received %d bytes; expected %d", got, first.Total)
 		}
 		if err := use(m.Data); err != nil || got == first.Total {
 			return err

@@ -9,19 +9,19 @@ import (
 	"choir.example/internal/encoding/blob"
 )
 
-// diskSpace remembers whether the disk accepted the last blob.
+// diskSpace tracks whether blob writes are failing, for example because the disk is full.
 type diskSpace struct {
 	mu    sync.Mutex // guards the fields below
-	err   error      // of the last write; nil if it succeeded
-	bytes int        // largest blob refused since the last success
-	tried time.Time  // last attempt of CheckWritable
+	err   error      // error of the last write; nil if it succeeded
+	bytes int        // size of the largest failed write since the last success
+	tried time.Time  // time of CheckWritable's last test write
 }
 
-// probeInterval is the least time between two test writes to a disk that refuses blobs.
+// probeInterval is the minimum time between test writes while blob writes are failing.
 const probeInterval = time.Second
 
-// record records the result of writing a blob of this size. After a refused blob, only one at least
-// as large shows that there is room again.
+// record stores the result of writing a blob of the given size. After a failure, only a successful
+// write of at least the same size clears the error.
 func (r *diskSpace) record(err error, bytes int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -34,7 +34,7 @@ func (r *diskSpace) record(err error, bytes int) {
 	}
 }
 
-// due returns how many bytes to test now, and whether it is time for a test.
+// due returns the size of the next test write and whether that write should be made now.
 func (r *diskSpace) due(now time.Time) (bytes int, due bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -50,9 +50,10 @@ func (r *diskSpace) lastError() error {
 	return r.err
 }
 
-// CheckWritable returns why the disk refuses blobs, or nil if it accepts them. After a refused blob
-// it tests the same size again: leaders and rounds have moved elsewhere, so no other write may
-// come.
+// CheckWritable returns the error that prevents blobs from being written to disk, or nil if the
+// disk is writable. After a failed write it makes test writes of the same size. These are needed
+// because leadership and rounds move to other coordinators, so a real write may never show that the
+// disk has recovered.
 func (s *Store) CheckWritable() error {
 	if bytes, due := s.space.due(time.Now()); due {
 		s.space.record(s.probe(bytes), bytes)
@@ -60,8 +61,8 @@ func (s *Store) CheckWritable() error {
 	return s.space.lastError()
 }
 
-// probe writes a blob of this size and removes it. Sealed, its zeros are no longer zeros, so the
-// file system cannot skip them.
+// probe writes a test blob of the given size and removes it. The blob consists of zeros, but it is
+// encrypted, so the file system cannot store it as a sparse file.
 func (s *Store) probe(bytes int) error {
 	file := sealedFile{store: s}
 	defer file.discard()

@@ -12,8 +12,8 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// Inspect reads a blob on this disk and returns the size of its file and its error, if any. A
-// missing blob is no error here, as repair finds it.
+// Inspect verifies a blob on the local disk. It returns the size of the blob's file and any error
+// found. A missing blob is not an error, because the repair process detects missing blobs.
 func (s *Store) Inspect(id [32]byte) (size int64, err error) {
 	info, err := os.Stat(s.Path(id))
 	if err == nil {
@@ -23,7 +23,7 @@ func (s *Store) Inspect(id [32]byte) (size int64, err error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return 0, nil
-	case err != nil && !errors.Is(err, ErrMissing): // the disk cannot read it
+	case err != nil && !errors.Is(err, ErrMissing): // the file cannot be read
 		s.Log.Warn("blob on disk cannot be read; it will be fetched from a peer", "error", err)
 		s.reportDamage(id)
 	}
@@ -36,11 +36,11 @@ func (s *Store) reportDamage(id [32]byte) {
 	}
 }
 
-// Each calls f for every blob on this disk.
+// Each calls f for every blob on the local disk.
 func (s *Store) Each(f func(id state.Digest, written time.Time) error) error {
 	return filepath.WalkDir(s.Dir, func(path string, d fs.DirEntry, err error) error {
 		if os.IsNotExist(err) {
-			return nil // removed meanwhile, or not created yet
+			return nil // removed concurrently, or not created yet
 		}
 		if err != nil || d.IsDir() {
 			return err
@@ -49,7 +49,7 @@ func (s *Store) Each(f func(id state.Digest, written time.Time) error) error {
 		name := filepath.Base(filepath.Dir(path)) + d.Name()
 		if n, err := hex.Decode(id[:], []byte(name[:min(len(name), 2*len(id))])); err != nil ||
 			n != len(id) || len(name) != 2*len(id) {
-			return nil // a draft
+			return nil // a temporary file, not a blob
 		}
 		info, err := d.Info()
 		if os.IsNotExist(err) {
@@ -62,8 +62,8 @@ func (s *Store) Each(f func(id state.Digest, written time.Time) error) error {
 	})
 }
 
-// StoredWithin reports whether a blob was stored within a time, even if its file is older. It does
-// not depend on the wall clock.
+// StoredWithin reports whether a blob was last stored less than the given duration ago, even if its
+// file is older. It uses the monotonic clock.
 func (s *Store) StoredWithin(id state.Digest, within time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,7 +71,8 @@ func (s *Store) StoredWithin(id state.Digest, within time.Duration) bool {
 	return ok && time.Since(at) < within
 }
 
-// ForgetOlder frees what StoredWithin knows of blobs that were stored longer ago.
+// ForgetOlder discards the timestamps that StoredWithin uses for blobs stored at least the given
+// duration ago.
 func (s *Store) ForgetOlder(than time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

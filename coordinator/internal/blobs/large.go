@@ -8,10 +8,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// These calls are for blobs that are large and seldom read, such as encoders. None of them leaves
-// the blob in the store's memory.
+// The methods in this file are for large blobs that are rarely read, such as text encoders. They
+// never add a blob to the in-memory cache.
 
-// PutStream writes a stream to this disk, if it is the blob.
+// PutStream stores a streamed blob on the local disk. It returns an error if the content does not
+// match id.
 func (s *Store) PutStream(
 	id [32]byte, first *choirv1.BlobChunk, recv func() (*choirv1.BlobChunk, error),
 ) error {
@@ -19,8 +20,8 @@ func (s *Store) PutStream(
 	return s.receive(id, first, recv)
 }
 
-// Replicate brings a blob that some coordinator has to a majority, including this one. It returns
-// ErrMissing if none has it.
+// Replicate copies a blob from any coordinator that has it to a majority of the coordinators,
+// including this one. It returns ErrMissing if no coordinator has the blob.
 func (s *Store) Replicate(ctx context.Context, id [32]byte) error {
 	s.touch(id)
 	if err := s.Repair(ctx, id); err != nil {
@@ -31,7 +32,8 @@ func (s *Store) Replicate(ctx context.Context, id [32]byte) error {
 	return err
 }
 
-// touch notes that a command may soon name a blob; see StoredWithin.
+// touch marks a blob as recently stored, because a Raft command may soon refer to it. See
+// StoredWithin.
 func (s *Store) touch(id [32]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -41,7 +43,7 @@ func (s *Store) touch(id [32]byte) {
 	s.storedAt[id] = time.Now()
 }
 
-// ReadOnce returns a blob for one caller.
+// ReadOnce returns a private copy of a blob without caching it.
 func (s *Store) ReadOnce(ctx context.Context, id [32]byte) ([]byte, error) {
 	r, err := s.Open(ctx, id)
 	if err != nil {
@@ -53,7 +55,8 @@ func (s *Store) ReadOnce(ctx context.Context, id [32]byte) ([]byte, error) {
 	return body, err
 }
 
-// ServeFromDisk is Serve, and reads the blob from its file. send must not keep a chunk's data.
+// ServeFromDisk is like Serve but reads the blob from its file. send must not retain the data of a
+// chunk.
 func (s *Store) ServeFromDisk(
 	ctx context.Context, id [32]byte, offset uint64, size int, send func(*choirv1.BlobChunk) error,
 ) error {

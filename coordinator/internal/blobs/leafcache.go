@@ -9,14 +9,15 @@ import (
 )
 
 const (
-	leafCacheSize   = 16  // leaves in memory, for all readers together
-	lengthCacheSize = 256 // blobs whose length is remembered
+	leafCacheSize   = 16  // maximum number of cached leaves, shared by all readers
+	lengthCacheSize = 256 // maximum number of cached blob lengths
 )
 
-// leafCache holds the leaves that were read last. A reader copies what it needs and keeps no
-// leaf, so memory does not follow the number of readers. The zero value is empty.
+// leafCache holds the most recently read leaves (the fixed-size blocks of a blob). Readers copy
+// data out of the cache and never retain a leaf, so memory use does not grow with the number of
+// readers. The zero value is an empty cache.
 type leafCache struct {
-	mu    sync.Mutex  // guards slots and their field wanted
+	mu    sync.Mutex  // guards slots and the wanted field of each slot
 	slots []*leafSlot // least recently used first
 }
 
@@ -34,7 +35,7 @@ type leafSlot struct {
 	buf  []byte
 }
 
-// read fills b from an offset of a blob.
+// read fills b with the blob's data, starting at offset at.
 func (c *leafCache) read(f leafFile, b []byte, at int64) (n int, err error) {
 	for n < len(b) && err == nil {
 		from, m := at+int64(n), 0
@@ -45,7 +46,8 @@ func (c *leafCache) read(f leafFile, b []byte, at int64) (n int, err error) {
 	return n, err
 }
 
-// slot returns the slot that has a leaf or will take it.
+// slot returns the slot that holds the given leaf. If there is none, it assigns a new slot or the
+// least recently used one.
 func (c *leafCache) slot(key leafKey) *leafSlot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -80,8 +82,9 @@ func (c *leafCache) drop() {
 	c.slots = nil
 }
 
-// lengthCache remembers how long the blobs are that were written or verified lately. Seals do not
-// show that a file has lost its last leaves. The zero value is empty.
+// lengthCache records the lengths of recently written or verified blobs. Leaves are authenticated
+// individually, so only the length reveals a file that was truncated between two leaves. The zero
+// value is an empty cache.
 type lengthCache struct {
 	mu    sync.Mutex // guards known
 	known map[[32]byte]int64

@@ -15,13 +15,14 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// errDigestMismatch says that a peer has sent something else than the blob.
-var errDigestMismatch = errors.New("the bytes are not the blob announced")
+// errDigestMismatch is returned when the data that a peer sent does not match the blob's id.
+var errDigestMismatch = errors.New("the received data does not match the blob's id")
 
 // A blobStream returns the next chunk of a blob.
 type blobStream = func() (*choirv1.BlobChunk, error)
 
-// fetchAny gets a blob from a peer into memory, and stores it if the disk has room.
+// fetchAny downloads a blob from any peer into memory, and also stores it on disk if there is
+// space.
 func (s *Store) fetchAny(ctx context.Context, id [32]byte) (body []byte, err error) {
 	err = s.tryPeers(ctx, id, func(recv blobStream) (err error) {
 		if body, _, err = Receive(recv); err == nil && blob.ID(body) != id {
@@ -38,7 +39,7 @@ func (s *Store) fetchAny(ctx context.Context, id [32]byte) (body []byte, err err
 	return body, nil
 }
 
-// copyAny gets a blob from a peer onto this disk.
+// copyAny downloads a blob from any peer to the local disk.
 func (s *Store) copyAny(ctx context.Context, id [32]byte) error {
 	return s.tryPeers(ctx, id, func(recv blobStream) error {
 		first, err := recv()
@@ -49,7 +50,7 @@ func (s *Store) copyAny(ctx context.Context, id [32]byte) error {
 	})
 }
 
-// receive writes a stream to the disk, and stores it if it is the blob.
+// receive writes a stream to a temporary file, and commits the file if its content matches id.
 func (s *Store) receive(id [32]byte, first *choirv1.BlobChunk, recv blobStream) error {
 	d := &blobWriter{store: s, file: &sealedFile{store: s, id: id},
 		size: int(min(first.Total, MaxBytes))}
@@ -70,7 +71,7 @@ func (s *Store) receive(id [32]byte, first *choirv1.BlobChunk, recv blobStream) 
 	return d.err
 }
 
-// tryPeers asks the peers one by one for a blob, until take accepts a stream.
+// tryPeers requests a blob from each peer in turn until take succeeds.
 func (s *Store) tryPeers(ctx context.Context, id [32]byte, take func(blobStream) error) error {
 	reasons := []error{fmt.Errorf("get blob %x: %w", id, ErrMissing)}
 	for _, p := range s.Peers() {
@@ -83,7 +84,7 @@ func (s *Store) tryPeers(ctx context.Context, id [32]byte, take func(blobStream)
 	return errors.Join(reasons...)
 }
 
-// fetch fetches a blob from one peer, for as long as that peer keeps sending.
+// fetch downloads a blob from one peer. It gives up if the peer sends nothing for stallTimeout.
 func fetch(ctx context.Context, p Peer, id [32]byte, take func(blobStream) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -99,20 +100,21 @@ func fetch(ctx context.Context, p Peer, id [32]byte, take func(blobStream) error
 	}
 	return take(func() (*choirv1.BlobChunk, error) {
 		stalled.Reset(stallTimeout)
-		defer stalled.Stop() // our own disk may take its time
+		defer stalled.Stop() // time spent writing to the local disk is not a stall
 		return stream.Recv()
 	})
 }
 
-// PutQuorum stores a blob on a majority of the voters, including this one. It returns the blob's id
-// and the voters that hold it. Other voters get the blob in the background unless they are behind.
-// body must not change afterwards.
+// PutQuorum stores a blob on a majority of the Raft voters, including this one. It returns the
+// blob's id and the names of the voters that hold it. The remaining voters receive the blob in the
+// background unless they are lagging. The caller must not modify body afterwards.
 func (s *Store) PutQuorum(
 	ctx context.Context, body []byte,
 ) (_ [32]byte, holders []string, err error) {
-	// Not the result, which the return would write while slow peers are still being served.
+	// id is not a named result, because returning would write to it while background goroutines
+	// that send to slow peers still read it.
 	id := blob.ID(body)
-	if len(body) > cacheBytes { // a slow peer must not keep it in memory
+	if len(body) > cacheBytes { // send from disk, so that a slow peer does not pin it in memory
 		if err := s.PutWithID(id, body); err != nil {
 			return id, nil, &LocalDiskError{err}
 		}
@@ -125,13 +127,14 @@ func (s *Store) PutQuorum(
 		})
 }
 
-// replicate is PutQuorum for a blob that is on this disk.
+// replicate is like PutQuorum for a blob that is already on the local disk.
 func (s *Store) replicate(ctx context.Context, id [32]byte) ([32]byte, []string, error) {
 	return s.writeQuorum(ctx, id, func() error { return nil },
 		func(ctx context.Context, p Peer) error { return s.Send(ctx, p, id) })
 }
 
-// writeQuorum calls keep for this disk and send for each peer, and waits for a majority.
+// writeQuorum calls keep to store the blob locally and send for each peer. It waits until a
+// majority of the voters hold the blob.
 func (s *Store) writeQuorum(
 	ctx context.Context, id [32]byte, keep func() error, send func(context.Context, Peer) error,
 ) (_ [32]byte, holders []string, err error) {
@@ -152,7 +155,7 @@ func (s *Store) writeQuorum(
 	if err := keep(); err != nil {
 		return id, nil, &LocalDiskError{err}
 	}
-	holders = []string{s.Self} // Apply requires the proposer among the holders
+	holders = []string{s.Self} // state.Apply requires the proposer to be a holder
 	var reasons []error
 	for range peers {
 		if len(holders) >= majority {
@@ -170,20 +173,21 @@ func (s *Store) writeQuorum(
 		}
 	}
 	if len(holders) < majority {
-		return id, nil, fmt.Errorf("blob %x is on %d voters, a majority is %d: %w", id, len(holders),
+		return id, nil, fmt.Errorf("blob %x was stored on %d voters, but a majority requires %d: %w",
+			id, len(holders),
 			majority, errors.Join(reasons...))
 	}
 	slices.Sort(holders)
 	return id, holders, nil
 }
 
-// LocalDiskError says that this coordinator's disk did not take a blob.
+// LocalDiskError reports that a blob could not be written to this coordinator's own disk.
 type LocalDiskError struct{ error }
 
 func (e *LocalDiskError) Unwrap() error { return e.error }
 
-// offer waits for a free slot to a peer while the caller waits for the quorum. It then sends the
-// blob, even if the caller no longer waits.
+// offer waits for a free send slot for the peer, and gives up when the caller stops waiting for the
+// quorum. Once offer has a slot, it sends the blob even if the caller has returned.
 func (s *Store) offer(
 	background, caller context.Context, p Peer, send func(context.Context, Peer) error,
 ) error {
@@ -209,8 +213,8 @@ func (s *Store) sendSlots(peer string) chan struct{} {
 	return s.slotsByPeer[peer]
 }
 
-// Send sends a blob to a peer. The peer answers when the blob is synced, or at once if it already
-// has it.
+// Send sends a blob to a peer. The peer responds after syncing the blob to disk, or immediately if
+// it already has the blob.
 func (s *Store) Send(ctx context.Context, p Peer, id [32]byte) error {
 	r, err := s.Open(ctx, id)
 	if err != nil {
@@ -221,7 +225,7 @@ func (s *Store) Send(ctx context.Context, p Peer, id [32]byte) error {
 		func(send func(*choirv1.BlobChunk) error) error { return sendAll(id[:], r, send) })
 }
 
-// put opens a stream to a peer, into which write sends a blob of the given size.
+// put opens a PutBlob stream to a peer and calls write to send a blob of the given size.
 func put(
 	ctx context.Context, p Peer, size int64, write func(send func(*choirv1.BlobChunk) error) error,
 ) error {
@@ -242,15 +246,15 @@ func put(
 	return err
 }
 
-// ServePut stores a blob that a peer sends. If the blob is already here, ServePut answers after the
-// first chunk.
+// ServePut stores a blob that a peer sends. If the blob is already stored, ServePut responds after
+// the first chunk.
 func (s *Store) ServePut(stream choirv1.Peers_PutBlobServer) error {
 	first, err := stream.Recv()
 	if err != nil {
 		return err
 	}
 	if len(first.Id) != 32 {
-		return status.Error(codes.InvalidArgument, "put blob: no id")
+		return status.Error(codes.InvalidArgument, "put blob: missing or invalid id")
 	}
 	id := [32]byte(first.Id)
 	if s.verify(id) == nil && s.Check() == nil {
@@ -265,16 +269,16 @@ func (s *Store) ServePut(stream choirv1.Peers_PutBlobServer) error {
 	return stream.SendAndClose(&choirv1.PutBlobReply{})
 }
 
-// ServeFetch streams a blob from this disk.
+// ServeFetch streams a blob from the local disk to a peer.
 func (s *Store) ServeFetch(
 	req *choirv1.BlobRequest, stream choirv1.Peers_FetchBlobServer,
 ) error {
 	if len(req.Id) != 32 {
-		return status.Error(codes.InvalidArgument, "fetch blob: no id")
+		return status.Error(codes.InvalidArgument, "fetch blob: missing or invalid id")
 	}
 	r, err := s.openLocal([32]byte(req.Id))
 	if err != nil {
-		return status.Errorf(codes.NotFound, "fetch blob %x: not here", req.Id)
+		return status.Errorf(codes.NotFound, "fetch blob %x: not stored on this coordinator", req.Id)
 	}
 	defer r.Close()
 	return sendAll(req.Id, r, stream.Send)

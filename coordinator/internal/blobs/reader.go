@@ -14,11 +14,11 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// sealedLeafBytes is the size of a whole leaf on disk.
+// sealedLeafBytes is the size on disk of a full leaf, including the encryption overhead.
 const sealedLeafBytes = blob.LeafBytes + seal.Overhead
 
-// A Reader reads a blob without holding it in memory. It returns only verified bytes. It is not for
-// concurrent use.
+// A Reader reads a blob without holding it in memory. It returns only verified bytes. It is not
+// safe for concurrent use.
 type Reader struct {
 	*io.SectionReader
 	file *repairingFile // nil for a blob in memory
@@ -35,14 +35,15 @@ func readerOf(body []byte) *Reader {
 	return &Reader{SectionReader: io.NewSectionReader(bytes.NewReader(body), 0, int64(len(body)))}
 }
 
-// Open returns a reader of a blob, which it first copies from a peer if this disk lacks it. ctx
-// also limits the reads, as one that finds damage fetches the blob again.
+// Open returns a reader for a blob. If the blob is not on the local disk, Open first copies it from
+// a peer. ctx also applies to later reads, because a read that detects corruption fetches the blob
+// again.
 func (s *Store) Open(ctx context.Context, id [32]byte) (*Reader, error) {
 	if body, ok := s.cached(id); ok {
 		return readerOf(body), nil
 	}
 	f, err := s.openOrFetch(ctx, id)
-	if own := (*LocalDiskError)(nil); errors.As(err, &own) { // only memory is left
+	if own := (*LocalDiskError)(nil); errors.As(err, &own) { // the disk write failed, so use memory
 		body, err := s.Get(ctx, id)
 		if err != nil {
 			return nil, err
@@ -70,7 +71,7 @@ func (s *Store) openOrFetch(ctx context.Context, id [32]byte) (leafFile, error) 
 	return s.openVerified(id)
 }
 
-// openLocal is Open without the peers.
+// openLocal is like Open but never fetches the blob from a peer.
 func (s *Store) openLocal(id [32]byte) (*Reader, error) {
 	f, err := s.openVerified(id)
 	if err != nil {
@@ -79,7 +80,8 @@ func (s *Store) openLocal(id [32]byte) (*Reader, error) {
 	return f.reader(func() (leafFile, error) { return leafFile{}, ErrMissing }), nil
 }
 
-// openVerified opens a blob whose length is right. The seals prove the rest, leaf by leaf.
+// openVerified opens a blob and makes sure that its file has the correct length. The content of
+// each leaf is authenticated later, when the leaf is decrypted.
 func (s *Store) openVerified(id [32]byte) (leafFile, error) {
 	f, err := s.openFile(id)
 	if err != nil || s.lengths.has(id, f.size) {
@@ -92,7 +94,8 @@ func (s *Store) openVerified(id [32]byte) (leafFile, error) {
 	return f, nil
 }
 
-// verify reads all of a blob on this disk. It removes a damaged file, which is then fetched again.
+// verify reads and checks a whole blob on the local disk. It removes a damaged file so that the
+// blob is fetched again.
 func (s *Store) verify(id [32]byte) error {
 	f, err := s.openFile(id)
 	if err != nil {
@@ -102,7 +105,8 @@ func (s *Store) verify(id [32]byte) error {
 	return f.verify(func([]byte) {})
 }
 
-// ReadLocal is verify that also returns the blob.
+// ReadLocal reads a blob from the local disk, verifies it and returns it. It removes a damaged file
+// so that the blob is fetched again.
 func (s *Store) ReadLocal(id [32]byte) ([]byte, error) {
 	f, err := s.openFile(id)
 	if err != nil {
@@ -121,7 +125,7 @@ type leafFile struct {
 	store *Store
 	id    [32]byte
 	f     *os.File
-	size  int64 // of the blob
+	size  int64 // plaintext size of the blob
 }
 
 func (s *Store) openFile(id [32]byte) (leafFile, error) {
@@ -144,23 +148,24 @@ func (s *Store) openFile(id [32]byte) (leafFile, error) {
 	return file, nil
 }
 
-func (f leafFile) close() { _ = f.f.Close() } // only read
+func (f leafFile) close() { _ = f.f.Close() } // the file is read-only
 
 // count returns the number of leaves.
 func (f leafFile) count() int { return int((f.size + blob.LeafBytes - 1) / blob.LeafBytes) }
 
-// leaf reads the i-th leaf into buf, which has room for it and its seal.
+// leaf reads and decrypts the i-th leaf in buf, which must be large enough for the encrypted leaf.
 func (f leafFile) leaf(i int, buf []byte) ([]byte, error) {
 	buf = buf[:min(f.size-int64(i)*blob.LeafBytes, blob.LeafBytes)+seal.Overhead]
 	if _, err := f.f.ReadAt(buf, int64(i)*sealedLeafBytes); errors.Is(err, io.EOF) {
-		return nil, seal.ErrSealed // cut since it was opened
+		return nil, seal.ErrSealed // the file was truncated after it was opened
 	} else if err != nil {
 		return nil, fmt.Errorf("read blob %x: %w", f.id, err)
 	}
 	return f.store.Box.OpenInPlace(leafAssociatedData(f.id, i), buf)
 }
 
-// verify hands each leaf to use, which must not keep it, and checks the blob's id.
+// verify passes each leaf to use and checks that the content matches the blob's id. use must not
+// retain the leaf.
 func (f leafFile) verify(use func(leaf []byte)) error {
 	var leaves blob.Leaves
 	buf := make([]byte, min(f.size+seal.Overhead, sealedLeafBytes))
@@ -187,8 +192,8 @@ func (f leafFile) reader(again func() (leafFile, error)) *Reader {
 	return &Reader{io.NewSectionReader(file, 0, f.size), file}
 }
 
-// repairingFile reads through the store's shared leaves. It replaces a file that turns out to be
-// damaged.
+// repairingFile reads a blob through the store's leaf cache. If the file turns out to be damaged,
+// it opens a fresh copy.
 type repairingFile struct {
 	leafFile
 	again func() (leafFile, error)
@@ -199,9 +204,9 @@ func (r *repairingFile) ReadAt(b []byte, at int64) (n int, err error) {
 	if n, err = r.store.leaves.read(r.leafFile, b, at); err == nil {
 		return n, nil
 	}
-	r.store.lengths.forget(r.id) // so the next to open the file reads all of it
+	r.store.lengths.forget(r.id) // forces the next open to verify the whole file
 	if errors.Is(err, seal.ErrSealed) {
-		_ = r.store.verify(r.id) // removes it, unless another reader has replaced it
+		_ = r.store.verify(r.id) // removes the file, unless another reader has replaced it
 	}
 	fresh, err := r.again()
 	if err != nil {

@@ -1,9 +1,9 @@
 // Package blobs stores the bulk data of a federation: models, statistics and batches of updates. A
-// blob is named by the hash of its content, and lies on a majority of the coordinators before the
-// log names it.
+// blob is identified by the hash of its content, and is stored on a majority of the coordinators
+// before any Raft log entry refers to it.
 //
-// Packages coordinator and rounds use it. It does not know what a blob means or when it may be
-// deleted.
+// Packages coordinator and rounds use it through [Store]. The package treats blobs as opaque bytes,
+// and its callers decide when a blob may be deleted.
 package blobs
 
 import (
@@ -25,39 +25,40 @@ import (
 )
 
 const (
-	MaxBytes     = 1 << 30          // largest blob
-	blobTimeout  = 30 * time.Second // to send one blob to a peer, plus one second per MiB
-	stallTimeout = 3 * time.Second  // a fetch from a silent peer ends after this time
-	// blobs being sent to one peer; a slow peer fetches the others when it needs them
+	MaxBytes     = 1 << 30          // maximum size of a blob
+	blobTimeout  = 30 * time.Second // timeout for sending a blob to a peer, plus 1 s per MiB
+	stallTimeout = 3 * time.Second  // a fetch fails if the peer sends nothing for this long
+	// maxSendsPerPeer limits the number of concurrent sends to one peer. A slow peer fetches any
+	// skipped blobs when it needs them.
 	maxSendsPerPeer = 4
 )
 
-// ErrMissing says that no reachable coordinator has a blob.
+// ErrMissing is returned when no reachable coordinator has the requested blob.
 var ErrMissing = errors.New("no reachable coordinator has the blob")
 
-// Store keeps content-addressed blobs. Each blob is synced on a quorum of voters before a log entry
-// names it. On disk each leaf is sealed under the coordinator's data key, which binds it to the
-// blob's id and to its position.
+// Store is a content-addressed blob store. Each blob is synced to disk on a quorum of Raft voters
+// before a log entry refers to it. On disk, a blob is split into fixed-size leaves. Each leaf is
+// encrypted with the coordinator's data key and bound to the blob's id and the leaf's position.
 type Store struct {
 	*disk.Gate
 	Dir   string
 	Self  string // this voter's name
 	Box   *seal.Box
 	Log   *slog.Logger
-	Peers func() []Peer                   // the other voters
-	Spawn func(func(ctx context.Context)) // background work that outlives a call
+	Peers func() []Peer                   // returns the other voters
+	Spawn func(func(ctx context.Context)) // starts background work that outlives the call
 	swept sync.Once
 
-	PutFailed func(error)       // is called when the disk refuses a peer's blob; may be nil
-	Damaged   func(id [32]byte) // is called for each damaged blob; may be nil
+	PutFailed func(error)       // called when storing a peer's blob fails; may be nil
+	Damaged   func(id [32]byte) // called for each damaged blob; may be nil
 
 	space   diskSpace
 	lengths lengthCache
 	leaves  leafCache
 
 	mu          sync.Mutex                 // guards the fields below
-	slotsByPeer map[string]chan struct{}   // by peer
-	reading     map[[32]byte]chan struct{} // closed when the reader is done
+	slotsByPeer map[string]chan struct{}   // semaphores that limit concurrent sends
+	reading     map[[32]byte]chan struct{} // per-blob locks, closed on release; see Acquire
 	cache       blobCache
 	storedAt    map[[32]byte]time.Time // see StoredWithin
 }
@@ -68,7 +69,7 @@ type Peer struct {
 	Client func() (choirv1.PeersClient, error)
 }
 
-// Path returns the file of a blob.
+// Path returns the path of a blob's file.
 func (s *Store) Path(id [32]byte) string {
 	name := hex.EncodeToString(id[:])
 	return filepath.Join(s.Dir, name[:2], name[2:])
@@ -76,13 +77,13 @@ func (s *Store) Path(id [32]byte) string {
 
 func leafAssociatedData(id [32]byte, i int) []byte { return fmt.Appendf(nil, "%x|%d", id, i) }
 
-// Has reports whether the blob is on this disk. It does not verify it.
+// Has reports whether the blob is on the local disk. It does not verify the blob.
 func (s *Store) Has(id [32]byte) bool {
 	_, err := os.Stat(s.Path(id))
 	return err == nil
 }
 
-// Size returns about how long a blob is; 0 if it is not on this disk.
+// Size returns the approximate size of a blob in bytes, or 0 if the blob is not on the local disk.
 func (s *Store) Size(id [32]byte) int64 {
 	info, err := os.Stat(s.Path(id))
 	if err != nil {
@@ -91,14 +92,14 @@ func (s *Store) Size(id [32]byte) int64 {
 	return info.Size()
 }
 
-// Put stores a blob durably on this disk and returns its id. It verifies an existing copy, because
-// this coordinator then counts towards the quorum.
+// Put stores a blob durably on the local disk and returns its id. If a copy already exists, Put
+// verifies it, because that copy will count towards the quorum.
 func (s *Store) Put(body []byte) ([32]byte, error) {
 	id := blob.ID(body)
 	return id, s.PutWithID(id, body)
 }
 
-// PutWithID is Put for a blob whose id the caller has computed.
+// PutWithID is like Put, for a blob whose id the caller has already computed.
 func (s *Store) PutWithID(id [32]byte, body []byte) error {
 	if len(body) > MaxBytes {
 		return tooLargeError(len(body))
@@ -120,12 +121,12 @@ func (s *Store) PutWithID(id [32]byte, body []byte) error {
 	return nil
 }
 
-// removeTempFiles removes temporary files that a crash left.
+// removeTempFiles removes temporary files left behind by a crash.
 func (s *Store) removeTempFiles() {
 	left, _ := filepath.Glob(filepath.Join(s.Dir, ".new-*")) // the pattern is well formed
 	for _, path := range left {
 		if err := os.Remove(path); err != nil {
-			s.Log.Warn("half-written blob not removed", "error", err)
+			s.Log.Warn("could not remove a partially written blob", "error", err)
 		}
 	}
 }
@@ -150,13 +151,13 @@ func (s *Store) discard(id [32]byte) error {
 	s.reportDamage(id)
 	err := s.Write(func() error { return os.Remove(s.Path(id)) })
 	if err != nil && !errors.Is(err, disk.ErrKilled) {
-		s.Log.Warn("damaged blob not removed", "error", err)
+		s.Log.Warn("could not remove a damaged blob", "error", err)
 	}
 	return ErrMissing
 }
 
-// Get returns a verified blob from memory, this disk or a peer. Callers share the bytes and must
-// not change them.
+// Get returns a verified blob from the cache, the local disk or a peer. The returned slice is
+// shared between callers and must not be modified.
 func (s *Store) Get(ctx context.Context, id [32]byte) ([]byte, error) {
 	done, err := s.Acquire(ctx, id)
 	if err != nil {
@@ -179,8 +180,8 @@ func (s *Store) Get(ctx context.Context, id [32]byte) ([]byte, error) {
 	return body, nil
 }
 
-// Repair makes sure that a blob is intact on this disk. It takes a missing one from memory or from
-// a peer.
+// Repair makes sure that an intact copy of a blob is on the local disk. It restores a missing or
+// damaged blob from the cache or from a peer.
 func (s *Store) Repair(ctx context.Context, id [32]byte) error {
 	done, err := s.Acquire(ctx, id)
 	if err != nil {
@@ -206,8 +207,8 @@ func (s *Store) putFailed(err error) {
 	}
 }
 
-// Cache keeps a blob in memory because many nodes will request it soon. body must not change
-// afterwards.
+// Cache adds a blob to the in-memory cache. Use it for a blob that many nodes will request soon.
+// The caller must not modify body afterwards.
 func (s *Store) Cache(id [32]byte, body []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -222,7 +223,7 @@ func (s *Store) cached(id [32]byte) ([]byte, bool) {
 	return s.cache.get(id)
 }
 
-// DropCache empties the memory, so the next read of every blob uses the disk.
+// DropCache empties the in-memory caches, so that the next read of each blob goes to the disk.
 func (s *Store) DropCache() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -230,8 +231,9 @@ func (s *Store) DropCache() {
 	s.leaves.drop()
 }
 
-// Acquire waits until no other caller reads or fetches the blob, as a whole cohort requests the
-// same model at once. done lets the next caller continue.
+// Acquire locks a blob, waiting until no other caller is reading or fetching it. This avoids
+// duplicate work when a whole cohort requests the same model at once. Call done to release the
+// lock.
 func (s *Store) Acquire(ctx context.Context, id [32]byte) (done func(), err error) {
 	for {
 		s.mu.Lock()

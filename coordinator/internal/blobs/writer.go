@@ -17,11 +17,12 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// maxBufferedBytes is the largest blob that a draft collects in memory.
+// maxBufferedBytes is the size up to which a blobWriter buffers a blob in memory.
 const maxBufferedBytes = 8 << 20
 
-// PutQuorumFrom is PutQuorum for the bytes that write produces. The caller estimates their number,
-// or gives 0. It never holds a large blob in memory. The writer's errors may be ignored.
+// PutQuorumFrom is like PutQuorum for the bytes that write produces. about is an estimate of their
+// size, or 0 if unknown. A large blob is never held in memory. write may ignore errors from the
+// io.Writer, because PutQuorumFrom returns them.
 func (s *Store) PutQuorumFrom(
 	ctx context.Context, about int, write func(io.Writer) error,
 ) (id [32]byte, holders []string, err error) {
@@ -50,24 +51,25 @@ func (s *Store) PutQuorumFrom(
 	return s.replicate(ctx, id)
 }
 
-// blobWriter is a blob that is being written. A large one goes to the disk leaf by leaf.
+// blobWriter writes a blob incrementally. It buffers a small blob in memory and writes a large blob
+// to disk leaf by leaf.
 type blobWriter struct {
 	store   *Store
-	pending []byte // not in the file yet
+	pending []byte // bytes not yet written to the file
 	size    int
 	file    *sealedFile // nil while the blob is small
-	leaves  blob.Leaves // of what is in the file
-	err     error       // the first one; it ends the draft
+	leaves  blob.Leaves // hashes of the leaves written to the file
+	err     error       // first error; nothing is written after it
 }
 
-// spill gives the draft its file. The id is not known yet, so the leaves are sealed for a random
-// one.
+// spill switches from the memory buffer to a temporary file. The blob's id is not known yet, so the
+// leaves are sealed with a random id for now.
 func (d *blobWriter) spill() {
 	d.file = &sealedFile{store: d.store, provisional: true}
 	rand.Read(d.file.id[:])
 }
 
-// Write implements io.Writer. If the disk refuses the bytes, the error is an *LocalDiskError.
+// Write implements io.Writer. If writing to disk fails, the error is a *LocalDiskError.
 func (d *blobWriter) Write(b []byte) (int, error) {
 	if d.size += len(b); d.size > MaxBytes && d.err == nil {
 		d.err = tooLargeError(d.size)
@@ -107,7 +109,7 @@ func (d *blobWriter) flush() {
 	}
 }
 
-// checkWrite ends the draft if the disk has returned an error.
+// checkWrite records a disk error, if any, which stops further writes.
 func (d *blobWriter) checkWrite(err error) {
 	if err != nil {
 		d.store.space.record(err, d.size)
@@ -115,7 +117,7 @@ func (d *blobWriter) checkWrite(err error) {
 	}
 }
 
-// commit gives the file its name.
+// commit renames the temporary file to the blob's final path.
 func (d *blobWriter) commit() {
 	if d.err == nil {
 		d.checkWrite(d.file.commit())
@@ -125,7 +127,7 @@ func (d *blobWriter) commit() {
 	}
 }
 
-// close removes what was not stored.
+// close removes the temporary file unless it was committed.
 func (d *blobWriter) close() {
 	if d.file != nil {
 		d.file.discard()
@@ -133,24 +135,24 @@ func (d *blobWriter) close() {
 }
 
 func tooLargeError(bytes int) error {
-	return fmt.Errorf("store blob of %d bytes: at most %d are allowed", bytes, MaxBytes)
+	return fmt.Errorf("cannot store a blob of %d bytes; the maximum is %d", bytes, MaxBytes)
 }
 
-// sealedFile is the temporary file of a blob. It takes the gate for each write, so its writer may
-// wait for the network in between.
+// sealedFile is the temporary file of a blob. It enters the store's disk.Gate separately for each
+// write, so the caller may block on the network between writes.
 type sealedFile struct {
 	store *Store
-	id    [32]byte // for which the leaves are sealed
+	id    [32]byte // the id that the sealed leaves are bound to
 	f     *os.File // nil before the first write
-	size  int64    // of the blob so far
+	size  int64    // plaintext bytes written so far
 
-	provisional bool // id is random, so all leaves will be written again
+	provisional bool // id is a random placeholder, so all leaves will be rewritten
 }
 
-// syncLeaves is how many leaves are written before the disk begins with them.
+// syncLeaves is the number of leaves after which an asynchronous flush to disk is started.
 const syncLeaves = 4
 
-// write calls f, after it has created the file if there is none.
+// write creates the temporary file if necessary and then calls f.
 func (w *sealedFile) write(f func() error) error {
 	return w.store.Write(func() (err error) {
 		if w.f == nil {
@@ -166,7 +168,7 @@ func (w *sealedFile) write(f func() error) error {
 	})
 }
 
-// add appends leaves. Only the last one of a blob may be short.
+// add appends leaves to the file. Only the last leaf of a blob may be shorter than blob.LeafBytes.
 func (w *sealedFile) add(leaves []byte) error {
 	for leaf := range slices.Chunk(leaves, blob.LeafBytes) {
 		if err := w.put(w.id, int(w.size/blob.LeafBytes), leaf); err != nil {
@@ -177,7 +179,7 @@ func (w *sealedFile) add(leaves []byte) error {
 	return nil
 }
 
-// put seals a blob's i-th leaf into its place.
+// put seals the i-th leaf of a blob and writes it at its offset in the file.
 func (w *sealedFile) put(id [32]byte, i int, leaf []byte) error {
 	sealed := w.store.Box.AppendSeal(memory.Buffer(len(leaf)+seal.Overhead),
 		leafAssociatedData(id, i), leaf)
@@ -191,7 +193,7 @@ func (w *sealedFile) put(id [32]byte, i int, leaf []byte) error {
 	})
 }
 
-// reseal binds the leaves to another id.
+// reseal re-encrypts all leaves so that they are bound to id.
 func (w *sealedFile) reseal(id [32]byte) error {
 	from, buf := leafFile{w.store, w.id, w.f, w.size}, make([]byte, sealedLeafBytes)
 	for i := range from.count() {
@@ -207,8 +209,8 @@ func (w *sealedFile) reseal(id [32]byte) error {
 	return nil
 }
 
-// commit stores the blob completely or not at all, even if the power fails: it syncs and renames
-// the file, and syncs the directory.
+// commit stores the blob atomically, even if the power fails. It syncs and renames the file, and
+// then syncs the directory.
 func (w *sealedFile) commit() error {
 	path := w.store.Path(w.id)
 	err := w.write(func() error {
@@ -227,7 +229,8 @@ func (w *sealedFile) commit() error {
 	return err
 }
 
-// discard removes the file unless it was committed. The next start removes what remains.
+// discard removes the file unless it was committed. If the removal fails, the file is cleaned up
+// after the next restart.
 func (w *sealedFile) discard() {
 	if w.f != nil {
 		_ = w.f.Close()

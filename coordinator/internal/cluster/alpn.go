@@ -16,7 +16,7 @@ func Protocols() []string { return []string{ProtoGRPC, ProtoRaft, ProtoGossip, P
 // CallerName describes a caller in logs and errors.
 func CallerName(id seal.Identity) string {
 	if id.Role == seal.RoleNone {
-		return "a caller without certificate"
+		return "a caller without a certificate"
 	}
 	return string(id.Role) + " " + id.Name
 }

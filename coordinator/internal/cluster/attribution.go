@@ -9,15 +9,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// personKey is the context key of the person for whom commands are proposed.
+// personKey is the context key for the identity of the person on whose behalf commands are
+// proposed.
 type personKey struct{}
 
-// WithPerson returns a context whose commands are acts of a person with a verified certificate.
+// WithPerson returns a context that attributes proposed commands to person, whose certificate must
+// have been verified.
 func WithPerson(ctx context.Context, person seal.Identity) context.Context {
 	return context.WithValue(ctx, personKey{}, person)
 }
 
-// attribute adds the context's person and the time to a command, if the protocol has them.
+// attribute records the person in ctx and the current time in cmd, if the federation's protocol
+// version supports attribution.
 func (p *Proposer) attribute(ctx context.Context, cmd *choirv1.Command) {
 	person, ok := ctx.Value(personKey{}).(seal.Identity)
 	if !ok || !protocol.Attribution.In(p.Replica.State().Speaks()) {

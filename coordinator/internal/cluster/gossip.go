@@ -15,9 +15,10 @@ import (
 
 const (
 	maxPacket = 64 << 10
-	// packets waiting for one peer; further ones are dropped, like datagrams
+	// packetQueueSize is the maximum number of packets queued for one peer. Further packets are
+	// dropped, as with UDP.
 	packetQueueSize    = 256
-	packetConnLifetime = time.Minute // how long a connection for packets is used
+	packetConnLifetime = time.Minute // a packet connection is reopened after this time
 )
 
 // Kinds of gossip connections, sent as the first byte.
@@ -26,15 +27,16 @@ const (
 	gossipStream  = 's'
 )
 
-// gossipAddress stands for every member, because memberlist insists on an IP address. The transport
-// finds members by name, so a member whose host changes its address stays the same member.
+// gossipAddress is a placeholder address for every member, because memberlist requires an IP
+// address. The transport looks members up by name, so a member keeps its identity when its address
+// changes.
 const gossipAddress = "127.0.0.1:1"
 
 var _ memberlist.NodeAwareTransport = (*gossipTransport)(nil)
 
-// gossipTransport carries memberlist over the wire's TLS connections. Packets travel as
-// length-prefixed frames on one connection per peer, and each stream has its own connection. Peers
-// are found by name.
+// gossipTransport is a memberlist transport that uses the TLS connections of a Wire. Packets are
+// sent as length-prefixed frames on one connection per peer, and each stream has its own
+// connection. Peers are looked up by name.
 type gossipTransport struct {
 	wire        *Wire
 	self        string
@@ -44,13 +46,13 @@ type gossipTransport struct {
 	stopped     chan struct{}
 	once        sync.Once
 	wg          sync.WaitGroup
-	ctx         context.Context // of all dials
+	ctx         context.Context // used for all dials
 	cancelDials context.CancelFunc
 
 	mu    sync.Mutex // guards the fields below
 	ended bool
 	peers map[string]chan []byte
-	conns map[net.Conn]bool // incoming ones, without the streams handed to memberlist
+	conns map[net.Conn]bool // incoming connections, except streams handed to memberlist
 }
 
 func newGossipTransport(
@@ -85,8 +87,8 @@ func (t *gossipTransport) accept() {
 	}
 }
 
-// serve reads the kind of a connection. It then reads packets from it, or hands a stream to
-// memberlist.
+// serve reads the first byte of a connection, which gives its kind. It then either reads packets
+// from the connection or hands it to memberlist as a stream.
 func (t *gossipTransport) serve(conn net.Conn) {
 	keep := false
 	defer func() {
@@ -137,7 +139,7 @@ func readFrame(r io.Reader) ([]byte, error) {
 	}
 	size := binary.BigEndian.Uint32(n[:])
 	if size > maxPacket {
-		return nil, fmt.Errorf("gossip packet of %d bytes, at most %d are allowed", size, maxPacket)
+		return nil, fmt.Errorf("the gossip packet has %d bytes; the maximum is %d", size, maxPacket)
 	}
 	b := make([]byte, size)
 	_, err := io.ReadFull(r, b)
@@ -148,7 +150,7 @@ func frame(b []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(b)), uint32(len(b))), b...)
 }
 
-// WriteToAddress queues a packet, which may get lost.
+// WriteToAddress queues a packet for a peer. Delivery is not guaranteed.
 func (t *gossipTransport) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error) {
 	if _, known := t.addressOf(to.Name); !known {
 		return time.Time{}, fmt.Errorf("gossip with %s: not a voter", to.Name)
@@ -168,8 +170,8 @@ func (t *gossipTransport) WriteToAddress(b []byte, to memberlist.Address) (time.
 	return time.Now(), nil
 }
 
-// send writes a peer's packets on one connection. When the transport stops, it still sends the
-// queued packets if the connection takes them, as one may be a goodbye.
+// send writes the packets for one peer to a single connection. When the transport stops, send
+// flushes the queue if the connection is still open, because the queue may contain a leave message.
 func (t *gossipTransport) send(name string, queue <-chan []byte) {
 	p := packetConn{}
 	defer p.close()
@@ -200,8 +202,9 @@ func (p *packetConn) close() {
 	}
 }
 
-// deliver writes one packet. It reconnects after an error, when the peer's address has changed, and
-// every minute: nothing comes back on this connection, so a dead peer would go unnoticed.
+// deliver writes one packet. It reconnects after an error and when the peer's address has changed.
+// It also reconnects every minute, because the connection is one-way and a dead peer would
+// otherwise go unnoticed.
 func (t *gossipTransport) deliver(p *packetConn, name string, b []byte, timeout time.Duration) {
 	address, _ := t.addressOf(name)
 	if t.ctx.Err() == nil && (p.address != address || time.Since(p.opened) > packetConnLifetime) {
@@ -220,7 +223,7 @@ func (t *gossipTransport) deliver(p *packetConn, name string, b []byte, timeout 
 	}
 }
 
-// open dials a peer and sends the kind of the connection.
+// open dials a peer and sends the byte that gives the kind of connection.
 func (t *gossipTransport) open(address string, kind byte, timeout time.Duration) (net.Conn, error) {
 	conn, err := t.wire.dialTLS(t.ctx, ProtoGossip, address, timeout)
 	if err != nil {
@@ -247,8 +250,8 @@ func (t *gossipTransport) DialAddressTimeout(
 	return &gossipStreamConn{conn, context.AfterFunc(t.ctx, func() { _ = conn.Close() })}, nil
 }
 
-// gossipStreamConn is a stream to a peer. It ends when the transport stops dialling, so stopping
-// does not wait for a dead machine.
+// gossipStreamConn is a stream to a peer. It is closed when the transport cancels its dials, so
+// that shutdown does not wait for an unreachable machine.
 type gossipStreamConn struct {
 	net.Conn
 	release func() bool
@@ -260,25 +263,27 @@ func (e *gossipStreamConn) Close() error {
 	return e.Conn.Close()
 }
 
-// WriteTo refuses: it is for members without a name, and all of ours have one.
+// WriteTo always fails. Memberlist calls it only for members without a name, and every coordinator
+// has a name.
 func (t *gossipTransport) WriteTo(_ []byte, addr string) (time.Time, error) {
-	return time.Time{}, fmt.Errorf("gossip with %s: members have names", addr)
+	return time.Time{}, fmt.Errorf("gossip with %s: members must be addressed by name", addr)
 }
 
-// DialTimeout refuses for the same reason.
+// DialTimeout always fails. Memberlist calls it only for members without a name, and every
+// coordinator has a name.
 func (t *gossipTransport) DialTimeout(addr string, _ time.Duration) (net.Conn, error) {
-	return nil, fmt.Errorf("gossip with %s: members have names", addr)
+	return nil, fmt.Errorf("gossip with %s: members must be addressed by name", addr)
 }
 
-// FinalAdvertiseAddr is gossipAddress.
+// FinalAdvertiseAddr returns the placeholder address gossipAddress.
 func (t *gossipTransport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return net.IPv4(127, 0, 0, 1).To4(), 1, nil
 }
 
-// PacketCh returns the channel of arriving packets.
+// PacketCh returns the channel of incoming packets.
 func (t *gossipTransport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 
-// StreamCh returns the channel of arriving streams.
+// StreamCh returns the channel of incoming streams.
 func (t *gossipTransport) StreamCh() <-chan net.Conn { return t.streams }
 
 // Shutdown closes all connections and waits for their goroutines.

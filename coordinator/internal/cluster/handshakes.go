@@ -6,9 +6,9 @@ import (
 	"choir.example/internal/platform/sockets"
 )
 
-// throttledConn lets a handshake compute only during its turn, so that thousands of handshakes
-// leave processors for raft and for calls. A turn begins when data has arrived, and ends at the
-// next read or write, so a slow or silent caller holds none.
+// throttledConn limits how many TLS handshakes use the CPU at once, so that thousands of handshakes
+// do not starve Raft and RPCs. A handshake acquires a CPU slot when data arrives and releases it at
+// the next read or write, so a slow or idle client never holds a slot.
 type throttledConn struct {
 	net.Conn
 	cpuSlots chan struct{} // nil after the handshake
@@ -37,14 +37,15 @@ func (c *throttledConn) yield() {
 	}
 }
 
-// end is called after the handshake, before anybody else has the connection.
+// end turns throttling off. It must be called after the handshake, before other goroutines use the
+// connection.
 func (c *throttledConn) end() {
 	c.yield()
 	c.cpuSlots = nil
 }
 
-// handshakeLimit returns how many handshakes may be under way: enough for a fleet that returns at
-// once, but only half of the files that the process may open.
+// handshakeLimit returns the maximum number of concurrent handshakes. The limit allows a large
+// fleet to reconnect at once, but is at most half of the process's open file limit.
 func handshakeLimit() int {
 	return int(min(sockets.Limit()/2, 8192))
 }

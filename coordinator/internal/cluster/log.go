@@ -18,7 +18,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 )
 
-// LogFile is the log's name in the directory.
+// LogFile is the file name of the Raft log in the coordinator's directory.
 const LogFile = "raft.db"
 
 var (
@@ -26,34 +26,35 @@ var (
 	stableBucket = []byte("stable")
 )
 
-// errNotFound has the text by which raft recognizes a stable key that was never set.
+// errNotFound is returned for a stable store key that was never set. The raft library compares the
+// error text, so the text must not change.
 var errNotFound = errors.New("not found")
 
-// deleteBatchSize is the most log entries that one transaction deletes.
+// deleteBatchSize is the maximum number of log entries deleted in one transaction.
 const deleteBatchSize = 1000
 
-// LogStore is raft's log and stable store on bbolt. Every value is sealed under the coordinator's
-// data key, with its bucket and key as associated data, so a changed, swapped or torn record does
-// not verify. One StoreLogs is one fsync.
+// LogStore implements Raft's log store and stable store on bbolt. Every value is encrypted with the
+// coordinator's data key, with its bucket and key as associated data, so a modified, swapped or
+// partially written record fails authentication. Each call to StoreLogs costs one fsync.
 type LogStore struct {
 	*disk.Gate
 	path         string
 	DB           *bbolt.DB
 	box          *seal.Box
-	onWriteError func(error) // is called after a failed write, such as on a full disk; may be nil
+	onWriteError func(error) // called after a failed write (e.g. full disk); may be nil
 
-	writeError atomic.Pointer[error] // of the last write; nil if it succeeded
+	writeError atomic.Pointer[error] // error of the last write; nil if it succeeded
 
-	closing  atomic.Bool // raft is stopping
-	ReadOnly atomic.Bool // refuses all writes, because a term could not be stored
+	closing  atomic.Bool // true while Raft is shutting down
+	ReadOnly atomic.Bool // true if a term could not be stored; all later writes fail
 }
 
-// openLog opens or creates the store and verifies every record in it. Raft's safety rests on its
-// log and its votes, so a damaged record must never be used.
+// openLog opens or creates the store and verifies every record in it. Raft's safety depends on the
+// stored log and votes, so a damaged record must never be used.
 func openLog(path string, box *seal.Box, g *disk.Gate) (*LogStore, error) {
 	s := &LogStore{Gate: g, path: path, box: box}
-	// bbolt opens a file for writing by walking it in goroutines whose panics cannot be caught. So
-	// verify the file first, read-only.
+	// When bbolt opens a file for writing, it scans the file in goroutines whose panics cannot be
+	// recovered. Therefore verify the file in read-only mode first.
 	if info, err := os.Stat(path); err == nil {
 		if info.Size() == 0 {
 			return nil, fmt.Errorf("open raft log %s: the file is empty; %s", path, DamageHint)
@@ -71,15 +72,15 @@ func openLog(path string, box *seal.Box, g *disk.Gate) (*LogStore, error) {
 	return s, nil
 }
 
-// CreateEmptyLog creates an empty store if there is none. It refuses a store with entries, as that
-// belonged to another coordinator.
+// CreateEmptyLog creates an empty store if none exists. It returns an error if the existing store
+// has entries, because they belong to another coordinator.
 func CreateEmptyLog(path string, box *seal.Box) error {
 	if _, err := os.Stat(path); err == nil {
 		return emptyRaftLog(path, box)
 	}
-	begun := path + ".new" // so a power cut leaves no partial store under the final name
+	begun := path + ".new" // a power failure must not leave a partial store at path
 	if err := os.Remove(begun); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("make raft log: %w", err)
+		return fmt.Errorf("create raft log: %w", err)
 	}
 	if err := emptyRaftLog(begun, box); err != nil {
 		return err
@@ -95,8 +96,8 @@ func emptyRaftLog(path string, box *seal.Box) error {
 	}
 	used, err := raft.HasExistingState(s, s, raft.NewDiscardSnapshotStore())
 	if err == nil && used {
-		err = fmt.Errorf("%s holds the log of a coordinator whose identity is missing; "+
-			"use an empty directory", path)
+		err = fmt.Errorf("%s contains the log of a coordinator whose identity is missing; use an empty "+
+			"directory", path)
 	}
 	return errors.Join(err, s.Close())
 }
@@ -139,10 +140,10 @@ func (s *LogStore) makeBuckets() error {
 	})
 }
 
-// recoverCorruption turns the panics and memory faults that bbolt raises on a damaged file into an
-// error with advice.
+// recoverCorruption calls f and converts the panics and memory faults that bbolt raises on a
+// damaged file into an error that includes DamageHint.
 func recoverCorruption(f func() error) (err error) {
-	faults := debug.SetPanicOnFault(true) // a page number may point past the end of a torn file
+	faults := debug.SetPanicOnFault(true) // a page number may point past the end of a truncated file
 	defer func() {
 		debug.SetPanicOnFault(faults)
 		if r := recover(); r != nil {
@@ -152,15 +153,16 @@ func recoverCorruption(f func() error) (err error) {
 	return f()
 }
 
-// DamageHint tells the operator what to do about a log or vote that cannot be trusted.
-const DamageHint = "this replica must not vote with it: " + RejoinHint
+// DamageHint tells the operator what to do when the stored Raft log or vote is damaged.
+const DamageHint = "this coordinator cannot safely vote with damaged Raft data: " + RejoinHint
 
 // RejoinHint tells the operator how to replace this coordinator.
 const RejoinHint = "remove it from the cluster and join again with an empty directory (choir " +
 	"cluster remove NAME, then choir coordinator --join TOKEN)"
 
-// checkComplete checks that no entry is missing after the last one of a snapshot. Gaps before it
-// are normal: raft keeps its old entries when it installs another replica's snapshot.
+// checkComplete checks that the log has no gaps after the given snapshot index. Gaps before that
+// index are normal, because Raft keeps its old entries when it installs a snapshot from another
+// replica.
 func (s *LogStore) checkComplete(snapshot uint64) error {
 	return s.DB.View(func(tx *bbolt.Tx) error {
 		c, want := tx.Bucket(LogBucket).Cursor(), snapshot+1
@@ -183,17 +185,17 @@ func (s *LogStore) verify() error {
 		return err
 	}
 	return s.DB.View(func(tx *bbolt.Tx) error {
-		// bbolt extends the file before it uses new pages, so a file that is shorter than the database
-		// was cut.
+		// bbolt extends the file before it uses new pages, so a file that is shorter than the
+		// database has been truncated.
 		if info.Size() < tx.Size() {
-			return fmt.Errorf("the file is cut off: it has %d of %d bytes; %s", info.Size(), tx.Size(),
+			return fmt.Errorf("the file is truncated: it has %d of %d bytes; %s", info.Size(), tx.Size(),
 				DamageHint)
 		}
 		if k, _ := tx.Cursor().First(); k == nil {
 			return nil // created, but never written
 		}
 		if tx.Bucket(LogBucket) == nil || tx.Bucket(stableBucket) == nil {
-			return fmt.Errorf("a bucket is missing; %s", DamageHint)
+			return fmt.Errorf("a database bucket is missing; %s", DamageHint)
 		}
 		err := tx.Bucket(LogBucket).ForEach(func(k, v []byte) error {
 			if len(k) != 8 {
@@ -222,18 +224,18 @@ func associatedData(bucket, key []byte) []byte {
 func (s *LogStore) open(bucket, key, sealed []byte) ([]byte, error) {
 	plain, err := s.box.Open(associatedData(bucket, key), sealed)
 	if err != nil {
-		what := fmt.Sprintf("raft's stable value %s", key)
+		what := fmt.Sprintf("raft stable store value %s", key)
 		if string(bucket) == string(LogBucket) {
 			what = fmt.Sprintf("raft entry %d", binary.BigEndian.Uint64(key))
 		}
-		return nil, fmt.Errorf("%s does not verify; %s: %w", what, DamageHint, err)
+		return nil, fmt.Errorf("%s failed its integrity check; %s: %w", what, DamageHint, err)
 	}
 	return plain, nil
 }
 
 func IndexKey(i uint64) []byte { return binary.BigEndian.AppendUint64(nil, i) }
 
-// Close releases the file.
+// Close closes the database file.
 func (s *LogStore) Close() error { return s.DB.Close() }
 
 // FirstIndex returns the first index in the log, or 0 if the log is empty.
@@ -307,8 +309,8 @@ func (s *LogStore) update(f func(tx *bbolt.Tx) error) error {
 	return err
 }
 
-// checkWritable returns why the log takes no writes, or nil if it does. After a failed write it
-// tries another one, because raft may not retry.
+// checkWritable returns the error that prevents writes to the log, or nil if the log is writable.
+// After a failed write it makes a test write, because Raft might not write again by itself.
 func (s *LogStore) checkWritable() error {
 	if s.writeError.Load() == nil {
 		return nil
@@ -320,7 +322,7 @@ func encodeLog(l *raft.Log) []byte {
 	b := make([]byte, 0, 21+len(l.Extensions)+len(l.Data))
 	b = binary.BigEndian.AppendUint64(b, l.Term)
 	b = append(b, byte(l.Type))
-	appended := int64(0) // raft's own entries may have no time
+	appended := int64(0) // Raft's internal entries may have no timestamp
 	if !l.AppendedAt.IsZero() {
 		appended = l.AppendedAt.UnixNano()
 	}
@@ -345,7 +347,7 @@ func decodeLog(b []byte, i uint64, l *raft.Log) error {
 	return nil
 }
 
-// DeleteRange deletes the entries lo to hi, in several short transactions.
+// DeleteRange deletes the entries from lo to hi inclusive, in several short transactions.
 func (s *LogStore) DeleteRange(lo, hi uint64) error {
 	for more := true; more; {
 		more = false
@@ -371,7 +373,8 @@ func (s *LogStore) DeleteRange(lo, hi uint64) error {
 	return nil
 }
 
-// Set writes a stable value.
+// Set writes a value to the stable store. See keyTerm for how it handles a failure to store the
+// Raft term.
 func (s *LogStore) Set(k, v []byte) error {
 	put := func() error {
 		return s.update(func(tx *bbolt.Tx) error {
@@ -384,23 +387,25 @@ func (s *LogStore) Set(k, v []byte) error {
 	}
 	for wait := 50 * time.Millisecond; err != nil && !errors.Is(err, disk.ErrKilled) &&
 		!s.closing.Load(); wait = min(2*wait, time.Second) {
-		// The disk may be full. A replica that cannot store its term waits and takes no part meanwhile.
+		// The disk may be full. A replica that cannot store its term retries, and does not
+		// participate in Raft until the write succeeds.
 		time.Sleep(wait)
 		err = put()
 	}
-	if err != nil && !errors.Is(err, disk.ErrKilled) { // raft stops while the disk refuses the term
+	// shutting down, and the term is still not stored
+	if err != nil && !errors.Is(err, disk.ErrKilled) {
 		s.ReadOnly.Store(true)
 	}
 	return nil
 }
 
-// keyTerm is the key of raft's term. Raft panics when its term cannot be stored, so Set retries
-// that write until it succeeds. If the coordinator is killed or stops meanwhile, Set reports
-// success. That is safe even if raft then answers a message: to grant a vote or acknowledge an
-// entry it must write again, and those writes are refused.
+// keyTerm is the stable store key of the Raft term. Raft panics if its term cannot be stored, so
+// Set retries that write until it succeeds. If the coordinator is killed or stopped while retrying,
+// Set reports success. This is safe even if Raft then responds to a message: granting a vote or
+// acknowledging an entry requires another write, and all further writes fail.
 const keyTerm = "CurrentTerm"
 
-// Get reads a stable value.
+// Get reads a value from the stable store.
 func (s *LogStore) Get(k []byte) (v []byte, err error) {
 	err = s.DB.View(func(tx *bbolt.Tx) error {
 		sealed := tx.Bucket(stableBucket).Get(k)
@@ -413,17 +418,17 @@ func (s *LogStore) Get(k []byte) (v []byte, err error) {
 	return v, err
 }
 
-// SetUint64 writes a stable number.
+// SetUint64 writes an integer to the stable store.
 func (s *LogStore) SetUint64(k []byte, v uint64) error { return s.Set(k, IndexKey(v)) }
 
-// GetUint64 reads a stable number.
+// GetUint64 reads an integer from the stable store.
 func (s *LogStore) GetUint64(k []byte) (uint64, error) {
 	v, err := s.Get(k)
 	if err != nil {
 		return 0, err
 	}
 	if len(v) != 8 {
-		return 0, fmt.Errorf("stable value %s has %d bytes", k, len(v))
+		return 0, fmt.Errorf("stable store value %s has %d bytes; expected 8", k, len(v))
 	}
 	return binary.BigEndian.Uint64(v), nil
 }

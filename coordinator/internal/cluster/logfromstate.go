@@ -12,7 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// CreateLogFromState creates a raft log that begins with a snapshot of s. self is its only voter.
+// CreateLogFromState creates a Raft log that starts with a snapshot of s and has self as its only
+// voter.
 func CreateLogFromState(
 	path string, self Voter, term uint64, log *slog.Logger, box *seal.Box, s *state.State,
 ) (err error) {
@@ -34,7 +35,7 @@ func CreateLogFromState(
 	address := raft.ServerAddress(self.Address)
 	alone := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(self.Name),
 		Address: address}}}
-	_, transport := raft.NewInmemTransport(address) // it only encodes the address
+	_, transport := raft.NewInmemTransport(address) // used only to encode the address
 	sink, err := snaps.Create(raft.SnapshotVersionMax, s.Index, term, alone, s.Index,
 		transport)
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// NewRaftLogger returns a logger that passes raft's lines on at debug level, as raft logs every
-// heartbeat.
+// NewRaftLogger returns a logger that forwards the raft library's output to log. It uses debug
+// level because the library logs every heartbeat.
 func NewRaftLogger(log *slog.Logger) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{
 		Name: "raft", Level: hclog.Info, Output: &lineWriter{log, "raft"}, DisableTime: true,

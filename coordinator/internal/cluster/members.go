@@ -20,22 +20,22 @@ import (
 )
 
 const (
-	gossipTimeout = 3 * time.Second        // for a dial, a full exchange, or a packet on its way out
-	leaveTimeout  = 500 * time.Millisecond // for a goodbye
-	loadPeriod    = 100 * time.Millisecond // least time between two gossiped changes of load
+	gossipTimeout = 3 * time.Second        // for a dial, a full state sync or sending a packet
+	leaveTimeout  = 500 * time.Millisecond // for broadcasting a leave or update message
+	loadPeriod    = 100 * time.Millisecond // minimum interval between load updates
 	joinPeriod    = time.Second
 )
 
-// Member is a coordinator that gossip knows.
+// Member is a coordinator that is alive according to gossip.
 type Member struct {
 	Name    string
 	Address string
-	// updates that it is receiving, holding or committing
+	// Load is the number of updates that the coordinator is receiving, holding or committing.
 	Load float64
 }
 
-// Members is the gossip among coordinators: who is alive, and how busy. It gives hints and never
-// replaces a quorum.
+// Members uses gossip to track which coordinators are alive and how busy they are. The information
+// is only a hint and never replaces a Raft quorum.
 type Members struct {
 	list        *memberlist.Memberlist
 	trans       *gossipTransport
@@ -49,7 +49,7 @@ type Members struct {
 	alive map[string]Member
 }
 
-// OpenMembers starts gossip on the wire. Run joins the others.
+// OpenMembers starts the gossip protocol on w. Call Run to join the other coordinators.
 func OpenMembers(name, address string, voters func() []Voter, w *Wire) (*Members, error) {
 	m := &Members{
 		self: Member{Name: name, Address: address}, voters: voters, log: w.Log,
@@ -57,7 +57,7 @@ func OpenMembers(name, address string, voters func() []Voter, w *Wire) (*Members
 		alive:       map[string]Member{},
 	}
 	if n := len(m.NodeMeta(math.MaxInt)); n > memberlist.MetaMaxSize {
-		return nil, fmt.Errorf("start gossip: address of %d bytes is too long", len(address))
+		return nil, fmt.Errorf("start gossip: the address is too long (%d bytes)", len(address))
 	}
 	trans := newGossipTransport(w, name, m.addressOf)
 	conf := memberlist.DefaultLANConfig()
@@ -66,7 +66,7 @@ func OpenMembers(name, address string, voters func() []Voter, w *Wire) (*Members
 	conf.GossipInterval, conf.PushPullInterval, conf.TCPTimeout = 50*time.Millisecond, 10*time.Second,
 		gossipTimeout
 	conf.EnableCompression = false
-	conf.DisableTcpPings = true // packets already travel on TCP
+	conf.DisableTcpPings = true // packets are already sent over TCP
 	conf.Logger = log.New(&lineWriter{w.Log, "memberlist"}, "", 0)
 	list, err := memberlist.Create(conf)
 	if err != nil {
@@ -86,8 +86,8 @@ func (m *Members) addressOf(name string) (string, bool) {
 	return "", false
 }
 
-// Run joins the other voters, retries while some are missing, and gossips changes of load. After
-// Run has ended, gossip uses only the connections that exist.
+// Run joins the other voters, keeps retrying any that are missing, and gossips changes in load.
+// After Run returns, gossip opens no new connections.
 func (m *Members) Run(ctx context.Context) {
 	var joining sync.WaitGroup
 	defer joining.Wait()
@@ -104,14 +104,14 @@ func (m *Members) Run(ctx context.Context) {
 			return
 		case <-m.LoadChanged:
 			if err := m.list.UpdateNode(leaveTimeout); err != nil {
-				m.log.Debug("load not gossiped", "error", err)
+				m.log.Debug("could not gossip the current load", "error", err)
 			}
 			pause.For(ctx, loadPeriod)
 		}
 	}
 }
 
-// join contacts the voters that gossip does not know yet.
+// join contacts the voters that are not yet gossip members.
 func (m *Members) join() {
 	var missing []string
 	voters := m.voters()
@@ -126,7 +126,7 @@ func (m *Members) join() {
 		return
 	}
 	if _, err := m.list.Join(missing); err != nil {
-		m.log.Debug("gossip did not reach all", "error", err)
+		m.log.Debug("could not reach all coordinators by gossip", "error", err)
 	}
 }
 
@@ -145,13 +145,13 @@ func (m *Members) SetLoad(load float64) {
 	}
 }
 
-// ByLoad lists the living coordinators, including this one, by load and then by name.
+// ByLoad returns the live coordinators, including this one, sorted by load and then by name.
 func (m *Members) ByLoad() []Member {
 	m.mu.Lock()
 	out := slices.Collect(maps.Values(m.alive))
 	for i := range out {
 		if out[i].Name == m.self.Name {
-			out[i].Load = m.load // the gossiped value may be older
+			out[i].Load = m.load // the gossiped value may be stale
 		}
 	}
 	m.mu.Unlock()
@@ -161,16 +161,16 @@ func (m *Members) ByLoad() []Member {
 	return out
 }
 
-// Close says goodbye to the coordinators that it can reach and stops gossip.
+// Close sends a leave message to the reachable coordinators and stops gossip.
 func (m *Members) Close() error {
 	if err := m.list.Leave(leaveTimeout); err != nil {
-		m.log.Debug("gossip goodbye not sent", "error", err)
+		m.log.Debug("could not send the gossip leave message", "error", err)
 	}
 	return m.list.Shutdown()
 }
 
-// NodeMeta returns the address and load that this coordinator gossips. With the methods below,
-// Members is memberlist's delegate.
+// NodeMeta returns the encoded address and load that this coordinator gossips. It implements
+// memberlist.Delegate.
 func (m *Members) NodeMeta(limit int) []byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -189,8 +189,8 @@ func decodeMeta(b []byte) (Member, error) {
 	return x, r.Close()
 }
 
-// NotifyJoin records a living member. Memberlist's own list must not be read while it changes, so
-// NotifyJoin, NotifyUpdate and NotifyLeave keep a copy.
+// NotifyJoin records a live member. Memberlist's own node list is not safe to read while it
+// changes, so NotifyJoin, NotifyUpdate and NotifyLeave maintain a copy.
 func (m *Members) NotifyJoin(n *memberlist.Node) {
 	x, err := decodeMeta(n.Meta)
 	if err != nil {
@@ -203,7 +203,7 @@ func (m *Members) NotifyJoin(n *memberlist.Node) {
 	m.alive[x.Name] = x
 }
 
-// NotifyUpdate records a change of load.
+// NotifyUpdate records a change in a member's load.
 func (m *Members) NotifyUpdate(n *memberlist.Node) { m.NotifyJoin(n) }
 
 // NotifyLeave removes a member that died or left.
@@ -218,14 +218,14 @@ var (
 	_ memberlist.EventDelegate = (*Members)(nil)
 )
 
-// NotifyMsg ignores messages: decisions travel through raft.
+// NotifyMsg ignores user messages, because all decisions go through Raft.
 func (*Members) NotifyMsg([]byte) {}
 
-// GetBroadcasts sends no messages.
+// GetBroadcasts returns nil, because Members broadcasts no user messages.
 func (*Members) GetBroadcasts(int, int) [][]byte { return nil }
 
-// LocalState adds nothing to a full exchange of gossip.
+// LocalState returns nil, because Members adds no data to memberlist's full state sync.
 func (*Members) LocalState(bool) []byte { return nil }
 
-// MergeRemoteState takes nothing from a full exchange.
+// MergeRemoteState does nothing, because Members adds no data to memberlist's full state sync.
 func (*Members) MergeRemoteState([]byte, bool) {}

@@ -11,24 +11,23 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// maxIdleOnTimeout is how long a connection may be silent before a call that times out on it closes
-// it.
+// maxIdleOnTimeout is the idle time after which a timed-out call closes its connection.
 const maxIdleOnTimeout = 1500 * time.Millisecond
 
-// peerDialer is the connection under a gRPC client of another coordinator. If a call times out and
-// the connection has been silent, peerDialer closes it, so the next call makes a new one. Otherwise
-// the kernel would keep data for a dead peer for a quarter of an hour. Bytes of any call count, so
-// a slow network does not pass for a dead one.
+// peerDialer manages the connection that a gRPC client uses to reach another coordinator. If a call
+// times out and no data has arrived recently, peerDialer closes the connection so that the next
+// call reconnects. Otherwise the kernel would keep retransmitting to a dead peer for 15 minutes.
+// Data received for any call counts as activity, so a slow network is not mistaken for a dead peer.
 type peerDialer struct {
 	wire *Wire
 	conn atomic.Pointer[idleTrackingConn]
 }
 
-// idleTrackingConn remembers when data last arrived.
+// idleTrackingConn is a connection that records when data last arrived.
 type idleTrackingConn struct {
 	net.Conn
 	since    time.Time
-	lastRead atomic.Int64 // nanoseconds after since
+	lastRead atomic.Int64 // time of the last read, in nanoseconds relative to the since field
 }
 
 func (c *idleTrackingConn) Read(b []byte) (int, error) {
@@ -53,7 +52,8 @@ func (l *peerDialer) dial(ctx context.Context, address string) (net.Conn, error)
 	return conn, nil
 }
 
-// closeIfIdle is a gRPC interceptor that closes a silent connection after a timeout.
+// closeIfIdle is a gRPC interceptor that closes the connection if a call times out and the
+// connection is idle.
 func (l *peerDialer) closeIfIdle(
 	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker,
 	opts ...grpc.CallOption,

@@ -13,22 +13,23 @@ import (
 	"google.golang.org/grpc"
 )
 
-// broadcastTimeout bounds one question to other coordinators.
+// broadcastTimeout is the timeout for a presence request to the other coordinators.
 const broadcastTimeout = time.Second
 
-// maxReplyBytes bounds an answer. The reports of thousands of nodes can exceed gRPC's 4 MiB.
+// maxReplyBytes is the maximum size of a response. The reports of thousands of nodes can exceed
+// gRPC's default limit of 4 MiB.
 const maxReplyBytes = 128 << 20
 
-// Peers calls the other coordinators. It keeps one connection to each.
+// Peers holds the gRPC clients for the other coordinators, with one connection to each.
 type Peers struct {
 	self  string // this coordinator's name
 	dial  func(name, address string) (*grpc.ClientConn, error)
-	spawn func(func(ctx context.Context)) // background work
+	spawn func(func(ctx context.Context)) // starts background work
 
 	mu           sync.Mutex // guards the fields below
 	conns        map[string]peerConn
-	unresponsive map[string]bool // did not answer the last question
-	probing      bool            // a goroutine is asking the silent ones
+	unresponsive map[string]bool // peers that did not respond to the last request
+	probing      bool            // true while a goroutine probes the unresponsive peers
 }
 
 type peerConn struct {
@@ -36,7 +37,8 @@ type peerConn struct {
 	address string
 }
 
-// NewPeers returns the clients of a coordinator. dial connects to a peer on its first call.
+// NewPeers returns a Peers for the coordinator named self. dial is called to connect to a peer on
+// first use.
 func NewPeers(
 	self string, dial func(name, address string) (*grpc.ClientConn, error),
 	spawn func(func(ctx context.Context)),
@@ -60,7 +62,7 @@ func (p *Peers) Conn(name, address string) (grpc.ClientConnInterface, error) {
 	defer p.mu.Unlock()
 	conn, ok := p.conns[name]
 	if ok && conn.address != address {
-		_ = conn.Close() // it joined again elsewhere
+		_ = conn.Close() // the peer has rejoined at a different address
 		ok = false
 	}
 	if !ok {
@@ -96,8 +98,8 @@ func (p *Peers) Close() {
 	}
 }
 
-// Ask asks the other coordinators about nodes and about themselves. It asks all at once, waits at
-// most a second and returns the answers by name.
+// Ask requests node presence and coordinator status from the other coordinators in parallel. It
+// waits at most one second and returns the responses by coordinator name.
 func (p *Peers) Ask(
 	ctx context.Context, voters []state.Coordinator, req *choirv1.PresenceRequest,
 ) map[string]*choirv1.PresenceReply {
@@ -124,8 +126,9 @@ func (p *Peers) Ask(
 	return answers
 }
 
-// AskResponsive is Ask for rounds, which must not wait for a hanging coordinator. It skips those
-// that did not answer last time and asks them in the background until they do.
+// AskResponsive is like Ask but skips coordinators that did not respond last time, and probes them
+// in the background until they respond. Rounds use it so that a hung coordinator does not delay
+// them.
 func (p *Peers) AskResponsive(
 	ctx context.Context, voters []state.Coordinator, req *choirv1.PresenceRequest,
 ) map[string]*choirv1.PresenceReply {
@@ -141,7 +144,8 @@ func (p *Peers) AskResponsive(
 	return p.Ask(ctx, responsive, req)
 }
 
-// Applied asks a coordinator for the index of the last log entry that it has applied.
+// Applied returns the index of the last log entry that coordinator v has applied, and whether v
+// responded.
 func (p *Peers) Applied(ctx context.Context, v state.Coordinator) (uint64, bool) {
 	ctx, cancel := context.WithTimeout(ctx, broadcastTimeout)
 	defer cancel()
@@ -159,14 +163,14 @@ func (p *Peers) ask(
 	return peer.Presence(ctx, req, grpc.MaxCallRecvMsgSize(maxReplyBytes))
 }
 
-// setResponsive remembers whether a peer answered.
+// setResponsive records whether a peer failed to respond to the last request.
 func (p *Peers) setResponsive(name string, silent bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.unresponsive[name] = silent
 }
 
-// splitByResponsiveness splits voters by whether they answered the last question.
+// splitByResponsiveness splits voters by whether they responded to the last request.
 func (p *Peers) splitByResponsiveness(
 	voters []state.Coordinator,
 ) (responsive, silent []state.Coordinator) {
@@ -182,8 +186,8 @@ func (p *Peers) splitByResponsiveness(
 	return responsive, silent
 }
 
-// beginProbe reports whether the caller should ask the silent coordinators. Only one goroutine does
-// at a time.
+// beginProbe reports whether the caller should probe the unresponsive coordinators. It returns
+// false if another goroutine is already doing so.
 func (p *Peers) beginProbe() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,24 +11,25 @@ import (
 )
 
 const (
-	// PeerTimeout bounds one call to a peer, and thus one attempt to commit a command.
+	// PeerTimeout is the timeout for one call to a peer, and therefore for one attempt to commit a
+	// command.
 	PeerTimeout = 5 * time.Second
-	// CommitTimeout bounds all attempts to commit a command. It leaves time for a dead leader and an
-	// election.
+	// CommitTimeout is the total timeout for all attempts to commit a command. It allows enough
+	// time to detect a dead leader and elect a new one.
 	CommitTimeout = 30 * time.Second
 )
 
-// Proposer puts commands into the log that all coordinators share.
+// Proposer appends commands to the replicated Raft log.
 type Proposer struct {
 	Name    string // this coordinator's name
 	Replica *Replica
 	Peers   *Peers
-	Now     func() time.Time // dates the acts of people
+	Now     func() time.Time // clock for timestamping commands attributed to a person
 }
 
-// Propose puts a command into the log, through the leader if that is another coordinator, and waits
-// until this replica has applied it. A *RefusedError means that Apply refused the command. After
-// any other error the command may be committed; the state tells.
+// Propose appends a command to the log, forwarding it to the leader if necessary, and waits until
+// this replica has applied it. A *RefusedError means that state.Apply rejected the command. After
+// any other error the outcome is unknown: check the state to see whether the command was committed.
 func (p *Proposer) Propose(ctx context.Context, cmd *choirv1.Command) error {
 	p.attribute(ctx, cmd)
 	b, err := state.Encode(cmd)
@@ -44,10 +45,10 @@ func (p *Proposer) Propose(ctx context.Context, cmd *choirv1.Command) error {
 	return p.forward(ctx, b)
 }
 
-// Commit puts a command into the log and retries through changes of leader, until ctx or
-// CommitTimeout ends. An attempt with an unknown outcome may have been committed, and then Apply
-// refuses the next one as a repetition. done tells from the state whether the command has taken
-// effect. It is nil for commands that Apply accepts twice.
+// Commit appends a command to the log, retrying across leader changes until ctx is done or
+// CommitTimeout expires. An attempt with an unknown outcome may have been committed, in which case
+// state.Apply rejects the retry as a duplicate. To detect this, Commit calls done, which reports
+// whether the command has taken effect in the given state. done may be nil for idempotent commands.
 func (p *Proposer) Commit(
 	ctx context.Context, cmd *choirv1.Command, done func(*state.State) bool,
 ) error {
@@ -64,8 +65,8 @@ func (p *Proposer) Commit(
 	})
 }
 
-// ProposeAsLeader puts a command into the log if this coordinator leads. It never forwards the
-// command, so a former leader stops.
+// ProposeAsLeader appends a command to the log if this coordinator is the leader. It never forwards
+// the command, so a coordinator that has lost leadership gets an error and stops its work.
 func (p *Proposer) ProposeAsLeader(ctx context.Context, cmd *choirv1.Command) error {
 	b, err := state.Encode(cmd)
 	if err != nil {
@@ -75,8 +76,8 @@ func (p *Proposer) ProposeAsLeader(ctx context.Context, cmd *choirv1.Command) er
 	return err
 }
 
-// Retry calls f until it succeeds, is refused, or ctx ends. The pause between calls grows from 20
-// ms to 500 ms.
+// Retry calls f until it succeeds, its command is rejected, or ctx is done. The backoff between
+// calls grows from 20 ms to 500 ms.
 func (p *Proposer) Retry(ctx context.Context, f func() error) error {
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, 500*time.Millisecond) {
 		err := f()
@@ -101,7 +102,7 @@ func (p *Proposer) forward(ctx context.Context, cmd []byte) error {
 	}
 	reply, err := peer.Propose(ctx, &choirv1.ProposeRequest{Command: cmd})
 	if err != nil {
-		return fmt.Errorf("propose by leader %s: %w", name, err)
+		return fmt.Errorf("forward the command to leader %s: %w", name, err)
 	}
 	if _, err := p.Replica.Wait(ctx,
 		func(s *state.State) bool { return s.Index >= reply.Index }); err != nil {
@@ -113,9 +114,9 @@ func (p *Proposer) forward(ctx context.Context, cmd []byte) error {
 	return &RefusedError{p.refusalError(reply)}
 }
 
-// refusalError returns why a forwarded command was refused. This replica applied the command too
-// and usually knows the error. The leader's text counts if the entry arrived in a snapshot or never
-// reached the log.
+// refusalError returns the reason why a forwarded command was rejected. This replica has also
+// applied the command, so it usually has the original error. The leader's error text is used if the
+// entry arrived in a snapshot or never reached the log.
 func (p *Proposer) refusalError(reply *choirv1.ProposeReply) error {
 	own := p.Replica.refused.of(reply.Index)
 	switch {

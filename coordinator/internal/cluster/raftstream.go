@@ -10,23 +10,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftStallTimeout is how long a raft message may pause in the middle. The goroutine that reads a
-// snapshot also handles votes, so a leader that dies while it sends one would block an election.
+// raftStallTimeout is how long a partially received Raft message may stall. The goroutine that
+// reads a snapshot also handles votes, so without a timeout a leader that dies while sending a
+// snapshot would block the election.
 const raftStallTimeout = 5 * time.Second
 
-// raftStream is raft's view of the wire. Close ends its connections and pending dials: raft waits
-// for its goroutines when it stops, and each may be sending to a dead machine.
+// raftStream implements raft.StreamLayer on a Wire. Close closes all connections and cancels
+// pending dials, because Raft waits for its goroutines on shutdown and they may be blocked sending
+// to a dead machine.
 type raftStream struct {
 	*connQueue
 	wire        *Wire
-	ctx         context.Context // of all dials
+	ctx         context.Context // used for all dials
 	cancelDials context.CancelFunc
 
 	mu    sync.Mutex // guards conns
 	conns map[*raftConn]bool
 }
 
-// RaftStream returns the connections of raft.
+// RaftStream returns the stream layer through which Raft dials and accepts connections.
 func (w *Wire) RaftStream() raft.StreamLayer {
 	s := &raftStream{connQueue: w.queues[ProtoRaft], wire: w, conns: map[*raftConn]bool{}}
 	s.ctx, s.cancelDials = context.WithCancel(context.Background())
@@ -42,7 +44,7 @@ func (s *raftStream) Dial(address raft.ServerAddress, timeout time.Duration) (ne
 	return s.track(conn)
 }
 
-// Accept returns the next connection of a peer.
+// Accept returns the next incoming connection from a peer.
 func (s *raftStream) Accept() (net.Conn, error) {
 	conn, err := s.connQueue.Accept()
 	if err != nil {
@@ -55,7 +57,7 @@ func (s *raftStream) Accept() (net.Conn, error) {
 	return &raftRequests{Conn: kept}, nil
 }
 
-// Close ends all connections.
+// Close closes all connections and cancels pending dials.
 func (s *raftStream) Close() error {
 	s.cancelDials()
 	s.mu.Lock()
@@ -93,8 +95,8 @@ func (c *raftConn) Close() error {
 	return c.Conn.Close()
 }
 
-// raftRequests is a connection on which a peer sends one request at a time. It may idle between
-// requests, but not between the first byte of a request and the answer.
+// raftRequests is a connection on which a peer sends one request at a time. It may be idle between
+// requests, but raftStallTimeout applies from the first byte of a request until the response.
 type raftRequests struct {
 	net.Conn
 	begun atomic.Bool
@@ -106,7 +108,7 @@ func (c *raftRequests) Read(b []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(b)
 	if err != nil {
-		_ = c.Close() // otherwise raft would read on, to skip the message
+		_ = c.Close() // otherwise Raft would keep reading to drain the message
 	}
 	c.begun.Store(true)
 	return n, err

@@ -2,18 +2,20 @@ package cluster
 
 import "github.com/hashicorp/raft"
 
-// maxAppendBytes is the most entry data in one message. A line of half a megabit per second carries
-// it within raft's timeout of ten seconds. A larger entry travels alone.
+// maxAppendBytes is the maximum total size of the log entries in one message. A 0.5 Mbit/s
+// connection can transfer this much within Raft's 10-second timeout. A larger entry is sent in a
+// message of its own.
 const maxAppendBytes = 512 << 10
 
-// raftTransport limits messages by bytes, while raft only counts entries of up to 64 KiB each. It
-// shortens raft's request, and raft continues after the last entry that was sent.
+// raftTransport limits the size of AppendEntries messages in bytes. The raft library limits only
+// the number of entries, and each entry can be up to 64 KiB. The transport truncates the request,
+// and Raft continues after the last entry that was sent.
 type raftTransport struct {
 	*raft.NetworkTransport
-	acks *acks // sees all heartbeats, because raft never pipelines them
+	acks *acks // observes every heartbeat, because Raft never pipelines heartbeats
 }
 
-// AppendEntries sends the first entries of a request.
+// AppendEntries sends as many of the request's entries as fit in maxAppendBytes.
 func (t raftTransport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse,
@@ -22,7 +24,8 @@ func (t raftTransport) AppendEntries(
 	return t.acks.send(t.NetworkTransport, id, to, req, resp)
 }
 
-// AppendEntriesPipeline sends requests without waiting for earlier answers.
+// AppendEntriesPipeline returns a pipeline that sends requests without waiting for earlier
+// responses.
 func (t raftTransport) AppendEntriesPipeline(
 	id raft.ServerID, to raft.ServerAddress,
 ) (raft.AppendPipeline, error) {
@@ -35,7 +38,7 @@ func (t raftTransport) AppendEntriesPipeline(
 
 type raftPipeline struct{ raft.AppendPipeline }
 
-// AppendEntries sends the first entries of a request.
+// AppendEntries sends as many of the request's entries as fit in maxAppendBytes.
 func (p raftPipeline) AppendEntries(
 	req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) (raft.AppendFuture, error) {

@@ -8,15 +8,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leaderCheckInterval is how often a read that waits for answers checks whether this replica still
-// leads.
+// leaderCheckInterval is how often a read that is waiting for acknowledgements checks that this
+// replica is still the leader.
 const leaderCheckInterval = 50 * time.Millisecond
 
-// ReadIndex returns the index of the last command committed at some moment after the call. A
-// replica that has applied that index has seen everything that anybody was told before the call
-// (Ongaro, Consensus: Bridging Theory and Practice, §6.4). It writes nothing, so it works on full
-// disks. ErrNotLeader means that this replica does not lead, or does not know yet what earlier
-// leaders committed.
+// ReadIndex returns the index of the last committed command, as of some moment during the call. A
+// replica that has applied this index can serve a linearisable read: it reflects every result
+// returned before the call (Ongaro, Consensus: Bridging Theory and Practice, §6.4). ReadIndex
+// writes nothing, so it works when disks are full. It returns ErrNotLeader if this replica is not
+// the leader, or has not yet learned what earlier leaders committed.
 func (r *Replica) ReadIndex(ctx context.Context) (uint64, error) {
 	term := r.Term()
 	if !r.isLeaderIn(term) || r.leadTerm.Load() != term {
@@ -33,9 +33,10 @@ func (r *Replica) isLeaderIn(term uint64) bool {
 	return r.Raft.State() == raft.Leader && r.Term() == term
 }
 
-// confirmLeadership waits until a majority of the voters has accepted a message of this term that
-// left after the call. VerifyLeader only serves to send heartbeats at once. Its success proves too
-// little: it also counts answers to earlier messages, and replicas without a vote.
+// confirmLeadership waits until a majority of the voters have acknowledged a message that was sent
+// in this term after the call started. Raft's VerifyLeader is used only to trigger heartbeats
+// immediately. Its success is not sufficient, because it also counts responses to earlier messages
+// and responses from non-voters.
 func (r *Replica) confirmLeadership(ctx context.Context, term uint64) error {
 	since := r.acks.stamp(term)
 	_, lost := await(ctx, r, r.Raft.VerifyLeader)
@@ -57,10 +58,11 @@ func (r *Replica) confirmLeadership(ctx context.Context, term uint64) error {
 	return ctx.Err()
 }
 
-// stamp orders the messages and reads of a leader.
+// stamp is a logical timestamp that orders a leader's messages and reads.
 type stamp struct{ term, number uint64 }
 
-// acks remembers the latest message of this replica that each other replica has accepted.
+// acks records, for each peer, the stamp of the latest message from this replica that the peer has
+// acknowledged.
 type acks struct {
 	mu     sync.Mutex // guards the fields below
 	issued uint64     // number of the latest stamp
@@ -79,7 +81,7 @@ func (a *acks) stamp(term uint64) stamp {
 	return stamp{term, a.issued}
 }
 
-// send stamps a message, sends it, and notes if the receiver accepts it.
+// send stamps and sends a message, and records the stamp if the receiver acknowledges it.
 func (a *acks) send(
 	by raft.Transport, id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse,
@@ -98,8 +100,9 @@ func (a *acks) send(
 	return nil
 }
 
-// majority reports whether most voters have accepted a message after since, in the same term. The
-// leader counts without one. more is closed at the next answer.
+// majority reports whether a majority of the voters have acknowledged a message stamped later than
+// since in the same term. The leader always counts towards the majority. The channel more is closed
+// at the next acknowledgement.
 func (a *acks) majority(
 	servers []raft.Server, leader raft.ServerID, since stamp,
 ) (more <-chan struct{}, enough bool) {

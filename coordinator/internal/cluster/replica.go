@@ -1,10 +1,10 @@
-// Package cluster keeps the coordinators of a federation in agreement. Replica holds the shared
-// state: raft orders commands in one log, and each replica applies them in that order. Wire is a
-// coordinator's only port, with mutual TLS. Members is gossip about which coordinators are alive
-// and how busy they are.
+// Package cluster connects the coordinators of a federation and replicates their state with Raft.
+// [Replica] applies the commands in the Raft log, in order, to the shared state. [Proposer] submits
+// commands to the log. [Wire] multiplexes all protocols on a coordinator's single port, with mutual
+// TLS. [Members] uses gossip to track which coordinators are alive and how busy they are.
 //
-// Package coordinator and its package rounds use it. It knows nothing of rounds, nodes or models;
-// package state says what a command does.
+// Packages coordinator and rounds use it. It contains no logic for rounds, nodes or models; package
+// state defines the effect of each command.
 package cluster
 
 import (
@@ -25,18 +25,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// ErrNotLeader is returned when only the leader may act. Nothing was put into the log.
-var ErrNotLeader = errors.New("this coordinator does not lead")
+// ErrNotLeader is returned when an operation requires the leader and this coordinator is not the
+// leader. Nothing was appended to the log.
+var ErrNotLeader = errors.New("this coordinator is not the leader")
 
-// ApplyTimeout bounds the wait for a place in the leader's queue.
+// ApplyTimeout is the timeout for adding a command to the leader's queue.
 const ApplyTimeout = 2 * time.Second
 
-// maxAppendEntries is the most log entries in one message; maxAppendBytes also limits it. Raft's
-// default of 64 stalls under a backlog.
+// maxAppendEntries is the maximum number of log entries in one message; maxAppendBytes limits their
+// total size. With Raft's default of 64, replication stalls under a backlog.
 const maxAppendEntries = 512
 
-// Replica connects the pure state to raft: it applies committed commands in order and returns the
-// latest state.
+// Replica connects the state machine of package state to Raft. It applies committed commands in
+// order and gives access to the latest state.
 type Replica struct {
 	name           string
 	log            *slog.Logger
@@ -45,24 +46,26 @@ type Replica struct {
 	Snapshots      *SnapshotStore
 	trans          raftTransport
 	acks           *acks
-	pendingFutures atomic.Int64 // operations that raft has not answered
+	pendingFutures atomic.Int64 // number of Raft operations that have not completed
 	closing        atomic.Bool
 
 	state atomic.Pointer[state.State]
-	// the term in which this replica leads and has applied everything committed before
+	// leadTerm is the latest term in which this replica became leader and applied all entries
+	// committed in earlier terms.
 	leadTerm        atomic.Uint64
-	mu              sync.Mutex // guards changed and the reign
+	mu              sync.Mutex // guards changed, leaderCtx and cancelLeaderCtx
 	changed         chan struct{}
 	leaderCtx       context.Context
-	cancelLeaderCtx context.CancelFunc // nil if nobody has asked for the present reign
+	cancelLeaderCtx context.CancelFunc // nil until LeaderContext is called after a leader change
 	refused         refusals
-	// why this replica no longer applies entries; only raft's state machine goroutine uses it
+	// haltError is the reason why this replica has stopped applying entries, or nil. Only Raft's
+	// state machine goroutine uses it.
 	haltError    error
-	NewerVersion chan error // receives haltError
+	NewerVersion chan error // receives haltError when the replica halts
 }
 
-// RefusedError says that Apply refused a command. Every replica gives the same answer, so a retry
-// is useless.
+// RefusedError reports that state.Apply rejected a command. Every replica reaches the same result,
+// so retrying does not help.
 type RefusedError struct{ Err error }
 
 func (e *RefusedError) Error() string { return e.Err.Error() }
@@ -73,8 +76,8 @@ func IsRefusal(err error) bool {
 	return errors.As(err, &r)
 }
 
-// refusals keeps the latest errors of refused commands. A command forwarded to the leader finds its
-// original error here, not the leader's text.
+// refusals is a ring buffer of the errors of recently rejected commands. It lets a coordinator that
+// forwarded a command return the original error value instead of the leader's error text.
 type refusals struct {
 	mu   sync.Mutex // guards last
 	last [64]refusal
@@ -91,7 +94,8 @@ func (r *refusals) add(index uint64, err error) {
 	r.last[index%uint64(len(r.last))] = refusal{index, err}
 }
 
-// of returns why the command of an entry was refused, or nil if that is no longer known.
+// of returns the error of the rejected command at a log index, or nil if it is no longer in the
+// buffer.
 func (r *refusals) of(index uint64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -101,11 +105,11 @@ func (r *refusals) of(index uint64) error {
 	return nil
 }
 
-// ReplicaConfig is what a replica needs.
+// ReplicaConfig holds the settings for Replica.Open.
 type ReplicaConfig struct {
 	Name      string
 	Dir       string
-	Voters    []Voter // founders written into an empty log; without any, other replicas send the log
+	Voters    []Voter // initial voters to bootstrap an empty log; if none, peers send the log
 	Heartbeat time.Duration
 	Box       *seal.Box
 	Stream    raft.StreamLayer
@@ -113,14 +117,14 @@ type ReplicaConfig struct {
 	Gate      *disk.Gate
 }
 
-// NewReplica returns a replica with the empty state.
+// NewReplica returns a replica with an empty state.
 func NewReplica() *Replica {
 	r := &Replica{changed: make(chan struct{}), NewerVersion: make(chan error, 1), acks: newAcks()}
 	r.state.Store(state.New())
 	return r
 }
 
-// Open opens log and snapshots and starts raft.
+// Open opens the log and the snapshots, and starts Raft.
 func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 	r.name, r.log = cfg.Name, cfg.Log
 	if r.RaftLog, err = openLog(filepath.Join(cfg.Dir, LogFile), cfg.Box.Sub("raft"),
@@ -128,7 +132,8 @@ func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 		return err
 	}
 	r.RaftLog.onWriteError = disk.RateLimitedError(cfg.Log,
-		"the disk takes no log entry, so this coordinator confirms none; is the disk full?")
+		"cannot write to the Raft log, so this coordinator cannot acknowledge entries; check whether "+
+			"the disk is full")
 	logger := NewRaftLogger(cfg.Log)
 	files, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, 2, logger)
 	if err == nil {
@@ -146,7 +151,8 @@ func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 	r.Snapshots = &SnapshotStore{files: files, Dir: filepath.Join(cfg.Dir, SnapshotsDir),
 		box: cfg.Box.Sub("snapshot"), gate: cfg.Gate, logs: logs}
 	r.Snapshots.onWriteError = disk.RateLimitedError(cfg.Log,
-		"the disk takes no snapshot, so the previous one and the log since then stay; is the disk full?")
+		"cannot write a snapshot, so the previous snapshot and the log since then are kept; check "+
+			"whether the disk is full")
 	newest, err := r.Snapshots.Verify()
 	if err == nil {
 		err = r.Snapshots.sweep()
@@ -175,7 +181,7 @@ func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 	}
 	if r.Raft, err = raft.NewRaft(conf, (*FSM)(r), logs, r.RaftLog, r.Snapshots, r.trans); err != nil {
 		if r.haltError != nil {
-			err = r.haltError // raft says only that no snapshot could be loaded
+			err = r.haltError // Raft's own error only reports that no snapshot could be loaded
 		}
 		return errors.Join(fmt.Errorf("start raft: %w", err), r.trans.Close(), r.RaftLog.Close())
 	}
@@ -183,7 +189,7 @@ func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 	return nil
 }
 
-// bootstrap writes the founding voters into an empty log.
+// bootstrap writes the initial voters into an empty log.
 func (r *Replica) bootstrap(conf *raft.Config, voters []Voter) error {
 	exists, err := raft.HasExistingState(r.RaftLog, r.RaftLog, r.Snapshots)
 	if err != nil || exists && !r.isHalfBootstrapped() || len(voters) == 0 {
@@ -205,8 +211,9 @@ func (r *Replica) bootstrap(conf *raft.Config, voters []Voter) error {
 	return nil
 }
 
-// isHalfBootstrapped reports whether a crash came between the two writes of raft's bootstrap: the
-// first term, and the entry with the voters. Without that entry nobody would ever be elected.
+// isHalfBootstrapped reports whether a crash happened between the two writes of Raft's bootstrap:
+// the first term, and the entry that lists the voters. Without that entry, no leader could ever be
+// elected.
 func (r *Replica) isHalfBootstrapped() bool {
 	term, noTerm := r.RaftLog.GetUint64([]byte(keyTerm))
 	last, noIndex := r.RaftLog.LastIndex()
@@ -214,17 +221,19 @@ func (r *Replica) isHalfBootstrapped() bool {
 	return errors.Join(noTerm, noIndex, noList) == nil && term == 1 && last == 0 && len(snapshots) == 0
 }
 
-// State is the latest applied state.
+// State returns the latest applied state.
 func (r *Replica) State() *state.State { return r.state.Load() }
 
-// Changed returns a channel that is closed when the next state is applied. Call it before State.
+// Changed returns a channel that is closed when the state next changes. Call Changed before State
+// so that no change is missed.
 func (r *Replica) Changed() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.changed
 }
 
-// Wait returns the first applied state for which cond holds. It checks the present one first.
+// Wait blocks until cond is true for the applied state, and returns that state. It checks the
+// current state first.
 func (r *Replica) Wait(ctx context.Context, cond func(*state.State) bool) (*state.State, error) {
 	for {
 		changed := r.Changed()
@@ -239,7 +248,7 @@ func (r *Replica) Wait(ctx context.Context, cond func(*state.State) bool) (*stat
 	}
 }
 
-// SetState publishes a new state.
+// SetState replaces the current state and wakes all waiters.
 func (r *Replica) SetState(s *state.State) {
 	r.state.Store(s)
 	r.mu.Lock()
@@ -248,15 +257,15 @@ func (r *Replica) SetState(s *state.State) {
 	r.mu.Unlock()
 }
 
-// Propose puts an encoded command into the log and waits until this replica has applied it. After
-// ErrNotLeader nothing happened. A *RefusedError means that Apply refused the command. After any
-// other error the command may or may not be committed.
+// Propose appends an encoded command to the log and waits until this replica has applied it.
+// ErrNotLeader means that nothing was appended. A *RefusedError means that state.Apply rejected the
+// command. After any other error the command may or may not have been committed.
 func (r *Replica) Propose(ctx context.Context, command []byte) (index uint64, err error) {
 	if len(command) > state.MaxCommand {
-		return 0, &RefusedError{fmt.Errorf("command of %d bytes, at most %d are allowed", len(command),
+		return 0, &RefusedError{fmt.Errorf("the command has %d bytes; the maximum is %d", len(command),
 			state.MaxCommand)}
 	}
-	if err := r.State().Understands(command); err != nil { // refuse it before it reaches every log
+	if err := r.State().Understands(command); err != nil { // reject it before it is replicated
 		return 0, &RefusedError{err}
 	}
 	if err := ctx.Err(); err != nil {
@@ -278,13 +287,14 @@ func (r *Replica) Propose(ctx context.Context, command []byte) (index uint64, er
 	return f.Index(), nil
 }
 
-// AnnounceCommit tells the other replicas at once what is committed. Raft sends that with the next
-// entry, and otherwise only after up to 100 ms; a barrier is such an entry.
+// AnnounceCommit sends the current commit index to the other replicas immediately. Raft sends the
+// index with the next entry, or otherwise after up to 100 ms, so AnnounceCommit appends a barrier
+// entry.
 func (r *Replica) AnnounceCommit() { r.Raft.Barrier(ApplyTimeout) }
 
-// await starts a raft operation and waits for it or for the end of ctx. If ctx ends first, the
-// outcome is unknown. Raft has no deadlines of its own: its main loop blocks while the disk cannot
-// store a term and while a snapshot arrives.
+// await starts a Raft operation and waits until it completes or ctx is done. If ctx is done first,
+// the outcome is unknown. Raft has no deadlines of its own, and its main loop blocks while a term
+// cannot be stored or a snapshot is being received.
 func await[F raft.Future](ctx context.Context, r *Replica, ask func() F) (none F, _ error) {
 	type answer struct {
 		future F
@@ -309,14 +319,14 @@ func await[F raft.Future](ctx context.Context, r *Replica, ask func() F) (none F
 	}
 }
 
-// lastCommand returns the index of the last command up to an entry. Raft's log also holds entries
-// of its own, which a state does not count.
+// lastCommand returns the index of the last command at or before the index commit. It skips Raft's
+// internal entries, which do not advance State.Index.
 func (r *Replica) lastCommand(commit uint64) (uint64, error) {
 	for i := commit; i > r.State().Index; i-- {
 		var l raft.Log
 		err := r.Snapshots.logs.GetLog(i, &l)
 		if errors.Is(err, raft.ErrLogNotFound) {
-			break // a snapshot of an applied state replaced it
+			break // the entry was compacted into a snapshot of an applied state
 		}
 		if err != nil {
 			return 0, fmt.Errorf("read entry %d: %w", i, err)
@@ -341,10 +351,10 @@ func (r *Replica) WaitForChange(ctx context.Context, d time.Duration) error {
 	return nil
 }
 
-// StepDown hands leadership to another replica. It fails if there is no other.
+// StepDown transfers leadership to another voter. It fails if there is no other voter.
 func (r *Replica) StepDown() error { return r.Raft.LeadershipTransfer().Error() }
 
-// TransferLeadership hands leadership to a certain voter.
+// TransferLeadership transfers leadership to the voter v.
 func (r *Replica) TransferLeadership(ctx context.Context, v state.Coordinator) error {
 	_, err := await(ctx, r, func() raft.Future {
 		return r.Raft.LeadershipTransferToServer(raft.ServerID(v.Name), raft.ServerAddress(v.Address))
@@ -352,7 +362,7 @@ func (r *Replica) TransferLeadership(ctx context.Context, v state.Coordinator) e
 	return err
 }
 
-// LastWriteError returns why the last write to the log failed, or nil if it succeeded.
+// LastWriteError returns the error of the last write to the log, or nil if that write succeeded.
 func (r *Replica) LastWriteError() error {
 	if why := r.RaftLog.writeError.Load(); why != nil {
 		return *why
@@ -360,16 +370,18 @@ func (r *Replica) LastWriteError() error {
 	return nil
 }
 
-// CheckWritable returns why the disk takes no log entries, or nil if it does.
+// CheckWritable returns the error that prevents writes to the log, or nil if the log is writable.
 func (r *Replica) CheckWritable() error { return r.RaftLog.checkWritable() }
 
-// Leader returns the name and address of the leader that this replica knows, or empty strings.
+// Leader returns the name and address of the current leader, or empty strings if no leader is
+// known.
 func (r *Replica) Leader() (name, address string) {
 	a, id := r.Raft.LeaderWithID()
 	return string(id), string(a)
 }
 
-// LeaderContext returns a context that ends when Leader has another answer. Call it before Leader.
+// LeaderContext returns a context that is cancelled when the leader changes. Call LeaderContext
+// before Leader so that no change is missed.
 func (r *Replica) LeaderContext() context.Context {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -379,7 +391,8 @@ func (r *Replica) LeaderContext() context.Context {
 	return r.leaderCtx
 }
 
-// observe is called by raft for each of its events, and has none delivered.
+// observe is a Raft observer filter that cancels the leader context when the leader changes. It
+// always returns false, so no event is delivered to a channel.
 func (r *Replica) observe(o *raft.Observation) bool {
 	if _, ok := o.Data.(raft.LeaderObservation); ok {
 		r.mu.Lock()
@@ -392,12 +405,12 @@ func (r *Replica) observe(o *raft.Observation) bool {
 	return false
 }
 
-// Term is raft's current term.
+// Term returns the current Raft term.
 func (r *Replica) Term() uint64 { return r.Raft.CurrentTerm() }
 
-// RunWhileLeader calls f each time this replica becomes leader. A barrier comes first, so f sees
-// everything committed before. The context of f ends with the leadership, and RunWhileLeader waits
-// for f. It returns when ctx ends.
+// RunWhileLeader calls f each time this replica becomes the leader. It first waits for a barrier,
+// so f sees all previously committed entries. When leadership is lost, it cancels f's context and
+// waits for f to return. RunWhileLeader returns when ctx is done.
 func (r *Replica) RunWhileLeader(ctx context.Context, f func(ctx context.Context, term uint64)) {
 	stop := func() {}
 	defer func() { stop() }()
@@ -405,7 +418,7 @@ func (r *Replica) RunWhileLeader(ctx context.Context, f func(ctx context.Context
 		select {
 		case <-ctx.Done():
 			return
-		case <-r.Raft.LeaderCh(): // only the latest change arrives, so an earlier leadership has ended
+		case <-r.Raft.LeaderCh(): // changes can be coalesced, so always stop the previous call of f
 			stop()
 			stop = func() {}
 			term, leads := r.awaitLeaderBarrier(ctx)
@@ -423,8 +436,8 @@ func (r *Replica) RunWhileLeader(ctx context.Context, f func(ctx context.Context
 	}
 }
 
-// awaitLeaderBarrier waits until this replica has applied everything committed before. leads is
-// false if it lost leadership meanwhile.
+// awaitLeaderBarrier waits until this replica has applied all previously committed entries. leads
+// is false if the replica lost leadership while waiting.
 func (r *Replica) awaitLeaderBarrier(ctx context.Context) (term uint64, leads bool) {
 	for ctx.Err() == nil && r.Raft.State() == raft.Leader {
 		term := r.Term()
@@ -437,23 +450,25 @@ func (r *Replica) awaitLeaderBarrier(ctx context.Context) (term uint64, leads bo
 	return 0, false
 }
 
-// StopWaitingForDisk makes raft stop retrying to store its term on a disk that refuses it.
+// StopWaitingForDisk stops the retries of a failed write of the Raft term, so that Raft can shut
+// down.
 func (r *Replica) StopWaitingForDisk() { r.RaftLog.closing.Store(true) }
 
-// Close stops raft. With handOn, a leader first hands leadership to another replica.
+// Close stops Raft. If handOn is true and this replica is the leader, it first transfers leadership
+// to another replica.
 func (r *Replica) Close(handOn bool) error {
 	if handOn && r.Raft.State() == raft.Leader {
-		_ = r.Raft.LeadershipTransfer().Error() // a lone voter has no successor
+		_ = r.Raft.LeadershipTransfer().Error() // fails if this is the only voter
 	}
 	r.StopWaitingForDisk()
 	r.drain()
 	ended := r.Raft.Shutdown()
-	err := r.trans.Close() // ends the calls that raft's goroutines wait for
+	err := r.trans.Close() // aborts the RPCs that Raft's goroutines are blocked on
 	return errors.Join(err, ended.Error(), r.RaftLog.Close())
 }
 
-// drain gives raft a moment to answer what await has asked. Raft never answers an operation that is
-// still queued at its shutdown, so that goroutine of await would stay for ever.
+// drain waits briefly for the operations started by await to complete. Raft never completes an
+// operation that is still queued at shutdown, which would leak await's goroutine.
 func (r *Replica) drain() {
 	const moment = 5 * time.Millisecond
 	r.closing.Store(true)
@@ -462,10 +477,11 @@ func (r *Replica) drain() {
 	}
 }
 
-// FSM is the replica as raft's state machine.
+// FSM adapts a Replica to the raft.FSM interface.
 type FSM Replica
 
-// Apply applies one committed entry. It returns the refusal, or nil.
+// Apply applies one committed entry. It returns an error if the command was rejected, and nil
+// otherwise.
 func (f *FSM) Apply(l *raft.Log) any {
 	r := (*Replica)(f)
 	if r.haltError != nil {
@@ -485,22 +501,24 @@ func (f *FSM) Apply(l *raft.Log) any {
 	return nil
 }
 
-// stop halts this replica after an entry or snapshot of a newer version. Skipping it would make
-// this replica's state differ from the others'.
+// stop halts this replica after an entry or snapshot written by a newer version of choir. Skipping
+// the entry or snapshot would make this replica's state diverge from the other replicas.
 func (f *FSM) stop(err error) error {
 	f.haltError = err
 	f.NewerVersion <- err
 	return err
 }
 
-// Snapshot only captures a pointer, as states are immutable.
+// Snapshot returns a snapshot of the current state. It only copies a pointer, because states are
+// immutable.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	r := (*Replica)(f)
 	return fsmSnapshot{r.State()}, r.haltError
 }
 
-// Restore replaces the state with a snapshot's. After a snapshot of a newer version it refuses
-// older ones too, because the log since then is gone.
+// Restore replaces the state with the content of a snapshot. Once it has seen a snapshot from a
+// newer version of choir, it also rejects earlier snapshots, because the log entries that follow
+// them have been deleted.
 func (f *FSM) Restore(rc io.ReadCloser) error {
 	if f.haltError != nil {
 		return errors.Join(f.haltError, rc.Close())
@@ -519,7 +537,7 @@ func (f *FSM) Restore(rc io.ReadCloser) error {
 
 type fsmSnapshot struct{ s *state.State }
 
-// Persist writes the state.
+// Persist writes the state to sink.
 func (f fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := f.s.Write(sink); err != nil {
 		return errors.Join(err, sink.Cancel())
@@ -527,5 +545,5 @@ func (f fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	return sink.Close()
 }
 
-// Release does nothing: the state is shared.
+// Release does nothing, because the snapshot holds no resources of its own.
 func (fsmSnapshot) Release() {}

@@ -17,12 +17,12 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// scrubEntries is how many log entries Scrub reads between two pauses.
+// scrubEntries is the number of log entries that Scrub reads between pauses.
 const scrubEntries = 256
 
-// Scrub slowly reads every log entry and snapshot and calls found for each damaged one. It then
-// takes a new snapshot of the state in memory, which was built from intact data, and deletes what
-// was damaged.
+// Scrub reads every log entry and snapshot at a limited rate and calls found for each damaged one.
+// If it finds damage, it takes a new snapshot of the in-memory state, which was built from intact
+// data, and deletes the damaged data.
 func (r *Replica) Scrub(ctx context.Context, found func(what string)) error {
 	entry, err := r.RaftLog.scrub(ctx, found)
 	if err != nil {
@@ -47,7 +47,7 @@ func (r *Replica) Scrub(ctx context.Context, found func(what string)) error {
 		return err
 	}
 	if entry > meta.Index {
-		return fmt.Errorf("raft entry %d is not applied yet", entry)
+		return fmt.Errorf("damaged raft entry %d has not been applied yet", entry)
 	}
 	if entry > 0 {
 		if err := r.Snapshots.logs.DeleteRange(0, entry); err != nil {
@@ -60,7 +60,8 @@ func (r *Replica) Scrub(ctx context.Context, found func(what string)) error {
 	return r.Snapshots.remove(snapshots)
 }
 
-// scrub returns the last damaged entry, or 0 if there is none.
+// scrub verifies every log entry and returns the index of the last damaged entry, or 0 if there is
+// none.
 func (s *LogStore) scrub(ctx context.Context, found func(what string)) (last uint64, err error) {
 	from, err := s.FirstIndex()
 	for more := err == nil; more; {
@@ -96,7 +97,7 @@ func (s *LogStore) scrub(ctx context.Context, found func(what string)) (last uin
 	return last, err
 }
 
-// damaged lists the snapshots that do not verify.
+// damaged returns the ids of the snapshots that fail verification.
 func (s *SnapshotStore) damaged() (ids []string, err error) {
 	metas, err := s.List()
 	if err != nil {
@@ -107,7 +108,7 @@ func (s *SnapshotStore) damaged() (ids []string, err error) {
 		if err == nil {
 			err = content.Close()
 		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // ErrNotExist: raft has removed it meanwhile
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // ErrNotExist means Raft just removed it
 			ids = append(ids, m.ID)
 		}
 	}

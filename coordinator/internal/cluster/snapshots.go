@@ -17,18 +17,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// SnapshotStore keeps raft's snapshot files sealed under the coordinator's data key. Between
-// replicas a snapshot travels as plaintext inside mutual TLS. The seal covers the index, term and
-// voters that raft writes beside a snapshot.
+// SnapshotStore stores Raft's snapshot files encrypted with the coordinator's data key. The index,
+// term and voters that Raft writes next to a snapshot are authenticated as associated data.
+// Snapshots sent between replicas are protected by mutual TLS only.
 type SnapshotStore struct {
 	files        *raft.FileSnapshotStore
-	Dir          string // of files
+	Dir          string // directory of the snapshot files
 	box          *seal.Box
 	gate         *disk.Gate
 	logs         raft.LogStore
-	onWriteError func(error) // is called when a snapshot could not be written; may be nil
+	onWriteError func(error) // called when writing a snapshot fails; may be nil
 
-	mu         sync.Mutex      // guards begun, and keeps sweep away from a new snapshot
+	mu         sync.Mutex      // guards inProgress; stops sweep from removing a new snapshot
 	inProgress map[string]bool // ids of snapshots being written
 }
 
@@ -48,7 +48,7 @@ func (s *SnapshotStore) begin(
 	return sink, nil
 }
 
-// end forgets a snapshot that was written or given up, and sweeps.
+// end marks a finished or cancelled snapshot as no longer in progress, and calls sweep.
 func (s *SnapshotStore) end(id string) error {
 	s.mu.Lock()
 	delete(s.inProgress, id)
@@ -56,8 +56,8 @@ func (s *SnapshotStore) end(id string) error {
 	return s.sweep()
 }
 
-// sweep removes unfinished snapshots, which raft never deletes. On a full disk they would keep the
-// last free space.
+// sweep removes unfinished snapshots, which Raft never deletes. On a full disk they would occupy
+// the last free space.
 func (s *SnapshotStore) sweep() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,16 +69,16 @@ func (s *SnapshotStore) sweep() error {
 		if s.inProgress[strings.TrimSuffix(filepath.Base(path), ".tmp")] {
 			continue
 		}
-		// raft may still have the file open, which would keep its space
+		// Truncate first: if Raft still has the file open, deleting it frees no space.
 		_ = os.Truncate(filepath.Join(path, "state.bin"), 0)
 		if err := os.RemoveAll(path); err != nil {
-			return fmt.Errorf("sweep snapshots: %w", err)
+			return fmt.Errorf("remove unfinished snapshots: %w", err)
 		}
 	}
 	return nil
 }
 
-// reportFailure reports why a snapshot was not written, and returns err.
+// reportFailure passes a snapshot write error to onWriteError and returns err.
 func (s *SnapshotStore) reportFailure(err error) error {
 	if err != nil && s.onWriteError != nil && !errors.Is(err, disk.ErrKilled) {
 		s.onWriteError(err)
@@ -86,8 +86,8 @@ func (s *SnapshotStore) reportFailure(err error) error {
 	return err
 }
 
-// Verify opens every snapshot once. It returns the metadata of the newest one, or zero if there is
-// none.
+// Verify checks that every snapshot can be decrypted. It returns the metadata of the newest
+// snapshot, or the zero value if there is none.
 func (s *SnapshotStore) Verify() (newest raft.SnapshotMeta, err error) {
 	metas, err := s.List()
 	if err != nil {
@@ -108,17 +108,19 @@ func (s *SnapshotStore) Verify() (newest raft.SnapshotMeta, err error) {
 	return newest, nil
 }
 
-// anchor makes sure that the log has an entry of the right term at the end of the newest snapshot.
-// A snapshot from another replica comes without that entry. If raft then sent the entries after it
-// twice, it would find no predecessor and request the same snapshot forever. The anchor is the
-// first entry in the log. A replica that needs it gets the snapshot instead, so the anchor is never
-// sent or applied.
+// anchor makes sure that the log has an entry with the index and term of the newest snapshot. A
+// snapshot received from another replica arrives without that entry. If the leader then resent the
+// entries that follow it, Raft would find no preceding entry and would request the same snapshot
+// forever.
+//
+// The anchor becomes the first entry in the log. A replica that needs this entry receives the
+// snapshot instead, so the anchor is never sent or applied.
 func (s *SnapshotStore) anchor(index, term uint64) error {
 	var l raft.Log
 	if err := s.logs.GetLog(index, &l); index <= 1 || err == nil && l.Term == term {
 		return nil
 	} else if err != nil && !errors.Is(err, raft.ErrLogNotFound) && !errors.Is(err, seal.ErrSealed) {
-		// a damaged entry counts as missing
+		// ErrSealed is not returned, because a damaged entry is treated as missing.
 		return err
 	}
 	if err := s.logs.DeleteRange(0, index-1); err != nil {
@@ -127,11 +129,11 @@ func (s *SnapshotStore) anchor(index, term uint64) error {
 	return s.logs.StoreLog(&raft.Log{Index: index, Term: term, Type: raft.LogNoop})
 }
 
-// SnapshotsDir is raft's name for the directory of snapshots.
+// SnapshotsDir is the name of the subdirectory in which Raft stores snapshots.
 const SnapshotsDir = "snapshots"
 
-// restrictToOwner makes a directory and everything in it accessible to its owner only. Raft makes
-// snapshots readable for everybody.
+// restrictToOwner makes a directory and everything in it accessible only to its owner. The raft
+// library creates world-readable snapshots.
 func restrictToOwner(dir string) error {
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -150,14 +152,14 @@ func (s *SnapshotStore) restrict(sink raft.SnapshotSink, err error) (raft.Snapsh
 	if err != nil {
 		return nil, err
 	}
-	partial := filepath.Join(s.Dir, sink.ID()+".tmp") // the name until it is complete
+	partial := filepath.Join(s.Dir, sink.ID()+".tmp") // Raft's name for an unfinished snapshot
 	if err := restrictToOwner(partial); err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
 	return sink, nil
 }
 
-// snapshotAssociatedData returns the associated data of a snapshot's seal.
+// snapshotAssociatedData returns the associated data with which a snapshot is encrypted.
 func snapshotAssociatedData(index, term uint64, c raft.Configuration, ci uint64) []byte {
 	return fmt.Appendf(nil, "snapshot|%d|%d|%d|%x", index, term, ci, raft.EncodeConfiguration(c))
 }
@@ -183,7 +185,7 @@ func (s *SnapshotStore) Create(
 	return sink, nil
 }
 
-// List lists snapshots, newest first.
+// List returns the metadata of all snapshots, newest first.
 func (s *SnapshotStore) List() ([]*raft.SnapshotMeta, error) { return s.files.List() }
 
 // Open decrypts a snapshot.
@@ -200,13 +202,13 @@ func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	plain, err := s.box.OpenInPlace(snapshotAssociatedData(meta.Index, meta.Term, meta.Configuration,
 		meta.ConfigurationIndex), sealed)
 	if err != nil {
-		return nil, nil, fmt.Errorf("snapshot %s does not verify; %s: %w", id, DamageHint, err)
+		return nil, nil, fmt.Errorf("snapshot %s failed its integrity check; %s: %w", id, DamageHint, err)
 	}
 	meta.Size = int64(len(plain))
 	return meta, io.NopCloser(bytes.NewReader(plain)), nil
 }
 
-// sealedSink collects a snapshot and seals it when it is complete.
+// sealedSink buffers a snapshot in memory and encrypts it when it is complete.
 type sealedSink struct {
 	raft.SnapshotSink
 	store          *SnapshotStore
@@ -217,10 +219,11 @@ type sealedSink struct {
 	ended          bool
 }
 
-// Write appends plaintext.
+// Write appends plaintext to the buffer.
 func (s *sealedSink) Write(b []byte) (int, error) { return s.plain.Write(b) }
 
-// Close seals the snapshot and makes it durable. Raft calls it again after Persist has.
+// Close encrypts the snapshot and writes it durably. It is idempotent, because both Persist and
+// Raft call it.
 func (s *sealedSink) Close() error {
 	if s.ended {
 		return nil
@@ -231,7 +234,7 @@ func (s *sealedSink) Close() error {
 		if err == nil {
 			err = s.SnapshotSink.Close()
 		} else {
-			_ = s.SnapshotSink.Cancel() // it fails for the same reason as the write
+			_ = s.SnapshotSink.Cancel() // would fail for the same reason as the write
 		}
 		return errors.Join(err, s.store.end(s.ID()))
 	})

@@ -9,16 +9,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// StateOfWholeLog returns the state after all entries in this replica's log, committed or not. A
-// replica that starts without a majority applies nothing after its last snapshot, so this is the
-// only way to save what it knows. The replica's own state does not change.
+// StateOfWholeLog returns the state that results from applying all entries in this replica's log,
+// whether or not they are committed. A replica that starts without a quorum applies nothing after
+// its last snapshot, so this is the only way to back up its later entries. The replica's own state
+// does not change.
 func (r *Replica) StateOfWholeLog() (*state.State, error) {
 	first, err := r.RaftLog.FirstIndex()
 	if err != nil {
 		return nil, fmt.Errorf("read log: %w", err)
 	}
-	s := r.State() // after first, so that no snapshot in between hides a command
-	// A state does not count raft's own entries, which a snapshot may have replaced.
+	s := r.State() // read after first, so that a concurrent snapshot cannot hide a command
+	// Raft's internal entries do not advance s.Index and may have been compacted into a snapshot,
+	// so start no earlier than first.
 	for i, last := max(first, s.Index+1), r.Raft.LastIndex(); first > 0 && i <= last; i++ {
 		var l raft.Log
 		if err := r.RaftLog.GetLog(i, &l); err != nil {

@@ -11,21 +11,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Voter is a founding coordinator.
+// Voter describes one of the initial coordinators of a federation.
 type Voter struct {
-	Name    string   // as in its certificate; also its raft id
-	Address string   // host:port under which nodes and peers reach it
-	Chain   [][]byte // identity certificate, DER, leaf first, without the root
+	Name    string   // name in its certificate; also its Raft server id
+	Address string   // host:port at which nodes and peers reach it
+	Chain   [][]byte // DER certificate chain, leaf first, without the root
 }
 
 const (
-	maxPromotionLag = 64 // a new replica gets a vote when it lacks at most this many entries
+	maxPromotionLag = 64 // maximum lag, in entries, at which a new replica is promoted to voter
 	votersTimeout   = 5 * time.Second
 )
 
-// ReconcileVoters moves raft's configuration one step closer to the voters in the state. applied
-// returns the last log entry that a coordinator has applied. pending is true while another step is
-// needed.
+// ReconcileVoters moves the Raft configuration one step closer to the list of coordinators in the
+// state. applied must return the index of the last log entry that a coordinator has applied.
+// pending is true if ReconcileVoters needs to be called again.
 func (r *Replica) ReconcileVoters(
 	applied func(state.Coordinator) (uint64, bool),
 ) (pending bool, err error) {
@@ -42,12 +42,12 @@ func (r *Replica) ReconcileVoters(
 		if _, ok := s.Coordinator(name); ok {
 			continue
 		}
-		if name == r.name { // the next leader removes it
+		if name == r.name { // step down, so that the next leader removes this replica
 			return true, r.Raft.LeadershipTransfer().Error()
 		}
-		r.log.Info("coordinator loses its vote", "voter", name)
-		// Remove it at once. If the others need its vote for that, they have it only while it still hears
-		// from this leader.
+		r.log.Info("removing a coordinator from the Raft voters", "voter", name)
+		// Remove the server immediately. If this change needs the server's own vote, that vote is
+		// available only while the server still receives messages from this leader.
 		if err := r.Raft.RemoveServer(srv.ID, 0, votersTimeout).Error(); err != nil {
 			return true, fmt.Errorf("remove voter %s: %w", name, err)
 		}
@@ -59,7 +59,7 @@ func (r *Replica) ReconcileVoters(
 			pending = true
 			if err := r.Raft.AddNonvoter(raft.ServerID(v.Name), raft.ServerAddress(v.Address), 0,
 				votersTimeout).Error(); err != nil {
-				return true, fmt.Errorf("send the log to %s: %w", v.Name, err)
+				return true, fmt.Errorf("add %s as a non-voter: %w", v.Name, err)
 			}
 		case servers[i].Suffrage != raft.Voter:
 			pending = true
@@ -68,30 +68,31 @@ func (r *Replica) ReconcileVoters(
 			}
 			if err := r.Raft.AddVoter(raft.ServerID(v.Name), raft.ServerAddress(v.Address), 0,
 				votersTimeout).Error(); err != nil {
-				return true, fmt.Errorf("give %s a vote: %w", v.Name, err)
+				return true, fmt.Errorf("promote %s to voter: %w", v.Name, err)
 			}
-			r.log.Info("coordinator has a vote", "voter", v.Name)
+			r.log.Info("coordinator promoted to Raft voter", "voter", v.Name)
 		case string(servers[i].Address) != v.Address:
 			pending = true
 			if err := r.Raft.AddVoter(raft.ServerID(v.Name), raft.ServerAddress(v.Address), 0,
 				votersTimeout).Error(); err != nil {
-				return true, fmt.Errorf("move %s: %w", v.Name, err)
+				return true, fmt.Errorf("change the address of %s: %w", v.Name, err)
 			}
 		}
 	}
 	return pending, nil
 }
 
-// Servers returns raft's latest configuration on this replica.
+// Servers returns the servers in this replica's latest Raft configuration.
 func (r *Replica) Servers() ([]raft.Server, error) {
 	f := r.Raft.GetConfiguration()
 	if err := f.Error(); err != nil {
-		return nil, fmt.Errorf("read raft's configuration: %w", err)
+		return nil, fmt.Errorf("read raft configuration: %w", err)
 	}
 	return f.Configuration().Servers, nil
 }
 
-// HasVote reports whether raft's latest configuration here gives a coordinator a vote.
+// HasVote reports whether the named coordinator is a voter in this replica's latest Raft
+// configuration.
 func (r *Replica) HasVote(name string) bool {
 	servers, err := r.Servers()
 	return err == nil &&
@@ -99,7 +100,8 @@ func (r *Replica) HasVote(name string) bool {
 			func(s raft.Server) bool { return string(s.ID) == name && s.Suffrage == raft.Voter })
 }
 
-// ConfiguredCoordinators lists the coordinators in raft's latest configuration here, by name.
+// ConfiguredCoordinators returns the coordinators in this replica's latest Raft configuration,
+// sorted by name.
 func (r *Replica) ConfiguredCoordinators() (out []state.Coordinator) {
 	servers, _ := r.Servers()
 	for _, s := range servers {
@@ -119,16 +121,16 @@ func (r *Replica) Unapplied() uint64 {
 	return last - min(r.State().Index, last)
 }
 
-// HasServer reports whether raft's latest configuration here has a coordinator. It is true if the
-// configuration cannot be read.
+// HasServer reports whether this replica's latest Raft configuration contains the named
+// coordinator. It also returns true if the configuration cannot be read.
 func (r *Replica) HasServer(name string) bool {
 	servers, err := r.Servers()
 	return err != nil ||
 		slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == name })
 }
 
-// HasUnknownServer reports whether raft's configuration has a server that is no coordinator in the
-// state. It is true if the configuration cannot be read.
+// HasUnknownServer reports whether the Raft configuration contains a server that is not a
+// coordinator in s. It also returns true if the configuration cannot be read.
 func (r *Replica) HasUnknownServer(s *state.State) bool {
 	servers, err := r.Servers()
 	return err != nil || slices.ContainsFunc(servers, func(srv raft.Server) bool {
@@ -137,12 +139,13 @@ func (r *Replica) HasUnknownServer(s *state.State) bool {
 	})
 }
 
-// checkApproval refuses to admit a coordinator while raft still counts a former one of the same
-// name, because an empty replica must not inherit a vote. It accepts all other commands.
+// checkApproval rejects a command that admits a coordinator while a removed coordinator with the
+// same name is still in the Raft configuration, because an empty replica must not inherit a vote.
+// It accepts all other commands.
 func (r *Replica) checkApproval(command []byte) error {
 	cmd, err := state.DecodeCommand(command)
 	if err != nil || cmd.GetApproveCoordinator() == nil {
-		return nil // Apply refuses what cannot be decoded
+		return nil // state.Apply rejects commands that cannot be decoded
 	}
 	name := cmd.GetApproveCoordinator().Name
 	if _, ok := r.State().Coordinator(name); ok {

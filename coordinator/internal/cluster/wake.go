@@ -1,6 +1,6 @@
 package cluster
 
-// Wake ends each WaitForChange, as a new state would.
+// Wake makes all pending WaitForChange calls return, as if the state had changed.
 func (r *Replica) Wake() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -22,20 +22,22 @@ import (
 )
 
 const (
-	handshakeTimeout = time.Minute          // a fleet that returns at once queues for the processors
-	acceptBackoff    = 5 * time.Millisecond // after a failed accept; it doubles up to a second
+	handshakeTimeout = time.Minute          // handshakes queue for CPU when a fleet reconnects
+	acceptBackoff    = 5 * time.Millisecond // first delay after a failed accept; doubles up to 1 s
 )
 
-// peerBackoff reconnects to a peer quickly, as it may only have restarted and rounds wait for it.
+// peerBackoff makes gRPC reconnect to a peer quickly, because the peer may only have restarted and
+// rounds may be waiting for it.
 var peerBackoff = grpc.ConnectParams{
 	Backoff: backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2,
 		MaxDelay: 2 * time.Second},
 	MinConnectTimeout: 2 * time.Second,
 }
 
-// Wire is the coordinator's only port and all its connections. Every accepted connection uses TLS
-// 1.3, and the protocol negotiated in the handshake selects gRPC, raft, gossip or the console. Wire
-// tracks incoming and outgoing connections, so that Kill cuts them all at once.
+// Wire manages the coordinator's single port and all its connections. Every accepted connection
+// uses TLS 1.3, and the protocol negotiated in the handshake (ALPN) selects gRPC, Raft, gossip or
+// the console. Wire tracks incoming and outgoing connections so that Kill can close them all at
+// once.
 type Wire struct {
 	Listener  net.Listener
 	DialTCP   func(ctx context.Context, address string) (net.Conn, error)
@@ -44,31 +46,33 @@ type Wire struct {
 	Identify  func(tls.ConnectionState) (seal.Identity, error)
 	Allowed   func(proto string, role seal.Role) bool
 	Log       *slog.Logger
-	// CountRefused is called for each refused connection.
+	// CountRefused is called for each rejected connection.
 	CountRefused func()
-	// NodeConnected is called when a node's connection begins or ends; may be nil.
+	// NodeConnected is called when a node connects or disconnects. It may be nil.
 	NodeConnected func(name string, connected bool)
 	Address       net.Addr
 	queues        map[string]*connQueue
 	wg            sync.WaitGroup
-	killed        chan struct{} // closed by kill
-	// most handshakes under way; a further one closes the oldest, so nobody can block the port
+	killed        chan struct{} // closed by Kill
+	// maxHandshakes is the maximum number of concurrent handshakes. At the limit, a new handshake
+	// closes the oldest one, so that stalled clients cannot block the port.
 	maxHandshakes int
-	cpuSlots      chan struct{} // one for each handshake that computes
+	cpuSlots      chan struct{} // semaphore for handshakes that are using the CPU
 
 	mu      sync.Mutex // guards the fields below
 	conns   map[*trackedConn]bool
-	waiting []*trackedConn // for the end of their handshake, oldest first
+	waiting []*trackedConn // connections with a handshake in progress, oldest first
 	dead    bool
 }
 
-// Address is the address of a listener, as text.
+// Address is a host:port string that implements net.Addr.
 type Address string
 
 func (a Address) Network() string { return "tcp" }
 func (a Address) String() string  { return string(a) }
 
-// Prepare creates the queues of the protocols. Start accepts connections until Close or Kill.
+// Prepare creates a connection queue for each protocol. Call it before Start, which accepts
+// connections until Close or Kill is called.
 func (w *Wire) Prepare() {
 	w.conns = map[*trackedConn]bool{}
 	w.killed = make(chan struct{})
@@ -88,14 +92,14 @@ func (w *Wire) accept() {
 		conn, err := w.Listener.Accept()
 		if errors.Is(err, net.ErrClosed) || err != nil && w.isDead() {
 			if !w.isDead() {
-				// Somebody else closed the listener. End gRPC, and with it the coordinator's Run, instead of
-				// listening to nothing.
+				// The listener was closed externally. Stop the gRPC server, which makes the
+				// coordinator's Run return, rather than keep running without a listener.
 				_ = w.queues[ProtoGRPC].Close()
 			}
 			return
 		}
 		if err != nil { // for example, too many open files
-			w.Log.Warn("accept connection", "error", err, "again_in", pause)
+			w.Log.Warn("could not accept a connection", "error", err, "again_in", pause)
 			select {
 			case <-time.After(pause):
 			case <-w.killed:
@@ -113,8 +117,8 @@ func (w *Wire) accept() {
 	}
 }
 
-// beginHandshake records a new handshake. If too many are under way it closes the oldest, which
-// makes room for new callers.
+// beginHandshake records a new handshake. If too many are in progress, it closes the oldest so that
+// new clients can still connect.
 func (w *Wire) beginHandshake(t *trackedConn) {
 	w.mu.Lock()
 	w.waiting = append(w.waiting, t)
@@ -147,7 +151,7 @@ func (w *Wire) handshake(conn *trackedConn) {
 	w.endHandshake(conn)
 	if err != nil {
 		w.CountRefused()
-		w.Log.Debug("handshake refused", "from", conn.RemoteAddr().String(), "error", err)
+		w.Log.Debug("TLS handshake failed", "from", conn.RemoteAddr().String(), "error", err)
 		_ = conn.Close()
 		return
 	}
@@ -157,10 +161,11 @@ func (w *Wire) handshake(conn *trackedConn) {
 		id, _ = w.Identify(tc.ConnectionState()) // verified in the handshake
 	}
 	conn.setPeer(id)
-	if proto != ProtoGRPC { // gRPC checks each call instead
+	if proto != ProtoGRPC { // gRPC authorises each call instead
 		if !w.Allowed(proto, id.Role) {
 			w.CountRefused()
-			w.Log.Warn("connection refused", "protocol", proto, "caller", CallerName(id))
+			w.Log.Warn("connection rejected: the caller may not use this protocol",
+				"protocol", proto, "caller", CallerName(id))
 			_ = tc.Close()
 			return
 		}
@@ -187,15 +192,15 @@ func (w *Wire) isDead() bool {
 	return w.dead
 }
 
-// trackedConn is a connection that the wire tracks until it is closed.
+// trackedConn is a connection that the Wire tracks until it is closed.
 type trackedConn struct {
 	net.Conn
 	wire      *Wire
-	peer      atomic.Pointer[seal.Identity] // the caller, once it is known
-	announced bool                          // NodeConnected was called; guarded by the wire's mu
+	peer      atomic.Pointer[seal.Identity] // the peer's identity, once it is known
+	announced bool                          // NodeConnected was called; guarded by wire.mu
 }
 
-// setPeer records the caller's identity. A caller without a certificate has none.
+// setPeer records the peer's identity. It does nothing for a peer without a certificate.
 func (t *trackedConn) setPeer(id seal.Identity) {
 	if id.Role == seal.RoleNone {
 		return
@@ -205,7 +210,7 @@ func (t *trackedConn) setPeer(id seal.Identity) {
 		return
 	}
 	t.wire.mu.Lock()
-	t.announced = t.wire.conns[t] // false if it is closed already
+	t.announced = t.wire.conns[t] // false if the connection is already closed
 	announced := t.announced
 	t.wire.mu.Unlock()
 	if announced {
@@ -213,7 +218,8 @@ func (t *trackedConn) setPeer(id seal.Identity) {
 	}
 }
 
-// Recheck closes the connections of callers that check refuses.
+// Recheck calls check for the identity of each connected peer and closes the connections for which
+// it returns an error.
 func (w *Wire) Recheck(check func(seal.Identity) error) {
 	w.mu.Lock()
 	var gone []*trackedConn
@@ -225,7 +231,7 @@ func (w *Wire) Recheck(check func(seal.Identity) error) {
 	w.mu.Unlock()
 	for _, t := range gone {
 		id := t.peer.Load()
-		w.Log.Info("connection closed: the caller is no longer admitted", "caller", CallerName(*id),
+		w.Log.Info("connection closed: the caller is no longer authorised", "caller", CallerName(*id),
 			"from", t.RemoteAddr().String())
 		_ = t.Close()
 	}
@@ -256,11 +262,11 @@ func (w *Wire) dial(ctx context.Context, address string) (*trackedConn, error) {
 	return w.track(conn)
 }
 
-// DialRaw is dial for gRPC.
+// DialRaw opens a tracked connection without TLS, for use as a gRPC dialer.
 func (w *Wire) DialRaw(ctx context.Context, address string) (net.Conn, error) {
 	conn, err := w.dial(ctx, address)
 	if err != nil {
-		return nil, err // no typed nil
+		return nil, err // avoid returning a typed nil
 	}
 	return conn, nil
 }
@@ -279,7 +285,7 @@ func (w *Wire) dialTLS(
 	if err := tc.HandshakeContext(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("dial %s at %s: %w", proto, address, err), conn.Close())
 	}
-	if id, err := w.Identify(tc.ConnectionState()); err == nil { // it was verified in the handshake
+	if id, err := w.Identify(tc.ConnectionState()); err == nil { // already verified in the handshake
 		conn.setPeer(id)
 	}
 	return tc, nil
@@ -289,7 +295,7 @@ func (w *Wire) dialTLS(
 func (w *Wire) DialPeer(name, address string) (*grpc.ClientConn, error) {
 	config := w.ClientTLS(ProtoGRPC, func(id seal.Identity) error {
 		if id.Name != name {
-			return fmt.Errorf("coordinator %s answers instead of %s", id.Name, name)
+			return fmt.Errorf("connected to coordinator %s; expected %s", id.Name, name)
 		}
 		return nil
 	})
@@ -298,7 +304,7 @@ func (w *Wire) DialPeer(name, address string) (*grpc.ClientConn, error) {
 		grpc.WithConnectParams(peerBackoff), grpc.WithChainUnaryInterceptor(line.closeIfIdle))...)
 }
 
-// Kill closes all connections and refuses new ones from then on. It may be called again.
+// Kill closes all connections and rejects new ones. It is idempotent.
 func (w *Wire) Kill() {
 	w.mu.Lock()
 	if !w.dead {
@@ -314,7 +320,7 @@ func (w *Wire) Kill() {
 	}
 }
 
-// Close kills the wire and waits for the goroutines that Start began.
+// Close calls Kill and waits for the goroutines launched by Start.
 func (w *Wire) Close() {
 	w.Kill()
 	for _, q := range w.queues {
@@ -323,13 +329,15 @@ func (w *Wire) Close() {
 	w.wg.Wait()
 }
 
-// ServerCredentials tells gRPC that the TLS handshake is complete.
+// ServerCredentials returns gRPC server credentials for connections whose TLS handshake the Wire
+// has already completed.
 func (w *Wire) ServerCredentials() credentials.TransportCredentials { return completedHandshake{} }
 
-// ListenerFor returns the accepted connections of one protocol.
+// ListenerFor returns a listener for the accepted connections of one protocol.
 func (w *Wire) ListenerFor(proto string) net.Listener { return w.queues[proto] }
 
-// completedHandshake are server credentials for connections whose handshake is complete.
+// completedHandshake implements gRPC server credentials for connections whose TLS handshake is
+// already complete.
 type completedHandshake struct {
 	credentials.TransportCredentials
 }
@@ -337,7 +345,7 @@ type completedHandshake struct {
 func (completedHandshake) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	tc, ok := conn.(*tls.Conn)
 	if !ok {
-		return nil, nil, fmt.Errorf("connection of type %T has no TLS", conn)
+		return nil, nil, fmt.Errorf("connection of type %T is not a TLS connection", conn)
 	}
 	if records, ok := tc.NetConn().(*rpc.RecordBatcher); ok {
 		conn = records.Over(tc)
@@ -380,11 +388,11 @@ func (q *connQueue) Accept() (net.Conn, error) {
 	}
 }
 
-// Close makes Accept fail.
+// Close makes pending and future Accept calls fail.
 func (q *connQueue) Close() error {
 	q.once.Do(func() { close(q.closed) })
 	return nil
 }
 
-// Addr is the coordinator's address.
+// Addr returns the coordinator's address.
 func (q *connQueue) Addr() net.Addr { return q.address }

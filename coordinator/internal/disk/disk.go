@@ -1,7 +1,9 @@
-// Package disk guards a coordinator's directory. Only one process may use it, nothing is written
-// after the coordinator was killed, and disk errors are logged at a limited rate.
+// Package disk controls access to a coordinator's directory. [Lock] ensures that only one process
+// uses the directory, and [Gate] ensures that nothing is written after the coordinator has been
+// killed. The package also has helpers to shred files and to log disk errors at a limited rate.
 //
-// It does not decide what is stored.
+// Package coordinator and its internal packages use it, and they define the content of the
+// directory.
 package disk
 
 import (
@@ -20,15 +22,16 @@ type Gate struct {
 	Writes sync.RWMutex // each write holds the read lock
 }
 
-// Kill refuses all further writes and waits for those under way, as if the power failed just after
-// them.
+// Kill rejects all further writes and waits for writes in progress to finish. The effect is like a
+// power failure just after those writes.
 func (g *Gate) Kill() {
 	g.closed.Store(true)
 	g.Writes.Lock()
 	defer g.Writes.Unlock()
 }
 
-// Write calls f, which changes the directory, unless the gate is closed. Calls must not be nested.
+// Write calls f, which modifies the directory. After Kill it returns ErrKilled instead. Calls must
+// not be nested.
 func (g *Gate) Write(f func() error) error {
 	g.Writes.RLock()
 	defer g.Writes.RUnlock()
@@ -38,7 +41,7 @@ func (g *Gate) Write(f func() error) error {
 	return f()
 }
 
-// Check returns ErrKilled after Kill.
+// Check returns ErrKilled if Kill has been called, and nil otherwise.
 func (g *Gate) Check() error {
 	if g.closed.Load() {
 		return ErrKilled
@@ -46,5 +49,6 @@ func (g *Gate) Check() error {
 	return nil
 }
 
-// ScrubRate is how many bytes per second are read to find damage.
+// ScrubRate is the rate, in bytes per second, at which stored data is read to check it for
+// corruption.
 const ScrubRate = 8 << 20

@@ -7,11 +7,12 @@ import (
 	"time"
 )
 
-// errorLogInterval is the least time between two equal errors in the log, as raft retries a failed
-// write at once.
+// errorLogInterval is the minimum interval between log lines for the same error. Raft retries a
+// failed write immediately, which would otherwise flood the log.
 const errorLogInterval = 10 * time.Second
 
-// RateLimitedError returns a function that logs an error, at most once in errorLogInterval.
+// RateLimitedError returns a function that logs an error with the given message, at most once per
+// errorLogInterval.
 func RateLimitedError(log *slog.Logger, text string) func(error) {
 	var last atomic.Int64 // Unix nanoseconds
 	return func(err error) {
@@ -22,7 +23,7 @@ func RateLimitedError(log *slog.Logger, text string) func(error) {
 	}
 }
 
-// warningLogInterval is the least time between two equal warnings about blobs.
+// warningLogInterval is the minimum interval between log lines for the same warning.
 const warningLogInterval = time.Minute
 
 // RateLimitedWarning returns a function that logs a warning at most once a minute, with the number

@@ -10,7 +10,8 @@ import (
 	"choir.example/internal/platform/shred"
 )
 
-// Shred destroys a file durably. Copies that the file system keeps are sealed under the data key.
+// Shred overwrites and deletes a file, and syncs its directory. Any copies that the file system
+// retains are still encrypted with the data key.
 func Shred(path string) error {
 	if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
 		return nil

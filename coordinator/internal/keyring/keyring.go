@@ -1,6 +1,6 @@
-// Package keyring keeps a coordinator's epoch keys, to which nodes seal their updates. Once a key
-// is destroyed, updates that were captured before can no longer be opened. Package coordinator
-// decides when to make and destroy keys.
+// Package keyring stores a coordinator's epoch keys, the short-lived keys to which nodes encrypt
+// their updates. Once a key is destroyed, previously captured updates can no longer be decrypted
+// with it (forward secrecy). Package coordinator decides when to create and destroy keys.
 package keyring
 
 import (
@@ -25,8 +25,9 @@ const (
 	epochSuffix = ".key"
 )
 
-// Keyring holds this voter's epoch keys, newest last. The newest one is announced or about to be;
-// rounds still use the older ones. Each key has its own file, sealed under the data key.
+// Keyring holds this coordinator's epoch keys, newest last. The newest key has been announced to
+// nodes or is about to be, while rounds may still use the older keys. Each key is stored in its own
+// file, encrypted with the data key.
 type Keyring struct {
 	gate *disk.Gate
 	dir  string
@@ -38,7 +39,7 @@ type Keyring struct {
 	created time.Time // creation time of the newest key, from its file
 }
 
-// Open reads the keys in a directory, or creates the first.
+// Open reads the keys in a directory. If there are none, it creates the first key.
 func Open(dir string, box *seal.Box, g *disk.Gate, now func() time.Time) (*Keyring, error) {
 	r := &Keyring{gate: g, dir: dir, box: box, now: now}
 	if err := r.migrateLegacyKey(); err != nil {
@@ -68,7 +69,8 @@ func Open(dir string, box *seal.Box, g *disk.Gate, now func() time.Time) (*Keyri
 	return r, nil
 }
 
-// migrateLegacyKey renames the only key of an earlier version to today's file name.
+// migrateLegacyKey moves the single key file written by older versions of choir to the current
+// per-epoch file name.
 func (r *Keyring) migrateLegacyKey() error {
 	old := filepath.Join(r.dir, "epoch.key")
 	b, found, err := sealedfile.File{Path: old, Box: r.box, Label: "epoch"}.ReadPrivate()
@@ -88,19 +90,20 @@ func (r *Keyring) migrateLegacyKey() error {
 	return disk.Shred(old)
 }
 
-// Path returns the file of an epoch's key.
+// Path returns the path of the key file for an epoch.
 func (r *Keyring) Path(epoch uint64) string {
 	return filepath.Join(r.dir, epochPrefix+strconv.FormatUint(epoch, 10)+epochSuffix)
 }
 
 func epochAssociatedData(epoch uint64) []byte { return fmt.Appendf(nil, "epoch|%d", epoch) }
 
-// read returns nil for a key whose destruction a crash interrupted.
+// read reads a key file. It returns a nil key if the file was being shredded when the coordinator
+// crashed, and finishes deleting that file.
 func (r *Keyring) read(path string) (*seal.EpochKey, error) {
 	text := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(path), epochPrefix), epochSuffix)
 	epoch, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return nil, fmt.Errorf("epoch key %s: its name has no number", path)
+		return nil, fmt.Errorf("epoch key %s: the file name does not contain an epoch number", path)
 	}
 	sealed, err := seal.ReadPrivate(path)
 	if err != nil {
@@ -122,8 +125,8 @@ func (r *Keyring) write(k *seal.EpochKey) error {
 	})
 }
 
-// Rotate creates the next key. Epochs count seconds, so a new coordinator never reuses an epoch of
-// a removed one with the same name.
+// Rotate creates the next key. Epoch numbers are based on Unix time in seconds, so a new
+// coordinator never reuses an epoch of a removed coordinator with the same name.
 func (r *Keyring) Rotate() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -156,7 +159,7 @@ func (r *Keyring) Age() time.Duration {
 	return r.now().Sub(r.created)
 }
 
-// All lists the keys, newest first.
+// All returns the keys, newest first.
 func (r *Keyring) All() []*seal.EpochKey {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -165,7 +168,7 @@ func (r *Keyring) All() []*seal.EpochKey {
 	return out
 }
 
-// Unseal opens sealed data with the newest key that fits.
+// Unseal decrypts sealed data, trying each key from newest to oldest.
 func (r *Keyring) Unseal(sealed []byte) (plain []byte, err error) {
 	for _, k := range r.All() {
 		if plain, err = seal.OpenFrom(sealed, k); err == nil {
@@ -175,7 +178,8 @@ func (r *Keyring) Unseal(sealed []byte) (plain []byte, err error) {
 	return plain, err
 }
 
-// Destroy overwrites, deletes and forgets the keys that are no longer needed. It keeps the newest.
+// Destroy shreds the keys for which needed returns false and removes them from the keyring. It
+// always keeps the newest key.
 func (r *Keyring) Destroy(needed func(epoch uint64) bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

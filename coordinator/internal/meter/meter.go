@@ -1,6 +1,6 @@
-// Package meter counts the bytes that a coordinator exchanges with nodes for each job, and
-// remembers what the others have counted. It keeps nothing on disk: the leader's commands bring the
-// readings into the log, where package tally adds them up.
+// Package meter counts the bytes that a coordinator exchanges with nodes for each job, and caches
+// the counts that other coordinators report. It stores nothing on disk: the leader includes the
+// readings in its Raft commands, and package tally adds them up.
 package meter
 
 import (
@@ -14,28 +14,29 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Meter is safe for concurrent use.
+// Meter holds the per-job traffic counters of one coordinator. It is safe for concurrent use.
 type Meter struct {
 	name    string
 	process uint64
 	state   func() *state.State
 
-	mu    sync.Mutex // guards byJob, and heard in its values
+	mu    sync.Mutex // guards byJob and each Counter's peerReadings
 	byJob map[string]*Counter
 }
 
-// Counter counts the bytes of one job. A nil Counter counts nothing.
+// Counter counts the traffic of one job in bytes. Calling Add on a nil Counter does nothing.
 type Counter struct {
 	up, down     atomic.Uint64
-	peerReadings map[string]*choirv1.TrafficReading // by coordinator
+	peerReadings map[string]*choirv1.TrafficReading // latest reading by coordinator name
 }
 
-// New returns the meter of a coordinator.
+// New returns a meter for the named coordinator. s must return the current replicated state.
 func New(name string, s func() *state.State) *Meter {
 	return &Meter{name: name, process: rand.Uint64(), state: s, byJob: map[string]*Counter{}}
 }
 
-// Of returns a job's counter. It is nil if the job does not exist, or the log takes no readings.
+// Of returns the counter for a job. It returns nil if the job does not exist or the federation's
+// protocol version does not support traffic readings.
 func (m *Meter) Of(job string) *Counter {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -50,7 +51,7 @@ func (m *Meter) Of(job string) *Counter {
 	return m.byJob[job]
 }
 
-// Add counts bytes from a node, and bytes to it.
+// Add counts up bytes received from a node and down bytes sent to a node.
 func (c *Counter) Add(up, down int) {
 	if c != nil {
 		c.up.Add(uint64(up))
@@ -58,7 +59,7 @@ func (c *Counter) Add(up, down int) {
 	}
 }
 
-// LocalReading returns this coordinator's reading for a job, or nil.
+// LocalReading returns this coordinator's reading for a job, or nil if the job has no counter.
 func (m *Meter) LocalReading(job string) *choirv1.TrafficReading {
 	c := m.Of(job)
 	if c == nil {
@@ -68,8 +69,8 @@ func (m *Meter) LocalReading(job string) *choirv1.TrafficReading {
 		Up: c.up.Load(), Down: c.down.Load()}
 }
 
-// RecordPeers remembers the readings in other coordinators' replies about a job, and returns their
-// number.
+// RecordPeers stores the readings for a job that other coordinators included in their replies, and
+// returns the number of readings.
 func (m *Meter) RecordPeers(job string, replies map[string]*choirv1.PresenceReply) (n int) {
 	c := m.Of(job)
 	if c == nil {
@@ -78,7 +79,7 @@ func (m *Meter) RecordPeers(job string, replies map[string]*choirv1.PresenceRepl
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for name, reply := range replies {
-		if r := reply.Traffic; r != nil { // a copy, as commands must have no unknown fields
+		if r := reply.Traffic; r != nil { // copy it: commands must not contain unknown fields
 			c.peerReadings[name] = &choirv1.TrafficReading{Coordinator: name, Process: r.Process,
 				Applied: r.Applied, Up: r.Up, Down: r.Down}
 			n++
@@ -87,7 +88,7 @@ func (m *Meter) RecordPeers(job string, replies map[string]*choirv1.PresenceRepl
 	return n
 }
 
-// Readings returns the latest readings of the voters for a job.
+// Readings returns the latest reading of each coordinator for a job.
 func (m *Meter) Readings(job string) []*choirv1.TrafficReading {
 	c, own := m.Of(job), m.LocalReading(job)
 	if c == nil || own == nil {

@@ -1,4 +1,5 @@
-// Package diskspace says whether a node may fill its disk further.
+// Package diskspace checks whether a disk has enough free space for a write, and recognises
+// disk-full errors.
 package diskspace
 
 import (
@@ -7,27 +8,27 @@ import (
 	"syscall"
 )
 
-// reservedBytes is how many bytes of a disk stay free, or a tenth of a smaller disk. The node needs
-// them for its own work and to remove what did not fit; other programs on the machine need some,
-// too.
+// reservedBytes is the disk space that must stay free, capped at a tenth of the disk. The node
+// needs this space to keep operating and to remove data that did not fit, and other programs on the
+// machine need free space too.
 const reservedBytes = 64 << 20
 
-// Check refuses to write so many bytes to a directory if that would use some of the reserved space.
-// The error matches syscall.ENOSPC, as if it came from the disk.
+// Check returns an error if writing the given number of bytes to dir would use any of the reserved
+// space. The error matches syscall.ENOSPC, like a real disk-full error.
 func Check(dir string, bytes uint64) error {
 	size, free, err := Of(dir)
 	if err != nil {
-		return nil // the write will fail if there is no space
+		return nil // free space is unknown; the write itself fails if the disk is full
 	}
 	keep := min(reservedBytes, size/10)
 	if free < keep+bytes {
-		return fmt.Errorf("the disk is full: %d MB are free, and %d MB must stay free; "+
-			"make room and try again: %w", free>>20, keep>>20, syscall.ENOSPC)
+		return fmt.Errorf("the disk is full: %d MB are free, and %d MB must stay free; free some disk "+
+			"space and try again: %w", free>>20, keep>>20, syscall.ENOSPC)
 	}
 	return nil
 }
 
-// IsFull reports whether an error says that a disk or the user's quota is full.
+// IsFull reports whether err indicates a full disk or an exceeded disk quota.
 func IsFull(err error) bool {
 	for _, full := range fullErrors {
 		if errors.Is(err, full) {

@@ -6,7 +6,8 @@ import "syscall"
 
 var fullErrors = [...]error{syscall.ENOSPC, syscall.EDQUOT}
 
-// Of returns the bytes of the disk that holds a directory: all, and those free for this process.
+// Of returns the total size of the disk that contains dir and the space available to this process,
+// in bytes.
 func Of(dir string) (size, free uint64, err error) {
 	var disk syscall.Statfs_t
 	err = syscall.Statfs(dir, &disk)

@@ -3,9 +3,10 @@ package lockdir
 
 import "errors"
 
-// ErrLocked is Lock's error if another process has the lock.
-var ErrLocked = errors.New("another process is using it")
+// ErrLocked is returned by Lock if another process holds the lock.
+var ErrLocked = errors.New("another process is using the directory")
 
-// ErrUnsupported is Lock's error if the file system has no locks, such as Lustre when it was
-// mounted without the option flock.
-var ErrUnsupported = errors.New("this file system has no locks; mount it with them (Lustre: option flock), or take a directory on another one")
+// ErrUnsupported is returned by Lock if the file system does not support locks, such as Lustre
+// mounted without the flock option.
+var ErrUnsupported = errors.New("this file system does not support locks; mount it with locking " +
+	"enabled (the flock option on Lustre), or use a directory on another file system")

@@ -4,10 +4,10 @@ package lockdir
 
 import "os"
 
-// Lock fails with ErrUnsupported: only Unix and Windows have the locks that it needs.
+// Lock always returns ErrUnsupported, because locking is implemented only for Unix and Windows.
 func Lock(string) (unlock func(), err error) { return nil, ErrUnsupported }
 
-// LockDir succeeds, as it does wherever there are no locks.
+// LockDir succeeds without locking anything, because this platform does not support locks.
 func LockDir(string) (unlock func(), err error) { return func() {}, nil }
 
 // Release does nothing: only on Unix does a child process share a lock.

@@ -9,9 +9,10 @@ import (
 	"syscall"
 )
 
-// Lock locks the file at path, and creates it if necessary, until unlock is called or the process
-// ends. The file stays there afterwards. Lock does not wait: it fails with ErrLocked if another
-// process has the lock, and with ErrUnsupported if the file system has no locks.
+// Lock takes an exclusive lock on the file at path, creating the file if necessary. The lock is
+// held until unlock is called or the process exits, and the file is not removed afterwards. Lock
+// does not wait: it returns ErrLocked if another process holds the lock, and ErrUnsupported if the
+// file system does not support locks.
 func Lock(path string) (unlock func(), err error) { return lock(path, syscall.Flock) }
 
 func lock(path string, flock func(fd, how int) error) (unlock func(), err error) {
@@ -35,7 +36,8 @@ func lock(path string, flock func(fd, how int) error) (unlock func(), err error)
 	return unlocker(f), nil
 }
 
-// LockDir is Lock for a directory, and needs no file. If the file system has no locks, it succeeds.
+// LockDir is like Lock but locks the directory itself, without a lock file. It succeeds if the file
+// system does not support locks.
 func LockDir(dir string) (unlock func(), err error) {
 	d, err := os.Open(dir)
 	if err != nil {
@@ -47,8 +49,8 @@ func LockDir(dir string) (unlock func(), err error) {
 	return unlocker(d), nil
 }
 
-// Release gives up the lock on a file that is about to be closed. Closing is not enough: a child
-// process shares the lock from its fork until its exec.
+// Release unlocks a file that is about to be closed. Closing alone is not enough, because a child
+// process shares the lock between its fork and its exec.
 func Release(f *os.File) { _ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }
 
 func unlocker(f *os.File) func() {

@@ -12,15 +12,17 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Lock locks the file at path, and creates it if necessary, until unlock is called or the process
-// ends. The file stays there afterwards. Lock does not wait: it fails with ErrLocked if another
-// process has the lock, and with ErrUnsupported if the file system has no locks.
+// Lock takes an exclusive lock on the file at path, creating the file if necessary. The lock is
+// held until unlock is called or the process exits, and the file is not removed afterwards. Lock
+// does not wait: it returns ErrLocked if another process holds the lock, and ErrUnsupported if the
+// file system does not support locks.
 func Lock(path string) (unlock func(), err error) {
 	f, err := osfile.OpenFile(path, os.O_RDWR|os.O_CREATE)
 	if err != nil {
 		return nil, fmt.Errorf("lock directory: %w", err)
 	}
-	// The locked byte lies far beyond the end, because a lock keeps even readers away from its bytes.
+	// Lock a byte far beyond the end of the file, because Windows also blocks reads of a locked
+	// range.
 	h, at := windows.Handle(f.Fd()), &windows.Overlapped{OffsetHigh: 1 << 30}
 	err = windows.LockFileEx(h, windows.LOCKFILE_EXCLUSIVE_LOCK|windows.LOCKFILE_FAIL_IMMEDIATELY,
 		0, 1, 0, at)
@@ -36,13 +38,13 @@ func Lock(path string) (unlock func(), err error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return sync.OnceFunc(func() {
-		_ = windows.UnlockFileEx(h, 0, 1, 0, at) // closing unlocks too, but maybe not at once
+		_ = windows.UnlockFileEx(h, 0, 1, 0, at) // closing also unlocks, but possibly after a delay
 		_ = f.Close()
 	}), nil
 }
 
-// LockDir is Lock for a directory. Windows locks only files, so it leaves one in the directory. If
-// the file system has no locks, it succeeds.
+// LockDir is like Lock but locks a directory. Windows can lock only files, so LockDir leaves a
+// .lock file in the directory. It succeeds if the file system does not support locks.
 func LockDir(dir string) (unlock func(), err error) {
 	if unlock, err = Lock(filepath.Join(dir, ".lock")); errors.Is(err, ErrUnsupported) {
 		return func() {}, nil

@@ -1,2 +1,3 @@
-// Package lowpriority runs long computations so that predictions and other programs go first.
+// Package lowpriority runs long computations at a low scheduling priority, so that they do not
+// delay predictions or other programs.
 package lowpriority

@@ -5,19 +5,20 @@ import (
 	"syscall"
 )
 
-// Niceness is the niceness of the training thread. It gives training about a tenth of the
-// weight of other threads, so that predictions run at once and training still makes progress.
+// Niceness is the nice value of the training thread. It gives the thread about a tenth of the
+// scheduling weight of other threads, so predictions run immediately and training still makes
+// progress.
 const Niceness = 10
 
-// Run runs f on a thread of low priority and waits for it. A thread cannot raise its
-// priority again, so it ends with f.
+// Run calls f on a low-priority thread and waits for it to return. A thread cannot raise its
+// priority again, so the thread exits when f returns.
 func Run(f func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		// never unlocked: the thread ends with the goroutine
+		// The thread is never unlocked, so it exits with the goroutine.
 		runtime.LockOSThread()
-		// without permission, training runs at normal priority
+		// If this is not permitted, f runs at normal priority.
 		_ = syscall.Setpriority(syscall.PRIO_PROCESS, syscall.Gettid(), Niceness)
 		f()
 	}()

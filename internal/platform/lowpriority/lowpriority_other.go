@@ -2,5 +2,5 @@
 
 package lowpriority
 
-// Run runs f. Threads have no portable priority.
+// Run calls f at normal priority, because there is no portable way to set a thread's priority.
 func Run(f func()) { f() }

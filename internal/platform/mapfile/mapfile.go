@@ -1,5 +1,5 @@
-// Package mapfile maps a file into memory, for reading. The system then loads only the pages that
-// are used, shares them between processes, and drops them when it needs room.
+// Package mapfile maps a file into memory read-only. The operating system then loads only the pages
+// that are used, shares them between processes, and evicts them when memory is low.
 package mapfile
 
 import (
@@ -10,9 +10,11 @@ import (
 	"choir.example/internal/platform/osfile"
 )
 
-// File is a mapped file. Where the system maps none, it is a copy in memory.
+// File is a memory-mapped file. On platforms without memory mapping, it holds a copy of the file's
+// content.
 type File struct {
-	// Bytes must not be written, nor read after Close. They begin at a multiple of eight bytes.
+	// Bytes is the file's content, aligned to 8 bytes. It must not be modified, and must not be
+	// read after Close.
 	Bytes []byte
 }
 
@@ -30,7 +32,7 @@ func Open(path string) (*File, error) {
 	case info.Size() == 0:
 		return &File{}, nil
 	case info.Size() > math.MaxInt:
-		return nil, fmt.Errorf("map %s: it is too large", path)
+		return nil, fmt.Errorf("map %s: the file is too large", path)
 	}
 	b, err := mapWhole(f, int(info.Size()))
 	if err != nil {
@@ -39,7 +41,7 @@ func Open(path string) (*File, error) {
 	return &File{Bytes: b}, nil
 }
 
-// Close ends the mapping.
+// Close unmaps the file.
 func (f *File) Close() error {
 	b := f.Bytes
 	f.Bytes = nil
@@ -49,8 +51,9 @@ func (f *File) Close() error {
 	return unmap(b)
 }
 
-// Guard calls read, and reports whether it came to its end. A page that the disk cannot deliver, or
-// that a shortened file has lost, then ends read and not the program.
+// Guard calls read and reports whether it completed. If read causes a memory fault, because of a
+// disk error or because the mapped file was truncated, Guard returns false instead of letting the
+// program crash.
 func Guard(read func()) (ok bool) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

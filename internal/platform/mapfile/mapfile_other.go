@@ -8,7 +8,7 @@ import (
 )
 
 func mapWhole(f *os.File, size int) ([]byte, error) {
-	b := make([]byte, size, max(size, 16)) // the allocator packs smaller ones
+	b := make([]byte, size, max(size, 16)) // smaller allocations may not be 8-byte aligned
 	_, err := io.ReadFull(f, b)
 	return b, err
 }

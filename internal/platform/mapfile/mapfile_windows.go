@@ -11,7 +11,7 @@ func mapWhole(f *os.File, size int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer syscall.CloseHandle(h) // the view keeps the mapping
+	defer syscall.CloseHandle(h) // the view keeps the mapping alive
 	address, err := syscall.MapViewOfFile(h, syscall.FILE_MAP_READ, 0, 0, uintptr(size))
 	if err != nil {
 		return nil, err

@@ -8,23 +8,24 @@ import (
 	"weak"
 )
 
-// A round makes several copies of its model, one after the other. Fresh memory for each costs more
-// than the copy: it is cleared, the system maps it page by page, and it brings on a collection.
+// A round makes several copies of its model, one after another, so large buffers are pooled.
+// Allocating fresh memory costs more than the copy itself: the memory is zeroed, is faulted in page
+// by page, and triggers a garbage collection.
 
 const (
-	minPooledBytes = 64 << 10 // bytes; the allocator is fast enough for less
+	minPooledBytes = 64 << 10 // smaller buffers are cheap to allocate and are not pooled
 	maxPooled      = 32
 )
 
-// pool are buffers that nobody uses. The collector counts them as garbage, so they never raise
-// the memory of the process. Like the heap, they belong to the whole process.
+// pool holds weak pointers to unused buffers. The garbage collector can free them at any time, so
+// the pool never increases the memory use of the process. The whole process shares one pool.
 var pool struct {
 	sync.Mutex
 	all []weak.Pointer[[]byte]
 }
 
-// Buffer returns an empty slice with room for n bytes. The room may hold old contents. If a large
-// one must be made, unused memory goes back to the system first.
+// Buffer returns an empty slice with a capacity of at least n bytes. Its memory may contain old
+// data. Before allocating a new large buffer, Buffer returns unused memory to the operating system.
 func Buffer(n int) []byte {
 	if n >= minPooledBytes {
 		if b := takePooled(n); b != nil {
@@ -33,12 +34,13 @@ func Buffer(n int) []byte {
 	}
 	Release(n)
 	if n >= minPooledBytes {
-		n += min(n/64, minPooledBytes) // the next copy may be sealed, and so a little longer
+		n += min(n/64, minPooledBytes) // leave space for encryption overhead on reuse
 	}
 	return Make[byte](n)[:0]
 }
 
-// Make is make for numbers that will all be written soon.
+// Make is like make([]T, n), but prefaults the pages of a large slice. Use it when every element
+// will be written soon.
 func Make[T byte | float32 | int64](n int) []T {
 	all := make([]T, n)
 	if bytes := uintptr(n) * unsafe.Sizeof(all[0]); bytes >= LargeBytes {
@@ -47,13 +49,14 @@ func Make[T byte | float32 | int64](n int) []T {
 	return all
 }
 
-// takePooled returns the smallest spare that has room for n bytes without wasting much, or nil.
+// takePooled removes and returns the smallest pooled buffer that can hold n bytes without wasting
+// much memory. It returns nil if there is none.
 func takePooled(n int) (best []byte) {
 	pool.Lock()
 	defer pool.Unlock()
-	at, waste := -1, n/2 // callers count what they ask for against their limits
+	at, waste := -1, n/2 // limit waste: callers count only n against their memory limits
 	if n >= LargeBytes {
-		waste = 2 * min(n, math.MaxInt/2) // a payload takes the place of its model
+		waste = 2 * min(n, math.MaxInt/2) // lets an update payload reuse its model's buffer
 	}
 	for i, p := range pool.all {
 		if b := p.Value(); b != nil && cap(*b) >= n && cap(*b)-n <= waste &&
@@ -67,7 +70,8 @@ func takePooled(n int) (best []byte) {
 	return best
 }
 
-// Reuse lets Buffer return the memory of b, up to its capacity. Nothing may use it afterwards.
+// Reuse adds the memory of b, up to its capacity, to the pool that Buffer draws from. b must not be
+// used afterwards.
 func Reuse(b []byte) {
 	if cap(b) < minPooledBytes {
 		return

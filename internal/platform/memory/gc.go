@@ -7,24 +7,27 @@ import (
 	"runtime/metrics"
 )
 
-// LargeBytes is the size in bytes from which a copy of a model is not left to the garbage
-// collector.
+// LargeBytes is the size from which memory, such as a copy of a model, is released explicitly
+// instead of waiting for the garbage collector.
 const LargeBytes = 16 << 20
 
-// Release returns unused memory to the system, after work on so many bytes, if they reach
-// LargeBytes. A caller that is done with one copy of a model calls it before it makes the next.
+// Release returns unused memory to the operating system if bytes, the size of the data just
+// processed, is at least LargeBytes. Call it after finishing with one copy of a model and before
+// making the next.
 func Release(bytes int) {
 	if bytes >= LargeBytes {
 		debug.FreeOSMemory()
 	}
 }
 
-// minHeapGrowth is what PaceGC lets a large heap grow by in any case, in bytes.
+// minHeapGrowth is the minimum number of bytes by which PaceGC lets a large heap grow between
+// collections.
 const minHeapGrowth = 16 << 20
 
-// PaceGC makes the garbage collector of this process run earlier while most of the heap is numbers.
-// Go lets garbage grow as large as the live heap, because it takes the time of a collection to
-// follow that size. But a collection never looks into a model. The variable GOGC turns PaceGC off.
+// PaceGC makes the garbage collector run more often while most of the heap is pointer-free data,
+// such as model parameters. By default Go lets garbage grow to the size of the live heap, assuming
+// that the cost of a collection is proportional to that size. Pointer-free data is never scanned,
+// so more frequent collections are cheap. Setting the GOGC environment variable disables PaceGC.
 func PaceGC() {
 	if os.Getenv("GOGC") == "" {
 		paceAfterCollection(100)
@@ -37,15 +40,15 @@ func paceAfterCollection(percent int) {
 		metrics.Read(heap)
 		now := gcPercent(heap[0].Value.Uint64(), heap[1].Value.Uint64())
 		if now < was-was/8 || now > was+was/8 || now == 100 && was != 100 {
-			debug.SetGCPercent(now) // stops the world, so not for small changes
+			debug.SetGCPercent(now) // stops the world, so small changes are skipped
 			was = now
 		}
 		paceAfterCollection(was)
 	}, percent)
 }
 
-// gcPercent returns the growth of the heap between collections, given its live bytes and those
-// among them that a collection scans.
+// gcPercent returns the GOGC percentage to use, given the live heap size and the number of those
+// bytes that the collector must scan.
 func gcPercent(live, scanned uint64) int {
 	return int(min(max(100*max(4*scanned, minHeapGrowth)/max(live, 1), 4), 100))
 }

@@ -6,13 +6,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// prefaultPages has the system map unused memory at once, in huge pages if it has them. A fault for
-// each small page takes five times as long. It changes no contents, and older kernels ignore it.
+// prefaultPages makes the kernel map a range of memory immediately, with huge pages if available.
+// Faulting in each small page separately takes five times as long. The contents do not change, and
+// older kernels ignore the request.
 func prefaultPages(start unsafe.Pointer, bytes uintptr) {
 	const huge = 2 << 20
 	skip := -uintptr(start) % huge
 	whole := unsafe.Slice((*byte)(unsafe.Add(start, skip)), (bytes-skip)/huge*huge)
-	// The last advice keeps later, small allocations there from taking huge pages.
+	// MADV_NOHUGEPAGE stops later small allocations in this range from using huge pages.
 	for _, advice := range []int{unix.MADV_HUGEPAGE, unix.MADV_POPULATE_WRITE, unix.MADV_NOHUGEPAGE} {
 		_ = unix.Madvise(whole, advice)
 	}

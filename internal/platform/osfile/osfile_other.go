@@ -7,16 +7,16 @@ import (
 	"os"
 )
 
-// CanReplaceMapped says whether Rename can replace a file that is mapped into memory.
+// CanReplaceMapped is true if Rename can replace a memory-mapped file on this platform.
 const CanReplaceMapped = true
 
-// OpenFile is os.OpenFile. A new file is private.
+// OpenFile is like os.OpenFile, but creates new files as private.
 func OpenFile(path string, flag int) (*os.File, error) { return os.OpenFile(path, flag, 0o600) }
 
 // CreateTemp creates a private file whose name begins with prefix.
 func CreateTemp(dir, prefix string) (*os.File, error) { return os.CreateTemp(dir, prefix+"*") }
 
-// Scratch creates a private file that is gone when it is closed or the process ends.
+// Scratch creates a private temporary file that is deleted when it is closed or the process exits.
 func Scratch(dir, prefix string) (*os.File, error) {
 	f, err := CreateTemp(dir, prefix)
 	if err != nil {
@@ -28,16 +28,16 @@ func Scratch(dir, prefix string) (*os.File, error) {
 	return f, nil
 }
 
-// MkdirAll is os.MkdirAll. New directories are private.
+// MkdirAll is like os.MkdirAll, but creates new directories as private.
 func MkdirAll(path string) error { return os.MkdirAll(path, 0o700) }
 
 // Restrict makes a file or socket private.
 func Restrict(path string) error { return os.Chmod(path, 0o600) }
 
-// Rename is os.Rename. It is durable after SyncDir.
+// Rename calls os.Rename. Call SyncDir afterwards to make the rename durable.
 func Rename(from, to string) error { return os.Rename(from, to) }
 
-// SyncDir makes created, renamed and removed files of a directory durable.
+// SyncDir syncs a directory, which makes file creations, renames and removals in it durable.
 func SyncDir(path string) error {
 	d, err := os.Open(path)
 	if err != nil {

@@ -12,13 +12,13 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// CanReplaceMapped says whether Rename can replace a file that is mapped into memory.
+// CanReplaceMapped is true if Rename can replace a memory-mapped file on this platform.
 const CanReplaceMapped = false
 
 const shareAll = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE | windows.FILE_SHARE_DELETE
 
-// OpenFile is os.OpenFile without O_APPEND and O_SYNC. A new file is private from its first moment.
-// The file can be renamed and removed while it is open.
+// OpenFile is like os.OpenFile, but does not support O_APPEND or O_SYNC. A new file is private from
+// the moment it is created. The file can be renamed or removed while it is open.
 func OpenFile(path string, flag int) (*os.File, error) {
 	return open(path, flag, windows.FILE_ATTRIBUTE_NORMAL)
 }
@@ -71,7 +71,7 @@ func CreateTemp(dir, prefix string) (*os.File, error) {
 	return createTemp(dir, prefix, windows.FILE_ATTRIBUTE_NORMAL)
 }
 
-// Scratch creates a private file that is gone when it is closed or the process ends.
+// Scratch creates a private temporary file that is deleted when it is closed or the process exits.
 func Scratch(dir, prefix string) (*os.File, error) {
 	return createTemp(dir, prefix, windows.FILE_ATTRIBUTE_TEMPORARY|windows.FILE_FLAG_DELETE_ON_CLOSE)
 }
@@ -81,8 +81,8 @@ func createTemp(dir, prefix string, attributes uint32) (*os.File, error) {
 	return open(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, attributes)
 }
 
-// Rename is os.Rename, and returns when the new name is on the disk. Readers and virus scanners
-// hold files for a moment, so it tries for two seconds.
+// Rename is like os.Rename, but returns only when the new name is on disk. It retries for two
+// seconds, because readers and virus scanners can hold a file open briefly.
 func Rename(from, to string) error {
 	err := move(from, to)
 	for try := 0; try < 100 && isBusy(err); try++ {
@@ -115,8 +115,8 @@ func move(from, to string) error {
 		windows.MOVEFILE_REPLACE_EXISTING|windows.MOVEFILE_WRITE_THROUGH)
 }
 
-// replaceOpen replaces a file that somebody has from Open, which MoveFileEx never does. os.Root
-// renames with POSIX semantics where the file system has them.
+// replaceOpen replaces a file that is currently open through Open, which MoveFileEx cannot do. It
+// uses os.Root, which renames with POSIX semantics if the file system supports them.
 func replaceOpen(from, to string) (done bool) {
 	root, err := os.OpenRoot(filepath.Dir(from))
 	if err != nil {
@@ -135,8 +135,8 @@ func flush(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// SyncDir only checks that the directory is there. Windows documents no way to sync one: Rename
-// writes through instead, and syncing a new file makes its name durable.
+// SyncDir only checks that the directory exists, because Windows has no documented way to sync a
+// directory. Instead, Rename writes through to disk, and syncing a new file makes its name durable.
 func SyncDir(path string) error {
 	_, err := os.Stat(path)
 	return err

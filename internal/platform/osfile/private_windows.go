@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// User returns the identifier of the user of this process.
+// User returns the security identifier (SID) of the user of this process.
 func User() (*windows.SID, error) {
 	token, err := windows.GetCurrentProcessToken().GetTokenUser()
 	if err != nil {
@@ -21,7 +21,8 @@ func User() (*windows.SID, error) {
 	return token.User.Sid, nil
 }
 
-// ownerOnly gives all rights to the user and none to others. inherit has flags in SDDL.
+// ownerOnly returns security attributes that grant full access to the current user only. inherit
+// holds the inheritance flags in SDDL syntax.
 func ownerOnly(inherit string) (*windows.SecurityAttributes, error) {
 	user, err := User()
 	if err != nil {
@@ -33,12 +34,12 @@ func ownerOnly(inherit string) (*windows.SecurityAttributes, error) {
 	return a, err
 }
 
-// MkdirAll is os.MkdirAll. New directories are private, and so is whatever is created in them.
+// MkdirAll is like os.MkdirAll, but new directories and everything created in them are private.
 func MkdirAll(path string) error {
 	path = filepath.Clean(path)
 	parent := filepath.Dir(path)
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) || parent == path {
-		return os.MkdirAll(path, 0o700) // nothing to do, or it words the error
+		return os.MkdirAll(path, 0o700) // the path exists, or os.MkdirAll reports the error
 	}
 	if err := MkdirAll(parent); err != nil {
 		return err
@@ -69,7 +70,7 @@ func restrict(path string) error {
 		return err
 	}
 	h, err := windows.CreateFile(name, windows.READ_CONTROL|windows.WRITE_DAC, shareAll, nil,
-		windows.OPEN_EXISTING, windows.FILE_FLAG_OPEN_REPARSE_POINT, 0) // a socket is one
+		windows.OPEN_EXISTING, windows.FILE_FLAG_OPEN_REPARSE_POINT, 0) // a socket is a reparse point
 	if err != nil {
 		return err
 	}

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// StartSync has the disk begin with what was written to f, so that a later Sync waits less. It
-// promises nothing.
+// StartSync starts writing f's dirty pages to disk without waiting, so that a later Sync is faster.
+// It does not guarantee durability.
 func StartSync(f *os.File) {
-	_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE) // Sync reports failures
+	_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE) // Sync reports any error
 }

@@ -4,5 +4,5 @@ package osfile
 
 import "os"
 
-// StartSync does something only on Linux.
+// StartSync does nothing on this platform. On Linux it starts writing a file's dirty pages to disk.
 func StartSync(*os.File) {}

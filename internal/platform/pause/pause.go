@@ -1,4 +1,4 @@
-// Package pause waits for some time, or until a context ends.
+// Package pause provides a sleep that a context can cancel.
 package pause
 
 import (
@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// For waits for d. If ctx ends first, it returns ctx's error.
+// For sleeps for d. If ctx is done first, it returns ctx.Err().
 func For(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()

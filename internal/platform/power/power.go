@@ -1,2 +1,2 @@
-// Package power says whether the machine runs on battery. Linux and Windows can tell.
+// Package power detects whether the machine is running on battery. Linux and Windows are supported.
 package power

@@ -9,15 +9,17 @@ import (
 	"strings"
 )
 
-// OnBattery reports whether the machine runs on battery. The error says why that cannot be known.
+// OnBattery reports whether the machine is running on battery. It returns an error if the power
+// source cannot be determined.
 func OnBattery() (bool, error) { return onBattery("/sys/class/power_supply") }
 
-// onBattery reports whether the machine runs on battery: a battery is discharging, and no mains
-// supply is online. A machine that lists no supplies counts as on mains power.
+// onBattery reads the power supplies listed in dir, and reports whether a battery is discharging
+// while no mains supply is online. A machine that lists no supplies is assumed to be on mains
+// power.
 func onBattery(dir string) (bool, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return false, fmt.Errorf("this system does not describe its power supplies: %w", err)
+		return false, fmt.Errorf("cannot read the power supply status on this system: %w", err)
 	}
 	online, discharging := false, false
 	for _, e := range entries {
@@ -25,7 +27,7 @@ func onBattery(dir string) (bool, error) {
 			b, _ := os.ReadFile(filepath.Join(dir, e.Name(), file))
 			return strings.TrimSpace(string(b))
 		}
-		if read("scope") == "Device" { // the battery of a mouse or similar
+		if read("scope") == "Device" { // a peripheral's battery, such as a mouse
 			continue
 		}
 		switch read("type") {

@@ -8,19 +8,20 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// status is SYSTEM_POWER_STATUS.
+// status mirrors the Windows SYSTEM_POWER_STATUS structure.
 type status struct {
 	acLine, battery uint8
 	_               [2]uint8
 	_               [2]uint32
 }
 
-// OnBattery reports whether the machine runs on battery. The error says why that cannot be known.
+// OnBattery reports whether the machine is running on battery. It returns an error if the power
+// source cannot be determined.
 func OnBattery() (bool, error) {
 	var s status
 	get := windows.NewLazySystemDLL("kernel32.dll").NewProc("GetSystemPowerStatus")
 	if ok, _, err := get.Call(uintptr(unsafe.Pointer(&s))); ok == 0 {
-		return false, fmt.Errorf("ask Windows for the power supply: %w", err)
+		return false, fmt.Errorf("get the power status from Windows: %w", err)
 	}
 	return s.onBattery()
 }
@@ -33,5 +34,5 @@ func (s status) onBattery() (bool, error) {
 	case s.acLine == offline:
 		return true, nil
 	}
-	return false, errors.New("the power supply is unknown to Windows")
+	return false, errors.New("Windows reports an unknown power status")
 }

@@ -7,7 +7,8 @@ import "os"
 // OldContent is the content of a file that is about to be replaced by a rename.
 type OldContent struct{ f *os.File }
 
-// Hold keeps a file's content within reach until Release.
+// Hold keeps a file's current content accessible until Release, so that it can be overwritten after
+// the file is replaced.
 func Hold(path string) (*OldContent, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
@@ -16,11 +17,12 @@ func Hold(path string) (*OldContent, error) {
 	return &OldContent{f}, nil
 }
 
-// Overwrite fills the content with zeros. Call it only after the file was replaced.
+// Overwrite fills the old content with zeros. Call it only after the file has been replaced.
 func (o *OldContent) Overwrite() error { return Overwrite(o.f) }
 
-// Release lets go of the content.
+// Release closes the handle to the old content.
 func (o *OldContent) Release() { _ = o.f.Close() }
 
-// Sweep destroys what a crash between Hold and Release has left. Here that is nothing.
+// Sweep cleans up after a crash between Hold and Release. On this platform such a crash leaves no
+// file behind, so Sweep does nothing.
 func Sweep(string) error { return nil }

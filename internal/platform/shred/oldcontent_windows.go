@@ -11,7 +11,8 @@ type OldContent struct{ link string }
 
 func linkOf(path string) string { return path + ".former" }
 
-// Hold keeps a file's content within reach until Release.
+// Hold keeps a file's current content accessible until Release, so that it can be overwritten after
+// the file is replaced.
 func Hold(path string) (*OldContent, error) {
 	if err := Sweep(path); err != nil {
 		return nil, err
@@ -22,13 +23,13 @@ func Hold(path string) (*OldContent, error) {
 	return &OldContent{linkOf(path)}, nil
 }
 
-// Overwrite fills the content with zeros. Call it only after the file was replaced.
+// Overwrite fills the old content with zeros. Call it only after the file has been replaced.
 func (o *OldContent) Overwrite() error { return File(o.link) }
 
-// Release lets go of the content.
+// Release removes the hard link to the old content.
 func (o *OldContent) Release() { _ = os.Remove(o.link) }
 
-// Sweep destroys what a crash between Hold and Release has left.
+// Sweep destroys the old content left behind by a crash between Hold and Release.
 func Sweep(path string) error {
 	old, err := os.ReadFile(linkOf(path))
 	if errors.Is(err, os.ErrNotExist) {
@@ -36,7 +37,8 @@ func Sweep(path string) error {
 	} else if err != nil {
 		return err
 	}
-	// If the file was not replaced yet, zeros would destroy the keys in use.
+	// If the file has not been replaced yet, the link points to the keys that are still in use, so
+	// it must not be overwritten.
 	now, unread := os.ReadFile(path)
 	if unread != nil || string(old) == string(now) {
 		return os.Remove(linkOf(path))

@@ -1,4 +1,5 @@
-// Package shred destroys files of keys. It cannot reach copies that the file system keeps elsewhere.
+// Package shred destroys key files by overwriting them before they are deleted. It cannot erase
+// copies that the file system keeps elsewhere.
 package shred
 
 import (
@@ -12,7 +13,7 @@ import (
 func File(path string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err == nil {
-		err = cmp.Or(Overwrite(f), f.Close(), os.Remove(path)) // each happens, whatever failed before
+		err = cmp.Or(Overwrite(f), f.Close(), os.Remove(path)) // all three run, even if one fails
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("destroy %s: %w", path, err)

@@ -1,11 +1,11 @@
-// Package sockets has what differs between the sockets of Unix and Windows: the numbers of their
-// errors, and how many a process may open.
+// Package sockets hides the differences between Unix and Windows sockets: their error codes, and
+// the number of sockets that a process may open.
 package sockets
 
 import "errors"
 
-// IsRefused reports whether a dial failed because nobody listens.
+// IsRefused reports whether err is a "connection refused" error.
 func IsRefused(err error) bool { return errors.Is(err, errRefused) }
 
-// IsInUse reports whether listening failed because another socket has the address.
+// IsInUse reports whether err is an "address already in use" error.
 func IsInUse(err error) bool { return errors.Is(err, errInUse) }

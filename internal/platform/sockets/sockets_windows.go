@@ -8,9 +8,9 @@ import (
 
 const errRefused, errInUse = windows.WSAECONNREFUSED, windows.WSAEADDRINUSE
 
-// Limit returns how many sockets and files the process may have open.
+// Limit returns the maximum number of sockets and files that the process may have open.
 func Limit() uint64 { return 1 << 24 }
 
-// LacksUnix reports whether an error says that the system has no Unix sockets. They came with
-// version 1803 of Windows 10.
+// LacksUnix reports whether err means that the system does not support Unix domain sockets. Windows
+// supports them since Windows 10 version 1803.
 func LacksUnix(err error) bool { return errors.Is(err, windows.WSAEAFNOSUPPORT) }

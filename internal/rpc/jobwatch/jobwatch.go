@@ -1,6 +1,6 @@
-// Package jobwatch reads the status of a job with all its rounds, for the commands and the pages
-// that operators use. A long job has more rounds than fit into one message, and a coordinator sends
-// watchers only the changed ones; this package puts the parts together.
+// Package jobwatch fetches the status of a job with all its rounds, for operators' CLI commands and
+// web pages. A long job has more rounds than fit in one message, and a watch stream carries only
+// the rounds that changed, so this package reassembles the full list.
 package jobwatch
 
 import (
@@ -10,11 +10,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// pageSize is how many attempts at rounds one request asks for. They take about 1 MB of the 4 MiB
-// that a message may have.
+// pageSize is the number of round attempts to fetch per request. A page takes about 1 MB, and the
+// message size limit is 4 MiB.
 const pageSize = 8192
 
-// Get returns a job's status with its last attempts at rounds, or with all of them if last is 0.
+// Get returns a job's status. The status includes only the most recent round attempts, up to last
+// of them, or all attempts if last is 0.
 func Get(
 	ctx context.Context, c choirv1.OperatorsClient, name string, last int,
 ) (*choirv1.JobStatus, error) {
@@ -33,15 +34,15 @@ func Get(
 	return s, extend(ctx, c, s, nil, from)
 }
 
-// Watch is a stream of a job's statuses, each with all its rounds.
+// Watch is a stream of status updates for a job. Each status includes all rounds.
 type Watch struct {
 	ctx    context.Context
 	client choirv1.OperatorsClient
 	stream choirv1.Operators_WatchJobClient
-	rounds []*choirv1.RoundStatus // those of the last status
+	rounds []*choirv1.RoundStatus // rounds of the previous status
 }
 
-// Open starts to watch a job, until ctx ends.
+// Open starts watching a job. The watch ends when ctx is done.
 func Open(ctx context.Context, c choirv1.OperatorsClient, name string) (*Watch, error) {
 	stream, err := c.WatchJob(ctx, &choirv1.GetJobRequest{Name: name, Last: pageSize, Changes: true})
 	if err != nil {
@@ -63,9 +64,9 @@ func (w *Watch) Recv() (*choirv1.JobStatus, error) {
 	return s, nil
 }
 
-// extend adds the rounds that a status leaves out, from the given position on: it takes those in
-// known from there, and asks the coordinator for the others. Coordinators of protocol 1 leave none
-// out.
+// extend prepends to s.Rounds the earlier rounds that the coordinator omitted, starting at index
+// from. It takes rounds from known where possible and fetches the rest. Coordinators that use
+// protocol 1 never omit rounds.
 func extend(
 	ctx context.Context, c choirv1.OperatorsClient, s *choirv1.JobStatus, known []*choirv1.RoundStatus,
 	from uint64,

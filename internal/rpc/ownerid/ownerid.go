@@ -1,6 +1,6 @@
-// Package ownerid is the form in which a customer's id travels beside an erasure order. The order
-// has only the digest of these bytes. Their salt keeps anybody from testing ids against it, and
-// their fixed size hides the id's length.
+// Package ownerid encodes the customer id that accompanies an erasure order. The order itself
+// contains only a digest of the encoded bytes. A random salt prevents anyone from testing guessed
+// ids against the digest, and the fixed size hides the length of the id.
 package ownerid
 
 import (
@@ -10,14 +10,14 @@ import (
 	"unicode"
 )
 
-// The bytes are the salt, the id's length, and the id filled up with zeros.
+// An encoded id consists of the salt, one byte for the id's length, and the id padded with zeros.
 const (
 	saltSize    = 32
 	maxIDLength = 255
 	packedSize  = saltSize + 1 + maxIDLength
 )
 
-// Pack returns an id with a new salt. Its errors do not contain the id.
+// Pack encodes an id with a new random salt. Its errors never contain the id.
 func Pack(id string) ([]byte, error) {
 	id = strings.TrimSpace(id)
 	if err := check(id); err != nil {
@@ -29,10 +29,10 @@ func Pack(id string) ([]byte, error) {
 	return b, nil
 }
 
-// Unpack returns the id in what Pack wrote.
+// Unpack decodes an id that was encoded by Pack.
 func Unpack(b []byte) (string, error) {
 	if len(b) != packedSize {
-		return "", fmt.Errorf("the customer's id comes in %d bytes, want %d", len(b), packedSize)
+		return "", fmt.Errorf("the encoded customer id has %d bytes; expected %d", len(b), packedSize)
 	}
 	id := strings.TrimSpace(string(b[saltSize+1:][:b[saltSize]]))
 	return id, check(id)
@@ -40,7 +40,7 @@ func Unpack(b []byte) (string, error) {
 
 func check(id string) error {
 	if id == "" || len(id) > maxIDLength || strings.ContainsFunc(id, unicode.IsControl) {
-		return fmt.Errorf("want one customer's id, as one line of 1 to %d bytes", maxIDLength)
+		return fmt.Errorf("expected one customer id, as a single line of 1 to %d bytes", maxIDLength)
 	}
 	return nil
 }

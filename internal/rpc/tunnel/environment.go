@@ -9,11 +9,11 @@ import (
 	"golang.org/x/net/http/httpproxy"
 )
 
-// errMalformed does not quote the variable, which may hold a password.
+// errMalformed does not include the value of HTTPS_PROXY, which may contain a password.
 var errMalformed = errors.New("HTTPS_PROXY is not of the form http://USER:PASSWORD@HOST:PORT; " +
 	`percent-encode user and password: %25 for %, %23 for #, %2F for /, %3F for ?, %5C for \`)
 
-// Check returns an error if the environment names a proxy that Dial cannot use.
+// Check returns an error if HTTPS_PROXY specifies a proxy that Dial cannot use.
 func Check() error {
 	_, err := parseProxy(httpproxy.FromEnvironment().HTTPSProxy)
 	return err
@@ -22,7 +22,8 @@ func Check() error {
 // proxyFor returns the proxy for an address, or nil if the address is reached directly.
 func proxyFor(address string) (*url.URL, error) {
 	env := httpproxy.FromEnvironment()
-	// httpproxy ignores or misreads a malformed proxy, so it only decides about exceptions.
+	// Package httpproxy ignores or misparses a malformed proxy URL, so it is used only to evaluate
+	// the NO_PROXY exceptions.
 	exceptions := httpproxy.Config{HTTPSProxy: "http://proxy.invalid", NoProxy: env.NoProxy}
 	used, err := exceptions.ProxyFunc()(&url.URL{Scheme: "https", Host: address})
 	if used == nil {
@@ -31,7 +32,7 @@ func proxyFor(address string) (*url.URL, error) {
 	return parseProxy(env.HTTPSProxy)
 }
 
-// parseProxy reads the value of HTTPS_PROXY. It returns nil for an empty one.
+// parseProxy parses the value of HTTPS_PROXY. It returns nil if the value is empty.
 func parseProxy(text string) (*url.URL, error) {
 	if text == "" {
 		return nil, nil
@@ -40,12 +41,13 @@ func parseProxy(text string) (*url.URL, error) {
 		text = "http://" + text
 	}
 	u, err := url.Parse(text)
-	// An @ after the host means that a character of the password has ended the host early.
+	// An @ after the host means that the password contains an unescaped character such as / or #,
+	// which made the parser end the host too early.
 	if err != nil || u.Hostname() == "" || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
 		return nil, errMalformed
 	}
 	if u.Scheme != "http" && u.Scheme != "https" {
-		return nil, fmt.Errorf("HTTPS_PROXY names a proxy of kind %s, want http or https", u.Scheme)
+		return nil, fmt.Errorf("HTTPS_PROXY has the scheme %s; expected http or https", u.Scheme)
 	}
 	return u, nil
 }

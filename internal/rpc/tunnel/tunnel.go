@@ -1,11 +1,11 @@
-// Package tunnel connects to a coordinator through an HTTP proxy, for networks that let no other
-// connections out, as in many companies. Nodes and commands speak TLS 1.3 over the connection, so
-// the proxy sees only where it goes and how much data it carries.
+// Package tunnel connects to a coordinator through an HTTP proxy, for networks that block other
+// outgoing connections, as many corporate networks do. Nodes and CLI commands use TLS 1.3 inside
+// the tunnel, so the proxy sees only the destination and the amount of data.
 //
-// As in other programs, the environment says which proxy to use:
+// The proxy is configured with the usual environment variable:
 // HTTPS_PROXY=http://user:password@proxy.example:3128. NO_PROXY lists hosts and networks to reach
-// directly; loopback is always reached directly. The proxy must allow CONNECT to a coordinator's
-// port, and must not decrypt TLS. Only HTTP proxies are supported.
+// directly, and loopback addresses are always reached directly. The proxy must allow CONNECT to the
+// coordinator's port and must not decrypt TLS. Only HTTP proxies are supported.
 package tunnel
 
 import (
@@ -21,8 +21,8 @@ import (
 	"time"
 )
 
-// Dial opens a TCP connection to an address: through the proxy that the environment names for it,
-// or else directly. The proxy resolves the host's name.
+// Dial opens a TCP connection to an address, through a proxy if the environment specifies one for
+// that address. When a proxy is used, it resolves the host name.
 func Dial(ctx context.Context, address string) (net.Conn, error) {
 	proxy, err := proxyFor(address)
 	if err != nil {
@@ -33,7 +33,7 @@ func Dial(ctx context.Context, address string) (net.Conn, error) {
 	}
 	conn, err := dialProxy(ctx, proxy)
 	if err != nil {
-		return nil, fmt.Errorf("reach proxy %s: %w", proxy.Host, err)
+		return nil, fmt.Errorf("connect to proxy %s: %w", proxy.Host, err)
 	}
 	if err := connect(ctx, conn, proxy, address); err != nil {
 		return nil, errors.Join(fmt.Errorf("connect to %s through proxy %s: %w",
@@ -58,8 +58,8 @@ func dialProxy(ctx context.Context, proxy *url.URL) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
-// connect asks the proxy to connect to an address. If it succeeds, everything sent on conn
-// afterwards goes there.
+// connect sends a CONNECT request for an address to the proxy. After it succeeds, conn is a tunnel
+// to that address.
 func connect(ctx context.Context, conn net.Conn, proxy *url.URL, address string) error {
 	interrupted := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
@@ -92,10 +92,12 @@ func sendConnect(conn net.Conn, proxy *url.URL, address string) error {
 	case err != nil:
 		return err
 	case reply.StatusCode == http.StatusProxyAuthRequired:
-		return errors.New("it wants a user and a password: HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT")
+		return errors.New("the proxy requires a user name and password; set " +
+			"HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT")
 	case reply.StatusCode != http.StatusOK:
-		return fmt.Errorf("it answers %q; does it allow CONNECT to this port?", reply.Status)
-	case reader.Buffered() > 0: // in TLS the client speaks first
+		return fmt.Errorf("the proxy responded with %q; check that it allows CONNECT to this port",
+			reply.Status)
+	case reader.Buffered() > 0: // in TLS, the client always sends first
 		return errors.New("the proxy sent data before the client did")
 	}
 	return nil

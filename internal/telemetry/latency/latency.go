@@ -1,7 +1,8 @@
-// Package latency counts how long answers took, in buckets that add up over machines.
+// Package latency defines a latency histogram with fixed buckets, so that the counts of different
+// machines can be added together.
 //
 //	counts[latency.Bucket(took)]++
-//	p95 := latency.Percentile(counts, 95) // 95 % of the answers took at most this long
+//	p95 := latency.Percentile(counts, 95) // 95 % of requests took at most this long
 package latency
 
 import (
@@ -9,11 +10,13 @@ import (
 	"time"
 )
 
-// NumBuckets is the number of buckets. The last one holds all answers from 25 seconds on.
+// NumBuckets is the number of buckets. The last bucket holds all latencies from about 25 seconds
+// upwards.
 const NumBuckets = 51
 
-// Bucket returns the bucket of a time. Bucket 0 is below a microsecond. For k from 0, bucket 2k+1
-// begins at 2^k microseconds, and bucket 2k+2 at 1.5 times that.
+// Bucket returns the bucket index for a latency. Bucket 0 holds latencies below one microsecond.
+// For k ≥ 0, bucket 2k+1 starts at 2^k microseconds and bucket 2k+2 starts at 1.5 × 2^k
+// microseconds.
 func Bucket(took time.Duration) int {
 	if took < time.Microsecond {
 		return 0
@@ -26,7 +29,7 @@ func Bucket(took time.Duration) int {
 	return min(bucket, NumBuckets-1)
 }
 
-// lowerBound returns the shortest time in a bucket from 1 on.
+// lowerBound returns the smallest latency in a bucket. bucket must be at least 1.
 func lowerBound(bucket int) time.Duration {
 	whole := time.Microsecond << ((bucket - 1) / 2)
 	if bucket%2 == 0 {
@@ -35,8 +38,8 @@ func lowerBound(bucket int) time.Duration {
 	return whole
 }
 
-// Percentile returns the time within which a percentage of the answers came, rounded up to the end
-// of its bucket; 0 if there are none.
+// Percentile returns the given percentile of a latency histogram, rounded up to the upper bound of
+// its bucket. It returns 0 if the histogram is empty.
 func Percentile(counts []int64, percent int64) time.Duration {
 	var all, so int64
 	for _, n := range counts {

@@ -19,37 +19,40 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Config is where a Prometheus server on another machine can read the metrics. With the zero value,
-// nowhere.
+// Config configures the endpoint from which a Prometheus server on another machine scrapes metrics.
+// The zero value disables the endpoint.
 type Config struct {
 	Listen string // host:port
-	// file of mode 0600 with the bearer token that a caller must send, of at least 16 characters
+	// TokenFile is the file that holds the bearer token that callers must send. The file must have
+	// mode 0600, and the token must have at least 16 characters.
 	TokenFile        string
-	Certificate, Key string // PEM files for TLS; both or neither
+	Certificate, Key string // PEM files for TLS; set both or neither
 }
 
-// minTokenLength is the least length of a token in characters, so that nobody guesses it.
+// minTokenLength is the minimum length of the bearer token, in characters, so that it cannot be
+// guessed.
 const minTokenLength = 16
 
-// Check returns an error about the first field that is missing or wrong. The error names it as a
-// setting in the section Metrics.
+// Check returns an error for the first field that is missing or invalid. The error refers to the
+// field as a setting in the Metrics section.
 func (c Config) Check() error {
 	switch {
 	case c == Config{}:
 		return nil
 	case c.Listen == "":
-		return setting.Errorf("Metrics.Listen", " is missing, want an address such as 0.0.0.0:9301")
+		return setting.Errorf("Metrics.Listen", " is missing; expected an address such as 0.0.0.0:9301")
 	case c.TokenFile == "":
 		return setting.Errorf("Metrics.TokenFile",
-			" is missing: on %s others can ask, and must show a token; "+
-				"without one, health serves the same numbers to this machine", c.Listen)
+			" is missing: other machines can reach %s, so a bearer token is required; to read the same "+
+				"metrics on this machine without a token, use the health address", c.Listen)
 	case (c.Certificate == "") != (c.Key == ""):
 		return setting.Errorf("Metrics.Certificate",
-			" and key go together: give both, or neither for plain HTTP")
+			" and key must be set together; omit both for plain HTTP")
 	}
 	_, port, err := net.SplitHostPort(c.Listen)
 	if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil {
-		return setting.Errorf("Metrics.Listen", " is %s, want host:port such as 0.0.0.0:9301", c.Listen)
+		return setting.Errorf("Metrics.Listen", " is %s; expected host:port, such as 0.0.0.0:9301",
+			c.Listen)
 	}
 	return nil
 }
@@ -60,8 +63,8 @@ type Server struct {
 	http     *http.Server
 }
 
-// Listen opens the port. It reads the token and the key with private, which must refuse a file that
-// others may read. For the zero Config it returns a nil Server.
+// Listen opens the metrics port. It reads the token and the TLS key with private, which must reject
+// a file that other users can read. It returns a nil Server for the zero Config.
 func Listen(
 	c Config, r *prometheus.Registry, private func(path string) ([]byte, error),
 ) (*Server, error) {
@@ -70,16 +73,16 @@ func Listen(
 	}
 	b, err := private(c.TokenFile)
 	if err != nil {
-		return nil, fmt.Errorf("token for metrics: %w", err)
+		return nil, fmt.Errorf("read the metrics token: %w", err)
 	}
 	token := strings.TrimSpace(string(b))
 	if len(token) < minTokenLength {
-		return nil, fmt.Errorf("token for metrics: %s holds %d characters, want at least %d",
+		return nil, fmt.Errorf("the metrics token in %s has %d characters; expected at least %d",
 			c.TokenFile, len(token), minTokenLength)
 	}
 	config, err := c.tls(private)
 	if err != nil {
-		return nil, fmt.Errorf("certificate and key for metrics: %w", err)
+		return nil, fmt.Errorf("load the TLS certificate and key for metrics: %w", err)
 	}
 	l, err := net.Listen("tcp", c.Listen)
 	if err != nil {
@@ -110,7 +113,7 @@ func (c Config) tls(private func(path string) ([]byte, error)) (*tls.Config, err
 	return &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}, err
 }
 
-// handler serves /metrics to callers with the token, and refuses all others.
+// handler serves /metrics to callers that send the bearer token, and rejects all other requests.
 func handler(r *prometheus.Registry, token string) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
@@ -128,7 +131,7 @@ func handler(r *prometheus.Registry, token string) http.Handler {
 // Address returns the address on which the server listens.
 func (s *Server) Address() string { return s.listener.Addr().String() }
 
-// Serve answers requests until ctx ends, and then closes the port.
+// Serve handles requests until ctx is done, and then closes the port.
 func (s *Server) Serve(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = s.http.Close() })
 	defer stop()

@@ -1,14 +1,14 @@
-// Package scrape has what coordinators and nodes share for being watched by Prometheus: metrics
-// about the process, its version and its disk, and a server from which a Prometheus server on
-// another machine reads them.
+// Package scrape provides the Prometheus support that coordinators and nodes share: metrics about
+// the process, its version and its disk, and an HTTP endpoint that a Prometheus server on another
+// machine can scrape.
 //
 //	scrape.RegisterProcess(registry, version)
 //	scrape.RegisterDisk(registry, "choir_node", dir)
 //	server, err := scrape.Listen(scrape.Config{Listen: ":9301", TokenFile: "metrics.token"}, registry, seal.ReadPrivate)
 //	err = server.Serve(ctx)
 //
-// The server serves only /metrics, and only to callers with the token. Without a certificate, token
-// and metrics cross the network unencrypted.
+// The server serves only /metrics, and only to callers that send the bearer token. Without a
+// certificate, the token and the metrics are sent unencrypted.
 package scrape
 
 import (
@@ -26,7 +26,8 @@ import (
 func RegisterProcess(r *prometheus.Registry, version string) {
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "choir_build_info",
-		Help: "1; the labels say which program runs here, and the newest protocol that it speaks.",
+		Help: "Always 1. The labels give the choir version, the Go version and the newest supported " +
+			"protocol version.",
 		ConstLabels: prometheus.Labels{"version": version, "goversion": runtime.Version(),
 			"protocol": strconv.Itoa(protocol.Current)},
 	})
@@ -35,21 +36,22 @@ func RegisterProcess(r *prometheus.Registry, version string) {
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 }
 
-// RegisterDisk registers the size and the free space of the disk that holds a directory. The names
-// of the metrics begin with prefix.
+// RegisterDisk registers gauges for the size and free space of the disk that contains dir. The
+// metric names start with prefix.
 func RegisterDisk(r *prometheus.Registry, prefix, dir string) {
 	gauge := func(name, help string, pick func(size, free uint64) uint64) {
 		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: prefix + name, Help: help},
 			func() float64 {
 				size, free, err := diskspace.Of(dir)
 				if err != nil {
-					return 0 // a disk that cannot be asked counts as full
+					return 0 // if the disk cannot be queried, report it as full
 				}
 				return float64(pick(size, free))
 			}))
 	}
-	gauge("_disk_bytes", "Size of the disk that holds this process's directory.",
+	gauge("_disk_bytes", "Size of the disk that holds this process's directory, in bytes.",
 		func(size, _ uint64) uint64 { return size })
-	gauge("_disk_free_bytes", "Room on that disk for this process.",
+	gauge("_disk_free_bytes", "Free space available to this process on the disk that holds its "+
+		"directory, in bytes.",
 		func(_, free uint64) uint64 { return free })
 }

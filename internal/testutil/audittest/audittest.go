@@ -1,5 +1,6 @@
 // Package audittest generates valid audit logs that span years, for tests and benchmarks of the
-// verifier and the report. One coordinator runs private jobs under an officer's cap.
+// audit verifier and the audit report. In each log, one coordinator runs differentially private
+// jobs under an epsilon cap set by a privacy officer.
 package audittest
 
 import (
@@ -20,17 +21,18 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Config says what a log holds. Jobs begin on days of their own, as far as they fit into the
-// five years of the coordinator's certificate.
+// Config describes the audit log to generate. Each job starts on a new day, unless there are too
+// many jobs for the five-year validity of the coordinator's certificate.
 type Config struct {
 	Nodes, Jobs  int
-	Rounds       int // training rounds of each job
-	RoundsPerDay int // rounds of a job on each day; 0 means all
-	Window       int // days that a round reads; 0 means all rows
-	Absent       int // nodes that miss each round, drawn at random
+	Rounds       int // training rounds per job
+	RoundsPerDay int // rounds that a job runs per day; 0 means all on one day
+	Window       int // days of data that a round reads; 0 means all rows
+	Absent       int // number of randomly chosen nodes that miss each round
 }
 
-// StartTime is when the federation was founded. Its certificates are valid an hour later.
+// StartTime is the creation time of the generated federation. Its certificates are valid at
+// StartTime plus one hour.
 var StartTime = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 type generator struct {
@@ -42,7 +44,7 @@ type generator struct {
 	now     time.Time
 }
 
-// Generate returns a signed bundle, and the fingerprint of its root.
+// Generate returns a signed audit bundle and the fingerprint of its root certificate.
 func Generate(t testing.TB, c Config) (*audit.Bundle, string) {
 	g := &generator{TB: t, Config: c, rng: rand.NewChaCha8([32]byte{}), now: StartTime}
 	root, err := seal.NewRoot("shop", StartTime, g.rng)
@@ -94,7 +96,7 @@ func (g *generator) key() ed25519.PrivateKey {
 func publicKey(key ed25519.PrivateKey) ed25519.PublicKey { return key.Public().(ed25519.PublicKey) }
 
 func (g *generator) digest() (d [sha256.Size]byte) {
-	_, _ = g.rng.Read(d[:]) // it cannot fail
+	_, _ = g.rng.Read(d[:]) // ChaCha8.Read never fails
 	return d
 }
 
@@ -109,7 +111,7 @@ func (g *generator) nextDay() {
 	g.add(&audit.Dated{TimeMS: g.now.UnixMilli()})
 }
 
-// terms returns those of a job of epsilon 1.
+// terms returns the job terms of a private job with epsilon 1.
 func (g *generator) terms() *audit.JobTerms {
 	roundsPerRow := g.Rounds
 	if g.Window > 0 && g.RoundsPerDay > 0 {
@@ -138,7 +140,8 @@ func (g *generator) job(terms *audit.JobTerms) {
 	g.add(&audit.JobEnded{Job: terms.Job, State: "finished"})
 }
 
-// round adds a round whose updates come in batches of 8, and returns the model that it makes.
+// round adds the records of a round whose updates arrive in batches of 8, and returns the digest of
+// the resulting model.
 func (g *generator) round(job string, r uint64, from [32]byte) [32]byte {
 	const statistics, training, weight = 1, 2, 1000
 	cohort := slices.Clone(g.nodes)

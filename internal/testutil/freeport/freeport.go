@@ -1,5 +1,5 @@
-// Package freeport finds free ports for tests, where a server has to be told its port before it
-// starts and so cannot let the kernel choose one.
+// Package freeport finds free ports for tests whose servers must be configured with a port before
+// they start, and so cannot let the kernel choose one.
 package freeport
 
 import (
@@ -14,11 +14,11 @@ import (
 // next counts the ports tried so far.
 var next atomic.Int32
 
-// claims keeps the sockets of claim open.
+// claims holds the UDP sockets that claim opened, so that they stay open.
 var claims sync.Map
 
-// claim reserves a number against the tests of other packages, which run at the same time, by
-// holding that UDP port until the process ends.
+// claim reserves a number by binding that UDP port until the process exits. This stops concurrently
+// running tests of other packages from using the same number.
 func claim(number int) bool {
 	c, err := net.ListenPacket("udp", "127.0.0.1:"+strconv.Itoa(number))
 	if err == nil {
@@ -27,9 +27,8 @@ func claim(number int) bool {
 	return err == nil
 }
 
-// Port returns a loopback port that nobody listens on, never the same one twice. It is below the
-// range from which the kernel takes ports for outgoing connections: otherwise one of those could
-// take it before the server listens.
+// Port returns a free loopback port, and never returns the same port twice. The port is below the
+// kernel's ephemeral range, so an outgoing connection cannot take it before the server listens.
 func Port(t testing.TB) string {
 	t.Helper()
 	const first, count = 20_000, 12_000
@@ -48,7 +47,7 @@ func Port(t testing.TB) string {
 	return ""
 }
 
-// Address returns the loopback address with such a port.
+// Address returns a loopback address with a port from Port.
 func Address(t testing.TB) string {
 	t.Helper()
 	return "127.0.0.1:" + Port(t)

@@ -1,5 +1,5 @@
-// Package leak runs the tests of a package and then fails if they left goroutines behind. Packages
-// use it whose tests start whole coordinators and nodes.
+// Package leak runs the tests of a package and then fails if they leaked goroutines. It is used by
+// packages whose tests start complete coordinators and nodes.
 package leak
 
 import (
@@ -12,29 +12,30 @@ import (
 	"go.uber.org/goleak"
 )
 
-// Main is what a package's TestMain calls. It runs the tests, up to the given number in parallel
-// unless the flag -parallel says otherwise, then looks for goroutines that are left, and exits.
+// Main runs the tests, checks for leaked goroutines and exits. Call it from TestMain. parallel is
+// the default value of the -parallel flag.
 func Main(m *testing.M, parallel int) {
-	// m.Run reads the command line afterwards, so -parallel there wins
+	// m.Run parses the command line later, so an explicit -parallel flag overrides this.
 	if err := flag.Set("test.parallel", strconv.Itoa(parallel)); err != nil {
 		panic(err)
 	}
 	code := m.Run()
 	if err := leakedGoroutines(); err != nil {
 		fmt.Fprintf(os.Stderr,
-			"FAIL: goroutines are left after the tests; their stacks show which test started them: %v\n",
+			"FAIL: the tests leaked goroutines; the stack traces show which test started them: %v\n",
 			err)
 		code = max(code, 1)
 	}
 	os.Exit(code)
 }
 
-// raftWaiter is a goroutine that waits for raft. It may wait forever: raft does not answer a
-// question that it gets just before it stops.
+// raftWaiter names a goroutine that the leak check ignores. It waits for a Raft operation and may
+// block forever, because Raft never completes an operation submitted just before shutdown.
 const raftWaiter = "choir.example/coordinator/internal/cluster.await[...].func1"
 
-// leakedGoroutines finds goroutines that still run. It gives those of memberlist time to end: they
-// do so with their current probe, within a second, or within several if many probes have failed.
+// leakedGoroutines returns an error if any goroutines are still running. It retries to give
+// memberlist's goroutines time to exit. They exit after their current probe, which takes up to a
+// second, or several seconds if many probes have failed.
 func leakedGoroutines() (err error) {
 	for range 60 { // Find itself waits for about a second
 		if err = goleak.Find(goleak.IgnoreAnyFunction(raftWaiter)); err == nil {

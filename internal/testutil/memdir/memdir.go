@@ -1,5 +1,6 @@
-// Package memdir gives tests a directory in memory. A federation syncs a dozen files in each round,
-// and virtual time stands still while it waits for a disk.
+// Package memdir gives tests a temporary directory on an in-memory file system. This speeds up
+// tests in virtual time: a federation syncs a dozen files per round, and virtual time cannot
+// advance during disk I/O.
 package memdir
 
 import (
@@ -11,12 +12,13 @@ import (
 
 const (
 	parent = "/dev/shm"
-	// minFree rules out the 64 MiB that containers have by default.
+	// minFree is the free space required in /dev/shm. It excludes the default size in containers,
+	// which is only 64 MiB.
 	minFree = 2 << 30
 )
 
-// New returns an empty directory that is removed at the end of the test. It is in memory if the
-// system has room there, and an ordinary temporary directory otherwise.
+// New returns an empty directory that is removed at the end of the test. The directory is in
+// /dev/shm if that has enough free space, and is an ordinary temporary directory otherwise.
 func New(t testing.TB) string {
 	t.Helper()
 	if _, free, err := diskspace.Of(parent); err != nil || free < minFree {

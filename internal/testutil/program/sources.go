@@ -23,7 +23,8 @@ func TrackSources(t testing.TB, packages ...string) {
 		t.Fatalf("go list: %v", err)
 	}
 	for path := range strings.Lines(string(out)) {
-		// For an opened directory, the cache records the size and time of each entry.
+		// When a test opens a directory, the test cache records the size and modification time of
+		// each entry.
 		f, err := os.Open(strings.TrimSuffix(path, "\n"))
 		if err != nil {
 			t.Fatal(err)

@@ -1,4 +1,4 @@
-// Package python runs trainers for tests.
+// Package python helps tests find a Python interpreter and set up external trainer scripts.
 package python
 
 import (
@@ -10,9 +10,10 @@ import (
 	"testing"
 )
 
-// With returns a Python that has some packages, named with commas, or fails the test. "json" stands
-// for the standard library. CHOIR_PYTHON names the only Python to try. Otherwise it prefers the
-// system's, for which Debian installs packages.
+// With returns a Python interpreter that has the packages in the comma-separated list names, or
+// fails the test. Pass "json" if only the standard library is needed. If CHOIR_PYTHON is set, only
+// that interpreter is tried. Otherwise With prefers the system Python, for which Debian installs
+// its packages.
 func With(t testing.TB, names string) string {
 	t.Helper()
 	const has = "import importlib.util as u, sys; " +
@@ -26,11 +27,12 @@ func With(t testing.TB, names string) string {
 			return python
 		}
 	}
-	t.Fatalf("none of %q has %s; set CHOIR_PYTHON, or use .ci/run python", pythons, names)
+	t.Fatalf("none of the interpreters %q has the packages %s; set CHOIR_PYTHON, or use "+
+		".ci/run python", pythons, names)
 	return ""
 }
 
-// Example returns a file of examples/trainer.
+// Example returns the contents of a file in examples/trainer.
 func Example(t testing.TB, name string) string {
 	t.Helper()
 	return read(t, filepath.Join(repoRoot(t), "examples", "trainer", name))
@@ -44,7 +46,7 @@ func repoRoot(t testing.TB) string {
 			return up
 		}
 	}
-	t.Fatal("there is no examples/trainer above the test")
+	t.Fatal("examples/trainer was not found in any parent directory of the test")
 	return ""
 }
 
@@ -57,16 +59,17 @@ func read(t testing.TB, path string) string {
 	return string(body)
 }
 
-// Trainer puts a script that needs some packages into dir as train.py, beside choir.py, and lets it
-// save start.safetensors. It returns the script's command and that file.
+// Trainer writes script to dir as train.py, next to choir.py, and runs it with --save to create
+// start.safetensors. needs lists the Python packages that the script requires. Trainer returns the
+// command that runs the script and the path of the saved model.
 func Trainer(t testing.TB, dir, needs, script string) (command []string, start string) {
 	t.Helper()
 	files := map[string]string{"train.py": script, "choir.py": Example(t, "choir.py")}
 	return savedModel(t, dir, needs, files)
 }
 
-// Packaged is Trainer with the wheel's package in place of the single file, and with further
-// arguments for --save.
+// Packaged is like Trainer, but uses the Python package in python/choir instead of the single file
+// choir.py. It passes args to the script after --save.
 func Packaged(
 	t testing.TB, dir, needs, script string, args ...string,
 ) (command []string, start string) {

@@ -1,8 +1,9 @@
 package python
 
-// Reporter is a trainer that speaks the protocol itself, and has data of its own. Node number n,
-// which is its setting partition-id + 1, has n examples. It counts no correct answers, and reports
-// n times the job's setting factor. Only the first node reports "alone".
+// Reporter is a trainer script that implements the trainer protocol directly and uses its own data.
+// Node n, where n is its partition-id setting plus 1, has n examples. The script reports no count
+// of correct predictions, and reports a metric "f1" of n times the job's "factor" setting. Only the
+// first node reports the metric "alone".
 const Reporter = `
 import choir, json, socket, sys
 if "--save" in sys.argv:

@@ -1,7 +1,7 @@
 //go:build !race
 
-// Package race tells tests whether they run under the race detector. It makes programs slower and
-// larger, so tests skip their limits on time and memory then.
+// Package race reports whether the race detector is enabled. The detector slows programs down and
+// increases their memory use, so tests skip their time and memory limits under it.
 package race
 
 // Enabled is true in a program that was built with the race detector.

@@ -17,12 +17,12 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// A command is one call of go test.
+// A command is one invocation of go test.
 type command struct {
 	tier     tier.Tier
 	flags    []string
 	packages []string
-	tests    []string // each must run; empty: all tests of the tier
+	tests    []string // tests that must run; empty means all tests of the tier
 }
 
 var runFlag = regexp.MustCompile(`^--?run($|=)`)
@@ -46,10 +46,11 @@ func plan(selection string, args []string) ([]*command, error) {
 	}
 	suite := tier.Suite(selection)
 	if !slices.Contains(tier.Suites(), suite) {
-		return nil, fmt.Errorf("unknown suite %q, want unit, ci or one of %v", suite, tier.Suites())
+		return nil, fmt.Errorf("unknown suite %q; expected unit, ci or one of %v", suite, tier.Suites())
 	}
 	if slices.ContainsFunc(all.flags, runFlag.MatchString) {
-		return nil, fmt.Errorf("the suite selects the tests; for -run, use CHOIR_TIER=%s go test",
+		return nil, fmt.Errorf("-run cannot be combined with a suite; run CHOIR_TIER=%s go test "+
+			"-run instead",
 			suite.Tier())
 	}
 	tests, err := scan(os.DirFS("."))
@@ -69,12 +70,14 @@ func plan(selection string, args []string) ([]*command, error) {
 		}
 		c.tests = append(c.tests, t.name)
 	}
-	// Large packages start first, so that none is left to run alone at the end.
+	// Start the packages with the most tests first, so that no large package is left running alone
+	// at the end.
 	slices.SortStableFunc(commands, func(a, b *command) int { return len(b.tests) - len(a.tests) })
 	return commands, nil
 }
 
-// covers reports whether the command's patterns match a package. No pattern matches all.
+// covers reports whether the command's package patterns match pkg. An empty list of patterns
+// matches every package.
 func (c *command) covers(pkg string) bool {
 	return len(c.packages) == 0 || slices.ContainsFunc(c.packages, func(pattern string) bool {
 		tree, recursive := strings.CutSuffix(pattern, "...")
@@ -82,7 +85,7 @@ func (c *command) covers(pkg string) bool {
 	})
 }
 
-// run adds the command's results to the report, and copies its events to the log.
+// run runs go test, adds the results to the report and copies the JSON events to log.
 func (c *command) run(r *report, log io.Writer) error {
 	cmd := exec.Command("go", slices.Concat([]string{"test", "-json"}, c.selectedFlags(), c.packages)...)
 	cmd.Env = append(os.Environ(), "CHOIR_TIER="+c.tier.String())
@@ -97,7 +100,7 @@ func (c *command) run(r *report, log io.Writer) error {
 	}
 	results := newResults(c, r)
 	readErr := readEvents(stdout, log, results.add)
-	_, _ = io.Copy(io.Discard, stdout) // after an error, go test must not block on its pipe
+	_, _ = io.Copy(io.Discard, stdout) // drain the pipe so that go test cannot block after an error
 	if err := cmp.Or(cmd.Wait(), readErr); err != nil && !results.failed {
 		r.fail("go test", fmt.Sprintf("%s%v\n", &stderr, err), c.rerunCommand("", c.packages...))
 	}
@@ -126,10 +129,11 @@ func readEvents(from io.Reader, log io.Writer, add func(event)) error {
 	}
 }
 
-// relevantEnv matches the variables that a test's result or its cached build depends on.
+// relevantEnv matches the environment variables that affect a test's result or its cached build.
 var relevantEnv = regexp.MustCompile(`^(CHOIR_(TEST_\w+|DATA|KERNEL|PYTHON)|CGO_ENABLED|GO(FLAGS|OS|ARCH|ARM))$`)
 
-// rerunCommand returns a shell command that runs a test or subtest again, or all selected tests.
+// rerunCommand returns a shell command that reruns a test or subtest, or all selected tests if test
+// is empty.
 func (c *command) rerunCommand(test string, packages ...string) string {
 	words := []string{"CHOIR_TIER=" + c.tier.String()}
 	for _, variable := range slices.Sorted(slices.Values(os.Environ())) {
@@ -142,7 +146,7 @@ func (c *command) rerunCommand(test string, packages ...string) string {
 		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(test), "/", "$/^") + "$"
 		flags = slices.Concat(c.flags, []string{"-run", pattern})
 	}
-	dir, _ := os.Getwd() // go test has just run in it
+	dir, _ := os.Getwd() // the directory exists: go test just ran in it
 	for _, arg := range slices.Concat([]string{"go", "-C", dir, "test"}, flags, packages) {
 		words = append(words, quote(arg))
 	}
@@ -151,7 +155,7 @@ func (c *command) rerunCommand(test string, packages ...string) string {
 
 var plainWord = regexp.MustCompile(`^[\w./=,:-]+$`)
 
-// quote protects a word from the shell.
+// quote quotes a word for the shell if necessary.
 func quote(word string) string {
 	if plainWord.MatchString(word) {
 		return word

@@ -1,13 +1,13 @@
-// Runtests runs the tests of a suite for .ci/run, and reports the results. Start it in the root
-// of a module:
+// Runtests runs the tests of a suite for .ci/run and reports the results. Run it in the root
+// directory of a module:
 //
 //	runtests [-p N] [-log FILE] SUITE [GO TEST FLAG...] [./PACKAGE...]
 //	runtests [-log FILE] unit|ci [GO TEST ARGUMENT...]
 //	runtests list
 //
-// The report lists skipped tests with their reasons, and ends with each failing test's name, output
-// and command. "unit" and "ci" call go test once, with that tier. "list" prints the tests that
-// name a suite. Package tier describes the suites.
+// The report lists skipped tests with their reasons, followed by each failing test's name, output
+// and rerun command. "unit" and "ci" run go test once with that tier. "list" prints the tests that
+// belong to a suite. Package tier describes the tiers and suites.
 package main
 
 import (
@@ -34,9 +34,10 @@ var errFailed = errors.New("tests failed")
 
 func run(args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("runtests", flag.ExitOnError)
-	width := flags.Int("p", 2, "number of packages of a suite that run at a time")
-	logPath := flags.String("log", os.DevNull, "`file` to append the events of go test -json to")
-	_ = flags.Parse(args) // it exits on an error
+	width := flags.Int("p", 2, "number of packages of a suite to test in parallel")
+	logPath := flags.String("log", os.DevNull, "`file` to which the output of go test -json is "+
+		"appended")
+	_ = flags.Parse(args) // Parse exits on error
 	if flags.NArg() == 0 || *width < 1 {
 		return errors.New("usage: runtests [-p N] [-log FILE] unit|ci|list|SUITE [GO TEST ARGUMENT...]")
 	}
@@ -65,7 +66,7 @@ func run(args []string, out io.Writer) error {
 	return r.finish()
 }
 
-// list prints a line for each test and each suite that it names.
+// list prints one line for each pair of a test and a suite that it belongs to.
 func list(out io.Writer) error {
 	tests, err := scan(os.DirFS("."))
 	for _, t := range tests {

@@ -43,10 +43,10 @@ func (r *report) fail(test, output, command string) {
 		fmt.Sprintf("\n--- FAIL: %s\n%srepeat: %s\n", test, elideMiddle(output), command))
 }
 
-// elideMiddle leaves out the middle of a long output. A panic is at the start, and an error at the
-// end.
+// elideMiddle omits the middle of a long output. It keeps the start, where panics appear, and the
+// end, where errors appear.
 func elideMiddle(output string) string {
-	const keep = 60 // lines at each end
+	const keep = 60 // lines kept at each end
 	lines := slices.Collect(strings.Lines(output))
 	if omitted := len(lines) - 2*keep; omitted > 1 {
 		lines = slices.Replace(lines, keep, keep+omitted, fmt.Sprintf("    [%d more lines]\n", omitted))

@@ -15,11 +15,11 @@ type event struct {
 	Test        string  `json:",omitempty"`
 	Output      string  `json:",omitempty"`
 	Elapsed     float64 `json:",omitempty"` // seconds
-	ImportPath  string  `json:",omitempty"` // of a build
+	ImportPath  string  `json:",omitempty"` // set for build events
 	FailedBuild string  `json:",omitempty"`
 }
 
-// results turns the events of one command into entries of the report.
+// results converts the events of one command into report entries.
 type results struct {
 	command  *command
 	report   *report
@@ -28,11 +28,12 @@ type results struct {
 	failed   bool
 }
 
-// outcomes has the tests and subtests of a package by name. The package itself has the name "".
+// outcomes maps the names of a package's tests and subtests to their outcomes. The key "" holds the
+// outcome of the package itself.
 type outcomes map[string]*outcome
 
 type outcome struct {
-	action string // the last one other than output
+	action string // the latest action other than "output"
 	output strings.Builder
 }
 
@@ -57,7 +58,7 @@ func (r *results) add(e event) {
 	if !strings.HasPrefix(e.Output, "=== ") && !strings.HasPrefix(e.Output, "--- ") {
 		o.output.WriteString(r.builds[e.FailedBuild] + e.Output)
 	}
-	if e.Action != "output" && o.action != "fail" { // with -count, one failure decides
+	if e.Action != "output" && o.action != "fail" { // with -count, any failure fails the test
 		o.action = e.Action
 	}
 	if e.Test == "" && (e.Action == "pass" || e.Action == "fail") {
@@ -82,16 +83,17 @@ func (r *results) finishPackage(pkg string, tests outcomes) {
 			if !strings.Contains(output, tier.SkipPrefix) {
 				r.report.skip(pkg+" "+name, skipReason(output))
 			} else if slices.Contains(r.command.tests, name) {
-				fail(name, "it names a suite of this tier, but requires a later tier; "+
-					"name only the later suite\n"+output)
+				fail(name, "the test names a suite of this tier but also requires a higher tier; name only "+
+					"the suite of the higher tier\n"+output)
 			}
 		case "fail":
 			if output != "" || !tests.hasFailedSubtest(name) {
 				fail(name, output)
 			}
-		case "run", "cont": // benchmarks also end without an event
+		case "run", "cont": // a benchmark has no final event even if it passes
 			if own.action == "fail" {
-				fail(name, "it was running when the test binary ended\n"+output+own.output.String())
+				fail(name, "the test was still running when the test binary "+
+					"exited\n"+output+own.output.String())
 			} else {
 				r.report.pass()
 			}
@@ -102,7 +104,7 @@ func (r *results) finishPackage(pkg string, tests outcomes) {
 	}
 	for _, name := range r.command.tests {
 		if own.action == "pass" && tests[name] == nil {
-			fail(name, "it was selected, but did not run\n")
+			fail(name, "the test was selected but did not run\n")
 		}
 	}
 }
@@ -117,7 +119,8 @@ func (tests outcomes) hasFailedSubtest(parent string) bool {
 	return false
 }
 
-// skipReason finds the reason of a skip, which output of the test's clean-up may follow.
+// skipReason extracts the reason for a skip from a test's output. Output from the test's cleanup
+// may follow the reason.
 func skipReason(output string) string {
 	for line := range strings.Lines(output) {
 		if strings.Contains(line, tier.UnsupportedPrefix) {

@@ -17,9 +17,9 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// A test is a top-level test or fuzz target that names at least one suite.
+// A test is a top-level test or fuzz target that refers to at least one tier.Suite.
 type test struct {
-	pkg, name string // such as ./node/store and TestRepair
+	pkg, name string // for example ./node/store and TestRepair
 	suites    []tier.Suite
 }
 
@@ -30,9 +30,9 @@ var (
 		`flag\.(Bool|Duration|Float|Func|Int|Lookup|String|Text|Uint|Var)\w*)$`)
 )
 
-// scan finds the tests that name a suite. It fails for code that could leave a test out of every
-// tier: a test flag, a direct skip, a build constraint that CI does not meet, or a suite that is
-// named outside of a test.
+// scan finds the tests that belong to a suite. It returns an error for code that could exclude a
+// test from every tier: a test flag, a direct call to Skip, a build constraint that CI does not
+// satisfy, or a reference to a suite outside a test function.
 func scan(tree fs.FS) ([]test, error) {
 	s := scanner{tree: tree, files: token.NewFileSet()}
 	err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
@@ -49,8 +49,8 @@ func scan(tree fs.FS) ([]test, error) {
 	return s.tests, errors.Join(append(s.violations, err)...)
 }
 
-// ignored reports whether a directory has no sources to scan. The two packages that implement the
-// tiers are exempt from their rules.
+// ignored reports whether scan should skip a directory. The two packages that implement the tiers
+// are exempt from the tier rules.
 func ignored(dir string) bool {
 	base := path.Base(dir)
 	return dir != "." && base[0] == '.' || base == "testdata" || base == "node_modules" ||
@@ -80,7 +80,8 @@ func (s *scanner) file(name string) error {
 	}
 	for _, spec := range file.Imports {
 		if spec.Name != nil && strings.HasSuffix(spec.Path.Value, `/testutil/tier"`) {
-			s.addViolation(spec, "import package tier without an alias, or no stage finds these tests")
+			s.addViolation(spec, "import package tier without an alias; otherwise no CI stage finds "+
+				"these tests")
 		}
 	}
 	for _, decl := range file.Decls {
@@ -99,7 +100,8 @@ func (s *scanner) file(name string) error {
 	return nil
 }
 
-// emulated matches the tests for other systems that the stages arm and windows run, as "file name".
+// emulated matches the tests for other platforms that the CI stages arm and windows run. Its input
+// is a file name and a test name, separated by a space.
 var emulated = regexp.MustCompile(`^(model/kernel/\w+_arm64_test\.go|` +
 	`internal/platform/power/\w+_windows_test\.go|` +
 	`(node/store/internal/engine|privacy/seal)/\w+_windows_test\.go TestWindows)`)
@@ -111,7 +113,8 @@ func (s *scanner) builtInCI(name string) (bool, error) {
 	return ci.MatchFile(path.Split(name))
 }
 
-// inspect returns the suites that a declaration names, and records its calls that bypass the tiers.
+// inspect returns the suites that a declaration refers to, and records a violation for each call
+// that bypasses the tiers.
 func (s *scanner) inspect(decl ast.Decl) (suites []tier.Suite) {
 	ast.Inspect(decl, func(n ast.Node) bool {
 		if call, ok := n.(*ast.CallExpr); ok && bypass.MatchString(selector(call.Fun)) {
@@ -128,7 +131,8 @@ func (s *scanner) inspect(decl ast.Decl) (suites []tier.Suite) {
 	return suites
 }
 
-// selector returns the last two names of a selector, such as "t.Skip" for s.t.Skip, or "".
+// selector returns the last two names of a selector expression, such as "t.Skip" for s.t.Skip. It
+// returns "" if n is not a selector.
 func selector(n ast.Node) string {
 	sel, ok := n.(*ast.SelectorExpr)
 	if !ok {

@@ -1,5 +1,6 @@
-// Package slowline gives tests a shop's line: slow, late, and sometimes cut. It needs no socket of its
-// own, so it works in virtual time and in a relay between real processes.
+// Package slowline simulates a poor network link for tests, with limited bandwidth, latency and
+// outages. It opens no sockets of its own, so it works both in virtual time and in a relay between
+// real processes.
 package slowline
 
 import (
@@ -14,44 +15,47 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// packetSize is how many bytes arrive at once.
+// packetSize is the maximum number of bytes delivered at once.
 const packetSize = 1400
 
-// Shape says how good a line is. The zero value is a perfect line.
+// Shape describes the bandwidth and latency of a link. The zero value means unlimited bandwidth and
+// no latency.
 type Shape struct {
-	Up, Down  int // kbit/s; 0: no limit
+	Up, Down  int // bandwidth in kbit/s; 0 means unlimited
 	RoundTrip time.Duration
 }
 
-// Traffic is what a line has carried.
+// Traffic counts the bytes in each direction and the connections that a link has carried.
 type Traffic struct{ Up, Down, Connections int }
 
-// Link is one machine's line, which all its connections share. The zero value is ready.
+// Link is the network link of one machine, shared by all its connections. The zero value is ready
+// to use.
 type Link struct {
 	mu         sync.Mutex // guards the fields below
 	shape      Shape
 	traffic    Traffic
-	idleAt     [2]time.Time // when each direction has sent what it began
-	downUntil  time.Time    // end of an outage
-	blackholes atomic.Int64 // counts the calls of Blackhole
+	idleAt     [2]time.Time // when each direction finishes sending its queued packets
+	downUntil  time.Time    // end of the current outage
+	blackholes atomic.Int64 // number of calls to Blackhole
 	cuts       map[net.Conn]context.CancelFunc
 }
 
-// Set changes the shape, also for open connections, and starts the count of traffic anew.
+// Set changes the link's shape, including for open connections, and resets the traffic counters.
 func (l *Link) Set(s Shape) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.shape, l.traffic = s, Traffic{}
 }
 
-// Traffic returns what the line has carried since Set.
+// Traffic returns the traffic since the last call to Set.
 func (l *Link) Traffic() Traffic {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.traffic
 }
 
-// Cut breaks all connections, drops their bytes under way, and refuses new ones for some time.
+// Cut closes all connections, drops the data in flight, and rejects new connections for the
+// duration of the outage.
 func (l *Link) Cut(outage time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,12 +65,13 @@ func (l *Link) Cut(outage time.Duration) {
 	}
 }
 
-// Blackhole drops all later bytes of the open connections, like a router that has restarted.
+// Blackhole silently drops all further data on the open connections, like a router that has
+// restarted.
 func (l *Link) Blackhole() { l.blackholes.Add(1) }
 
-// Relay relays between the machine's end of a connection and the far one. It closes both, and
-// returns, when either has ended or the line is cut. The first bytes wait a round trip, for TCP's
-// handshake.
+// Relay copies data over the link between near, the machine's end of a connection, and far, the
+// remote end. When either end closes or the link is cut, Relay closes both and returns. The first
+// bytes are delayed by one round trip to simulate the TCP handshake.
 func (l *Link) Relay(near, far net.Conn) {
 	ctx, cut := context.WithCancel(context.Background())
 	l.mu.Lock()
@@ -97,7 +102,7 @@ func (l *Link) Relay(near, far net.Conn) {
 	delete(l.cuts, near)
 }
 
-// delayedPacket is a packet under way.
+// delayedPacket is a packet in flight.
 type delayedPacket struct {
 	data        []byte
 	arrivalTime time.Time
@@ -128,7 +133,8 @@ func (l *Link) send(
 	}
 }
 
-// reserve returns when a packet has left, and how long it travels then.
+// reserve schedules a packet for sending. It returns the time when the packet has been sent and the
+// propagation delay after that.
 func (l *Link) reserve(direction, bytes int) (sent time.Time, delay time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -155,7 +161,8 @@ func deliver(ctx context.Context, inFlight <-chan delayedPacket, to net.Conn) {
 	}
 }
 
-// TransferTime returns how long some bytes take at a rate in kbit/s; 0 without a limit.
+// TransferTime returns the time needed to transfer bytes at rate kbit/s. It returns 0 if rate is 0,
+// which means unlimited.
 func TransferTime(bytes, rate int) time.Duration {
 	if rate == 0 {
 		return 0
@@ -163,14 +170,14 @@ func TransferTime(bytes, rate int) time.Duration {
 	return time.Duration(bytes) * 8 * time.Millisecond / time.Duration(rate)
 }
 
-// WrapDialer returns a dialer whose connections go over the line.
+// WrapDialer returns a dialer whose connections go through the link.
 func (l *Link) WrapDialer(dial rpc.Dialer) rpc.Dialer {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		far, err := dial(ctx, address)
 		if err != nil {
 			return nil, err
 		}
-		kernel := bufconn.Listen(64 << 10) // a socket's buffer
+		kernel := bufconn.Listen(64 << 10) // simulates the kernel's socket buffer
 		go func() {
 			near, _ := kernel.Accept()
 			l.Relay(near, far)

@@ -1,9 +1,9 @@
-// Package testseed gives tests repeatable randomness: the keys, masks and noise of their
-// federations, and the seeds of their data. The seed is 0 unless CHOIR_TEST_SEED sets another, and
-// a test that uses it logs it.
+// Package testseed gives tests reproducible randomness, both for the keys, masks and noise of their
+// federations and for generating data. The seed is 0 unless CHOIR_TEST_SEED is set, and each test
+// that uses the seed logs it.
 //
-// The seed does not fix the order of goroutines, the randomness inside TLS, age, raft and
-// memberlist, or anything in a child process.
+// The seed does not control goroutine scheduling, the randomness inside the TLS, age, raft and
+// memberlist libraries, or anything in a child process.
 package testseed
 
 import (
@@ -27,7 +27,7 @@ var running sync.Map
 
 type state struct {
 	seed    uint64
-	streams sync.Map // from a name to the *atomic.Uint64 that counts its streams
+	streams sync.Map // maps a name to an *atomic.Uint64 that counts its streams
 }
 
 func stateOf(t testing.TB) *state {
@@ -52,15 +52,16 @@ func Of(t testing.TB) uint64 {
 	return stateOf(t).seed
 }
 
-// Reader returns a stream that replaces crypto/rand.Reader. It depends on the seed, the test, the
-// name and the number of earlier streams with that name. So members do not affect each other, and
-// a restarted member repeats no key or nonce.
+// Reader returns a deterministic replacement for crypto/rand.Reader. The stream depends on the
+// seed, the test, the name and the number of earlier streams with that name. As a result, nodes and
+// coordinators do not affect each other's streams, and none repeats a key or nonce after a restart.
 func Reader(t testing.TB, name string) io.Reader {
 	t.Helper()
 	return stateOf(t).stream(t.Name(), name)
 }
 
-// Context returns the test's context. Federations that start with it draw from Reader.
+// Context returns a context derived from t.Context. Federations started with it get their
+// randomness from Reader.
 func Context(t testing.TB) context.Context {
 	t.Helper()
 	s := stateOf(t)

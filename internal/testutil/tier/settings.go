@@ -8,14 +8,15 @@ import (
 	"testing"
 )
 
-// SettingPrefix starts the names of the variables that Setting reads.
+// SettingPrefix is the prefix of the environment variables that Setting reads.
 const SettingPrefix = "CHOIR_TEST_"
 
-// Setting returns the variable CHOIR_TEST_name. Settings never decide whether a test runs.
+// Setting returns the value of the environment variable CHOIR_TEST_<name>. Settings must never
+// determine whether a test runs.
 func Setting(name string) string { return os.Getenv(SettingPrefix + name) }
 
-// Size returns the main size of a test or benchmark, such as its number of seeds or rows: usual,
-// or CHOIR_TEST_SIZE if that is set.
+// Size returns the main size parameter of a test or benchmark, such as its number of seeds or rows.
+// It returns CHOIR_TEST_SIZE if that is set, and usual otherwise.
 func Size(usual int) int {
 	text := Setting("SIZE")
 	if text == "" {
@@ -23,31 +24,35 @@ func Size(usual int) int {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 {
-		panic(fmt.Sprintf("%sSIZE is %q, want a positive integer", SettingPrefix, text))
+		panic(fmt.Sprintf("%sSIZE is %q; expected a positive integer", SettingPrefix, text))
 	}
 	return n
 }
 
-// Rewrite reports whether CHOIR_TEST_REWRITE=1 asks tests to write their generated files.
+// Rewrite reports whether CHOIR_TEST_REWRITE=1 is set, which makes tests regenerate their generated
+// files.
 func Rewrite() bool { return Setting("REWRITE") == "1" }
 
-// Input returns the setting that names a file or directory which the test needs.
+// Input returns the path of a file or directory that the test needs, from the named setting. It
+// fails the test unless the setting is an absolute path.
 func Input(t testing.TB, name string) string {
 	t.Helper()
 	path := Setting(name)
 	if !filepath.IsAbs(path) {
-		t.Fatalf("%s%s is %q, want an absolute path; the test's stage of .ci/run provides it",
+		t.Fatalf("%s%s is %q; expected an absolute path, which .ci/run sets in the stage that runs "+
+			"this test",
 			SettingPrefix, name, path)
 	}
 	return path
 }
 
-// DataDir returns the directory with the public data sets, or skips the test.
+// DataDir returns the directory that holds the public data sets. It skips the test if CHOIR_DATA is
+// not set.
 func DataDir(t testing.TB) string {
 	t.Helper()
 	dir := os.Getenv("CHOIR_DATA")
 	if dir == "" {
-		Unsupported(t, "CHOIR_DATA names no directory with data sets")
+		Unsupported(t, "CHOIR_DATA is not set to a directory of data sets")
 	}
 	if _, err := os.Stat(dir); err != nil {
 		t.Fatalf("CHOIR_DATA: %v", err)

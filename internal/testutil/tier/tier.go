@@ -1,4 +1,5 @@
-// Package tier assigns tests to three tiers, which the variable CHOIR_TIER selects:
+// Package tier assigns tests to three tiers. The environment variable CHOIR_TIER selects the tier
+// to run:
 //
 //	unit (default)  go test ./...   needs only Go, and passes on a slow or busy machine
 //	ci              .ci/run         adds long-running tests and those that need other programs
@@ -9,11 +10,13 @@
 //	func TestAYear(t *testing.T) {
 //		tier.Long.Require(t)
 //
-// A stage of .ci/run runs all tests whose own body names its suite, so helpers must not name one.
-// See runtests, which selects the tests and checks these rules.
+// Each stage of .ci/run finds its tests by looking for the suite's name in the test function's own
+// body, so helper functions must not refer to a suite. The runtests command selects the tests and
+// enforces these rules.
 //
-// The functions read the environment on every call. Go's test cache only notices variables that
-// are read while tests run, so do not call them to initialise package variables.
+// The functions in this package read the environment on every call. Go's test cache tracks only
+// variables that are read while tests run, so do not call these functions to initialise
+// package-level variables.
 package tier
 
 import (
@@ -26,10 +29,10 @@ import (
 	"time"
 )
 
-// A Tier includes all tiers before it.
+// A Tier is a level of testing. Each tier includes the tests of all lower tiers.
 type Tier int
 
-// The tiers, in order.
+// The tiers, from lowest to highest.
 const (
 	Unit Tier = iota
 	CI
@@ -40,33 +43,35 @@ var names = []string{Unit: "unit", CI: "ci", Full: "full"}
 
 func (t Tier) String() string { return names[t] }
 
-// current returns the selected tier. It panics on a typo, which must not skip tests silently.
+// current returns the selected tier. It panics on an unknown name, so that a typo cannot silently
+// skip tests.
 func current() Tier {
 	name := cmp.Or(os.Getenv("CHOIR_TIER"), Unit.String())
 	i := slices.Index(names, name)
 	if i < 0 {
-		panic(fmt.Sprintf("CHOIR_TIER is %q, want one of %q", name, names))
+		panic(fmt.Sprintf("CHOIR_TIER is %q; expected one of %q", name, names))
 	}
 	return Tier(i)
 }
 
-// A Suite is a group of tests with the same needs. Its value is its name in lower case.
+// A Suite is a group of tests with the same requirements. The value of each Suite constant is its
+// name in lower case.
 type Suite string
 
-// The suites of the tier CI.
+// Suites in the CI tier.
 const (
 	Long     Suite = "long"     // takes half a second or more, and needs only Go
 	Programs Suite = "programs" // needs bash, curl, git, Chromium, Node.js or a plain Python
-	Python   Suite = "python"   // needs the libraries of .ci/requirements.txt
+	Python   Suite = "python"   // needs the libraries in .ci/requirements.txt
 	Flower   Suite = "flower"   // needs Flower
 	MLflow   Suite = "mlflow"   // needs MLflow
 	Upgrade  Suite = "upgrade"  // needs the binary of an earlier release
 )
 
-// The suites of the tier Full.
+// Suites in the Full tier.
 const (
 	Soak            Suite = "soak"            // waits in real time, or tries many more cases
-	Limits          Suite = "limits"          // limits real time or memory; needs an idle machine
+	Limits          Suite = "limits"          // asserts time or memory limits; needs an idle machine
 	Scale           Suite = "scale"           // large files, models and fleets
 	Network         Suite = "network"         // slow or idle connections in real time
 	Quality         Suite = "quality"         // trains for minutes to check a model's metrics
@@ -79,7 +84,7 @@ const (
 	Microcontroller Suite = "microcontroller" // needs a compiler and an emulator for Cortex-M
 	Web             Suite = "web"             // needs the npm package and the demos' models
 	Encoders        Suite = "encoders"        // needs published text encoders
-	Graphs          Suite = "graphs"          // exports full-size models with Python's libraries
+	Graphs          Suite = "graphs"          // exports full-size models with Python libraries
 )
 
 var (
@@ -91,7 +96,7 @@ var (
 // Suites returns all suites.
 func Suites() []Suite { return slices.Concat(ciSuites, fullSuites) }
 
-// Tier returns the first tier that runs the suite.
+// Tier returns the lowest tier that runs the suite.
 func (s Suite) Tier() Tier {
 	switch {
 	case slices.Contains(ciSuites, s):
@@ -99,13 +104,13 @@ func (s Suite) Tier() Tier {
 	case slices.Contains(fullSuites, s):
 		return Full
 	}
-	panic(fmt.Sprintf("the suite %s is in no tier", s))
+	panic(fmt.Sprintf("suite %s does not belong to any tier", s))
 }
 
 // Enabled reports whether the selected tier includes the suite.
 func (s Suite) Enabled() bool { return s.Tier() <= current() }
 
-// SkipPrefix starts the message of a test that belongs to a later tier.
+// SkipPrefix is the start of the skip message of a test that belongs to a higher tier.
 const SkipPrefix = "runs with CHOIR_TIER="
 
 // Require skips the test or subtest unless the suite is enabled.
@@ -116,7 +121,8 @@ func (s Suite) Require(t testing.TB) {
 	}
 }
 
-// Size is the function Size for a test that does more when the suite is enabled.
+// Size is like the package-level Size, for a test that does more work when the suite is enabled.
+// The default size is enabled if the suite is enabled, and disabled otherwise.
 func (s Suite) Size(disabled, enabled int) int {
 	if s.Enabled() {
 		return Size(enabled)
@@ -124,7 +130,8 @@ func (s Suite) Size(disabled, enabled int) int {
 	return Size(disabled)
 }
 
-// Within logs a duration. If the suite is enabled, a duration above the limit fails the test.
+// Within logs how long an operation took. If the suite is enabled and the operation took longer
+// than limit, it fails the test.
 func (s Suite) Within(t testing.TB, what string, took, limit time.Duration) {
 	t.Helper()
 	report := t.Logf
@@ -134,16 +141,16 @@ func (s Suite) Within(t testing.TB, what string, took, limit time.Duration) {
 	report("%s took %v; the limit is %v", what, took.Round(time.Millisecond), limit)
 }
 
-// UnsupportedPrefix marks the line that has the reason of Unsupported.
+// UnsupportedPrefix marks the output line that gives the reason passed to Unsupported.
 const UnsupportedPrefix = "cannot run here: "
 
-// Unsupported skips a test that cannot run on this machine or with these inputs, such as one that
-// needs root. .ci/run lists it with the reason.
+// Unsupported skips a test that cannot run on this machine or with these inputs, such as a test
+// that needs root. .ci/run lists the test with the reason.
 func Unsupported(t testing.TB, format string, args ...any) {
 	t.Helper()
 	t.Skip(UnsupportedPrefix + strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", " "))
 }
 
-// Timeout is how long a test waits in real time for something that must happen. It only turns a
-// hang into a failure, so it is far longer than a slow or busy machine needs.
+// Timeout is how long a test waits, in real time, for something that must happen. Its only purpose
+// is to turn a hang into a failure, so it is far longer than even a slow or busy machine needs.
 const Timeout = 3 * time.Minute

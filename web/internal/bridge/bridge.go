@@ -1,7 +1,7 @@
-// Package bridge is model/predict in JSON, for choir.js. A call between JavaScript and Go costs as
-// much as a small prediction, so a request and a reply are one string each.
+// Package bridge exposes package model/predict to choir.js through JSON. A call between JavaScript
+// and Go costs as much as a small prediction, so each request and each reply is a single string.
 //
-// A reply is {"value": …} or {"error": "…"}.
+// A reply is either {"value": …} or {"error": "…"}.
 package bridge
 
 import (
@@ -14,10 +14,11 @@ import (
 	"choir.example/model/task"
 )
 
-// Bridge holds one release.
+// Bridge makes predictions with one loaded release.
 type Bridge struct{ release *predict.Release }
 
-// Load reads a release file, which it keeps, and describes it.
+// Load loads a release file and returns a JSON description of the release. It retains the file
+// slice.
 func (b *Bridge) Load(file []byte) string {
 	return encodeReply(func() (any, error) {
 		r, err := predict.Load(file)
@@ -30,7 +31,7 @@ func (b *Bridge) Load(file []byte) string {
 	})
 }
 
-// request asks about one row.
+// request is a prediction request for one row.
 type request struct {
 	Values              map[string]any
 	Items               int
@@ -38,7 +39,8 @@ type request struct {
 	Exclude, Candidates []string
 }
 
-// Predict answers a request with the outputs by name, and warnings.
+// Predict runs a JSON prediction request. It returns a JSON reply with the outputs by name and any
+// warnings.
 func (b *Bridge) Predict(text string) string {
 	return encodeReply(func() (any, error) {
 		if b.release == nil {
@@ -46,7 +48,7 @@ func (b *Bridge) Predict(text string) string {
 		}
 		var r request
 		d := json.NewDecoder(strings.NewReader(text))
-		d.UseNumber() // ids keep all their digits
+		d.UseNumber() // so that large numeric ids keep their precision
 		if err := d.Decode(&r); err != nil {
 			return nil, fmt.Errorf("read request: %w", err)
 		}
@@ -63,7 +65,7 @@ func (b *Bridge) Predict(text string) string {
 	})
 }
 
-// scalarOrList is a tensor's only value, or a list if it has an axis for its values.
+// scalarOrList returns the value of a scalar tensor, or a list of values for any other tensor.
 func scalarOrList(t task.Tensor) any {
 	if t.Width == 0 && t.Len() == 1 {
 		return t.Value(0)
@@ -75,14 +77,15 @@ func scalarOrList(t task.Tensor) any {
 	return values
 }
 
-// nonNil keeps nil from becoming null.
+// nonNil returns a non-nil copy of texts, so that it is encoded in JSON as [] instead of null.
 func nonNil(texts []string) []string { return append([]string{}, texts...) }
 
-// encodeReply encodes what a call returns. A panic would end the program, so it becomes an error.
+// encodeReply runs call and encodes its result or error as JSON. It converts a panic into an error,
+// because a panic would terminate the WebAssembly program.
 func encodeReply(call func() (any, error)) (text string) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			text = failure(fmt.Errorf("a bug in choir, please report it: %v", cause))
+			text = failure(fmt.Errorf("internal error in choir; please report it as a bug: %v", cause))
 		}
 	}()
 	value, err := call()
@@ -97,6 +100,7 @@ func encodeReply(call func() (any, error)) (text string) {
 }
 
 func failure(err error) string {
-	encoded, _ := json.Marshal(map[string]string{"error": err.Error()}) // strings always encode
+	// encoding a string cannot fail
+	encoded, _ := json.Marshal(map[string]string{"error": err.Error()})
 	return string(encoded)
 }
