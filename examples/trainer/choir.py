@@ -85,7 +85,7 @@ def serve(model=None, example=None, *, start=None, freeze=True):
     said = flags.parse_known_args()[0]
     adapter = _adapter(model, start, freeze)
     if start is not None and not isinstance(adapter, _Flower):
-        sys.exit("start is for Flower's apps and clients; other models start from their own tensors")
+        sys.exit("start is for Flower apps and clients only; other models start from their own tensors")
     if said.save:
         adapter.save(said.save, example)
     elif said.socket:
@@ -93,7 +93,8 @@ def serve(model=None, example=None, *, start=None, freeze=True):
     elif "CHOIR_FD" in os.environ:
         _answer(socket.socket(fileno=int(os.environ["CHOIR_FD"])), adapter)
     else:
-        sys.exit("a choir node starts this trainer; by hand it takes --save FILE or --socket PATH")
+        sys.exit("this trainer is normally started by a choir node; "
+                 "to run it manually, pass --save FILE or --socket PATH")
 
 
 class Task:
@@ -251,13 +252,13 @@ class _File:
             else:
                 shape, want = [len(tensors[name])], [math.prod(head["shape"])]
             if shape != want:
-                raise ValueError(f"tensor {name} has shape {shape}, and the job's has {want}")
+                raise ValueError(f"tensor {name} has shape {shape} in the trainer, but {want} in the job")
         ties = _ties(tensors)
         own = {ties.get(name, name): name for name in self.personal}
         for name in self.trained:
             if ties.get(name, name) in own:
                 raise ValueError(f"tensor {name} is tied to the personal tensor "
-                                 f"{own[ties.get(name, name)]}; name both in architecture.personal")
+                                 f"{own[ties.get(name, name)]}; list both in architecture.personal")
 
 
 def _span(tensor):
@@ -319,7 +320,7 @@ def _adapter(model, start=None, freeze=True):
         found = {m for m in vars(sys.modules["__main__"]).values()
                  if isinstance(m, module) and m.state_dict()}
         if len(found) > 1:
-            sys.exit("the script has several modules; name the model: choir.serve(net)")
+            sys.exit("the script defines several modules; pass the model explicitly, as in choir.serve(net)")
         model = found.pop() if found else {}
     if isinstance(model, dict):
         return _Tensors(model)
@@ -330,21 +331,21 @@ def _adapter(model, start=None, freeze=True):
     if isinstance(model, module):
         return _Torch(model, freeze)
     if hasattr(model, "get_params") and not hasattr(model, "evaluate"):
-        _need_wheel("an estimator of scikit-learn")
+        _need_wheel("a scikit-learn estimator")
         from ._sklearn import Estimator
         return Estimator(model)
     if _needs_flower(model):
-        _need_wheel("a ClientApp, client_fn or Client of Flower")
+        _need_wheel("a Flower ClientApp, client_fn or Client")
         from ._flower import adapter
         return adapter(model, start)
     if not callable(model) and not hasattr(model, "fit"):
-        sys.exit(f"choir.serve does not know a {type(model).__name__}; give it a dict of its tensors")
+        sys.exit(f"choir.serve does not support {type(model).__name__}; pass a dict of the model's tensors")
     return _Flower(model, start)
 
 
 def _need_wheel(what):
     if not __package__:
-        sys.exit(f"{what} needs choir's wheel: pip install it, and remove {__file__}")
+        sys.exit(f"{what} needs choir's wheel; install it with pip and delete {__file__}")
 
 
 def _needs_flower(model):
@@ -417,7 +418,7 @@ class _Tensors:
         for name in file.heads:
             view = file.flat(name)
             if len(tensors[name]) != len(view):
-                raise ValueError(f"tensor {name} has {len(tensors[name])} values, want {len(view)}")
+                raise ValueError(f"tensor {name} has {len(tensors[name])} values; expected {len(view)}")
             if not isinstance(tensors[name], memoryview):
                 view[:] = array.array(view.format, tensors[name])
 
@@ -429,10 +430,11 @@ class _Tensors:
                 if name in unused:
                     continue
                 if name not in tensors or hashlib.sha256(_stored(tensors[name])[2]).hexdigest() != digest:
-                    raise ValueError(f"frozen tensor {name} is not that of the job's file; "
-                                     "load it from there, and do not train it. If it starts at random, "
-                                     "set a seed before the model is made. If only requires_grad "
-                                     "froze it, choir.serve(net, freeze=False) lets it travel")
+                    raise ValueError(f"frozen tensor {name} differs from the job's model file; "
+                                     "load it from that file and do not train it. If it is initialised "
+                                     "randomly, set a seed before creating the model. If it is frozen only "
+                                     "by requires_grad, use choir.serve(net, freeze=False) to send it "
+                                     "with the other tensors")
             self._verified = file.frozen
 
     def batch(self, values, count, task):
@@ -447,7 +449,7 @@ class _Tensors:
 
     def train(self, file, rows, task):
         if "train" not in _given:
-            raise ValueError("no function is marked with @choir.trainer")
+            raise ValueError("no function is decorated with @choir.trainer")
         self._verified = None  # the loop may change frozen tensors by mistake
         return _given["train"](self.model, rows, task)
 
@@ -457,7 +459,7 @@ class _Tensors:
     def predict(self, x):
         """Returns the outputs of a batch as bytes."""
         if "predict" not in _given and not callable(self.model):
-            raise ValueError("a job with a schema needs a function marked with @choir.predictor")
+            raise ValueError("a job with a schema needs a function decorated with @choir.predictor")
         out = _given["predict"](self.model, x) if "predict" in _given else self.model(x)
         if hasattr(out, "detach"):
             return _stored(out.float())[2]
@@ -567,12 +569,12 @@ class _Torch(_Tensors):
         except Exception as error:
             if not any(isinstance(e, ImportError) for e in (error, error.__context__)):
                 raise
-            _warn(f"saved without an ONNX graph ({error}); pip install onnx")
+            _warn(f"saved without an ONNX graph ({error}); run pip install onnx")
             return None
         if plain and not doubts:
             return graph + _ANSWERS
-        why = doubts[0] if doubts else "a @choir.predictor or a hook may change the answers"
-        _warn(f"nodes will ask the trainer for predictions, not its graph: {why}")
+        why = doubts[0] if doubts else "a @choir.predictor or a hook may change the predictions"
+        _warn(f"nodes will run the trainer for predictions instead of the ONNX graph: {why}")
         return graph
 
     def _guessed_graph(self):
@@ -649,7 +651,8 @@ class _Peft(_Torch):
 
     def describe(self, example):
         if example is not None:
-            _warn("an adapter is saved without an ONNX graph; choir.serve(net, x, freeze=False) has one")
+            _warn("an adapter is saved without an ONNX graph; "
+                  "to include one, use choir.serve(net, x, freeze=False)")
 
     def save(self, path, example):
         super().save(path, example)
@@ -745,7 +748,7 @@ def _arrays_in(file):
             for name in names}
 
 
-_NO_START = ("nothing says what the first model is; give its arrays, as in "
+_NO_START = ("no initial model was given; pass its arrays, as in "
              "choir.serve(app, start=net) or start=[weights, bias]")
 
 
@@ -874,7 +877,7 @@ class _CorrectedSteps(_Steps):
 
     def hooks(self):
         if not hasattr(sys.modules["torch"].Tensor, "register_post_accumulate_grad_hook"):
-            raise ValueError("the strategy's correction of gradients needs PyTorch 2.1 or newer")
+            raise ValueError("the strategy's gradient correction needs PyTorch 2.1 or newer")
         yield from super().hooks()
         for p in self._names:
             required = p.requires_grad
@@ -909,7 +912,7 @@ class _CorrectedSteps(_Steps):
                                  "before a nested step(); keep the inner optimiser in an attribute")
         if "grad_scaler" in kwargs:
             raise ValueError(f"{type(optimiser).__name__} unscales gradients in a way that would "
-                             "lose the strategy's correction; use an optimiser of torch.optim")
+                             "lose the strategy's correction; use a torch.optim optimiser")
         super()._before_step(optimiser, args, kwargs)
         groups = self._active[-1]
         closure = kwargs.get("closure", args[1] if len(args) > 1 else None)
@@ -940,7 +943,7 @@ class _CorrectedSteps(_Steps):
                 continue
             if p in self._in_grad and p.grad is not None:
                 raise ValueError(f"the gradient of {self._names[p]} would get the strategy's "
-                                 "correction twice; make the optimiser before the first backward")
+                                 "correction twice; create the optimiser before the first backward pass")
             mu, distance, shift = self._correction(p)
             sign = -1 if group.get("maximize") else 1
             if with_penalty:
@@ -973,8 +976,8 @@ class _CorrectedSteps(_Steps):
                     del self._given[p]
             return None
         if hasattr(p, "grad_sample"):
-            raise ValueError(f"Opacus' gradients of {self._names[p]} lack the strategy's correction; "
-                             "let its DPOptimizer take the steps")
+            raise ValueError(f"the Opacus gradients of {self._names[p]} lack the strategy's correction; "
+                             "update the parameters with the Opacus DPOptimizer")
         if p in self._values and self._has_stepped(p):
             for q in list(self._values):
                 if q not in self._in_grad or self._changed(q):
@@ -1018,21 +1021,21 @@ class _CorrectedSteps(_Steps):
         super().finish()
         task = self._task
         if self._active:
-            raise ValueError("the loop went on after an error in step(), so later steps may lack "
+            raise ValueError("the training loop continued after an error in step(), so later steps may lack "
                              "the strategy's correction")
         for p, name in self._names.items():
             self._end_step(p)
             if p in self._miscorrected:
                 raise ValueError(f"{name} had several gradients for one step, so the strategy's "
-                                 "correction is wrong; let an optimiser of torch.optim take the steps")
+                                 "correction is wrong; update it with a torch.optim optimiser")
             if p in self._given:
                 if name in task._start or self._given[p] and self._term_in_loss():
-                    raise ValueError(f"both choir and the loop added the strategy's correction to {name}; "
-                                     "call task.correction or set task.corrected before the first backward")
+                    raise ValueError(f"both choir and your loop added the strategy's correction to {name}; "
+                                     "call task.correction or set task.corrected before the first backward pass")
             elif not self._left_to_loop(p) and (p.requires_grad or not self._given):
                 if not self._at_start(p):
-                    raise ValueError(f"{name} changed without the strategy's correction; let an optimiser "
-                                     "step on the model's own parameters, or add task.correction")
+                    raise ValueError(f"{name} changed without the strategy's correction; use an optimiser "
+                                     "on the model's own parameters, or add task.correction to the gradients")
         # GradScaler may have skipped every step.
         task.corrected = task.corrected or bool(self._given or self._held)
 
@@ -1166,7 +1169,7 @@ def _train(adapter, file, rows, task):
 def _evaluate(adapter, file, rows, task):
     examples, correct, loss = adapter.evaluate(task)
     if not math.isfinite(loss):
-        raise ValueError(f"the loss is {loss}")
+        raise ValueError(f"the loss is {loss}; expected a finite number")
     return {"examples": int(examples), "correct": int(correct or 0), "loss": float(loss),
             "metrics": _numbers(task.metrics)}, b""
 
@@ -1181,7 +1184,7 @@ def _numbers(metrics):
         elif isinstance(value, (int, float)) and math.isfinite(value):
             numbers[str(name)[:200]] = float(value)
         else:
-            _warn(f"metric {name} is left out: {value!r:.40} is not a finite number")
+            _warn(f"metric {name} was skipped: {value!r:.40} is not a finite number")
     if len(numbers) > _METRICS:
         _warn(f"only the first {_METRICS} metrics are sent")
     return dict(list(numbers.items())[:_METRICS])

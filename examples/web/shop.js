@@ -9,8 +9,8 @@ import { load } from "./node_modules/choir/choir.js";
  * @type {Map<string | undefined, string>}
  */
 const replies = new Map([
-  ["transaction_charged_twice", "Sorry about that. Send us the order number, and we return the second charge."],
-  ["request_refund", "Send the gift back within 30 days, and we refund the full price."],
+  ["transaction_charged_twice", "Sorry about that. Send us the order number and we will refund the second charge."],
+  ["request_refund", "Send the gift back within 30 days and we will refund the full price."],
   ["Refund_not_showing_up", "A refund takes up to five working days to reach your account."],
   ["declined_card_payment", "Check the card's expiry date and limit, or try another card."],
   ["pending_card_payment", "A payment stays pending until we send your parcel."],
@@ -19,9 +19,9 @@ const replies = new Map([
   ["apple_pay_or_google_pay", "Apple Pay and Google Pay both work at the checkout."],
   ["card_arrival", "Your shop card comes by post, within a week of your order."],
   ["card_delivery_estimate", "Your shop card comes by post, within a week of your order."],
-  ["lost_or_stolen_card", "Call us now. We block your shop card and send a new one."],
+  ["lost_or_stolen_card", "Call us now. We will block your shop card and send a new one."],
 ]);
-const noReply = "We have no ready answer to that. Please write to us, and a person will reply.";
+const noReply = "We cannot answer that automatically. Please write to us and we will reply.";
 // The model names one of its intents whatever it is asked. Below this probability it is guessing.
 const sure = 0.9;
 
@@ -113,7 +113,7 @@ try {
   answer(questions);
   document.querySelector("main")?.removeAttribute("hidden");
   element("status").textContent = "Ready.";
-  if (await store()) element("status").textContent = "Ready, also without a network.";
+  if (await store()) element("status").textContent = "Ready. This page also works offline.";
 } catch (error) {
   element("status").textContent = `The shop could not load. ${error}`;
 }

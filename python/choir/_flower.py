@@ -204,7 +204,7 @@ class App(WithContext):
         reply = ask(self.app, self.context, kind, RecordDict({"arrays": arrays, "config": config}))
         task.metrics = {name: v for record in reply.metric_records.values() for name, v in record.items()}
         if "num-examples" not in task.metrics:
-            raise ValueError(f"the reply of {kind} has no MetricRecord with num-examples")
+            raise ValueError(f"the {kind} reply has no MetricRecord with num-examples")
         return reply, int(task.metrics.pop("num-examples"))
 
     def train(self, file: _File, rows: Rows | None, task: Task) -> int:
@@ -213,7 +213,7 @@ class App(WithContext):
         reply, examples = self.send("train", config, task)
         records = list(reply.array_records.values())
         if len(records) != 1:
-            raise ValueError(f"the reply of train has {len(records)} ArrayRecords, want 1")
+            raise ValueError(f"the train reply has {len(records)} ArrayRecords; expected 1")
         arrays = {name: array.numpy() for name, array in records[0].items()}
         if list(arrays) == [str(i) for i in range(len(self.model))]:  # a list, in the order that it came in
             arrays = dict(zip(self.model, arrays.values()))

@@ -29,13 +29,13 @@ class Estimator(_Tensors):
         self.outputs = 0  # that the job wants
         linear = any(kind.__name__ == "BaseSGD" for kind in type(estimator).__mro__)
         if not (self.perceptron or linear) or not (is_classifier(estimator) or is_regressor(estimator)):
-            sys.exit(f"choir cannot average {self.name}; take a linear model or a perceptron with "
+            sys.exit(f"choir cannot average {self.name}; use a linear model or an MLP that has "
                      "partial_fit, such as SGDClassifier or MLPRegressor")
         for key in "average", "early_stopping":
             if getattr(estimator, key, False):
                 sys.exit(f"choir cannot average {self.name} with {key}; set {key}=False")
         if self.perceptron and (estimator.solver == "lbfgs" or getattr(estimator, "loss", "") == "poisson"):
-            sys.exit(f"choir cannot train {self.name} with lbfgs or a poisson loss; take their defaults")
+            sys.exit(f"choir cannot train {self.name} with lbfgs or a poisson loss; use the default solver and loss")
 
     def fitted(self) -> bool:
         return hasattr(self.given, "coefs_" if self.perceptron else "coef_")
@@ -79,7 +79,8 @@ class Estimator(_Tensors):
         said = flags.parse_known_args()[0]
         if not self.fitted():
             if said.features < 1 or said.classes < 2:
-                sys.exit(f"{self.name} is not fitted, so --save needs --features N, and --classes N for more than two")
+                sys.exit(f"{self.name} is not fitted, so --save needs --features N, "
+                         "and also --classes N if there are more than two classes")
             self.begin(said.features, said.classes)
         super().save(path, example)
 
@@ -100,12 +101,13 @@ class Estimator(_Tensors):
 
     def check_rows(self, task: Task, features: int, units: int) -> None:
         if task.texts:
-            raise ValueError(f"{self.name} reads no texts; give column {task.texts[0]['name']} an encoder")
+            raise ValueError(f"{self.name} cannot read text; set an encoder for column {task.texts[0]['name']}")
         classes = task.loss in ("logistic", "softmax")
         if classes != is_classifier(self.given):
             raise ValueError(f"the job's label needs a {'classifier' if classes else 'regressor'}, not {self.name}")
         if not classes and task.outputs != 1:
-            raise ValueError(f"the job wants {task.outputs} outputs, and {self.name} has one; leave out its quantiles")
+            raise ValueError(f"the job needs {task.outputs} outputs, but {self.name} has only one; "
+                             "remove quantiles from the job")
         if (math.prod(task.input), max(task.outputs, 2)) != (features, max(units, 2)):
             flags = f"--features {math.prod(task.input)}" + (f" --classes {max(task.outputs, 2)}" if classes else "")
             raise ValueError(f"the model does not fit the job's rows; save it again with {flags}")

@@ -35,7 +35,7 @@ def feed(session: Any, rows: Any) -> dict[str, Any]:
     schema = model.get("schema", {})
     columns = {column["name"]: column for column in schema.get("columns", [])}
     if any(wanted.name not in columns for wanted in session.get_inputs()):
-        raise ValueError("the graph has no input for each column; feed is for choir's exports of models of tables")
+        raise ValueError("the graph does not have one input per column; feed supports only choir's tabular exports")
     rows = rows.to_dict("records") if hasattr(rows, "to_dict") else list(rows)
     strange = {name for row in rows for name in row} - columns.keys() - set(schema.get("ignore", []))
     if strange:
@@ -71,7 +71,7 @@ def _input(wanted: Any, columns: Mapping[str, Column], rows: list[Mapping[str, A
             if _missing(value) and column.get("required"):
                 raise ValueError("the value is missing")
             if _missing(value) and "part" in column and not _missing(row.get(column["of"])):
-                raise ValueError(f"give the {column['part']} of {column['of']}; the graph reads no times")
+                raise ValueError(f"pass the {column['part']} of {column['of']}; the graph cannot parse times")
             values.append(read(None if _missing(value) else value))
         except (TypeError, ValueError) as error:
             raise ValueError(f"row {number}: input {wanted.name}: {error}") from None
@@ -129,7 +129,7 @@ def _histories(column: Column, of: Column) -> Callable[[Any], list[int]]:
         items = [] if value is None else value.split() if isinstance(value, str) else list(value)
         ids = [i for i in map(number, items) if i or not named]
         if 0 in ids:
-            raise ValueError("the ids of a sequence begin at 1")
+            raise ValueError("ids in a sequence must be at least 1")
         return ([0] * length + ids)[-length:]
 
     return history
@@ -147,6 +147,6 @@ def _spelt(value: Any) -> str:
     """Returns a value as a node spells it: 205.0 is 205."""
     if isinstance(value, (float, np.floating)) and float(value).is_integer():
         if abs(value) >= 2**53:
-            raise ValueError(f"{value!r} has lost digits; give it as an integer or a string")
+            raise ValueError(f"{value!r} may have lost digits as a float; pass it as an integer or a string")
         return str(int(value))
     return "" if value is None else tidy(str(value))

@@ -106,7 +106,7 @@ async function read(source) {
   if (source instanceof Uint8Array) return source;
   if (source instanceof ArrayBuffer) return new Uint8Array(source);
   if (typeof source !== "string" && !(source instanceof URL)) {
-    throw new TypeError("want a file as a Uint8Array, an ArrayBuffer, a URL or a path");
+    throw new TypeError("expected a file as a Uint8Array, an ArrayBuffer, a URL or a path");
   }
   const address = String(source);
   if (globalThis.process?.versions?.node && !/^(https?|data|blob):/i.test(address)) {

@@ -10,7 +10,7 @@
  * @returns {string}
  */
 export function encodeRequest(values, options, image) {
-  if (kindOf(values) !== "Object") throw new TypeError("inputs: want an object of values by name");
+  if (kindOf(values) !== "Object") throw new TypeError("inputs: expected an object of values by name");
   const fields = Object.entries(values).map(([name, value]) => {
     const isFile = name === image && value instanceof Uint8Array;
     return `${JSON.stringify(name)}:${isFile ? encodeFile(value) : encodeValue(name, value)}`;
@@ -20,16 +20,16 @@ export function encodeRequest(values, options, image) {
 
 /** @param {Options} options */
 function checked(options) {
-  if (kindOf(options) !== "Object") throw new TypeError("options: want an object");
+  if (kindOf(options) !== "Object") throw new TypeError("options: expected an object");
   const { items, reasons = false, exclude, candidates, ...others } = options;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) {
-    throw new TypeError(`option ${unknown}: want items, exclude, candidates or reasons`);
+    throw new TypeError(`option ${unknown}: expected items, exclude, candidates or reasons`);
   }
   if (items !== undefined && !(Number.isSafeInteger(items) && items > 0)) {
-    throw new RangeError("option items: want a positive whole number");
+    throw new RangeError("option items: expected a positive integer");
   }
-  if (typeof reasons !== "boolean") throw new TypeError("option reasons: want true or false");
+  if (typeof reasons !== "boolean") throw new TypeError("option reasons: expected true or false");
   return {
     items,
     reasons,
@@ -47,7 +47,7 @@ function itemNames(option, items) {
   /** @param {unknown} item */
   const exact = (item) => ["string", "bigint"].includes(typeof item) || Number.isSafeInteger(item);
   if (!Array.isArray(items) || !Array.from(items).every(exact)) {
-    throw new TypeError(`option ${option}: want an array of strings, bigints or safe integers`);
+    throw new TypeError(`option ${option}: expected an array of strings, bigints or safe integers`);
   }
   return items.map(String);
 }
@@ -77,7 +77,7 @@ function encodeScalar(name, value) {
       if (!Number.isFinite(value)) throw new RangeError(`input ${name}: ${value} is not finite`);
       return Number.isSafeInteger(value) ? String(value) : value.toExponential();
   }
-  throw new TypeError(`input ${name}: got ${kindOf(value)}, want a string, number, bigint or boolean`);
+  throw new TypeError(`input ${name}: got ${kindOf(value)}; expected a string, number, bigint or boolean`);
 }
 
 /** @param {Uint8Array} file */

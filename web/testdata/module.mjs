@@ -40,7 +40,7 @@ test("bad values and options throw, and the release goes on", () => {
   const circle = [];
   circle.push(circle);
   for (const [want, values, options] of [
-    [/none given/, {}], [/want an object/, null], [/want an object/, [1]], [/want an object/, new Map()],
+    [/none given/, {}], [/expected an object/, null], [/expected an object/, [1]], [/expected an object/, new Map()],
     [/Colour/, { Colour: 1 }], [/PageValues/, { PageValues: "many" }], [/not finite/, { PageValues: Infinity }],
     [/got Date/, { Month: new Date() }], [/got Array/, { Month: circle }], [/got Uint8Array/, { Month: new Uint8Array(1) }],
     [/option k/, row, { k: 3 }], [/option items/, row, { items: 0 }], [/option items/, row, { items: 1.5 }],
