@@ -1,12 +1,13 @@
-# An address outside of the cluster for each coordinator, for nodes that cannot reach its pods: machines of KubeEdge, of other
-# clusters, and those without Kubernetes. docs/how-to/kubernetes.md says what to change before the federation is founded.
+# Gives each coordinator an external address, for nodes that cannot reach the pods directly:
+# KubeEdge machines, machines in other Kubernetes clusters, and machines without Kubernetes. See
+# docs/how-to/kubernetes.md for what to change before you create the federation.
 apiVersion: v1
 kind: Service
 metadata:
   name: coordinator-0
 spec:
   type: LoadBalancer
-  publishNotReadyAddresses: true # coordinators find each other here, too, before they are ready
+  publishNotReadyAddresses: true # coordinators also use this address before they are ready
   selector:
     statefulset.kubernetes.io/pod-name: coordinator-0
   ports:

@@ -1,15 +1,17 @@
-# Three coordinators, which go on while any two of them run. docs/how-to/kubernetes.md has the commands before and after
+# Three coordinators. The federation stays available while any two of them are running.
 #
 #   kubectl apply -f deploy/kubernetes/coordinators.yaml
 #
-# and says what to do about backups, upgrades and lost volumes. No pod gets the federation's root key.
-# The Secret root-key holds a backup of it, encrypted with a passphrase that stays out of the cluster.
+# See docs/how-to/kubernetes.md for the commands to run before and after this one, and for backups,
+# upgrades and lost volumes. No pod receives the federation's root key. The Secret root-key holds a
+# backup of that key, encrypted with a passphrase that is kept outside Kubernetes.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: coordinator
 data:
-  # One file for all of them; CHOIR_NAME and CHOIR_ADDRESS below are what differs. docs/reference/configuration.md explains all keys.
+  # All coordinators share this file; only CHOIR_NAME and CHOIR_ADDRESS below differ. See
+  # docs/reference/configuration.md for all keys.
   coordinator.yaml: |
     cluster: shop
     listen: 0.0.0.0:7101
@@ -21,14 +23,14 @@ data:
       listen: 0.0.0.0:9301
       token_file: /run/choir/metrics.token
 ---
-# Gives each coordinator a name in DNS: coordinator-0.coordinators.choir.svc, and so on.
+# Gives each coordinator a DNS name, such as coordinator-0.coordinators.choir.svc.
 apiVersion: v1
 kind: Service
 metadata:
   name: coordinators
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # they find each other before they are ready: that takes a majority
+  publishNotReadyAddresses: true # coordinators must reach each other to become ready
   selector:
     app: choir-coordinator
   ports:
@@ -43,8 +45,8 @@ metadata:
   name: coordinator
 spec:
   serviceName: coordinators
-  replicas: 3 # an odd number; one more needs a token and an approval
-  podManagementPolicy: Parallel # after an outage the first alone would never be ready, and the others would wait for it
+  replicas: 3 # use an odd number; each added coordinator needs a token and an approval
+  podManagementPolicy: Parallel # an ordered start would deadlock, as readiness needs a majority
   minReadySeconds: 10
   selector:
     matchLabels:
@@ -56,18 +58,18 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 60 # it hands leadership on and ends within seconds
+      terminationGracePeriodSeconds: 60 # shutdown transfers leadership and takes seconds
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch # Always would open the keys on the volume to the group, and choir then refuses them
+        fsGroupChangePolicy: OnRootMismatch # Always would make the keys group-readable, which choir rejects
         seccompProfile:
           type: RuntimeDefault
       affinity:
         podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution: # each on a machine of its own
+          requiredDuringSchedulingIgnoredDuringExecution: # one coordinator per machine
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels:
@@ -81,8 +83,9 @@ spec:
               app: choir-coordinator
       containers:
         - name: choir
-          image: choir # as your registry calls it, with a tag
-          # The same at each start: a coordinator that has joined resumes, with or without its token.
+          image: choir # replace with the image name and tag in your registry
+          # The arguments are the same on every start. A coordinator that has already joined resumes
+          # and does not need its token.
           args: [coordinator, --join, /run/choir/$(CHOIR_NAME).token, --config, /etc/choir/coordinator.yaml]
           env:
             - name: CHOIR_NAME
@@ -93,14 +96,14 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
-            - name: CHOIR_ADDRESS # stays for good in the federation's log, in tokens and in contexts
+            - name: CHOIR_ADDRESS # recorded permanently in the federation's log, tokens and contexts
               value: $(CHOIR_NAME).coordinators.$(NAMESPACE).svc:7101
           ports:
             - name: choir
               containerPort: 7101
             - name: metrics
               containerPort: 9301
-          startupProbe: # until somebody has approved it, for at most a day; then it asks again
+          startupProbe: # waits up to a day for approval; after a restart it applies again
             exec:
               command: [/choir, coordinator, ready, --alive, --config, /etc/choir/coordinator.yaml]
             periodSeconds: 10
@@ -111,7 +114,7 @@ spec:
               command: [/choir, coordinator, ready, --config, /etc/choir/coordinator.yaml]
             periodSeconds: 10
             timeoutSeconds: 5
-          livenessProbe: # not whether it is ready: without a majority none is, and a restart would not help
+          livenessProbe: # not readiness, which needs a majority that a restart cannot restore
             exec:
               command: [/choir, coordinator, ready, --alive, --config, /etc/choir/coordinator.yaml]
             periodSeconds: 30
@@ -149,7 +152,7 @@ spec:
                   name: coordinator-metrics
               - secret:
                   name: coordinator-tokens
-                  optional: true # of no use once all have joined
+                  optional: true # not needed once all coordinators have joined
         - name: tmp
           emptyDir: {}
   volumeClaimTemplates:
@@ -161,7 +164,7 @@ spec:
           requests:
             storage: 10Gi
 ---
-# Machines are drained one at a time, so that a majority stays.
+# Drains machines one at a time, so that a majority of the coordinators keeps running.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -188,7 +191,7 @@ spec:
         - podSelector: # the other coordinators
             matchLabels:
               app: choir-coordinator
-        - ipBlock: # nodes and operators come from the machines' networks: name yours. Each shows a certificate or a token
+        - ipBlock: # set to your nodes' and operators' networks; callers need a certificate or token
             cidr: 10.0.0.0/8
         - ipBlock:
             cidr: 172.16.0.0/12

@@ -1,10 +1,11 @@
-# Takes the first coordinator's directory from the machine on which the federation was founded to that coordinator's volume.
-# docs/how-to/kubernetes.md has the commands. The pod is deleted afterwards; the claim stays, and coordinator-0 takes it over by its name.
+# A helper pod for copying the first coordinator's directory from the machine where you created the
+# federation to that coordinator's volume. See docs/how-to/kubernetes.md for the commands. Delete
+# the pod afterwards. The claim remains, and coordinator-0 finds it by name.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: data-coordinator-0
-spec: # as volumeClaimTemplates in coordinators.yaml
+spec: # must match volumeClaimTemplates in coordinators.yaml
   accessModes: [ReadWriteOnce]
   resources:
     requests:
@@ -28,7 +29,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: files
-      image: busybox:1.37 # kubectl cp needs its tar
+      image: busybox:1.37 # provides tar, which kubectl cp needs
       command: [sleep, "3600"]
       resources:
         requests:

@@ -1,24 +1,28 @@
-# A node on each edge machine that has the label choir.example/edge=true. docs/how-to/kubernetes.md has the commands, and says what
-# is different with KubeEdge. All machines join by one token; each makes its own key, and takes its machine's name.
+# Runs a node on each edge machine that has the label choir.example/edge=true. All nodes join with
+# the same token. Each generates its own key and is named after its machine. See
+# docs/how-to/kubernetes.md for the commands, and for what differs with KubeEdge.
 #
 #   kubectl label node MACHINE choir.example/edge=true
 #   kubectl apply -f deploy/kubernetes/nodes.yaml
 #
-# Keys and private data are in /var/lib/choir on the machine. They outlive the pod, and so does the membership.
+# Keys and private data are stored in /var/lib/choir on the machine, so the data and the node's
+# membership survive when the pod is replaced.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: node
 data:
-  # One file for all of them; CHOIR_NAME below is what differs. docs/reference/configuration.md explains all keys.
+  # All nodes share this file; only CHOIR_NAME below differs. See docs/reference/configuration.md
+  # for all keys.
   node.yaml: |
     dir: /var/lib/choir/node
     http: 127.0.0.1:8080
     health: 127.0.0.1:9201
     log: json
     level: info
-  # With hostNetwork a pod would get the machine's hosts file, where an operator may have sent the coordinators' names to a
-  # forwarded port. Add names here that DNS does not know.
+  # Replaces the machine's hosts file, which a pod with hostNetwork would otherwise inherit. An
+  # operator may have pointed the coordinators' names at a forwarded port in that file. Add any
+  # names here that DNS does not resolve.
   hosts: |
     127.0.0.1 localhost
     ::1 localhost
@@ -31,10 +35,10 @@ spec:
   selector:
     matchLabels:
       app: choir-node
-  minReadySeconds: 30 # a version that crashes soon after its start stops the upgrade
+  minReadySeconds: 30 # halts the upgrade if the new version crashes soon after starting
   updateStrategy:
     rollingUpdate:
-      maxUnavailable: 10% # machines that are off count, too: see "Upgrading nodes" in docs/how-to/kubernetes.md
+      maxUnavailable: 10% # includes offline machines; see "Upgrading nodes" in docs/how-to/kubernetes.md
   template:
     metadata:
       labels:
@@ -42,13 +46,14 @@ spec:
     spec:
       nodeSelector:
         choir.example/edge: "true"
-      # The machine's own network: its programs ask for predictions at 127.0.0.1:8080, which nobody else reaches. A NetworkPolicy
-      # does not apply there, and none is needed: a node dials out, to the coordinators, and listens on loopback alone.
+      # Uses the host network, so that programs on the machine, and only those, can request
+      # predictions at 127.0.0.1:8080. A NetworkPolicy does not apply to the host network. None is
+      # needed, because a node only connects out to the coordinators and listens on loopback.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 60 # it keeps updates that are under way and ends within seconds
+      terminationGracePeriodSeconds: 60 # shutdown saves pending updates and takes seconds
       securityContext:
         runAsUser: 65532
         runAsGroup: 65532
@@ -56,7 +61,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       initContainers:
-        - name: owner # the kubelet makes the directory for root
+        - name: owner # changes the owner of the directory, which the kubelet creates as root
           image: busybox:1.37
           command: [chown, "65532:65532", /var/lib/choir]
           resources:
@@ -78,30 +83,32 @@ spec:
               mountPath: /var/lib/choir
       containers:
         - name: choir
-          image: choir # as your registry calls it, with a tag
-          # The same at each start: a node that has enrolled resumes, with or without the token.
+          image: choir # replace with the image name and tag in your registry
+          # The arguments are the same on every start. A node that has already enrolled resumes and
+          # does not need the token.
           args: [node, --join-file, /run/choir/node.token, --config, /etc/choir/node.yaml]
           env:
             - name: CHOIR_NAME
               valueFrom:
                 fieldRef:
                   fieldPath: spec.nodeName
-            - name: CHOIR_CONTEXT # where choir data, predict and feedback look for this node
+            - name: CHOIR_CONTEXT # lets choir data, predict and feedback find this node
               value: /var/lib/choir/context
-          startupProbe: # a node that waits for its coordinators is alive; converting a large store may take hours
+          startupProbe: # passes while waiting for coordinators; migrating a large store may take hours
             exec:
               command: [/choir, node, ready, --alive, --config, /etc/choir/node.yaml]
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 8640
-          # Kubernetes takes unready pods out of Services, and an upgrade replaces them all at once. A node that reaches no
-          # coordinator or cannot take releases still answers predictions, so its pod stays ready.
+          # Kubernetes removes unready pods from Services, and an upgrade replaces all unready pods
+          # at once. A node that cannot reach a coordinator or install releases still serves
+          # predictions, so its pod stays ready.
           readinessProbe:
             exec:
               command: [/choir, node, ready, --alive, --config, /etc/choir/node.yaml]
             periodSeconds: 30
             timeoutSeconds: 5
-          livenessProbe: # not whether it is ready: it answers predictions also while no coordinator can be reached
+          livenessProbe: # not readiness, as a node serves predictions even without coordinators
             exec:
               command: [/choir, node, ready, --alive, --config, /etc/choir/node.yaml]
             periodSeconds: 60
@@ -143,6 +150,6 @@ spec:
           secret:
             secretName: node-token
             defaultMode: 0440
-            optional: true # of no use once all have joined
+            optional: true # not needed once all nodes have joined
         - name: tmp
           emptyDir: {}

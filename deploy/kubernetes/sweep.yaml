@@ -1,35 +1,38 @@
-# A sweep on a Kubernetes cluster from 1.29 on: an Indexed Job, whose pods each run a share of the cells. It needs the image of
-# deploy/container in a registry that the cluster reads, and a claim of a volume that all pods can write to. The claim is not
-# in this file, so that kubectl delete -f leaves the results:
+# Runs a sweep on Kubernetes 1.29 or later as an Indexed Job. Each pod runs one shard of the sweep's
+# cells. You need the image from deploy/container in a registry that the cluster can pull from, and
+# a volume claim that all pods can write to. Create the claim separately, so that kubectl delete -f
+# does not delete the results:
 #
 #   kind: PersistentVolumeClaim
 #   apiVersion: v1
 #   metadata: {name: choir-results}
-#   spec: {accessModes: [ReadWriteMany], resources: {requests: {storage: 1Gi}}}   # and a storageClassName that has such
+#   spec: {accessModes: [ReadWriteMany], resources: {requests: {storage: 1Gi}}}   # add a storageClassName if needed
 #
 #   kubectl apply -f deploy/kubernetes/sweep.yaml
 #   for end in complete failed; do kubectl wait --for=condition=$end --timeout=24h job/choir-sweep & done; wait -n; kill $(jobs -p)
 #
-# Afterwards `choir simulate report DIR` on the volume's directory shows all of it. A restarted pod skips finished
-# cells, and resumes interrupted ones from their checkpoints. If a share fails four times, as with a cell that diverges, the
-# others still run, and the job ends as Failed. Results differ between kinds of processors in the last digits, and so do the
-# models' digests. Where that matters, keep the pods on one kind (nodeSelector), or set CHOIR_KERNEL=go.
+# Afterwards, run `choir simulate report DIR` on the volume's directory to see all results. A
+# restarted pod skips finished cells and resumes interrupted cells from their checkpoints. If a
+# shard fails four times, for example because a cell diverges, the other shards still run and the
+# Job ends as Failed. Results differ in the last digits between processor types, so model digests
+# differ too. To avoid that, keep the pods on one processor type (nodeSelector), or set
+# CHOIR_KERNEL=go.
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: choir-sweep
 spec:
   completionMode: Indexed
-  completions: 8          # shares
-  parallelism: 8          # of them at a time
-  backoffLimitPerIndex: 3 # a share that fails does not stop the others
+  completions: 8          # number of shards
+  parallelism: 8          # shards that run at the same time
+  backoffLimitPerIndex: 3 # a failed shard does not stop the others
   podFailurePolicy:
     rules:
-      - action: Ignore # a machine that is drained or taken away is nobody's failure
+      - action: Ignore # a drained or removed machine does not count as a failure
         onPodConditions:
           - type: DisruptionTarget
             status: "True"
-      - action: FailIndex # wrong usage: it would be wrong again
+      - action: FailIndex # a usage error, which a retry would not fix
         onExitCodes:
           operator: In
           values: [2]
@@ -43,7 +46,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: choir
-          image: choir # as your registry calls it, with a tag
+          image: choir # replace with the image name and tag in your registry
           args:
             - simulate
             - sweep
@@ -57,7 +60,7 @@ spec:
             - --out
             - /results/rates
           env:
-            - name: JOB_COMPLETIONS # as spec.completions, which Kubernetes does not tell; it sets JOB_COMPLETION_INDEX
+            - name: JOB_COMPLETIONS # must equal spec.completions; Kubernetes sets only JOB_COMPLETION_INDEX
               value: "8"
           resources:
             requests:

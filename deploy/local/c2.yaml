@@ -1,25 +1,28 @@
-# Coordinator 2 of three on one machine. Paths are relative to this file. docs/reference/configuration.md explains all keys.
+# Coordinator 2 of 3 on one machine. Paths are relative to this file.
+# See docs/reference/configuration.md for all keys.
 #
-#   choir coordinator --join c2.token --config c2.yaml   once: asks to join; choir cluster approve c2 lets it in
-#   choir coordinator --config c2.yaml                      from then on
+#   choir coordinator --join c2.token --config c2.yaml   first start; approve it with choir cluster approve c2
+#   choir coordinator --config c2.yaml                   later starts
 
-# Name of this coordinator; it is in its certificate and cannot change.
+# Name of this coordinator. It is part of the certificate and cannot be changed later.
 name: c2
 
-# Name of the federation. A coordinator that joins need not give it; if it does, it must be the right one.
+# Name of the federation. It is optional for a coordinator that joins, but must match if it is set.
 cluster: shop
 
-# Where nodes, people and the other coordinators reach it: one TCP port for everything. It is written into tokens and
-# the audit log. Behind NAT or in a container, set listen to the local address.
+# Address at which nodes, users and other coordinators reach this coordinator. All traffic uses this
+# one TCP port. The address is recorded in tokens and the audit log. Behind NAT or in a container,
+# set listen to the local address.
 address: 127.0.0.1:7102
 # listen: 0.0.0.0:7102
 
-# Directory for keys, log and models. Only one process may use it.
+# Directory for keys, the log and models. Only one process may use it.
 dir: c2
 
-# Loopback listener for /healthz, /readyz and /metrics. Leave it out to have none.
+# Loopback listener for /healthz, /readyz and /metrics. Omit the key to disable it.
 health: 127.0.0.1:9102
 
-# Log on standard error: text or json; debug, info, warn or error. SIGHUP applies a new level.
+# Log format (text or json) and level (debug, info, warn or error). Logs go to standard error. Send
+# SIGHUP to apply a new level.
 log: text
 level: info

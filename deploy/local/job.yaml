@@ -1,25 +1,26 @@
-# Predict whether a shop's session ends in a purchase, by federated averaging of a small perceptron.
+# Predicts whether a shop session ends in a purchase, using federated averaging of a small MLP.
 #
 #   choir job submit job.yaml ; choir job watch purchase
 #
-# Paths are relative to this file. docs/reference/configuration.md explains all keys.
+# Paths are relative to this file. See docs/reference/configuration.md for all keys.
 
-# Name of the job, and of the model under which releases appear (default: the job's name).
+# Name of the job. Releases are published under the model name, which defaults to the job's name.
 name: purchase
 model: purchase
 
-# What the columns of the nodes' data mean. A node takes part if it has this schema, or one that has grown from it by more
-# categories or wider ranges.
+# The schema describes the columns of the nodes' data. A node participates if it has this schema, or
+# an extension of it with more categories or wider ranges.
 schema: shop.yaml
 
-# Training rounds. A job that has finished can be given more: choir job continue purchase --rounds 10
+# Number of training rounds. To extend a finished job, run choir job continue purchase --rounds 10
 rounds: 10
 
-# The fewest updates that may make a model. With fewer the round is tried again: a model made from very few nodes could
-# reveal what one of them sent.
+# Minimum number of updates that a round must aggregate. With fewer, the round is retried, because a
+# model built from very few updates could reveal what one node sent.
 minimum_cohort: 2
 
-# What is trained, and how. Experiments have the same sections, so choir simulate run can try them first.
+# The model and how it is trained. Experiment files have the same sections, so you can try these
+# settings first with choir simulate run.
 architecture: {name: mlp, hidden: [32]} # widths of the hidden layers
 local: {epochs: 2}                      # passes over a node's data in each round
 strategy: {name: fedavg}                # see docs/reference/strategies.md

@@ -1,21 +1,25 @@
-# Node 3 of three on one machine. Paths are relative to this file. docs/reference/configuration.md explains all keys.
+# Node 3 of 3 on one machine. Paths are relative to this file.
+# See docs/reference/configuration.md for all keys.
 #
-#   choir node --join-file n3.token --config n3.yaml   once: enrols it with a token, then runs
-#   choir node --config n3.yaml                        from then on
+#   choir node --join-file n3.token --config n3.yaml   first start: enrols with a token, then runs
+#   choir node --config n3.yaml                        later starts
 
-# Name of this node in the federation; it is in its certificate and cannot change. Default: the machine's.
+# Name of this node in the federation. It is part of the certificate and cannot be changed later.
+# The default is the machine's host name.
 name: n3
 
 # Directory for keys, data and unfinished work. Only one process may use it.
 dir: n3
 
-# Prediction server (Open Inference Protocol). On loopback it is open to this machine; any other address needs the keys
-# certificate and key, and callers need the bearer token in http.token in dir. "" means none.
+# Address of the prediction server (Open Inference Protocol); "" disables it. On loopback, any
+# program on this machine can use it. Any other address requires the certificate and key settings,
+# and clients must send the bearer token from the file http.token in dir.
 http: 127.0.0.1:8082
 
-# Loopback listener for /healthz, /readyz and /metrics. Leave it out to have none.
+# Loopback listener for /healthz, /readyz and /metrics. Omit the key to disable it.
 health: 127.0.0.1:9203
 
-# Log on standard error: text or json; debug, info, warn or error. SIGHUP applies a new level.
+# Log format (text or json) and level (debug, info, warn or error). Logs go to standard error. Send
+# SIGHUP to apply a new level.
 log: text
 level: info

@@ -1,6 +1,7 @@
-# Prometheus alerts for a federation: name this file under rule_files. docs/how-to/monitor.md says how to scrape.
-# They need only the coordinators' metrics. All coordinators count the same rounds, jobs, nodes and concerns, so one of
-# them is enough: max, not sum. A rule without a severity has that of its concern.
+# Prometheus alerts for a federation. List this file under rule_files, and see
+# docs/how-to/monitor.md for the scrape configuration. The rules need only the coordinators'
+# metrics. Every coordinator reports the same counts of rounds, jobs, nodes and alerts, so the rules
+# use max rather than sum. A rule without a severity label takes the severity from the metric.
 groups:
   - name: choir-coordinators
     rules:
@@ -9,8 +10,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: No coordinator leads, so nothing is decided
-          description: A majority of the coordinators must be running and reach each other. choir cluster status names those that do not answer.
+          summary: The coordinators have no leader, so the federation cannot make progress
+          description: A majority of the coordinators must be running and able to reach each other. Run choir cluster status to see which ones are not responding.
 
       - alert: ChoirCoordinatorNotReady
         expr: choir_coordinator_ready == 0
@@ -18,15 +19,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Coordinator {{ $labels.instance }} is not ready
-          description: Its /readyz and choir cluster status say why. Do not stop another coordinator meanwhile.
+          description: Check its /readyz endpoint or run choir cluster status for the reason. Do not stop another coordinator until this one is ready.
 
       - alert: ChoirCoordinatorSilent
         expr: count(choir_coordinator_ready) < max(choir_coordinator_voters)
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} coordinators answer Prometheus, and the federation has more"
-          description: One is down, or is not scraped. choir cluster status names it.
+          summary: "Prometheus can scrape only {{ $value }} of the federation's coordinators"
+          description: A coordinator is down or is not being scraped. Run choir cluster status to see which one.
 
       - alert: ChoirJobStands
         expr: >-
@@ -35,57 +36,57 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: A job runs, and no round has closed for half an hour
-          description: choir job list says what it waits for. Where rounds take longer, give this alert more time.
+          summary: A job is running, but no round has closed for half an hour
+          description: Run choir job list to see what the job is waiting for. If your rounds normally take longer, increase this alert's duration.
 
       - alert: ChoirJobFailed
         expr: max(delta(choir_coordinator_jobs{state="failed"}[15m])) > 0
         labels: {severity: warning}
         annotations:
           summary: A job has failed
-          description: choir job list says why; choir job continue NAME brings it back.
+          description: Run choir job list to see why, and choir job continue NAME to restart the job.
 
       - alert: ChoirRunsFail
         expr: max by (name) (choir_coordinator_job_failed_runs) >= 3
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} runs in a row of job {{ $labels.name }} have failed"
-          description: It tries again by itself, and choir job list says why it fails.
+          summary: "{{ $value }} consecutive runs of job {{ $labels.name }} have failed"
+          description: The job retries automatically. Run choir job list to see why it fails.
 
       - alert: ChoirJobOverdue
         expr: max by (name) (choir_coordinator_job_overdue_seconds) > 3 * 24 * 3600
         labels: {severity: warning}
         annotations:
-          summary: "A run of job {{ $labels.name }} has been due for {{ $value | humanizeDuration }}"
-          description: choir job list says what it waits for. Three days outlast a weekend; where nodes are always on, give this alert less.
+          summary: "A run of job {{ $labels.name }} is overdue by {{ $value | humanizeDuration }}"
+          description: Run choir job list to see what the job is waiting for. The threshold of three days allows for a weekend. Lower it if your nodes are always on.
 
       - alert: ChoirUpdatesRefused
         expr: sum(increase(choir_coordinator_updates_total{outcome="refused"}[15m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: Updates of nodes are refused
-          description: The coordinators' logs and choir audit show name the node and the reason.
+          summary: Coordinators are rejecting updates from nodes
+          description: Check the coordinators' logs or run choir audit show for the node and the reason.
 
       - alert: ChoirDamagedFiles
         expr: increase(choir_coordinator_damaged_blobs_total[1d]) > 0 or increase(choir_coordinator_damaged_entries_total[1d]) > 0
         labels: {severity: warning}
         annotations:
-          summary: The disk of coordinator {{ $labels.instance }} damages files
-          description: They are repaired by itself. Look after the disk; choir cluster status says what it was.
+          summary: Coordinator {{ $labels.instance }} found damaged files on its disk
+          description: The files are repaired automatically, but check the disk. Run choir cluster status for details.
 
       - alert: ChoirCoordinatorCertificateEnds
         expr: choir_coordinator_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         labels: {severity: warning}
         annotations:
-          summary: The certificate of coordinator {{ $labels.instance }} ends in {{ $value | humanizeDuration }}
-          description: It is renewed by choir cluster renew NAME --root-key root.key. Once it has ended the coordinator must be replaced.
+          summary: The certificate of coordinator {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
+          description: Renew it with choir cluster renew NAME --root-key root.key. If it expires, the coordinator must be replaced.
 
       - alert: ChoirRootEnds
         expr: min(choir_coordinator_root_expiry_timestamp_seconds) - time() < 90 * 86400
         labels: {severity: warning}
         annotations:
-          summary: The federation's root certificate ends in {{ $value | humanizeDuration }}
-          description: choir cluster rotate-root makes a new one.
+          summary: The federation's root certificate expires in {{ $value | humanizeDuration }}
+          description: Create a new root with choir cluster rotate-root.
 
       - alert: ChoirDiskNearlyFull
         expr: choir_coordinator_disk_free_bytes < 0.1 * choir_coordinator_disk_bytes
@@ -93,7 +94,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of coordinator {{ $labels.instance }} has {{ $value | humanize1024 }}B left
-          description: A coordinator without room does not lead.
+          description: A coordinator that runs out of disk space cannot be the leader.
 
   - name: choir-models
     rules:
@@ -101,36 +102,36 @@ groups:
         expr: max by (severity) (choir_coordinator_concerns{kind="quality"}) > 0
         for: 15m
         annotations:
-          summary: A model has become worse on new rows
-          description: choir status names the model, the nodes and the cure. It is critical if the whole fleet sees it.
+          summary: A model's live metrics have got worse
+          description: Run choir status to see the model, the affected nodes and the fix. The alert is critical if the decline affects the whole fleet.
 
       - alert: ChoirColumnDrifts
         expr: max by (severity) (choir_coordinator_concerns{kind="drift"}) > 0
         for: 15m
         annotations:
-          summary: A column is unlike what its model has learnt from
-          description: choir status names the column and the nodes. Often an export has changed its unit or its words.
+          summary: A column has drifted from the data that its model was trained on
+          description: Run choir status to see the column and the nodes. A common cause is an export that changed its units or category names.
 
       - alert: ChoirJobStalled
         expr: max by (severity) (choir_coordinator_concerns{kind="stalled"}) > 0
         for: 30m
         annotations:
-          summary: A job cannot start a round, or cannot release
-          description: choir status names the job, the nodes that it lacks and the fix.
+          summary: A job cannot start a round or publish a release
+          description: Run choir status to see the job, the missing nodes and the fix.
 
       - alert: ChoirApprovalWaits
         expr: max by (severity) (choir_coordinator_concerns{kind="approval"}) > 0
         for: 1h
         annotations:
-          summary: A job, an update or a new coordinator waits for an approval
-          description: choir status says who must approve what.
+          summary: A job, a job update or a new coordinator is waiting for approval
+          description: Run choir status to see what needs approval and by whom.
 
       - alert: ChoirCanaryWaits
         expr: max by (severity) (choir_coordinator_concerns{kind="canary"}) > 0
         for: 15m
         annotations:
-          summary: A canary has waited long for a decision
-          description: choir status names it. Promote it, or roll it back.
+          summary: A canary release has been waiting a long time for a decision
+          description: Run choir status to see the release, then promote it or roll it back.
 
   - name: choir-fleet
     rules:
@@ -138,22 +139,22 @@ groups:
         expr: max by (severity) (choir_coordinator_concerns{kind="import"}) > 0
         for: 1h
         annotations:
-          summary: Nodes have stopped importing, or refused their last file
-          description: choir status names the nodes, their tables and the kind of refusal.
+          summary: Nodes have stopped importing data or rejected their last file
+          description: Run choir status to see the nodes, their tables and the type of error.
 
       - alert: ChoirNodesExcluded
         expr: max by (severity) (choir_coordinator_concerns{kind="excluded"}) > 0
         for: 30m
         annotations:
-          summary: Nodes are excluded from a job that is meant for them
-          description: choir status names them; choir node status on their machines says why.
+          summary: Nodes are excluded from a job that they should participate in
+          description: Run choir status to list the nodes, and choir node status on each node to see why.
 
       - alert: ChoirNodesSilent
         expr: max by (severity) (choir_coordinator_concerns{kind="silent"}) > 0
         for: 15m
         annotations:
-          summary: Nodes have not called for more than a weekend
-          description: choir status names them. Start them, or revoke those that are gone for good.
+          summary: Nodes have not contacted a coordinator for longer than a weekend
+          description: Run choir status to list the nodes. Start them, or revoke any that are permanently gone.
 
       - alert: ChoirNodesNotReady
         expr: max(choir_coordinator_nodes_by_state{state="not_ready"}) > 0
@@ -161,45 +162,45 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} nodes are connected, but not ready"
-          description: choir cluster nodes names them and says why.
+          description: Run choir cluster nodes to see the nodes and the reasons.
 
-      # Each coordinator counts the nodes that poll it.
+      # Each coordinator counts only the nodes that poll it, so this rule uses sum.
       - alert: ChoirNodesTakeNoPart
         expr: sum(choir_coordinator_nodes_declining) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} nodes take part in none of their jobs"
-          description: choir cluster nodes and choir job show name them; choir node status on their machines says why.
+          summary: "{{ $value }} nodes are declining all of their jobs"
+          description: Run choir cluster nodes or choir job show to list the nodes, and choir node status on each node to see why.
 
       - alert: ChoirNodesTakeNoRelease
         expr: max by (severity) (choir_coordinator_concerns{kind="blocked"}) > 0
         for: 30m
         annotations:
-          summary: Nodes cannot take a release, or refuse it
-          description: choir status names them and says why.
+          summary: Nodes cannot install a release or have rejected it
+          description: Run choir status to see the nodes and the reasons.
 
       - alert: ChoirNodesDoNotRenew
         expr: max(choir_coordinator_nodes_expiring) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: The certificates of {{ $value }} nodes end within two days, or have ended
-          description: choir cluster nodes shows their last contact. Start them, or revoke those that are gone for good.
+          summary: The certificates of {{ $value }} nodes expire within two days or have expired
+          description: Run choir cluster nodes to see when each node was last seen. Start them, or revoke any that are permanently gone.
 
       - alert: ChoirNodesDamaged
         expr: max(choir_coordinator_nodes_by_state{state="damaged"}) > 0
         labels: {severity: warning}
         annotations:
-          summary: Files of {{ $value }} nodes are damaged
-          description: choir status names the nodes; choir node status on their machines names the cure.
+          summary: "{{ $value }} nodes have damaged files"
+          description: Run choir status to list the nodes, and choir node status on each node to see the fix.
 
       - alert: ChoirNodesSawFork
         expr: max(choir_coordinator_nodes_by_state{state="saw_fork"}) > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} nodes have seen a fork of the audit log"
-          description: They have stopped training. choir status names them. Save the evidence with choir node head, and tell the privacy officer.
+          summary: "{{ $value }} nodes have detected a fork of the audit log"
+          description: These nodes have stopped training. Run choir status to list them. Save the evidence with choir node head, and notify the privacy officer.
 
       - alert: ChoirNodeDisksNearlyFull
         expr: max(choir_coordinator_nodes_by_state{state="disk_low"}) > 0
@@ -207,4 +208,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} nodes have less than a tenth of their disk free"
-          description: choir status names them. A node without room takes no rows and no part.
+          description: Run choir status to list the nodes. A node that runs out of disk space cannot store rows or participate in training.

@@ -1,5 +1,6 @@
-# Optional alerts for a Prometheus that can scrape nodes, such as their owner's. They name the node, and do not depend on
-# what coordinators hear or pass on: a dishonest one would hide a fork. ChoirManyAlerts has no counterpart in alerts.yaml.
+# Optional alerts for a Prometheus server that can scrape nodes directly, such as the node owner's.
+# They identify the node, and do not rely on the coordinators, since a malicious coordinator could
+# hide a fork of the audit log. ChoirManyAlerts has no counterpart in alerts.yaml.
 groups:
   - name: choir-nodes
     rules:
@@ -9,7 +10,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} is not ready
-          description: Its /readyz and choir node status say why.
+          description: Check its /readyz endpoint or run choir node status for the reason.
 
       - alert: ChoirNodeTakesNoPart
         expr: >-
@@ -17,31 +18,32 @@ groups:
           unless sum by (instance) (increase(choir_node_tasks_total{result="done"}[1h])) > 0
         labels: {severity: warning}
         annotations:
-          summary: Node {{ $labels.instance }} does none of its tasks
-          description: choir node status on that machine says why.
+          summary: Node {{ $labels.instance }} is not completing any of its tasks
+          description: Run choir node status on that machine to see why.
 
       - alert: ChoirNodeCertificateEnds
         expr: choir_node_certificate_expiry_timestamp_seconds - time() < 2 * 86400
         labels: {severity: warning}
         annotations:
-          summary: The certificate of node {{ $labels.instance }} ends in {{ $value | humanizeDuration }}
-          description: A node renews it by itself days before. Its log says why it could not.
+          summary: The certificate of node {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
+          description: A node normally renews its certificate several days before it expires. Check the node's log to see why renewal failed.
 
       - alert: ChoirDamagedRows
         expr: choir_node_damaged_rows > 0 or choir_node_store_damaged > 0 or choir_node_damaged > 0
         labels: {severity: warning}
         annotations:
-          summary: Files of node {{ $labels.instance }} are damaged
-          description: choir node status on that machine names the damage and the cure.
+          summary: Node {{ $labels.instance }} has damaged files
+          description: Run choir node status on that machine to see the damage and the fix.
 
       - alert: ChoirAuditFork
         expr: choir_node_audit_fork > 0
         labels: {severity: critical}
         annotations:
-          summary: Node {{ $labels.instance }} has seen a fork of the audit log
-          description: It has stopped training. Save the evidence with choir node head, and tell the privacy officer.
+          summary: Node {{ $labels.instance }} has detected a fork of the audit log
+          description: The node has stopped training. Save the evidence with choir node head, and notify the privacy officer.
 
-      # The usual rate is that of the hours in which the node ran. The model must be a day old.
+      # The usual rate is averaged over the hours in which the node was running. The rule applies
+      # only once the model has been served for a day.
       - alert: ChoirManyAlerts
         expr: >-
           sum by (instance, model) (increase(choir_node_alerts_total[1h])) > 20
@@ -50,8 +52,8 @@ groups:
           and sum by (instance, model) (count_over_time(choir_node_alerts_total[1d] offset 1d))
         labels: {severity: warning}
         annotations:
-          summary: Model {{ $labels.model }} raises three times its usual alerts on {{ $labels.instance }}
-          description: The risk has grown, or the model no longer fits. Look at some of the predictions.
+          summary: Model {{ $labels.model }} on {{ $labels.instance }} is flagging predictions at over three times its usual rate
+          description: Either the predicted risk has really increased, or the model no longer fits the data. Inspect some of the predictions.
 
       - alert: ChoirNodeDiskNearlyFull
         expr: choir_node_disk_free_bytes < 0.1 * choir_node_disk_bytes
@@ -59,4 +61,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of node {{ $labels.instance }} has {{ $value | humanize1024 }}B left
-          description: A node without room takes no rows and no part.
+          description: A node that runs out of disk space cannot store rows or participate in training.

@@ -1,17 +1,17 @@
-# The coordinator of this machine. docs/reference/configuration.md explains all keys.
+# Configuration of this machine's coordinator. See docs/reference/configuration.md for all keys.
 
-# Name of this coordinator: another one on each machine. It is in its certificate and cannot change.
+# Unique name of this coordinator. It is part of the certificate and cannot be changed later.
 name: c1
 
-# Name of the federation that it founds. One that joins has the same, or none.
+# Name of the federation to create. When joining a federation, use its name or omit this key.
 cluster: choir
 
-# Where nodes, people and the other coordinators reach it: this machine's name in DNS and a TCP port. It cannot change later.
-# With 127.0.0.1 only this machine reaches it.
+# DNS name and TCP port at which nodes, users and other coordinators reach this coordinator. The
+# address cannot be changed later. With 127.0.0.1, only this machine can connect.
 address: 127.0.0.1:7101
-# listen: 0.0.0.0:7101     # where it listens, if not at address
+# listen: 0.0.0.0:7101     # local address to listen on, if it differs from address
 
-# Keys, log and models.
+# Directory for keys, the log and models.
 dir: /var/lib/choir-coordinator
 
 # Loopback listener for /healthz, /readyz and /metrics.

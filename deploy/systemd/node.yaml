@@ -1,15 +1,16 @@
-# The node of this machine. docs/reference/configuration.md explains all keys.
+# Configuration of this machine's node. See docs/reference/configuration.md for all keys.
 
-# Name of this node in the federation. It is in its certificate and cannot change. Left out: the machine's.
+# Name of this node in the federation. It is part of the certificate and cannot be changed later.
+# The default is the machine's host name.
 # name: n1
 
-# Keys, data and unfinished work.
+# Directory for keys, data and unfinished work.
 dir: /var/lib/choir-node
 
 # Prediction server, for programs on this machine.
 http: 127.0.0.1:8080
 
-# Answer only programs that send the token from http.token in dir.
+# Serve only clients that send the token from the file http.token in dir.
 # require_token: true
 
 # Loopback listener for /healthz, /readyz and /metrics.

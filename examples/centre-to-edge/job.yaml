@@ -1,4 +1,5 @@
-# The nodes train the released student further. Small steps keep what the teacher has taught.
+# The nodes fine-tune the released student model. Small training steps preserve what it learnt from
+# the teacher.
 name: edge
 model: fashion
 schema: images.yaml

@@ -2,5 +2,5 @@
 name: flower
 trainer: {command: [python3, flower.py]}
 architecture: {name: external, model: flower.safetensors}
-partition: {nodes: 4}  # and no data: the client has its own
+partition: {nodes: 4}  # there is no data section, because the Flower client loads its own data
 rounds: 5

@@ -9,7 +9,8 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// A stock client registers the protocol's names at its start, and panics if one is taken.
+// A standard client registers the protocol's names at startup and panics if a name is already
+// registered, so this package must not register them.
 func TestAStockClientCanBeLinkedToo(t *testing.T) {
 	described := protodesc.ToFileDescriptorProto(File_inference_inference_proto)
 	described.Name = proto.String("grpc_predict_v2.proto")

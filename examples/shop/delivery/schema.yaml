@@ -1,7 +1,7 @@
-# Trips through a city: how many minutes does one take?
+# Predicts how many minutes a trip through a city takes.
 name: trips
-unit: trip           # what one row is about, and so the unit of privacy
-label: minutes       # what is predicted
+unit: trip           # what one row represents, which is also the unit of privacy
+label: minutes       # the column to predict
 columns:
   - {name: pickup, kind: category, categories: [Astoria, Bloomingdale, Boerum Hill, Brooklyn Heights, Central Harlem,
       Central Harlem North, Central Park, DUMBO/Vinegar Hill, Downtown Brooklyn/MetroTech, East Harlem North,

@@ -1,12 +1,12 @@
-# Visits to a web shop: does one end in a purchase?
+# Predicts whether a visit to a web shop ends in a purchase.
 #
 #   choir job submit job.yaml ; choir job watch purchase
 #
-# docs/reference/configuration.md explains all keys.
+# See docs/reference/configuration.md for all keys.
 name: purchase
 schema: schema.yaml
-minimum_cohort: 2     # the fewest updates that may make a model
+minimum_cohort: 2     # minimum number of updates that a round must aggregate
 architecture: {name: mlp, hidden: [32]}
 local: {epochs: 2}
 rounds: 20
-alert: 0.5            # an answer with at least this probability is an alert
+alert: 0.5            # predictions with at least this probability are flagged as alerts

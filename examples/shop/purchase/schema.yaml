@@ -1,7 +1,7 @@
-# Visits to a web shop: does one end in a purchase?
+# Predicts whether a visit to a web shop ends in a purchase.
 name: shop-sessions
-unit: session        # what one row is about, and so the unit of privacy
-label: Revenue       # what is predicted
+unit: session        # what one row represents, which is also the unit of privacy
+label: Revenue       # the column to predict
 ignore: [Region]
 columns:
   - {name: Administrative, kind: numeric, max: 100, longTail: true}

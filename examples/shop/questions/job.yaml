@@ -1,12 +1,12 @@
-# Questions of customers: what is each about?
+# Classifies customer questions by intent.
 #
 #   choir job submit job.yaml ; choir job watch questions
 #
-# docs/reference/configuration.md explains all keys.
+# See docs/reference/configuration.md for all keys.
 name: questions
 schema: schema.yaml
-minimum_cohort: 2     # the fewest updates that may make a model
-rounds: 30            # the other settings follow from the schema: docs/reference/defaults.md
+minimum_cohort: 2     # minimum number of updates that a round must aggregate
+rounds: 30            # other settings are derived from the schema; see docs/reference/defaults.md
 release: best
-unsure: 0.3           # below this confidence the answer names no intent
-prune: 50%            # share of the weights that the smallest variant lacks
+unsure: 0.3           # below this confidence the model abstains
+prune: 50%            # percentage of weights to prune from the smallest variant

@@ -1,7 +1,7 @@
-# Questions of customers: what is each about?
+# Classifies customer questions by intent.
 name: questions
-unit: question       # what one row is about, and so the unit of privacy
-label: intent        # what is predicted
+unit: question       # what one row represents, which is also the unit of privacy
+label: intent        # the column to predict
 ignore: [desk]
 columns:
   - {name: text, kind: text, required: true, length: 128, buckets: 8192, words: 2, characters: 4}

@@ -1,10 +1,10 @@
-# Purchases in a shop: which item comes next?
+# Predicts which item a shop's customer buys next.
 #
 #   choir job submit job.yaml ; choir job watch recommend
 #
-# docs/reference/configuration.md explains all keys.
+# See docs/reference/configuration.md for all keys.
 name: recommend
 schema: schema.yaml
-minimum_cohort: 2     # the fewest updates that may make a model
-recommend: counts     # co-occurrence counts; both adds a neural model, and needs about 12 rounds
+minimum_cohort: 2     # minimum number of updates that a round must aggregate
+recommend: counts     # co-occurrence counts; "both" adds a neural model and needs about 12 rounds
 rounds: 1

@@ -1,4 +1,4 @@
-# One row for each line of an order. The node makes the column history from its own rows.
+# One row per order line. The node derives the history column from its own rows.
 name: purchases
 unit: purchase
 label: item

@@ -1,13 +1,13 @@
-# Loans to small firms: is one charged off?
+# Predicts whether a loan to a small business is charged off (not repaid).
 #
 #   choir job submit job.yaml ; choir job watch risk
 #
-# docs/reference/configuration.md explains all keys.
+# See docs/reference/configuration.md for all keys.
 name: risk
 schema: schema.yaml
-minimum_cohort: 2     # the fewest updates that may make a model
+minimum_cohort: 2     # minimum number of updates that a round must aggregate
 architecture: {name: mlp, hidden: [32]}
 local: {epochs: 1, batch: 16}
 rounds: 30
-alert: 0.3            # an answer with at least this probability is an alert
+alert: 0.3            # predictions with at least this probability are flagged as alerts
 gate_student: 0.05    # students learn from synthetic rows, which lack the correlations between columns

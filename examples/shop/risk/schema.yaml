@@ -1,7 +1,7 @@
-# Loans to small firms: is one charged off?
+# Predicts whether a loan to a small business is charged off (not repaid).
 name: loans
-unit: loan           # what one row is about, and so the unit of privacy
-label: charged_off   # what is predicted
+unit: loan           # what one row represents, which is also the unit of privacy
+label: charged_off   # the column to predict
 ignore: [state]
 columns:
   - {name: sector, kind: category, categories: [construction, education, farming, finance, health, holdings,
