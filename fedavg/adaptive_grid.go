@@ -9,12 +9,13 @@ import (
 	"choir.example/model/codec"
 )
 
-// CodecAdaptive is the value of Compression.Codec for grids that follow the size of the updates.
+// CodecAdaptive is the value of Compression.Codec that adapts the quantisation grid in each round
+// to the magnitude of the updates.
 const CodecAdaptive = "adaptive"
 
-// At returns the algorithm for a round with the given steps of the adaptive codec, one for each
-// vector of an update. Its shapes, grids and Combine are that round's. The first round has no
-// steps. Steps from somebody else must pass CheckSteps.
+// At returns the algorithm for a round that uses the given step sizes of the adaptive codec, one
+// for each vector of an update. The shapes, grids and Combine method of the result apply to that
+// round. For the first round, steps is empty. Validate untrusted steps with CheckSteps first.
 func (a *Algorithm) At(steps []int32) *Algorithm {
 	if !a.usesAdaptiveSteps() {
 		return a
@@ -24,25 +25,26 @@ func (a *Algorithm) At(steps []int32) *Algorithm {
 	return &at
 }
 
-// usesAdaptiveSteps reports whether the grids follow the steps. Under masks they do not: updates
-// stay on the fine grid, and their encoding rounds them.
+// usesAdaptiveSteps reports whether the quantisation grids depend on the adaptive codec's step
+// sizes. They do not with secure aggregation: updates then stay on the fine grid, and the masked
+// encoding rounds them.
 func (a *Algorithm) usesAdaptiveSteps() bool {
 	return a.Adaptive && !mechanism.MasksOf(a.Privacy).On
 }
 
-// CheckSteps refuses steps that no round of the algorithm has.
+// CheckSteps returns an error if the adaptive codec's step sizes are invalid for this algorithm.
 func (a *Algorithm) CheckSteps(given []int32) error {
 	want := 0
 	if a.Adaptive {
 		want = 1 + a.Strategy.Needs().Vectors
 	}
 	if len(given) != 0 && len(given) != want {
-		return fmt.Errorf("%d steps of the codec, want %d", len(given), want)
+		return fmt.Errorf("got %d codec step sizes; expected %d", len(given), want)
 	}
 	return intcodec.CheckStep(nil, given)
 }
 
-// GridOf returns the grid of the i-th vector of an update, in the round that At chose.
+// GridOf returns the quantisation grid of an update's i-th vector in the round selected by At.
 func (a *Algorithm) GridOf(i int) codec.Grid {
 	if !a.usesAdaptiveSteps() {
 		return a.Grid
@@ -52,8 +54,8 @@ func (a *Algorithm) GridOf(i int) codec.Grid {
 
 func gridAt(step int32) codec.Grid { return codec.Grid{Range: intcodec.StepSize(step) * MaxQ} }
 
-// stepOf returns the step of the i-th vector. Under a clip norm all vectors have the delta's,
-// because one bound on the integers holds for them all.
+// stepOf returns the step size of the i-th vector. With a clip norm, all vectors use the delta's
+// step size, because a single integer norm bound applies to all of them.
 func (a *Algorithm) stepOf(i int) int32 {
 	if a.Clip > 0 {
 		i = 0
@@ -64,8 +66,8 @@ func (a *Algorithm) stepOf(i int) int32 {
 	return min(intcodec.NearestStep(a.Grid.Step()), a.maxStep())
 }
 
-// maxStep is the largest step. Rounding adds up to a quarter of a squared step to the square of
-// each coordinate. This step keeps that below a sixteenth of the squared clip norm.
+// maxStep returns the largest allowed step size. Rounding adds up to step²/4 to the square of each
+// coordinate. The limit keeps the total below a sixteenth of the squared clip norm.
 func (a *Algorithm) maxStep() int32 {
 	if a.Clip == 0 {
 		return intcodec.CoarsestStep

@@ -12,30 +12,31 @@ import (
 	"choir.example/model/codec"
 )
 
-// Algorithm is everything that nodes and the server must agree on to train a model together: what a
-// round does, apart from who takes part and on which data. A node makes a Client from it; the
-// server calls Combine.
+// Algorithm holds everything that the nodes and the server must agree on to train a model. It
+// defines what a round computes, but not which nodes participate or which data they use. A node
+// passes it to NewClient, and the server calls Combine.
 type Algorithm struct {
 	Network  *model.Network
 	Strategy Strategy
-	Rule     Rule              // nil for the weighted mean, which needs only the sum
-	Local    model.TrainConfig // of one node; Seed is set for each round
-	Batch    int               // examples of a step
-	Grid     codec.Grid        // of the vectors of an update; if Adaptive, only the first: see GridOf
-	Adaptive bool              // whether each round has grids of its own, see At
-	Coarse   bool              // whether trees learn from coarse histograms
-	// whether coordinates are rounded at random, seeded by the node and round, instead of to the
-	// nearest
+	Rule     Rule              // robust rule; nil selects the weighted mean
+	Local    model.TrainConfig // local training; Seed is set in each round
+	Batch    int               // number of examples per training step
+	Grid     codec.Grid        // quantisation grid; if Adaptive, use GridOf instead
+	Adaptive bool              // whether the grids change in each round; see At
+	Coarse   bool              // whether trees are trained on coarse histograms
+	// Stochastic selects stochastic rounding, seeded by the node and the round, instead of rounding
+	// to the nearest grid point.
 	Stochastic bool
-	Clip       float64 // largest L2 norm of each vector of an update; 0 for no bound
-	WeightCap  int64   // largest weight of an update, in [1, MaxWeight]
-	// unlabelled inputs for a strategy that needs them on the server; nil on nodes
+	Clip       float64 // maximum L2 norm of each vector of an update; 0 means no limit
+	WeightCap  int64   // maximum weight of an update, in [1, MaxWeight]
+	// Public holds unlabelled inputs for strategies that need them on the server. It is nil on
+	// nodes.
 	Public  []float32
-	Privacy Privacy   // has only the keys of masks, unless nodes must train with Work.Private
-	Sparse  bool      // whether updates are sent without their zeros
-	Recount uint64    // rounds after which a model's counts are made anew; 0: never
-	Began   uint64    // number from which the rounds of a recurring job's present run count
-	First   []float32 // parameters of the first model; nil: Initial makes them
+	Privacy Privacy   // only the secure aggregation settings, unless nodes must use Work.Private
+	Sparse  bool      // whether zeros are omitted from encoded updates
+	Recount uint64    // number of rounds between rebuilds of a model's counts; 0 means never
+	Began   uint64    // round number at which the current run of a recurring job starts counting
+	First   []float32 // initial parameters; if nil, Initial generates them
 
 	runningStats []model.Range // see Settings.Running
 	steps        []int32       // see At
@@ -43,8 +44,8 @@ type Algorithm struct {
 	explicit     explicitSettings
 }
 
-// Initial returns the parameters of the first model. t are the statistics of the federation's rows;
-// nil if examples are not rows.
+// Initial returns the initial model parameters. t holds the statistics of the federation's rows,
+// and is nil if the examples do not come from a table.
 func (a *Algorithm) Initial(t *schemas.Statistics, seed uint64) []float32 {
 	if a.First != nil {
 		return slices.Clone(a.First)
@@ -52,14 +53,14 @@ func (a *Algorithm) Initial(t *schemas.Statistics, seed uint64) []float32 {
 	return a.head.Initial(a.Network, t, seed)
 }
 
-// maxEpochs bounds a node's work in a round. A larger number is a typing error, or a coordinator
-// that keeps nodes busy.
+// maxEpochs limits a node's work in a round. A larger value suggests a typo, or a malicious
+// coordinator that tries to keep nodes busy.
 const maxEpochs = 1000
 
 // Check returns an error that names the first invalid setting.
 func (a *Algorithm) Check() error {
 	if a.WeightCap < 1 || a.WeightCap > MaxWeight {
-		return fmt.Errorf("weight cap %d, want 1 to %d", a.WeightCap, MaxWeight)
+		return fmt.Errorf("weight cap is %d; expected 1 to %d", a.WeightCap, MaxWeight)
 	}
 	if err := a.Strategy.Needs().check(); err != nil {
 		return err
@@ -89,7 +90,7 @@ func (a *Algorithm) Check() error {
 		}
 	}
 	if a.Local.Epochs > maxEpochs {
-		return setting.Errorf("local.epochs", " is %d, want at most %d", a.Local.Epochs, maxEpochs)
+		return setting.Errorf("local.epochs", " is %d; expected at most %d", a.Local.Epochs, maxEpochs)
 	}
 	if s, ok := a.Strategy.(checker); ok {
 		return s.Check(a)
@@ -97,17 +98,18 @@ func (a *Algorithm) Check() error {
 	return nil
 }
 
-// checkLocalOptimiser rejects local optimisers whose total step length is unknown, for strategies
-// that divide by it.
+// checkLocalOptimiser rejects local optimisers for which model.TrainConfig.Travel cannot compute
+// the total step length. Strategies that divide by that length call it.
 func (a *Algorithm) checkLocalOptimiser(mu float64) error {
 	_, err := a.Local.Travel(1, mu)
 	return setting.In("local", err)
 }
 
-// checker is implemented by strategies that do not fit every algorithm.
+// checker is implemented by strategies that are incompatible with some settings.
 type checker interface{ Check(a *Algorithm) error }
 
-// Each reports whether updates must be kept one by one until they are combined.
+// Each reports whether the server must keep the individual updates, not only their sum, until it
+// combines them.
 func (a *Algorithm) Each() bool { return a.Rule != nil || a.Strategy.Needs().Each }
 
 // Shape describes the updates of this algorithm, without their evaluations.
@@ -127,10 +129,10 @@ func (a *Algorithm) Shape() Shape {
 	return s
 }
 
-// scalarsLen is the number of integers in an update's Scalars.
+// scalarsLen returns the number of integers in an update's Scalars.
 func (a *Algorithm) scalarsLen() int { return scalarDigits*a.scalarCount() + ballotLen*a.ballots() }
 
-// maxWeight is the largest weight that an update may have.
+// maxWeight returns the maximum weight of an update.
 func (a *Algorithm) maxWeight() int64 {
 	if a.Strategy.Needs().Uniform {
 		return 1
@@ -150,12 +152,12 @@ func (a *Algorithm) zeros(n int) [][]float32 {
 	return vs
 }
 
-// FirstState is the server's state before the first round, all zeros. The strategy's vectors come
-// first. Behind them come those that the robust rule remembers, on the grid: one for each vector of
-// an update.
+// FirstState returns the server's initial state, which is all zeros. The strategy's vectors come
+// first. If the robust rule keeps its previous result, they are followed by one vector, in grid
+// units, for each vector of an update.
 func (a *Algorithm) FirstState() [][]float32 { return a.zeros(a.stateVectors()) }
 
-// stateVectors is the number of vectors in the server's state.
+// stateVectors returns the number of vectors in the server's state.
 func (a *Algorithm) stateVectors() int {
 	needs := a.Strategy.Needs()
 	if a.hasClientState() {
@@ -166,11 +168,12 @@ func (a *Algorithm) stateVectors() int {
 
 func (a *Algorithm) hasClientState() bool { return a.Rule != nil && a.Rule.Needs().Memory }
 
-// Trusts reports whether a round needs an update made by the server itself.
+// Trusts reports whether the robust rule needs a trusted update that the server computes itself, as
+// FLTrust does.
 func (a *Algorithm) Trusts() bool { return a.Rule != nil && a.Rule.Needs().Trusted }
 
-// CheckCohort returns an error if the robust rule cannot keep its promise with this number of
-// updates. The error names numbers that would work.
+// CheckCohort returns an error if the robust rule's guarantee does not hold for this number of
+// updates. The error suggests values that would work.
 func (a *Algorithm) CheckCohort(updates int) error {
 	if a.Rule == nil {
 		return nil
@@ -178,15 +181,15 @@ func (a *Algorithm) CheckCohort(updates int) error {
 	return setting.In("robust", a.Rule.Check(updates))
 }
 
-// Shared is the part of the server's state that goes to the nodes with the model.
+// Shared returns the part of the server's state that is sent to the nodes with the model.
 func (a *Algorithm) Shared(state [][]float32) [][]float32 {
 	return state[:a.Strategy.Needs().Shared]
 }
 
-// FirstMemory is what a node remembers before its first round: zeros.
+// FirstMemory returns a node's initial strategy state, which is all zeros.
 func (a *Algorithm) FirstMemory() [][]float32 { return a.zeros(a.Strategy.Needs().Memory) }
 
-// trainedNetwork is the network that strategies see.
+// trainedNetwork returns the network that is trained by gradients and passed to strategies.
 func (a *Algorithm) trainedNetwork() *model.Network {
 	if a.Network == nil {
 		return nil
@@ -194,6 +197,6 @@ func (a *Algorithm) trainedNetwork() *model.Network {
 	return cmp.Or(a.Network.Trained(), a.Network)
 }
 
-// Size is the length of a delta, and of the vectors that a strategy keeps. They cover the
-// parameters that learn by gradients, in order: not those of frozen layers, and no counts.
+// Size returns the length of a delta and of each state vector of a strategy. These vectors cover,
+// in order, the parameters that are trained by gradients. They exclude frozen layers and counts.
 func (a *Algorithm) Size() int { return a.trainedNetwork().Size() - a.trainedNetwork().Frozen() }

@@ -9,40 +9,42 @@ import (
 )
 
 // An Asynchronous strategy has no rounds. A node starts from the newest model, and the server
-// accepts its update whenever it arrives, at a discount for the steps the model has taken since.
-// The model takes a step after every Buffer updates. Such a strategy may use only the delta of a
-// node's update.
+// accepts the node's update whenever it arrives. The server discounts the update by its staleness,
+// which is the number of server steps since the node started. The server takes a step after every
+// Buffer updates. An asynchronous strategy may use only the delta of an update.
 //
-// Its method Server returns ErrAsynchronous, since there is no round to combine. Arrive follows the
-// same rule as Server: the same bits on every processor.
+// Its Server method returns ErrAsynchronous, because there is no round to combine. Like Server,
+// Arrive must give bit-identical results on every processor.
 type Asynchronous interface {
 	Strategy
-	// Buffer is the number of updates that make a step of the server, at least 1.
+	// Buffer returns the number of updates per server step, at least 1.
 	Buffer() int
-	// Discount is the weight, in (0, 1], of an update that started stale steps ago.
+	// Discount returns the weight, in (0, 1], of an update with the given staleness in steps.
 	Discount(stale int) float64
-	// Arrive makes the next model from a full buffer.
+	// Arrive computes the next model from a full buffer of updates.
 	Arrive(a *Arrival) error
 }
 
-// ErrAsynchronous is returned by Server of an asynchronous strategy, which has no rounds to
-// combine.
-var ErrAsynchronous = errors.New("the strategy is asynchronous: it takes updates as they arrive, and has no rounds to combine")
+// ErrAsynchronous is returned by the Server method of an asynchronous strategy, which has no rounds
+// to combine.
+var ErrAsynchronous = errors.New("the strategy is asynchronous: it applies updates as they " +
+	"arrive and has no rounds to combine")
 
-// Arrival is a buffer full of updates.
+// Arrival is the input and output of Asynchronous.Arrive. It summarises a full buffer of updates.
 type Arrival struct {
-	Global []float32 // the newest model; read only
-	Next   []float32 // equal to Global: what becomes the next model, changed in place
-	Begun  []float32 // the model that the last of the updates began with; read only
-	// mean of the deltas, weighted by discount, in units of a parameter; may be changed
+	Global []float32 // the newest model; read-only
+	Next   []float32 // a copy of Global, which Arrive turns into the next model
+	Begun  []float32 // the model that the buffer's last update started from; read-only
+	// Delta is the discount-weighted mean of the deltas, in parameter units. Arrive may modify it.
 	Delta []float64
-	// mean of the discounts; 1 if Delta is what a robust rule made of the already discounted deltas
+	// Discount is the mean of the discounts. It is 1 with a robust rule, because the rule computes
+	// Delta from deltas that are already discounted.
 	Discount float64
-	Count    int // updates in the buffer
-	Fleet    int // nodes in the federation
+	Count    int // number of updates in the buffer
+	Fleet    int // number of nodes in the federation
 }
 
-// Move is Next = Global + rate·delta, rounded once.
+// Move sets Next to Global + rate·delta, rounding to float32 only once.
 func (a *Arrival) Move(rate float64, delta []float64) {
 	for i, d := range delta {
 		a.Next[i] = float32(float64(a.Global[i]) + float64(rate*d))
@@ -53,30 +55,31 @@ func (a *Arrival) Move(rate float64, delta []float64) {
 // sums of updates stay exact.
 const discountUnit = 1 << 16
 
-// Discounted returns the update with a discount in (0, 1] in place of its weight. It shares the
-// update's vectors.
+// Discounted returns a copy of the update whose weight is replaced by a discount in (0, 1]. The
+// copy shares the update's vectors.
 func (u *Update) Discounted(discount float64) (*Update, error) {
 	if !(discount > 0 && discount <= 1) {
-		return nil, fmt.Errorf("discount %v, want more than 0 and at most 1", discount)
+		return nil, fmt.Errorf("discount is %v; expected more than 0 and at most 1", discount)
 	}
 	d := *u
 	d.Weight = max(1, int64(math.RoundToEven(discount*discountUnit)))
 	return &d, nil
 }
 
-// Buffered holds the updates of one step of an asynchronous server.
+// Buffered holds the updates for one server step of an asynchronous strategy.
 type Buffered struct {
-	Sum *Sum // of all updates in the buffer, at their discounts
-	// the same updates one by one, sorted by node; needed if Algorithm.Each reports true
+	Sum *Sum // sum of the buffered updates, weighted by their discounts
+	// Each holds the individual updates, sorted by node. It is required if Algorithm.Each is true.
 	Each  []Named
-	Begun []float32 // the model that the last of them began with; read only
-	Fleet int       // nodes in the federation
-	Seed  uint64    // of the step, for rules that draw
+	Begun []float32 // the model that the last update started from; read-only
+	Fleet int       // number of nodes in the federation
+	Seed  uint64    // random seed of this step, for randomised rules
 }
 
-// Arrived is the server's half of an asynchronous strategy: it turns a buffer of discounted updates
-// into the next model, a new slice. It only reads global, and changes state, which starts as
-// FirstState, in place. ErrServerDiverged is returned if a result is not finite.
+// Arrived performs the server step of an asynchronous strategy. It computes the next model from a
+// buffer of discounted updates and returns it in a new slice. It does not modify global, but
+// updates state in place; the initial state comes from FirstState. It returns ErrServerDiverged if
+// a result is not finite.
 func (a *Algorithm) Arrived(global []float32, state [][]float32, b Buffered) ([]float32, error) {
 	strategy, ok := a.Strategy.(Asynchronous)
 	s, selected := b.Sum, a.trainable(len(global))
@@ -86,11 +89,11 @@ func (a *Algorithm) Arrived(global []float32, state [][]float32, b Buffered) ([]
 		return nil, errors.New("combine: the strategy is not asynchronous")
 	case len(s.Vectors) != 1 || len(s.Vectors[0]) != len(vector) || len(b.Begun) != len(global) ||
 		len(state) != a.stateVectors():
-		return nil, fmt.Errorf("combine: the sum does not fit a model of %d parameters", len(global))
+		return nil, fmt.Errorf("combine: the sum does not match a model with %d parameters", len(global))
 	case s.Count < 1 || s.Weight < 1:
 		return nil, errors.New("combine: the sum is empty")
 	case a.Each() && int64(len(b.Each)) != s.Count:
-		return nil, fmt.Errorf("combine: %d updates one by one, and %d in their sum",
+		return nil, fmt.Errorf("combine: got %d individual updates, but the sum contains %d",
 			len(b.Each), s.Count)
 	}
 	arrival := &Arrival{
@@ -119,8 +122,8 @@ func (a *Algorithm) Arrived(global []float32, state [][]float32, b Buffered) ([]
 	return next, nil
 }
 
-// applyDiscounts multiplies each delta by its discount, rounded to the grid, for robust rules: they
-// ignore weights.
+// applyDiscounts multiplies each delta by its discount and rounds it to the grid. Robust rules need
+// this because they ignore weights.
 func applyDiscounts(each []Named) []Named {
 	out := make([]Named, len(each))
 	for i, u := range each {
@@ -140,13 +143,14 @@ func (a *Algorithm) checkAsynchronous(s Asynchronous) error {
 	switch {
 	case a.Rule != nil && s.Buffer() < 2:
 		return setting.At("robust.rule",
-			errors.New("robust: a rule compares several updates, and a buffer of 1 holds one; want fedbuff with a larger buffer, or rule mean"))
+			errors.New("robust: a robust rule compares several updates, but the buffer size is 1; use "+
+				"fedbuff with a larger buffer, or use rule mean"))
 	case needs.Vectors != 0 || needs.Scalars != 0 || needs.Memory != 0 || needs.State != 0 ||
 		needs.Shared != 0 || needs.Each:
 		return setting.Errorf("strategy",
-			": an asynchronous strategy may use nothing of an update but its delta")
+			": an asynchronous strategy may use only the delta of an update")
 	case s.Buffer() < 1 || s.Buffer() > MaxUpdates:
-		return setting.Errorf("strategy.buffer", " is %d, want 1 to %d", s.Buffer(), MaxUpdates)
+		return setting.Errorf("strategy.buffer", " is %d; expected 1 to %d", s.Buffer(), MaxUpdates)
 	}
 	return nil
 }

@@ -9,26 +9,29 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Bucketing puts the vectors into small random buckets and hands the mean of each bucket to another
-// rule. Nodes with different data then look more alike, and the rule does not mistake honest nodes
-// for liars (Karimireddy et al. 2022, "Byzantine-Robust Learning on Heterogeneous Datasets via
-// Bucketing", Algorithm 1). Means are rounded to the grid, half to even. Weights are ignored.
+// Bucketing groups the vectors into small random buckets and passes the mean of each bucket to
+// another rule. The means vary less than the vectors of nodes with non-IID data, so the rule is
+// less likely to mistake honest nodes for Byzantine ones (Karimireddy et al. 2022,
+// "Byzantine-Robust Learning on Heterogeneous Datasets via Bucketing", Algorithm 1). Means are
+// rounded to the grid, half to even. Weights are ignored.
 type Bucketing struct {
 	Rule Rule
-	F    int // number of liars to withstand; 0 if not given
-	Size int // of a bucket, at least 2; the last may be smaller
+	F    int // number of Byzantine nodes to tolerate; 0 if unspecified
+	Size int // vectors per bucket, at least 2; the last bucket may be smaller
 }
 
 // Check implements Rule.
 func (r Bucketing) Check(updates int) error {
 	if r.F > 0 && r.Size > updates/(2*r.F) {
 		return setting.Errorf("bucket",
-			" is %d with f %d and %d updates, want at most %d: half of the buckets may hold a liar", r.Size,
+			" is %d with f %d and %d updates; expected at most %d, so that at most half of the buckets "+
+				"can contain a Byzantine update", r.Size,
 			r.F, updates, updates/(2*r.F))
 	}
 	if r.Size >= updates {
 		return setting.Errorf("bucket",
-			" is %d of %d updates, want at most %d: the rule would see a single mean", r.Size, updates,
+			" is %d with %d updates; expected at most %d, because the rule needs more than one bucket",
+			r.Size, updates,
 			updates-1)
 	}
 	if err := r.Rule.Check((updates + r.Size - 1) / r.Size); err != nil {
@@ -55,7 +58,7 @@ func (r Bucketing) Combine(c *Combination) error {
 	return r.Rule.Combine(&inner)
 }
 
-// roundedMean is the mean of vectors on the grid.
+// roundedMean returns the mean of the vectors, rounded to the grid.
 func roundedMean(vectors [][]int32) []int32 {
 	out, count := make([]int32, len(vectors[0])), float64(len(vectors))
 	block := make([]int64, min(len(out), meanBlock))

@@ -2,13 +2,13 @@ package fedavg
 
 import "choir.example/model/kernel"
 
-// Bulyan chooses θ = n-2f vectors, one after the other by Krum among those that are left. For each
-// coordinate it takes the mean of the θ-2f chosen values closest to the median (El Mhamdi et al.
+// Bulyan selects θ = n-2f vectors by repeatedly applying Krum to the remaining vectors. For each
+// coordinate, it then averages the θ-2f selected values closest to the median (El Mhamdi et al.
 // 2018, "The Hidden Vulnerability of Distributed Learning in Byzantium", §4). When too few vectors
-// are left for Krum's n-f-2 neighbours, it looks at one neighbour. Of values equally close to the
-// median it takes the smaller ones. Weights are ignored.
+// remain for Krum's n-f-2 neighbours, it uses one neighbour. If values are equally close to the
+// median, it prefers the smaller ones. Weights are ignored.
 type Bulyan struct {
-	F int // number of liars to withstand: n ≥ 4f+3
+	F int // number of Byzantine nodes to tolerate; requires n ≥ 4f+3
 }
 
 // Check implements Rule.
@@ -33,10 +33,10 @@ func (r Bulyan) Combine(c *Combination) error {
 	return nil
 }
 
-// meanAroundMedian writes to out, coordinate by coordinate, the mean of the count values closest to
-// the median. Sorted, these values lie side by side. The window starts at the smallest values and
-// moves up while the next value is closer to the median than the one it would leave behind; this is
-// done for all columns at once, without a branch.
+// meanAroundMedian writes to out, for each coordinate, the mean of the count values closest to the
+// median. After sorting, these values form a contiguous window. The window starts at the smallest
+// values and slides up while the value that enters is closer to the median than the value that
+// leaves. All columns of a tile are processed at once, without branches.
 func meanAroundMedian(vectors [][]int32, count int, out []float64) {
 	n := len(vectors)
 	network := kernel.NewNetwork(n, 0, n)

@@ -9,14 +9,15 @@ import (
 	"choir.example/model"
 )
 
-// explicitSettings is what the settings said and the algorithm does not keep. Refusals need it.
+// explicitSettings records which settings the user gave explicitly. Algorithm does not otherwise
+// keep this information, and compatibility errors need it.
 type explicitSettings struct {
-	strategy, rule                    string // names
-	epochs, batch, local, compression bool   // whether they were set, apart from a codec
+	strategy, rule                    string // names as given in the settings
+	epochs, batch, local, compression bool   // whether each was set (a codec alone does not count)
 	settings                          bool
 }
 
-// checkParts refuses parts of the algorithm that do not go together.
+// checkParts returns an error if parts of the algorithm are incompatible with each other.
 func (a *Algorithm) checkParts() error {
 	l := a.Local
 	return capability.Check(
@@ -31,7 +32,8 @@ func (a *Algorithm) checkParts() error {
 		capability.Setting("local.schedule", l.Schedule != model.Schedule{}, capability.Native|capability.OwnSteps),
 		capability.Setting("local.optimiser", l.Optimiser != model.Optimiser{}, capability.Native|capability.OwnSteps),
 		capability.Setting("compression", a.explicit.compression, capability.OwnSteps),
-		// updates that arrive together may have begun with different steps, and would not add up
+		// Asynchronous updates in one buffer could use different step sizes and could not be
+		// summed.
 		capability.Setting("compression.codec", a.Adaptive, capability.Rounds),
 		capability.Setting("local.logit_adjustment", l.LogitAdjustment, capability.Native|capability.ExactMetrics),
 		capability.Setting("local.negatives", l.Negatives > 0,
@@ -48,10 +50,11 @@ func (a *Algorithm) strategyPart() capability.Part {
 		Needs:   capability.Gradients, Offers: capability.Rounds | capability.NoMemory}
 	needs := a.Strategy.Needs()
 	if _, ok := a.Strategy.(FedAvg); ok {
-		p.Needs = 0 // rounds that tally are what it would do
+		p.Needs = 0 // FedAvg also works for families that sum tallies instead of gradients
 	}
 	if _, ok := a.Strategy.(Personal); ok {
-		p.Needs, p.Instead = p.Needs|capability.Native, "name a trainer's tensors in architecture.personal"
+		p.Needs, p.Instead = p.Needs|capability.Native,
+			"list the trainer's personal tensors in architecture.personal"
 	}
 	if _, ok := a.Strategy.(Asynchronous); ok {
 		p.Needs, p.Offers = p.Needs|capability.Deltas, p.Offers&^capability.Rounds
@@ -59,13 +62,13 @@ func (a *Algorithm) strategyPart() capability.Part {
 	if needs.Each {
 		p.Needs |= capability.Deltas | capability.SingleUpdates
 	}
-	if needs.Public { // it trains on the server
+	if needs.Public { // the strategy trains on the server
 		p.Needs |= capability.Native
 	}
 	switch a.Strategy.(type) {
 	case FedAvg, FedSGD, FedAvgM, FedAdagrad, FedAdam, FedYogi:
 		if needs.Uniform && mechanism.Of(a.Privacy).Part.Needs&capability.OneGradient != 0 {
-			p.Instead = "leave strategy.uniform out"
+			p.Instead = "remove strategy.uniform"
 		} else {
 			p.Offers |= capability.OneGradient
 		}
@@ -73,13 +76,15 @@ func (a *Algorithm) strategyPart() capability.Part {
 	if needs.Memory > 0 {
 		p.Offers &^= capability.NoMemory
 	}
-	if _, ok := a.Strategy.(QFedAvg); ok { // it weighs a node by its loss, and weights are public
+	// weights are public, and q-FedAvg derives them from each node's loss
+	if _, ok := a.Strategy.(QFedAvg); ok {
 		p.Needs |= capability.ExactMetrics | capability.SingleReports
 	}
 	return p
 }
 
-// checkUnclipped is the check of a strategy that does not offer capability.Clipping.
+// checkUnclipped rejects privacy.clip on behalf of the named strategy, which does not support
+// clipping.
 func (a *Algorithm) checkUnclipped(name string) error {
 	return capability.Check(capability.Setting("privacy.clip", a.Clip > 0, capability.Clipping),
 		capability.Part{Role: capability.Strategy, Name: "strategy " + name,
@@ -91,7 +96,8 @@ func (a *Algorithm) rulePart() capability.Part {
 		Or("use rule mean")
 	p.Name = "robust rule " + cmp.Or(a.explicit.rule, "of this job")
 	if a.Trusts() {
-		// the server makes an update itself, which is never stale and has no node's memory
+		// The server computes the trusted update itself. That update is never stale and has no
+		// per-node state.
 		p.Needs |= capability.Native | capability.Rounds | capability.NoMemory
 	}
 	return p

@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// CentredClipping starts from the last result and moves by the mean of the differences to the
-// vectors, each cut to the radius (Karimireddy et al. 2021, "Learning from History for Byzantine
-// Robust Optimization", Algorithm 2). The paper expects a fixed radius. Here 0 stands for the
-// median length of the differences, which follows the training and which fewer than half of the
-// nodes cannot choose. Weights are ignored.
+// CentredClipping starts from the previous round's result. It clips the difference between each
+// vector and that result to a radius, and moves by the mean of the clipped differences (Karimireddy
+// et al. 2021, "Learning from History for Byzantine Robust Optimization", Algorithm 2). The paper
+// uses a fixed radius. Here a radius of 0 selects the median norm of the differences, which adapts
+// as training progresses and cannot be controlled by a minority of the nodes. Weights are ignored.
 type CentredClipping struct {
-	F          int     // number of liars to withstand, fewer than half; 0 if not given
-	Radius     float64 // τ, on the grid; 0 for the median of the lengths
-	Iterations int     // L, each starting from the last one's result; 0 for 1
+	F          int     // number of Byzantine nodes to tolerate, fewer than half; 0 if unspecified
+	Radius     float64 // τ, in grid units; 0 selects the median norm of the differences
+	Iterations int     // L, the number of clipping iterations; 0 means 1
 }
 
 // Check implements Rule.
@@ -46,8 +46,8 @@ func (r CentredClipping) Combine(c *Combination) error {
 	return nil
 }
 
-// clipFactors returns, for vectors of these lengths, the factors that shorten each to the bound. A
-// bound of 0 stands for the median length.
+// clipFactors returns the factors that clip vectors of the given lengths to bound. A bound of 0
+// selects the median length.
 func clipFactors(lengths []float64, bound float64) []float64 {
 	if bound == 0 {
 		order := slices.Sorted(slices.Values(lengths))

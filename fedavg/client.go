@@ -13,24 +13,24 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Client is the node's half of an algorithm: it turns a model and examples into an update. It owns
-// its buffers and is not for concurrent use. A simulation runs one on each core, for any number of
-// nodes in turn.
+// Client is the node side of an Algorithm. It computes an update from the global model and the
+// node's examples. It reuses its buffers and is not safe for concurrent use. A simulation runs one
+// Client per core and uses each for many nodes in turn.
 type Client struct {
 	a            *Algorithm
-	round        *Algorithm // a at the steps of the last update
+	round        *Algorithm // a, with the codec step sizes of the last update
 	trainable    trainableRanges
 	engine       trainEngine
-	learner      learner // of the last update
+	learner      learner // the learner that produced the last update
 	local        Local
 	quantised    [][]int32     // the update's vectors
-	changed      []model.Range // the last update's vectors are zero outside of these
+	changed      []model.Range // the last update's vectors are zero outside these ranges
 	scalars      []int64
 	runningStats []float64 // the trained values of running statistics
 	saturated    int
 }
 
-// NewClient returns a client. It keeps the algorithm and only reads it.
+// NewClient returns a client for the algorithm. The client retains a but does not modify it.
 func NewClient(a *Algorithm) (*Client, error) {
 	if err := a.Check(); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
@@ -55,40 +55,44 @@ func NewClient(a *Algorithm) (*Client, error) {
 	return c, nil
 }
 
-// Work is one node's input for one round. The client only reads it.
+// Work is one node's input for one round. The client does not modify it, except as noted for Cache
+// and Spend.
 type Work struct {
-	Global []float32   // the model
+	Global []float32   // parameters of the global model
 	Shared [][]float32 // the shared part of the server's state, as Algorithm.Shared returns it
-	// what the node kept from the last round in which its update was counted; nil before that
+	// Memory is the strategy state that the node saved after its last accepted update. It is nil if
+	// there was none.
 	Memory [][]float32
 	X, Y   []float32 // the node's examples
-	// in place of X and Y, for examples that do not fit into memory; may be nil
+	// Source, if not nil, replaces X and Y. It streams examples that do not fit in memory.
 	Source model.Source
-	Seed   uint64  // of this node in this round
-	Round  uint64  // number of the training round, from 1
-	Steps  []int32 // of the adaptive codec in this round, see Algorithm.At
-	Epochs int     // in place of the algorithm's; 0 for the algorithm's
-	Pause  func()  // called before each step
-	Cache  *Cache  // of X and Y, which the client changes; may be nil
+	Seed   uint64  // random seed for this node and round
+	Round  uint64  // training round number, starting at 1
+	Steps  []int32 // the adaptive codec's step sizes for this round; see Algorithm.At
+	Epochs int     // if not 0, overrides the algorithm's number of epochs
+	Pause  func()  // called before each training step
+	Cache  *Cache  // optional cache for X and Y; the client modifies it
 
-	Private  *model.Private // of DP-SGD; nil for plain training
-	Examples int            // with Private, the noised count that stands in for the exact one
+	Private  *model.Private // DP-SGD settings; nil for non-private training
+	Examples int            // with Private, a noisy example count used instead of the exact count
 
-	Trainer Trainer // of an external model, in place of X and Y
-	// whether Update may overwrite Global, which saves as much memory. With an external model, a
-	// strategy without further vectors, scalars or memory must then not read it or Params after Train
+	Trainer Trainer // trains an external model; replaces X and Y
+	// Spend allows Update to overwrite Global, which saves one model-sized buffer. With an external
+	// model, a strategy that has no extra vectors, scalars or memory must then not read Global or
+	// Params after Train.
 	Spend bool
 }
 
-// Cache saves work in later rounds: trees keep each example's score there. Keep one beside a node's
-// examples, and drop it when they change. The zero value is empty.
+// Cache holds results that speed up later rounds, such as each example's current score for tree
+// models. Keep one Cache with a node's examples, and discard it when the examples change. The zero
+// value is an empty cache.
 type Cache = family.Cache
 
-// Update trains and encodes the result. The update belongs to the client and is valid until the
-// next call; its Evaluations are empty. The error is model.ErrDiverged if training, or what the
-// strategy makes of it, yields numbers that are not finite.
+// Update trains the model and returns the quantised result, with empty Evaluations. The client owns
+// the update, which is valid until the next call. The error is model.ErrDiverged if training or the
+// strategy produces values that are not finite.
 func (c *Client) Update(ctx context.Context, w Work) (*Update, error) {
-	defer func() { w = Work{} }() // the client must not keep the examples alive
+	defer func() { w = Work{} }() // let the examples be garbage-collected
 	if err := c.begin(ctx, &w); err != nil {
 		return nil, err
 	}
@@ -104,25 +108,27 @@ func (c *Client) Update(ctx context.Context, w Work) (*Update, error) {
 	return u, nil
 }
 
-// Memory is what the node must remember if the last Update is counted: Work.Memory of its next
-// round. It belongs to the client and is valid until the next call. The caller copies it, and
-// replaces the old memory only when the round has closed with this update in it. An update that
-// came too late, or whose round was abandoned, thus leaves no trace on the node, just as on the
-// server.
+// Memory returns the strategy state that the node must save if the last Update is accepted, and
+// pass as Work.Memory in its next round. The client owns the result, which is valid until the next
+// call.
+//
+// The caller copies the state, and replaces the old state only once the round has closed and
+// includes this update. An update that arrived too late, or whose round was abandoned, then affects
+// neither the node's state nor the server's.
 func (c *Client) Memory() [][]float32 { return c.local.Memory }
 
-// Saturated is the number of coordinates in the last Update that lay outside the grid's range and
-// were sent as its limit.
+// Saturated returns the number of coordinates in the last Update that were outside the grid's range
+// and were clamped to it.
 func (c *Client) Saturated() int { return c.saturated }
 
-// Changed returns the parts of the last Update's vectors that may differ from zero, for
-// Sum.AddWithin: everything except the embedding rows that no example of the node reads. They
-// belong to the client and are valid until the next call.
+// Changed returns the ranges of the last Update's vectors that may be non-zero, for use with
+// Sum.AddWithin. They cover everything except the embedding rows that none of the node's examples
+// uses. The client owns the result, which is valid until the next call.
 func (c *Client) Changed() []model.Range { return c.learner.changed(c) }
 
-// Personal returns the model that the node predicts with: the global model, adapted if the strategy
-// is a Personal, and then trained for some epochs on the node's examples. It belongs to the client
-// and is valid until the next call.
+// Personal returns the parameters of the node's personal model. It starts from the global model,
+// adapts it if the strategy implements Personal, and then fine-tunes it on the node's examples for
+// the given number of epochs. The client owns the result, which is valid until the next call.
 func (c *Client) Personal(ctx context.Context, w Work, epochs int) ([]float32, error) {
 	if err := c.begin(ctx, &w); err != nil {
 		return nil, err
@@ -135,7 +141,7 @@ func (c *Client) Personal(ctx context.Context, w Work, epochs int) ([]float32, e
 		}
 	}
 	if epochs > 0 {
-		// the node's own model may learn how frequent classes are there
+		// A personal model should learn the node's own class frequencies.
 		l.Config.Epochs, l.Config.LogitAdjustment = epochs, false
 		if _, err := l.Train(); err != nil {
 			return nil, err
@@ -144,7 +150,7 @@ func (c *Client) Personal(ctx context.Context, w Work, epochs int) ([]float32, e
 	return c.trainable.merged(w.Global, l.Params), nil
 }
 
-// begin checks a node's input and prepares the strategy's view of it.
+// begin validates a node's input and prepares the Local that the strategy receives.
 func (c *Client) begin(ctx context.Context, w *Work) error {
 	l, needs := &c.local, c.a.Strategy.Needs()
 	if err := c.engine.begin(w); err != nil {
@@ -152,13 +158,15 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 	}
 	if len(w.Global) != c.a.Network.Size() || len(w.Shared) != needs.Shared || w.Memory != nil &&
 		len(w.Memory) != needs.Memory {
-		return fmt.Errorf("%d parameters, %d shared vectors and %d of memory, want %d, %d and %d",
+		return fmt.Errorf("got %d parameters, %d shared vectors and %d memory vectors; expected %d, "+
+			"%d and %d",
 			len(w.Global), len(w.Shared), len(w.Memory),
 			c.a.Network.Size(), needs.Shared, needs.Memory)
 	}
 	for _, v := range slices.Concat(w.Shared, w.Memory) {
 		if len(v) != len(l.Params) {
-			return fmt.Errorf("a vector of %d beside a model of %d parameters", len(v), len(l.Params))
+			return fmt.Errorf("a state vector has length %d, but the model has %d parameters",
+				len(v), len(l.Params))
 		}
 	}
 	for i, m := range l.Memory {
@@ -182,7 +190,10 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 	l.loss = func() (float64, error) { return c.engine.loss(ctx) }
 	if w.Private != nil {
 		l.Examples, w.Epochs = w.Examples, 0
-		l.loss = func() (float64, error) { return 0, errors.New("a private job hides the loss") }
+		l.loss = func() (float64, error) {
+			return 0, errors.New(
+				"the training loss is not available in a differentially private job")
+		}
 	}
 	l.Cap = c.a.maxWeight()
 	l.Weight = min(int64(l.Examples), l.Cap)
@@ -193,7 +204,7 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 	return nil
 }
 
-// encode makes an update from what the strategy left in local.
+// encode builds an update from the results that the strategy stored in c.local.
 func (c *Client) encode(seed uint64) (*Update, error) {
 	l, a := &c.local, c.round
 	c.engine.subtract()
@@ -217,7 +228,7 @@ func (c *Client) encode(seed uint64) (*Update, error) {
 	}
 	for i, v := range l.Memory {
 		if k := firstNonFinite(v); k >= 0 {
-			return nil, fmt.Errorf("coordinate %d of vector %d of the node's memory is %v: %w",
+			return nil, fmt.Errorf("coordinate %d of vector %d of the node's strategy state is %v: %w",
 				k, i, v[k], model.ErrDiverged)
 		}
 	}
@@ -231,7 +242,8 @@ func (c *Client) encode(seed uint64) (*Update, error) {
 	return u, nil
 }
 
-// quantise puts the i-th vector on its grid, where it changed, and clips it; q is zero elsewhere.
+// quantise writes the changed ranges of v, the i-th vector, to q as grid integers, and clips q. The
+// rest of q is zero.
 func (c *Client) quantise(v []float32, q []int32, seed uint64, i int) error {
 	a, grid, random := c.round, c.round.GridOf(i), rand.NewPCG(seed, 0x726f756e64+uint64(i))
 	for _, r := range c.changed {
@@ -244,8 +256,8 @@ func (c *Client) quantise(v []float32, q []int32, seed uint64, i int) error {
 			saturated, err = grid.Quantise(part, q[r.From:r.To])
 		}
 		if err != nil {
-			// the lengths are the same
-			return fmt.Errorf("from parameter %d on: %w: %w", r.From, err, model.ErrDiverged)
+			// The lengths match, so the cause must be a value that is not finite.
+			return fmt.Errorf("range starting at parameter %d: %w: %w", r.From, err, model.ErrDiverged)
 		}
 		c.saturated += saturated
 		if a.usesAdaptiveSteps() {

@@ -8,9 +8,10 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// Cohort draws goal names without replacement: those with the smallest hash under the seed. The
-// draw depends only on the seed and the set of names, never on their order. A goal of 0, or above
-// the number of names, takes all. The result is a new slice, sorted by name.
+// Cohort samples goal names without replacement, by selecting those with the smallest seeded
+// hashes. The sample depends only on the seed and the set of names, not on their order. If goal is
+// 0 or exceeds the number of names, all names are selected. The result is a new slice, sorted by
+// name.
 func Cohort(seed uint64, names []string, goal int) []string {
 	drawn := slices.Clone(names)
 	slices.Sort(drawn)

@@ -2,12 +2,12 @@ package fedavg
 
 import "choir.example/model/kernel"
 
-// forEachTile calls f for one tile after the other. A tile has a row for each vector and
-// kernel.Lanes columns, which hold the coordinates from at on; the last tile may use fewer lanes. f
-// may change the tile.
+// forEachTile calls f for each tile in order. A tile has one row per vector and kernel.Lanes
+// columns, which hold the coordinates starting at index at. The last tile may use fewer lanes. f
+// may modify the tile.
 func forEachTile(vectors [][]int32, f func(at, lanes int, tile []int32)) {
-	// number of tiles filled together: reading long runs of one vector is faster than a little of
-	// each
+	// Fill several tiles at a time, because long sequential reads from one vector are faster than
+	// short reads from each vector.
 	const together = 8
 	size, length := len(vectors)*kernel.Lanes, len(vectors[0])
 	all := make([]int32, together*size)
@@ -26,8 +26,7 @@ func forEachTile(vectors [][]int32, f func(at, lanes int, tile []int32)) {
 	}
 }
 
-// meanOfRanks writes to out, coordinate by coordinate, the mean of the values with ranks lo to
-// hi-1.
+// meanOfRanks writes to out, for each coordinate, the mean of the values with ranks lo to hi-1.
 func meanOfRanks(vectors [][]int32, lo, hi int, out []float64) {
 	network, count := kernel.NewNetwork(len(vectors), lo, hi), float64(hi-lo)
 	forEachTile(vectors, func(at, lanes int, tile []int32) {

@@ -6,12 +6,14 @@ import (
 	"choir.example/model/kernel"
 )
 
-// exactBlocks is the number of blocks of kernel.DotColumns coordinates that are summed in int64. A
-// squared difference is at most 2^48, so a sum over 2^14 coordinates stays below 2^62. Longer
-// vectors add these sums in float64, in order of the coordinates: the same bits on every processor.
+// exactBlocks is the number of blocks, each of kernel.DotColumns coordinates, that are summed
+// exactly in int64. A squared difference is at most 2^48, so a sum over 2^14 coordinates is at most
+// 2^62. For longer vectors, these partial sums are added in float64 in coordinate order, so the
+// result is bit-identical on every processor.
 const exactBlocks = 32
 
-// squaredDistances returns the n×n squared Euclidean distances between all vectors, on the grid.
+// squaredDistances returns the n×n matrix of squared Euclidean distances between the vectors, in
+// grid units.
 func squaredDistances(vectors [][]int32) []float64 {
 	n := len(vectors)
 	out, dots, scratch := make([]float64, n*n), make([]int64, n*n),
@@ -37,8 +39,8 @@ func squaredDistances(vectors [][]int32) []float64 {
 	return out
 }
 
-// dot is Σ a·b on the grid. It is exact within blocks of 2^14 coordinates, whose sums are added in
-// order.
+// dot returns the dot product of a and b in grid units. It is exact within blocks of 2^14
+// coordinates, and adds the block sums in order.
 func dot(a, b []int32) float64 {
 	var total float64
 	for len(a) > 0 {
@@ -53,10 +55,11 @@ func dot(a, b []int32) float64 {
 	return total
 }
 
-// norm is the Euclidean norm of an integer vector.
+// norm returns the Euclidean norm of an integer vector.
 func norm(v []int32) float64 { return math.Sqrt(dot(v, v)) }
 
-// distance is the Euclidean distance between v and q. It uses four partial sums in a fixed order.
+// distance returns the Euclidean distance between v and q. It adds four partial sums in a fixed
+// order.
 func distance(v []float64, q []int32) float64 {
 	var s [4]float64
 	for i, x := range q {
@@ -82,10 +85,10 @@ func mean(vectors [][]int32, out []float64) {
 	}
 }
 
-// meanBlock is the number of sums that fit the first-level cache.
+// meanBlock is the number of sums that fit in the L1 cache.
 const meanBlock = 2048
 
-// addWeighted adds Σ weights·vectors to out, in order of the vectors.
+// addWeighted adds weights[i]·vectors[i] to out for each i in order.
 func addWeighted(vectors [][]int32, weights []float64, out []float64) {
 	for from := 0; from < len(out); from += meanBlock {
 		to := min(from+meanBlock, len(out))

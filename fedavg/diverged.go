@@ -8,20 +8,20 @@ import (
 	"choir.example/model"
 )
 
-// ErrServerDiverged means that the server's own step produced numbers that are not finite. Such an
-// error is also a model.ErrDiverged.
+// ErrServerDiverged means that the server step produced values that are not finite. It also matches
+// model.ErrDiverged with errors.Is.
 var ErrServerDiverged error = divergedError{}
 
 type divergedError struct{}
 
 func (divergedError) Error() string {
-	return "the server's step diverged; lower its learning rate"
+	return "the server step diverged; lower the server's learning rate"
 }
 
 func (divergedError) Is(target error) bool { return target == model.ErrDiverged }
 
-// serverError turns a diverged training inside Strategy.Server into ErrServerDiverged: its learning
-// rate is not that of the nodes.
+// serverError converts a divergence error from training inside Strategy.Server to
+// ErrServerDiverged, because the learning rate to lower is the server's, not the nodes'.
 func serverError(err error) error {
 	var training *model.DivergedError
 	switch {
@@ -33,8 +33,8 @@ func serverError(err error) error {
 	return fmt.Errorf("%w: %w", err, ErrServerDiverged)
 }
 
-// checkStep returns an error if the next model or the server's state is not finite: it could be
-// neither trained nor stored.
+// checkStep returns an error if the next model or the server's state contains a value that is not
+// finite. Such a model could be neither trained nor stored.
 func (a *Algorithm) checkStep(next []float32, state [][]float32) error {
 	if i := firstNonFinite(next); i >= 0 {
 		what := fmt.Sprintf("parameter %d", i)
@@ -54,7 +54,7 @@ func (a *Algorithm) checkStep(next []float32, state [][]float32) error {
 	return nil
 }
 
-// firstNonFinite is the index of the first value that is NaN or infinite, -1 if there is none.
+// firstNonFinite returns the index of the first NaN or infinite value, or -1 if there is none.
 func firstNonFinite(x []float32) int {
 	if model.Finite(x) {
 		return -1

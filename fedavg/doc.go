@@ -1,11 +1,13 @@
-// Package fedavg is the algorithm of federated learning: how a node turns a model and its examples
-// into an update (Client), how updates add up exactly (Sum), and how the server makes the next
-// global model from them (Algorithm.Combine). Strategies such as FedAvg or SCAFFOLD define both
-// halves; robust rules such as Krum replace the mean.
+// Package fedavg implements the federated learning algorithms used by nodes, coordinators and
+// simulations. [Client] computes a node's update from the global model and the node's examples.
+// [Sum] adds updates exactly. [Algorithm.Combine] computes the next global model from the sum. A
+// [Strategy], such as FedAvg or SCAFFOLD, defines both local training and the server step. A robust
+// [Rule], such as Krum, replaces the mean to tolerate Byzantine nodes.
 //
-// Updates consist of integers on a public grid, so sums are exact: the same set of updates gives
-// the same bits in any order and grouping, on every replica. Floats appear only after the sum, in a
-// strategy's server step, where + − × ÷ in float64 give the same result on every processor.
+// Updates are quantised to integers on a public grid, so sums are exact: the same set of updates
+// gives a bit-identical sum in any order and grouping, on every replica. Floating-point numbers are
+// used only after summation, in the strategy's server step, where + − × ÷ in float64 give the same
+// result on every processor.
 //
 //	sum := fedavg.NewSum(shape)
 //	for _, u := range updates {
@@ -14,6 +16,6 @@
 //	}
 //	next, err := algorithm.Combine(global, state, fedavg.Counted{Sum: sum, Fleet: nodes})
 //
-// The package knows no keys and no network connections. It draws no noise: for DP-SGD the caller
-// passes sampling and noise in.
+// The package does not handle cryptographic keys or network connections. It also generates no
+// noise: for DP-SGD, the caller supplies the sampling and the noise.
 package fedavg

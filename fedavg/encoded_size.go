@@ -10,9 +10,9 @@ import (
 	"choir.example/model/codec"
 )
 
-// Bytes is the size of the update's numbers in a payload: the part that grows with the model.
-// Names, digests, signatures and encryption add some hundred bytes. A coded update is padded to
-// its size class.
+// Bytes returns the encoded size of the update's numbers, which is the part of a payload that grows
+// with the model. Names, digests, signatures and encryption add a few hundred bytes. The size of an
+// entropy-coded update includes the padding to its size class.
 func (u *Update) Bytes() int {
 	f, scalars := u.format(), canon.Writer{}
 	f.writeScalars(&scalars, u)
@@ -34,7 +34,7 @@ func (u *Update) Bytes() int {
 	return n
 }
 
-// valuesLen is the number of bytes that writeValues writes.
+// valuesLen returns the number of bytes that writeValues writes.
 func (f wireFormat) valuesLen(v []int32) int {
 	if f.bits == 0 {
 		return intsLen(v)
@@ -42,7 +42,7 @@ func (f wireFormat) valuesLen(v []int32) int {
 	return uintLen(len(v)) + entropy.FixedSize(len(v), f.bits)
 }
 
-// intsLen is the number of bytes that writeInts writes.
+// intsLen returns the number of bytes that writeInts writes.
 func intsLen(v []int32) int {
 	if len(v) == 0 {
 		return 1
@@ -54,8 +54,9 @@ func uintLen(n int) int { return len(binary.AppendUvarint(nil, uint64(n))) }
 
 func intLen(n int64) int { return len(binary.AppendVarint(nil, n)) }
 
-// ModelBytes is the number of bytes that a node downloads in a round: four for each parameter of
-// the model and of the vectors that the strategy shares with it. For trees it is an estimate.
+// ModelBytes returns the number of bytes that a node downloads in a round. It counts four bytes for
+// each model parameter and for each element of the strategy's shared vectors. For trees, the result
+// is an estimate.
 func (a *Algorithm) ModelBytes() int64 {
 	if f, ok := family.Of(a.Network.Family()).(family.Growing); ok {
 		n, _ := f.TypicalBytes()
@@ -64,9 +65,9 @@ func (a *Algorithm) ModelBytes() int64 {
 	return 4 * (int64(a.Network.Size()) + int64(a.Size())*int64(a.Strategy.Needs().Shared))
 }
 
-// UpdateBytes estimates Update.Bytes before there is an update. It assumes that coordinates need
-// all bits of the grid, or what they usually need with the adaptive codec, and eight bytes for each
-// scalar.
+// UpdateBytes estimates Update.Bytes without an actual update. It assumes that each coordinate uses
+// all bits of the grid, or a typical number of bits with the adaptive codec, and that each scalar
+// uses eight bytes.
 func (a *Algorithm) UpdateBytes() int64 {
 	if f, ok := family.ForTraining(a.Network.Family(), a.Coarse).(family.Growing); ok {
 		_, n := f.TypicalBytes()

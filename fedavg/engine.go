@@ -10,26 +10,27 @@ import (
 	"choir.example/model/kernel"
 )
 
-// trainEngine computes a client's gradients: choir's own trainer, or another program. Its methods
-// work on the client's Local.
+// trainEngine runs a client's local training, either with choir's built-in trainer or with an
+// external program. Its methods operate on the client's Local.
 type trainEngine interface {
-	// begin gives the client its buffers for one update.
+	// begin sets up the client's buffers for one update.
 	begin(w *Work) error
 	train(ctx context.Context, cfg model.TrainConfig) (model.Training, error)
 	loss(ctx context.Context) (float64, error)
-	// touchedRanges returns the parts of the parameters that train may have changed.
+	// touchedRanges returns the parameter ranges that train may have changed.
 	touchedRanges() []model.Range
-	// subtract turns the trained parameters into the delta, and sets the client's changed.
+	// subtract turns the trained parameters into the delta, and sets Client.changed.
 	subtract()
-	// unaliased returns a part of a vector in memory that its integers do not share.
+	// unaliased returns part, copied if necessary so that it shares no memory with the quantised
+	// vector.
 	unaliased(part []float32) []float32
 }
 
-// nativeEngine is the engine of models that choir trains by itself.
+// nativeEngine is the trainEngine for models that choir's built-in trainer trains.
 type nativeEngine struct {
 	*Client
 	trainer *model.Trainer
-	inPlace bool // see begin
+	inPlace bool // whether the quantised delta overwrites the global model; see begin
 }
 
 func newNativeEngine(c *Client, trainer *model.Trainer) trainEngine {
@@ -45,8 +46,9 @@ func newNativeEngine(c *Client, trainer *model.Trainer) trainEngine {
 	return n
 }
 
-// begin finds memory for the delta's integers. If the work allows it, they take the place of the
-// global model, which nobody reads after subtract. Shared noise writes them during the training.
+// begin chooses the buffer for the quantised delta. If w.Spend is set, the delta reuses the memory
+// of the global model, which is not read after subtract. That is not possible with shared noise,
+// which writes the quantised delta during training.
 func (c *nativeEngine) begin(w *Work) error {
 	spent := c.inPlace
 	if c.inPlace = w.Spend && !mechanism.SharesNoise(c.a.Privacy); c.inPlace {
@@ -64,15 +66,15 @@ func (c *nativeEngine) train(ctx context.Context, cfg model.TrainConfig) (model.
 	return c.trainParams(ctx, c.local.Params, cfg, c.local.work.Private)
 }
 
-// global returns the received parameters of the network that the trainer runs.
+// global returns the global model's parameters for the network that is being trained.
 func (c *nativeEngine) global() []float32 { return c.local.work.Global[:c.local.Network.Size()] }
 
-// trainParams trains that network's parameters.
+// trainParams trains params, which have the same layout as the result of global.
 func (c *nativeEngine) trainParams(
 	ctx context.Context, params []float32, cfg model.TrainConfig, private *model.Private,
 ) (model.Training, error) {
 	w := c.local.work
-	cfg.Private = private // no strategy can leave it out
+	cfg.Private = private // set here so that a strategy cannot disable DP-SGD
 	cfg.Start = c.global()
 	if w.Source != nil {
 		return c.trainer.TrainFrom(ctx, params, w.Source, cfg)
@@ -98,7 +100,7 @@ func (c *nativeEngine) subtract() {
 	}
 }
 
-// findChanged finds the parts that changed, and zeroes the update's vectors.
+// findChanged zeroes the update's vectors and records the changed ranges in c.changed.
 func (c *nativeEngine) findChanged() {
 	for _, q := range c.quantised {
 		for _, r := range c.changed {
@@ -113,8 +115,8 @@ func (c *nativeEngine) findChanged() {
 	}
 }
 
-// changedElsewhere reports whether the strategy wrote where training did not. Looking costs less
-// than quantising zeros.
+// changedElsewhere reports whether the strategy changed values outside the ranges that training
+// touched. This check is cheaper than quantising the zeros in those places.
 func (c *nativeEngine) changedElsewhere() bool {
 	l, at := &c.local, 0
 	same := func(to int) bool {

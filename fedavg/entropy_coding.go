@@ -7,8 +7,9 @@ import (
 	"choir.example/internal/encoding/entropy"
 )
 
-// A coded payload has all its lists of integers entropy-coded. Its length would tell something of
-// the node's data, so zeros fill it up to a size class. The node signs them, too.
+// In a coded payload, all integer lists are entropy-coded. The exact length would leak information
+// about the node's data, so the payload is padded with zeros to a size class. The node's signature
+// covers the padding.
 
 // writeCoded writes a count and the entropy-coded integers.
 func writeCoded[T int32 | int64](w *canon.Writer, v []T) {
@@ -16,7 +17,8 @@ func writeCoded[T int32 | int64](w *canon.Writer, v []T) {
 	w.Buf = entropy.Append(w.Buf, v)
 }
 
-// readCoded reads up to maxN counts that writeCoded wrote. An empty slice comes back as nil.
+// readCoded reads a list of at most maxN integers written by writeCoded. It returns nil for an
+// empty list.
 func readCoded(r *canon.Reader, maxN int) []int64 {
 	n := wireFormat{coded: true}.readCount(r, maxN)
 	if n == 0 {
@@ -29,7 +31,8 @@ func readCoded(r *canon.Reader, maxN int) []int64 {
 	return v
 }
 
-// readBlocks fills dst with the next integers of a coded list: whole blocks, or all that are left.
+// readBlocks fills dst with the next integers of an entropy-coded list. dst must cover either whole
+// blocks or the rest of the list.
 func readBlocks[T int32 | int64](r *canon.Reader, dst []T) {
 	b := r.Peek(entropy.MaxEncodedLen[T](len(dst)))
 	if rest, err := entropy.Decode(dst, b); err != nil {
@@ -39,16 +42,16 @@ func readBlocks[T int32 | int64](r *canon.Reader, dst []T) {
 	}
 }
 
-// writePadding fills a payload up to its size class.
+// writePadding pads a payload with zeros to its size class.
 func writePadding(w *canon.Writer) {
 	w.Buf = append(w.Buf, make([]byte, entropy.PaddedSize(len(w.Buf))-len(w.Buf))...)
 }
 
-// readPadding reads what writePadding wrote after the first size bytes of a payload.
+// readPadding reads and checks the padding that follows the first size bytes of a payload.
 func readPadding(r *canon.Reader, size int) {
 	for left := entropy.PaddedSize(size) - size; left > 0 && r.Err() == nil; left -= 4096 {
 		if slices.ContainsFunc(r.Next(min(left, 4096)), func(b byte) bool { return b != 0 }) {
-			r.Fail("the padding is not zero")
+			r.Fail("the padding contains non-zero bytes")
 		}
 	}
 }

@@ -10,43 +10,45 @@ import (
 	"choir.example/model/kernel"
 )
 
-// A Trainer is another program that has Work.Global and a node's examples. A Client calls it in
-// place of choir's own training, one call at a time.
+// A Trainer is an external program that holds Work.Global and a node's examples. A Client calls it
+// instead of choir's built-in training, and never makes concurrent calls.
 type Trainer interface {
-	// Train trains the model. It then calls take with all trained parameters, part after part. They
-	// are finite, and take does not keep them.
+	// Train trains the model and then passes all trained parameters to take, in consecutive chunks.
+	// The parameters must be finite. take does not retain the slices.
 	Train(ctx context.Context, l LocalConfig,
 		take func(at int, params []float32)) (steps, examples int, err error)
-	// Loss is the mean loss of the model on the training examples. It is called before Train.
+	// Loss returns the model's mean loss on the training examples. It is called before Train.
 	Loss(ctx context.Context) (float64, error)
 }
 
-// LocalConfig says how a Trainer trains. To each gradient it adds Mu·(parameters − start) + Shift.
+// LocalConfig configures a Trainer's local training. The trainer adds Mu·(parameters − initial
+// parameters) + Shift to each gradient.
 type LocalConfig struct {
 	Epochs int
-	Batch  int // 0: all examples
+	Batch  int // batch size; 0 means all examples
 	Rate   float64
 	Seed   uint64
 	Mu     float64
-	Shift  []float32 // nil for none
+	Shift  []float32 // constant added to each gradient; may be nil
 }
 
-// gradientCorrection describes a strategy's TrainConfig.Adjust for trainers, which cannot call it.
+// gradientCorrection describes a strategy's TrainConfig.Adjust callback for external trainers,
+// which cannot call Go functions.
 type gradientCorrection struct {
 	mu      float64
-	shifted bool // whether it changes the gradient at the global model, too
+	shifted bool // whether the correction has a constant term (LocalConfig.Shift)
 }
 
-// addProximalTerm adds FedProx's term to the node's loss.
+// addProximalTerm adds FedProx's proximal term to the node's loss.
 func (l *Local) addProximalTerm(mu float64) {
 	l.Config.Adjust, l.correction = model.Proximal(l.Global, mu), &gradientCorrection{mu: mu}
 }
 
-// externalEngine is the engine of external models. It lets the work's Trainer train.
+// externalEngine is the trainEngine for external models. It delegates training to Work.Trainer.
 type externalEngine struct {
 	*Client
-	inPlace bool      // whether training leaves the delta in local.Params, see begin
-	copied  []float32 // see unaliased
+	inPlace bool      // whether train stores the delta directly in local.Params; see begin
+	copied  []float32 // scratch buffer for unaliased
 }
 
 func (c *externalEngine) touchedRanges() []model.Range { return c.changed }
@@ -66,9 +68,9 @@ func (c *externalEngine) unaliased(part []float32) []float32 {
 	return c.copied
 }
 
-// begin gives the client its buffers for one update. Such models may be large, so there is
-// only one if the work allows it and the strategy needs nothing but the delta: the global model
-// becomes the delta, and then its integers.
+// begin sets up the client's buffers for one update. External models may be large, so begin uses a
+// single buffer if w.Spend is set and the strategy needs only the delta. That buffer first holds
+// the global model, then the delta, and finally the quantised delta.
 func (c *externalEngine) begin(w *Work) error {
 	if w.Trainer == nil {
 		return model.ErrExternal
@@ -90,7 +92,7 @@ func (c *externalEngine) begin(w *Work) error {
 	return nil
 }
 
-// externalChunkSize is how many parameters are turned into integers at a time, through a copy.
+// externalChunkSize is the number of parameters that are copied and quantised at a time.
 const externalChunkSize = 1 << 16
 
 func (c *externalEngine) train(
@@ -103,7 +105,8 @@ func (c *externalEngine) train(
 	}
 	if cfg.Adjust != nil {
 		if l.correction == nil {
-			return done, errors.New("the strategy adjusts gradients in a way that no trainer can be told")
+			return done, errors.New("the strategy adjusts gradients in a way that external trainers do " +
+				"not support")
 		}
 		local.Mu = l.correction.mu
 		if l.correction.shifted {

@@ -1,6 +1,7 @@
 package fedavg
 
-// FedAdagrad is FedOpt with a sum over all squares: v ← v + Δ² (Reddi et al. 2021, Algorithm 2).
+// FedAdagrad is the FedOpt variant that accumulates the squared deltas: v ← v + Δ² (Reddi et al.
+// 2021, Algorithm 2).
 type FedAdagrad struct{ FedOpt }
 
 // Server implements Strategy.

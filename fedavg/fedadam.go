@@ -1,10 +1,10 @@
 package fedavg
 
-// FedAdam is FedOpt with a decaying mean of the squares: v ← β₂·v + (1−β₂)·Δ² (Reddi et al. 2021,
-// Algorithm 2).
+// FedAdam is the FedOpt variant that keeps an exponential moving average of the squared deltas: v ←
+// β₂·v + (1−β₂)·Δ² (Reddi et al. 2021, Algorithm 2).
 type FedAdam struct {
 	FedOpt
-	Beta2 float64 // in [0, 1)
+	Beta2 float64 // β₂, the decay rate of the second moment, in [0, 1)
 }
 
 // Server implements Strategy.

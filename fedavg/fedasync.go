@@ -10,20 +10,20 @@ import (
 // model is mixed into the global one, x ← (1−α_t)·x + α_t·x_new with α_t = α·s(stale). The proximal
 // term μ, the paper's ρ, keeps nodes close to the model they started from.
 type FedAsync struct {
-	Mixing    float64 // α, in (0, 1]
-	Mu        float64 // μ, at least 0
+	Mixing    float64 // α, the mixing weight, in (0, 1]
+	Mu        float64 // μ, the weight of the proximal term, at least 0
 	Staleness Staleness
 }
 
-// Staleness names how the discount falls with the number of steps that an update is stale (Xie et
-// al. 2019, §5.2).
+// Staleness selects the function that discounts an update by the number of server steps since its
+// node started training (Xie et al. 2019, §5.2).
 type Staleness string
 
-// The functions s of the paper, with the parameters of its experiments.
+// The staleness functions s from the FedAsync paper, with the parameters used in its experiments.
 const (
 	Polynomial Staleness = "polynomial" // (1+stale)^-½
 	Hinge      Staleness = "hinge"      // 1 up to 4 steps, then 1/(10·(stale−4)+1)
-	Constant   Staleness = "constant"   // 1
+	Constant   Staleness = "constant"   // always 1
 )
 
 // Needs implements Strategy.
@@ -71,13 +71,13 @@ func (f FedAsync) Check(*Algorithm) error {
 	case "", Polynomial, Hinge, Constant:
 	default:
 		return setting.Errorf("strategy.staleness",
-			" %.40q, want polynomial, hinge or constant", f.Staleness)
+			" is %.40q; expected polynomial, hinge or constant", f.Staleness)
 	}
 	if !(f.Mixing > 0 && f.Mixing <= 1) {
-		return setting.Errorf("strategy.mixing", " is %v, want more than 0 and at most 1", f.Mixing)
+		return setting.Errorf("strategy.mixing", " is %v; expected more than 0 and at most 1", f.Mixing)
 	}
 	if !(f.Mu >= 0) || math.IsInf(f.Mu, 0) {
-		return setting.Errorf("strategy.mu", " is %v, want a finite number of at least 0", f.Mu)
+		return setting.Errorf("strategy.mu", " is %v; expected a finite number of at least 0", f.Mu)
 	}
 	return nil
 }

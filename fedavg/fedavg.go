@@ -5,8 +5,8 @@ package fedavg
 // and the next model is the old one plus the weighted mean of the deltas. A Rate other than 1 gives
 // the generalised form with SGD on the server (Reddi et al. 2021, Algorithm 1).
 type FedAvg struct {
-	Rate    float64 // server learning rate; 1 is the plain mean
-	Uniform bool    // every node has the same weight, instead of its number of examples
+	Rate    float64 // server learning rate; 1 gives standard FedAvg
+	Uniform bool    // weight all nodes equally instead of by their number of examples
 }
 
 // Needs implements Strategy.

@@ -5,7 +5,7 @@ package fedavg
 // model moves by v.
 type FedAvgM struct {
 	FedAvg
-	Momentum float64 // β, in [0, 1); 0 is FedAvg
+	Momentum float64 // β, in [0, 1); 0 is equivalent to FedAvg
 }
 
 // Needs implements Strategy.

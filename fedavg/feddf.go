@@ -7,22 +7,22 @@ import (
 	"choir.example/model"
 )
 
-// FedDF averages the nodes' models and then distils the whole ensemble into the mean (Lin et al.
+// FedDF averages the nodes' models and then distils their ensemble into the average (Lin et al.
 // 2020, "Ensemble Distillation for Robust Model Fusion in Federated Learning", Algorithm 1). The
-// teacher is the mean of all models' logits on public unlabelled inputs. The student starts as
-// FedAvg's model and learns the teacher's answers by Adam on a cosine schedule. The paper finds the
-// number of steps on a validation set; here Epochs sets it.
+// teacher is the mean of all models' logits on public unlabelled inputs. The student starts from
+// the FedAvg result and is trained on the teacher's predictions, with Adam and a cosine schedule.
+// The paper chooses the number of steps on a validation set; here Epochs sets it.
 //
-// Server trains a model, so its bits depend on the kernels in use: two coordinators with different
-// processors would make different models from the same updates. Therefore one coordinator alone
-// makes the model.
+// Server trains a model, so its exact result depends on the kernels in use. Two coordinators with
+// different processors would compute different models from the same updates. For this reason, only
+// one coordinator computes the model.
 type FedDF struct {
 	FedAvg
-	Epochs       int     // passes over the public inputs
-	LearningRate float64 // of Adam
+	Epochs       int     // number of passes over the public inputs
+	LearningRate float64 // Adam's learning rate
 }
 
-// distilBatch is the number of public inputs in a step of the student, as in the paper's §4.
+// distilBatch is the batch size for distillation, as in §4 of the FedDF paper.
 const distilBatch = 128
 
 // Needs implements Strategy.
@@ -50,8 +50,8 @@ func (f FedDF) Server(r *Round) error {
 	return err
 }
 
-// softTargets returns the soft targets of the public inputs: the probabilities that follow from the
-// mean of all models' logits.
+// softTargets returns the distillation targets for the public inputs. They are the probabilities
+// computed from the mean of all node models' logits.
 func (r *Round) softTargets() []float32 {
 	n := r.Network
 	sum := make([]float64, len(r.Public)/n.Inputs()*n.Outputs())
@@ -72,7 +72,7 @@ func (r *Round) softTargets() []float32 {
 	return out
 }
 
-// Check returns an error if the model's loss has no soft targets.
+// Check returns an error if the model's loss function does not support soft targets.
 func (FedDF) Check(a *Algorithm) error {
 	if _, err := a.Network.Distilling(); err != nil {
 		return setting.Errorf("strategy", ": feddf: %w", err)

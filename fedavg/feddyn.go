@@ -2,13 +2,14 @@ package fedavg
 
 import "choir.example/model/kernel"
 
-// FedDyn adapts each node's loss round by round until the optima of all nodes coincide with that of
-// the federation (Acar et al. 2021, "Federated Learning Based on Dynamic Regularization", Algorithm
-// 1). A node minimises L(θ) − ⟨g, θ⟩ + α/2·‖θ − θ_global‖². Its memory g is the gradient of L at
-// the end of its last round. The server keeps h, the mean of all g, and subtracts h/α. All means
-// are uniform.
+// FedDyn adds a regulariser to each node's loss and updates it in every round, so that the nodes'
+// optima converge to the global optimum (Acar et al. 2021, "Federated Learning Based on Dynamic
+// Regularization", Algorithm 1). A node minimises L(θ) − ⟨g, θ⟩ + α/2·‖θ − θ_global‖². The node's
+// state g is the gradient of L at the end of its previous round. The server keeps h, the mean of
+// all nodes' g, and subtracts h/α from the model. All means are unweighted.
 type FedDyn struct {
-	// α, above 0: a smaller α lets nodes move further from the global model and makes h correct more
+	// Alpha is the regularisation weight α, which must be positive. A smaller α lets nodes move
+	// further from the global model and increases the correction h/α.
 	Alpha float64
 }
 
@@ -46,5 +47,5 @@ func (f FedDyn) Server(r *Round) error {
 	return nil
 }
 
-// Check rejects clipping, after which h would no longer be the mean of all g.
+// Check rejects clipping, because h would then no longer be the mean of all nodes' g.
 func (FedDyn) Check(a *Algorithm) error { return a.checkUnclipped("feddyn") }

@@ -2,22 +2,24 @@ package fedavg
 
 import "cmp"
 
-// FedNova averages directions instead of deltas, so that a node which takes more steps than others
-// does not pull the model to its own optimum (Wang et al. 2020, "Tackling the Objective
-// Inconsistency Problem in Heterogeneous Federated Optimization", §4, equation 8). Each node
-// divides its delta by ‖a‖₁ of its local steps, and the server moves τ_eff = Σ p_i·‖a_i‖₁ along the
-// mean. For plain SGD ‖a‖₁ is the number of steps. For momentum, FedProx's term and schedules it
-// follows Table 1: model.TrainConfig.Travel divided by the learning rate. If it is the same on all
-// nodes, FedNova is FedAvg.
+// FedNova averages normalised deltas, so that a node that takes more steps than others does not
+// pull the model towards its own optimum (Wang et al. 2020, "Tackling the Objective Inconsistency
+// Problem in Heterogeneous Federated Optimization", §4, equation 8). Each node divides its delta by
+// ‖a‖₁, its effective number of local steps. The server multiplies the mean of the results by τ_eff
+// = Σ p_i·‖a_i‖₁.
+//
+// For plain SGD, ‖a‖₁ is the number of steps. With momentum, a proximal term or a schedule, it
+// follows Table 1 of the paper and equals model.TrainConfig.Travel divided by the learning rate. If
+// ‖a‖₁ is the same on all nodes, FedNova is equivalent to FedAvg.
 type FedNova struct {
 	FedAvg
-	Mu float64 // μ of FedProx's term; 0 for none
+	Mu float64 // μ, the weight of FedProx's proximal term; 0 disables it
 }
 
-// novaSteps is the number of steps an epoch that directions and ‖a‖₁ are scaled to. Every node must
-// use the same number; the server's result does not depend on it. The direction of a single step
-// would be too small for the grid, and that of many steps too large for its range on a node that
-// takes only one.
+// novaSteps is the reference number of steps per epoch to which deltas and ‖a‖₁ are normalised.
+// Every node must use the same number, but the server's result does not depend on it. A delta
+// normalised to a single step would be too small for the quantisation grid. A delta normalised to
+// many steps would exceed the grid's range on a node that takes only one step.
 const novaSteps = 4
 
 // Needs implements Strategy.
@@ -33,7 +35,7 @@ func (f FedNova) Local(l *Local) error {
 		return err
 	}
 	all := l.Config
-	all.Epochs = l.Epochs // of all nodes, even if this one trains fewer
+	all.Epochs = l.Epochs // use the job's epoch count, even if this node trains for fewer
 	unit, err := all.Travel(novaSteps*l.Epochs, f.Mu)
 	if err != nil {
 		return err
@@ -49,8 +51,8 @@ func (f FedNova) Server(r *Round) error {
 	return nil
 }
 
-// Check rejects optimisers without a known ‖a‖₁, and clipping: the length of a direction does not
-// say how far a node moved.
+// Check rejects optimisers without a known ‖a‖₁. It also rejects clipping, because the norm of a
+// normalised delta does not reflect how far a node's model moved.
 func (f FedNova) Check(a *Algorithm) error {
 	return cmp.Or(a.checkLocalOptimiser(f.Mu), a.checkUnclipped("fednova"))
 }

@@ -2,15 +2,16 @@ package fedavg
 
 import "math"
 
-// FedOpt is what FedAdagrad, FedAdam and FedYogi have in common (Reddi et al. 2021, "Adaptive
-// Federated Optimization", Algorithm 2): the server feeds the mean delta to an adaptive optimiser
-// as if it were a gradient, and every coordinate moves by Rate·m/(√v + τ). The three differ in v.
-// As in the paper, v starts at τ² and the bias of the first rounds is not corrected.
+// FedOpt is the common base of FedAdagrad, FedAdam and FedYogi (Reddi et al. 2021, "Adaptive
+// Federated Optimization", Algorithm 2). The server passes the mean delta to an adaptive optimiser
+// as a pseudo-gradient, and every coordinate moves by Rate·m/(√v + τ). The three strategies differ
+// in how they update the second moment v. As in the paper, v starts at τ² and there is no bias
+// correction.
 type FedOpt struct {
 	Rate    float64 // server learning rate
-	Uniform bool    // every node has the same weight, instead of its number of examples
-	Beta1   float64 // of m, in [0, 1)
-	Tau     float64 // τ, above 0: a larger τ makes it less adaptive, closer to FedAvgM
+	Uniform bool    // weight all nodes equally instead of by their number of examples
+	Beta1   float64 // β₁, the decay rate of the first moment m, in [0, 1)
+	Tau     float64 // τ > 0; larger values are less adaptive and closer to FedAvgM
 }
 
 // Needs implements Strategy.
@@ -19,12 +20,12 @@ func (f FedOpt) Needs() Needs { return Needs{Uniform: f.Uniform, State: 2} }
 // Local implements Strategy.
 func (FedOpt) Local(l *Local) error { return FedAvg{}.Local(l) }
 
-// step moves the model. second returns the new v from the old v and the square of a delta.
+// step applies the server step. second computes the new v from the old v and the squared delta.
 func (f FedOpt) step(r *Round, second func(v, square float64) float64) {
 	m, v := r.State[0], r.State[1]
 	for i, d := range r.Delta() {
 		was := float64(v[i])
-		if was == 0 { // the first round: later ones leave some of the τ²
+		if was == 0 { // only in the first round; afterwards v stays positive
 			was = f.Tau * f.Tau
 		}
 		mean := float64(f.Beta1*float64(m[i])) + float64((1-f.Beta1)*d)

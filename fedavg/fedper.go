@@ -9,21 +9,21 @@ import (
 	"choir.example/model"
 )
 
-// Personal is a Strategy whose nodes predict with models of their own.
+// Personal is a Strategy in which each node predicts with its own personal model.
 type Personal interface {
 	Strategy
-	// Personal turns l.Params, which starts equal to Global, into the node's own model.
+	// Personal turns l.Params, which starts as a copy of l.Global, into the node's personal model.
 	Personal(l *Local) error
 }
 
-// FedPer is FedAvg for some layers, while the others stay on each node (Arivazhagan et al. 2019,
-// "Federated Learning with Personalization Layers", Algorithms 1 and 2). A node trains all layers,
-// but sends a delta of zero for the personal ones. It remembers them as the difference to the
-// global model, in which these layers never change.
+// FedPer applies FedAvg to some layers and keeps the other, personal layers on each node
+// (Arivazhagan et al. 2019, "Federated Learning with Personalization Layers", Algorithms 1 and 2).
+// A node trains all layers, but sends a zero delta for the personal ones, so they never change in
+// the global model. The node stores its personal layers as their difference from the global model.
 type FedPer struct {
 	FedAvg
-	Layers []string // names of layers that are personal
-	Last   int      // number of last layers that are personal, counting those that are trained
+	Layers []string // names of the personal layers
+	Last   int      // number of final trainable layers that are personal
 }
 
 // Needs implements Strategy.
@@ -58,12 +58,12 @@ func (f FedPer) Local(l *Local) error {
 }
 
 // Check returns an error if a named layer does not exist, or if no layer or every layer is
-// personal. It refuses logit adjustment, because personal layers should learn how frequent classes
-// are on their node.
+// personal. It also rejects logit adjustment, because personal layers should learn their node's
+// class frequencies.
 func (f FedPer) Check(a *Algorithm) error {
 	if a.Local.LogitAdjustment {
 		return setting.Errorf("local.logit_adjustment",
-			" is not for fedper, whose nodes predict with layers of their own")
+			" cannot be used with fedper, whose personal layers should learn each node's class frequencies")
 	}
 	_, err := f.personalRanges(a.trainedNetwork())
 	return err
@@ -79,7 +79,7 @@ func (f FedPer) personalRanges(n *model.Network) ([]model.Range, error) {
 	}
 	for _, name := range f.Layers {
 		if !slices.Contains(known, name) {
-			return nil, setting.Errorf("strategy.personal", ": there is no layer %.40q, want some of %s",
+			return nil, setting.Errorf("strategy.personal", ": there is no layer %.40q; choose from %s",
 				name,
 				strings.Join(known, ", "))
 		}
@@ -94,7 +94,8 @@ func (f FedPer) personalRanges(n *model.Network) ([]model.Range, error) {
 	}
 	if len(personal) == 0 || len(personal) == len(all) {
 		return nil, setting.Errorf("strategy",
-			": %d of %d layers with parameters are personal, want 1 to %d; set personal_last, or list some of %s in personal",
+			": %d of the %d layers with parameters are personal; expected 1 to %d; set personal_last, or "+
+				"list some of %s in personal",
 			len(personal), len(all), len(all)-1, strings.Join(known, ", "))
 	}
 	return personal, nil

@@ -1,11 +1,11 @@
 package fedavg
 
-// FedProx is FedAvg with a term that keeps nodes close to the global model: each minimises its own
-// loss plus μ/2·‖w − w_global‖² (Li et al. 2020, "Federated Optimization in Heterogeneous
-// Networks", Algorithm 2). Nodes may therefore take fewer steps than others.
+// FedProx is FedAvg with a proximal term that keeps nodes close to the global model. Each node
+// minimises its own loss plus μ/2·‖w − w_global‖² (Li et al. 2020, "Federated Optimization in
+// Heterogeneous Networks", Algorithm 2). This allows slow nodes to take fewer steps than others.
 type FedProx struct {
 	FedAvg
-	Mu float64 // μ, at least 0; 0 is FedAvg
+	Mu float64 // μ, at least 0; 0 is equivalent to FedAvg
 }
 
 // Needs implements Strategy.

@@ -6,9 +6,9 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// FedSGD is SGD over the whole federation (McMahan et al. 2017, §2): each node takes one step along
-// the gradient of all its examples, and the weighted mean of the deltas is a step along the
-// gradient of all nodes' examples. The effective learning rate is the nodes' rate times Rate.
+// FedSGD is gradient descent across the federation (McMahan et al. 2017, §2). Each node takes one
+// full-batch gradient step, so the weighted mean of the deltas is a gradient step on all nodes'
+// examples. The effective learning rate is the local learning rate times Rate.
 type FedSGD struct{ FedAvg }
 
 // Local implements Strategy.
@@ -17,11 +17,12 @@ func (f FedSGD) Local(l *Local) error {
 	return f.FedAvg.Local(l)
 }
 
-// Check rejects settings that a single step cannot have.
+// Check rejects settings that are incompatible with a single gradient step per round.
 func (FedSGD) Check(a *Algorithm) error {
 	if k := a.Local.Optimiser.Kind; a.Local.Epochs > 1 || k != "" && k != "sgd" && k != "gd" {
 		return setting.At("local.epochs",
-			fmt.Errorf("local: %d epochs by optimiser %q, but fedsgd takes one step a round: want 1 epoch by sgd, or strategy fedavg", a.Local.Epochs, k))
+			fmt.Errorf("local: epochs is %d and the optimiser is %q, but fedsgd takes one step per round; "+
+				"use 1 epoch with sgd, or use strategy fedavg", a.Local.Epochs, k))
 	}
 	return nil
 }

@@ -1,10 +1,10 @@
 package fedavg
 
-// FedYogi is FedOpt with a v that moves toward Δ² by a share of Δ², not of the difference: v ← v −
-// (1−β₂)·Δ²·sign(v − Δ²) (Reddi et al. 2021, Algorithm 2).
+// FedYogi is the FedOpt variant in which v moves towards Δ² by a fraction of Δ², rather than by a
+// fraction of the difference: v ← v − (1−β₂)·Δ²·sign(v − Δ²) (Reddi et al. 2021, Algorithm 2).
 type FedYogi struct {
 	FedOpt
-	Beta2 float64 // in [0, 1)
+	Beta2 float64 // β₂, the decay rate of the second moment, in [0, 1)
 }
 
 // Server implements Strategy.

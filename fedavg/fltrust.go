@@ -2,11 +2,12 @@ package fedavg
 
 import "fmt"
 
-// FLTrust compares each vector with an update that the server made from examples it trusts. A
-// vector is scaled to the trusted one's norm and weighted by the cosine of the angle between them,
-// or 0 if that is negative (Cao et al. 2021, "FLTrust: Byzantine-robust Federated Learning via
-// Trust Bootstrapping", §IV). If every weight is 0, the model does not move. It withstands any
-// number of liars. Weights of nodes are ignored.
+// FLTrust compares each vector with a trusted update that the server computes from its own
+// examples. It scales each vector to the trusted update's norm and weights it by their cosine
+// similarity, or by 0 if the similarity is negative (Cao et al. 2021, "FLTrust: Byzantine-robust
+// Federated Learning via Trust Bootstrapping", §IV). If every weight is 0, the model does not
+// change. FLTrust tolerates any number of Byzantine nodes. The weights that nodes report are
+// ignored.
 type FLTrust struct{}
 
 // Check implements Rule.
@@ -18,7 +19,8 @@ func (FLTrust) Needs() RuleNeeds { return RuleNeeds{Trusted: true} }
 // Combine implements Rule.
 func (FLTrust) Combine(c *Combination) error {
 	if len(c.Trusted) != len(c.Out) {
-		return fmt.Errorf("the trusted update has %d coordinates, want %d", len(c.Trusted), len(c.Out))
+		return fmt.Errorf("the trusted update has %d coordinates; expected %d",
+			len(c.Trusted), len(c.Out))
 	}
 	own := norm(c.Trusted)
 	shares, total := make([]float64, len(c.Vectors)), 0.

@@ -7,18 +7,18 @@ import (
 	"choir.example/model"
 )
 
-// trainableRanges lists the parts of a model's parameters that learn by gradients: all but frozen
-// layers and counts. Strategies, rules and updates see only a vector of these parts, one behind the
-// other. So nothing that they do can change the rest.
+// trainableRanges lists the ranges of a model's parameters that are trained by gradients, which
+// excludes frozen layers and counts. Strategies, rules and updates work only on the concatenation
+// of these ranges, called the trainable vector, so they cannot change the other parameters.
 type trainableRanges []model.Range
 
-// trainable returns that of a model with so many parameters.
+// trainable returns the trainable ranges of a model with the given number of parameters.
 func (a *Algorithm) trainable(parameters int) (s trainableRanges) {
 	n := a.trainedNetwork()
 	switch {
 	case n == nil: // most strategies need no network on the server
 		return trainableRanges{{To: parameters}}
-	case n.Frozen() == 0 || parameters < n.Size(): // callers refuse a wrong length
+	case n.Frozen() == 0 || parameters < n.Size(): // callers reject a wrong length
 		return trainableRanges{{To: min(n.Size(), parameters)}}
 	}
 	for _, t := range n.Tensors() {
@@ -29,7 +29,7 @@ func (a *Algorithm) trainable(parameters int) (s trainableRanges) {
 	return s
 }
 
-// appendRange appends a range, or lengthens the last one if that ends where the new one begins.
+// appendRange appends a range, or extends the last range if the two are adjacent.
 func appendRange(to []model.Range, from, length int) []model.Range {
 	if last := len(to) - 1; last >= 0 && to[last].To == from {
 		to[last].To += length
@@ -38,7 +38,7 @@ func appendRange(to []model.Range, from, length int) []model.Range {
 	return append(to, model.Range{From: from, To: from + length})
 }
 
-// extract returns the vector of a model's parameters. It may share their memory.
+// extract returns the trainable vector of params. The result may share memory with params.
 func (s trainableRanges) extract(params []float32) []float32 {
 	if len(s) == 1 {
 		return params[s[0].From:s[0].To]
@@ -46,7 +46,7 @@ func (s trainableRanges) extract(params []float32) []float32 {
 	return s.gather(nil, params)
 }
 
-// gather appends the vector of a model's parameters.
+// gather appends the trainable ranges of params to vector.
 func (s trainableRanges) gather(vector, params []float32) []float32 {
 	for _, r := range s {
 		vector = append(vector, params[r.From:r.To]...)
@@ -54,15 +54,15 @@ func (s trainableRanges) gather(vector, params []float32) []float32 {
 	return vector
 }
 
-// scatter writes a vector to its places among a model's parameters.
+// scatter copies a trainable vector into the corresponding ranges of params.
 func (s trainableRanges) scatter(params, vector []float32) {
 	for _, r := range s {
 		vector = vector[copy(params[r.From:r.To], vector):]
 	}
 }
 
-// merged returns a model that has the vector, and otherwise params, which it only reads. That is
-// the vector itself if there are no other parameters.
+// merged returns a copy of params with the trainable ranges replaced by vector. If all parameters
+// are trainable, it returns vector itself.
 func (s trainableRanges) merged(params, vector []float32) []float32 {
 	if len(vector) == len(params) {
 		return vector
@@ -72,7 +72,7 @@ func (s trainableRanges) merged(params, vector []float32) []float32 {
 	return params
 }
 
-// index returns the place in the vector of a selected parameter.
+// index converts the index of a trainable parameter to its index in the trainable vector.
 func (s trainableRanges) index(parameter int) (at int) {
 	for _, r := range s {
 		at += max(min(parameter, r.To)-r.From, 0)
@@ -80,7 +80,8 @@ func (s trainableRanges) index(parameter int) (at int) {
 	return at
 }
 
-// withFrozen returns the parameters of the round's Network for a vector like Global.
+// withFrozen returns all parameters of r.Network by merging the frozen layers with vector, which
+// has the same layout as r.Global.
 func (r *Round) withFrozen(vector []float32) []float32 {
 	if r.Network.Frozen() == 0 {
 		return vector
@@ -88,12 +89,12 @@ func (r *Round) withFrozen(vector []float32) []float32 {
 	return r.trainable.merged(r.params[:r.Network.Size()], vector)
 }
 
-// frozenEngine is the engine of networks with frozen layers. Its trainer works on the whole
-// network, and the strategy on the vector.
+// frozenEngine is the trainEngine for networks with frozen layers. The trainer works on the whole
+// network, whereas the strategy works only on the trainable vector.
 type frozenEngine struct {
 	*nativeEngine
-	params []float32 // of the whole network
-	sum    []float32 // the vector of a private step's gradient
+	params []float32 // parameters of the whole network
+	sum    []float32 // trainable part of the gradient sum of a DP-SGD step
 	ranges []model.Range
 }
 
@@ -109,7 +110,8 @@ func (c *frozenEngine) train(ctx context.Context, cfg model.TrainConfig) (model.
 	return done, err
 }
 
-// maskNoise returns p with a Noise that sees only the vector. p may be nil.
+// maskNoise returns a copy of p that adds noise only to the trainable parameters. It returns nil if
+// p is nil.
 func (c *frozenEngine) maskNoise(p *model.Private) *model.Private {
 	if p == nil {
 		return nil

@@ -5,17 +5,21 @@ import (
 	"math"
 )
 
-// GeometricMedian takes the point with the least sum of distances to the vectors, by the smoothed
-// Weiszfeld algorithm (Pillutla et al. 2022, "Robust Aggregation for Federated Learning", Algorithm
-// 2, RFA). The paper stops after three iterations, because each costs a round of secure
-// aggregation. Here every intermediate point is a weighted mean of the vectors, so its distances
-// follow from those between the vectors. An iteration never reads the vectors, and runs until the
-// weights settle. The paper weights vectors by their nodes' examples; here weights are ignored,
-// since a liar may claim any number.
+// GeometricMedian finds the point that minimises the sum of distances to the vectors, using the
+// smoothed Weiszfeld algorithm (Pillutla et al. 2022, "Robust Aggregation for Federated Learning",
+// Algorithm 2, RFA).
+//
+// The paper stops after three iterations, because each costs a round of secure aggregation. This
+// implementation iterates until the weights converge. Iterations are cheap and never read the
+// vectors: every intermediate point is a weighted mean of the vectors, so its distances to them can
+// be computed from their pairwise distances.
+//
+// The paper weights each vector by its node's number of examples. Here those weights are ignored,
+// because a Byzantine node can claim any number.
 type GeometricMedian struct {
-	F          int     // number of liars to withstand, fewer than half; 0 if not given
-	Smoothing  float64 // ν, the least distance that is assumed, on the grid
-	Iterations int     // at most; 0 for 100
+	F          int     // number of Byzantine nodes to tolerate, fewer than half; 0 if unspecified
+	Smoothing  float64 // ν, the lower bound on distances, in grid units
+	Iterations int     // maximum number of iterations; 0 means 100
 }
 
 // Check implements Rule.
@@ -33,11 +37,12 @@ func (r GeometricMedian) Combine(c *Combination) error {
 	return nil
 }
 
-// weiszfeldTolerance is the largest change of a weight at which the iterations stop.
+// weiszfeldTolerance is the convergence threshold. Iteration stops once every weight changes by
+// less than this amount.
 const weiszfeldTolerance = 1e-12
 
-// weights returns the weights, with sum 1, whose weighted mean is the geometric median of n
-// vectors.
+// weights returns n weights that sum to 1, such that the weighted mean of the n vectors is their
+// geometric median.
 func (r GeometricMedian) weights(squared []float64, n int) []float64 {
 	w, next := make([]float64, n), make([]float64, n)
 	for i := range w {
@@ -62,8 +67,8 @@ func (r GeometricMedian) weights(squared []float64, n int) []float64 {
 	return w
 }
 
-// distancesFromMean returns the squared distances between the vectors and their mean with weights
-// w: for each j, Σ w_k·D_kj − ½·Σ w_k·w_l·D_kl.
+// distancesFromMean returns the squared distance from each vector j to the mean weighted by w. It
+// computes Σ w_k·D_kj − ½·Σ w_k·w_l·D_kl, where D holds the squared pairwise distances.
 func distancesFromMean(squared, w []float64) []float64 {
 	n := len(w)
 	out := make([]float64, n)

@@ -13,17 +13,19 @@ import (
 	"choir.example/model/codec"
 )
 
-// blockLength is how many integers of a vector are read or written at a time.
+// blockLength is the number of integers of a vector that are read or written at a time.
 const blockLength = 2 * entropy.Block
 
-// intReader reads a list of integers block by block: what writeInts wrote, unless it has decode.
+// intReader reads a list of integers block by block. It expects the format of writeInts, unless
+// decode is set.
 type intReader[T codec.Int] struct {
 	r             *canon.Reader
 	length, width int
 	read          int
-	// unions of bits, see intcodec.Unpack: of the last block, and of all so far
+	// lastBits and allBits are the bitwise ORs that intcodec.Unpack returns, for the last block and
+	// for all blocks so far.
 	lastBits, allBits uint64
-	// fills a block from r in another format, and returns what stands for last
+	// decode, if set, reads a block in another format from r and returns the value for lastBits.
 	decode func(block []T) uint64
 }
 
@@ -36,9 +38,9 @@ func newIntReader[T codec.Int](r *canon.Reader) *intReader[T] {
 		v.width = int(b[0])
 	}
 	if v.width < 1 || v.width > 8 {
-		r.Fail("integer width %d", v.width)
+		r.Fail("invalid integer width %d", v.width)
 	} else if v.length > r.Left()/v.width {
-		r.Fail("truncated")
+		r.Fail("the input is truncated")
 	}
 	if r.Err() != nil {
 		v.length = 0
@@ -46,7 +48,8 @@ func newIntReader[T codec.Int](r *canon.Reader) *intReader[T] {
 	return v
 }
 
-// next reads as many integers as fit into block. The result is empty at the end and after an error.
+// next reads as many integers as fit in block. The result is empty at the end of the list and after
+// an error.
 func (v *intReader[T]) next(block []T) []T {
 	block = block[:min(len(block), v.length-v.read)]
 	if v.decode != nil && len(block) > 0 {
@@ -70,8 +73,8 @@ func (v *intReader[T]) next(block []T) []T {
 	return block
 }
 
-// skipBlocks passes over whole blocks, except the last, as long as their width or their bits prove
-// that they lie within ±bound.
+// skipBlocks skips whole blocks without decoding them, as long as their integer width or their
+// bitwise OR proves that all values are within ±bound. It never skips the last block.
 func (v *intReader[T]) skipBlocks(bound int64) {
 	for v.decode == nil && v.length-v.read > blockLength && v.r.Err() == nil {
 		switch {
@@ -89,7 +92,8 @@ func (v *intReader[T]) skipBlocks(bound int64) {
 	}
 }
 
-// blocks yields the rest of the integers in block, each time with the index of the first.
+// blocks yields the remaining integers one block at a time, together with the index of each block's
+// first integer. It uses block as its buffer.
 func (v *intReader[T]) blocks(block []T) iter.Seq2[int, []T] {
 	return func(yield func(int, []T) bool) {
 		for q := v.next(block); len(q) > 0 && yield(v.read-len(q), q); {
@@ -98,19 +102,20 @@ func (v *intReader[T]) blocks(block []T) iter.Seq2[int, []T] {
 	}
 }
 
-// within reports whether the bits of the last block prove that it lies within ±bound.
+// within reports whether lastBits proves that all values of the last block are within ±bound.
 func (v *intReader[T]) within(bound int64) bool { return bound > 0 && v.lastBits < uint64(bound) }
 
-// buffered moves the integers, none of which is read yet, into memory. It returns a second reader.
+// buffered loads the whole list into memory and returns a second, independent reader for it. It
+// must be called before any integer is read.
 func (v *intReader[T]) buffered() *intReader[T] {
 	body := make([]byte, v.length*v.width)
-	_, _ = io.ReadFull(v.r, body) // the Reader keeps its error
+	_, _ = io.ReadFull(v.r, body) // the Reader records any error
 	second := *v
 	v.r, second.r = canon.NewReader(body), canon.NewReader(body)
 	return &second
 }
 
-// WriteTo writes what Encode returns, in pieces.
+// WriteTo writes the same bytes that Encode returns, but streams them in chunks.
 func (s *Sum) WriteTo(to io.Writer) (n int64, err error) {
 	write := func(b []byte) {
 		if err == nil {
@@ -138,13 +143,14 @@ func (s *Sum) WriteTo(to io.Writer) (n int64, err error) {
 	return n, err
 }
 
-// MergeFrom is DecodeSum and Merge without a second sum: it adds the encoded sum of size bytes
-// while it reads it from r. After an error the sum may hold a part of it, and must be discarded.
+// MergeFrom reads an encoded sum of size bytes and adds it to s as it reads. It is equivalent to
+// DecodeSum followed by Merge, but does not hold a second sum in memory. After an error, s may be
+// partially updated and must be discarded.
 func (s *Sum) MergeFrom(from io.Reader, size int64) error {
 	r := canon.NewStream(from, size, maxNonVectorBytes(len(s.Scalars), len(s.Evaluations)))
 	o, err := readSum(r, func(o *Sum) {
 		if o.Vectors = make([][]int64, readParts(r)); len(o.Vectors) != len(s.Vectors) {
-			r.Fail("%d vectors, want %d", len(o.Vectors), len(s.Vectors))
+			r.Fail("got %d vectors; expected %d", len(o.Vectors), len(s.Vectors))
 		}
 		for i, v := range s.Vectors {
 			if err := mergeVector(v, newIntReader[int64](r), o.Weight*MaxQ); err != nil {
@@ -161,14 +167,14 @@ func (s *Sum) MergeFrom(from io.Reader, size int64) error {
 	return s.withoutVectors(func() error { return s.Merge(o) })
 }
 
-// mergeVector adds integers, which must lie within ±bound, to a vector.
+// mergeVector adds the integers from v to sum. It fails if one of them is outside ±bound.
 func mergeVector(sum []int64, v *intReader[int64], bound int64) error {
 	if v.length != len(sum) {
-		return fmt.Errorf("has length %d, want %d", v.length, len(sum))
+		return fmt.Errorf("has length %d; expected %d", v.length, len(sum))
 	}
 	for at, q := range v.blocks(make([]int64, min(blockLength, len(sum)))) {
 		if !v.within(bound) && !allWithin(q, bound) {
-			return errors.New("is outside ±weight·2^23")
+			return errors.New("has a coordinate outside ±weight·2^23")
 		}
 		acc := sum[at:][:len(q)]
 		for i, x := range q {

@@ -8,11 +8,11 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// Krum takes the one vector with the least sum of squared distances to its n-f-2 nearest
-// neighbours, of several the first by node name (Blanchard et al. 2017, "Machine Learning with
-// Adversaries: Byzantine Tolerant Gradient Descent", §4). Weights are ignored.
+// Krum selects the single vector with the smallest sum of squared distances to its n-f-2 nearest
+// neighbours (Blanchard et al. 2017, "Machine Learning with Adversaries: Byzantine Tolerant
+// Gradient Descent", §4). Ties are broken by node name. Weights are ignored.
 type Krum struct {
-	F int // number of liars to withstand: n ≥ 2f+3
+	F int // number of Byzantine nodes to tolerate; requires n ≥ 2f+3
 }
 
 // Check implements Rule.
@@ -30,11 +30,11 @@ func (r Krum) Combine(c *Combination) error {
 	return nil
 }
 
-// MultiKrum takes the mean of the best vectors by Krum's score (Blanchard et al. 2017, §4,
+// MultiKrum averages the vectors with the best Krum scores (Blanchard et al. 2017, §4,
 // "Multi-Krum"). Weights are ignored.
 type MultiKrum struct {
-	F      int // number of liars to withstand: n ≥ 2f+3
-	Select int // number of vectors to average, at most n-f; 0 for n-f
+	F      int // number of Byzantine nodes to tolerate; requires n ≥ 2f+3
+	Select int // number of vectors to average, at most n-f; 0 means n-f
 }
 
 // Check implements Rule.
@@ -44,7 +44,8 @@ func (r MultiKrum) Check(updates int) error {
 	}
 	if maxN := updates - r.F; r.Select > maxN {
 		return setting.At("select",
-			fmt.Errorf("multi-krum: select is %d, want at most %d of %d updates", r.Select, maxN, updates))
+			fmt.Errorf("multi-krum: select is %d; expected at most %d with %d updates",
+				r.Select, maxN, updates))
 	}
 	return nil
 }
@@ -63,11 +64,11 @@ func (r MultiKrum) Combine(c *Combination) error {
 	return nil
 }
 
-// neighbours holds, for each vector of a round, the others sorted by distance. Removed vectors are
-// skipped.
+// neighbours holds, for each vector of a round, the other vectors sorted by distance. Its methods
+// skip removed vectors.
 type neighbours struct {
-	squared      []float64 // distances, n×n
-	nearest      [][]int   // for each vector the others, the closest first
+	squared      []float64 // n×n matrix of squared distances
+	nearest      [][]int   // for each vector, the indices of all other vectors, nearest first
 	removed      []bool
 	n, remaining int
 	f            int
@@ -84,8 +85,8 @@ func newNeighbours(squared []float64, n, f int) *neighbours {
 	return k
 }
 
-// score is the sum of the squared distances to the left-f-2 nearest remaining vectors, at least
-// one.
+// score returns the Krum score of vector i: the sum of the squared distances to its remaining-f-2
+// nearest remaining vectors. It always uses at least one neighbour.
 func (k *neighbours) score(i int) (sum float64) {
 	count := max(k.remaining-k.f-2, 1)
 	for _, j := range k.nearest[i] {
@@ -100,7 +101,7 @@ func (k *neighbours) score(i int) (sum float64) {
 	return sum
 }
 
-// best returns the remaining vector with the lowest score, of several the first.
+// best returns the index of the remaining vector with the lowest score. The first one wins a tie.
 func (k *neighbours) best() int {
 	best, minN := -1, 0.
 	for i, removed := range k.removed {
@@ -114,13 +115,13 @@ func (k *neighbours) best() int {
 	return best
 }
 
-// remove takes vector i out.
+// remove excludes vector i from later scores and selections.
 func (k *neighbours) remove(i int) {
 	k.removed[i] = true
 	k.remaining--
 }
 
-// indices returns 0 to n-1.
+// indices returns the integers 0 to n-1.
 func indices(n int) []int {
 	out := make([]int, n)
 	for i := range out {
@@ -129,7 +130,7 @@ func indices(n int) []int {
 	return out
 }
 
-// pick returns the chosen vectors.
+// pick returns the vectors at the chosen indices.
 func pick(vectors [][]int32, chosen []int) [][]int32 {
 	out := make([][]int32, len(chosen))
 	for i, at := range chosen {

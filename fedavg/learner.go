@@ -9,14 +9,14 @@ import (
 	"choir.example/model"
 )
 
-// learner is how a training round learns: by gradients, by their noised sum, or by a tally of the
-// model's family.
+// learner implements one kind of training round. A round uses either gradient descent, a noisy sum
+// of gradients, or a tally (a vector of counts defined by the model family).
 type learner interface {
 	// shape describes the round's updates, without evaluations and without their encoding.
 	shape() Shape
-	// clientUpdate makes a node's update, after Client.begin.
+	// clientUpdate computes a node's update. Client.begin must be called first.
 	clientUpdate(c *Client, w *Work) (*Update, error)
-	// changed returns the parts of that update's vectors that may differ from zero.
+	// changed returns the ranges of the last update's vectors that may be non-zero.
 	changed(c *Client) []model.Range
 	// serverUpdate returns the next model.
 	serverUpdate(global []float32, state [][]float32, c Counted) ([]float32, error)
@@ -33,14 +33,15 @@ func (a *Algorithm) learner(round uint64) learner {
 }
 
 func (a *Algorithm) tally(round uint64) family.Tally {
-	if a.Network == nil { // most strategies need none on the server
+	if a.Network == nil { // most strategies need no network on the server
 		return nil
 	}
 	return family.ForTraining(a.Network.Family(), a.Coarse).Tally(family.RoundInRun(round, a.Began),
 		a.Recount)
 }
 
-// Counts reports whether nodes count in a training round, from 1, instead of training.
+// Counts reports whether, in the given training round, nodes send a tally (such as tree histograms)
+// instead of training by gradients. Rounds are numbered from 1.
 func (a *Algorithm) Counts(round uint64) bool { return a.tally(round) != nil }
 
 // ShapeIn describes the updates of a training round, without their evaluations.
@@ -50,7 +51,7 @@ func (a *Algorithm) ShapeIn(round uint64) Shape {
 	return s
 }
 
-// gradientLearner learns by the algorithm's strategy and robust rule.
+// gradientLearner trains with the algorithm's strategy and robust rule.
 type gradientLearner struct{ *Algorithm }
 
 func (g gradientLearner) shape() Shape                  { return g.Shape() }
@@ -70,7 +71,7 @@ func (g gradientLearner) serverUpdate(
 	return g.combineGradients(global, state, c, func(i int) float64 { return g.GridOf(i).Step() })
 }
 
-// tallyLearner learns from the plain sum of one vector of each node.
+// tallyLearner computes the next model from the unweighted sum of one tally vector per node.
 type tallyLearner struct{ family.Tally }
 
 func (t tallyLearner) shape() Shape {
@@ -86,7 +87,7 @@ func (t tallyLearner) clientUpdate(c *Client, w *Work) (_ *Update, err error) {
 		vector, err = t.Contribute(w.Global, w.X, w.Y, w.Cache)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("count: %w", err)
+		return nil, fmt.Errorf("compute counts: %w", err)
 	}
 	c.saturated = 0
 	return &Update{Vectors: [][]int32{vector}, Weight: 1}, nil
@@ -94,7 +95,7 @@ func (t tallyLearner) clientUpdate(c *Client, w *Work) (_ *Update, err error) {
 
 func (t tallyLearner) serverUpdate(global []float32, _ [][]float32, c Counted) ([]float32, error) {
 	if s := c.Sum; s.Count == 0 || len(s.Vectors) != 1 || len(s.Vectors[0]) != t.Len() {
-		return nil, fmt.Errorf("combine: the sum is not a table of %d counts", t.Len())
+		return nil, fmt.Errorf("combine: the sum is not a vector of %d counts", t.Len())
 	}
 	next := slices.Clone(global)
 	t.Advance(next, c.Sum.Vectors[0])

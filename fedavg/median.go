@@ -1,10 +1,10 @@
 package fedavg
 
-// CoordinateMedian takes the median of each coordinate: for an even number of values, the mean of
-// the two in the middle (Yin et al. 2018, "Byzantine-Robust Distributed Learning: Towards Optimal
-// Statistical Rates", Algorithm 1, option I). Weights are ignored.
+// CoordinateMedian computes the median of each coordinate (Yin et al. 2018, "Byzantine-Robust
+// Distributed Learning: Towards Optimal Statistical Rates", Algorithm 1, option I). For an even
+// number of values, it uses the mean of the two middle values. Weights are ignored.
 type CoordinateMedian struct {
-	F int // number of liars to withstand, fewer than half; 0 if not given
+	F int // number of Byzantine nodes to tolerate, fewer than half; 0 if unspecified
 }
 
 // Check implements Rule.

@@ -1,12 +1,12 @@
 package fedavg
 
-// NormBound takes the mean of the vectors after shortening each to a norm (Sun et al. 2019, "Can
-// You Really Backdoor Federated Learning?", §4). The paper expects a fixed norm; here 0 stands for
-// the median of the vectors' norms. A liar keeps some influence, but no more than an honest node.
-// Weights are ignored.
+// NormBound clips each vector to a maximum norm and averages the results (Sun et al. 2019, "Can You
+// Really Backdoor Federated Learning?", §4). The paper uses a fixed norm; here a norm of 0 selects
+// the median of the vectors' norms. A Byzantine node keeps some influence, but no more than an
+// honest node. Weights are ignored.
 type NormBound struct {
-	F    int     // number of liars to withstand, fewer than half; 0 if not given
-	Norm float64 // on the grid; 0 for the median
+	F    int     // number of Byzantine nodes to tolerate, fewer than half; 0 if unspecified
+	Norm float64 // maximum norm, in grid units; 0 selects the median norm
 }
 
 // Check implements Rule.

@@ -19,20 +19,21 @@ type Payload struct {
 	Update
 }
 
-// The first value of an encoded payload or sum is its version. It depends only on the content, so
-// that a sum of the same updates has one encoding. Without a count of cut coordinates it is that of
-// protocol V1.
+// An encoded payload or sum starts with its version. The version depends only on the content, so a
+// sum of the same updates always has the same encoding. Without a count of saturated coordinates
+// (Cut), the encoding is that of protocol V1.
 const (
 	versionPlain = 3
 	versionCut   = 4 // ends with Cut
-	versionSums  = 5 // ends with Cut, which may be zero, and with the further sums of each evaluation
-	// ends as versionSums does, and then with the trainer's metrics of each evaluation
+	versionSums  = 5 // ends with Cut, which may be zero, and then each evaluation's Sums
+	// like versionSums, followed by the external trainer's metrics for each evaluation
 	versionReported = 10
 
-	// In payloads these may come before one of the versions above; see format. 7 is for masks.
+	// In a payload, these format markers may precede one of the versions above; see wireFormat. The
+	// value 7 is used by secure aggregation.
 	versionSparse = 6
 	versionCoded  = 8
-	versionPacked = 9 // and the number of bits
+	versionPacked = 9 // followed by the number of bits
 )
 
 func versionFor(c Cut, es []model.Evaluation) uint64 {
@@ -47,7 +48,7 @@ func versionFor(c Cut, es []model.Evaluation) uint64 {
 	return versionCut
 }
 
-// writeTrailer writes what the versions after versionPlain have at their end.
+// writeTrailer writes the trailing fields that were added after versionPlain.
 func (f wireFormat) writeTrailer(w *canon.Writer, c Cut, es []model.Evaluation) {
 	version := versionFor(c, es)
 	if version >= versionCut {
@@ -66,7 +67,7 @@ func (f wireFormat) writeTrailer(w *canon.Writer, c Cut, es []model.Evaluation) 
 	}
 }
 
-// readTrailer reads what writeTrailer wrote into an encoding of the version.
+// readTrailer reads the fields that writeTrailer writes for the given version.
 func (f wireFormat) readTrailer(r *canon.Reader, version uint64, es []model.Evaluation) (c Cut) {
 	if version >= versionCut {
 		c = Cut{r.Int(), r.Int()}
@@ -82,7 +83,7 @@ func (f wireFormat) readTrailer(r *canon.Reader, version uint64, es []model.Eval
 		}
 	}
 	if versionFor(c, es) != version {
-		r.Fail("version %d without what it adds", version)
+		r.Fail("version %d is declared, but the fields that it adds are empty", version)
 	}
 	return c
 }
@@ -91,13 +92,12 @@ func (f wireFormat) readTrailer(r *canon.Reader, version uint64, es []model.Eval
 func readVersion(r *canon.Reader) (uint64, error) {
 	v := r.Uint()
 	if r.Err() == nil && (v < versionPlain || v > versionSums) && v != versionReported {
-		return 0, fmt.Errorf("version %d is not known", v)
+		return 0, fmt.Errorf("unknown version %d", v)
 	}
 	return v, nil
 }
 
-// Encode returns the encoding of the payload: the bytes that a node signs. The result
-// belongs to the caller.
+// Encode returns the encoded payload, which is what a node signs. The caller owns the result.
 func (p *Payload) Encode() []byte {
 	w := canon.Writer{Buf: make([]byte, 0, prefixBytes)}
 	f := p.format()
@@ -114,18 +114,20 @@ func (p *Payload) Encode() []byte {
 	return w.Buf
 }
 
-// DecodePayload decodes what Encode wrote. It accepts nothing else, except that the same integers
-// have several encodings with Bits or Coded. The result shares no memory with b. Counts larger
-// than b can hold are an error. It does not know the shape: call Check on the result.
+// DecodePayload decodes a payload written by Encode. It accepts only the canonical encoding, except
+// that the same integers have several valid encodings with Bits or Coded. It rejects lengths that
+// exceed what b can hold. The result shares no memory with b. DecodePayload does not validate the
+// shape, so call Check on the result.
 func DecodePayload(b []byte) (*Payload, error) {
 	return decodePayload(b, decodeLimits{maxCoordinates, maxCoordinates, MaxParts})
 }
 
-// Decode is DecodePayload for bytes from somebody else. Sparse, packed and coded integers get no
-// more memory than the shape needs.
+// Decode is like DecodePayload, but for untrusted input. It allocates no more memory for sparse,
+// packed and entropy-coded integers than the shape requires.
 func (s Shape) Decode(b []byte) (*Payload, error) { return decodePayload(b, s.decodeLimits()) }
 
-// decodeLimits bounds what a payload may have in formats with more integers than bytes.
+// decodeLimits limits the decoded size of a payload in formats where a few bytes can expand to many
+// integers.
 type decodeLimits struct{ coordinates, scalars, evaluations int }
 
 func (s Shape) decodeLimits() decodeLimits {
@@ -138,8 +140,8 @@ func decodePayload(b []byte, maxN decodeLimits) (*Payload, error) {
 	})
 }
 
-// readPayload reads a payload to its end. vectors reads the vectors into p, which has all that
-// comes before them.
+// readPayload reads a whole payload. It calls vectors to read the vectors into p, after it has set
+// all the fields of p that precede them in the encoding.
 func readPayload(
 	r *canon.Reader, maxN decodeLimits, vectors func(r *canon.Reader, f wireFormat, p *Payload),
 ) (*Payload, error) {
@@ -164,14 +166,14 @@ func readPayload(
 	return p, nil
 }
 
-// Bytes to reserve before and after the vectors of an encoding; more is rarely needed.
+// Number of bytes to reserve before and after the encoded vectors. More is rarely needed.
 const (
 	prefixBytes = 512
 	suffixBytes = 16 << 10
 )
 
-// writeVectors writes a count and the vectors. It reserves room for what follows, so that they need
-// not be copied again.
+// writeVectors writes a count and the vectors. It reserves buffer space for the fields that follow,
+// so that appending them does not copy the vectors again.
 func writeVectors[T codec.Int](w *canon.Writer, vs [][]T) {
 	w.Uint(uint64(len(vs)))
 	widths, size := make([]int, len(vs)), suffixBytes
@@ -188,7 +190,7 @@ func writeVectors[T codec.Int](w *canon.Writer, vs [][]T) {
 	}
 }
 
-// writeInts writes a count and the integers at the least width that holds them all.
+// writeInts writes a count and the integers, using the smallest width that holds them all.
 func writeInts[T codec.Int](w *canon.Writer, v []T) {
 	w.Uint(uint64(len(v)))
 	if len(v) > 0 {
@@ -196,7 +198,7 @@ func writeInts[T codec.Int](w *canon.Writer, v []T) {
 	}
 }
 
-// readInts reads what writeInts wrote. An empty slice comes back as nil.
+// readInts reads a list written by writeInts. It returns nil for an empty list.
 func readInts[T codec.Int](r *canon.Reader) []T {
 	n := r.Len(1)
 	if n == 0 || r.Err() != nil {
@@ -207,7 +209,7 @@ func readInts[T codec.Int](r *canon.Reader) []T {
 		return nil
 	}
 	if width[0] < 1 || width[0] > 8 {
-		r.Fail("integer width %d", width[0])
+		r.Fail("invalid integer width %d", width[0])
 		return nil
 	}
 	body := r.Fixed(n * int(width[0]))
@@ -234,7 +236,7 @@ func readVectors[T codec.Int](r *canon.Reader) [][]T {
 func readParts(r *canon.Reader) int {
 	n := r.Len(1)
 	if n > MaxParts {
-		r.Fail("%d parts, at most %d are allowed", n, MaxParts)
+		r.Fail("got %d vectors or evaluations; expected at most %d", n, MaxParts)
 		return 0
 	}
 	return n
@@ -252,12 +254,13 @@ func (f wireFormat) writeEvaluations(w *canon.Writer, es []model.Evaluation) {
 	}
 }
 
-// readEvaluations reads what writeEvaluations wrote. If they are coded, it reads at most maxN.
+// readEvaluations reads evaluations written by writeEvaluations. If they are entropy-coded, it
+// rejects more than maxN.
 func (f wireFormat) readEvaluations(r *canon.Reader, maxN int) []model.Evaluation {
 	var es []model.Evaluation
 	n := readParts(r)
 	if f.coded && n > maxN {
-		r.Fail("%d evaluations, want at most %d", n, maxN)
+		r.Fail("got %d evaluations; expected at most %d", n, maxN)
 	}
 	for len(es) < n && r.Err() == nil {
 		histogram := f.countsReader(2 * model.Bins)

@@ -8,8 +8,8 @@ import (
 	"choir.example/model"
 )
 
-// Privacy says what protects a node's update: the section privacy of a job's file.
-// docs/explanation/differential-privacy.md explains its keys and the promise.
+// Privacy configures the protection of a node's updates. It corresponds to the privacy section of a
+// job file. See docs/explanation/differential-privacy.md for the settings and the guarantee.
 type Privacy = mechanism.Privacy
 
 // Values of Privacy.Protect.
@@ -18,14 +18,15 @@ const (
 	ProtectExample = mechanism.Example
 )
 
-// UpdatesMasked is the value of Privacy.Updates that switches secure aggregation on.
+// UpdatesMasked is the value of Privacy.Updates that enables secure aggregation.
 const UpdatesMasked = mechanism.Masked
 
-// NoColluders is the value of Privacy.Colluders for none, because 0 stands for the default.
+// NoColluders is the value of Privacy.Colluders that means no colluding nodes. The value 0 selects
+// the default instead.
 const NoColluders = mechanism.NoColluders
 
-// applyPrivacy gives an algorithm with a strategy and a grid its protection. It does not check the
-// settings of the noise.
+// applyPrivacy applies the privacy settings to an algorithm whose strategy and grid are already
+// set. It does not validate the noise settings.
 func (s *Settings) applyPrivacy(a *Algorithm) error {
 	if err := mechanism.CheckMasks(s.Privacy); err != nil {
 		return err
@@ -36,26 +37,28 @@ func (s *Settings) applyPrivacy(a *Algorithm) error {
 	unprotected.Protect = s.Privacy.Protect
 	switch p := s.Privacy; {
 	case p.Mechanism != "" && p.Mechanism != "none":
-		return setting.Errorf("privacy.mechanism", " %.40q, want none", p.Mechanism)
+		return setting.Errorf("privacy.mechanism", " is %.40q; expected none", p.Mechanism)
 	case p.Protects():
 		return s.applyDPSGD(a)
 	case cmp.Or(p.Protect, ProtectNone) != ProtectNone:
-		return setting.Errorf("privacy.protect", " is %.40q, want example or none", p.Protect)
+		return setting.Errorf("privacy.protect", " is %.40q; expected example or none", p.Protect)
 	case p != unprotected:
 		return setting.Errorf("privacy",
-			": epsilon and the keys beside it protect nothing without protect: example")
+			": epsilon and the other differential privacy settings protect nothing unless you set "+
+				"protect: example")
 	case !(p.Clip >= 0 && p.Clip <= 1e9):
-		return setting.Errorf("privacy.clip", " is %v, want 0, for none, to 1e+09", p.Clip)
+		return setting.Errorf("privacy.clip", " is %v; expected 0 (no clipping) to 1e+09", p.Clip)
 	case !a.Grid.AllowsClip(p.Clip):
 		return setting.Errorf("privacy.clip",
-			" is %v, want at least one step of the grid, %v, or 0 for none", p.Clip, a.Grid.Step())
+			" is %v; expected at least %v (one step of the quantisation grid), or 0 for no clipping",
+			p.Clip, a.Grid.Step())
 	}
 	a.Clip = s.Privacy.Clip
 	return nil
 }
 
-// applyDPSGD sets up DP-SGD, which clips gradients and not updates. Clipped gradients are
-// short, so it has a usual learning rate of its own.
+// applyDPSGD sets up DP-SGD, which clips gradients rather than updates. Clipped gradients are
+// small, so DP-SGD has its own default learning rate.
 func (s *Settings) applyDPSGD(a *Algorithm) error {
 	p, l := s.Privacy, s.Local
 	a.Privacy = p
@@ -63,7 +66,7 @@ func (s *Settings) applyDPSGD(a *Algorithm) error {
 		a.Local.Rate = mechanism.DefaultLearningRate(p)
 	}
 	if _, oneStep := a.Strategy.(FedSGD); oneStep && p.Steps != 1 {
-		return setting.Errorf("privacy.steps", " is %d, and fedsgd takes 1", p.Steps)
+		return setting.Errorf("privacy.steps", " is %d, but fedsgd requires 1", p.Steps)
 	}
 	return nil
 }

@@ -2,18 +2,19 @@ package fedavg
 
 import "math"
 
-// QFedAvg gives more weight to nodes on whose examples the model does badly (Li et al. 2020, "Fair
-// Resource Allocation in Federated Learning", Algorithm 2): it minimises Σ F^(q+1)/(q+1) over the
-// nodes' losses F. The paper's step is Σ Δ_k / Σ h_k with Δ_k = F^q·L·(w − w_k), h_k =
-// q·F^(q−1)·‖L(w − w_k)‖² + L·F^q and L = 1/η, η the local learning rate. With F^q as the update's
-// weight, this is the weighted mean of the deltas divided by the weighted mean of 1 + q·L·‖w −
-// w_k‖²/F. The number of a node's examples does not matter.
+// QFedAvg gives more weight to nodes on which the model has a high loss (Li et al. 2020, "Fair
+// Resource Allocation in Federated Learning", Algorithm 2). It minimises Σ F^(q+1)/(q+1) over the
+// nodes' losses F. A node's number of examples does not affect its weight.
+//
+// The paper's step is Σ Δ_k / Σ h_k, where Δ_k = F^q·L·(w − w_k), h_k = q·F^(q−1)·‖L(w − w_k)‖² +
+// L·F^q, and L is the inverse of the local learning rate. With F^q as each update's weight, this
+// equals the weighted mean of the deltas divided by the weighted mean of 1 + q·L·‖w − w_k‖²/F.
 type QFedAvg struct {
-	Q float64 // q, at least 0: a larger q is fairer; 0 is uniform FedAvg
+	Q float64 // fairness exponent, at least 0; larger is fairer, and 0 is unweighted FedAvg
 }
 
-// maxFairLoss is the loss, in nat, that gives an update the largest weight: that of a model that
-// guesses among 54 classes. Higher losses get the same weight. The smallest weight is 1.
+// maxFairLoss is the loss, in nats, at and above which an update gets the maximum weight. It is
+// about the loss of random guessing among 54 classes. The minimum weight is 1.
 const maxFairLoss = 4
 
 // Needs implements Strategy.
@@ -36,7 +37,7 @@ func (q QFedAvg) Local(l *Local) error {
 	return nil
 }
 
-// squaredDeltaNorm is ‖Params − Global‖².
+// squaredDeltaNorm returns ‖Params − Global‖².
 func (l *Local) squaredDeltaNorm() (square float64) {
 	for _, r := range l.Touched() {
 		for i := r.From; i < r.To; i++ {

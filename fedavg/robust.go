@@ -12,36 +12,38 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// RobustSettings name a robust rule that replaces the mean.
+// RobustSettings selects and configures a robust aggregation rule that replaces the mean.
 type RobustSettings struct {
-	Rule string `json:"rule,omitempty" yaml:"rule"` // one of Rules; usually mean
+	Rule string `json:"rule,omitempty" yaml:"rule"` // one of Rules; default: mean
 	// number of Byzantine updates to tolerate in a round or buffer
 	F int `json:"f,omitempty" yaml:"f"`
-	// for multi-krum: number of updates to average; usually all but f
+	// for multi-krum: number of updates to average; default: all but f
 	Select int `json:"select,omitempty" yaml:"select" usual:"all but f"`
-	// for geometric-median: most iterations, 100 unless set; for centred-clipping: iterations, 1
-	// unless set
+	// for geometric-median: maximum number of iterations (100 unless set); for centred-clipping:
+	// number of iterations (1 unless set)
 	Iterations int `json:"iterations,omitempty" yaml:"iterations" usual:"the rule's"`
-	// for geometric-median: lower bound on distances, in units of a parameter; usually 1e-6
+	// for geometric-median: lower bound on distances, in parameter units; default: 1e-6
 	Smoothing float64 `json:"smoothing,omitempty" yaml:"smoothing" usual:"1e-6"`
-	// for centred-clipping: L2 norm to clip to; usually the median of the round
+	// for centred-clipping: L2 norm to clip to; default: the median of the round
 	Radius float64 `json:"radius,omitempty" yaml:"radius" usual:"the median of the round"`
-	// for norm-bound: largest L2 norm of an update; usually the median of the round
+	// for norm-bound: maximum L2 norm of an update; default: the median of the round
 	Norm float64 `json:"norm,omitempty" yaml:"norm" usual:"the median of the round"`
-	// number of updates that are averaged before the rule sees them; usually 1
+	// number of updates that are averaged in each random bucket before the rule is applied;
+	// default: 1
 	Bucket int `json:"bucket,omitempty" yaml:"bucket"`
-	// for fltrust: number of public examples that the server trains on; usually 100
+	// for fltrust: number of public examples that the server trains on; default: 100
 	Root int `json:"root,omitempty" yaml:"root" usual:"100, or all public rows of a job"`
 }
 
-// ruleKind is one row of the table of rules. A setting that is not among its fields is an error; a
-// field that ends in ! is required.
+// ruleKind describes one robust rule. fields lists the settings that the rule accepts, and any
+// other setting is an error. A name that ends in ! is required.
 type ruleKind struct {
 	fields string
 	build  func(s RobustSettings, step float64) Rule
 }
 
-// rules is the table of rules by name. The mean is not among them. step is the grid's.
+// rules maps the name of each robust rule, except mean, to its description. The step argument of
+// build is the step size of the quantisation grid.
 var rules = map[string]ruleKind{
 	"median": {"f bucket",
 		func(s RobustSettings, _ float64) Rule { return CoordinateMedian{s.F} }},
@@ -61,14 +63,14 @@ var rules = map[string]ruleKind{
 	"fltrust": {"root", func(RobustSettings, float64) Rule { return FLTrust{} }},
 }
 
-// Rules are the names of all rules, in order.
+// Rules returns the sorted names of all aggregation rules.
 func Rules() []string {
 	names := append(slices.Sorted(maps.Keys(rules)), "mean")
 	slices.Sort(names)
 	return names
 }
 
-// rule returns the rule that the settings name, for a grid with that step; nil for the mean.
+// rule builds the configured rule for a grid with the given step size. It returns nil for the mean.
 func (s RobustSettings) rule(step float64) (Rule, error) {
 	name := cmp.Or(s.Rule, "mean")
 	k, ok := rules[name]
@@ -108,19 +110,20 @@ func (s RobustSettings) check(name string, fields []string) error {
 		switch {
 		case p.value == 0 && must:
 			return setting.At(p.field,
-				fmt.Errorf("%s needs %s, the number of liars to withstand, at least 1", name, p.field))
+				fmt.Errorf("%s requires %s, the number of Byzantine nodes to tolerate (at least 1)",
+					name, p.field))
 		case p.value == 0:
 		case !must && !slices.Contains(fields, p.field):
-			return setting.Errorf(p.field, " is for %s, not for %s",
+			return setting.Errorf(p.field, " applies only to %s, not to %s",
 				strings.Join(rulesWith(p.field), ", "), name)
 		case math.IsNaN(p.value) || p.value < p.low || p.value > p.top:
-			return setting.Errorf(p.field, " is %v, want %v to %v", p.value, p.low, p.top)
+			return setting.Errorf(p.field, " is %v; expected %v to %v", p.value, p.low, p.top)
 		}
 	}
 	return nil
 }
 
-// rulesWith returns the rules that take a field.
+// rulesWith returns the names of the rules that accept the given setting.
 func rulesWith(field string) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(rules)) {
 		if f := strings.Fields(rules[name].fields); slices.Contains(f, field) ||
@@ -135,8 +138,8 @@ func rulesWith(field string) (names []string) {
 // al. 2021, §V-A).
 const DefaultRootExamples = 100
 
-// RootExamples is the number of examples that the server needs to make an update itself; 0 unless
-// the rule is fltrust.
+// RootExamples returns the number of examples that the server needs to compute its trusted update.
+// It returns 0 unless the rule is fltrust.
 func (s RobustSettings) RootExamples() int {
 	if s.Rule != "fltrust" {
 		return 0
@@ -144,15 +147,15 @@ func (s RobustSettings) RootExamples() int {
 	return cmp.Or(s.Root, DefaultRootExamples)
 }
 
-// A minUpdatesFunc returns the number of updates that a rule needs to withstand f liars.
+// A minUpdatesFunc returns the number of updates that a rule needs to tolerate f Byzantine nodes.
 type minUpdatesFunc func(f int) int
 
 func majority(f int) int           { return 2*f + 1 }
 func twicePlusThree(f int) int     { return 2*f + 3 }
 func fourTimesPlusThree(f int) int { return 4*f + 3 }
 
-// checkMinUpdates returns an error if there are fewer updates than the rule needs. It names numbers
-// that would work.
+// checkMinUpdates returns an error if there are fewer updates than the rule needs. The error
+// suggests values that would work.
 func checkMinUpdates(rule string, f, updates int, needs minUpdatesFunc) error {
 	want := needs(f)
 	if updates >= want {
@@ -164,10 +167,11 @@ func checkMinUpdates(rule string, f, updates int, needs minUpdatesFunc) error {
 	}
 	if near == 0 {
 		return setting.At("f",
-			fmt.Errorf("%s with f %d needs %d updates and there are %d, too few for any f",
+			fmt.Errorf("%s with f %d needs %d updates but gets only %d, which is too few for any f",
 				rule, f, want, updates))
 	}
 	return setting.At("f",
-		fmt.Errorf("%s with f %d needs %d updates and there are %d: want f at most %d, or %d updates",
+		fmt.Errorf("%s with f %d needs %d updates but gets only %d; set f to at most %d, or use "+
+			"%d updates",
 			rule, f, want, updates, near, want))
 }

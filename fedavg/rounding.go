@@ -8,19 +8,20 @@ import (
 	"choir.example/model/kernel"
 )
 
-// A stateMirror is a strategy whose server keeps the mean of the nodes' memories, by adding up a
-// vector of their updates. A memory must then follow the rounded vector, or the two would drift
-// apart.
+// A stateMirror is a strategy whose server tracks the mean of the nodes' states by accumulating one
+// vector of their updates. Each node must update its state with the quantised vector rather than
+// the exact one. Otherwise the server's state would drift away from the nodes' states.
 type stateMirror interface {
-	// mirroredVector returns the vector that is added to the first memory, and its factor.
+	// mirroredVector returns the index of the update vector that a node adds to Memory[0], and the
+	// factor by which it is multiplied.
 	mirroredVector() (vector int, factor float64)
 }
 
 func (Scaffold) mirroredVector() (int, float64) { return 1, 1 }
 func (f FedDyn) mirroredVector() (int, float64) { return 0, -f.Alpha }
 
-// prepareVector votes on the i-th vector's next step. It first shortens the vector to the clip
-// norm, with room for what rounding adds.
+// prepareVector clips the i-th vector to the clip norm, leaving a margin for rounding error. It
+// then casts the node's vote for that vector's next step size.
 func (c *Client) prepareVector(v []float32, i int) {
 	a, norm := c.round, normWithin(v, c.changed)
 	if a.Clip > 0 {
@@ -46,8 +47,8 @@ func normWithin(v []float32, parts []model.Range) float64 {
 	return math.Sqrt(squared)
 }
 
-// mirrorRounding adds the rounding errors of a part of the i-th vector to the memory that mirrors
-// it. The part begins at parameter at.
+// mirrorRounding adds the rounding errors of a range of the i-th vector to the node's state, if the
+// strategy is a stateMirror for that vector. The range starts at parameter index at.
 func (c *Client) mirrorRounding(i, at int, part []float32, q []int32) {
 	m, ok := c.a.Strategy.(stateMirror)
 	if !ok {
@@ -63,9 +64,9 @@ func (c *Client) mirrorRounding(i, at int, part []float32, q []int32) {
 	}
 }
 
-// trimToNorm brings integers that rounding took just beyond a squared norm back within it. It moves
-// as few as it must one step toward zero, from a random place on. codec.Clip would move them all,
-// and erase an update of ones.
+// trimToNorm corrects a vector whose squared norm slightly exceeds clipSquared because of rounding.
+// Starting at a random index, it moves only as many integers as necessary one step towards zero.
+// codec.Clip would shrink all of them, which would turn an update of ±1 values into zeros.
 func trimToNorm(q []int32, clipSquared int64, random *rand.PCG) {
 	excess := -float64(clipSquared)
 	for _, v := range q {

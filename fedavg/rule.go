@@ -2,40 +2,44 @@ package fedavg
 
 import "cmp"
 
-// A Rule combines vectors in place of the weighted mean, so that a few liars cannot decide the
-// result. It is called once a round for each vector of the updates. It keeps nothing between calls:
-// what it must remember is part of the server's state. To give the same bits on every processor, it
-// may use only + − × ÷ and square roots in float64, with explicit rounding.
+// A Rule is a robust aggregation rule. It replaces the weighted mean, so that a few Byzantine nodes
+// cannot control the result. It is called once per round for each vector of the updates. A rule
+// keeps no state between calls; anything that must persist is part of the server's state. To give
+// bit-identical results on every processor, it may use only + − × ÷ and square roots in float64,
+// with explicit rounding.
 type Rule interface {
-	// Check returns an error if the rule cannot keep its promise with this number of updates. The
-	// error names the nearest settings that would work.
+	// Check returns an error if the rule's guarantee does not hold for this number of updates. The
+	// error suggests the nearest settings that would work.
 	Check(updates int) error
-	// Needs says what Combine reads beside the vectors.
+	// Needs reports which inputs Combine requires in addition to the vectors.
 	Needs() RuleNeeds
-	// Combine writes the result to c.Out. Check has accepted the number of vectors.
+	// Combine writes the result to c.Out. It is called only if Check accepted the number of
+	// vectors.
 	Combine(c *Combination) error
 }
 
-// RuleNeeds is what a rule reads beside vectors and weights.
+// RuleNeeds lists the inputs that a rule requires in addition to vectors and weights.
 type RuleNeeds struct {
-	Memory  bool // its result of the last round
-	Trusted bool // an update that the server made from examples it trusts
+	Memory  bool // the rule's result from the previous round
+	Trusted bool // an update that the server computed from trusted examples
 }
 
-// Combination is the input and output of a rule. Vectors are integers on the updates' grid, sorted
-// by node name, each as long as Out. A rule only writes to Out.
+// Combination is the input and output of a rule. Vectors holds the quantised vectors, sorted by
+// node name and each as long as Out. A rule may write only to Out.
 type Combination struct {
 	Vectors [][]int32
-	Weights []int64 // as the nodes claim them
-	// the last round's result, on the grid; zeros in the first; nil unless RuleNeeds.Memory
+	Weights []int64 // weights reported by the nodes; not verified
+	// Last is the previous round's result in grid units, or zeros in the first round. It is nil
+	// unless RuleNeeds.Memory is set.
 	Last    []float64
-	Trusted []int32   // nil unless RuleNeeds.Trusted
-	Seed    uint64    // of this round, for rules that draw
-	Out     []float64 // the result, in steps of the grid; starts as zeros
-	// With the adaptive codec each round has a grid of its own. A rule's settings are on
-	// Algorithm.Grid, and one of its steps is Finer steps of this round. 0 stands for 1.
+	Trusted []int32   // the server's trusted update; nil unless RuleNeeds.Trusted is set
+	Seed    uint64    // random seed of this round, for randomised rules
+	Out     []float64 // the result, in grid units; initially zero
+	// Finer is the step size of Algorithm.Grid divided by the step size of this round's grid; 0
+	// means 1. The two differ with the adaptive codec, which changes the grid in each round,
+	// whereas a rule's settings are always in units of Algorithm.Grid.
 	Finer float64
 }
 
-// onGrid converts a length on Algorithm.Grid to the grid of the vectors.
+// onGrid converts a length from units of Algorithm.Grid to units of this round's grid.
 func (c *Combination) onGrid(length float64) float64 { return float64(length * cmp.Or(c.Finer, 1)) }

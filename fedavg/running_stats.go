@@ -9,13 +9,15 @@ import (
 	"choir.example/model"
 )
 
-// Running statistics, such as BatchNorm's, are measured and not learnt. A server's momentum makes
-// variances negative, and a small rate or a narrow grid leaves them far behind the weights. So
-// their delta stays zero, and nodes send their values as scalars, behind those of the strategy.
-// Scalars have a fine, wide grid, and their mean or median lies between the nodes' values.
+// Running statistics, such as those of BatchNorm, are measured rather than learnt. If they were
+// part of the delta, server momentum could make variances negative, and a small server learning
+// rate or a narrow grid would make them lag far behind the weights. Their delta therefore stays
+// zero, and nodes send their values as scalars, after the strategy's scalars. Scalars have high
+// precision and a wide range, and their mean or median always lies between the nodes' values.
 
-// FitTo sets Running if the settings would distort the model's running statistics. Other settings
-// stay as they are, so that older nodes can follow them.
+// FitTo sets s.Running if the settings would otherwise distort the model's running statistics, such
+// as those of BatchNorm. In all other cases it leaves s unchanged, so that nodes of older versions
+// can still use the settings.
 func (s *Settings) FitTo(e *model.External) error {
 	running, name, grid := e.Running(), s.Strategy.Name, s.Compression.WithDefaults()
 	defaults := Compression{}.WithDefaults()
@@ -26,26 +28,28 @@ func (s *Settings) FitTo(e *model.External) error {
 	case len(running) == 0 || averages && grid.Range == defaults.Range && grid.Bits == defaults.Bits:
 	case s.Privacy.Clip == 0 && name != "fedasync" && name != "fedbuff":
 		s.Running = running
-	case averages && grid.Range >= 1 && grid.Codec == "": // variances begin at 1, so the delta can carry them
+	// variances start at 1, which is within the grid's range
+	case averages && grid.Range >= 1 && grid.Codec == "":
 	case s.Privacy.Clip != 0:
-		return setting.Errorf("privacy.clip", " keeps running statistics in the delta, where this "+
-			"strategy or compression distorts them; leave one out"+hint)
+		return setting.Errorf("privacy.clip", " requires running statistics to be sent in the delta, "+
+			"where this strategy or compression would distort them; remove one of these settings"+hint)
 	default:
-		return setting.Errorf("strategy.name", " is asynchronous, and would distort running "+
-			"statistics with these settings; choose a strategy with rounds"+hint)
+		return setting.Errorf("strategy.name", " selects an asynchronous strategy, which would distort "+
+			"running statistics with these settings; choose a synchronous strategy"+hint)
 	}
 	return nil
 }
 
-// checkRunningStats refuses statistics outside the model, and those that would escape a clip norm.
+// checkRunningStats rejects running statistics whose ranges are outside the model. It also rejects
+// them if there is a clip norm, which they would bypass.
 func (a *Algorithm) checkRunningStats() error {
 	if len(a.runningStats) > 0 && a.Clip > 0 {
-		return errors.New("running statistics would escape privacy.clip")
+		return errors.New("running statistics would bypass privacy.clip")
 	}
 	at := 0
 	for _, r := range a.runningStats {
 		if r.From < at || r.To <= r.From || r.To > a.Size() {
-			return setting.Errorf("running", " has %v, want ascending parts of %d parameters",
+			return setting.Errorf("running", " contains %v; expected ascending ranges within %d parameters",
 				r, a.Size())
 		}
 		at = r.To
@@ -53,7 +57,7 @@ func (a *Algorithm) checkRunningStats() error {
 	return nil
 }
 
-// scalarCount is the number of the strategy's scalars and of running statistics.
+// scalarCount returns the number of the strategy's scalars plus the number of running statistics.
 func (a *Algorithm) scalarCount() int {
 	n := a.Strategy.Needs().Scalars
 	for _, r := range a.runningStats {
@@ -62,8 +66,8 @@ func (a *Algorithm) scalarCount() int {
 	return n
 }
 
-// extractRunningStats keeps the statistics among the trained parameters from at on, and zeroes
-// their delta.
+// extractRunningStats saves any running statistics in trained, a chunk of parameters starting at
+// index at, and sets their delta to zero.
 func (c *externalEngine) extractRunningStats(at int, trained []float32) {
 	l, kept := &c.local, c.runningStats
 	for _, r := range c.a.runningStats {
@@ -79,16 +83,16 @@ func (c *externalEngine) extractRunningStats(at int, trained []float32) {
 	}
 }
 
-// checkRunningStats refuses a statistic that no scalar can hold.
+// checkRunningStats rejects a running statistic that is too large to send as a scalar.
 func (c *externalEngine) checkRunningStats() error {
 	if slices.ContainsFunc(c.runningStats, func(v float64) bool { return max(v, -v) > MaxScalar }) {
-		return errors.New("a running statistic is beyond ±2^22; scale the model's inputs down, " +
-			"or lower the learning rate")
+		return errors.New("a running statistic is outside ±2^22; scale down the model's inputs, or " +
+			"lower the learning rate")
 	}
 	return nil
 }
 
-// combineRunningStats writes the cohort's statistics into the next model.
+// combineRunningStats aggregates the cohort's running statistics and writes them to the next model.
 func (a *Algorithm) combineRunningStats(next []float32, s *Sum, each []Named) {
 	i := a.Strategy.Needs().Scalars
 	for _, r := range a.runningStats {

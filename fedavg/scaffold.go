@@ -6,17 +6,18 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Scaffold corrects each local step by how the node's gradients differ from the federation's, so
-// that nodes with different data do not drift apart (Karimireddy et al. 2020, "SCAFFOLD: Stochastic
-// Controlled Averaging for Federated Learning", Algorithm 1 with option II). The node's control
-// variate c_i is its memory. The server's control variate c goes to the nodes with the model. The
-// update's second vector is c_i⁺ − c_i. The paper uses uniform means, as Uniform does; other
-// weights apply to the model and to c alike, so that c stays the weighted mean of all c_i.
+// Scaffold corrects each local step by the difference between the node's gradients and the global
+// gradient, so that nodes with non-IID data do not drift apart (Karimireddy et al. 2020, "SCAFFOLD:
+// Stochastic Controlled Averaging for Federated Learning", Algorithm 1 with option II). Each node
+// stores its control variate c_i in Local.Memory. The server sends its control variate c to the
+// nodes with the model. An update's second vector is c_i⁺ − c_i. The paper uses unweighted means,
+// which Uniform selects. Otherwise the same weights apply to the model and to c, so that c remains
+// the weighted mean of all c_i.
 //
-// K·η is the total length of the node's steps, model.TrainConfig.Travel, so c_i is the mean
-// gradient also with momentum or a schedule. A coordinate of c_i⁺ − c_i outside the grid's range is
-// cut and counted as saturated. Embedding rows that a node does not read keep their c_i and are not
-// corrected.
+// K·η is computed as the total length of the node's steps (model.TrainConfig.Travel), so c_i is the
+// mean gradient even with momentum or a schedule. A coordinate of c_i⁺ − c_i outside the grid's
+// range is clamped and counted as saturated. Embedding rows that a node does not use keep their c_i
+// and are not corrected.
 type Scaffold struct{ FedAvg }
 
 // Needs implements Strategy.
@@ -59,8 +60,8 @@ func (s Scaffold) Server(r *Round) error {
 	return s.FedAvg.Server(r)
 }
 
-// Check rejects optimisers whose steps are not a sum of gradients, and clipping, after which c
-// would no longer be the mean of all c_i.
+// Check rejects optimisers whose steps are not a sum of gradients. It also rejects clipping,
+// because c would then no longer be the mean of all c_i.
 func (Scaffold) Check(a *Algorithm) error {
 	return cmp.Or(a.checkLocalOptimiser(0), a.checkUnclipped("scaffold"))
 }

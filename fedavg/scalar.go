@@ -7,28 +7,28 @@ import (
 	"choir.example/model"
 )
 
-// A strategy's scalar is rounded to a multiple of 2^-23 and sent as two of the update's scalars,
-// each a digit of 23 bits. A weight times a digit stays within the update's bounds, and the sums of
-// both digits give the exact sum of the scalars.
+// A strategy's scalar is rounded to a multiple of 2^-23 and sent as two entries of Update.Scalars,
+// each a digit in base 2^23. A digit multiplied by the update's weight stays within the allowed
+// range, and the sums of the two digits give the exact sum of the scalars.
 const (
 	scalarDigits = 2
 	scalarBase   = MaxQ           // base of the digits; a scalar of 1 is sent as scalarBase
-	MaxScalar    = scalarBase / 2 // largest magnitude of a scalar
+	MaxScalar    = scalarBase / 2 // maximum magnitude of a scalar
 )
 
-// scalarParts returns the two digits of a scalar, each times the weight of its update.
+// scalarParts returns the two digits of a scalar, each multiplied by the update's weight.
 func scalarParts(scalar float64, weight int64) (high, low int64, err error) {
 	if math.IsNaN(scalar) || math.IsInf(scalar, 0) {
 		return 0, 0, fmt.Errorf("is %v: %w", scalar, model.ErrDiverged)
 	}
 	if math.Abs(scalar) > MaxScalar {
-		return 0, 0, fmt.Errorf("is %v, want at most %v", scalar, MaxScalar)
+		return 0, 0, fmt.Errorf("is %v; expected a magnitude of at most %v", scalar, MaxScalar)
 	}
 	q := int64(math.RoundToEven(scalar * scalarBase))
 	return weight * (q >> 23), weight * (q & (scalarBase - 1)), nil
 }
 
-// scalarMean is the weighted mean of scalars, from the sums of their weighted digits.
+// scalarMean computes the weighted mean of scalars from the sums of their weighted digits.
 func scalarMean(high, low, weight int64) float64 {
 	return (float64(high) + float64(low)/scalarBase) / float64(weight)
 }

@@ -11,19 +11,20 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Scan reads an encoded payload of size bytes from r and checks it, as Decode and Check do, without
-// ever holding a vector: those of the result are empty. If the bytes are a payload that does not
-// fit the shape, Scan returns it together with the error.
+// Scan reads an encoded payload of size bytes from r and validates it, like Decode followed by
+// Check. It never holds a whole vector in memory, so the vectors of the result are empty. If the
+// payload decodes but does not match the shape, Scan returns both the payload and an error.
 func (s Shape) Scan(r io.Reader, size int64) (*Payload, error) {
 	return (&payloadScanner{shape: s}).read(r, size)
 }
 
-// AddFrom adds the payload that r holds while it reads it as Scan does. After an error the sum may
-// hold a part of the update, and must be discarded. To keep a sum safe, Scan the payload first.
+// AddFrom reads and validates a payload like Scan, and adds it to s as it reads. After an error, s
+// may be partially updated and must be discarded. To avoid that, validate the payload with Scan
+// first.
 func (s *Sum) AddFrom(shape Shape, r io.Reader, size int64) (*Payload, error) {
 	fits := func(v []int64, n int) bool { return len(v) == n }
 	if !slices.EqualFunc(s.Vectors, shape.Vectors, fits) {
-		return nil, errors.New("fold update: its shape is not the sum's")
+		return nil, errors.New("add update: the update and the sum have different shapes")
 	}
 	p, err := (&payloadScanner{shape: shape, into: s}).read(r, size)
 	if err != nil {
@@ -32,7 +33,7 @@ func (s *Sum) AddFrom(shape Shape, r io.Reader, size int64) (*Payload, error) {
 	return p, s.withoutVectors(func() error { return s.Add(&p.Update) })
 }
 
-// withoutVectors calls f while the sum's vectors are empty.
+// withoutVectors calls f with the sum's vectors temporarily replaced by empty ones.
 func (s *Sum) withoutVectors(f func() error) error {
 	vectors := s.Vectors
 	defer func() { s.Vectors = vectors }()
@@ -40,16 +41,17 @@ func (s *Sum) withoutVectors(f func() error) error {
 	return f()
 }
 
-// payloadScanner checks the vectors of one payload block by block, and may add them to a sum.
+// payloadScanner validates the vectors of one payload block by block, and optionally adds them to a
+// sum.
 type payloadScanner struct {
 	shape    Shape
-	into     *Sum  // may be nil
-	factor   int32 // of the coordinates in that sum
-	shapeErr error // the first reason why the update does not fit the shape; nothing is added after it
+	into     *Sum  // sum to add the vectors to; may be nil
+	factor   int32 // multiplier for the coordinates that are added to the sum
+	shapeErr error // first shape mismatch; once it is set, nothing more is added
 	block    []int32
 
-	vector      int     // the one being read
-	squaredNorm float64 // its norm so far, added up as checkVector does
+	vector      int     // index of the vector being read
+	squaredNorm float64 // squared norm of that vector so far, accumulated as in checkVector
 }
 
 func (c *payloadScanner) read(from io.Reader, size int64) (*Payload, error) {
@@ -62,8 +64,8 @@ func (c *payloadScanner) read(from io.Reader, size int64) (*Payload, error) {
 	return p, cmp.Or(c.shapeErr, p.checkTail(s))
 }
 
-// maxNonVectorBytes bounds the bytes of a payload or a sum that are held while it is read as a
-// stream: names, scalars, and the histograms and further sums of evaluations.
+// maxNonVectorBytes returns an upper bound on the bytes that are buffered while a payload or sum is
+// streamed. They hold the names, the scalars, and the histograms and Sums of evaluations.
 func maxNonVectorBytes(scalars, evaluations int) int {
 	return 128<<10 + 8*scalars + evaluations<<17
 }
@@ -88,7 +90,7 @@ func (c *payloadScanner) vectors(r *canon.Reader, f wireFormat, p *Payload) {
 			maxN = max(0, maxN-c.dense(f.openValues(r, maxN)))
 		}
 		if clip := c.shape.ClipSquared; clip > 0 && c.squaredNorm > float64(clip) {
-			c.fail("norm exceeds the clip norm")
+			c.fail("the norm exceeds the clip norm")
 		}
 	}
 }
@@ -102,12 +104,12 @@ func (c *payloadScanner) fail(format string, args ...any) {
 // begin checks the length of the vector that is being read.
 func (c *payloadScanner) begin(length int) {
 	if c.shapeErr == nil && length != c.shape.Vectors[c.vector] {
-		c.fail("length %d, want %d", length, c.shape.Vectors[c.vector])
+		c.fail("length is %d; expected %d", length, c.shape.Vectors[c.vector])
 	}
 }
 
-// check checks the next values of the vector. at is the coordinate of the first, or -1 if that is
-// not known. narrow says that they are known to lie within the shape's limit.
+// check validates the next values of the vector. at is the index of the first value, or -1 if it is
+// unknown. narrow is true if the values are already known to be within the shape's limit.
 func (c *payloadScanner) check(q []int32, at int, narrow bool) {
 	limit := c.shape.maxMagnitude()
 	if !narrow {
@@ -129,7 +131,8 @@ func (c *payloadScanner) check(q []int32, at int, narrow bool) {
 
 func (c *payloadScanner) adds() bool { return c.into != nil && c.shapeErr == nil }
 
-// accumulate checks the coordinates from at on, and adds them.
+// accumulate validates the coordinates that start at index at, and adds them to the sum if there is
+// one.
 func (c *payloadScanner) accumulate(q []int32, at int, narrow bool) {
 	c.check(q, at, narrow)
 	if c.adds() {
@@ -137,7 +140,7 @@ func (c *payloadScanner) accumulate(q []int32, at int, narrow bool) {
 	}
 }
 
-// dense reads a vector with all its coordinates, and returns its length.
+// dense reads a dense vector and returns its length.
 func (c *payloadScanner) dense(v *intReader[int32]) int {
 	c.begin(v.length)
 	limit := int64(c.shape.maxMagnitude())
@@ -150,12 +153,12 @@ func (c *payloadScanner) dense(v *intReader[int32]) int {
 	return v.length
 }
 
-// sparse reads one vector that writeSparse wrote, and returns its length. To add the values it
-// holds the runs, as they are packed.
+// sparse reads one vector written by writeSparse and returns its length. If it adds the values to a
+// sum, it buffers the run lengths in their packed form.
 func (c *payloadScanner) sparse(r *canon.Reader, f wireFormat, maxN int) int {
 	length := r.Uint()
 	if length > uint64(maxN) {
-		r.Fail("a sparse vector of %d coordinates, want at most %d", length, maxN)
+		r.Fail("a sparse vector has %d coordinates; expected at most %d", length, maxN)
 		return 0
 	}
 	c.begin(int(length))
@@ -185,17 +188,18 @@ func (c *payloadScanner) sparse(r *canon.Reader, f wireFormat, maxN int) int {
 		}
 	}
 	if !fit {
-		r.Fail("the runs of a sparse vector do not fit its length and values")
+		r.Fail("the runs of a sparse vector do not match its length and values")
 	}
 	return int(length)
 }
 
-// sparseAdder adds the values of a sparse vector where its runs, which fit, put them.
+// sparseAdder adds the values of a sparse vector to a sum, at the positions given by the vector's
+// runs. The runs must already be validated.
 type sparseAdder struct {
 	runs     *intReader[int32]
-	block    []int32 // of an even length
-	pairs    []int32 // the runs in block that are still to come
-	at, left int     // the next coordinate, and the rest of its run
+	block    []int32 // buffer for run lengths; its length is even
+	pairs    []int32 // run lengths in block that have not been used yet
+	at, left int     // index of the next coordinate, and number of values left in its run
 }
 
 func (s *sparseAdder) add(sum []int64, values []int32, factor int64) {

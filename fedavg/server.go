@@ -9,25 +9,25 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Counted holds the updates that a round closes with.
+// Counted holds the accepted updates of a round. It is the input of Algorithm.Combine.
 type Counted struct {
-	Sum     *Sum    // of all updates that count
-	Each    []Named // the same updates one by one, in any order; needed if Algorithm.Each reports true
-	Fleet   int     // nodes in the federation
-	Seed    uint64  // of the round, for rules that draw
-	Trusted *Update // the server's own update; needed if Algorithm.Trusts reports true
-	Round   uint64  // number of the training round, from 1
+	Sum     *Sum    // sum of all accepted updates
+	Each    []Named // the individual updates, in any order; required if Algorithm.Each is true
+	Fleet   int     // number of nodes in the federation
+	Seed    uint64  // random seed of the round, for randomised rules
+	Trusted *Update // the server's trusted update; required if Algorithm.Trusts is true
+	Round   uint64  // training round number, starting at 1
 }
 
-// Combine is the server's half of a round: it turns the cohort's updates into the next model, a new
-// slice. It only reads global, and changes state, which starts as FirstState, in place.
-// ErrServerDiverged is returned if a result is not finite.
+// Combine performs the server step of a round. It computes the next model from the cohort's updates
+// and returns it in a new slice. It does not modify global, but updates state in place; the initial
+// state comes from FirstState. It returns ErrServerDiverged if a result is not finite.
 func (a *Algorithm) Combine(global []float32, state [][]float32, c Counted) ([]float32, error) {
 	return a.learner(c.Round).serverUpdate(global, state, c)
 }
 
-// combineGradients is Combine for a round of gradients. An integer of the mean update's i-th vector
-// stands for step(i).
+// combineGradients implements Combine for gradient-based rounds. step(i) is the value, in parameter
+// units, of one grid unit of the i-th vector.
 func (a *Algorithm) combineGradients(
 	params []float32, state [][]float32, c Counted, step func(i int) float64,
 ) ([]float32, error) {
@@ -60,24 +60,25 @@ func (a *Algorithm) combineGradients(
 	return next, nil
 }
 
-// checkRound returns an error if the input does not belong to a round of this algorithm.
+// checkRound returns an error if the inputs of Combine do not match this algorithm.
 func (a *Algorithm) checkRound(global []float32, state [][]float32, c *Counted) error {
 	needs, s := a.Strategy.Needs(), c.Sum
 	if len(s.Vectors) != 1+needs.Vectors || len(s.Scalars) != a.scalarsLen() ||
 		len(state) != a.stateVectors() || len(s.Vectors[0]) != len(global) {
-		return fmt.Errorf("the sum does not fit a model of %d parameters", len(global))
+		return fmt.Errorf("the sum does not match a model with %d parameters", len(global))
 	}
 	if s.Weight <= 0 {
 		return fmt.Errorf("the sum is empty")
 	}
 	if a.Each() && int64(len(c.Each)) != s.Count {
-		return fmt.Errorf("%d updates one by one, and %d in their sum", len(c.Each), s.Count)
+		return fmt.Errorf("got %d individual updates, but the sum contains %d", len(c.Each), s.Count)
 	}
 	if needs.Public && len(a.Public) == 0 {
-		return fmt.Errorf("the strategy needs public inputs, and there are none")
+		return fmt.Errorf("the strategy requires public inputs, but none were provided")
 	}
 	if a.Trusts() && (c.Trusted == nil || len(c.Trusted.Vectors) != len(s.Vectors)) {
-		return fmt.Errorf("the rule needs an update from the server itself, and there is none")
+		return fmt.Errorf("the robust rule requires a trusted update from the server, but none was " +
+			"provided")
 	}
 	return nil
 }
@@ -88,8 +89,8 @@ type Named struct {
 	*Update
 }
 
-// combineVector returns the mean of the i-th vectors, or what the robust rule makes of them, on the
-// grid. memory belongs to the rule.
+// combineVector aggregates the i-th vectors of the updates, by weighted mean or by the robust rule.
+// The result is in grid units. memory is the rule's state.
 func (a *Algorithm) combineVector(
 	i int, c *Counted, each []Named, memory [][]float32,
 ) ([]float64, error) {
@@ -131,8 +132,8 @@ func (a *Algorithm) combineVector(
 	return out, nil
 }
 
-// combineScalar combines the i-th scalars: their weighted mean or, with a robust rule, their
-// unweighted median.
+// combineScalar returns the weighted mean of the updates' i-th scalars or, with a robust rule,
+// their unweighted median.
 func (a *Algorithm) combineScalar(i int, s *Sum, each []Named) float64 {
 	if a.Rule == nil {
 		return scalarMean(s.Scalars[2*i], s.Scalars[2*i+1], s.Weight)
@@ -145,7 +146,7 @@ func (a *Algorithm) combineScalar(i int, s *Sum, each []Named) float64 {
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
-// toSingles converts updates to what a strategy sees.
+// toSingles dequantises individual updates for a strategy.
 func toSingles(each []Named, step float64) []Single {
 	out := make([]Single, len(each))
 	for i, u := range each {

@@ -1,10 +1,11 @@
 package fedavg
 
-// stepBlock is how many parameters the server moves at a time, if its strategy allows that.
+// stepBlock is the number of parameters that the server updates at a time, if stepsInBlocks is
+// true.
 const stepBlock = 1 << 12
 
-// serverStep gives the round its means, and calls the strategy's Server. An integer of the i-th
-// mean stands for step(i). memory belongs to the rule.
+// serverStep computes the round's mean vectors and calls the strategy's Server method. step(i) is
+// the value, in parameter units, of one grid unit of the i-th vector. memory is the rule's state.
 func (a *Algorithm) serverStep(
 	r *Round, c *Counted, each []Named, memory [][]float32, step func(i int) float64,
 ) error {
@@ -25,9 +26,10 @@ func (a *Algorithm) serverStep(
 	return serverError(a.Strategy.Server(r))
 }
 
-// stepsInBlocks reports whether the server needs no mean of the whole model: each coordinate of the
-// next model and of the state follows from the same coordinate of the sum. It lists types, because
-// a method would also pass to a user's strategy that embeds one of them and has its own Server.
+// stepsInBlocks reports whether the server step can be computed block by block. This requires each
+// coordinate of the next model and of the state to depend only on the same coordinate of the sum.
+// It uses a type switch because a marker method would be inherited by a custom strategy that embeds
+// one of these types but overrides Server.
 func (a *Algorithm) stepsInBlocks() bool {
 	switch a.Strategy.(type) {
 	case FedAvg, FedSGD, FedProx, FedPer, Scaffold, FedNova, FedAvgM, FedAdagrad, FedAdam, FedYogi,
@@ -37,7 +39,7 @@ func (a *Algorithm) stepsInBlocks() bool {
 	return false
 }
 
-// serverStepByBlock is serverStep for one block of the round after the other.
+// serverStepByBlock is like serverStep but processes one block of parameters at a time.
 func (a *Algorithm) serverStepByBlock(whole *Round, s *Sum, step func(int) float64) error {
 	r, weight := *whole, float64(s.Weight)
 	r.State = make([][]float32, len(whole.State))

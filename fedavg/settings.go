@@ -13,52 +13,53 @@ import (
 	"choir.example/model"
 )
 
-// Settings describe an algorithm section by section, as job and experiment files do. A field with
-// the zero value has its usual value.
+// Settings describes an algorithm with the same sections as job and experiment files. A field with
+// the zero value uses its default.
 type Settings struct {
-	// the model; default: one that suits the schema
+	// model architecture; default: one that suits the schema
 	Architecture model.Architecture `json:"architecture" yaml:"architecture"`
-	// what the model reads of a number: standard (one standardised input), piecewise (ramps between
-	// quantiles), raw (its value), or for trees bins; see docs/reference/schema.md
+	// encoding of numeric features: standard (one standardised input), piecewise (piecewise linear
+	// between quantiles), raw (the value itself), or bins (for trees); see docs/reference/schema.md
 	Inputs string        `json:"inputs,omitempty" yaml:"inputs"`
-	Local  LocalSettings `json:"local" yaml:"local"` // how a node trains
-	// how updates become the next model; see docs/reference/strategies.md
+	Local  LocalSettings `json:"local" yaml:"local"` // local training on each node
+	// federated learning strategy; see docs/reference/strategies.md
 	Strategy StrategySettings `json:"strategy" yaml:"strategy"`
 	// an aggregation rule that tolerates Byzantine nodes; see docs/reference/robustness.md
 	Robust      RobustSettings `json:"robust" yaml:"robust"`
-	Compression Compression    `json:"compression" yaml:"compression"` // how updates are quantised
+	Compression Compression    `json:"compression" yaml:"compression"` // quantisation of updates
 	// clipping and differential privacy; see docs/explanation/differential-privacy.md
 	Privacy Privacy `json:"privacy" yaml:"privacy"`
 	model.Head
-	// texts, numbers and booleans by name, which the trainers of an external model get; see
+	// named strings, numbers and booleans that are passed to the trainers of an external model; see
 	// docs/how-to/trainer.md
 	ForTrainer map[string]any `json:"settings,omitempty" yaml:"settings"`
-	// parameters that are averaged plainly, whatever the strategy and the grid; FitTo finds them
+	// Running lists the parameter ranges of running statistics. They are averaged directly,
+	// regardless of the strategy and the grid. FitTo sets this field.
 	Running []model.Range `json:"running,omitempty" yaml:"-"`
 }
 
-// LocalSettings say how a node trains.
+// LocalSettings configures local training on a node.
 type LocalSettings struct {
-	// passes over the node's examples in a round; usually 1
+	// number of passes over the node's examples in each round; default: 1
 	Epochs int `json:"epochs,omitempty" yaml:"epochs" usual:"1"`
-	// examples in a step; usually 32
+	// number of examples per training step; default: 32
 	Batch int `json:"batch,omitempty" yaml:"batch" usual:"32"`
-	// learning rate. Without it, some architectures choose optimiser and rate (text: adam at 0.01),
-	// and DP-SGD derives the rate from clip and noise
+	// learning rate. If it is unset, some architectures choose their own optimiser and rate (text
+	// uses adam at 0.01), and DP-SGD derives the rate from the clip norm and the noise
 	LearningRate float64         `json:"learning_rate,omitempty" yaml:"learning_rate" usual:"0.1"`
-	Optimiser    model.Optimiser `json:"optimiser" yaml:"optimiser"` // how a gradient becomes a step
-	// how the learning rate changes within a round
+	Optimiser    model.Optimiser `json:"optimiser" yaml:"optimiser"` // local optimiser
+	// learning rate schedule within a round
 	Schedule model.Schedule `json:"schedule" yaml:"schedule"`
-	// largest L2 norm of a batch's gradient; 0 for no clipping
+	// maximum L2 norm of a batch's gradient; 0 disables clipping
 	Clip float64 `json:"clip,omitempty" yaml:"clip"`
-	// train as if the node's classes were equally frequent; it helps under label skew
+	// train as if the node's classes were equally frequent, which helps under label skew
 	LogitAdjustment bool `json:"logit_adjustment,omitempty" yaml:"logit_adjustment"`
-	// negative sampling: items or classes that a step draws beside those of its batch; 0 compares
-	// with all
+	// negative sampling: number of items or classes that each step samples in addition to those in
+	// its batch; 0 uses all of them
 	Negatives int `json:"negatives,omitempty" yaml:"negatives"`
 }
 
-// WithDefaults returns s with default values in place of missing ones.
+// WithDefaults returns s with unset fields set to their defaults.
 func (s LocalSettings) WithDefaults() LocalSettings {
 	s.Epochs, s.Batch, s.LearningRate = cmp.Or(s.Epochs, 1), cmp.Or(s.Batch, 32),
 		cmp.Or(s.LearningRate, 0.1)
@@ -76,22 +77,23 @@ func (s LocalSettings) WithDefaultsFor(a model.Architecture, strategy string) Lo
 	return s
 }
 
-// check returns an error that names the first number out of range. Files write 0 for the usual
-// value.
+// check returns an error that names the first value that is out of range. A value of 0 selects the
+// default and is valid.
 func (s LocalSettings) check() error {
 	switch s = s.WithDefaults(); {
 	case s.Epochs < 1:
-		return setting.Errorf("epochs", " is %d, want at least 1", s.Epochs)
+		return setting.Errorf("epochs", " is %d; expected at least 1", s.Epochs)
 	case !(s.LearningRate > 0) || math.IsInf(s.LearningRate, 0):
-		return setting.Errorf("learning_rate", " is %v, want above 0 and finite", s.LearningRate)
+		return setting.Errorf("learning_rate", " is %v; expected a finite number above 0", s.LearningRate)
 	case !(s.Clip >= 0) || math.IsInf(s.Clip, 0):
-		return setting.Errorf("clip", " is %v, want a finite norm above 0, or 0 for none", s.Clip)
+		return setting.Errorf("clip", " is %v; expected a finite norm above 0, or 0 for no clipping",
+			s.Clip)
 	}
 	return nil
 }
 
-// Algorithm returns the algorithm for examples with the input's shape and a number of outputs. For
-// ids see model.Named. Errors name the field as files write it.
+// Algorithm validates the settings and builds the algorithm for the given input shape and number of
+// outputs. See model.Named for ids. Errors refer to settings by their YAML keys.
 func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, error) {
 	spec, err := s.Head.Spec(s.Architecture, input, outputs, ids...)
 	if err != nil {

@@ -17,29 +17,32 @@ import (
 type Shape struct {
 	Vectors     []int // length of each vector
 	Scalars     int   // number of scalars
-	Ballots     int   // number of votes on the adaptive codec's steps, which the scalars end with
+	Ballots     int   // number of step size ballots of the adaptive codec, at the end of the scalars
 	Evaluations int   // number of evaluations, at most MaxParts
-	// what the evaluated model is asked; nil: it follows from Classes
+	// Task is the prediction task of the evaluated model. If it is nil, it is derived from Classes.
 	Task task.Task
-	// classes of the evaluated model; with more than one, evaluations have no histograms
+	// Classes is the evaluated model's number of classes. If it is above 1, evaluations have no
+	// histograms.
 	Classes     int
-	WeightCap   int64 // largest weight of an update, in [1, MaxWeight]
+	WeightCap   int64 // maximum weight of an update, in [1, MaxWeight]
 	Sparse      bool  // whether updates may be sparse
-	ClipSquared int64 // largest squared L2 norm of each vector on the grid; 0 for no bound
-	// whether vectors are sums over a node's examples already, which add up without their weight
+	ClipSquared int64 // maximum squared L2 norm of each vector, in grid units; 0 means no limit
+	// Summed is true if the vectors are already sums over a node's examples. They are then added
+	// without being multiplied by the update's weight.
 	Summed bool
-	Bits   int  // of the vectors' grid, which bounds them, if fewer than 24; otherwise 0
+	Bits   int  // bits per coordinate if fewer than 24, which limits the values; otherwise 0
 	Coded  bool // whether updates may be entropy-coded
 
-	Reported bool // whether evaluations may have a trainer's own metrics
-	// Review is not nil if the scalars review the evaluated models. It checks those of a sum of so
-	// many updates. An update may leave them out, and then counts as zeros.
+	Reported bool // whether evaluations may include an external trainer's own metrics
+	// Review is set if the scalars hold extra statistics about the evaluated models, such as their
+	// loss by row age. Its Check method validates the scalars of a sum of the given number of
+	// updates. An update may omit these scalars, in which case they count as zeros.
 	Review interface {
 		Check(scalars []int64, updates int64) error
 	}
 }
 
-// coordinates is the length of all vectors together.
+// coordinates returns the total length of all vectors.
 func (s Shape) coordinates() (n int64) {
 	for _, length := range s.Vectors {
 		n += int64(length)
@@ -47,8 +50,8 @@ func (s Shape) coordinates() (n int64) {
 	return n
 }
 
-// Check returns an error if the update does not fit the shape or exceeds the grid's bounds. The
-// text says what is wrong and may be shown to the node.
+// Check returns an error if the update does not match the shape or exceeds the grid's bounds. The
+// error describes the problem and is safe to show to the node.
 func (u *Update) Check(s Shape) error {
 	if err := u.checkHead(s); err != nil {
 		return err
@@ -61,7 +64,7 @@ func (u *Update) Check(s Shape) error {
 	return u.checkTail(s)
 }
 
-// checkHead checks what a payload has before the coordinates of its vectors.
+// checkHead validates the fields that precede the vector coordinates in a payload.
 func (u *Update) checkHead(s Shape) error {
 	if u.Weight <= 0 || u.Weight > s.WeightCap || u.Weight > MaxWeight {
 		return fmt.Errorf("weight %d is outside [1, %d]", u.Weight, min(s.WeightCap, MaxWeight))
@@ -70,18 +73,18 @@ func (u *Update) checkHead(s Shape) error {
 		return err
 	}
 	if len(u.Vectors) != len(s.Vectors) {
-		return fmt.Errorf("%d vectors, want %d", len(u.Vectors), len(s.Vectors))
+		return fmt.Errorf("got %d vectors; expected %d", len(u.Vectors), len(s.Vectors))
 	}
 	return nil
 }
 
-// checkTail checks what a payload has after its vectors.
+// checkTail validates the fields that follow the vectors in a payload.
 func (u *Update) checkTail(s Shape) error {
 	if err := u.checkScalars(s); err != nil {
 		return err
 	}
 	if len(u.Evaluations) != s.Evaluations {
-		return fmt.Errorf("%d evaluations, want %d", len(u.Evaluations), s.Evaluations)
+		return fmt.Errorf("got %d evaluations; expected %d", len(u.Evaluations), s.Evaluations)
 	}
 	labelTask := s.Task
 	if labelTask == nil {
@@ -90,7 +93,7 @@ func (u *Update) checkTail(s Shape) error {
 	for i := range u.Evaluations {
 		e := &u.Evaluations[i]
 		if len(e.Reported) > 0 && !s.Reported {
-			return errors.New("a trainer's metrics, which the job does not ask for")
+			return errors.New("the update contains trainer metrics, which this job does not use")
 		}
 		if err := cmp.Or(checkSums(e, MaxExamples), labelTask.Check(e, MaxExamples),
 			trainermetrics.Check(e.Reported, 1)); err != nil {
@@ -105,7 +108,7 @@ func (u *Update) checkScalars(s Shape) error {
 		return nil
 	}
 	if len(u.Scalars) != s.Scalars {
-		return fmt.Errorf("%d scalars, want %d", len(u.Scalars), s.Scalars)
+		return fmt.Errorf("got %d scalars; expected %d", len(u.Scalars), s.Scalars)
 	}
 	for i, v := range u.Scalars {
 		if bound := u.Weight * MaxQ; v > bound || v < -bound {
@@ -118,25 +121,25 @@ func (u *Update) checkScalars(s Shape) error {
 	return checkBallots(u.Scalars, s.Ballots)
 }
 
-// checkFormat refuses an encoding that the shape does not allow.
+// checkFormat rejects an encoding that the shape does not allow.
 func (u *Update) checkFormat(s Shape) error {
 	switch {
 	case u.Sparse && !s.Sparse:
-		return errors.New("sparse vectors, which the job does not ask for")
+		return errors.New("the update has sparse vectors, which this job does not use")
 	case u.Coded && !s.Coded:
-		return errors.New("entropy-coded integers, which the job does not ask for")
+		return errors.New("the update is entropy-coded, but this job does not use entropy coding")
 	case u.Bits != 0 && u.Bits != s.Bits:
-		return fmt.Errorf("coordinates of %d bits, which the job does not ask for", u.Bits)
+		return fmt.Errorf("the update has %d-bit coordinates, which this job does not use", u.Bits)
 	}
 	return nil
 }
 
-// maxMagnitude is the largest magnitude of a coordinate.
+// maxMagnitude returns the maximum magnitude of a coordinate.
 func (s Shape) maxMagnitude() int32 { return codec.Grid{Bits: s.Bits}.Limit() }
 
 func checkVector(v []int32, length int, limit int32, clipSquared int64) error {
 	if len(v) != length {
-		return fmt.Errorf("length %d, want %d", len(v), length)
+		return fmt.Errorf("length is %d; expected %d", len(v), length)
 	}
 	if int64(1)<<(entropy.Width(v)-1) > int64(limit) {
 		if i := slices.IndexFunc(v, func(q int32) bool { return q > limit || q < -limit }); i >= 0 {
@@ -146,18 +149,19 @@ func checkVector(v []int32, length int, limit int32, clipSquared int64) error {
 	if clipSquared <= 0 {
 		return nil
 	}
-	// rounded above 2^53, in the same order as codec.Clip does, so that both see the same norm
+	// The sum is rounded once it exceeds 2^53. Add in the same order as codec.Clip, so that both
+	// compute the same norm.
 	var squared float64
 	for _, q := range v {
 		squared += float64(int64(q) * int64(q))
 	}
 	if squared > float64(clipSquared) {
-		return fmt.Errorf("norm exceeds the clip norm")
+		return fmt.Errorf("the norm exceeds the clip norm")
 	}
 	return nil
 }
 
-// outOfRangeError says that q is beyond the grid's limit.
+// outOfRangeError returns the message for a value q that exceeds the grid's limit.
 func outOfRangeError(q, limit int32) string {
 	if limit == MaxQ {
 		return fmt.Sprintf("%d is outside ±2^23", q)
@@ -165,22 +169,22 @@ func outOfRangeError(q, limit int32) string {
 	return fmt.Sprintf("%d is outside ±%d", q, limit)
 }
 
-// CheckEvaluation returns an error for counts that no model gives on up to maxN examples. With more
-// than one class there are no histograms.
+// CheckEvaluation returns an error if no model could have produced the evaluation's counts on at
+// most maxN examples. If classes is above 1, the evaluation must have no histograms.
 func CheckEvaluation(e *model.Evaluation, maxN int64, classes int) error {
 	return task.ForClasses(classes).Check(e, maxN)
 }
 
-// maxSums is the largest number of further sums in an evaluation.
+// maxSums is the maximum length of an evaluation's Sums.
 const maxSums = 1 << 13
 
-// checkSums keeps an evaluation's further sums in bounds, whatever they mean.
+// checkSums checks the number and the magnitude of an evaluation's Sums, without interpreting them.
 func checkSums(e *model.Evaluation, maxN int64) error {
 	if n := len(e.Sums); n > maxSums {
-		return fmt.Errorf("%d further sums, want at most %d", n, maxSums)
+		return fmt.Errorf("got %d metric sums; expected at most %d", n, maxSums)
 	}
 	if bound := min(e.Examples, maxN) << 26; !allWithin(e.Sums, bound) {
-		return fmt.Errorf("further sums are outside ±%d", bound)
+		return fmt.Errorf("a metric sum is outside ±%d", bound)
 	}
 	return nil
 }

@@ -8,14 +8,15 @@ import (
 	"choir.example/model/kernel"
 )
 
-// sharedNoiseLearner learns from sums of clipped gradients, each with a share of the noise. A node
-// takes no step: whatever it did to the noised integers, the shares would no longer add up to the
-// whole noise. The server divides the sum by the noised counts, and hands the step to the strategy.
+// sharedNoiseLearner implements DP-SGD with shared noise. Each node sends the sum of its clipped
+// gradients plus its share of the noise. The node takes no optimiser step, because any processing
+// of the noisy integers would stop the shares from adding up to the full noise. The server divides
+// the total by the noisy example counts and passes the resulting step to the strategy.
 type sharedNoiseLearner struct{ gradientLearner }
 
 func (n sharedNoiseLearner) clientUpdate(c *Client, w *Work) (*Update, error) {
 	if w.Private == nil || w.Private.Steps != 1 {
-		return nil, errors.New("shared noise needs private work of one step")
+		return nil, errors.New("shared noise requires DP-SGD with exactly one step per round")
 	}
 	l, q := &c.local, c.quantised[0]
 	private, addNoise := *w.Private, w.Private.Noise
@@ -23,11 +24,11 @@ func (n sharedNoiseLearner) clientUpdate(c *Client, w *Work) (*Update, error) {
 		if l.Weight < int64(l.Examples) {
 			kernel.Scale(sum, float32(float64(l.Weight)/float64(l.Examples)))
 		}
-		addNoise(sum) // leaves steps of the grid, which a float32 holds exactly
+		addNoise(sum) // the results are grid integers, which float32 represents exactly
 		for i, v := range sum {
 			q[i] = int32(v)
 		}
-		clear(sum) // so the trainer's own step cannot diverge
+		clear(sum) // so that the trainer's own step cannot diverge
 	}
 	w.Private = &private
 	copy(l.Params, l.Global)
@@ -50,7 +51,8 @@ func (n sharedNoiseLearner) serverUpdate(
 	return n.combineGradients(global, state, c, func(int) float64 { return step })
 }
 
-// checkSharedNoise refuses a model and a noise that no grid holds.
+// checkSharedNoise returns an error if no quantisation grid can represent the shared noise for a
+// model of this size.
 func (a *Algorithm) checkSharedNoise() (err error) {
 	if mechanism.SharesNoise(a.Privacy) {
 		_, err = mechanism.SharedGrid(a.Privacy, a.Size())

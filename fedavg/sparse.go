@@ -6,14 +6,15 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// A sparse vector is encoded as its length, the lengths of its runs, and its values without the
-// zeros. Runs of zeros and of other values take turns, zeros first. Only the first run may be
-// empty, and zeros at the end have no run. So each vector has one encoding.
+// A sparse vector is encoded as its length, its run lengths and its non-zero values. Runs of zeros
+// alternate with runs of non-zero values, starting with zeros. Only the first run may be empty, and
+// trailing zeros have no run. Each vector therefore has exactly one encoding.
 
-// maxCoordinates bounds the sparse and coded vectors of a payload whose shape is not known.
+// maxCoordinates limits the total length of the sparse or entropy-coded vectors of a payload whose
+// shape is unknown.
 const maxCoordinates = 1 << 28
 
-// encodeRuns returns the lengths of a vector's runs, and its values without the zeros.
+// encodeRuns returns a vector's run lengths and its non-zero values.
 func encodeRuns(v []int32) (runs, values []int32) {
 	for {
 		zeros := slices.IndexFunc(v, func(q int32) bool { return q != 0 })
@@ -36,15 +37,15 @@ func (f wireFormat) writeSparse(w *canon.Writer, v []int32) {
 	f.writeValues(w, values)
 }
 
-// readSparse reads what writeSparse wrote, up to maxN coordinates.
+// readSparse reads a vector of at most maxN coordinates written by writeSparse.
 func (f wireFormat) readSparse(r *canon.Reader, maxN int) []int32 {
 	length := r.Uint()
 	if length > uint64(maxN) {
-		r.Fail("a sparse vector of %d coordinates, want at most %d", length, maxN)
+		r.Fail("a sparse vector has %d coordinates; expected at most %d", length, maxN)
 	}
 	runs, values := readInts[int32](r), f.readValues(r, maxN)
 	if !validRuns(int64(length), runs, values) {
-		r.Fail("the runs of a sparse vector do not fit its length and values")
+		r.Fail("the runs of a sparse vector do not match its length and values")
 	}
 	if r.Err() != nil {
 		return nil
@@ -57,7 +58,8 @@ func (f wireFormat) readSparse(r *canon.Reader, maxN int) []int32 {
 	return v
 }
 
-// validRuns reports whether encodeRuns returns these runs and values for a vector of the length.
+// validRuns reports whether runs and values are a possible result of encodeRuns for a vector of the
+// given length.
 func validRuns(length int64, runs, values []int32) bool {
 	var sums [2]int64
 	for i, n := range runs {
@@ -70,11 +72,12 @@ func validRuns(length int64, runs, values []int32) bool {
 		!slices.Contains(values, 0)
 }
 
-// A sparse update without vectors, such as histograms, has sparse scalars: their number, and then
-// a varint for each. A 0 stands for a whole run of zeros, whose length follows it.
+// If a sparse update has no vectors, as with histograms, its scalars are encoded sparsely. The
+// encoding is their count followed by a varint for each scalar, except that a run of zeros is
+// written as a single 0 followed by the run's length.
 
-// maxScalars bounds sparse and coded scalars. The histograms of the widest schema have half as
-// many.
+// maxScalars limits the number of sparse or entropy-coded scalars. It is twice the number needed
+// for the histograms of the widest allowed schema.
 const maxScalars = 1 << 24
 
 func writeSparseScalars(w *canon.Writer, v []int64) {
@@ -92,11 +95,11 @@ func writeSparseScalars(w *canon.Writer, v []int64) {
 	}
 }
 
-// readSparseScalars reads what writeSparseScalars wrote, up to maxN scalars.
+// readSparseScalars reads at most maxN scalars written by writeSparseScalars.
 func readSparseScalars(r *canon.Reader, maxN int) []int64 {
 	length := r.Uint()
 	if maxN = min(maxN, maxScalars); length > uint64(maxN) {
-		r.Fail("%d sparse scalars, want at most %d", length, maxN)
+		r.Fail("got %d sparse scalars; expected at most %d", length, maxN)
 	}
 	if length == 0 || r.Err() != nil {
 		return nil
@@ -106,7 +109,7 @@ func readSparseScalars(r *canon.Reader, maxN int) []int64 {
 		n := uint64(1)
 		if v[at] = r.Int(); v[at] == 0 {
 			if n = r.Uint(); n == 0 || n > length-at || at > 0 && v[at-1] == 0 {
-				r.Fail("a run of zeros is empty, too long or split")
+				r.Fail("a run of zeros is empty, is too long or directly follows another run of zeros")
 			}
 		}
 		at += n

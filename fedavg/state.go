@@ -27,20 +27,20 @@ func EncodeState(vectors [][]float32) []byte {
 	return w.Buf
 }
 
-// DecodeState decodes what EncodeState wrote: n vectors of the given length. Anything else, or a
-// value that is not finite, is an error. The result shares no memory with b.
+// DecodeState decodes n vectors of the given length, as written by EncodeState. It returns an error
+// for any other input, or if a value is not finite. The result shares no memory with b.
 func DecodeState(b []byte, n, length int) ([][]float32, error) {
 	r := canon.NewReader(b)
 	if v := r.Uint(); r.Err() == nil && v != stateVersion {
-		return nil, fmt.Errorf("decode state: version %d is not known", v)
+		return nil, fmt.Errorf("decode state: unknown version %d", v)
 	}
 	if got := r.Uint(); r.Err() == nil && got != uint64(n) {
-		return nil, fmt.Errorf("decode state: %d vectors, want %d", got, n)
+		return nil, fmt.Errorf("decode state: got %d vectors; expected %d", got, n)
 	}
 	var vectors [][]float32
 	for range n {
 		if got := r.Uint(); r.Err() == nil && got != uint64(length) {
-			return nil, fmt.Errorf("decode state: vector of length %d, want %d", got, length)
+			return nil, fmt.Errorf("decode state: vector length is %d; expected %d", got, length)
 		}
 		body := r.Fixed(4 * length)
 		if r.Err() != nil {

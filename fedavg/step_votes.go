@@ -8,39 +8,45 @@ import (
 	"choir.example/internal/encoding/intcodec"
 )
 
-// Nodes vote on the next round's steps. For each vector an update ends its scalars with a ballot:
-// a row of zeros with a single 1. Scalars add up without weights, so the sum of the ballots is a
-// histogram of the votes, and the next step is their median. It lies between honest votes as long
-// as fewer than half of the nodes lie, whatever their weights and however long they try.
+// With the adaptive codec, nodes vote on the next round's step sizes. An update's scalars end with
+// one ballot per vector, and each ballot is a one-hot vector. Scalars are summed without weights,
+// so the sum of the ballots is a histogram of the votes. The next step size is the median vote. As
+// long as fewer than half of the nodes are Byzantine, the median lies between honest votes,
+// regardless of the nodes' weights and of how many rounds an attack lasts.
 
-// stepToRMS is the step that a node votes for, as a multiple of the root mean square of its
-// vector. Most coordinates then round to zero, and the rest cost about 0.85 bits a parameter.
+// stepToRMS is the step size that a node votes for, as a multiple of the root mean square (RMS) of
+// its vector. Most coordinates then round to zero, and the encoding takes about 0.85 bits per
+// parameter.
 const stepToRMS = 4
 
-// Finer steps, as multiples of the root mean square.
+// Finer step sizes for special cases, as multiples of the vector's root mean square.
 const (
-	// for a vector whose rounding errors come back in the next round; coarser ones would grow
+	// mirroredToRMS applies to a vector whose rounding errors feed back into the next round. With a
+	// coarser step size, the errors would grow.
 	mirroredToRMS = 1
-	// where rounding errors do not average out: robust rules compare single updates, and the
-	// median of mostly zeros is zero
+	// singleToRMS applies where rounding errors do not average out. For example, robust rules
+	// compare individual updates, and the median of values that are mostly zero is zero.
 	singleToRMS = 1.0 / 16
-	// for a private update, which is mostly noise; stepToRMS would triple its variance. The median
-	// node's step must also suit a much larger node, which has less noise and more weight.
+	// noisedToRMS applies to a differentially private update, which is mostly noise. stepToRMS
+	// would triple its variance. The median node's step size must also suit a much larger node,
+	// which has less noise and a larger weight.
 	noisedToRMS = 1.0 / 32
 )
 
-// noisedBits is what a normally distributed coordinate costs at noisedToRMS.
+// noisedBits is the encoded size, in bits, of a normally distributed coordinate at noisedToRMS.
 const noisedBits = 7
 
-// largeModelParams is the number of parameters from which bytes matter. A smaller model's step is
-// finer in proportion, so each halving costs one more bit a parameter and still saves bytes.
+// largeModelParams is the number of parameters at which the size of updates starts to matter.
+// Smaller models use a proportionally finer step size. Halving the model then costs one more bit
+// per parameter, but still reduces the total size.
 const largeModelParams = 1 << 16
 
 // ballotLen is the number of choices on a ballot.
 const ballotLen = 32
 
-// A ballot's choices are moves of the step. In the first round they are octaves apart, so that the
-// second round has its step whatever the model.
+// ballotChoices defines how each choice on a ballot changes the step size. In the first round,
+// adjacent choices differ by a factor of two, so that any model reaches a suitable step size by the
+// second round.
 type ballotChoices struct{ stay, unaliased, maxMove int32 }
 
 var (
@@ -49,7 +55,7 @@ var (
 		maxMove: intcodec.MaxStepFall + intcodec.MaxStepRise}
 )
 
-// ballots is the number of ballots in an update.
+// ballots returns the number of ballots in an update.
 func (a *Algorithm) ballots() int {
 	if !a.usesAdaptiveSteps() {
 		return 0
@@ -57,7 +63,8 @@ func (a *Algorithm) ballots() int {
 	return 1 + a.Strategy.Needs().Vectors
 }
 
-// choices returns the choices for the i-th vector, and the step that they move.
+// choices returns the ballot choices for the i-th vector, and the step size that they are relative
+// to.
 func (a *Algorithm) choices(i int) (ballotChoices, int32) {
 	if len(a.steps) == 0 {
 		return firstChoices, intcodec.FirstStep
@@ -65,7 +72,8 @@ func (a *Algorithm) choices(i int) (ballotChoices, int32) {
 	return laterChoices, a.stepOf(i)
 }
 
-// stepRatio is the step that suits the i-th vector, as a multiple of its root mean square.
+// stepRatio returns the preferred step size of the i-th vector, as a multiple of the vector's root
+// mean square.
 func (a *Algorithm) stepRatio(i int) float64 {
 	ratio := stepToRMS * min(1, float64(a.Size())/largeModelParams)
 	if a.Privacy.Protects() {
@@ -85,26 +93,27 @@ func (a *Algorithm) stepRatio(i int) float64 {
 	return ratio
 }
 
-// vote fills in the ballot of the i-th vector, which has this norm. Zeros say nothing about the
-// next update, so they vote to stay.
+// vote fills in the ballot for the i-th vector, given the vector's norm. A zero vector gives no
+// information about the next update, so it votes to keep the current step size.
 func (a *Algorithm) vote(ballot []int64, i int, norm float64) {
 	c, from := a.choices(i)
 	choice := c.stay
 	if norm > 0 {
 		want := intcodec.NearestStep(a.stepRatio(i) * norm / math.Sqrt(float64(a.Size())))
-		choice += int32(math.Ceil(float64(want-from)/float64(c.unaliased) - .5)) // the finer of two
+		// ties go to the finer step size
+		choice += int32(math.Ceil(float64(want-from)/float64(c.unaliased) - .5))
 	}
 	clear(ballot)
 	ballot[min(max(choice, 0), c.maxMove)] = 1
 }
 
-// checkBallots refuses scalars that do not end with n ballots of one vote each.
+// checkBallots returns an error unless scalars ends with n ballots of exactly one vote each.
 func checkBallots(scalars []int64, n int) error {
 	for i := range n {
 		ballot := ballotOf(scalars, i, n)
 		at := slices.Index(ballot, 1)
 		if at < 0 || !allWithin(ballot[:at], 0) || !allWithin(ballot[at+1:], 0) {
-			return fmt.Errorf("the ballot for the step of vector %d does not hold exactly one vote", i)
+			return fmt.Errorf("the step size ballot for vector %d does not contain exactly one vote", i)
 		}
 	}
 	return nil
@@ -115,9 +124,9 @@ func ballotOf(scalars []int64, i, n int) []int64 {
 	return scalars[len(scalars)-(n-i)*ballotLen:][:ballotLen]
 }
 
-// NextSteps returns the steps of the adaptive codec for the round after a training round, from the
-// sum that Combine accepted. Call it on the algorithm of that round, see At. Masked updates have no
-// votes, so there are no steps for them here.
+// NextSteps returns the adaptive codec's step sizes for the round that follows the given training
+// round. sum is the sum that Combine accepted. Call NextSteps on the algorithm that At returned for
+// the given round. Masked updates contain no votes, so NextSteps computes no step sizes for them.
 func (a *Algorithm) NextSteps(round uint64, sum *Sum) []int32 {
 	n := a.ShapeIn(round).Ballots
 	if n == 0 {
@@ -125,7 +134,7 @@ func (a *Algorithm) NextSteps(round uint64, sum *Sum) []int32 {
 	}
 	next, moved := make([]int32, n), false
 	for i := range next {
-		if i > 0 && a.Clip > 0 { // see stepOf
+		if i > 0 && a.Clip > 0 { // all vectors share one step size; see stepOf
 			next[i] = next[0]
 			continue
 		}
@@ -134,14 +143,15 @@ func (a *Algorithm) NextSteps(round uint64, sum *Sum) []int32 {
 		next[i] = max(min(from+(choice-c.stay)*c.unaliased, a.maxStep()), intcodec.FinestStep)
 		moved = moved || choice != c.stay
 	}
-	if !moved { // so a first round of zeros keeps its wide choices for the next
+	if !moved { // if the first round was all zeros, the next round still uses firstChoices
 		return a.steps
 	}
 	return next
 }
 
-// medianChoice returns the median choice of a histogram. Between two middle votes it is the choice
-// nearest to stay, so that half of the nodes move nothing.
+// medianChoice returns the median choice in a histogram of votes. If the two middle votes differ,
+// it returns the choice between them that is nearest to stay, so that exactly half of the nodes
+// cannot change the step size.
 func medianChoice(votes []int64, stay int32) int32 {
 	var all int64
 	for _, n := range votes {

@@ -13,17 +13,17 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// StrategySettings name a strategy and its parameters. A parameter that is absent or zero has the
-// strategy's usual value. One that the strategy does not take is an error. The table strategies
-// says which strategy takes which parameters.
+// StrategySettings selects a strategy and sets its parameters. A parameter that is absent or zero
+// uses the strategy's default. Setting a parameter that the strategy does not accept is an error.
+// See docs/reference/strategies.md for the parameters of each strategy.
 type StrategySettings struct {
-	// one of Strategies; usually fedavg
+	// one of Strategies; default: fedavg
 	Name string `json:"name,omitempty" yaml:"name"`
-	// learning rate of the server, above 0
+	// server learning rate, above 0
 	ServerRate float64 `json:"server_rate,omitempty" yaml:"server_rate" usual:"the strategy's"`
-	// give every node the same weight, instead of its number of examples
+	// weight all nodes equally instead of by their number of examples
 	Uniform bool `json:"uniform,omitempty" yaml:"uniform"`
-	// μ, the weight of the proximal term that holds nodes close to the global model, above 0
+	// μ, above 0: weight of the proximal term, which keeps nodes close to the global model
 	Mu float64 `json:"mu,omitempty" yaml:"mu"`
 	// for fedavgm: the server's momentum β, in (0, 1)
 	Momentum float64 `json:"momentum,omitempty" yaml:"momentum" usual:"the strategy's"`
@@ -31,42 +31,46 @@ type StrategySettings struct {
 	Beta1 float64 `json:"beta1,omitempty" yaml:"beta1" usual:"the strategy's"`
 	// for fedadam and fedyogi: decay of the second moment, in (0, 1)
 	Beta2 float64 `json:"beta2,omitempty" yaml:"beta2" usual:"the strategy's"`
-	// for fedadagrad, fedadam and fedyogi: τ, added to the root of the second moment, above 0
+	// for fedadagrad, fedadam and fedyogi: τ, above 0, which is added to the square root of the
+	// second moment
 	Tau float64 `json:"tau,omitempty" yaml:"tau" usual:"the strategy's"`
-	// for feddyn: α of the dynamic regulariser, above 0
+	// for feddyn: weight α of the dynamic regulariser, above 0
 	Alpha float64 `json:"alpha,omitempty" yaml:"alpha" usual:"the strategy's"`
-	// for q-fedavg: the fairness exponent, above 0; a larger one favours nodes with a high loss
+	// for q-fedavg: the fairness exponent, above 0; larger values favour nodes with a high loss
 	Q float64 `json:"q,omitempty" yaml:"q"`
 
-	// for fedbuff: number of updates in a step of the server, above 0
+	// for fedbuff: number of updates per server step, above 0
 	Buffer int `json:"buffer,omitempty" yaml:"buffer" usual:"the strategy's"`
-	// for fedasync: share of an arriving model in the next one, above 0 and at most 1
+	// for fedasync: weight of an arriving model when it is mixed into the global model, above 0 and
+	// at most 1
 	Mixing float64 `json:"mixing,omitempty" yaml:"mixing" usual:"the strategy's"`
-	// for fedasync: how old updates are discounted: polynomial, hinge or constant; usually polynomial
+	// for fedasync: function that discounts stale updates (polynomial, hinge or constant); default:
+	// polynomial
 	Staleness Staleness `json:"staleness,omitempty" yaml:"staleness"`
 
 	// for fedper: names of the layers that stay on the nodes
 	Personal []string `json:"personal,omitempty" yaml:"personal"`
-	// for fedper: number of last layers with parameters that stay on the nodes
+	// for fedper: number of final layers that stay on the nodes, counting only layers with
+	// parameters
 	PersonalLast int `json:"personal_last,omitempty" yaml:"personal_last"`
 
-	// for feddf: passes over the public inputs, above 0
+	// for feddf: number of passes over the public inputs, above 0
 	DistilEpochs int `json:"distil_epochs,omitempty" yaml:"distil_epochs" usual:"the strategy's"`
 	// for feddf: learning rate of the distillation, above 0
 	DistilRate float64 `json:"distil_rate,omitempty" yaml:"distil_rate" usual:"the strategy's"`
 }
 
-// paramDefaults maps the parameters of a strategy to their usual values.
+// paramDefaults maps the parameters of a strategy to their default values.
 type paramDefaults map[string]float64
 
-// Instead of a usual value: a required parameter must be given, an optional one may be absent.
+// Markers in paramDefaults for parameters without a default value. A required parameter must be
+// set, and an optional one may be absent.
 const (
 	optional = 0
 	required = -1
 )
 
-// strategies is the table of strategies by name: the parameters that each takes, and how it is made
-// from them.
+// strategies maps each strategy's name to the parameters that it accepts and to its constructor.
 var strategies = map[string]struct {
 	takes paramDefaults
 	build func(s StrategySettings) Strategy
@@ -109,8 +113,8 @@ var strategies = map[string]struct {
 		}},
 }
 
-// adaptiveParams returns the parameters of the adaptive strategies. Adagrad has no beta1 and beta2,
-// as it forgets nothing.
+// adaptiveParams returns the parameters of the FedOpt strategies. FedAdagrad has no beta1 or beta2,
+// because it uses no moving averages.
 func adaptiveParams(rate, beta2 float64) paramDefaults {
 	t := paramDefaults{"server_rate": rate, "uniform": optional, "tau": .001}
 	if beta2 != optional {
@@ -119,7 +123,7 @@ func adaptiveParams(rate, beta2 float64) paramDefaults {
 	return t
 }
 
-// fedavg is the part that most strategies embed.
+// fedavg returns the FedAvg value that most strategies embed.
 func (s StrategySettings) fedavg() FedAvg { return FedAvg{s.ServerRate, s.Uniform} }
 
 func (s StrategySettings) fedopt() FedOpt { return FedOpt{s.ServerRate, s.Uniform, s.Beta1, s.Tau} }
@@ -127,10 +131,10 @@ func (s StrategySettings) fedopt() FedOpt { return FedOpt{s.ServerRate, s.Unifor
 // paramsBelowOne lists the parameters that must be below 1. The others have no upper bound.
 var paramsBelowOne = map[string]bool{"momentum": true, "beta1": true, "beta2": true}
 
-// Strategies are the names of all strategies, in order.
+// Strategies returns the sorted names of all strategies.
 func Strategies() []string { return slices.Sorted(maps.Keys(strategies)) }
 
-// Strategy returns the strategy that the settings name.
+// Strategy validates the settings and returns the strategy that they select.
 func (s StrategySettings) Strategy() (Strategy, error) {
 	name := cmp.Or(s.Name, "fedavg")
 	of, ok := strategies[name]
@@ -151,14 +155,14 @@ func (s StrategySettings) Strategy() (Strategy, error) {
 	return of.build(s), nil
 }
 
-// resolve checks one parameter, and sets it to its usual value if it is absent.
+// resolve validates one parameter, and sets it to its default if it is absent.
 func (t paramDefaults) resolve(strategy, parameter string, v reflect.Value) error {
 	defaults, taken := t[parameter]
 	switch {
 	case v.IsZero() && defaults == required:
-		return setting.At(parameter, fmt.Errorf("%s needs %s, above 0", strategy, parameter))
+		return setting.At(parameter, fmt.Errorf("%s requires %s, a number above 0", strategy, parameter))
 	case !taken && !v.IsZero():
-		return setting.Errorf(parameter, " is for %s, not for %s",
+		return setting.Errorf(parameter, " applies only to %s, not to %s",
 			strings.Join(strategiesWith(parameter), ", "), strategy)
 	case v.CanFloat():
 		if v.IsZero() {
@@ -174,20 +178,20 @@ func (t paramDefaults) resolve(strategy, parameter string, v reflect.Value) erro
 	return nil
 }
 
-// checkRange returns an error if a given number is out of range.
+// checkRange returns an error if a parameter is set and out of range.
 func checkRange(parameter string, x float64, absent bool) error {
 	switch {
 	case absent || x > 0 && x < 1:
 		return nil
 	case paramsBelowOne[parameter]:
-		return setting.Errorf(parameter, " is %v, want above 0 and below 1", x)
+		return setting.Errorf(parameter, " is %v; expected more than 0 and less than 1", x)
 	case !(x > 0) || math.IsInf(x, 1):
-		return setting.Errorf(parameter, " is %v, want a finite number above 0", x)
+		return setting.Errorf(parameter, " is %v; expected a finite number above 0", x)
 	}
 	return nil
 }
 
-// strategiesWith returns the strategies that take a parameter.
+// strategiesWith returns the names of the strategies that accept the given parameter.
 func strategiesWith(parameter string) []string {
 	var names []string
 	for _, name := range Strategies() {

@@ -6,134 +6,148 @@ import (
 	"choir.example/model"
 )
 
-// A Strategy is a federated algorithm in two halves: what a node does with the model it received,
-// and what the server makes of the updates. Each half reads like its paper. Simulations and real
-// federations call the same code. A strategy holds only settings. What must outlast a round is the
-// node's memory or the server's state, which are passed in.
+// A Strategy is a federated learning algorithm. Its Local method defines how a node trains the
+// model that it received, and its Server method defines how the updates become the next model.
+// Implementations follow the structure of their papers. Simulations and real federations run the
+// same code. A strategy holds only settings. Anything that must persist between rounds is passed
+// in, as Local.Memory on a node or Round.State on the server.
 //
-// Local runs on the node, in the goroutine that trains. Server runs wherever the round is combined.
-// To give the same bits on every processor, Server may use only + − × ÷ and square roots in
-// float64, with explicit rounding. FedDF is the one exception, because its server trains a model.
+// Local runs on the node, in the training goroutine. Server runs wherever the round's updates are
+// combined. To give bit-identical results on every processor, Server may use only + − × ÷ and
+// square roots in float64, with explicit rounding. FedDF is the only exception, because its server
+// trains a model.
 //
-// A strategy that does not fit every model or every local training also has a method
-// Check(*Algorithm) error, which names the setting it cannot work with. Algorithm.Check calls it.
+// A strategy that is incompatible with some models or local training settings also has a method
+// Check(*Algorithm) error, whose error names the incompatible setting. Algorithm.Check calls it.
 type Strategy interface {
 	Needs() Needs
 	Local(l *Local) error
 	Server(r *Round) error
 }
 
-// Needs is what a strategy uses beside a model and a sum. The zero value means nothing more.
+// Needs declares what a strategy requires in addition to the model and the sum of the deltas. The
+// zero value requires nothing extra.
 type Needs struct {
-	Uniform bool // every update has weight 1, however many examples its node has
-	Partial bool // slow nodes may train fewer epochs than the others
-	Vectors int  // vectors of the model's length in an update beside the delta, at most MaxParts-1
-	// numbers in an update that are averaged like the delta; precise to 2^-23, at most 2^22 in
-	// magnitude
+	Uniform bool // every update has weight 1, regardless of its number of examples
+	Partial bool // slow nodes may train for fewer epochs than other nodes
+	Vectors int  // number of extra model-sized vectors in an update, at most MaxParts-1
+	// Scalars is the number of scalar values in an update. They are averaged like the delta, with a
+	// precision of 2^-23 and a maximum magnitude of 2^22.
 	Scalars int
-	Each    bool // Server reads every update, not only their sum
+	Each    bool // Server reads the individual updates, not only their sum
 	Public  bool // Server reads the unlabelled inputs in Algorithm.Public
-	Memory  int  // vectors of the model's length that a node keeps from round to round
-	State   int  // vectors of the model's length that the server keeps
-	Shared  int  // number of these vectors, the first ones, that nodes receive with the model
+	Memory  int  // number of model-sized vectors that a node keeps between rounds
+	State   int  // number of model-sized vectors that the server keeps between rounds
+	Shared  int  // number of leading State vectors that are sent to nodes with the model
 }
 
-// Local is one node's work in one round, as the strategy's method Local sees it.
+// Local is the input and output of Strategy.Local for one node in one round.
 type Local struct {
-	// the model that Global and Params are parameters of; they leave out its frozen tensors
+	// Network is the model's architecture. Global and Params hold its parameters, excluding frozen
+	// tensors.
 	Network *model.Network
-	Global  []float32 // the model that the node received; read only
-	// starts equal to Global and is trained in place; the difference at the end is the delta
+	Global  []float32 // the global model that the node received; read-only
+	// Params starts as a copy of Global and is trained in place. The final difference between
+	// Params and Global is the delta.
 	Params []float32
-	Shared [][]float32 // of the server's state, Needs.Shared; read only
-	// the node's memory, Needs.Memory vectors; zeros in its first round. Changed in place, see
-	// Client.Memory
+	Shared [][]float32 // the first Needs.Shared vectors of the server's state; read-only
+	// Memory holds the Needs.Memory vectors that the node keeps between rounds. They are zero in
+	// the node's first round. The strategy updates them in place; see Client.Memory.
 	Memory  [][]float32
-	Vectors [][]float32 // output: Needs.Vectors vectors, zeros at first
-	Scalars []float64   // output: Needs.Scalars numbers, zeros at first
-	// factor of the delta, applied before it is clipped and encoded: 1 unless the strategy sets it
+	Vectors [][]float32 // output: Needs.Vectors extra vectors, initially zero
+	Scalars []float64   // output: Needs.Scalars values, initially zero
+	// Scale multiplies the delta before it is clipped and encoded. It is 1 unless the strategy
+	// changes it.
 	Scale float64
-	// weight of the update, in [1, Cap]: Examples, or 1 with Needs.Uniform, unless the strategy sets
-	// it
+	// Weight is the weight of the update, in [1, Cap]. Unless the strategy changes it, it is
+	// Examples, or 1 with Needs.Uniform.
 	Weight   int64
-	Cap      int64 // largest weight
+	Cap      int64 // maximum weight
 	Examples int   // number of examples that the node trains on
-	// epochs of the job, the same for all nodes; a slow node has fewer in Config
+	// Epochs is the job's number of epochs, which is the same for all nodes. Config.Epochs may be
+	// lower on a slow node.
 	Epochs int
-	// the job's local training; the strategy may change it before it calls Train
+	// Config holds the job's local training settings. The strategy may change them before it calls
+	// Train.
 	Config model.TrainConfig
 
 	client     *Client
 	work       *Work
 	train      func(cfg model.TrainConfig) (model.Training, error)
 	loss       func() (float64, error)
-	correction *gradientCorrection // what Config.Adjust does; nil if unknown
+	correction *gradientCorrection // describes Config.Adjust for external trainers; nil if unknown
 }
 
-// Train trains Params by Config on the node's examples.
+// Train trains Params on the node's examples, using Config.
 func (l *Local) Train() (model.Training, error) { return l.train(l.Config) }
 
-// Loss is the mean loss of Global on the node's examples.
+// Loss returns the mean loss of the global model on the node's examples.
 func (l *Local) Loss() (float64, error) { return l.loss() }
 
-// Touched returns the parts of Params that Train may have changed: everything except the embedding
-// rows that no example of the node reads. A strategy that only touches these parts of its vectors
-// and memory costs no more than what is learnt.
+// Touched returns the ranges of Params that Train may have changed. They cover everything except
+// the embedding rows that none of the node's examples uses. A strategy that limits its work on
+// Vectors and Memory to these ranges avoids the cost of the unused rows.
 func (l *Local) Touched() []model.Range { return l.client.engine.touchedRanges() }
 
-// Round is a cohort's combined updates, as the strategy's method Server sees them.
+// Round is the input and output of Strategy.Server. It holds the cohort's aggregated updates.
 type Round struct {
-	// the model that Global and Next are parameters of; they leave out its frozen tensors
+	// Network is the model's architecture. Global and Next hold its parameters, excluding frozen
+	// tensors.
 	Network *model.Network
-	Global  []float32 // the model that the nodes received; read only
-	Next    []float32 // the next model: starts equal to Global and is changed in place
-	// the server's Needs.State vectors; zeros in the first round. Changed in place
+	Global  []float32 // the global model that the nodes received; read-only
+	Next    []float32 // a copy of Global, which Server turns into the next model
+	// State holds the Needs.State vectors that the server keeps between rounds. They are zero in
+	// the first round. The strategy updates them in place.
 	State [][]float32
-	Count int      // updates
-	Fleet int      // nodes in the federation, of which Count took part
-	Each  []Single // every update, sorted by node, if Needs.Each; nil otherwise
-	// unlabelled inputs, one example after the other, if Needs.Public; read only
+	Count int      // number of updates in the round
+	Fleet int      // number of nodes in the federation, of which Count participated
+	Each  []Single // the individual updates, sorted by node; nil unless Needs.Each is set
+	// Public holds the concatenated unlabelled inputs if Needs.Public is set. It is read-only.
 	Public []float32
 
-	means   [][]float64 // combined vectors, the delta first
+	means   [][]float64 // aggregated vectors, starting with the delta
 	scalars []float64
 
-	params    []float32       // the received model with its frozen tensors; read only
-	trainable trainableRanges // of Global in params
+	params    []float32       // the global model, including frozen tensors; read-only
+	trainable trainableRanges // the ranges of params that make up Global
 }
 
 // Single is one node's update.
 type Single struct {
 	Node   string
 	Weight int64
-	Delta  []float32 // in units of a parameter
+	Delta  []float32 // in parameter units
 }
 
-// Delta is the combined change of the model, in units of a parameter: the weighted mean of the
-// deltas, or what a robust rule makes of them. It belongs to r and may be changed.
+// Delta returns the aggregated change of the model, in parameter units. It is the weighted mean of
+// the deltas, or the result of the robust rule. The slice belongs to r, and the strategy may modify
+// it.
 func (r *Round) Delta() []float64 { return r.means[0] }
 
-// Vector is the same for the i-th of the update's other vectors.
+// Vector is like Delta, but returns the aggregate of the updates' i-th extra vector
+// (Local.Vectors[i]).
 func (r *Round) Vector(i int) []float64 { return r.means[1+i] }
 
-// Scalar is the weighted mean of the i-th scalar.
+// Scalar returns the weighted mean of the updates' i-th scalars or, with a robust rule, their
+// median.
 func (r *Round) Scalar(i int) float64 { return r.scalars[i] }
 
-// Share is the share of the federation that took part, |S|/N in papers.
+// Share returns the fraction of the federation's nodes that participated, written |S|/N in papers.
 func (r *Round) Share() float64 { return float64(r.Count) / float64(r.Fleet) }
 
-// Move is Next = Global + rate·delta, rounded once.
+// Move sets Next to Global + rate·delta, rounding to float32 only once.
 func (r *Round) Move(rate float64, delta []float64) {
 	for i, d := range delta {
 		r.Next[i] = float32(float64(r.Global[i]) + float64(rate*d))
 	}
 }
 
-// check returns an error if no update can meet the needs.
+// check returns an error if the counts in n are invalid or exceed what an update can hold.
 func (n Needs) check() error {
 	if n.Vectors < 0 || n.Vectors > MaxParts-1 || n.Scalars < 0 || n.Memory < 0 || n.State < 0 ||
 		n.Shared < 0 || n.Shared > n.State {
-		return fmt.Errorf("the strategy needs more than an update can have: %+v", n)
+		return fmt.Errorf("the strategy's requirements are invalid or exceed the limits of an "+
+			"update: %+v", n)
 	}
 	return nil
 }

@@ -18,31 +18,35 @@ import (
 	"choir.example/model/task"
 )
 
-// ErrTooMuch is returned when a sum would pass MaxTotalWeight or MaxUpdates.
-var ErrTooMuch = errors.New("sum is full")
+// ErrTooMuch is returned when a sum would exceed MaxTotalWeight or MaxUpdates.
+var ErrTooMuch = errors.New("the sum would exceed its maximum weight or number of updates")
 
-// Sum is the exact weighted sum of updates of one shape: Σ weight·vector, Σ scalars, Σ weight, and
-// the merged evaluations. Add, Sub and Merge give the same bits in any order. A Sum is not for
-// concurrent use.
+// Sum is the exact weighted sum of updates of one shape. It holds Σ weight·vector, Σ scalars, Σ
+// weight and the merged evaluations. Add, Sub and Merge give bit-identical results in any order. A
+// Sum is not safe for concurrent use.
 type Sum struct {
-	// Σ weight·q of the shape's vectors, on the grid of the updates; magnitudes at most Weight·MaxQ
+	// Vectors holds Σ weight·q for each vector q of the updates, in grid units. Magnitudes are at
+	// most Weight·MaxQ.
 	Vectors [][]int64
-	// Σ of the updates' scalars, unweighted; magnitudes at most Weight·MaxQ
+	// Scalars is the unweighted sum of the updates' scalars. Magnitudes are at most Weight·MaxQ.
 	Scalars []int64
-	// Σ of the updates' weights, in [Count, MaxTotalWeight]; 0 in an empty sum
+	// Weight is the sum of the updates' weights, in [Count, MaxTotalWeight]. It is 0 in an empty
+	// sum.
 	Weight int64
-	Count  int64 // updates in the sum, in [0, MaxUpdates]
-	// for each evaluation of the shape the counts over all updates' examples, unweighted
+	Count  int64 // number of updates in the sum, in [0, MaxUpdates]
+	// Evaluations holds, for each evaluation of the shape, the unweighted totals over all updates.
 	Evaluations []model.Evaluation
-	// for each evaluation the number of updates that have examples in it
+	// Evaluated holds, for each evaluation, the number of updates that contributed at least one
+	// example.
 	Evaluated []int64
-	Cut       Cut // sum of the updates' Cut
+	Cut       Cut // total of the updates' counts of saturated coordinates
 
 	summed   bool // see Shape.Summed
 	reviewed bool // see Shape.Review
 }
 
-// NewSum returns an empty sum for updates of the shape. It takes eight bytes a coordinate.
+// NewSum returns an empty sum for updates of the given shape. The sum uses eight bytes per
+// coordinate.
 func NewSum(s Shape) *Sum {
 	sum := &Sum{
 		Scalars:     make([]int64, s.Scalars),
@@ -59,8 +63,8 @@ func NewSum(s Shape) *Sum {
 // u.
 func (s *Sum) Add(u *Update) error { return s.accumulate(u, 1, nil) }
 
-// AddWithin is Add for an update whose vectors are zero outside the given parts, see
-// Client.Changed. It only reads these parts.
+// AddWithin is like Add for an update whose vectors are zero outside the given ranges (see
+// Client.Changed). It reads only those ranges.
 func (s *Sum) AddWithin(u *Update, parts []model.Range) error {
 	if parts == nil {
 		parts = []model.Range{}
@@ -68,41 +72,44 @@ func (s *Sum) AddWithin(u *Update, parts []model.Range) error {
 	return s.accumulate(u, 1, parts)
 }
 
-// Sub subtracts an update that was added. It returns an error if the update cannot be in the sum.
+// Sub subtracts an update that was added earlier. It returns an error if the sum cannot contain the
+// update.
 func (s *Sum) Sub(u *Update) error { return s.accumulate(u, -1, nil) }
 
-// accumulate adds or subtracts an update; parts is nil for whole vectors.
+// accumulate adds (sign 1) or subtracts (sign -1) an update. If parts is nil, it processes whole
+// vectors.
 func (s *Sum) accumulate(u *Update, sign int64, parts []model.Range) error {
 	scalars := len(u.Scalars) == len(s.Scalars) || s.reviewed && len(u.Scalars) == 0
 	if len(u.Vectors) != len(s.Vectors) || !scalars || len(u.Evaluations) != len(s.Evaluations) {
-		return fmt.Errorf("fold update: its shape is not the sum's")
+		return fmt.Errorf("add update: the update and the sum have different shapes")
 	}
 	if u.Weight < 1 || u.Weight > MaxWeight {
-		return fmt.Errorf("fold update: weight %d is outside [1, %d]", u.Weight, MaxWeight)
+		return fmt.Errorf("add update: weight %d is outside [1, %d]", u.Weight, MaxWeight)
 	}
 	if s.Weight+sign*u.Weight > MaxTotalWeight || s.Count+sign > MaxUpdates {
-		return fmt.Errorf("fold update: %w", ErrTooMuch)
+		return fmt.Errorf("add update: %w", ErrTooMuch)
 	}
 	cut := s.Cut
 	cut.add(u.Cut, sign)
 	if s.Weight+sign*u.Weight < 0 || s.Count+sign < 0 || cut.Updates < 0 ||
 		cut.Coordinates < 0 {
-		return fmt.Errorf("fold update: it was not in the sum")
+		return fmt.Errorf("subtract update: the update is not in the sum")
 	}
 	for i, v := range u.Vectors {
 		if len(v) != len(s.Vectors[i]) {
-			return fmt.Errorf("fold update: vector %d has length %d, want %d", i, len(v), len(s.Vectors[i]))
+			return fmt.Errorf("add update: vector %d has length %d; expected %d",
+				i, len(v), len(s.Vectors[i]))
 		}
 	}
 	for i := range u.Evaluations {
 		if !countsCompatible(&s.Evaluations[i], &u.Evaluations[i]) {
-			return fmt.Errorf("fold update: the counts of evaluation %d do not fit", i)
+			return fmt.Errorf("add update: the counts of evaluation %d do not match the shape of the sum", i)
 		}
 		if s.Evaluated[i]+sign*evaluatedCount(&u.Evaluations[i]) < 0 {
-			return fmt.Errorf("fold update: its evaluation %d was not in the sum", i)
+			return fmt.Errorf("subtract update: evaluation %d of the update is not in the sum", i)
 		}
 	}
-	factor := int32(sign * u.Weight) // a weight is at most 2^20
+	factor := int32(sign * u.Weight) // fits, because a weight is at most 2^20
 	if s.summed {
 		factor = int32(sign)
 	}
@@ -127,16 +134,18 @@ func (s *Sum) accumulate(u *Update, sign int64, parts []model.Range) error {
 	return nil
 }
 
-// evaluatedCount is 1 for an evaluation with examples. A node without validation examples adds
-// nothing to a sum, so it does not help to hide others in it.
+// evaluatedCount returns 1 if the evaluation has examples, and 0 otherwise. A node without
+// validation examples adds nothing to the sum, so it does not help to hide the other nodes'
+// contributions.
 func evaluatedCount(e *model.Evaluation) int64 { return min(e.Examples, 1) }
 
-// AddDelta puts a delta on the grid and adds it to a sum of one vector. It returns how many
-// coordinates saturated. A delta that is not finite is an error and leaves the sum as it was.
+// AddDelta quantises a delta and adds it to a sum that has one vector. It returns the number of
+// saturated coordinates. If the delta is not finite, it returns an error and leaves the sum
+// unchanged.
 func (s *Sum) AddDelta(g codec.Grid, delta []float32, weight int64) (saturated int, err error) {
 	q := make([]int32, len(delta))
 	if saturated, err = g.Quantise(delta, q); err != nil {
-		return 0, fmt.Errorf("fold delta: %w", err)
+		return 0, fmt.Errorf("add delta: %w", err)
 	}
 	if err := s.Add(&Update{Vectors: [][]int32{q}, Weight: weight}); err != nil {
 		return 0, err
@@ -144,7 +153,8 @@ func (s *Sum) AddDelta(g codec.Grid, delta []float32, weight int64) (saturated i
 	return saturated, nil
 }
 
-// Merge adds another sum of the same shape, which it only reads. After an error s is unchanged.
+// Merge adds another sum of the same shape to s. It does not modify o. After an error, s is
+// unchanged.
 func (s *Sum) Merge(o *Sum) error {
 	if err := s.sameShape(o); err != nil {
 		return err
@@ -171,8 +181,9 @@ func (s *Sum) Merge(o *Sum) error {
 	return nil
 }
 
-// CutMillionths is the share of coordinates that lay outside the grid's range, in millionths, over
-// the updates that counted them. It is rounded up, so 0 means none.
+// CutMillionths returns the fraction of coordinates that were outside the grid's range, in parts
+// per million, among the updates that report this count. The result is rounded up, so 0 means that
+// no coordinate saturated.
 func (s *Sum) CutMillionths() uint32 {
 	all := s.Cut.Updates * lengths(s.Vectors)
 	if all == 0 {
@@ -184,31 +195,32 @@ func (s *Sum) CutMillionths() uint32 {
 func (s *Sum) sameShape(o *Sum) error {
 	if len(o.Vectors) != len(s.Vectors) || len(o.Scalars) != len(s.Scalars) ||
 		len(o.Evaluations) != len(s.Evaluations) {
-		return fmt.Errorf("merge sums: shapes differ")
+		return fmt.Errorf("merge sums: the sums have different shapes")
 	}
 	for i, v := range o.Vectors {
 		if len(v) != len(s.Vectors[i]) {
-			return fmt.Errorf("merge sums: vector %d has length %d, want %d", i, len(v), len(s.Vectors[i]))
+			return fmt.Errorf("merge sums: vector %d has length %d; expected %d",
+				i, len(v), len(s.Vectors[i]))
 		}
 	}
 	for i := range o.Evaluations {
 		if !countsCompatible(&s.Evaluations[i], &o.Evaluations[i]) {
-			return fmt.Errorf("merge sums: the counts of evaluation %d do not fit", i)
+			return fmt.Errorf("merge sums: the counts of evaluation %d have different shapes", i)
 		}
 	}
 	return nil
 }
 
-// countsCompatible reports whether the histograms and further sums of src can be added to those of
-// dst.
+// countsCompatible reports whether the histograms and Sums of src can be added to those of dst.
 func countsCompatible(dst, src *model.Evaluation) bool {
 	fit := func(dst, src []int64) bool { return len(src) == 0 || dst == nil || len(dst) == len(src) }
 	return len(src.Positives) == len(src.Negatives) && fit(dst.Positives, src.Positives) &&
 		fit(dst.Sums, src.Sums)
 }
 
-// addEvaluation adds sign times src. Both histograms are nil if they hold only zeros, so that a
-// sum over empty evaluations has one encoding. If only one of them holds only zeros, it keeps them.
+// addEvaluation adds sign·src to dst. If both histograms end up all zero, it sets them to nil, so
+// that a sum of empty evaluations has a single encoding. If only one histogram is all zero, it
+// keeps both.
 func addEvaluation(dst, src *model.Evaluation, sign int64) {
 	dst.Examples += sign * src.Examples
 	dst.Correct += sign * src.Correct
@@ -224,8 +236,8 @@ func addEvaluation(dst, src *model.Evaluation, sign int64) {
 	}
 }
 
-// addCounts adds sign times src to dst, which may be nil, and reports whether the result has a
-// value other than zero.
+// addCounts adds sign·src to *dst, which may be nil, and reports whether the result has a non-zero
+// value.
 func addCounts(dst *[]int64, src []int64, sign int64) bool {
 	if *dst == nil && len(src) > 0 {
 		*dst = make([]int64, len(src))
@@ -236,12 +248,14 @@ func addCounts(dst *[]int64, src []int64, sign int64) bool {
 	return slices.ContainsFunc(*dst, func(n int64) bool { return n != 0 })
 }
 
-// Encode returns the sum's canonical encoding, with each part at the least width that holds it.
+// Encode returns the sum's canonical encoding. Each list of integers uses the smallest width that
+// holds its values.
 func (s *Sum) Encode() []byte {
 	return s.encode(func(w *canon.Writer) { writeVectors(w, s.Vectors) })
 }
 
-// encode returns the buffer of a Writer that got the encoding. vectors writes the vectors.
+// encode writes the sum to a new Writer and returns the Writer's buffer. It calls vectors to write
+// the vectors.
 func (s *Sum) encode(vectors func(*canon.Writer)) []byte {
 	w := canon.Writer{Buf: make([]byte, 0, prefixBytes)}
 	w.Uint(versionFor(s.Cut, s.Evaluations))
@@ -257,7 +271,8 @@ func (s *Sum) encode(vectors func(*canon.Writer)) []byte {
 	return w.Buf
 }
 
-// DecodeSum decodes what Encode wrote, and nothing else. The sum shares no memory with b.
+// DecodeSum decodes a sum written by Encode, and rejects any other input. The result shares no
+// memory with b.
 func DecodeSum(b []byte) (*Sum, error) {
 	r := canon.NewReader(b)
 	s, err := readSum(r, func(s *Sum) { s.Vectors = readVectors[int64](r) })
@@ -270,7 +285,8 @@ func DecodeSum(b []byte) (*Sum, error) {
 	return s, nil
 }
 
-// readSum reads a sum to its end. vectors reads the vectors into s, which has its weight and count.
+// readSum reads a whole sum. It calls vectors to read the vectors into s, after it has set s.Weight
+// and s.Count.
 func readSum(r *canon.Reader, vectors func(s *Sum)) (*Sum, error) {
 	version, err := readVersion(r)
 	if err != nil {
@@ -290,35 +306,37 @@ func readSum(r *canon.Reader, vectors func(s *Sum)) (*Sum, error) {
 	return s, nil
 }
 
-// Check returns an error for values that no sum of checked updates can have, so that merging
-// decoded sums cannot overflow.
+// Check returns an error if s contains values that no sum of valid updates can have. This
+// guarantees that merging decoded sums cannot overflow.
 func (s *Sum) Check() error { return s.check(lengths(s.Vectors)) }
 
 func (s *Sum) check(coordinates int64) error {
 	if s.Count < 0 || s.Count > MaxUpdates || s.Weight < s.Count ||
 		s.Weight > min(s.Count*MaxWeight, MaxTotalWeight) {
-		return fmt.Errorf("weight %d or count %d is outside its bounds", s.Weight, s.Count)
+		return fmt.Errorf("weight %d or count %d is out of range", s.Weight, s.Count)
 	}
 	bound := s.Weight * MaxQ
 	for i, v := range s.Vectors {
 		if !allWithin(v, bound) {
-			return fmt.Errorf("vector %d is outside ±weight·2^23", i)
+			return fmt.Errorf("vector %d has a coordinate outside ±weight·2^23", i)
 		}
 	}
 	if !allWithin(s.Scalars, bound) {
-		return fmt.Errorf("scalars are outside ±weight·2^23")
+		return fmt.Errorf("a scalar is outside ±weight·2^23")
 	}
 	for i := range s.Evaluations {
 		e, nodes := &s.Evaluations[i], s.Evaluated[i]
 		histograms := e.Positives != nil || e.Negatives != nil
 		if e.Examples == 0 && histograms {
-			return fmt.Errorf("evaluation %d: histograms without examples", i)
+			return fmt.Errorf("evaluation %d has histograms but no examples", i)
 		}
 		if nodes < 0 || nodes > min(s.Count, e.Examples) {
-			return fmt.Errorf("evaluation %d: %d examples of %d updates with examples, in a sum of %d", i,
+			return fmt.Errorf("evaluation %d is inconsistent: %d examples come from %d updates, and the "+
+				"sum has %d updates", i,
 				e.Examples, nodes, s.Count)
 		}
-		// the sum does not say what its further sums mean; its round's shape did, for each update
+		// A sum does not record its task, so only generic checks are possible. Each update was
+		// already checked against the task in its round's shape.
 		counts := task.CheckCounts
 		if histograms {
 			counts = task.ForClasses(1).Check
@@ -331,7 +349,7 @@ func (s *Sum) check(coordinates int64) error {
 	return s.Cut.check(s.Count, coordinates)
 }
 
-// allWithin reports whether all of v lie in [-bound, bound].
+// allWithin reports whether all values of v are in [-bound, bound].
 func allWithin(v []int64, bound int64) bool {
 	for _, x := range v {
 		if x > bound || x < -bound {
@@ -341,19 +359,19 @@ func allWithin(v []int64, bound int64) bool {
 	return true
 }
 
-// Digest identifies the sum: SHA-256 over a domain string and its encoding.
+// Digest returns the SHA-256 hash of a domain separation string followed by the sum's encoding.
 func (s *Sum) Digest() [32]byte {
 	h := SumHash()
-	_, _ = s.WriteTo(h) // a hash takes everything
+	_, _ = s.WriteTo(h) // writing to a hash never fails
 	return [32]byte(h.Sum(nil))
 }
 
-// DigestOf is the digest of an encoded sum.
+// DigestOf is like Sum.Digest for a sum that is already encoded.
 func DigestOf(encoded []byte) [32]byte { return digest(domainSum, encoded) }
 
 const domainSum = "choir/sum/v1"
 
-// SumHash returns the hash that gives DigestOf what is written to it.
+// SumHash returns a hash that computes DigestOf incrementally for the bytes written to it.
 func SumHash() hash.Hash {
 	h := sha256.New()
 	h.Write([]byte(domainSum))

@@ -3,7 +3,7 @@ package fedavg
 // TrimmedMean drops the f smallest and the f largest values of each coordinate and takes the mean
 // of the rest (Yin et al. 2018, Algorithm 1, option II, with β = f/n). Weights are ignored.
 type TrimmedMean struct {
-	F int // number of liars to withstand, fewer than half
+	F int // number of Byzantine nodes to tolerate, fewer than half
 }
 
 // Check implements Rule.

@@ -7,58 +7,64 @@ import (
 	"choir.example/model"
 )
 
-// Bounds of the public grid. They make an overflow of the int64 sums impossible:
+// Limits on updates and sums. They guarantee that the int64 sums cannot overflow:
 //
-//	|q| ≤ 2^23 and Σ weight ≤ 2^36, each weight ≥ 1, so |Σ weight·q| ≤ 2^23 · 2^36 = 2^59 < 2^63;
-//	a scalar is itself a sum over the update's examples, |s| ≤ weight · 2^23, so |Σ s| ≤ 2^59, too;
-//	an evaluation's counts are at most MaxExamples = 2^20 and its loss at most 2^20 · 2^26 = 2^46,
-//	and there are at most MaxUpdates = 2^16 updates in a sum, so those sums stay below 2^62.
+//   - Each coordinate has |q| ≤ 2^23, each weight is at least 1 and Σ weight ≤ 2^36, so
+//     |Σ weight·q| ≤ 2^59 < 2^63.
+//   - A scalar is already a sum over the update's examples, with |s| ≤ weight·2^23, so
+//     |Σ s| ≤ 2^59 too.
+//   - An evaluation's counts are at most MaxExamples = 2^20, and its loss is at most 2^20·2^26 =
+//     2^46. A sum has at most MaxUpdates = 2^16 updates, so these totals are at most 2^62.
 //
-// Sum enforces the bound on the total weight, and Check the others.
+// Sum enforces the limit on the total weight, and Update.Check enforces the limits on each update.
 const (
-	MaxQ           = 1 << 23 // largest magnitude of a vector's coordinate
-	MaxWeight      = 1 << 20 // largest weight of one update
-	MaxTotalWeight = 1 << 36 // largest sum of weights in one sum
-	MaxUpdates     = 1 << 16 // most updates in one sum
-	MaxExamples    = 1 << 20 // most examples in one evaluation
-	// most vectors, and most evaluations, in one update; encodings with more are rejected
+	MaxQ           = 1 << 23 // maximum magnitude of a vector's coordinate
+	MaxWeight      = 1 << 20 // maximum weight of one update
+	MaxTotalWeight = 1 << 36 // maximum total weight of one sum
+	MaxUpdates     = 1 << 16 // maximum number of updates in one sum
+	MaxExamples    = 1 << 20 // maximum number of examples in one evaluation
+	// MaxParts is the maximum number of vectors, and of evaluations, in one update. Decoding
+	// rejects more.
 	MaxParts = 16
 )
 
-// Header binds an update to one attempt at one round and to the model it started from. Two
-// different payloads from one node for the same (Job, Round, Attempt) are an incident.
+// Header binds an update to one attempt at one round, and to the model that training started from.
+// If a node sends two different payloads for the same (Job, Round, Attempt), the coordinators
+// record an incident.
 type Header struct {
 	Cluster string   // name of the federation
 	Job     string   // name of the job
-	Round   uint64   // of the job; 0 is the statistics round
-	Attempt uint32   // number of the attempt at this round, from 1
-	Node    string   // name of the node that signs
-	Plan    [32]byte // digest of the round's plan, as recorded
+	Round   uint64   // round number within the job; 0 is the statistics round
+	Attempt uint32   // attempt number within the round, starting at 1
+	Node    string   // name of the node that signs the payload
+	Plan    [32]byte // digest of the round's recorded plan
 	Model   [32]byte // blob id of the global model; zero in a statistics round
 }
 
-// Update is what one node contributes, as integers.
+// Update is one node's contribution to a round, quantised to integers.
 type Update struct {
-	// coordinates on the grid, each in ±MaxQ: the delta, and what else the strategy sends
+	// Vectors holds the quantised delta, followed by any extra vectors that the strategy sends.
+	// Each coordinate is within ±MaxQ.
 	Vectors [][]int32
-	Scalars []int64 // sums over the node's examples (statistics), each in ±Weight·MaxQ
-	Weight  int64   // in [1, cap]: the number of examples behind Vectors and Scalars
-	// of the received model in training rounds, of each candidate in order in evaluation rounds
+	Scalars []int64 // sums over the node's examples (statistics), each within ±Weight·MaxQ
+	Weight  int64   // number of examples that the update represents, in [1, Shape.WeightCap]
+	// Evaluations holds the evaluation of the received model in a training round, or of each
+	// candidate model, in order, in an evaluation round.
 	Evaluations []model.Evaluation
-	Cut         Cut  // of Vectors; Updates is 1 if it was counted
-	Sparse      bool // whether the encoding leaves out the zeros of Vectors, or of Scalars alone
-	// bits that the encoding gives a coordinate, unless whole bytes are shorter; 0 for whole bytes.
-	// Coordinators read it from protocol 3 on
+	Cut         Cut  // saturated coordinates in Vectors; Cut.Updates is 1 if the node counted them
+	Sparse      bool // whether the encoding omits the zeros of Vectors or, without vectors, of Scalars
+	// Bits is the number of bits per coordinate in the encoding. Whole bytes are used if Bits is 0
+	// or if they are shorter. Coordinators support this field since protocol 3.
 	Bits int
-	// whether the encoding is entropy-coded and padded, whatever Sparse and Bits say
+	// Coded selects the entropy-coded, padded encoding. It overrides Sparse and Bits.
 	Coded bool
 }
 
-// Cut counts the coordinates that lay outside the grid's range and were sent as its limit. If
-// Updates is 0, nobody counted; nodes with protocol V1 do not.
+// Cut counts saturated coordinates, which were outside the grid's range and were clamped to it. If
+// Updates is 0, no update reported a count. Nodes that use protocol V1 never report one.
 type Cut struct {
-	Updates     int64 // number of updates that counted
-	Coordinates int64 // outside the range, in those updates
+	Updates     int64 // number of updates that reported a count
+	Coordinates int64 // number of saturated coordinates in those updates
 }
 
 func (c *Cut) add(o Cut, sign int64) {
@@ -66,11 +72,12 @@ func (c *Cut) add(o Cut, sign int64) {
 	c.Coordinates += sign * o.Coordinates
 }
 
-// check returns an error for counts that this number of updates and coordinates cannot have.
+// check returns an error if c is impossible for the given numbers of updates and coordinates.
 func (c Cut) check(updates, coordinates int64) error {
 	if c.Updates < 0 || c.Updates > updates || c.Coordinates < 0 ||
 		c.Coordinates > c.Updates*coordinates {
-		return fmt.Errorf("%d coordinates cut in %d of %d updates of %d coordinates", c.Coordinates,
+		return fmt.Errorf("invalid saturation count: %d saturated coordinates in %d of %d updates with "+
+			"%d coordinates each", c.Coordinates,
 			c.Updates, updates, coordinates)
 	}
 	return nil

@@ -7,16 +7,16 @@ import (
 	"choir.example/internal/encoding/entropy"
 )
 
-// wireFormat says how a payload writes its integers. The zero format has all of them, in whole
-// bytes. docs/internals/wire.md describes each.
+// wireFormat describes how a payload encodes its integers. The zero value writes every integer in
+// whole bytes. See docs/internals/wire.md for each format.
 type wireFormat struct {
-	sparse bool // without zeros
-	bits   int  // of each coordinate; 0 for whole bytes
-	coded  bool // entropy-coded and padded; then neither of the above
+	sparse bool // zeros are omitted
+	bits   int  // bits per coordinate; 0 means whole bytes
+	coded  bool // entropy-coded and padded; excludes sparse and bits
 }
 
-// format returns the format that the update asks for. It packs bits only if that is shorter than
-// whole bytes, and if they hold the vectors.
+// format returns the wire format that the update's fields select. It uses bit packing only if all
+// coordinates fit in u.Bits bits and the result is shorter than whole bytes.
 func (u *Update) format() wireFormat {
 	if u.Coded {
 		return wireFormat{coded: true}
@@ -39,13 +39,13 @@ func (u *Update) format() wireFormat {
 	return f
 }
 
-// The widths that a payload may pack coordinates at.
+// Minimum and maximum width, in bits, of bit-packed coordinates.
 const (
 	minBits = 2
 	maxBits = 23
 )
 
-// write writes what comes before a payload's version.
+// write writes the format markers that precede a payload's version.
 func (f wireFormat) write(w *canon.Writer) {
 	if f.coded {
 		w.Uint(versionCoded)
@@ -59,7 +59,7 @@ func (f wireFormat) write(w *canon.Writer) {
 	}
 }
 
-// readFormat reads what wireFormat.write wrote.
+// readFormat reads the format markers written by wireFormat.write.
 func readFormat(r *canon.Reader) (f wireFormat) {
 	takes := func(version byte) bool {
 		next := r.Peek(1)
@@ -70,7 +70,7 @@ func readFormat(r *canon.Reader) (f wireFormat) {
 	}
 	if takes(versionPacked) {
 		if bits := r.Uint(); bits < minBits || bits > maxBits {
-			r.Fail("coordinates of %d bits, want %d to %d", bits, minBits, maxBits)
+			r.Fail("coordinates have %d bits; expected %d to %d", bits, minBits, maxBits)
 		} else {
 			f.bits = int(bits)
 		}
@@ -94,8 +94,8 @@ func (f wireFormat) writeVectors(w *canon.Writer, vs [][]int32) {
 	}
 }
 
-// readVectors reads what writeVectors wrote. Those with more coordinates than bytes have at most
-// maxN coordinates in all.
+// readVectors reads vectors written by writeVectors. In the sparse, bit-packed and entropy-coded
+// formats, it accepts at most maxN coordinates in total.
 func (f wireFormat) readVectors(r *canon.Reader, maxN int) (vs [][]int32) {
 	for n := readParts(r); len(vs) < n && r.Err() == nil; {
 		read := f.readValues
@@ -108,7 +108,8 @@ func (f wireFormat) readVectors(r *canon.Reader, maxN int) (vs [][]int32) {
 	return vs
 }
 
-// writeValues writes a count, and coordinates: coded, in the format's bits, or in whole bytes.
+// writeValues writes a count and the coordinates, which are entropy-coded, bit-packed or in whole
+// bytes, depending on the format.
 func (f wireFormat) writeValues(w *canon.Writer, v []int32) {
 	switch {
 	case f.coded:
@@ -122,8 +123,9 @@ func (f wireFormat) writeValues(w *canon.Writer, v []int32) {
 	}
 }
 
-// openValues begins to read what writeValues wrote. Unless they are in whole bytes, there are at
-// most maxN coordinates, and each block but the last must have blockLength of them.
+// openValues returns a reader for coordinates written by writeValues. In the bit-packed and
+// entropy-coded formats, it accepts at most maxN coordinates, and the caller must read them in
+// blocks of blockLength, except for the last block.
 func (f wireFormat) openValues(r *canon.Reader, maxN int) *intReader[int32] {
 	if !f.coded && f.bits == 0 {
 		return newIntReader[int32](r)
@@ -140,7 +142,7 @@ func (f wireFormat) openValues(r *canon.Reader, maxN int) *intReader[int32] {
 	}}
 }
 
-// readValues reads all that writeValues wrote. An empty slice comes back as nil.
+// readValues reads all coordinates written by writeValues. It returns nil for an empty list.
 func (f wireFormat) readValues(r *canon.Reader, maxN int) []int32 {
 	from := f.openValues(r, maxN)
 	if from.length == 0 {
@@ -153,14 +155,14 @@ func (f wireFormat) readValues(r *canon.Reader, maxN int) []int32 {
 	return v
 }
 
-// readCount reads the number of packed or coded integers. It refuses more than maxN, and more than
-// the input holds.
+// readCount reads the length of a bit-packed or entropy-coded list. It rejects a length that
+// exceeds maxN or that the remaining input cannot hold.
 func (f wireFormat) readCount(r *canon.Reader, maxN int) int {
 	n := r.Uint()
 	if n > uint64(maxN) {
-		r.Fail("%d integers, want at most %d", n, maxN)
+		r.Fail("got %d integers; expected at most %d", n, maxN)
 	} else if max(int(n)/entropy.Block, entropy.FixedSize(int(n), f.bits)) > r.Left() {
-		r.Fail("count %d is more than the input holds", n)
+		r.Fail("count %d is too large for the remaining input", n)
 	}
 	if r.Err() != nil {
 		return 0
@@ -176,7 +178,8 @@ func (f wireFormat) writeScalars(w *canon.Writer, u *Update) {
 	}
 }
 
-// readScalars reads what writeScalars wrote after a number of vectors.
+// readScalars reads scalars written by writeScalars. vectors is the number of vectors in the
+// payload.
 func (f wireFormat) readScalars(r *canon.Reader, vectors, maxN int) []int64 {
 	if f.sparse && vectors == 0 {
 		return readSparseScalars(r, maxN)
@@ -184,7 +187,7 @@ func (f wireFormat) readScalars(r *canon.Reader, vectors, maxN int) []int64 {
 	return f.countsReader(min(maxN, maxScalars))(r)
 }
 
-// writeCounts writes scalars, or a histogram or the further sums of an evaluation.
+// writeCounts writes a list of scalars, a histogram or the Sums of an evaluation.
 func (f wireFormat) writeCounts(w *canon.Writer, v []int64) {
 	if f.coded {
 		writeCoded(w, v)
@@ -193,8 +196,8 @@ func (f wireFormat) writeCounts(w *canon.Writer, v []int64) {
 	}
 }
 
-// countsReader returns a reader of what writeCounts wrote. It decodes at most maxN entropy-coded
-// integers in all its calls.
+// countsReader returns a function that reads a list written by writeCounts. The function decodes at
+// most maxN entropy-coded integers in total, across all calls.
 func (f wireFormat) countsReader(maxN int) func(*canon.Reader) []int64 {
 	if !f.coded {
 		return readInts[int64]

@@ -1,4 +1,4 @@
-// Command attack runs an experiment whose liars do what they like.
+// Command attack runs an experiment in which Byzantine nodes use a custom attack.
 package main
 
 import (
@@ -11,10 +11,10 @@ import (
 	"choir.example/simulate/attack"
 )
 
-// standstill sends what would undo the work of those who are honest.
+// standstill is an attack whose updates cancel out those of the honest nodes.
 type standstill struct{ attack.Honest }
 
-// Forge implements attack.Attack. Examples stay as attack.Honest leaves them.
+// Forge implements attack.Attack. The embedded attack.Honest leaves the examples unchanged.
 func (standstill) Forge(r *attack.Round) {
 	for i := range r.Sent {
 		r.Sent[i] = make([]float64, len(r.Own[i]))
@@ -28,8 +28,8 @@ func (standstill) Forge(r *attack.Round) {
 
 func main() {
 	quick, _ := simulate.BuiltinNamed("quick")
-	quick.Partition.Kind = "iid" // rules tell liars apart by how they differ
-	quick.Cohort.Nodes = 0       // all nodes, so that as many liars take part in each round
+	quick.Partition.Kind = "iid" // robust rules assume that honest updates are similar
+	quick.Cohort.Nodes = 0       // invite all nodes, so every round has all 4 Byzantine nodes
 	quick.Fleet.Liars = attack.Settings{Nodes: 4}
 	quick.Own.Attack = standstill{}
 	quick.Robust = fedavg.RobustSettings{Rule: "trimmed-mean", F: 4}

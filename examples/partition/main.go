@@ -1,4 +1,4 @@
-// Command partition runs an experiment whose examples are dealt in a way of its own.
+// Command partition runs an experiment with a custom partition of the examples among nodes.
 package main
 
 import (

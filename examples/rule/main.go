@@ -1,4 +1,4 @@
-// Command rule runs an experiment whose updates are combined by a rule of its own.
+// Command rule runs an experiment with a custom aggregation rule.
 package main
 
 import (
@@ -10,13 +10,13 @@ import (
 	"choir.example/simulate"
 )
 
-// middle is, coordinate by coordinate, the middle between the least and the most that anybody says.
+// middle returns, for each coordinate, the midpoint between the smallest and the largest value.
 type middle struct{}
 
-// Check implements fedavg.Rule: any number of updates will do.
+// Check implements fedavg.Rule. It accepts any number of updates.
 func (middle) Check(updates int) error { return nil }
 
-// Needs implements fedavg.Rule: nothing beside the vectors.
+// Needs implements fedavg.Rule. This rule reads only the vectors.
 func (middle) Needs() fedavg.RuleNeeds { return fedavg.RuleNeeds{} }
 
 // Combine implements fedavg.Rule.

@@ -1,4 +1,4 @@
-// Command strategy runs an experiment with a strategy of its own.
+// Command strategy runs an experiment with a custom strategy.
 package main
 
 import (
@@ -11,13 +11,13 @@ import (
 	"choir.example/simulate"
 )
 
-// careful is federated averaging whose server takes no step longer than Radius.
+// careful is federated averaging that limits the length of the server's step to Radius.
 type careful struct {
 	fedavg.FedAvg
-	Radius float64 // L2 norm, in units of a parameter
+	Radius float64 // maximum L2 norm of a step, in parameter units
 }
 
-// Server implements fedavg.Strategy. All else is as fedavg.FedAvg has it.
+// Server implements fedavg.Strategy. The other methods come from fedavg.FedAvg.
 func (c careful) Server(r *fedavg.Round) error {
 	sum := 0.0
 	for _, d := range r.Delta() {

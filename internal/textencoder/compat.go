@@ -12,11 +12,12 @@ import (
 	"choir.example/internal/modelimport"
 )
 
-// The newest major versions of the libraries that have written testdata.
+// The newest tested major versions of the Python libraries, which generated the files in testdata.
 const newestTransformers, newestSentenceTransformers = 5, 6
 
-// CompatibilityWarnings returns warnings about the versions and the unknown keys of a folder's JSON
-// files. Each begins with the file's name. Files that cannot be read are for Convert to report.
+// CompatibilityWarnings returns warnings about untested library versions and unknown keys in a
+// model directory's JSON files. Each warning starts with the file name. Unreadable files are
+// skipped, because Convert reports them.
 func CompatibilityWarnings(folder fs.FS) (warnings []string) {
 	all := maps.Clone(knownKeys)
 	var modules []struct{ Path string }
@@ -33,7 +34,7 @@ func CompatibilityWarnings(folder fs.FS) (warnings []string) {
 		}
 		var keys modelimport.UnknownKeys
 		keys.AddJSON(file, all[name])
-		shown := strings.Trim(strconv.Quote(name), `"`) // a module's path may reach a terminal
+		shown := strings.Trim(strconv.Quote(name), `"`) // escape control characters for the terminal
 		for _, warning := range append(versionWarning(name, file), keys.Warnings("keys")...) {
 			warnings = append(warnings, shown+": "+warning)
 		}
@@ -41,7 +42,8 @@ func CompatibilityWarnings(folder fs.FS) (warnings []string) {
 	return warnings
 }
 
-// versionWarning returns a warning if a file names a newer major version of its library or format.
+// versionWarning returns a warning if a file declares a major version of its library or format that
+// is newer than the tested one.
 func versionWarning(name string, file []byte) []string {
 	var c struct {
 		Transformers string `json:"transformers_version"`
@@ -70,7 +72,8 @@ func versionWarning(name string, file []byte) []string {
 	return []string{modelimport.VersionWarnings(format, version, "up to "+strconv.Itoa(newest)+".x")}
 }
 
-// knownKeys has, by file, the keys that are read or that change no vector.
+// knownKeys lists, for each file, the JSON keys that choir either reads or can ignore because they
+// do not affect the vectors.
 var knownKeys = map[string]modelimport.Layout{
 	"modules.json": {"": "idx name path type"},
 	"config.json": {"": `model_type hidden_act position_embedding_type is_decoder vocab_size
@@ -115,7 +118,8 @@ const (
 	splitterKeys = "type pretokenizers replacement str_rep add_prefix_space prepend_scheme split"
 )
 
-// moduleKeys has the keys in the folders of Transformer, which has none, Pooling and Normalize.
+// moduleKeys lists the known keys in the config.json of each module: Transformer (which has none of
+// its own), Pooling and Normalize.
 var moduleKeys = []string{"",
 	`embedding_dimension word_embedding_dimension include_prompt pooling_mode pooling_mode_cls_token
 	pooling_mode_mean_tokens pooling_mode_max_tokens pooling_mode_mean_sqrt_len_tokens

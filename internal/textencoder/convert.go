@@ -14,8 +14,9 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Convert reads a folder of sentence-transformers, and returns choir's file of it. The same folder
-// gives the same bytes on every machine. An error names what the folder has that is not supported.
+// Convert converts a sentence-transformers model directory to choir's encoder file format. The same
+// directory gives the same bytes on every machine. If the model is not supported, the error names
+// the unsupported feature.
 func Convert(folder fs.FS, p Precision) ([]byte, error) {
 	d, err := readConfig(folder)
 	if err != nil {
@@ -39,8 +40,8 @@ func Convert(folder fs.FS, p Precision) ([]byte, error) {
 	return w.file()
 }
 
-// weightConverter turns the tensors of transformers' BertModel into those of a file. It keeps the
-// first error.
+// weightConverter converts the tensors of the transformers library's BertModel to those of an
+// encoder file. It records the first error.
 type weightConverter struct {
 	*encoderConfig
 	from map[string]safetensors.Tensor
@@ -75,8 +76,8 @@ func convertWeights(folder fs.FS, d *encoderConfig) (*weightConverter, error) {
 	return w, nil
 }
 
-// get returns the first rows of a tensor, whose further axes have that shape. It is nil after an
-// error.
+// get returns the first rows rows of the named tensor as float32. The tensor's other dimensions
+// must equal shape. get returns nil after an error.
 func (w *weightConverter) get(name string, rows int, shape ...int) []float32 {
 	t, has := w.from[name]
 	if !has {
@@ -84,7 +85,8 @@ func (w *weightConverter) get(name string, rows int, shape ...int) []float32 {
 	}
 	widen := safetensors.ToFloat32[t.DType]
 	if widen == nil || len(t.Shape) == 0 || t.Shape[0] < rows || !slices.Equal(t.Shape[1:], shape) {
-		w.err = cmp.Or(w.err, fmt.Errorf("tensor %s is %s %v, want floats of %v", name,
+		w.err = cmp.Or(w.err, fmt.Errorf("tensor %s is %s %v; expected a floating-point tensor of "+
+			"shape %v", name,
 			cmp.Or(t.DType, "missing"), t.Shape, append([]int{rows}, shape...)))
 	}
 	if w.err != nil {
@@ -92,7 +94,7 @@ func (w *weightConverter) get(name string, rows int, shape ...int) []float32 {
 	}
 	values := widen(nil, t.Body[:len(t.Body)/t.Shape[0]*rows])
 	if top := float64(kernel.MaxAbs(values)); math.IsNaN(top) || math.IsInf(top, 0) {
-		w.err = fmt.Errorf("tensor %s has values that are not finite", name)
+		w.err = fmt.Errorf("tensor %s contains NaN or infinite values", name)
 	}
 	return values
 }
@@ -129,7 +131,7 @@ func (w *weightConverter) norm(name, from string) {
 	}
 }
 
-// dense writes one layer whose outputs are those of all these.
+// dense writes one dense layer that concatenates the outputs of the source layers named in from.
 func (w *weightConverter) dense(name string, inputs, outputs int, from ...string) {
 	var weights, bias []float32
 	for _, one := range from {
@@ -154,7 +156,7 @@ func (w *weightConverter) dense(name string, inputs, outputs int, from ...string
 	w.put(name+".scale", "F32", raw.Bytes(scales), outputs)
 }
 
-// quantiseRows rounds each row of a matrix by its own scale.
+// quantiseRows quantises a matrix to int8, with a separate scale for each row.
 func quantiseRows(
 	values []float32, width int, round func([]int8, []float32) float32,
 ) (ints []int8, scales []float32) {
@@ -176,14 +178,16 @@ func (w *weightConverter) file() ([]byte, error) {
 	}
 	file := bytes.Join(parts, nil)
 	if len(file) > MaxBytes {
-		return nil, fmt.Errorf("it takes %d MiB, want at most %d", len(file)>>20, MaxBytes>>20)
+		return nil, fmt.Errorf("the converted encoder is %d MiB; expected at most %d MiB",
+			len(file)>>20, MaxBytes>>20)
 	}
 	_, err = open(file)
 	return file, err
 }
 
-// alignedParts returns the parts of a file in which the rows of panels are cache lines: such
-// tensors come first, and spaces after the description lengthen the header.
+// alignedParts returns the pieces of a file in which the packed weight panels are aligned to cache
+// lines. It puts tensors whose size is a multiple of a cache line first, and pads the header by
+// appending spaces to the description.
 func alignedParts(description string, all []safetensors.Tensor) ([][]byte, error) {
 	const line = 64
 	safetensors.Align(all)

@@ -1,15 +1,16 @@
-// Package textencoder runs a frozen pretrained text encoder of the BERT kind (Devlin et al. 2019),
-// as sentence-transformers does (Reimers and Gurevych 2019).
+// Package textencoder computes text embeddings with a frozen, pretrained BERT encoder (Devlin et
+// al. 2019), in the same way as sentence-transformers (Reimers and Gurevych 2019).
 //
-//	file, err := textencoder.Convert(os.DirFS(folder), textencoder.Int8)
+//	file, err := textencoder.Convert(os.DirFS(dir), textencoder.Int8)
 //	e, err := textencoder.Open(file)
-//	cut := e.Encode("Where is my parcel?", vector)
+//	truncated := e.Encode("Where is my parcel?", vector)
 //
-// Convert reads a published folder, and writes the one file that coordinators and nodes hold. Open
-// reads that file in place, so it may be mapped. The package runs no code of the folder's, and
-// contacts nobody.
+// [Convert] turns a published model directory into the single file that coordinators and nodes
+// store. [Open] uses that file without copying it, so the file can be memory-mapped. The package
+// never runs code from the model directory, and makes no network connections.
 //
-// Each text is computed alone. So its vector has the same bits, whatever else is encoded.
+// Texts are not batched, so a text's vector is bit-identical regardless of which other texts are
+// encoded.
 package textencoder
 
 import (
@@ -23,12 +24,12 @@ import (
 	"choir.example/internal/textencoder/tokens"
 )
 
-// metadataKey names the description among a file's metadata.
+// metadataKey is the safetensors metadata key that holds the encoderConfig as JSON.
 const metadataKey = "choir-encoder"
 
-// Limits of an encoder. BERT's base model is within them.
+// Size limits for an encoder. BERT-base is within them.
 const (
-	MaxBytes  = 512 << 20 // of a converted file
+	MaxBytes  = 512 << 20 // maximum size of a converted file
 	maxLayers = 24
 	maxTokens = 512
 	maxInner  = 4096
@@ -36,41 +37,42 @@ const (
 	maxPrompt = 1024
 )
 
-// encoderConfig is the part of a file beside its tensors.
+// encoderConfig describes an encoder. It is stored in the metadata of the encoder file.
 type encoderConfig struct {
 	Version int       `json:"version"`
 	Weights Precision `json:"weights"`
-	IDs     int       `json:"ids"` // rows in the table of tokens
+	IDs     int       `json:"ids"` // vocabulary size: number of rows in the token embedding table
 	Dim     int       `json:"dim"`
-	Inner   int       `json:"inner"` // width within a feed-forward block
+	Inner   int       `json:"inner"` // hidden size of a feed-forward block
 	Heads   int       `json:"heads"`
 	Layers  int       `json:"layers"`
-	Tokens  int       `json:"tokens"`  // the most in a text
-	Epsilon float32   `json:"epsilon"` // of layer norms
+	Tokens  int       `json:"tokens"`  // maximum number of tokens per text
+	Epsilon float32   `json:"epsilon"` // epsilon of the layer normalisation
 
-	Pooling    string        `json:"pooling"`               // mean, cls or max
-	Prompt     string        `json:"prompt,omitempty"`      // comes before each text
-	SkipPrompt bool          `json:"skip_prompt,omitempty"` // whether pooling leaves it out
-	Lower      bool          `json:"lower,omitempty"`       // whether texts are lowered first
+	Pooling string `json:"pooling"`          // mean, cls or max
+	Prompt  string `json:"prompt,omitempty"` // prepended to each text
+	// whether pooling excludes the prompt's tokens
+	SkipPrompt bool          `json:"skip_prompt,omitempty"`
+	Lower      bool          `json:"lower,omitempty"` // whether texts are lower-cased first
 	Tokeniser  tokens.Config `json:"tokeniser"`
-	Bert       *bertSettings `json:"bert,omitempty"` // they override the tokeniser's; may be nil
+	Bert       *bertSettings `json:"bert,omitempty"` // overrides settings in Tokeniser; may be nil
 }
 
-// Precision is the type of an encoder's weights.
+// Precision is the numeric type of an encoder's weights.
 type Precision string
 
-// Nodes run Int8. Float32 is the reference for it.
+// Supported precisions. Nodes use Int8. Float32 is the reference against which Int8 is checked.
 const (
 	Int8    Precision = "int8"
 	Float32 Precision = "float32"
 )
 
-// maxVersion is the newest version of a file. Version 2 adds tokens.Spaces.
+// maxVersion is the newest version of the encoder file format. Version 2 adds tokens.Spaces.
 const maxVersion = 2
 
-// minVersion returns the oldest version that can describe the encoder. Earlier programs ignore keys
-// that they do not know, so only the version makes them refuse a file that they would misread.
-// Other files keep their version, and so their digest.
+// minVersion returns the oldest format version that can describe the encoder. Older versions of
+// choir ignore unknown keys, so only a higher format version makes them reject a file that they
+// would misread. Encoders that need no new keys keep their version, and therefore their digest.
 func (d *encoderConfig) minVersion() int {
 	if d.Tokeniser.Spaces != (tokens.Spaces{}) {
 		return 2
@@ -82,36 +84,38 @@ func (d *encoderConfig) check() error {
 	within := func(n, limit int) bool { return n >= 1 && n <= limit }
 	switch {
 	case !within(d.Version, maxVersion) || d.Weights != Int8 && d.Weights != Float32:
-		return fmt.Errorf("version %d with weights in %.20q is not known; upgrade choir",
+		return fmt.Errorf("encoder file version %d with %.20q weights is not supported; upgrade choir",
 			d.Version, d.Weights)
 	case !within(d.IDs, maxIDs) || !within(d.Dim, textvalue.MaxDim) || !within(d.Inner, maxInner) ||
 		!within(d.Layers, maxLayers):
-		return fmt.Errorf("it has %d tokens, %d layers and the widths %d and %d; "+
-			"want at most %d, %d, %d and %d", d.IDs, d.Layers, d.Dim, d.Inner,
+		return fmt.Errorf("the model has a vocabulary of %d tokens, %d layers, hidden size %d and "+
+			"intermediate size %d; the limits are %d, %d, %d and %d", d.IDs, d.Layers, d.Dim, d.Inner,
 			maxIDs, maxLayers, textvalue.MaxDim, maxInner)
 	case !within(d.Heads, d.Dim) || d.Dim%d.Heads != 0:
-		return fmt.Errorf("%d heads do not divide the width %d", d.Heads, d.Dim)
+		return fmt.Errorf("the number of attention heads (%d) does not divide the hidden size (%d)",
+			d.Heads, d.Dim)
 	case d.Tokens < 3 || d.Tokens > maxTokens || !(d.Epsilon > 0 && d.Epsilon < 1):
-		return errors.New("its length or the epsilon of its norms is out of range")
+		return errors.New("the model's maximum sequence length or layer normalisation epsilon is out " +
+			"of range")
 	case d.Pooling != "mean" && d.Pooling != "cls" && d.Pooling != "max":
-		return fmt.Errorf("its pooling is %.30q, want mean, cls or max", d.Pooling)
+		return fmt.Errorf("the pooling mode is %.30q; expected mean, cls or max", d.Pooling)
 	case len(d.Prompt) > maxPrompt:
-		return fmt.Errorf("its prompt has more than %d bytes", maxPrompt)
+		return fmt.Errorf("the model's prompt is longer than %d bytes", maxPrompt)
 	}
 	return nil
 }
 
-// Encoder is safe for concurrent use.
+// Encoder computes embedding vectors for texts. It is safe for concurrent use.
 type Encoder struct {
 	encoderConfig
 	tokeniser *tokens.Tokeniser
 	network   network
-	skipped   int // tokens that pooling leaves out
+	skipped   int // number of leading tokens that pooling excludes
 	scratch   scratchPool
 }
 
-// Open reads a file of Convert. It keeps the bytes, and only reads them. It copies no weights if
-// they begin at a multiple of eight bytes.
+// Open loads an encoder from a file written by Convert. The encoder retains file but does not
+// modify it. The weights are not copied if file is aligned to eight bytes.
 func Open(file []byte) (*Encoder, error) {
 	e, err := open(file)
 	if err != nil {
@@ -127,7 +131,7 @@ func open(file []byte) (*Encoder, error) {
 	}
 	e := &Encoder{}
 	if err := json.Unmarshal([]byte(f.Metadata[metadataKey]), &e.encoderConfig); err != nil {
-		return nil, errors.New("the file is no encoder of choir's")
+		return nil, errors.New("the file is not a choir encoder file")
 	}
 	if err := e.check(); err != nil {
 		return nil, err
@@ -147,28 +151,31 @@ func open(file []byte) (*Encoder, error) {
 	return e, err
 }
 
-// Width is the length of a vector.
+// Width returns the dimension of the embedding vectors.
 func (e *Encoder) Width() int { return e.Dim }
 
-// MaxTokens is the largest number of tokens that the encoder reads of a text.
+// MaxTokens returns the maximum number of tokens per text. Longer texts are truncated.
 func (e *Encoder) MaxTokens() int { return e.Tokens }
 
-// MemoryBytes is the most that one call of Encode takes, in bytes, beside the file. The encoder
-// keeps that memory for as many calls as have run at once.
+// MemoryBytes returns the maximum memory, in bytes, that one call of Encode uses in addition to the
+// file. The encoder keeps this memory for reuse, once for each call at the peak number of
+// concurrent calls.
 func (e *Encoder) MemoryBytes() int64 {
 	return scratchBytes(&e.encoderConfig, max(e.Tokens, chunkTokens)) + tokeniserBytes
 }
 
-// tokeniserBytes bounds what a text that a row can hold takes on its way to tokens.
+// tokeniserBytes is an upper bound on the memory needed to tokenise the longest text that a row can
+// hold.
 const tokeniserBytes = 768 << 10
 
-// Tokenise returns the tokens that Encode reads, and whether the text has lost its end.
+// Tokenise returns the token ids that Encode would use for a text, and reports whether the text was
+// truncated.
 func (e *Encoder) Tokenise(text string) (ids []int32, cut bool) {
 	return e.tokeniser.Append(nil, strings.ToValidUTF8(e.Prompt+text, "\ufffd"), e.Tokens)
 }
 
-// Encode writes a text's vector, of any length in space, to Width numbers. It reports whether the
-// text was cut.
+// Encode writes a text's embedding to the first Width elements of vector. The embedding is not
+// normalised. Encode reports whether the text was truncated.
 func (e *Encoder) Encode(text string, vector []float32) (cut bool) {
 	ids, cut := e.Tokenise(text)
 	s := e.scratch.get()
@@ -177,14 +184,15 @@ func (e *Encoder) Encode(text string, vector []float32) (cut bool) {
 	return cut
 }
 
-// Round returns a text's vector as rows hold it, and whether the text was cut.
+// Round returns a text's embedding in the quantised form that rows store, and reports whether the
+// text was truncated.
 func (e *Encoder) Round(text string) (_ textvalue.Rounded, cut bool) {
 	vector := make([]float32, e.Dim)
 	cut = e.Encode(text, vector)
 	return textvalue.Round(vector), cut || textvalue.IsFull(text)
 }
 
-// pool makes one vector of those of the tokens.
+// pool combines the token vectors in states into one vector, using the encoder's pooling mode.
 func (e *Encoder) pool(states, vector []float32) {
 	n := len(states) / e.Dim
 	from := min(e.skipped, n-1)

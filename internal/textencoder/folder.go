@@ -16,15 +16,16 @@ import (
 	"choir.example/internal/textencoder/tokens"
 )
 
-// Limits of a published folder's files.
+// Size limits for the files in a model directory.
 const (
 	maxWeightBytes    = 1 << 30
 	maxTokenizerBytes = 32 << 20
 	maxConfigBytes    = 1 << 20
 )
 
-// Check returns the error that Convert would, as far as a folder's small files tell. So nobody
-// needs to fetch the weights of an encoder that is not supported.
+// Check returns the error that Convert would return for a model directory's configuration files. It
+// reads neither the weights nor the tokeniser, so callers can reject an unsupported encoder before
+// they download its weights.
 func Check(folder fs.FS) error {
 	d, err := readConfig(folder)
 	if err != nil {
@@ -34,8 +35,9 @@ func Check(folder fs.FS) error {
 	return d.check()
 }
 
-// CheckTokeniser returns the error that Convert would for a folder's tokeniser, and reads no
-// weights. It takes a second for a large vocabulary, so Check leaves it out.
+// CheckTokeniser returns the error that Convert would return for a model directory's tokeniser. It
+// does not read the weights. It is separate from Check because it takes about a second for a large
+// vocabulary.
 func CheckTokeniser(folder fs.FS) error {
 	d, err := readConfig(folder)
 	if err != nil {
@@ -49,7 +51,7 @@ func CheckTokeniser(folder fs.FS) error {
 	return err
 }
 
-// readConfig reads all of a folder but its weights and its tokeniser.
+// readConfig reads a model directory's configuration, without the weights and the tokeniser.
 func readConfig(folder fs.FS) (d encoderConfig, err error) {
 	for _, read := range []func(fs.FS) error{d.readModel, d.readModules, d.readTransformer,
 		d.readPrompt} {
@@ -60,7 +62,8 @@ func readConfig(folder fs.FS) (d encoderConfig, err error) {
 	return d, nil
 }
 
-// readTransformer reads how texts become tokens, apart from the tokeniser itself.
+// readTransformer reads the tokenisation settings that are not in tokenizer.json, such as the
+// maximum length.
 func (d *encoderConfig) readTransformer(folder fs.FS) error {
 	const name = "sentence_bert_config.json"
 	var c struct {
@@ -75,12 +78,12 @@ func (d *encoderConfig) readTransformer(folder fs.FS) error {
 		return err
 	}
 	if c.Task != "" && c.Task != "feature-extraction" {
-		return fmt.Errorf("its task is %.30q, want feature-extraction", c.Task)
+		return fmt.Errorf("the model's task is %.30q; expected feature-extraction", c.Task)
 	}
 	for _, key := range []string{"processing_kwargs", "processor_kwargs", "tokenizer_args",
 		"config_kwargs", "config_args"} {
 		if arguments, _ := all[key].(map[string]any); len(arguments) > 0 {
-			return fmt.Errorf("%s has %s, which are not supported", name, key)
+			return fmt.Errorf("%s sets %s, which is not supported", name, key)
 		}
 	}
 	length := cmp.Or(c.Length, int(min(max(t.Length, -1), maxTokens)), maxTokens)
@@ -88,7 +91,8 @@ func (d *encoderConfig) readTransformer(folder fs.FS) error {
 	return nil
 }
 
-// readPrompt reads the prompt that sentence-transformers uses if its caller names none.
+// readPrompt reads the default prompt, which sentence-transformers uses if its caller specifies
+// none.
 func (d *encoderConfig) readPrompt(folder fs.FS) error {
 	var c struct {
 		Prompts map[string]string
@@ -101,9 +105,10 @@ func (d *encoderConfig) readPrompt(folder fs.FS) error {
 	prompt, has := c.Prompts[c.Default]
 	switch {
 	case c.Default != "" && !has:
-		return fmt.Errorf("its default_prompt_name %.30q is not among its prompts", c.Default)
+		return fmt.Errorf("default_prompt_name is %.30q, which is not one of the model's prompts",
+			c.Default)
 	case c.Dim != 0 && c.Dim < d.Dim:
-		return fmt.Errorf("its truncate_dim is %d, want whole vectors", c.Dim)
+		return fmt.Errorf("truncate_dim is %d, but truncated vectors are not supported", c.Dim)
 	}
 	d.Prompt = prompt
 	return nil
@@ -127,42 +132,43 @@ func (d *encoderConfig) readModel(folder fs.FS) error {
 	case err != nil:
 		return err
 	case c.Decoder:
-		return errors.New("it is a decoder, want an encoder of the type bert")
+		return errors.New("the model is a decoder; expected an encoder of type bert")
 	case c.Type != "bert":
-		return fmt.Errorf("it is a model of the type %.30q, want an encoder of the type bert", c.Type)
+		return fmt.Errorf("the model type is %.30q; expected an encoder of type bert", c.Type)
 	case cmp.Or(c.Activation, "gelu") != "gelu":
-		return fmt.Errorf("its activation is %.30q, want gelu", c.Activation)
+		return fmt.Errorf("the model's activation function is %.30q; expected gelu", c.Activation)
 	case cmp.Or(c.Positions, "absolute") != "absolute":
-		return fmt.Errorf("its positions are %.30q, want absolute ones", c.Positions)
+		return fmt.Errorf("the model's position embedding type is %.30q; expected absolute", c.Positions)
 	}
 	d.IDs, d.Dim, d.Inner, d.Heads, d.Layers = c.IDs, c.Dim, c.Inner, c.Heads, c.Layers
 	d.Tokens, d.Epsilon = c.Tokens, cmp.Or(c.Epsilon, 1e-12)
 	return nil
 }
 
-// readModules reads the pooling. Normalize changes nothing, as models read only a vector's
-// direction.
+// readModules reads the pooling settings. A Normalize module is ignored, because choir's models use
+// only the direction of a vector.
 func (d *encoderConfig) readModules(folder fs.FS) error {
 	var modules []struct{ Path, Type string }
 	if err := readJSON(folder, "modules.json", &modules); errors.Is(err, fs.ErrNotExist) {
-		return errors.New("it has no modules.json, so it is no model of sentence-transformers")
+		return errors.New("modules.json is missing, so this is not a sentence-transformers model")
 	} else if err != nil {
 		return err
 	}
 	var kinds []string
 	for _, m := range modules {
-		if strings.HasPrefix(m.Type, "sentence_transformers.") { // others are the folder's own code
+		if strings.HasPrefix(m.Type, "sentence_transformers.") { // other types are custom code
 			m.Type = m.Type[strings.LastIndex(m.Type, ".")+1:]
 		}
-		kinds = append(kinds, strings.Trim(strconv.Quote(m.Type), `"`)) // it may reach a terminal
+		kinds = append(kinds, strings.Trim(strconv.Quote(m.Type), `"`)) // escape for the terminal
 	}
 	defaults := []string{"Transformer", "Pooling", "Normalize"}
 	if !slices.Equal(kinds, defaults) && !slices.Equal(kinds, defaults[:2]) || modules[0].Path != "" {
-		return fmt.Errorf("its modules are %.100s; want Transformer in the folder itself, Pooling, "+
-			"and perhaps Normalize", strings.Join(kinds, ", "))
+		return fmt.Errorf("the model's modules are %.100s; expected Transformer (in the top-level "+
+			"directory), Pooling and optionally Normalize", strings.Join(kinds, ", "))
 	}
 	if strings.ContainsFunc(modules[1].Path, unicode.IsControl) {
-		return fmt.Errorf("its pooling is in %.60q, want a plain name", modules[1].Path)
+		return fmt.Errorf("the path of the pooling module, %.60q, contains control characters",
+			modules[1].Path)
 	}
 	var pooling map[string]any
 	if err := readJSON(folder, path.Join(modules[1].Path, "config.json"), &pooling); err != nil {
@@ -179,7 +185,7 @@ func (d *encoderConfig) readModules(folder fs.FS) error {
 	}
 	slices.Sort(modes)
 	d.Pooling = strings.TrimSuffix(strings.TrimSuffix(strings.Join(modes, " and "), "_tokens"),
-		"_sqrt_len") // which has the mean's direction
+		"_sqrt_len") // mean_sqrt_len gives the same direction as mean
 	d.Pooling = cmp.Or(d.Pooling, "mean")
 	d.SkipPrompt = pooling["include_prompt"] == false
 	return nil
@@ -203,8 +209,8 @@ func readJSON(folder fs.FS, name string, v any) error {
 	return nil
 }
 
-// readFile reads a regular file of at most limit bytes. As in transformers, a vocab.txt stands in
-// for a missing tokenizer.json.
+// readFile reads a regular file of at most limit bytes. Like the transformers library, it falls
+// back to vocab.txt if tokenizer.json is missing.
 func readFile(folder fs.FS, name string, limit int64) ([]byte, error) {
 	info, err := fs.Stat(folder, name)
 	if name == "tokenizer.json" && errors.Is(err, fs.ErrNotExist) {
@@ -214,7 +220,7 @@ func readFile(folder fs.FS, name string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() || info.Size() > limit {
-		return nil, fmt.Errorf("%s: want a file of at most %d MiB", name, limit>>20)
+		return nil, fmt.Errorf("%s: expected a regular file of at most %d MiB", name, limit>>20)
 	}
 	f, err := folder.Open(name)
 	if err != nil {

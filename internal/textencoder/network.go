@@ -7,20 +7,21 @@ import (
 	"choir.example/model/kernel"
 )
 
-// network has the weights of BERT, in the memory of its file.
+// network holds BERT's weights. Its slices point into the encoder file.
 type network struct {
 	words     embeddingTable
-	positions []float32 // with the embedding of the first segment
+	positions []float32 // position embeddings plus the embedding of the first token type
 	norm      norm
 	blocks    []block
 }
 
 type block struct {
-	qkv, attentionOut, up, down dense // attend gives queries, keys and values
+	qkv, attentionOut, up, down dense // qkv computes queries, keys and values
 	attentionNorm, outputNorm   norm
 }
 
-// embeddingTable has a vector for each token: floats, or else ints with a scale for each token.
+// embeddingTable holds a vector for each token, either as floats or as int8 values with one scale
+// per token.
 type embeddingTable struct {
 	floats, scales []float32
 	ints           []int8
@@ -28,13 +29,14 @@ type embeddingTable struct {
 
 type norm struct{ weight, bias []float32 }
 
-// dense is a layer with floats of inputs × outputs, or else with packed ints and their scales.
+// dense is a fully connected layer. Its weights are either an inputs × outputs float matrix, or
+// packed int8 values with scales.
 type dense struct {
 	kernel.Int8Layer
 	floats []float32
 }
 
-// run returns the last layer's vector for each token. They lie in s.
+// run returns the last layer's output vector for each token. The result points into s.
 func (n *network) run(d *encoderConfig, ids []int32, s *scratch) []float32 {
 	s.reserve(d, len(ids))
 	x := s.x[:len(ids)*d.Dim]
@@ -57,7 +59,8 @@ func (n *network) run(d *encoderConfig, ids []int32, s *scratch) []float32 {
 	return x
 }
 
-// feedForward updates the vectors x of a chunk with their attention, and then feeds them forward.
+// feedForward adds the projected attention output to x, the token vectors of one chunk, and then
+// applies the feed-forward sublayer in place.
 func (b *block) feedForward(x []float32, attention kernel.Matrix, d *encoderConfig, s *scratch) {
 	rows := len(x) / d.Dim
 	b.attentionOut.apply(s.y, attention, rows, s)
@@ -87,8 +90,8 @@ func (n norm) apply(x []float32, epsilon float32) {
 	}
 }
 
-// apply writes the layer's outputs for at most a chunk of rows to y. Each row is rounded by its own
-// scale.
+// apply writes the layer's outputs for at most chunkTokens rows to y. With int8 weights, each input
+// row is quantised with its own scale.
 func (l *dense) apply(y []float32, x kernel.Matrix, rows int, s *scratch) {
 	n, k := l.Outputs, l.Inputs
 	if l.floats != nil {
@@ -102,10 +105,10 @@ func (l *dense) apply(y []float32, x kernel.Matrix, rows int, s *scratch) {
 	l.Apply(matrix(y, n), s.quantised, s.scales[:rows], kernel.Identity)
 }
 
-// selfAttention replaces the queries of n tokens by their attention.
+// selfAttention computes self-attention for n tokens, and overwrites their queries with the result.
 func selfAttention(n int, d *encoderConfig, s *scratch) {
 	size, stride := d.Dim/d.Heads, 3*d.Dim
-	width := paddedTokens(n) // whole vectors are faster
+	width := paddedTokens(n) // full SIMD vectors are faster
 	keys := s.keys[:size*width]
 	clear(keys)
 	for at := 0; at < d.Dim; at += size {
@@ -125,7 +128,8 @@ func selfAttention(n int, d *encoderConfig, s *scratch) {
 
 func paddedTokens(n int) int { return (n + 7) &^ 7 }
 
-// paddingMask has the scores to add for tokens, and then for the places after the last one.
+// paddingMask is added to attention scores. It holds maxTokens zeros for real tokens, followed by
+// −Inf for padding positions.
 var paddingMask = func() (p [maxTokens + 8]float32) {
 	for i := maxTokens; i < len(p); i++ {
 		p[i] = float32(math.Inf(-1))

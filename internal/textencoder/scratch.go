@@ -6,22 +6,24 @@ import (
 	"choir.example/model/kernel"
 )
 
-// chunkTokens is the number of tokens that are computed together, once all have their keys and
-// values.
+// chunkTokens is the number of tokens that are processed at a time, after the keys and values of
+// all tokens have been computed.
 const chunkTokens = 64
 
-// scratch is the memory for one text of up to so many tokens.
+// scratch holds the working buffers for encoding one text. Its tokens field is the capacity in
+// tokens.
 type scratch struct {
 	tokens int
 	x      []float32 // a vector for each token
-	qkv    []float32 // a query, a key and a value for each token; attention replaces the query
-	keys   []float32 // of one head, transposed
+	qkv    []float32 // each token's query, key and value; the attention output overwrites the query
+	keys   []float32 // the keys of one attention head, transposed
 
-	y, intermediate, scales []float32 // for a chunk
+	y, intermediate, scales []float32 // buffers for one chunk of tokens
 	quantised               []int8
 }
 
-// floatBufferLens returns the lengths of a scratch's x, qkv, keys, y, wide and scales.
+// floatBufferLens returns the lengths of the scratch buffers x, qkv, keys, y, intermediate and
+// scales.
 func floatBufferLens(d *encoderConfig, tokens int) [6]int {
 	return [...]int{tokens * d.Dim, 3 * tokens * d.Dim, paddedTokens(tokens) * d.Dim / d.Heads,
 		chunkTokens * d.Dim, chunkTokens * max(d.Inner, paddedTokens(tokens)), chunkTokens}
@@ -39,7 +41,8 @@ func scratchBytes(d *encoderConfig, tokens int) int64 {
 	return int64(bytes)
 }
 
-// reserve makes room for n tokens. There are only two sizes, so that growing leaves little garbage.
+// reserve grows the buffers to hold n tokens. It uses only two sizes, so that growing creates
+// little garbage.
 func (s *scratch) reserve(d *encoderConfig, n int) {
 	if n <= s.tokens {
 		return
@@ -59,8 +62,8 @@ func (s *scratch) reserve(d *encoderConfig, n int) {
 	}
 }
 
-// scratchPool keeps the scratches that are not in use. A sync.Pool would keep one for each
-// processor, even for a single caller.
+// scratchPool is a free list of scratch buffers. A sync.Pool would keep one buffer per processor,
+// even with a single caller.
 type scratchPool struct {
 	mu   sync.Mutex // guards free
 	free []*scratch

@@ -10,7 +10,7 @@ import (
 	"choir.example/model/kernel"
 )
 
-// tensorReader takes tensors from a converted file, and keeps the first error.
+// tensorReader reads tensors from a converted encoder file, and records the first error.
 type tensorReader struct {
 	*encoderConfig
 	named map[string]safetensors.Tensor

@@ -11,7 +11,7 @@ import (
 	"choir.example/internal/textencoder/tokens"
 )
 
-// tokenizerConfig is a folder's tokenizer_config.json.
+// tokenizerConfig is the content of a model's tokenizer_config.json.
 type tokenizerConfig struct {
 	bertSettings
 	Class  string  `json:"tokenizer_class"`
@@ -19,24 +19,25 @@ type tokenizerConfig struct {
 	Side   string  `json:"truncation_side"`
 }
 
-// bertSettings are those from which transformers' BertTokenizer makes its normaliser. It ignores
-// the one in tokenizer.json.
+// bertSettings holds the settings from which the transformers library's BertTokenizer builds its
+// normaliser. BertTokenizer ignores the normaliser in tokenizer.json.
 type bertSettings struct {
 	Lower   bool  `json:"do_lower_case"`
 	Chinese bool  `json:"tokenize_chinese_chars"`
-	Strip   *bool `json:"strip_accents"` // nil: as Lower
+	Strip   *bool `json:"strip_accents"` // if nil, the value of Lower is used
 }
 
 func readTokenizerConfig(folder fs.FS) (tokenizerConfig, error) {
 	c := tokenizerConfig{bertSettings: bertSettings{Lower: true, Chinese: true}}
 	err := ignoreNotExist(readJSON(folder, "tokenizer_config.json", &c))
 	if err == nil && c.Side != "" && c.Side != "right" {
-		err = fmt.Errorf("its truncation_side is %.30q, want right", c.Side)
+		err = fmt.Errorf("the tokeniser's truncation_side is %.30q; expected right", c.Side)
 	}
 	return c, err
 }
 
-// bert returns nil unless the class is BertTokenizer, which is also the default.
+// bert returns the BERT settings if the tokeniser class is BertTokenizer, which is the default.
+// Otherwise it returns nil.
 func (c tokenizerConfig) bert() *bertSettings {
 	if c.Class != "" && strings.TrimSuffix(c.Class, "Fast") != "BertTokenizer" {
 		return nil
@@ -44,7 +45,7 @@ func (c tokenizerConfig) bert() *bertSettings {
 	return &c.bertSettings
 }
 
-// readTokeniser reads the tokeniser's settings, and returns its tables.
+// readTokeniser reads the tokeniser's settings into d, and returns the tokeniser's tables.
 func (d *encoderConfig) readTokeniser(folder fs.FS) (tables tokens.Tables, _ error) {
 	file, err := readFile(folder, "tokenizer.json", maxTokenizerBytes)
 	if err != nil {
@@ -53,13 +54,13 @@ func (d *encoderConfig) readTokeniser(folder fs.FS) (tables tokens.Tables, _ err
 	if d.Tokeniser, tables, err = tokens.Compile(file); err != nil {
 		return tables, fmt.Errorf("tokenizer.json: %w", err)
 	}
-	// Every version reads this setting from Lower alone.
+	// Store this setting in Lower, the only field from which all versions of choir read it.
 	d.Lower, d.Tokeniser.LowerFirst = d.Lower || d.Tokeniser.LowerFirst, false
 	return tables, nil
 }
 
-// tokeniserConfig returns the tokeniser's settings, with those of the other files that override
-// them.
+// tokeniserConfig returns the tokeniser's settings, with the overrides from the model's other
+// configuration files applied.
 func (d *encoderConfig) tokeniserConfig() tokens.Config {
 	c := d.Tokeniser
 	c.LowerFirst = d.Lower
@@ -70,11 +71,11 @@ func (d *encoderConfig) tokeniserConfig() tokens.Config {
 	return c
 }
 
-// fromVocabulary returns the tokenizer.json that BertTokenizer makes of a vocab.txt.
+// fromVocabulary builds a tokenizer.json from vocab.txt, in the same way as BertTokenizer.
 func fromVocabulary(folder fs.FS) ([]byte, error) {
 	list, err := readFile(folder, "vocab.txt", maxTokenizerBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.New("it has neither tokenizer.json nor vocab.txt")
+		return nil, errors.New("the model has neither tokenizer.json nor vocab.txt")
 	}
 	c, unread := readTokenizerConfig(folder)
 	if err := cmp.Or(err, unread); err != nil {
@@ -89,8 +90,8 @@ func fromVocabulary(folder fs.FS) ([]byte, error) {
 		return nil, err
 	}
 	if c.bert() == nil {
-		return nil, fmt.Errorf("it has no tokenizer.json, and its vocab.txt is for %.30q, "+
-			"want BertTokenizer", c.Class)
+		return nil, fmt.Errorf("the model has no tokenizer.json, and its vocab.txt is for the "+
+			"tokeniser class %.30q; expected BertTokenizer", c.Class)
 	}
 	type object = map[string]any
 	var added []object
@@ -100,7 +101,7 @@ func fromVocabulary(folder fs.FS) ([]byte, error) {
 	named := func(kind, id string) object { return object{kind: object{"id": id}} }
 	return json.Marshal(object{
 		"added_tokens":  added,
-		"normalizer":    object{"type": "BertNormalizer"}, // tokenising has its settings
+		"normalizer":    object{"type": "BertNormalizer"}, // tokeniserConfig supplies the settings
 		"pre_tokenizer": object{"type": "BertPreTokenizer"},
 		"model":         object{"type": "WordPiece", "unk_token": special[0], "vocab": ids},
 		"post_processor": object{"type": "TemplateProcessing",
@@ -111,8 +112,7 @@ func fromVocabulary(folder fs.FS) ([]byte, error) {
 	})
 }
 
-// specialTokens returns the special tokens of a vocab.txt, beginning with the unknown one and those
-// before and after a text.
+// specialTokens returns the special tokens of a vocab.txt, in the order UNK, CLS, SEP, PAD, MASK.
 func specialTokens(folder fs.FS, ids map[string]int) (special []string, _ error) {
 	var c, added map[string]any
 	if err := cmp.Or(ignoreNotExist(readJSON(folder, "tokenizer_config.json", &c)),
@@ -128,14 +128,15 @@ func specialTokens(folder fs.FS, ids map[string]int) (special []string, _ error)
 		token, _ := given.(string)
 		token = cmp.Or(token, "["+strings.ToUpper(kind)+"]")
 		if _, has := ids[token]; !has {
-			return nil, fmt.Errorf("vocab.txt lacks the token %.30q", token)
+			return nil, fmt.Errorf("vocab.txt does not contain the token %.30q", token)
 		}
 		special = append(special, token)
 		delete(added, token)
 		delete(listed, fmt.Sprint(ids[token]))
 	}
 	if len(added)+len(listed) > 0 {
-		return nil, errors.New("it has added tokens beside vocab.txt, which need a tokenizer.json")
+		return nil, errors.New("the model has added tokens in addition to vocab.txt, which requires a " +
+			"tokenizer.json")
 	}
 	return special, nil
 }

@@ -1,5 +1,6 @@
-// Package blob names bulk data, such as models and updates, by a hash of its content. Coordinators
-// store blobs under these ids, and a node that fetches one checks that it got the right bytes.
+// Package blob computes content hashes that identify bulk data, such as models and updates.
+// Coordinators store blobs under these ids, and nodes use the ids to verify the blobs that they
+// download. Use [ID] for a blob in memory, and [Leaves] to hash one incrementally.
 package blob
 
 import (
@@ -10,10 +11,12 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// LeafBytes is the size of each leaf of a blob, except that the last one may be shorter.
+// LeafBytes is the size of the chunks (leaves) in which a blob is hashed. The last leaf may be
+// shorter.
 const LeafBytes = 1 << 20
 
-// ID is the SHA-256 of the blob's manifest: its length, then the SHA-256 of each leaf.
+// ID returns the id of a blob. It is the SHA-256 hash of the blob's manifest, which lists the
+// blob's length and the SHA-256 hash of each leaf.
 func ID(body []byte) [32]byte {
 	var first, second Leaves
 	var beside sync.WaitGroup
@@ -34,19 +37,20 @@ func (l *Leaves) addAll(body []byte) {
 	}
 }
 
-// Leaves computes the id of a blob that is not in memory at once. The zero value is an empty blob.
+// Leaves computes a blob's id incrementally, without holding the whole blob in memory. The zero
+// value represents an empty blob.
 type Leaves struct {
 	length uint64
 	sums   []byte
 }
 
-// Add appends a leaf.
+// Add hashes the next leaf. Every leaf except the last must be LeafBytes long.
 func (l *Leaves) Add(leaf []byte) {
 	sum := sha256.Sum256(leaf)
 	l.length, l.sums = l.length+uint64(len(leaf)), append(l.sums, sum[:]...)
 }
 
-// ID returns the id of the leaves so far.
+// ID returns the id of the blob formed by the leaves added so far.
 func (l *Leaves) ID() [32]byte {
 	var w canon.Writer
 	w.String("choir/blob/v1")

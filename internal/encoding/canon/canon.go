@@ -1,16 +1,12 @@
-// Package canon is the binary encoding of everything in choir that is hashed or signed: updates,
-// envelopes, records, heads. Each value has exactly one encoding, and the Reader refuses every
-// other byte string. So whoever flips a bit gets another value or an error, but never the same
-// value in other bytes, under another hash.
+// Package canon implements the canonical binary encoding of everything that choir hashes or signs,
+// such as updates, envelopes, audit records and log heads. Each value has exactly one encoding, and
+// [Reader] rejects all others. Changing a bit therefore yields either a different value or an
+// error, but never the same value with a different hash.
 //
-// Integers are unsigned varints of minimal length (signed ones are zigzag-coded first); strings and
-// byte slices have their length in front. A Writer cannot fail. A Reader keeps its first error, so
-// a caller reads all values without a check and then asks once, in Close, which also refuses bytes
-// that are left over.
-//
-// Integers are minimal unsigned varints (signed ones zigzag first), strings and byte slices are
-// length-prefixed. A Writer cannot fail; a Reader remembers its first error, so that callers read
-// straight through and ask once, in Close, which also refuses trailing bytes.
+// Integers are unsigned varints of minimal length, and signed integers are zigzag-coded first.
+// Strings and byte slices are length-prefixed. A [Writer] cannot fail. A Reader records its first
+// error, so a caller can read all values and check for an error once, with Close. Close also
+// rejects trailing bytes.
 package canon
 
 import (
@@ -20,7 +16,7 @@ import (
 	"fmt"
 )
 
-// ErrEncoding is the error for malformed input; all errors of a Reader wrap it.
+// ErrEncoding indicates malformed input. All decoding errors of a Reader wrap it.
 var ErrEncoding = errors.New("not a canonical encoding")
 
 // Writer appends canonical values to Buf. The zero Writer is ready to use.
@@ -56,18 +52,18 @@ func (w *Writer) String(s string) {
 // Fixed appends bytes without their length, which the reader must know.
 func (w *Writer) Fixed(b []byte) { w.Buf = append(w.Buf, b...) }
 
-// Reader takes canonical values from the front of a byte slice or a stream.
+// Reader reads canonical values from a byte slice or a stream.
 type Reader struct {
 	buf []byte
 	err error
 	stream
 }
 
-// NewReader reads from b, which must not change while the results of Bytes and Fixed are in use:
-// they are parts of it.
+// NewReader returns a Reader that reads from b. The results of Bytes and Fixed alias b, so b must
+// not change while they are in use.
 func NewReader(b []byte) *Reader { return &Reader{buf: b} }
 
-// Err is the first error, or nil.
+// Err returns the first error, or nil if there was none.
 func (r *Reader) Err() error { return r.err }
 
 // Fail sets the Reader's error, unless it has one already. Callers use it for values that are out
@@ -87,10 +83,10 @@ func (r *Reader) Uint() uint64 {
 	v, n := binary.Uvarint(r.buf)
 	switch {
 	case n <= 0:
-		r.Fail("bad or truncated integer")
+		r.Fail("invalid or truncated integer")
 		return 0
 	case n > 1 && r.buf[n-1] == 0:
-		r.Fail("integer is not minimal")
+		r.Fail("integer is not minimally encoded")
 		return 0
 	}
 	r.buf = r.buf[n:]
@@ -115,12 +111,13 @@ func (r *Reader) Bool() bool {
 	return false
 }
 
-// Len reads how many things follow, each of at least size bytes. It refuses a count that cannot fit
-// in the rest of the input, so a hostile one does not make the caller allocate much memory.
+// Len reads the number of elements in a list whose elements take at least size bytes each. It
+// rejects a count that cannot fit in the remaining input, so that malicious input cannot cause a
+// large allocation.
 func (r *Reader) Len(size int) int {
 	n := r.Uint()
 	if r.err == nil && n > uint64(r.Left()/max(size, 1)) {
-		r.Fail("count %d is more than the input holds", n)
+		r.Fail("count %d is too large for the remaining input", n)
 	}
 	if r.err != nil {
 		return 0
@@ -128,13 +125,14 @@ func (r *Reader) Len(size int) int {
 	return int(n)
 }
 
-// Bytes reads a byte slice with its length in front. The result is a part of the input, not a copy.
+// Bytes reads a length-prefixed byte slice. The result aliases the input, unless the Reader is from
+// NewStream.
 func (r *Reader) Bytes() []byte { return r.Fixed(r.Len(1)) }
 
-// String reads a string with its length in front.
+// String reads a length-prefixed string.
 func (r *Reader) String() string { return string(r.Bytes()) }
 
-// Fixed reads n bytes. The result is a part of the input, not a copy.
+// Fixed reads n bytes. The result aliases the input, unless the Reader is from NewStream.
 func (r *Reader) Fixed(n int) []byte {
 	if r.source == nil {
 		return r.Next(n)
@@ -148,10 +146,10 @@ func (r *Reader) Fixed(n int) []byte {
 // More reports whether there are bytes left to read and no error so far.
 func (r *Reader) More() bool { return r.err == nil && r.Left() > 0 }
 
-// Close returns the first error, or one that says that bytes are left over.
+// Close returns the first error. If there was none, it returns an error if unread bytes remain.
 func (r *Reader) Close() error {
 	if r.err == nil && r.Left() > 0 {
-		r.Fail("%d bytes left over", r.Left())
+		r.Fail("%d unexpected trailing bytes", r.Left())
 	}
 	return r.err
 }

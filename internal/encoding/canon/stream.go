@@ -7,24 +7,24 @@ import (
 	"math"
 )
 
-// windowBytes is how much of a stream is in memory, unless Peek or Next ask for more.
+// windowBytes is the size of a stream's read buffer, unless Peek or Next requests more.
 const windowBytes = 64 << 10
 
-// stream is the input of a Reader beyond its buffer.
+// stream holds the state of a Reader that reads from an io.Reader.
 type stream struct {
 	source     io.Reader
-	remaining  int    // bytes that from has not given yet
-	window     []byte // holds the Reader's buffer
-	retainable int    // bytes that Fixed may still return
+	remaining  int    // number of bytes not yet read from source
+	window     []byte // backing array of Reader.buf
+	retainable int    // number of bytes that Fixed may still return
 }
 
-// NewStream reads size bytes, and never more, from a source whose errors become the Reader's. The
-// results of Bytes, String and Fixed are copies, of at most keep bytes in all. Bulk is read with
-// Next. A *bytes.Buffer is read in place.
+// NewStream returns a Reader that reads at most size bytes from a stream. An error from the stream
+// becomes the Reader's error. Bytes, String and Fixed return copies, limited to keep bytes in
+// total, so use Next for bulk data. A *bytes.Buffer is read in place.
 func NewStream(from io.Reader, size int64, keep int) *Reader {
 	r := &Reader{stream: stream{source: from, retainable: keep}}
 	if size < 0 || size > math.MaxInt32 {
-		r.Fail("%d bytes are too many", size)
+		r.Fail("input size of %d bytes is out of range", size)
 		return r
 	}
 	if b, ok := from.(*bytes.Buffer); ok {
@@ -34,11 +34,11 @@ func NewStream(from io.Reader, size int64, keep int) *Reader {
 	return r
 }
 
-// Left is the number of bytes that are not read yet.
+// Left returns the number of unread bytes.
 func (r *Reader) Left() int { return len(r.buf) + r.remaining }
 
-// Peek returns the next n bytes without reading them, or fewer at the end and after an error. The
-// result is valid until the next call of the Reader.
+// Peek returns the next n bytes without consuming them. It returns fewer at the end of the input,
+// and nil after an error. The result is valid until the next call on the Reader.
 func (r *Reader) Peek(n int) []byte {
 	if n > len(r.buf) && r.remaining > 0 && r.err == nil {
 		r.fill(min(n, r.Left()))
@@ -49,10 +49,10 @@ func (r *Reader) Peek(n int) []byte {
 	return r.buf[:min(n, len(r.buf))]
 }
 
-// Next reads n bytes. The result is valid until the next call of the Reader.
+// Next reads n bytes. The result is valid until the next call on the Reader.
 func (r *Reader) Next(n int) []byte {
 	if n < 0 || n > r.Left() {
-		r.Fail("truncated")
+		r.Fail("the input is truncated")
 	}
 	if r.err != nil || len(r.Peek(n)) < n {
 		return nil
@@ -75,7 +75,7 @@ func (r *Reader) Read(p []byte) (n int, err error) {
 	return n, r.err
 }
 
-// fill makes the buffer at least n bytes long.
+// fill reads from the source until the buffer holds at least n bytes.
 func (r *Reader) fill(n int) {
 	if len(r.window) < n {
 		r.window = make([]byte, min(n+windowBytes, r.Left()))
@@ -84,12 +84,12 @@ func (r *Reader) fill(n int) {
 	r.buf = r.window[:have+r.readAtLeast(r.window[have:], n-have)]
 }
 
-// readAtLeast reads at least minBytes from the source into p, and returns their number.
+// readAtLeast reads at least minBytes from the source into p, and returns the number of bytes read.
 func (r *Reader) readAtLeast(p []byte, minBytes int) int {
 	got, err := io.ReadAtLeast(r.source, p[:min(len(p), r.remaining)], minBytes)
 	r.remaining -= got
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		r.Fail("truncated")
+		r.Fail("the input is truncated")
 	} else {
 		r.err = err
 	}

@@ -5,18 +5,19 @@ import (
 	"math/bits"
 )
 
-// maxBitsPerCall is the most bits that are written or read at once.
+// maxBitsPerCall is the maximum number of bits that are written or read at once.
 const maxBitsPerCall = 56
 
-// writer writes bits, the lowest of each byte first. Its buffer has eight bytes to spare.
+// writer writes a bit stream, least significant bit first. buf must have eight spare bytes at its
+// end.
 type writer struct {
 	buf     []byte
-	offset  int    // bytes that are complete
-	pending uint64 // bits of the next byte
-	n       uint   // their number
+	offset  int    // number of complete bytes
+	pending uint64 // bits of the incomplete last byte
+	n       uint   // number of pending bits
 }
 
-// writeBits writes x, which has at most n ≤ word bits.
+// writeBits writes x in n bits. x must fit in n bits, and n must be at most maxBitsPerCall.
 func (w *writer) writeBits(x uint64, n uint) {
 	x, n = w.pending|x<<(w.n&7), w.n+n
 	binary.LittleEndian.PutUint64(w.buf[w.offset:], x)
@@ -31,8 +32,8 @@ func (w *writer) unary(n uint64) {
 	w.writeBits(1<<n, uint(n)+1)
 }
 
-// signs writes whether any of the non-zero integers is negative, and if so a bit for each. It
-// leaves their magnitudes, less one.
+// signs writes one bit that tells whether any of the non-zero values is negative and, if so, a sign
+// bit for each value. It replaces each value with its magnitude minus one.
 func (w *writer) signs(values []uint64) {
 	var signs [Block / 32]uint64
 	var union uint64
@@ -51,17 +52,18 @@ func (w *writer) signs(values []uint64) {
 	}
 }
 
-// close fills the last byte with zeros, and returns all bytes.
+// close pads the last byte with zeros and returns all bytes written.
 func (w *writer) close() []byte { return w.buf[:w.offset+int(w.n+7)/8] }
 
-// reader reads what a writer wrote. Beyond the end it reads zeros, and close reports that.
+// reader reads a bit stream written by writer. Reading past the end yields zeros, and makes close
+// report a failure.
 type reader struct {
 	buf       []byte
-	bitOffset uint // in bits
+	bitOffset uint // position of the next bit
 	corrupt   bool
 }
 
-// peek returns at least the next word bits.
+// peek returns at least the next maxBitsPerCall bits without consuming them.
 func (r *reader) peek() uint64 {
 	if i := r.bitOffset / 8; i+8 <= uint(len(r.buf)) {
 		return binary.LittleEndian.Uint64(r.buf[i:]) >> (r.bitOffset % 8)
@@ -71,7 +73,7 @@ func (r *reader) peek() uint64 {
 	return binary.LittleEndian.Uint64(last[:]) >> (r.bitOffset % 8)
 }
 
-// readBits reads n ≤ word bits.
+// readBits reads n bits, where n is at most maxBitsPerCall.
 func (r *reader) readBits(n uint) uint64 {
 	x := r.peek() & (1<<(n&63) - 1)
 	r.bitOffset += n
@@ -90,7 +92,7 @@ func (r *reader) unary() (n uint64) {
 	return 0
 }
 
-// signs reads the signs of n integers into dst, which is zero.
+// signs reads the sign bits of n integers into dst, which must be zeroed.
 func (r *reader) signs(dst []uint32, n int) {
 	if r.readBits(1) == 0 {
 		return
@@ -100,7 +102,8 @@ func (r *reader) signs(dst []uint32, n int) {
 	}
 }
 
-// close returns the number of bytes that were read, and whether they were there and in order.
+// close returns the number of bytes read. ok is false if the input was corrupt or truncated, or if
+// its padding bits were not zero.
 func (r *reader) close() (size int, ok bool) {
 	ok = r.readBits(-r.bitOffset%8) == 0
 	return int(r.bitOffset / 8), ok && !r.corrupt && r.bitOffset <= 8*uint(len(r.buf))

@@ -1,18 +1,18 @@
-// Package entropy codes vectors of integers without loss, in few bits when most are zero or small.
-// Quantised updates, differences of models, counts and histograms are such vectors.
+// Package entropy losslessly compresses vectors of integers that are mostly zero or small. choir
+// uses it for quantised updates, differences between models, counts and histograms.
 //
 //	b := entropy.Append(nil, v)
 //	rest, err := entropy.Decode(w, b) // len(w) == len(v): the length is not in b
 //
-// A vector is cut into blocks, which know nothing of each other and begin at whole bytes. So it may
-// be written and read in pieces, if all but the last have a multiple of Block integers. A block has
-// the number of its non-zero integers, the runs of zeros before them, their signs, and their
-// magnitudes. Runs and magnitudes are lists, each in the code that suits it. docs/internals/wire.md
-// has the format.
+// A vector is split into independent, byte-aligned blocks. It can therefore be written and read in
+// chunks, provided that the length of every chunk except the last is a multiple of Block. A block
+// stores the number of its non-zero integers, the length of the run of zeros before each, their
+// signs and their magnitudes. The list of runs and the list of magnitudes each use the code that
+// suits them best. See docs/internals/wire.md for the format.
 //
-// Append gives the same bytes for the same integers, on every processor and for both types. The
-// encoding is not canonical: Decode also accepts a list in a code that Append would not choose.
-// Identify a vector by its integers, or by the bytes that were signed.
+// Append produces the same bytes for the same integers on every processor, for both int32 and
+// int64. However, the encoding is not canonical: Decode also accepts a list in a code that Append
+// would not choose. To identify a vector, use its integers or the bytes that were signed.
 package entropy
 
 import (
@@ -22,16 +22,17 @@ import (
 	"slices"
 )
 
-// Block is the number of integers in each block of a vector but the last.
+// Block is the number of integers in each block of a vector. The last block may be shorter.
 const Block = 2048
 
-// ErrCorrupt is the error for bytes that do not begin with a vector of the length and type.
-var ErrCorrupt = errors.New("coded integers are corrupt or truncated")
+// ErrCorrupt is returned if the input does not start with a valid encoding of a vector of the
+// requested length and type.
+var ErrCorrupt = errors.New("the encoded integers are corrupt or truncated")
 
-// MaxEncodedLen is the most bytes that Append writes, and that Decode reads, for n integers of type
-// T.
+// MaxEncodedLen returns the maximum number of bytes that Append writes, and that Decode reads, for
+// n integers of type T.
 func MaxEncodedLen[T int32 | int64](n int) int {
-	// An integer costs at most its own bits, and 11 more for the run before it.
+	// An integer takes at most its own width, plus 11 bits for the run of zeros before it.
 	return n*(bitsOf[T]()/8+2) + 8*((n+Block-1)/Block)
 }
 
@@ -42,10 +43,11 @@ func bitsOf[T int32 | int64]() int {
 	return 64
 }
 
-// scratch is the memory for the lists of one block. It lives on the stack.
+// scratch holds the temporary lists for one block. It is allocated on the stack.
 type scratch struct {
 	runs, values [Block]uint64
-	nested       [Block + 32]uint64 // each level of sparse lists has a third of the one above
+	// for nested sparse lists; each level is at most a third of its parent
+	nested [Block + 32]uint64
 }
 
 // Append appends the encoding of v to dst.
@@ -57,7 +59,7 @@ func Append[T int32 | int64](dst []byte, v []T) []byte {
 	return dst
 }
 
-// Size is len(Append(nil, v)), in the memory of one block.
+// Size returns len(Append(nil, v)), but needs memory for only one block.
 func Size[T int32 | int64](v []T) (n int) {
 	var s scratch
 	var b []byte
@@ -82,11 +84,13 @@ func appendBlock[T int32 | int64](dst []byte, v []T, s *scratch) []byte {
 	return w.close()
 }
 
-// splitRuns finds the non-zero integers of v and the run of zeros before each, and returns their
-// number. It may write to one more place than that, if v has it.
+// splitRuns stores the non-zero integers of v in values, and the length of the run of zeros before
+// each in runs. It returns the number n of non-zero integers. It may also overwrite runs[n] if n <
+// len(v).
 func splitRuns[T int32 | int64 | uint64](v []T, runs, values []uint64) (n int) {
 	i := 0
-	for ; i+4 <= len(v) && n+4 <= len(runs); i += 4 { // no jumps, which could not be predicted
+	// branch-free, because branches would be unpredictable
+	for ; i+4 <= len(v) && n+4 <= len(runs); i += 4 {
 		four, places, at := v[i:i+4:i+4], runs[n:n+4:n+4], uint64(i)
 		a := boolToInt(four[0] != 0)
 		b := a + boolToInt(four[1] != 0)
@@ -112,8 +116,8 @@ func boolToInt(b bool) int {
 	return 0
 }
 
-// Decode fills dst from the front of b, and returns the rest of b. It allocates nothing, and its
-// time follows len(dst). After an error dst is undefined.
+// Decode fills dst from the start of b, and returns the rest of b. It does not allocate, and runs
+// in time proportional to len(dst). After an error, the contents of dst are undefined.
 func Decode[T int32 | int64](dst []T, b []byte) (rest []byte, err error) {
 	var s scratch
 	for ; len(dst) > 0; dst = dst[min(Block, len(dst)):] {
@@ -146,16 +150,17 @@ func decodeBlock[T int32 | int64](dst []T, b []byte, s *scratch) (size int, ok b
 	return size, ok && joinRuns(dst, runs, values, &signs)
 }
 
-// joinRuns puts the non-zero integers in their places. It reports whether they fit dst and T.
+// joinRuns is the inverse of splitRuns: it writes the non-zero integers to their positions in dst.
+// It reports whether all positions are within dst and all values fit in T.
 func joinRuns[T int32 | int64](dst []T, runs, values []uint64, signs *[Block / 32]uint32) bool {
 	var at, union uint64
 	values = values[:len(runs)]
 	for i, run := range runs {
-		if at += run; at >= uint64(len(dst)) { // no number of a list is near 2^64
+		if at += run; at >= uint64(len(dst)) { // cannot overflow: list values are far below 2^64
 			return false
 		}
 		minus := uint64(signs[uint(i)/32%(Block/32)] >> (uint(i) % 32) & 1)
-		x := values[i] + 1 - minus // a negative integer is the complement of this
+		x := values[i] + 1 - minus // for a negative integer, x is its bitwise complement
 		union |= x
 		dst[at] = T(x ^ -minus)
 		at++
@@ -163,9 +168,9 @@ func joinRuns[T int32 | int64](dst []T, runs, values []uint64, signs *[Block / 3
 	return bits.Len64(union) < bitsOf[T]()
 }
 
-// PaddedSize returns the size class that n bytes are padded to: n rounded up to four significant
-// bits, and to a multiple of 32. So there are eight classes to an octave, and padding adds 4 % on
-// average and at most an eighth to more than 256 bytes.
+// PaddedSize returns the size class to which n bytes are padded: n rounded up to four significant
+// bits, and to a multiple of 32. There are eight classes between consecutive powers of two. Above
+// 256 bytes, padding adds 4% on average and at most one eighth.
 func PaddedSize(n int) int {
 	unit := 1 << max(5, bits.Len(uint(n))-4)
 	return (n + unit - 1) &^ (unit - 1)

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Width returns the fewest bits that hold each of v in two's complement.
+// Width returns the minimum number of bits that holds every value of v in two's complement.
 func Width(v []int32) int {
-	var union uint32 // of the places where a bit differs from the one below it
+	var union uint32 // marks the positions where a bit of any value differs from the next lower bit
 	for ; len(v) >= 4; v = v[4:] {
 		union |= uint32((v[0] ^ v[0]<<1) | (v[1] ^ v[1]<<1) | (v[2] ^ v[2]<<1) | (v[3] ^ v[3]<<1))
 	}
@@ -17,12 +17,12 @@ func Width(v []int32) int {
 	return bits.Len32(union | 1)
 }
 
-// FixedSize is the number of bytes that n integers of a width take.
+// FixedSize returns the number of bytes needed for n integers of width bits each.
 func FixedSize(n, width int) int { return int((int64(n)*int64(width) + 7) / 8) }
 
-// AppendFixed appends the integers in two's complement at a width from Width(v) to 32 bits, and
-// fills the last byte with zeros. A vector may be written and read in pieces, if all but the last
-// have a multiple of 8 integers.
+// AppendFixed appends the integers in two's complement, using width bits for each, and pads the
+// last byte with zeros. width must be between Width(v) and 32. A vector can be written and read in
+// chunks, provided that the length of every chunk except the last is a multiple of 8.
 func AppendFixed(dst []byte, v []int32, width int) []byte {
 	dst = slices.Grow(dst, FixedSize(len(v), width)+8)
 	w, mask := writer{buf: dst[:cap(dst)], offset: len(dst)}, uint64(1)<<width-1
@@ -32,7 +32,8 @@ func AppendFixed(dst []byte, v []int32, width int) []byte {
 	return w.close()
 }
 
-// DecodeFixed fills dst from all of b, which AppendFixed wrote.
+// DecodeFixed fills dst with integers written by AppendFixed. It returns ErrCorrupt unless b holds
+// exactly len(dst) integers.
 func DecodeFixed(dst []int32, b []byte, width int) error {
 	r, shift := reader{buf: b}, uint(64-width)&63
 	for i := range dst {

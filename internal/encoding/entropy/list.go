@@ -5,24 +5,25 @@ import (
 	"math/bits"
 )
 
-// A list of numbers below 2^63 begins with two bits that name its code. The reader knows its
-// length.
+// A list of numbers below 2^63 starts with two bits that select one of these codes. The list's
+// length is not stored, because the reader already knows it.
 const (
-	packed = iota // a width in six bits; each number in that many bits
+	packed = iota // a six-bit width, then each number in that many bits
 	rice          // k in unary; for each number x, x>>k in unary and its k low bits (Rice 1979)
 	gamma         // k in unary; exponential Golomb codes of order k, for heavy tails (Teuhola 1978)
-	sparse        // the count of non-zeros; a list of the runs of zeros; a list of non-zeros less one
+	sparse        // count of non-zeros, list of zero runs, list of non-zero values minus one
 )
 
 const (
-	// maxCodeBits is the most bits of a number in the codes rice and gamma. No sum of them overflows.
+	// maxCodeBits is the maximum width of a number in the rice and gamma codes. It ensures that
+	// sums of such numbers cannot overflow.
 	maxCodeBits = 40
-	// A list may be sparse if it has minSparseLen numbers, and at most a third are not zero. That
-	// bounds the depth of lists in lists.
+	// A list may use the sparse code if it has at least minSparseLen numbers and at most a third of
+	// them are non-zero. This limits the nesting depth of sparse lists.
 	minSparseLen = 16
 )
 
-// list writes u in the shortest code that it finds. It uses up nested.
+// list writes u in the shortest code that it finds. It uses nested as scratch space.
 func (w *writer) list(u, nested []uint64) {
 	var sum, union uint64
 	var nonZero int
@@ -52,9 +53,9 @@ func (w *writer) list(u, nested []uint64) {
 // chooseCode returns the shortest code for u, and its parameter.
 func chooseCode(u []uint64, sum uint64, width uint) (code int, k uint) {
 	n := uint64(len(u))
-	// Rice codes suit a geometric distribution best if 2^k is about 0.7 times the mean plus 0.4.
+	// For a geometric distribution, the best Rice parameter k has 2^k ≈ 0.7·mean + 0.4.
 	riceK := uint(bits.Len64((sum + n/2) * 33 / 32 / n >> 1))
-	// The order of gamma codes follows the mean logarithm, of every fourth number.
+	// Estimate the order of the gamma code from the mean logarithm of every fourth number.
 	var logs uint64
 	for i := 0; i < len(u); i += 4 {
 		logs += uint64(log2(2*u[i] + 1))
@@ -92,8 +93,9 @@ func (w *writer) packed(u []uint64, width uint) {
 	}
 }
 
-// rice writes Rice codes. Like the other loops below, it keeps a word of codes in a register. The
-// masks of shifts change nothing, but save the compiler's checks.
+// rice writes u as Rice codes with parameter k. Like the other loops below, it accumulates several
+// codes in a register. Masking the shift counts does not change them, but lets the compiler omit
+// range checks.
 func (w *writer) rice(u []uint64, k uint) {
 	w.unary(uint64(k))
 	var codes uint64
@@ -137,8 +139,8 @@ func (w *writer) gamma(u []uint64, k uint) {
 	w.writeBits(codes, used)
 }
 
-// log2 returns the place of the highest bit of x, from 1 to 2^53. A float's exponent gives it
-// twice as fast as bits.Len64 does on AMD's processors.
+// log2 returns the position of the highest set bit of x, which must be between 1 and 2^53. On AMD
+// processors, reading a float's exponent is twice as fast as bits.Len64.
 func log2(x uint64) uint { return uint(math.Float64bits(float64(int64(x)))>>52) - 1023 }
 
 func (w *writer) sparse(u []uint64, n int, nested []uint64) {
@@ -153,7 +155,8 @@ func (w *writer) sparse(u []uint64, n int, nested []uint64) {
 	w.list(values, nested)
 }
 
-// list fills u with numbers that are at most a few above 2^63, whatever the bytes are.
+// list reads a list into u. Even for corrupt input, the numbers exceed 2^63 by at most a small
+// constant.
 func (r *reader) list(u, nested []uint64) {
 	switch r.readBits(2) {
 	case packed:
@@ -182,7 +185,7 @@ func (r *reader) packed(u []uint64) {
 	}
 }
 
-// parameter reads the k of a code.
+// parameter reads the parameter k of a rice or gamma code.
 func (r *reader) parameter() uint {
 	k := r.unary()
 	if k > maxCodeBits {
@@ -207,7 +210,7 @@ func (r *reader) rice(u []uint64) {
 		}
 		r.bitOffset += maxBitsPerCall - left
 		if left == maxBitsPerCall {
-			u[i] = r.unary()<<k | r.readBits(k) // a block has fewer than 2^18 bits
+			u[i] = r.unary()<<k | r.readBits(k) // cannot overflow: a block has fewer than 2^18 bits
 			i++
 		}
 	}

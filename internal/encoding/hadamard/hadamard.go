@@ -1,12 +1,15 @@
-// Package hadamard rotates vectors at random: it flips signs and applies the fast Walsh-Hadamard
-// transform (Ailon and Chazelle 2006). However uneven a vector is, its rotated coordinates are
-// about normal with one variance. Lengths and sums are preserved.
+// Package hadamard applies a seeded random rotation to a vector, by flipping signs at random and
+// applying the fast Walsh-Hadamard transform (Ailon and Chazelle 2006). However uneven the input
+// is, the rotated coordinates are approximately normally distributed with equal variance. The
+// rotation preserves norms and is linear, so the sum of rotated vectors is the rotation of their
+// sum.
 //
-// Nothing is padded. A vector whose length is no power of two is transformed twice, first at its
-// start and then at its end. The two blocks overlap, and each holds more than half of the vector.
-// So no coordinate gets twice the mean variance.
+// Vectors are not padded. A vector whose length is not a power of two is transformed in two
+// overlapping blocks, first at its start and then at its end. Each block covers more than half of
+// the vector, so the variance of every coordinate stays below twice the mean variance.
 //
-// The arithmetic is float32 without fused operations, and gives the same bits on every processor.
+// The arithmetic uses float32 without fused operations, and gives bit-identical results on every
+// processor.
 package hadamard
 
 import (
@@ -23,7 +26,7 @@ func Rotate(v []float32, seed uint64) {
 	}
 }
 
-// Unrotate undoes Rotate, up to an error of about a millionth of the vector's length.
+// Unrotate is the inverse of Rotate, up to an error of about a millionth of the vector's norm.
 func Unrotate(v []float32, seed uint64) {
 	all := blocks(v)
 	for i := len(all) - 1; i >= 0; i-- {
@@ -40,7 +43,8 @@ func blocks(v []float32) [][]float32 {
 	return [][]float32{v[:n], v[len(v)-n:]}
 }
 
-// flipSigns gives the coordinates random signs, and scales them so that transform keeps the length.
+// flipSigns flips the signs of the coordinates at random, and scales them so that the norm is
+// preserved after transform.
 func flipSigns(v []float32, random *rand.PCG) {
 	scale := math.Float32bits(float32(1 / math.Sqrt(float64(len(v)))))
 	var signs uint64
@@ -53,8 +57,8 @@ func flipSigns(v []float32, random *rand.PCG) {
 	}
 }
 
-// transform multiplies v, whose length is a power of two, by Sylvester's Hadamard matrix. It
-// recurses, so that most of the work is done in the cache.
+// transform multiplies v, whose length is a power of two, by Sylvester's Hadamard matrix. It is
+// recursive, so that most of the work stays in the CPU cache.
 func transform(v []float32) {
 	switch n := len(v); {
 	case n == 2:

@@ -1,6 +1,6 @@
-// Package intcodec has the parts of an integer-coded update that several packages read and write:
-// the header of a payload, packed integers, and the step sizes of the adaptive codec.
-// docs/internals/wire.md describes the formats.
+// Package intcodec implements the parts of the update encoding that several packages share: the
+// payload header, packed integers, and the step sizes of the adaptive codec. See
+// docs/internals/wire.md for the formats.
 package intcodec
 
 import (
@@ -9,7 +9,7 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// Header has the fields of fedavg.Header, so each converts to the other.
+// Header has the same fields as fedavg.Header, so the two types are convertible.
 type Header struct {
 	Cluster, Job string
 	Round        uint64
@@ -30,12 +30,12 @@ func WriteHeader(w *canon.Writer, h Header, weight int64) {
 	w.Int(weight)
 }
 
-// ReadHeader reads what WriteHeader wrote.
+// ReadHeader reads a header and a weight written by WriteHeader.
 func ReadHeader(r *canon.Reader) (h Header, weight int64) {
 	h.Cluster, h.Job, h.Round = r.String(), r.String(), r.Uint()
 	attempt := r.Uint()
 	if attempt > math.MaxUint32 {
-		r.Fail("attempt %d does not fit 32 bits", attempt)
+		r.Fail("attempt number %d does not fit in 32 bits", attempt)
 	}
 	h.Attempt, h.Node = uint32(attempt), r.String()
 	copy(h.Plan[:], r.Fixed(32))

@@ -7,28 +7,29 @@ import (
 	"math/bits"
 )
 
-// Packed integers lie side by side at one width of whole bytes, in little-endian two's complement,
-// as package codec writes them. A vector may be read in any number of pieces.
+// Packed integers are stored consecutively in little-endian two's complement, all with the same
+// number of bytes, as package codec writes them. A vector can be read in any number of chunks.
 
 // Int is the type of integers that can be packed.
 type Int interface{ ~int32 | ~int64 }
 
-// CheckWidth returns an error if integers with this union of bits, as Unpack returns it, would fit
-// a smaller width, or do not fit T.
+// CheckWidth returns an error if packed integers would fit in fewer than width bytes, or do not fit
+// in T. bits is the bitwise OR that Unpack returned for them.
 func CheckWidth[T Int](width int, bits uint64) error {
 	if width > 1 && bits>>(8*(width-1)-1) == 0 {
-		return fmt.Errorf("integers of width %d need less", width)
+		return fmt.Errorf("integers are encoded in %d bytes each but would fit in fewer", width)
 	}
 	if narrow := T(1)<<31 < 0; narrow && bits>>31 != 0 {
-		return fmt.Errorf("integers of width %d do not fit 32 bits", width)
+		return fmt.Errorf("%d-byte integers do not fit in 32 bits", width)
 	}
 	return nil
 }
 
-// BitUnion returns what Unpack would, for an even number of four-byte integers, without unpacking
-// them. The result has the same length in bits, but may differ below its highest.
+// BitUnion approximates the result of Unpack for an even number of four-byte integers, without
+// unpacking them. The highest set bit is the same as in Unpack's result, but the lower bits may
+// differ.
 func BitUnion(body []byte) uint64 {
-	var edges uint64 // has the bits that differ from the next higher one
+	var edges uint64 // marks the positions where a bit differs from the next higher bit
 	for ; len(body) >= 8; body = body[8:] {
 		pair := binary.LittleEndian.Uint64(body)
 		edges |= pair ^ pair>>1
@@ -36,8 +37,8 @@ func BitUnion(body []byte) uint64 {
 	return 1<<bits.Len64((edges|edges>>32)&math.MaxInt32) - 1
 }
 
-// Unpack reads len(v) integers of a width and returns the union of their bits, with negative
-// ones inverted.
+// Unpack reads len(v) integers of width bytes each into v. It returns the bitwise OR of all values,
+// with negative values complemented first.
 func Unpack[T Int](v []T, body []byte, width int) (bits uint64) {
 	done := 0
 	switch {

@@ -5,39 +5,40 @@ import (
 	"math"
 )
 
-// A step is the distance between neighbouring values of a quantisation grid. It is sent and agreed
-// on as a small integer e, which stands for 2^(e/4), so that every processor gets the same float:
+// A step size is the distance between neighbouring values of a quantisation grid. Nodes and
+// coordinators exchange it as a small integer e, called a step, which represents the size 2^(e/4).
+// Every processor then derives the same floating-point value:
 //
 //	grid := codec.Grid{Range: intcodec.StepSize(e) * codec.MaxQ}
 
-// StepsPerOctave is the difference between a step and one of twice its size.
+// StepsPerOctave is the increase in the exponent e that doubles the step size.
 const StepsPerOctave = 4
 
-// Bounds of a step.
+// Minimum and maximum step exponents, for step sizes of 2^-40 and 2^8.
 const (
 	FinestStep   = -40 * StepsPerOctave
 	CoarsestStep = 8 * StepsPerOctave
 )
 
-// FirstStep is the step of a round that follows no updates. It is about 4e-6, below what matters to
-// a parameter, and its grid reaches to ±32.
+// FirstStep is the step exponent used before any updates have been seen. Its step size is about
+// 4e-6, which is negligible for a parameter, and its grid covers ±32.
 const FirstStep = -18 * StepsPerOctave
 
-// How far a step may move from one round to the next, once it has left FirstStep. A fall only costs
-// bytes, so it may be faster.
+// Maximum change of a step exponent between consecutive rounds, except for the first change from
+// FirstStep. A finer step only makes updates larger, so the exponent may fall faster than it rises.
 const (
 	MaxStepRise = 2 * StepsPerOctave
 	MaxStepFall = 4 * StepsPerOctave
 )
 
-// stepMantissas are 2^(i/4), cut to 16 bits, so that their products with a grid's integers are
-// exact.
+// stepMantissas holds 2^(i/4), rounded to 16 bits so that products with grid integers are exact.
 var stepMantissas = [StepsPerOctave]float64{1, 38968.0 / 32768, 46341.0 / 32768, 55109.0 / 32768}
 
-// StepSize returns the size of a step.
+// StepSize returns the step size for the exponent e, which is approximately 2^(e/4).
 func StepSize(e int32) float64 { return math.Ldexp(stepMantissas[e&(StepsPerOctave-1)], int(e>>2)) }
 
-// StepAtMost returns the coarsest step that is no larger than size, or FinestStep if there is none.
+// StepAtMost returns the largest step exponent whose step size is at most size, or FinestStep if
+// there is none.
 func StepAtMost(size float64) int32 {
 	e := int32(CoarsestStep)
 	for e > FinestStep && !(StepSize(e) <= size) {
@@ -46,21 +47,22 @@ func StepAtMost(size float64) int32 {
 	return e
 }
 
-// NearestStep returns the step that differs from size by the least factor.
+// NearestStep returns the step exponent whose step size is closest to size on a logarithmic scale.
 func NearestStep(size float64) int32 { return StepAtMost(size * 1.0905) } // 2^(1/8)
 
-// CheckStep refuses steps out of bounds, and steps that lie too far from those of the round before.
-// before is empty if that round had FirstStep.
+// CheckStep rejects step exponents in next that are out of range or too far from the previous
+// round's exponents in before. before is empty if the previous round used FirstStep.
 func CheckStep(before, next []int32) error {
 	if len(before) > 0 && len(next) != len(before) {
-		return fmt.Errorf("%d steps follow %d", len(next), len(before))
+		return fmt.Errorf("got %d step sizes, but the previous round had %d", len(next), len(before))
 	}
 	for i, e := range next {
 		if e < FinestStep || e > CoarsestStep {
-			return fmt.Errorf("step %d is outside [%d, %d]", e, FinestStep, CoarsestStep)
+			return fmt.Errorf("step size exponent %d is outside [%d, %d]", e, FinestStep, CoarsestStep)
 		}
 		if len(before) > 0 && (e > before[i]+MaxStepRise || e < before[i]-MaxStepFall) {
-			return fmt.Errorf("step %d lies too far from %d, the step before", e, before[i])
+			return fmt.Errorf("step size exponent %d is too far from the previous round's exponent %d",
+				e, before[i])
 		}
 	}
 	return nil

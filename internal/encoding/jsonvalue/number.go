@@ -1,6 +1,6 @@
-// Package jsonvalue reads JSON values without rounding large integers, such as 64-bit ids, and
-// appends JSON strings to buffers. A number is a float64, except for an integer from 2^53 on, which
-// is a json.Number.
+// Package jsonvalue decodes JSON values without rounding large integers, such as 64-bit ids, and
+// appends JSON strings to buffers. Numbers are decoded as float64, except that integers of
+// magnitude 2^53 or more are decoded as json.Number.
 package jsonvalue
 
 import (
@@ -12,10 +12,11 @@ import (
 	"strings"
 )
 
-// IsInexactInteger reports whether several integers round to x.
+// IsInexactInteger reports whether x is so large that more than one integer rounds to it.
 func IsInexactInteger(x float64) bool { return math.Abs(x) >= 1<<53 }
 
-// Number returns the value of a JSON number. One that no float64 holds stays a json.Number.
+// Number parses a JSON number as a float64. It returns a json.Number instead if the number is out
+// of range, or is an integer that a float64 might round.
 func Number(text string) any {
 	x, err := strconv.ParseFloat(text, 64)
 	if err != nil || IsInexactInteger(x) && !strings.ContainsAny(text, ".eE") {
@@ -24,7 +25,8 @@ func Number(text string) any {
 	return x
 }
 
-// MayBeRounded reports whether encoding/json may have rounded an integer in a value or nested list.
+// MayBeRounded reports whether v, a value or nested list decoded by encoding/json, may contain a
+// rounded integer.
 func MayBeRounded(v any) bool {
 	if list, ok := v.([]any); ok {
 		return slices.ContainsFunc(list, MayBeRounded)
@@ -33,7 +35,7 @@ func MayBeRounded(v any) bool {
 	return IsInexactInteger(x)
 }
 
-// Value decodes a JSON value or nested list.
+// Value decodes a JSON value or nested list without rounding large integers.
 func Value(text []byte) (v any, err error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
@@ -41,7 +43,7 @@ func Value(text []byte) (v any, err error) {
 	return convertNumbers(v), err
 }
 
-// convertNumbers applies Number to all numbers. It writes into lists.
+// convertNumbers applies Number to every number in v. It modifies lists in place.
 func convertNumbers(v any) any {
 	switch v := v.(type) {
 	case json.Number:
@@ -54,7 +56,8 @@ func convertNumbers(v any) any {
 	return v
 }
 
-// Next decodes the value after a key. d reads text from its start.
+// Next decodes the value that follows an object key, without rounding large integers. text must be
+// the whole input of d.
 func Next(d *json.Decoder, text []byte) (v any, err error) {
 	from := d.InputOffset()
 	if err := d.Decode(&v); err != nil || !MayBeRounded(v) {

@@ -1,5 +1,6 @@
-// Package raw shows numbers as their bytes and bytes as numbers, without a copy. Large models need
-// that. Files are little-endian, as are all processors that choir is built for.
+// Package raw reinterprets slices of numbers as bytes, and bytes as numbers, without copying. This
+// saves memory with large models. It assumes little-endian byte order, which choir's files and all
+// supported processors use.
 package raw
 
 import (
@@ -7,12 +8,13 @@ import (
 	"unsafe"
 )
 
-// Bytes returns the memory of x.
+// Bytes reinterprets x as bytes. The result shares memory with x.
 func Bytes[T float32 | int8](x []T) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(x))), int(unsafe.Sizeof(x[0]))*len(x))
 }
 
-// Floats returns b as numbers. It shares b's memory unless that is not aligned.
+// Floats reinterprets b as float32 values. The result shares memory with b, unless b is misaligned
+// and has to be copied.
 func Floats(b []byte) []float32 {
 	if uintptr(unsafe.Pointer(unsafe.SliceData(b)))%4 != 0 {
 		b = slices.Clone(b)
@@ -20,7 +22,7 @@ func Floats(b []byte) []float32 {
 	return unsafe.Slice((*float32)(unsafe.Pointer(unsafe.SliceData(b))), len(b)/4)
 }
 
-// Ints returns the memory of x for integers.
+// Ints reinterprets x as int32 values. The result shares memory with x.
 func Ints(x []float32) []int32 {
 	return unsafe.Slice((*int32)(unsafe.Pointer(unsafe.SliceData(x))), len(x))
 }

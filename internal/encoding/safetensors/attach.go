@@ -10,17 +10,19 @@ import (
 	"strings"
 )
 
-// A file can carry other files, such as a model's encoders. It stays a safetensors file with the
-// same metadata and tensors. Further tensors of bytes come first: each attachment, padded to a
-// multiple of eight bytes, and then the original's header. So the original is the file's tail, byte
-// for byte, and keeps its digest.
+// A safetensors file can have other files attached, such as a model's text encoders. The result is
+// still a valid safetensors file with the original metadata and tensors. The attachments are stored
+// as extra byte tensors at the start, each padded to a multiple of eight bytes. They are followed
+// by a tensor that holds the original header. The original file is therefore an exact suffix of the
+// new file, and its digest is unchanged.
 const (
 	attachedPrefix = "choir.attached."
 	paddingPrefix  = "choir.padding."
 	headerName     = "choir.header"
 )
 
-// Attach returns a file that carries attachments by name. Without any it returns the original.
+// Attach returns a safetensors file that contains original and the named attachments. If there are
+// no attachments, it returns original.
 func Attach(original []byte, attachments map[string][]byte) ([]byte, error) {
 	if len(attachments) == 0 {
 		return original, nil
@@ -35,7 +37,7 @@ func attachedParts(original []byte, attachments map[string][]byte) ([][]byte, er
 		return nil, err
 	}
 	if f.HasAttachments() {
-		return nil, errors.New("the file has attachments already")
+		return nil, errors.New("the file already has attachments")
 	}
 	var all []Tensor
 	add := func(name string, body []byte) {
@@ -46,18 +48,19 @@ func attachedParts(original []byte, attachments map[string][]byte) ([][]byte, er
 		add(paddingPrefix+name, make([]byte, 8-len(attachments[name])%8))
 	}
 	add(headerName, original[:len(original)-len(f.Body)])
-	// A tensor's bytes are a slice of the file, so more capacity means an earlier place.
+	// Sort by position in the file. Each Body is a slice of the file, so a larger capacity means an
+	// earlier position.
 	slices.SortStableFunc(f.Tensors, func(a, b Tensor) int { return cap(b.Body) - cap(a.Body) })
 	return Parts(f.Metadata, append(all, f.Tensors...))
 }
 
-// HasAttachments reports whether Attach has written the file.
+// HasAttachments reports whether the file was written by Attach.
 func (f *File) HasAttachments() bool {
 	return slices.ContainsFunc(f.Tensors, func(t Tensor) bool { return t.Name == headerName })
 }
 
-// Detach undoes Attach. The results share the file's memory. Any file that Attach has not written,
-// in whatever format, is its own original.
+// Detach is the inverse of Attach. The results share memory with file. If file was not written by
+// Attach, Detach returns it unchanged, whatever its format.
 func Detach(file []byte) (original []byte, attachments map[string][]byte, _ error) {
 	f, unreadable := Read(file)
 	if unreadable != nil || !f.HasAttachments() {
@@ -71,11 +74,11 @@ func Detach(file []byte) (original []byte, attachments map[string][]byte, _ erro
 			original = file[min(cap(file)-cap(t.Body), len(file)):]
 		}
 	}
-	// Other programs read the outer header. It must say what the inner one does.
+	// Other programs read the outer header, so it must be consistent with the original header.
 	again, err := attachedParts(original, attachments)
 	if err != nil || !bytes.Equal(again[0][8:], f.Header) {
-		return nil, nil, fmt.Errorf("a file with attachments: %w",
-			cmp.Or(err, errors.New("another program has changed its header")))
+		return nil, nil, fmt.Errorf("read attachments: %w",
+			cmp.Or(err, errors.New("the file's header was modified by another program")))
 	}
 	return original, attachments, nil
 }

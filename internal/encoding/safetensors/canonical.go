@@ -11,15 +11,16 @@ import (
 	"strings"
 )
 
-// A model of choir's own has exactly one file: floats come before bytes, each in order of names, and
-// the metadata are the model's description under Key, and a format for PyTorch. Frozen tensors are
-// the last of their type, so that a node can leave them out of a download.
+// A model in choir's native format has exactly one canonical file. Float tensors precede byte
+// tensors, and each group is sorted by name. Frozen tensors come last in their group, so that a
+// node can omit them from a download. The metadata holds the model's description under Key, and a
+// format entry for PyTorch.
 
-// Key is the key of a model's description in the metadata.
+// Key is the metadata key of a model's description.
 const Key = "choir"
 
-// Encode returns the canonical file of a description and tensors. It sorts the tensors.
-// frozen has the names of the frozen ones.
+// Encode returns the canonical file for a model description and its tensors. It sorts the slice of
+// tensors in place. frozen lists the names of the frozen tensors.
 func Encode(description string, all []Tensor, frozen ...string) ([]byte, error) {
 	parts, err := canonical(description, all, frozen)
 	return bytes.Join(parts, nil), err
@@ -37,29 +38,31 @@ func canonical(description string, all []Tensor, frozen []string) ([][]byte, err
 	return Parts(map[string]string{Key: description, "format": "pt"}, all)
 }
 
-// CheckCanonical returns an error unless Encode wrote the file.
+// CheckCanonical returns an error unless the file is in the canonical form that Encode writes.
 func (f *File) CheckCanonical(frozen ...string) error {
 	if f.Metadata == nil {
-		return errors.New("header: it has no metadata; another program wrote it")
+		return errors.New("the header has no metadata, so the file was not written by choir")
 	}
 	for _, t := range f.Tensors {
 		if !slices.Contains([]string{"F32", "I8", "U8"}, t.DType) {
-			return fmt.Errorf("tensor %.40q: type %q", t.Name, t.DType)
+			return fmt.Errorf("tensor %.40q has unsupported type %q", t.Name, t.DType)
 		}
 		if len(t.Shape) < 1 || len(t.Shape) > 4 || len(t.Body) == 0 {
-			return fmt.Errorf("tensor %.40q: shape %v, want values in 1 to 4 dimensions", t.Name, t.Shape)
+			return fmt.Errorf("tensor %.40q has shape %v; expected a non-empty tensor with 1 to 4 "+
+				"dimensions", t.Name, t.Shape)
 		}
 	}
-	// The header places each tensor, and they fill the file, so this header allows only one file.
+	// The header gives each tensor's position, and the tensors fill the file, so comparing the
+	// headers is enough.
 	again, err := canonical(f.Metadata[Key], slices.Clone(f.Tensors), frozen)
 	if err != nil || !bytes.Equal(again[0][8:], f.Header) {
-		return errors.New("it is not in canonical form: each tensor aligned and in order of names, " +
-			"floats first, the header without spaces")
+		return errors.New("the file is not in canonical form: tensors must be aligned and sorted by " +
+			"name, with floats first, and the header must not contain spaces")
 	}
 	return nil
 }
 
-// StrictJSON decodes one value. Unknown fields and trailing text are errors.
+// StrictJSON decodes one JSON value into v. It rejects unknown fields and trailing text.
 func StrictJSON(b []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
@@ -67,7 +70,7 @@ func StrictJSON(b []byte, v any) error {
 		return err
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return fmt.Errorf("text after the end")
+		return fmt.Errorf("unexpected text after the JSON value")
 	}
 	return nil
 }

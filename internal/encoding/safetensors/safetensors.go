@@ -1,6 +1,9 @@
-// Package safetensors reads and writes the safetensors format. A file consists of the header's
-// length in eight bytes, the header, and the tensors' bytes, little-endian, without gaps. The header
-// is JSON with the type, shape and place of each tensor, and with texts as metadata.
+// Package safetensors reads and writes the safetensors format, which choir uses for model files.
+// [Read] parses a file, and [Encode] writes a model in choir's canonical form.
+//
+// A file consists of an eight-byte header length, the header, and the tensor data, which is
+// little-endian and has no gaps. The header is a JSON object with the type, shape and offsets of
+// each tensor, and with string metadata.
 package safetensors
 
 import (
@@ -35,24 +38,24 @@ type tensorHeader struct {
 	Offsets [2]int `json:"data_offsets"`
 }
 
-// File is a file that was read. It shares the memory of the file's bytes.
+// File is a parsed safetensors file. Its slices share memory with the bytes passed to Read.
 type File struct {
 	Metadata     map[string]string
-	Tensors      []Tensor // in order of names
+	Tensors      []Tensor // sorted by name
 	Header, Body []byte
 }
 
-// Read reads a file of any program.
+// Read parses and validates a safetensors file. The file need not have been written by choir.
 func Read(b []byte) (*File, error) {
 	if len(b) < 8 {
-		return nil, fmt.Errorf("%d bytes", len(b))
+		return nil, fmt.Errorf("the file is too short (%d bytes)", len(b))
 	}
 	n := binary.LittleEndian.Uint64(b)
 	if n > maxHeader {
-		return nil, fmt.Errorf("header of %d bytes, want at most %d", n, maxHeader)
+		return nil, fmt.Errorf("the header length is %d bytes; expected at most %d", n, maxHeader)
 	}
 	if n > uint64(len(b)-8) {
-		return nil, fmt.Errorf("header of %d bytes in a file of %d", n, len(b))
+		return nil, fmt.Errorf("the header length is %d bytes, but the file has only %d bytes", n, len(b))
 	}
 	f := &File{Header: b[8 : 8+n], Body: b[8+n:]}
 	heads, err := f.readHeader()
@@ -78,11 +81,11 @@ func Read(b []byte) (*File, error) {
 func (f *File) readHeader() (map[string]json.RawMessage, error) {
 	d := json.NewDecoder(bytes.NewReader(f.Header))
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
-		return nil, cmp.Or(err, errors.New("it is not a JSON object"))
+		return nil, cmp.Or(err, errors.New("expected a JSON object"))
 	}
 	heads := map[string]json.RawMessage{}
 	for d.More() {
-		name, err := d.Token() // a key, or an error
+		name, err := d.Token() // inside an object, a valid token is always a string key
 		if err != nil {
 			return nil, err
 		}
@@ -99,7 +102,7 @@ func (f *File) readHeader() (map[string]json.RawMessage, error) {
 		return nil, err
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return nil, errors.New("text after the end")
+		return nil, errors.New("unexpected text after the JSON object")
 	}
 	if text, ok := heads[metadataKey]; ok {
 		if err := json.Unmarshal(text, &f.Metadata); err != nil {
@@ -110,27 +113,28 @@ func (f *File) readHeader() (map[string]json.RawMessage, error) {
 	return heads, nil
 }
 
-// readTensor reads the description of a tensor. It must have a known type, and lie within a body
-// of that length.
+// readTensor parses a tensor's header entry. The tensor must have a known type and lie within the
+// data section, which is body bytes long.
 func readTensor(text json.RawMessage, body int) (h tensorHeader, err error) {
 	if err := json.Unmarshal(text, &h); err != nil {
 		return h, err
 	}
 	size := dtypeSizes[h.DType]
 	if size == 0 {
-		return h, fmt.Errorf("type %.20q, want one of %v", h.DType, slices.Sorted(maps.Keys(dtypeSizes)))
+		return h, fmt.Errorf("type is %.20q; expected one of %v",
+			h.DType, slices.Sorted(maps.Keys(dtypeSizes)))
 	}
 	if len(h.Shape) > maxDimensions {
-		return h, fmt.Errorf("%d dimensions, want at most %d", len(h.Shape), maxDimensions)
+		return h, fmt.Errorf("shape has %d dimensions; expected at most %d", len(h.Shape), maxDimensions)
 	}
 	for _, d := range h.Shape {
 		if d < 0 || d > 0 && size > body/d {
-			return h, fmt.Errorf("shape %v is more than the file holds", h.Shape)
+			return h, fmt.Errorf("shape %v is invalid or too large for the file", h.Shape)
 		}
 		size *= d
 	}
 	if from, to := h.Offsets[0], h.Offsets[1]; from < 0 || to < from || to > body || to-from != size {
-		return h, fmt.Errorf("offsets %v for %d bytes", h.Offsets, size)
+		return h, fmt.Errorf("offsets %v are invalid for a tensor of %d bytes", h.Offsets, size)
 	}
 	return h, nil
 }
@@ -141,7 +145,7 @@ type byteRange struct {
 	from, to int
 }
 
-// checkRanges returns an error unless the tensors lie one after the other and fill all size bytes.
+// checkRanges returns an error unless the tensors cover all size bytes without gaps or overlaps.
 func checkRanges(places []byteRange, size int) error {
 	slices.SortStableFunc(places, func(a, b byteRange) int { return cmp.Compare(a.from, b.from) })
 	at := byteRange{}
@@ -150,17 +154,17 @@ func checkRanges(places []byteRange, size int) error {
 		case p.from < at.to:
 			return fmt.Errorf("tensors %.40q and %.40q overlap", at.Name, p.Name)
 		case p.from > at.to:
-			return fmt.Errorf("there is a hole of %d bytes before tensor %.40q", p.from-at.to, p.Name)
+			return fmt.Errorf("there is a gap of %d bytes before tensor %.40q", p.from-at.to, p.Name)
 		}
 		at = p
 	}
 	if at.to < size {
-		return fmt.Errorf("%d bytes follow the last tensor", size-at.to)
+		return fmt.Errorf("there are %d extra bytes after the last tensor", size-at.to)
 	}
 	return nil
 }
 
-// ByName returns the tensors by name.
+// ByName returns a map from tensor names to tensors.
 func ByName(all []Tensor) map[string]Tensor {
 	named := map[string]Tensor{}
 	for _, t := range all {
@@ -169,14 +173,16 @@ func ByName(all []Tensor) map[string]Tensor {
 	return named
 }
 
-// Align moves wider types to the front, so that each tensor begins at a multiple of its width.
+// Align sorts tensors with wider types first, so that each tensor's offset is a multiple of its
+// element size.
 func Align(all []Tensor) {
 	slices.SortStableFunc(all,
 		func(a, b Tensor) int { return dtypeSizes[b.DType] - dtypeSizes[a.DType] })
 }
 
-// Parts returns the header and the bodies of a file that has the tensors in this order. The header
-// has no spaces but those that pad it to a multiple of eight bytes.
+// Parts returns the pieces of a file that holds the tensors in the given order: the header,
+// followed by each tensor's data. The header is compact JSON, padded with spaces to a multiple of
+// eight bytes.
 func Parts(metadata map[string]string, all []Tensor) ([][]byte, error) {
 	header, parts, at := map[string]any{metadataKey: metadata}, make([][]byte, 1), 0
 	for _, t := range all {

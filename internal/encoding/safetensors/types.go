@@ -10,11 +10,12 @@ import (
 	"choir.example/internal/encoding/raw"
 )
 
-// dtypeSizes has the number of bytes in a value of each type.
+// dtypeSizes maps each tensor type to its element size in bytes.
 var dtypeSizes = map[string]int{"F64": 8, "F32": 4, "F16": 2, "BF16": 2,
 	"I64": 8, "I32": 4, "I16": 2, "I8": 1, "U8": 1, "BOOL": 1}
 
-// ToFloat32 has, for each type of floats, a function that appends a tensor's values as float32.
+// ToFloat32 maps each floating-point tensor type to a function that appends a tensor's values as
+// float32.
 var ToFloat32 = map[string]func(to []float32, body []byte) []float32{
 	"F32": func(to []float32, body []byte) []float32 { return append(to, raw.Floats(body)...) },
 	"F64": decoderOf(8, func(b []byte) float32 {
@@ -38,7 +39,8 @@ func decoderOf(size int, read func([]byte) float32) func([]float32, []byte) []fl
 	}
 }
 
-// FromFloat32 has the way back for a finite value. It rounds to the nearest, ties to even.
+// FromFloat32 maps the tensor types F64, F16 and BF16 to a function that appends a finite float32
+// in that type. The functions round to nearest, with ties to even.
 var FromFloat32 = map[string]func(to []byte, v float32) []byte{
 	"F64": func(to []byte, v float32) []byte {
 		return binary.LittleEndian.AppendUint64(to, math.Float64bits(float64(v)))
@@ -56,7 +58,7 @@ var FromFloat32 = map[string]func(to []byte, v float32) []byte{
 func TensorBytes(ts map[string]Tensor, name, dtype string, shape ...int) ([]byte, error) {
 	t, ok := ts[name]
 	if !ok || t.DType != dtype || !slices.Equal(t.Shape, shape) {
-		return nil, fmt.Errorf("tensor %s is %s %v, want %s %v", name, t.DType, t.Shape, dtype, shape)
+		return nil, fmt.Errorf("tensor %s is %s %v; expected %s %v", name, t.DType, t.Shape, dtype, shape)
 	}
 	return t.Body, nil
 }

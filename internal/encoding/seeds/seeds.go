@@ -1,5 +1,5 @@
-// Package seeds derives the many seeds that an experiment needs from a single one. Each use of
-// random numbers gets its own, and gets the same one on every machine and in every deployment.
+// Package seeds derives independent random seeds from a single parent seed. Each use of random
+// numbers gets its own seed, which is the same on every machine and in every deployment.
 package seeds
 
 import (
@@ -9,9 +9,10 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// Derive returns the seed for one use: the first eight bytes of SHA-256 over a domain string, the
-// parent seed, a name (of a job or a node) and a number (of a round). Seeds are not secret, so they
-// must not protect anything.
+// Derive returns the seed for one use of random numbers. The seed is the first eight bytes of the
+// SHA-256 hash of a domain separation string, the parent seed, a name (such as a job or node name)
+// and a number (such as a round number). Seeds are not secret, so they must not be used for
+// security.
 func Derive(domain string, parent uint64, name string, number uint64) uint64 {
 	var w canon.Writer
 	w.String(domain)

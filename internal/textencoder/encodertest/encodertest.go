@@ -1,5 +1,5 @@
-// Package encodertest makes a tiny encoder with random weights, for tests without a network. Texts
-// that share words get similar vectors, so a model on top of it can learn.
+// Package encodertest builds a tiny text encoder with random weights, so that tests need no
+// download. Texts that share words get similar vectors, so a model can be trained on its output.
 package encodertest
 
 import (
@@ -17,17 +17,17 @@ import (
 	"choir.example/internal/textencoder"
 )
 
-// The encoder's width, and the most tokens that it reads.
+// The test encoder's embedding dimension and its maximum number of tokens per text.
 const (
 	Dim    = 32
 	Length = 24
 )
 
-// Words are those that the vocabulary has whole. Others are spelt out.
+// Words lists the whole words in the vocabulary. Other words are split into single characters.
 var Words = strings.Fields("where is my parcel order late refund money back card lost pay price " +
 	"size return change when will arrive i want a the")
 
-// Folder returns the encoder as sentence-transformers publishes one.
+// Folder returns the test encoder as a sentence-transformers model directory.
 func Folder(seed uint64) fstest.MapFS {
 	vocabulary := map[string]int{}
 	pieces := append([]string{"[PAD]", "[UNK]", "[CLS]", "[SEP]", "?", "."}, Words...)
@@ -39,7 +39,7 @@ func Folder(seed uint64) fstest.MapFS {
 			vocabulary[piece] = len(vocabulary)
 		}
 	}
-	listed, _ := json.Marshal(vocabulary) // a map of strings to numbers always encodes
+	listed, _ := json.Marshal(vocabulary) // encoding a map[string]int cannot fail
 	folder := fstest.MapFS{"model.safetensors": {Data: weights(seed, len(vocabulary))}}
 	for name, text := range map[string]string{
 		"config.json": fmt.Sprintf(`{"model_type":"bert","hidden_act":"gelu","vocab_size":%d,`+
@@ -98,11 +98,12 @@ func weights(seed uint64, ids int) []byte {
 		dense(layer+"output.dense", 2*Dim, Dim)
 		norm(layer + "output")
 	}
-	parts, _ := safetensors.Parts(map[string]string{"format": "pt"}, all) // names and shapes encode
+	// encoding this header cannot fail
+	parts, _ := safetensors.Parts(map[string]string{"format": "pt"}, all)
 	return bytes.Join(parts, nil)
 }
 
-// Dir writes the folder to a temporary directory, and returns its path.
+// Dir writes the files of Folder to a temporary directory and returns its path.
 func Dir(t testing.TB, seed uint64) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -112,7 +113,7 @@ func Dir(t testing.TB, seed uint64) string {
 	return dir
 }
 
-// New returns the encoder in int8, and its file.
+// New returns the test encoder with int8 weights, and its converted file.
 func New(t testing.TB, seed uint64) (*textencoder.Encoder, []byte) {
 	t.Helper()
 	file, err := textencoder.Convert(Folder(seed), textencoder.Int8)

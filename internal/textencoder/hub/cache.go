@@ -17,22 +17,22 @@ import (
 	"choir.example/internal/textencoder"
 )
 
-// cachedModel is one model in the cache:
+// cachedModel is one model in the Hugging Face cache, which has this layout:
 //
 //	models--OWNER--MODEL/refs/REVISION          the commit of a branch or tag
-//	models--OWNER--MODEL/blobs/HASH             a file, or a link into the store of all models
+//	models--OWNER--MODEL/blobs/HASH             a file, or a link into the shared blob store
 //	models--OWNER--MODEL/snapshots/COMMIT/FILE  a link to the blob
-//	models--OWNER--MODEL/.no_exist/COMMIT/FILE  empty: the model has no such file
+//	models--OWNER--MODEL/.no_exist/COMMIT/FILE  an empty marker: the model has no such file
 //	.locks/models--OWNER--MODEL/HASH.lock
 type cachedModel struct {
 	Config
-	name     string // without the revision
+	name     string // OWNER/MODEL, without the revision
 	revision string
 	dir      string
-	commit   string // empty until the name, the cache or the hub has told it
+	commit   string // empty until resolved from the name, the cache or the hub
 	client   *http.Client
 	progress func(done, total uint64)
-	waited   time.Duration // for a busy hub
+	waited   time.Duration // total time spent waiting between retries
 }
 
 func newCachedModel(c Config, name string, progress func(done, total uint64)) *cachedModel {
@@ -52,13 +52,14 @@ func (m *cachedModel) snapshot() string { return filepath.Join(m.dir, "snapshots
 
 func (m *cachedModel) hasSnapshot() bool { return m.hasFile(".") }
 
-// hasFile reports whether the snapshot has a file.
+// hasFile reports whether the snapshot contains the file.
 func (m *cachedModel) hasFile(file string) bool {
 	return m.commit != "" && exists(filepath.Join(m.snapshot(), file))
 }
 
-// readRef takes the commit from the name or the cache, if one of them has it. An incomplete model
-// keeps its commit, too: with another, Python would no longer find the files that it has fetched.
+// readRef resolves the commit from the model name or the cache, if possible. It uses the cached
+// commit even if the model is incomplete, because with a different commit Python would no longer
+// find the files that it has already downloaded.
 func (m *cachedModel) readRef() error {
 	if commitPattern.MatchString(m.revision) {
 		m.commit = m.revision
@@ -75,17 +76,18 @@ func (m *cachedModel) readRef() error {
 	return err
 }
 
-// isUsable reports whether the cache has the files that no model lacks.
+// isUsable reports whether the cache contains all files that every model requires.
 func (m *cachedModel) isUsable() bool {
 	hasTokeniser := m.hasFile(tokenizerFile) ||
 		m.hasFile(vocabularyFile) && !isBrokenLink(filepath.Join(m.snapshot(), tokenizerFile))
-	// sentence-transformers fetches the pooling last, so an interrupted download lacks only that.
+	// sentence-transformers downloads the pooling configuration last, so it may be the only file
+	// missing after an interrupted download. Check detects that case.
 	return hasTokeniser && m.hasFile("config.json") && m.hasFile("modules.json") &&
 		m.hasFile(weightsFile) &&
 		!errors.Is(textencoder.Check(os.DirFS(m.snapshot())), fs.ErrNotExist)
 }
 
-// writeRef makes the commit the meaning of a branch or tag that has none in the cache.
+// writeRef records the commit of the branch or tag in the cache, unless one is already recorded.
 func (m *cachedModel) writeRef() error {
 	if m.revision == m.commit {
 		return nil
@@ -108,8 +110,8 @@ func createIfAbsent(path, content string) error {
 	return cmp.Or(err, f.Close())
 }
 
-// ensureOptionalFile is ensureFile for a file that a model may lack. The cache remembers if it
-// does.
+// ensureOptionalFile is like ensureFile for a file that a model may not have. If the file does not
+// exist, that result is cached.
 func (m *cachedModel) ensureOptionalFile(ctx context.Context, file string) error {
 	mark := filepath.Join(m.dir, ".no_exist", m.commit, file)
 	if filepath.IsLocal(file) && exists(mark) && !m.hasFile(file) {
@@ -117,22 +119,22 @@ func (m *cachedModel) ensureOptionalFile(ctx context.Context, file string) error
 	}
 	err := m.ensureFile(ctx, file)
 	if errors.Is(err, fs.ErrNotExist) {
-		_ = createIfAbsent(mark, "") // without it, the hub is asked again
+		_ = createIfAbsent(mark, "") // on failure, the next call queries the hub again
 	}
 	return err
 }
 
-// ensureFile brings a file into the snapshot. The error is fs.ErrNotExist if the model has no such
-// file.
+// ensureFile downloads a file into the snapshot if it is missing. The error matches fs.ErrNotExist
+// if the model has no such file.
 func (m *cachedModel) ensureFile(ctx context.Context, file string) error {
 	if !fs.ValidPath(file) || !filepath.IsLocal(file) {
-		return fmt.Errorf("it names the file %.60q, which is outside its folder", file)
+		return fmt.Errorf("the model refers to the file %.60q, which is outside its directory", file)
 	}
 	if m.hasFile(file) {
 		return nil
 	}
 	if m.Offline {
-		return fmt.Errorf("%w of %s: HF_HUB_OFFLINE is set", ErrUnreachable, file)
+		return fmt.Errorf("%w for %s: HF_HUB_OFFLINE is set", ErrUnreachable, file)
 	}
 	e, err := m.stat(ctx, file)
 	if err != nil {
@@ -144,10 +146,11 @@ func (m *cachedModel) ensureFile(ctx context.Context, file string) error {
 	if err == nil || damaged || errors.Is(err, errTooLarge) {
 		return err
 	}
-	return fmt.Errorf("%w of %s: %v", ErrUnreachable, file, err) // not %w: it may be fs.ErrNotExist
+	// %v, so that the"%w for %s: %v"matches fs.ErrNotExist
+	return fmt.Errorf("%w of %s: %v", ErrUnreachable, file, err)
 }
 
-// store links a file to its blob, which it fetches unless the cache has it.
+// store links a snapshot file to its blob. It downloads the blob first if it is not cached.
 func (m *cachedModel) store(ctx context.Context, e fileInfo) error {
 	blob, link := filepath.Join(m.dir, "blobs", e.hash), filepath.Join(m.snapshot(), e.file)
 	lock := filepath.Join(m.Cache, ".locks", filepath.Base(m.dir), e.hash+".lock")
@@ -164,7 +167,8 @@ func (m *cachedModel) store(ctx context.Context, e fileInfo) error {
 	if exists(link) {
 		return nil
 	}
-	// A broken link to the blob works again once the blob is back. Any other is in the way.
+	// A broken link to this blob works again after the download. Any other broken link blocks the
+	// download, so report it as damage.
 	if isBrokenLink(blob) {
 		return &DamagedError{Files: []string{e.file}, Paths: []string{blob}}
 	}
@@ -180,18 +184,18 @@ func (m *cachedModel) store(ctx context.Context, e fileInfo) error {
 		return &DamagedError{Files: []string{e.file}, Paths: []string{link}}
 	case err == nil && os.Symlink(target, link) == nil, exists(link):
 		return nil
-	case existed: // there are no links here, and other snapshots may need the blob
+	case existed: // no symlink support; keep the blob, which other snapshots may need
 		return m.download(ctx, e, link)
 	}
-	return os.Rename(blob, link) // as Python does where there are no links
+	return os.Rename(blob, link) // no symlink support; move the blob, as Python does
 }
 
-// awaitLock waits while another program fetches the same file.
+// awaitLock acquires a file lock, waiting while another program downloads the same file.
 func awaitLock(ctx context.Context, path string) (unlock func(), _ error) {
 	for {
 		unlock, err := lockdir.Lock(path)
 		if errors.Is(err, lockdir.ErrUnsupported) {
-			return func() {}, nil // the hash finds what two writers have spoilt
+			return func() {}, nil // the hash check detects corruption by concurrent writers
 		}
 		if !errors.Is(err, lockdir.ErrLocked) {
 			return unlock, err

@@ -12,21 +12,25 @@ import (
 	"time"
 )
 
-// Config says where models come from, and where they are kept.
+// Config specifies where models are downloaded from and where they are cached.
 type Config struct {
-	Endpoint string // the hub's address
-	Token    string // goes only to Endpoint; may be empty
-	// file with the token that is used if Token is empty and the hub refuses a request; may be empty
+	Endpoint string // base URL of the hub
+	Token    string // optional access token; sent only to Endpoint
+	// TokenFile is the optional path of a file with an access token. It is read only if Token is
+	// empty and the hub rejects a request.
 	TokenFile string
-	Cache     string // directory; empty if the user has no home
-	Offline   bool   // whether only the cache is read
-	// time without an answer after which a download stops; 0 means a minute
+	Cache     string // cache directory; empty if the user has no home directory
+	Offline   bool   // if true, use only the cache
+	// IdleTimeout is how long a request may receive no data before it is cancelled. 0 means one
+	// minute.
 	IdleTimeout time.Duration
-	// waits before a request is repeated, or returns the error of ctx; nil waits silently
+	// Wait is called to wait for d before a retry, and returns ctx's error if ctx is cancelled. If
+	// Wait is nil, Fetch waits without reporting it.
 	Wait func(ctx context.Context, d time.Duration, cause error) error
 }
 
-// FromEnvironment reads the variables of huggingface_hub.
+// FromEnvironment builds a Config from the environment variables that Python's huggingface_hub
+// uses.
 func FromEnvironment(getenv func(string) string) Config {
 	isSet := func(key string) bool {
 		return slices.Contains([]string{"1", "ON", "YES", "TRUE"}, strings.ToUpper(getenv(key)))
@@ -51,8 +55,9 @@ func FromEnvironment(getenv func(string) string) Config {
 
 var variablePattern = regexp.MustCompile(`\$(\w+|\{\w+\})`)
 
-// expand replaces a leading ~ or ~USER and the variables that are set, as huggingface_hub does. No
-// shell has done so for a unit or an .env file. The path is empty if that home is not known.
+// expand expands a leading ~ or ~USER, and any environment variables that are set, as
+// huggingface_hub does. Values from a systemd unit or an .env file have not been expanded by a
+// shell. expand returns "" if the home directory is unknown.
 func expand(path string, getenv func(string) string) string {
 	first, rest, _ := strings.Cut(filepath.ToSlash(path), "/")
 	if name, found := strings.CutPrefix(first, "~"); found {
@@ -67,7 +72,8 @@ func expand(path string, getenv func(string) string) string {
 	}))
 }
 
-// homeOf returns a user's home, or nothing. An empty name means the current user.
+// homeOf returns a user's home directory, or "" if it is unknown. An empty name means the current
+// user.
 func homeOf(name string, getenv func(string) string) string {
 	if name == "" {
 		return cmp.Or(getenv("HOME"), getenv("USERPROFILE"))

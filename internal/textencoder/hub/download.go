@@ -12,10 +12,11 @@ import (
 	"time"
 )
 
-// download fetches a file to a path. It goes on after a broken connection as long as each try
-// brings it further. What has come stays for the next call, unless the hash is wrong.
+// download downloads a file to path. It resumes after a broken connection as long as each attempt
+// makes progress. A partial download is kept for the next call, unless its hash turns out to be
+// wrong.
 func (m *cachedModel) download(ctx context.Context, e fileInfo, path string) error {
-	// HASH.incomplete belongs to Python.
+	// Python uses the name HASH.incomplete, so use a different one.
 	partial := filepath.Join(m.dir, "blobs", e.hash+".choir.incomplete")
 	isComplete := func() bool { return exists(partial) && sizeOf(partial) == e.size }
 	for best := sizeOf(partial); !isComplete(); best = sizeOf(partial) {
@@ -30,20 +31,22 @@ func (m *cachedModel) download(ctx context.Context, e fileInfo, path string) err
 		return err
 	}
 	if hash != e.hash {
-		return cmp.Or(os.Remove(partial), errors.New("it does not have the hash that the hub states"))
+		return cmp.Or(os.Remove(partial), errors.New(
+			"the downloaded file does not match the hash that the hub reported"))
 	}
-	if exists(path) { // another program did not see the lock
+	if exists(path) { // another program downloaded the file without taking the lock
 		return os.Remove(partial)
 	}
 	return os.Rename(partial, path)
 }
 
-// resume appends to a partial file what one request brings. It sets an unknown size.
+// resume makes one request and appends the response to the partial file. It sets e.size if it was
+// unknown.
 func (m *cachedModel) resume(ctx context.Context, e *fileInfo, partial string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silence := time.AfterFunc(m.IdleTimeout,
-		func() { cancel(fmt.Errorf("no answer in %v", m.IdleTimeout)) })
+		func() { cancel(fmt.Errorf("no response within %v", m.IdleTimeout)) })
 	defer silence.Stop()
 	have := sizeOf(partial)
 	if e.size >= 0 && have > e.size {
@@ -56,15 +59,16 @@ func (m *cachedModel) resume(ctx context.Context, e *fileInfo, partial string) e
 	defer resp.Body.Close()
 	switch code := resp.StatusCode; {
 	case code == http.StatusOK:
-		have = 0 // this server knows no ranges
+		have = 0 // the server does not support range requests
 	case code == http.StatusRequestedRangeNotSatisfiable && e.size < 0:
-		e.size = have // nothing is missing, if the hash agrees
+		e.size = have // assume that the file is complete; the hash check follows
 		return nil
 	case code != http.StatusPartialContent:
 		return &statusError{code, resp.Header}
 	}
 	if e.size < 0 && resp.ContentLength >= 0 {
-		if err := cmp.Or(e.checkSize(resp.ContentLength), // the sum could overflow
+		// checked separately because the sum could overflow
+		if err := cmp.Or(e.checkSize(resp.ContentLength),
 			e.checkSize(have+resp.ContentLength)); err != nil {
 			return err
 		}
@@ -76,8 +80,8 @@ func (m *cachedModel) resume(ctx context.Context, e *fileInfo, partial string) e
 	})
 }
 
-// receive writes a body to a partial file, after the bytes that it has. A file of unknown size ends
-// with the body.
+// receive writes a response body to the partial file, starting at offset have. If the file's size
+// is unknown, the end of the body determines it.
 func (e *fileInfo) receive(body io.Reader, partial string, have int64, progress func(int64)) error {
 	f, err := os.OpenFile(partial, os.O_WRONLY|os.O_CREATE, 0o666)
 	if err != nil {
@@ -110,7 +114,7 @@ func (e *fileInfo) receive(body io.Reader, partial string, have int64, progress 
 	return f.Sync()
 }
 
-// sizeOf returns 0 if there is no such file.
+// sizeOf returns the size of a file, or 0 if it does not exist.
 func sizeOf(path string) int64 {
 	info, err := os.Stat(path)
 	if err != nil {

@@ -1,13 +1,14 @@
-// Package hub fetches a text encoder from Hugging Face's hub, or from a mirror of it.
+// Package hub downloads a text encoder from the Hugging Face Hub or a mirror.
 //
-//	folder, err := hub.Fetch(ctx, hub.FromEnvironment(os.Getenv), "intfloat/e5-small-v2", progress)
+//	dir, err := hub.Fetch(ctx, hub.FromEnvironment(os.Getenv), "intfloat/e5-small-v2", progress)
 //
-// Files go into the cache of Python's huggingface_hub, in its layout, so each program finds what
-// the other has fetched. Only the files that package textencoder reads are fetched, each within a
-// limit, and checked against the hash that the hub states. The package only adds to the cache: it
-// removes or replaces no file but its own unfinished downloads.
+// Files are stored in the cache of Python's huggingface_hub, with the same layout, so choir and
+// Python share downloads. Only the files that package textencoder reads are downloaded. Each has a
+// size limit and is verified against the hash that the hub reports. The package only adds to the
+// cache: it never removes or replaces a file, except for its own unfinished downloads.
 //
-// Only commands that a person runs use this package. Nodes and coordinators contact no hub.
+// Only CLI commands that a user runs use this package. Nodes and coordinators never contact the
+// hub.
 package hub
 
 import (
@@ -23,8 +24,9 @@ import (
 	"choir.example/internal/textencoder"
 )
 
-// ErrUnreachable marks the errors of the network and of the hub, as opposed to those of a model.
-var ErrUnreachable = errors.New("no download")
+// ErrUnreachable is wrapped by errors that come from the network or the hub, as opposed to errors
+// in the model itself.
+var ErrUnreachable = errors.New("download failed")
 
 var (
 	namePattern = regexp.MustCompile(
@@ -33,23 +35,23 @@ var (
 	hashPattern   = regexp.MustCompile(`^[0-9a-f]{40}([0-9a-f]{24})?$`)
 )
 
-// IsName reports whether a text has the form of a model's name: OWNER/MODEL, perhaps with
-// @REVISION. A revision is a commit, a tag or a branch.
+// IsName reports whether name has the form OWNER/MODEL or OWNER/MODEL@REVISION. A revision is a
+// commit, a tag or a branch.
 func IsName(name string) bool {
 	repository, _, _ := strings.Cut(name, "@")
 	return namePattern.MatchString(name) && !strings.Contains(repository, "--") &&
 		!strings.Contains(name, "..")
 }
 
-// The files that textencoder.Check does not read.
+// Names of the large files, which textencoder.Check does not read.
 const (
 	tokenizerFile  = "tokenizer.json"
-	vocabularyFile = "vocab.txt" // stands in for a missing tokenizerFile
+	vocabularyFile = "vocab.txt" // fallback if tokenizerFile is missing
 	weightsFile    = "model.safetensors"
 )
 
-// maxBytesOf returns the most bytes that are fetched of a file, as package textencoder reads no
-// more.
+// maxBytesOf returns the download size limit for a file. It matches the limit in package
+// textencoder.
 func maxBytesOf(file string) int64 {
 	switch file {
 	case weightsFile:
@@ -60,20 +62,22 @@ func maxBytesOf(file string) int64 {
 	return 1 << 20
 }
 
-// Fetch returns the folder of a model in the cache. A model that is there keeps its revision, so a
-// name keeps its meaning on one machine. The weights come last, so a model whose settings or
-// tokeniser package textencoder refuses costs none. Progress is that of the current file, in bytes.
+// Fetch downloads a model if necessary and returns its directory in the cache. A cached model is
+// never updated to a newer revision, so on one machine a name always refers to the same model. The
+// weights are downloaded last, and only if package textencoder supports the model's settings and
+// tokeniser. progress receives the downloaded and total bytes of the current file.
 //
-// The hub is asked once for each optional file that the cache lacks and has not marked as absent.
-// If only that fails, Fetch returns the folder with the error, which the caller must show.
+// Fetch queries the hub once for each optional file that is neither cached nor marked as absent. If
+// only such a query fails, Fetch returns both the directory and the error, and the caller must show
+// the error to the user.
 func Fetch(
 	ctx context.Context, c Config, name string, progress func(done, total uint64),
 ) (folder string, _ error) {
 	switch {
 	case !IsName(name):
-		return "", errors.New("want a name of the form OWNER/MODEL or OWNER/MODEL@REVISION")
+		return "", errors.New("expected a model name of the form OWNER/MODEL or OWNER/MODEL@REVISION")
 	case c.Cache == "":
-		return "", fmt.Errorf("%w: there is no directory for it; set HF_HOME", ErrUnreachable)
+		return "", fmt.Errorf("%w: there is no cache directory; set HF_HOME", ErrUnreachable)
 	}
 	m := newCachedModel(c, name, progress)
 	if err := m.readRef(); err != nil {
@@ -81,10 +85,11 @@ func Fetch(
 	}
 	usable := m.isUsable()
 	if c.Offline && !usable {
-		return "", fmt.Errorf("%w: it is not in %s, and HF_HUB_OFFLINE is set", ErrUnreachable, c.Cache)
+		return "", fmt.Errorf("%w: the model is not cached in %s, and HF_HUB_OFFLINE is set",
+			ErrUnreachable, c.Cache)
 	}
 	defer m.client.CloseIdleConnections()
-	var failure error // of a download; Check would take a missing file for an optional one
+	var failure error // first download error; Check would mistake it for an absent optional file
 	need := func(file string) error {
 		if failure != nil {
 			return failure
@@ -96,21 +101,21 @@ func Fetch(
 		return err
 	}
 	err := textencoder.Check(lazyFS{m, need})
-	// Compiling a large tokenizer.json takes a second, which a complete model should not cost.
+	// Compiling a large tokenizer.json takes about a second, so skip it for a fully cached model.
 	if err == nil && !(usable && m.hasFile(tokenizerFile)) {
 		err = textencoder.CheckTokeniser(lazyFS{m, need})
 	}
 	if usable && ctx.Err() == nil {
-		return m.snapshot(), failure // a refusal comes again when the folder is read
+		return m.snapshot(), failure // Convert reports an unsupported model later
 	}
 	if failure == nil && err != nil && m.hasSnapshot() {
-		failure = Verify(m.snapshot()) // damage must not pass for an unsupported model
+		failure = Verify(m.snapshot()) // do not report a damaged cache as an unsupported model
 	}
 	if err = cmp.Or(failure, err); err != nil {
 		return "", err
 	}
 	if err := m.ensureFile(ctx, weightsFile); errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("it has no %s in revision %.12s", weightsFile, m.commit)
+		return "", fmt.Errorf("the model has no %s in revision %.12s", weightsFile, m.commit)
 	} else if err != nil {
 		return "", err
 	}
@@ -120,7 +125,7 @@ func Fetch(
 	return m.snapshot(), nil
 }
 
-// lazyFS is a model's folder that fetches a file when it is opened.
+// lazyFS is an fs.FS for a model directory that downloads each file when it is opened.
 type lazyFS struct {
 	model      *cachedModel
 	ensureFile func(file string) error

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// Supported lists the models that are checked against sentence-transformers.
+// Supported lists the models whose output has been verified against sentence-transformers.
 var Supported = []string{"sentence-transformers/all-MiniLM-L6-v2",
 	"sentence-transformers/all-MiniLM-L12-v2", "intfloat/e5-small-v2", Multilingual}
 
-// Multilingual is the supported model that reads other languages than English.
+// Multilingual is the supported model that handles languages other than English.
 const Multilingual = "sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2"
 
-// IsEnglish reports whether an encoder is known to read only English.
+// IsEnglish reports whether the named encoder is known to support only English.
 func IsEnglish(name string) bool {
 	name, _, _ = strings.Cut(name, "@")
 	full := FullName(name)

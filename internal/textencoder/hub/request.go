@@ -13,23 +13,23 @@ import (
 	"strings"
 )
 
-// fileInfo is what the hub says of a file.
+// fileInfo holds the metadata that the hub reports for a file.
 type fileInfo struct {
 	file, commit, hash string
-	size               int64 // negative while it is not known
+	size               int64 // negative if unknown
 }
 
 var errTooLarge = errors.New("is too large")
 
 func (e *fileInfo) checkSize(size int64) error {
 	if limit := maxBytesOf(e.file); size > limit {
-		return fmt.Errorf("its %s %w, want at most %d MiB", e.file, errTooLarge, limit>>20)
+		return fmt.Errorf("the model's %s %w; the limit is %d MiB", e.file, errTooLarge, limit>>20)
 	}
 	return nil
 }
 
-// newClient returns a client that sends the token only to the scheme, host and port of the first
-// request. Go's own rule also trusts other ports and subdomains.
+// newClient returns a client that, on redirects, sends the token only to the scheme, host and port
+// of the first request. Go's default policy would also send it to other ports and to subdomains.
 func newClient() *http.Client {
 	return &http.Client{CheckRedirect: func(next *http.Request, via []*http.Request) error {
 		if first := via[0].URL; next.URL.Scheme != first.Scheme || next.URL.Host != first.Host {
@@ -37,7 +37,8 @@ func newClient() *http.Client {
 		}
 		switch {
 		case next.Method == http.MethodHead && next.Response.Header.Get("X-Linked-Size") != "":
-			return http.ErrUseLastResponse // this answer describes the file; its storage does not
+			// this response has the file's metadata; the redirect target does not
+			return http.ErrUseLastResponse
 		case len(via) >= 10:
 			return errors.New("too many redirects")
 		}
@@ -68,12 +69,13 @@ func (m *cachedModel) request(
 	resp, err := m.client.Do(r)
 	var failed *url.Error
 	if errors.As(err, &failed) {
-		err = failed.Err // the address of a redirect may be signed, and is long
+		err = failed.Err // omit the URL, which after a redirect is long and may be signed
 	}
 	return resp, err
 }
 
-// stat returns a file's entry. The error is fs.ErrNotExist if the model has no such file.
+// stat requests a file's metadata from the hub. The error matches fs.ErrNotExist if the model has
+// no such file.
 func (m *cachedModel) stat(ctx context.Context, file string) (fileInfo, error) {
 	var resp *http.Response
 	err := m.retry(ctx, func() (err error) {
@@ -81,10 +83,11 @@ func (m *cachedModel) stat(ctx context.Context, file string) (fileInfo, error) {
 		return err
 	})
 	if err != nil {
-		return fileInfo{}, fmt.Errorf("%w of %s: %w", ErrUnreachable, file, err)
+		return fileInfo{}, fmt.Errorf("%w for %s: %w", ErrUnreachable, file, err)
 	}
 	switch code := resp.StatusCode; {
-	case code == http.StatusNotFound && m.hasSnapshot() && // and not the revision or the model
+	// the file is missing, not the revision or model
+	case code == http.StatusNotFound && m.hasSnapshot() &&
 		cmp.Or(resp.Header.Get("X-Error-Code"), "EntryNotFound") == "EntryNotFound":
 		return fileInfo{}, &fs.PathError{Op: "fetch", Path: file, Err: fs.ErrNotExist}
 	case code >= 400:
@@ -95,13 +98,14 @@ func (m *cachedModel) stat(ctx context.Context, file string) (fileInfo, error) {
 	}
 	e, err := parseFileInfo(file, resp)
 	if err == nil && m.commit != "" && e.commit != m.commit {
-		err = fmt.Errorf("%w of %s: the hub answers with revision %.12s, want %.12s", ErrUnreachable,
+		err = fmt.Errorf("%w for %s: the hub returned revision %.12s; expected %.12s", ErrUnreachable,
 			file, e.commit, m.commit)
 	}
 	return e, err
 }
 
-// head returns an answer that describes a file, or says that it is missing or private.
+// head sends a HEAD request for a file. Status 401, 403 and 404 are returned as responses, and
+// other error statuses as a *statusError.
 func (m *cachedModel) head(ctx context.Context, file string) (*http.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.IdleTimeout)
 	defer cancel()
@@ -118,22 +122,24 @@ func (m *cachedModel) head(ctx context.Context, file string) (*http.Response, er
 	return resp, nil
 }
 
-// loadToken takes the token from its file after the hub has refused a request, or else returns the
-// refusal. So a mirror of public models never sees that token, and an expired one does not block
-// them.
+// loadToken reads the token from TokenFile after the hub has rejected a request. If there is no new
+// token to try, it returns an error that describes the rejection. Because the token is loaded only
+// on demand, a mirror of public models never sees it, and an expired token does not block public
+// models.
 func (m *cachedModel) loadToken(code int) error {
 	if m.Token == "" && m.TokenFile != "" {
 		token, err := os.ReadFile(m.TokenFile)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("read the hub's token: %w", err)
+			return fmt.Errorf("read the Hugging Face token: %w", err)
 		}
 		m.Token = strings.TrimSpace(string(token))
 		if m.Token != "" {
 			return nil
 		}
 	}
-	return fmt.Errorf("there is no such folder, and the hub has no such model in revision %.40s or "+
-		"wants an HF_TOKEN that may read it (%d %s)", cmp.Or(m.commit, m.revision), code,
+	return fmt.Errorf("there is no local directory with this name, and the hub either has no such "+
+		"model at revision %.40s or requires an HF_TOKEN with access to it (%d %s)",
+		cmp.Or(m.commit, m.revision), code,
 		http.StatusText(code))
 }
 
@@ -143,15 +149,15 @@ func parseFileInfo(file string, resp *http.Response) (fileInfo, error) {
 	if linked, err := strconv.ParseInt(h.Get("X-Linked-Size"), 10, 64); err == nil {
 		e.size = linked
 	}
-	if e.size == 0 { // a proxy's length of the empty body; no file of an encoder is empty
+	if e.size == 0 { // a proxy may report the HEAD response's length; encoder files are never empty
 		e.size = -1
 	}
 	for hop := resp; hop != nil && e.commit == ""; hop = hop.Request.Response {
 		e.commit = hop.Header.Get("X-Repo-Commit")
 	}
 	if !commitPattern.MatchString(e.commit) || !hashPattern.MatchString(e.hash) {
-		return e, fmt.Errorf("%w of %s: the answer lacks its commit or hash; "+
-			"the server is not a model hub", ErrUnreachable, file)
+		return e, fmt.Errorf("%w for %s: the response has no commit or file hash, so the server is not "+
+			"a model hub", ErrUnreachable, file)
 	}
 	return e, e.checkSize(e.size)
 }

@@ -11,31 +11,32 @@ import (
 )
 
 const (
-	maxRetries = 5 // of one request
-	// of all waits in one Fetch. Hugging Face counts requests in windows of five minutes.
+	maxRetries = 5 // per request
+	// maxWait limits the total time that one Fetch waits between retries. Hugging Face applies its
+	// rate limits in five-minute windows.
 	maxWait = 10 * time.Minute
 )
 
-// statusError is an answer that brings no file.
+// statusError is an HTTP response with an unexpected status code.
 type statusError struct {
 	code   int
 	header http.Header
 }
 
 func (e *statusError) Error() string {
-	return fmt.Sprintf("the hub answers %d %s", e.code, http.StatusText(e.code))
+	return fmt.Sprintf("the hub returned %d %s", e.code, http.StatusText(e.code))
 }
 
 func (e *statusError) isTemporary() bool {
 	return e.code == http.StatusTooManyRequests || e.code >= 500
 }
 
-// rateLimitPattern finds the seconds until a limit without remaining requests is reset, as in
-// RateLimit: "resolvers";r=0;t=55.
+// rateLimitPattern extracts the number of seconds until an exhausted rate limit resets, from a
+// header such as RateLimit: "resolvers";r=0;t=55.
 var rateLimitPattern = regexp.MustCompile(`;\s*r=0\s*;\s*t=(\d+)`)
 
-// retryAfter returns how long the hub asks its clients to wait. It is not positive if it does not
-// ask.
+// retryAfter returns the delay that the hub requests before a retry. The result is not positive if
+// the hub requests none.
 func (e *statusError) retryAfter() time.Duration {
 	after := e.header.Get("Retry-After")
 	match := rateLimitPattern.FindStringSubmatch(e.header.Get("RateLimit"))
@@ -45,12 +46,12 @@ func (e *statusError) retryAfter() time.Duration {
 	if date, err := http.ParseTime(after); err == nil {
 		return time.Until(date).Truncate(time.Second) + time.Second
 	}
-	seconds, _ := strconv.ParseUint(after, 10, 32) // 0 for no number, the largest for too large a one
+	seconds, _ := strconv.ParseUint(after, 10, 32) // 0 if invalid, the maximum value if too large
 	return time.Duration(seconds) * time.Second
 }
 
-// retry repeats a request while the hub is busy. It waits as long as the hub asks, and at least 1,
-// 2, 4, 8 and 16 seconds.
+// retry retries a request while the hub returns a rate limit or server error. It backs off
+// exponentially (1, 2, 4, 8 and 16 seconds), or waits longer if the hub requests it.
 func (m *cachedModel) retry(ctx context.Context, request func() error) error {
 	for retries := 0; ; retries++ {
 		err := request()

@@ -13,19 +13,20 @@ import (
 	"strings"
 )
 
-// DamagedError names files in the cache that are wrong. Other programs may have written them, and
-// other models may share them, so only the user deletes them. Fetch then downloads them again.
+// DamagedError lists corrupt files in the cache. This package does not delete them, because other
+// programs may have written them and other models may share them. Once the user has deleted them,
+// Fetch downloads them again.
 type DamagedError struct {
-	Files []string // as the model names them
-	Paths []string // what has to be deleted
+	Files []string // file names within the model
+	Paths []string // paths that the user must delete
 }
 
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("the cache's %s is damaged", strings.Join(e.Files, ", "))
+	return fmt.Sprintf("the cached copy of %s is damaged", strings.Join(e.Files, ", "))
 }
 
-// Verify checks the files in a folder of Fetch against the hashes that name their blobs. It changes
-// nothing, and returns a *DamagedError if a hash differs.
+// Verify checks the files in a directory returned by Fetch against their hashes, which are the
+// names of their blobs. It modifies nothing, and returns a *DamagedError if a hash does not match.
 func Verify(folder string) error {
 	var damaged DamagedError
 	err := filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
@@ -55,8 +56,9 @@ func Verify(folder string) error {
 	return err
 }
 
-// blobOf returns the blob to which a snapshot's file links, or nothing. It follows only one link: a
-// blob may itself link to the store that all models share, whose names are hashes of another kind.
+// blobOf returns the path of the blob that a snapshot file links to, or "" if there is none. It
+// follows only one link, because a blob may itself link into the shared blob store, whose file
+// names are a different kind of hash.
 func blobOf(path string) string {
 	blob := linkTarget(path)
 	dir, hash := filepath.Split(blob)
@@ -66,21 +68,21 @@ func blobOf(path string) string {
 	return blob
 }
 
-// linkTarget returns the path to which a link points, or nothing if it is no link.
+// linkTarget returns the target of a symbolic link, or "" if the path is not a link.
 func linkTarget(link string) string {
 	target, err := os.Readlink(link)
 	if err != nil || filepath.IsAbs(target) {
 		return target
 	}
-	dir, err := filepath.EvalSymlinks(filepath.Dir(link)) // .. starts from where the link really is
+	dir, err := filepath.EvalSymlinks(filepath.Dir(link)) // resolve .. from the link's real directory
 	if err != nil {
 		return ""
 	}
 	return filepath.Join(dir, target)
 }
 
-// hashOf returns a file's hash of that many digits: git's id of a small file, or the SHA-256 of a
-// large one.
+// hashOf returns a file's hash in hexadecimal. With 40 digits it computes the git blob id, which
+// the hub uses for small files. Otherwise it computes SHA-256, which the hub uses for large files.
 func hashOf(path string, digits int) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {

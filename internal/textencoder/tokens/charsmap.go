@@ -9,8 +9,8 @@ import (
 	"github.com/rivo/uniseg"
 )
 
-// charsmap is SentencePiece's normaliser. A double-array trie leads from characters to their
-// replacements, each of which ends in a zero byte.
+// charsmap is SentencePiece's precompiled normaliser. A double-array trie maps character sequences
+// to their zero-terminated replacements.
 type charsmap struct{ trie, replacements []byte }
 
 func readCharsmap(b []byte) (charsmap, error) {
@@ -18,14 +18,15 @@ func readCharsmap(b []byte) (charsmap, error) {
 		return charsmap{}, nil
 	}
 	if len(b) < 4 || uint64(binary.LittleEndian.Uint32(b)) > uint64(len(b)-4) {
-		return charsmap{}, errors.New("the normaliser's table is cut short")
+		return charsmap{}, errors.New("the normaliser's character map is truncated")
 	}
 	end := 4 + int(binary.LittleEndian.Uint32(b))
 	return charsmap{b[4:end], b[end:]}, nil
 }
 
-// normalise follows tokenizers, and not SentencePiece: a short grapheme is replaced as a whole by
-// what its shortest known prefix stands for.
+// normalise matches Hugging Face's tokenizers library rather than SentencePiece. If a short
+// grapheme has a prefix in the map, the whole grapheme is replaced by the replacement of the
+// shortest such prefix.
 func (m charsmap) normalise(text string) string {
 	var b strings.Builder
 	for state := -1; text != ""; {
@@ -43,7 +44,8 @@ func (m charsmap) normalise(text string) string {
 	return b.String()
 }
 
-// replace writes the replacement of the shortest prefix that has one, if there is such a prefix.
+// replace writes the replacement for the shortest prefix of text that is in the map. It reports
+// whether it found one.
 func (m charsmap) replace(b *strings.Builder, text string) bool {
 	offset := func(unit uint32) uint32 { return unit >> 10 << (unit & (1 << 9) >> 6) }
 	at := offset(m.unit(0))
@@ -65,10 +67,11 @@ func (m charsmap) replace(b *strings.Builder, text string) bool {
 	return false
 }
 
-// maxReplacement keeps a damaged table from inflating a text. The longest in NFKC has 33 bytes.
+// maxReplacement limits the length of a replacement, so that a corrupt map cannot inflate a text.
+// The longest replacement in NFKC is 33 bytes.
 const maxReplacement = 64
 
-// unit returns an element of the trie, or 0 beyond its end.
+// unit returns element i of the trie, or 0 if i is out of range.
 func (m charsmap) unit(i uint32) uint32 {
 	if i >= uint32(len(m.trie)/4) {
 		return 0

@@ -13,7 +13,7 @@ import (
 
 const maxAdded = 256
 
-// tokenizerJSON is what this package reads of a tokenizer.json.
+// tokenizerJSON holds the fields of a tokenizer.json that this package reads.
 type tokenizerJSON struct {
 	Added []struct {
 		ID                         int32
@@ -51,7 +51,8 @@ type entry struct {
 	score float64
 }
 
-// Compile reads a tokenizer.json. The error names what it does not support.
+// Compile converts the content of a tokenizer.json to a Config and Tables for New. If the tokeniser
+// is not supported, the error names the unsupported feature.
 func Compile(tokenizer []byte) (c Config, t Tables, err error) {
 	var f tokenizerJSON
 	if err := json.Unmarshal(tokenizer, &f); err != nil {
@@ -64,7 +65,7 @@ func Compile(tokenizer []byte) (c Config, t Tables, err error) {
 	case m.Type == "Unigram", m.Type == "" && m.UnknownID != nil:
 		pieces, err = f.unigram(&c, &t)
 	default:
-		err = fmt.Errorf("the model is %.30q, want WordPiece or Unigram", m.Type)
+		err = fmt.Errorf("the tokeniser model is %.30q; expected WordPiece or Unigram", m.Type)
 	}
 	if err := cmp.Or(err, f.readSpecialTokens(&c)); err != nil {
 		return c, t, err
@@ -89,7 +90,7 @@ func (f *tokenizerJSON) wordPiece(c *Config) (map[string]entry, error) {
 	}
 	unknown, has := ids[f.Model.Unknown]
 	if !has {
-		return nil, errors.New("the vocabulary has no unknown token")
+		return nil, errors.New("the vocabulary does not contain the token for unknown words (unk_token)")
 	}
 	c.Unknown, c.Prefix, c.Longest = unknown, f.Model.Prefix, f.Model.Longest
 	pieces := make(map[string]entry, len(ids))
@@ -104,7 +105,8 @@ func (f *tokenizerJSON) unigram(c *Config, t *Tables) (map[string]entry, error) 
 		return nil, err
 	}
 	if f.Model.ByteFallback || f.Model.UnknownID == nil {
-		return nil, errors.New("the model has byte_fallback, or no unknown token")
+		return nil, errors.New("a Unigram tokeniser with byte_fallback or without unk_id is not " +
+			"supported")
 	}
 	var list [][2]any
 	if err := json.Unmarshal(f.Model.Vocab, &list); err != nil {
@@ -115,7 +117,7 @@ func (f *tokenizerJSON) unigram(c *Config, t *Tables) (map[string]entry, error) 
 		piece, isText := pair[0].(string)
 		score, isNumber := pair[1].(float64)
 		if !isText || !isNumber {
-			return nil, fmt.Errorf("vocab: entry %d is not a piece with its score", id)
+			return nil, fmt.Errorf("vocab: entry %d is not a [piece, score] pair", id)
 		}
 		pieces[piece], lowest = entry{int32(id), score}, min(lowest, score)
 	}
@@ -123,22 +125,23 @@ func (f *tokenizerJSON) unigram(c *Config, t *Tables) (map[string]entry, error) 
 	return pieces, nil
 }
 
-// readSpecialTokens reads the tokens around a text, and the added ones.
+// readSpecialTokens reads the start and end tokens and the added tokens.
 func (f *tokenizerJSON) readSpecialTokens(c *Config) error {
 	t := f.Template
 	if t.Type != "TemplateProcessing" || len(t.Single) != 3 || t.Single[1].Sequence.ID == "" ||
 		t.Single[1].Sequence.TypeID != 0 {
-		return fmt.Errorf("the post-processor is %.30q, want a template such as [CLS] $A [SEP]", t.Type)
+		return fmt.Errorf("the post-processor is %.30q; expected a template such as [CLS] $A [SEP]",
+			t.Type)
 	}
 	first, last := t.Special[t.Single[0].SpecialToken.ID], t.Special[t.Single[2].SpecialToken.ID]
 	if len(first.IDs) != 1 || len(last.IDs) != 1 || len(f.Added) > maxAdded {
-		return fmt.Errorf("want one token before a text, one after it, and at most %d added ones",
+		return fmt.Errorf("expected one start token, one end token and at most %d added tokens",
 			maxAdded)
 	}
 	c.First, c.Last = first.IDs[0], last.IDs[0]
 	for _, a := range f.Added {
 		if a.SingleWord {
-			return fmt.Errorf("the added token %.30q is single_word, which is not supported", a.Content)
+			return fmt.Errorf("the added token %.30q sets single_word, which is not supported", a.Content)
 		}
 		c.Added = append(c.Added, Added{a.Content, a.ID, a.Lstrip, a.Rstrip, a.Normalized})
 	}

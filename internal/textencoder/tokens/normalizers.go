@@ -10,27 +10,28 @@ import (
 // normalizer is a normaliser in a tokenizer.json.
 type normalizer struct {
 	Type        string
-	Normalizers []normalizer // of a Sequence
+	Normalizers []normalizer // the steps, if Type is Sequence
 
-	// BertNormalizer:
+	// Settings of type BertNormalizer.
 	Clean     bool  `json:"clean_text"`
 	Chinese   bool  `json:"handle_chinese_chars"`
 	Strip     *bool `json:"strip_accents"`
 	Lowercase bool
 
-	// Precompiled:
+	// Settings of type Precompiled.
 	Charsmap []byte `json:"precompiled_charsmap"`
 
-	// Strip:
+	// Settings of type Strip.
 	Left  bool `json:"strip_left"`
 	Right bool `json:"strip_right"`
 
-	// Replace:
+	// Settings of type Replace.
 	Pattern struct{ Regex string }
 	Content string
 }
 
-// normalizerQueue are the normalisers that have not been read yet, in the order in which they run.
+// normalizerQueue holds the normalisers that have not been read yet, in the order in which they
+// run.
 type normalizerQueue []normalizer
 
 func (n normalizer) steps() normalizerQueue {
@@ -43,7 +44,7 @@ func (n normalizer) steps() normalizerQueue {
 	return normalizerQueue{n}
 }
 
-// popIf removes and returns the next step if it has the type.
+// popIf removes and returns the next normaliser if its type is kind.
 func (s *normalizerQueue) popIf(kind string) (n normalizer, found bool) {
 	if len(*s) == 0 || (*s)[0].Type != kind {
 		return n, false
@@ -52,7 +53,7 @@ func (s *normalizerQueue) popIf(kind string) (n normalizer, found bool) {
 	return n, true
 }
 
-// types lists the types of the steps for an error.
+// types returns a comma-separated list of the steps' types, for error messages.
 func (n normalizer) types() string {
 	var types []string
 	for _, step := range n.steps() {
@@ -61,23 +62,24 @@ func (n normalizer) types() string {
 	return strings.Join(types, ", ")
 }
 
-// readWordPieceNormalizers reads the steps before WordPiece. sentence-transformers saves
-// do_lower_case as a Lowercase before the model's own normaliser.
+// readWordPieceNormalizers reads the normalisers that run before WordPiece. sentence-transformers
+// saves do_lower_case as a Lowercase step before the model's own normaliser.
 func (f *tokenizerJSON) readWordPieceNormalizers(c *Config) error {
 	rest := f.Normalizer.steps()
 	_, c.LowerFirst = rest.popIf("Lowercase")
 	n, found := rest.popIf("BertNormalizer")
 	if !found || len(rest) > 0 || f.Splitter.Type != "BertPreTokenizer" {
-		return fmt.Errorf("WordPiece comes after %.80q and %.30q, want an optional Lowercase, "+
-			"BertNormalizer and BertPreTokenizer", f.Normalizer.types(), f.Splitter.Type)
+		return fmt.Errorf("WordPiece uses the normalisers %.80q and the pre-tokeniser %.30q; expected "+
+			"an optional Lowercase, then BertNormalizer and BertPreTokenizer",
+			f.Normalizer.types(), f.Splitter.Type)
 	}
 	c.Clean, c.Chinese, c.Lower = n.Clean, n.Chinese, n.Lowercase
 	c.Strip = *cmp.Or(n.Strip, &n.Lowercase)
 	return nil
 }
 
-// readUnigramNormalizers reads the steps before Unigram, as transformers converts them from
-// SentencePiece.
+// readUnigramNormalizers reads the normalisers that run before Unigram. It expects the sequence
+// that the transformers library produces when it converts a SentencePiece model.
 func (f *tokenizerJSON) readUnigramNormalizers(c *Config, t *Tables) error {
 	rest := f.Normalizer.steps()
 	_, c.LowerFirst = rest.popIf("Lowercase")
@@ -86,16 +88,16 @@ func (f *tokenizerJSON) readUnigramNormalizers(c *Config, t *Tables) error {
 	replace, replaces := rest.popIf("Replace")
 	switch {
 	case len(rest) > 0:
-		return fmt.Errorf("the normaliser of Unigram is %.80q, want some of Lowercase, Precompiled, "+
-			"Strip and Replace, in this order", f.Normalizer.types())
+		return fmt.Errorf("Unigram uses the normalisers %.80q; expected a subset of Lowercase, "+
+			"Precompiled, Strip and Replace, in this order", f.Normalizer.types())
 	case strip.Left:
-		return errors.New("the normaliser Strip has strip_left, which is not supported")
+		return errors.New("the Strip normaliser sets strip_left, which is not supported")
 	case replaces && (replace.Pattern.Regex != " {2,}" ||
 		replace.Content != " " && replace.Content != metaspace):
-		return errors.New("the normaliser Replace does not replace repeated spaces by one")
+		return errors.New("the Replace normaliser is supported only for collapsing repeated spaces")
 	case !f.Splitter.isMetaspace() && !f.Splitter.splitsAtWhitespace():
-		return errors.New("the pre-tokeniser of Unigram is not a Metaspace that splits and always " +
-			"prepends " + metaspace + ", alone or after WhitespaceSplit")
+		return errors.New("Unigram requires a Metaspace pre-tokeniser that splits words and always " +
+			"prepends " + metaspace + ", optionally preceded by WhitespaceSplit")
 	}
 	t.Charsmap = precompiled.Charsmap
 	c.Spaces = Spaces{TrimEnd: strip.Right, Repeated: replace.Content, Keep: f.Splitter.isMetaspace()}

@@ -1,8 +1,9 @@
-// Package tokens splits texts into the tokens of a pretrained encoder, as Hugging Face's tokenizers
-// does. It knows WordPiece behind BERT's normaliser, and Unigram behind SentencePiece's.
+// Package tokens tokenises texts for a pretrained encoder, with the same results as Hugging Face's
+// tokenizers library. It supports WordPiece with BERT's normaliser, and Unigram with
+// SentencePiece's normaliser.
 //
-// Compile turns a tokenizer.json into flat tables, which New reads in place. So a vocabulary of
-// 250,000 pieces can stay in a mapped file.
+// [Compile] converts a tokenizer.json to flat tables, which [New] uses without copying. A
+// vocabulary of 250,000 pieces can therefore stay in a memory-mapped file.
 package tokens
 
 import (
@@ -13,47 +14,47 @@ import (
 	"unicode"
 )
 
-// Config is the small part of a tokeniser.
+// Config holds a tokeniser's settings. The vocabulary is in Tables.
 type Config struct {
-	Unigram bool    `json:"unigram,omitempty"` // or else WordPiece
+	Unigram bool    `json:"unigram,omitempty"` // false selects WordPiece
 	Unknown int32   `json:"unknown"`
-	First   int32   `json:"first"` // the token before each text
-	Last    int32   `json:"last"`  // and after it
+	First   int32   `json:"first"` // id of the start token, such as [CLS]
+	Last    int32   `json:"last"`  // id of the end token, such as [SEP]
 	Added   []Added `json:"added"`
-	// whether texts are lowered before the normaliser reads them
+	// LowerFirst is true if texts are lower-cased before they are normalised.
 	LowerFirst bool `json:"lower_first,omitempty"`
 
-	// WordPiece:
-	Clean   bool   `json:"clean,omitempty"`   // whether control characters are dropped
-	Chinese bool   `json:"chinese,omitempty"` // whether each Chinese character is a word
-	Strip   bool   `json:"strip,omitempty"`   // whether accents are dropped
+	// Settings for WordPiece.
+	Clean   bool   `json:"clean,omitempty"`   // whether control characters are removed
+	Chinese bool   `json:"chinese,omitempty"` // whether each Chinese character is a separate word
+	Strip   bool   `json:"strip,omitempty"`   // whether accents are removed
 	Lower   bool   `json:"lower,omitempty"`
-	Prefix  string `json:"prefix,omitempty"`  // of pieces that continue a word
-	Longest int    `json:"longest,omitempty"` // a word with more characters is unknown
+	Prefix  string `json:"prefix,omitempty"`  // marks pieces that continue a word, such as ##
+	Longest int    `json:"longest,omitempty"` // words with more characters become the Unknown token
 
-	// Unigram:
+	// Settings for Unigram.
 	Penalty float64 `json:"penalty,omitempty"` // the score of an unknown character
 	Spaces  Spaces  `json:"spaces,omitzero"`
 }
 
-// Added is a token that is found before a text is split into words, such as [SEP].
+// Added is a token, such as [SEP], that is matched before a text is split into words.
 type Added struct {
 	Text  string `json:"text"`
 	ID    int32  `json:"id"`
-	Left  bool   `json:"left,omitempty"` // whether it takes the blanks before it
+	Left  bool   `json:"left,omitempty"` // whether the token absorbs preceding white space
 	Right bool   `json:"right,omitempty"`
-	// whether it is found in the normalised text, and not in the raw one
+	// Normalised is true if the token is matched in the normalised text instead of the raw text.
 	Normalised bool `json:"normalised,omitempty"`
 }
 
-// Tables are the large part of a tokeniser.
+// Tables holds a tokeniser's vocabulary and character map in a flat binary form.
 type Tables struct {
-	Pieces   []byte // all pieces in their order as strings, without separators
-	Entries  []byte // for each piece: its end in Pieces and its id, as uint32s, and its float64 score
+	Pieces   []byte // all pieces, sorted and concatenated
+	Entries  []byte // for each piece: end offset in Pieces (uint32), id (uint32) and score (float64)
 	Charsmap []byte // SentencePiece's precompiled normaliser; may be empty
 }
 
-// Tokeniser is safe for concurrent use.
+// Tokeniser converts texts to token ids. It is safe for concurrent use.
 type Tokeniser struct {
 	Config
 	vocabulary vocabulary
@@ -62,7 +63,8 @@ type Tokeniser struct {
 	raw, normalised []Added
 }
 
-// New checks a tokeniser whose ids must be below ids. It keeps the tables, and only reads them.
+// New validates c and t and returns a Tokeniser. ids is the model's vocabulary size, and every
+// token id must be below it. The Tokeniser retains the tables but does not modify them.
 func New(c Config, t Tables, ids int) (*Tokeniser, error) {
 	named := []int32{c.Unknown, c.First, c.Last}
 	for _, a := range c.Added {
@@ -72,10 +74,11 @@ func New(c Config, t Tables, ids int) (*Tokeniser, error) {
 		named = append(named, a.ID)
 	}
 	if slices.Min(named) < 0 || int(slices.Max(named)) >= ids || len(c.Added) > maxAdded {
-		return nil, fmt.Errorf("the special tokens are not among the model's %d", ids)
+		return nil, fmt.Errorf("there are too many special tokens, or one is outside the model's "+
+			"vocabulary of %d tokens", ids)
 	}
 	if !slices.Contains([]string{"", " ", metaspace}, c.Spaces.Repeated) {
-		return nil, errors.New("repeated spaces are not replaced by one")
+		return nil, errors.New("the replacement for repeated spaces is not a single space")
 	}
 	v := vocabulary{t.Pieces, t.Entries}
 	if err := v.check(ids); err != nil {
@@ -106,16 +109,17 @@ func (t *Tokeniser) normalise(text string) string {
 	return t.normaliseAsBert(text)
 }
 
-// Append appends the tokens of a text in UTF-8 to ids, between First and Last. It appends at most
-// maxTokens, which must be 2 or more, and reports whether the text has lost its end.
+// Append tokenises a UTF-8 text and appends the token ids to ids, enclosed by First and Last. It
+// appends at most maxTokens ids, and maxTokens must be at least 2. It reports whether the text was
+// truncated.
 func (t *Tokeniser) Append(ids []int32, text string, maxTokens int) (_ []int32, cut bool) {
 	end := len(ids) + maxTokens - 1
 	ids = splitOnAdded(append(ids, t.First), text, end, t.raw, t.appendRaw)
 	return append(ids[:min(len(ids), end)], t.Last), len(ids) > end
 }
 
-// appendRaw appends the tokens of a text without raw added tokens, until ids is longer than
-// maxTokens.
+// appendRaw normalises and tokenises a text from which the non-normalised added tokens have already
+// been removed. It stops once ids is longer than maxTokens.
 func (t *Tokeniser) appendRaw(ids []int32, text string, maxTokens int) []int32 {
 	pieces := t.appendWordPieces
 	if t.Unigram {
@@ -124,7 +128,8 @@ func (t *Tokeniser) appendRaw(ids []int32, text string, maxTokens int) []int32 {
 	return splitOnAdded(ids, t.normalise(text), maxTokens, t.normalised, pieces)
 }
 
-// splitOnAdded appends a text's added tokens, and lets between append the text around them.
+// splitOnAdded appends the ids of the added tokens in text, and calls between to tokenise the text
+// around them.
 func splitOnAdded(
 	ids []int32, text string, maxTokens int, all []Added, between func([]int32, string, int) []int32,
 ) []int32 {
@@ -139,7 +144,8 @@ func splitOnAdded(
 	return ids
 }
 
-// cutAdded cuts a text around its first added token, the longest if several begin there.
+// cutAdded splits text around its first added token. If several tokens start at the same position,
+// it chooses the longest.
 func cutAdded(text string, all []Added) (before string, found *Added, after string) {
 	at := len(text)
 	for i := range all {

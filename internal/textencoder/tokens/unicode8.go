@@ -2,8 +2,8 @@ package tokens
 
 import "unicode"
 
-// Hugging Face's tokenizers takes the categories of characters from Unicode 8. These tables say
-// where Go's differ.
+// Hugging Face's tokenizers library uses the character categories of Unicode 8. These tables list
+// the characters whose category differs in Go's unicode package.
 
 var (
 	unicode8Accents     = &unicode.RangeTable{R16: []unicode.Range16{{0x1734, 0x1734, 1}}}
@@ -11,8 +11,8 @@ var (
 		R32: []unicode.Range32{{0x111C9, 0x111C9, 1}}}
 )
 
-// addedAfterUnicode8 reports whether an accent, punctuation mark or control character was none in
-// Unicode 8.
+// addedAfterUnicode8 reports whether r was classified as an accent, punctuation mark or control
+// character only after Unicode 8.
 func addedAfterUnicode8(r rune) bool { return unicode.Is(afterUnicode8, r) }
 
 var afterUnicode8 = &unicode.RangeTable{

@@ -11,11 +11,14 @@ import (
 // metaspace marks the beginning of a word.
 const metaspace = "▁"
 
-// Spaces says how Unigram treats white space. With the zero value, it only separates words.
+// Spaces configures how Unigram treats white space. With the zero value, white space only separates
+// words.
 type Spaces struct {
-	TrimEnd  bool   `json:"trim_end,omitempty"` // whether white space at the end is dropped
-	Repeated string `json:"repeated,omitempty"` // replaces two or more spaces; empty: nothing does
-	// whether each space begins a word, even an empty one, and other white space is part of a word
+	TrimEnd bool `json:"trim_end,omitempty"` // whether trailing white space is removed
+	// if not empty, replaces each run of two or more spaces
+	Repeated string `json:"repeated,omitempty"`
+	// Keep is true if every space starts a new word, even an empty one. Other white space is then
+	// treated as part of a word.
 	Keep bool `json:"keep,omitempty"`
 }
 
@@ -38,7 +41,8 @@ func (s Spaces) normalise(text string) string {
 	}
 }
 
-// fields yields the parts of a text that each begin with a word. Within them, blank begins one.
+// fields splits a text into parts that each start at a word boundary. Within a part, metaspace
+// marks the start of another word.
 func (s Spaces) fields(text string) iter.Seq[string] {
 	if !s.Keep || text == "" {
 		return strings.FieldsSeq(text)
@@ -46,7 +50,8 @@ func (s Spaces) fields(text string) iter.Seq[string] {
 	return slices.Values([]string{strings.ReplaceAll(text, " ", metaspace)})
 }
 
-// appendUnigrams appends the pieces of a text's words, until ids is longer than maxTokens.
+// appendUnigrams tokenises the words of a text with Unigram. It stops once ids is longer than
+// maxTokens.
 func (t *Tokeniser) appendUnigrams(ids []int32, text string, maxTokens int) []int32 {
 	for field := range t.Spaces.fields(text) {
 		for word := range strings.SplitSeq(strings.TrimPrefix(field, metaspace), metaspace) {
@@ -59,8 +64,8 @@ func (t *Tokeniser) appendUnigrams(ids []int32, text string, maxTokens int) []in
 	return ids
 }
 
-// appendViterbi finds the pieces with the highest sum of scores by Viterbi's algorithm (Kudo
-// 2018). Unknown characters in a row become one token.
+// appendViterbi appends the segmentation of word that has the highest total score, found by the
+// Viterbi algorithm (Kudo 2018). Consecutive unknown characters become a single token.
 func (t *Tokeniser) appendViterbi(ids []int32, word string) []int32 {
 	type step struct {
 		score  float64

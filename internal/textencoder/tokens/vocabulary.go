@@ -36,19 +36,19 @@ func (v vocabulary) check(ids int) error {
 	for i := range v.len() {
 		if v.end(i) <= v.end(i-1) || uint64(v.end(i)) > uint64(len(v.pieces)) ||
 			i > 0 && string(v.piece(i-1)) >= string(v.piece(i)) {
-			return errors.New("the vocabulary is not a sorted list")
+			return errors.New("the vocabulary is corrupt or not sorted")
 		}
 		if v.id(i) < 0 || int(v.id(i)) >= ids {
-			return errors.New("the vocabulary has a token that the model lacks")
+			return errors.New("the tokeniser has a token id that is outside the model's vocabulary")
 		}
 	}
 	return nil
 }
 
-// prefixes yields the index and length of each piece with which a text begins, the shortest first.
+// prefixes yields the index and length of each piece that is a prefix of text, shortest first.
 func (v vocabulary) prefixes(text string) iter.Seq2[int, int] {
 	return func(yield func(int, int) bool) {
-		low, high := 0, v.len() // the pieces that begin with text[:n], and are longer
+		low, high := 0, v.len() // range of the pieces that start with text[:n] and are longer than n
 		for n := 0; n < len(text) && low < high; n++ {
 			c := text[n]
 			low += sort.Search(high-low, func(i int) bool { return v.piece(low + i)[n] >= c })

@@ -9,7 +9,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// appendWordPieces appends the pieces of a text's words, until ids is longer than maxTokens.
+// appendWordPieces tokenises the words of a text with WordPiece. It stops once ids is longer than
+// maxTokens.
 func (t *Tokeniser) appendWordPieces(ids []int32, text string, maxTokens int) []int32 {
 	for word := range words(text) {
 		if len(ids) > maxTokens {
@@ -20,8 +21,8 @@ func (t *Tokeniser) appendWordPieces(ids []int32, text string, maxTokens int) []
 	return ids
 }
 
-// appendWord takes the longest piece again and again (Wu et al. 2016). If no piece fits, the whole
-// word is unknown.
+// appendWord tokenises a word by greedy longest match (Wu et al. 2016). If no piece matches at some
+// position, the whole word becomes the Unknown token.
 func (t *Tokeniser) appendWord(ids []int32, word string) []int32 {
 	if utf8.RuneCountInString(word) > t.Longest {
 		return append(ids, t.Unknown)
@@ -40,7 +41,7 @@ func (t *Tokeniser) appendWord(ids []int32, word string) []int32 {
 	return ids
 }
 
-// normaliseAsBert is BERT's normaliser.
+// normaliseAsBert applies BERT's normaliser to text.
 func (t *Tokeniser) normaliseAsBert(text string) string {
 	var b strings.Builder
 	for _, r := range text {
@@ -64,7 +65,7 @@ func (t *Tokeniser) normaliseAsBert(text string) string {
 	return text
 }
 
-// lower lowers each character alone, as Rust does.
+// lower lower-cases each character independently, as the Rust tokenizers library does.
 func lower(text string) string { return strings.ToLower(strings.ReplaceAll(text, "İ", "i\u0307")) }
 
 func withoutAccent(r rune) rune {

@@ -1,5 +1,5 @@
-// Package vectorcache has the form in which a node's store caches the vectors of its texts. It
-// touches no file and runs no encoder.
+// Package vectorcache defines the format in which a node's store caches text embeddings. It does no
+// file I/O and runs no encoder.
 package vectorcache
 
 import (
@@ -13,15 +13,16 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// Encoding is a text column with one encoder.
+// Encoding identifies a text column together with the encoder that is applied to it.
 type Encoding struct {
 	Column  string `json:"column"`
-	Encoder string `json:"encoder"` // its name, for people
+	Encoder string `json:"encoder"` // the encoder's display name
 	Digest  string `json:"digest"`
 	Dim     int    `json:"dim"`
 }
 
-// Encodings returns those that a job's or a release's schema needs. The schema may be nil.
+// Encodings returns the encodings that the schema of a job or release requires. The schema may be
+// nil.
 func Encodings(s *schemas.Schema) (all []Encoding) {
 	for i := 0; s != nil && i < len(s.Columns); i++ {
 		if c := &s.Columns[i]; c.Digest != "" {
@@ -31,12 +32,13 @@ func Encodings(s *schemas.Schema) (all []Encoding) {
 	return all
 }
 
-// Same reports whether two encodings give the same vectors. One encoder may have several names.
+// Same reports whether two encodings produce the same vectors. It compares digests, because one
+// encoder may have several names.
 func (e Encoding) Same(other Encoding) bool {
 	return e.Column == other.Column && e.Digest == other.Digest
 }
 
-// Key stands for a text.
+// Key identifies a text by its truncated SHA-256 hash.
 type Key [16]byte
 
 // KeyOf returns the key of a text.
@@ -45,16 +47,16 @@ func KeyOf(text string) Key {
 	return Key(sum[:])
 }
 
-// Vector is what an encoder has made of a text.
+// Vector is the cached embedding of a text.
 type Vector struct {
 	Rounded textvalue.Rounded
-	Cut     bool // the encoder read only the text's beginning
+	Cut     bool // whether the text was truncated
 }
 
-// Block has the vectors of the texts in one block of rows.
+// Block holds the embeddings of the texts in one block of rows.
 type Block map[Key]Vector
 
-// Encode returns the block as bytes.
+// Encode returns the block's binary encoding, with entries sorted by key.
 func (b Block) Encode() []byte {
 	var w canon.Writer
 	inOrder := func(x, y Key) int { return bytes.Compare(x[:], y[:]) }
@@ -66,7 +68,8 @@ func (b Block) Encode() []byte {
 	return w.Buf
 }
 
-// Decode reads vectors of dim numbers. The block is empty if the bytes are malformed.
+// Decode decodes a block of vectors with dimension dim. It returns an empty block if the input is
+// malformed.
 func Decode(encoded []byte, dim int) Block {
 	b, r := Block{}, canon.NewReader(encoded)
 	for r.More() {
@@ -81,9 +84,9 @@ func Decode(encoded []byte, dim int) Block {
 	return b
 }
 
-// Progress says how far the training and validation rows of a table are encoded.
+// Progress reports how many of a table's training and validation rows have been encoded.
 type Progress struct {
 	Rows int `json:"rows"`
-	Left int `json:"left"` // rows in blocks that are not wholly encoded
-	Cut  int `json:"cut"`  // encoded rows whose text is longer than the encoder reads
+	Left int `json:"left"` // number of rows in blocks that are not fully encoded
+	Cut  int `json:"cut"`  // number of encoded rows whose text was truncated
 }

@@ -8,9 +8,9 @@ import (
 	"choir.example/internal/data/textvalue"
 )
 
-// HashedSchema returns a copy of the schema with hashed n-grams in place of its encoders, sized for
-// the texts in rows as schema inference would size them. With keep, rows have the same values in
-// both schemas.
+// HashedSchema returns a copy of the schema in which text columns use hashed n-grams instead of
+// encoders. The columns are sized for the texts in rows, as schema inference would size them. If
+// keep is true, rows have the same values under both schemas.
 func HashedSchema(s *schemas.Schema, rows []schemas.Row, keep bool) *schemas.Schema {
 	const perLetter, step = 3, 32
 	hashed := *s

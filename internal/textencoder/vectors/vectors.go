@@ -1,5 +1,5 @@
-// Package vectors puts the vectors of texts into rows, where a schema's columns name an encoder.
-// Rows need that before they become features; see package textvalue.
+// Package vectors replaces the texts in rows with their embeddings, for the schema columns that
+// name an encoder. This must happen before rows are converted to features; see package textvalue.
 package vectors
 
 import (
@@ -12,16 +12,17 @@ import (
 	"choir.example/internal/encoding/blob"
 )
 
-// Encoder makes vectors. It is safe for concurrent use.
+// Encoder computes text embeddings. Implementations must be safe for concurrent use.
 type Encoder interface {
-	// Round returns a text's vector, and whether the encoder read only its beginning.
+	// Round returns a text's quantised embedding, and reports whether the text was truncated.
 	Round(text string) (_ textvalue.Rounded, cut bool)
 }
 
-// Set has encoders by their digests.
+// Set maps digests to encoders.
 type Set map[string]Encoder
 
-// Digest returns the name of an encoder's file in schemas: its id as a blob.
+// Digest returns the hexadecimal blob id of an encoder file. Schemas use it to identify the
+// encoder.
 func Digest(file []byte) string {
 	id := blob.ID(file)
 	return hex.EncodeToString(id[:])
@@ -38,7 +39,7 @@ func Columns(s *schemas.Schema) iter.Seq[*schemas.Column] {
 	}
 }
 
-// NeedsEncoder reports whether a column names an encoder. The schema may be nil.
+// NeedsEncoder reports whether any column of the schema names an encoder. The schema may be nil.
 func NeedsEncoder(s *schemas.Schema) bool {
 	for range Columns(s) {
 		return true
@@ -46,15 +47,16 @@ func NeedsEncoder(s *schemas.Schema) bool {
 	return false
 }
 
-// EncodeRows replaces the texts in rows by their vectors, and returns how many texts were cut.
-// Missing texts and vectors stay.
+// EncodeRows replaces the texts in rows with their embeddings, and returns the number of texts that
+// were truncated. Missing values and existing embeddings are left unchanged.
 func (set Set) EncodeRows(s *schemas.Schema, rows []schemas.Row) (cut int, _ error) {
 	for c := range Columns(s) {
 		from, to := s.Place(c.Name)
 		for _, row := range rows {
 			switch values := row[from:to]; textvalue.FormOf(values) {
 			case textvalue.Hashes:
-				return cut, fmt.Errorf("column %s has hashes, and its encoder needs the text", c.Name)
+				return cut, fmt.Errorf("column %s contains hashed n-grams, but its encoder needs the "+
+					"original text", c.Name)
 			case textvalue.Text:
 				short, err := set.encodeRow(c, values)
 				if err != nil {
@@ -72,11 +74,12 @@ func (set Set) EncodeRows(s *schemas.Schema, rows []schemas.Row) (cut int, _ err
 func (set Set) encodeRow(c *schemas.Column, values []float64) (cut bool, _ error) {
 	e := set[c.Digest]
 	if e == nil {
-		return false, fmt.Errorf("column %s needs the encoder %s, which is not here", c.Name, c.Encoder)
+		return false, fmt.Errorf("column %s needs the encoder %s, which is not loaded", c.Name, c.Encoder)
 	}
 	vector, cut := e.Round(textvalue.TextOf(values))
 	if len(vector) != textvalue.RoundedLen(c.Dim) {
-		return false, fmt.Errorf("column %s: the encoder's vectors do not have %d numbers", c.Name, c.Dim)
+		return false, fmt.Errorf("column %s: the encoder's vectors do not have the expected dimension %d",
+			c.Name, c.Dim)
 	}
 	textvalue.PutVector(values, vector)
 	return cut, nil
