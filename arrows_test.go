@@ -17,8 +17,8 @@ import (
 
 const module = "choir.example/"
 
-// base has the packages that know nothing of models, privacy or messages. Every layer but proto may
-// reach them, and they reach only each other.
+// base lists the packages that are independent of models, privacy and messages. Every layer except
+// proto may import them, and they import only each other.
 var base = []string{
 	"internal/config",
 	"internal/data/dialects",
@@ -42,22 +42,23 @@ var base = []string{
 	"internal/telemetry",
 }
 
-// shared is what coordinators, nodes and everything above them have in common.
+// shared lists the packages that coordinators, nodes and all higher layers may import.
 var shared = []string{"internal", "model", "fedavg", "privacy", "proto"}
 
-// workflows has the engines behind commands. It lies in internal, but is not shared: only the
-// commands may reach it.
+// workflows is the directory of the packages that implement commands. It is under internal but is
+// not shared: only the commands may import it.
 const workflows = "internal/workflow"
 
-// evalCore has the metrics and statistical tests. Unlike the packages below it, it lies beneath
-// model: whatever may reach model may reach it, and it is in the layer of internal/data.
+// evalCore is the package of metrics and statistical tests. Unlike its subpackages, it is in a
+// lower layer than model, the same as internal/data. Any package that may import model may import
+// it.
 const evalCore = "internal/eval"
 
 func sharedAnd(more ...string) []string { return slices.Concat(shared, more) }
 
-// layers says what a package may reach, directly or through others, besides base and its own
-// layer. A name stands for the packages below it, too, and a package belongs to the longest name
-// that fits. Whatever may reach model may also reach internal/data. docs/internals/packages.md
+// layers lists what a package may import, directly or indirectly, in addition to base and its own
+// layer. Each name also covers its subpackages, and a package belongs to the longest matching name.
+// Any package that may import model may also import internal/data. docs/internals/packages.md
 // describes the layers; change both together.
 var layers = map[string][]string{
 	"proto":          {},
@@ -90,7 +91,7 @@ var layers = map[string][]string{
 
 	"internal/present/metricfmt": {"model", "proto"},
 
-	// These two workflows run no federation.
+	// These two workflows do not run a federation.
 	"internal/workflow/modelcompress": sharedAnd("coordinator/state"),
 	"internal/workflow/parity":        {"model", "internal/predict"},
 
@@ -109,7 +110,7 @@ var layers = map[string][]string{
 	"simulate/attack":      {},
 	"simulate/partition":   {"model"},
 	"simulate/dataset":     {"model", "simulate/partition"},
-	"simulate/recount":     shared, // it checks coordinators and nodes from outside
+	"simulate/recount":     shared, // checks coordinators and nodes without importing them
 	"simulate":             sharedAnd("coordinator", "node"),
 	"cmd/choir":            sharedAnd("coordinator", "node", "simulate"),
 	"cmd/libchoir":         sharedAnd("node"),
@@ -128,21 +129,23 @@ var layers = map[string][]string{
 
 const storeEngine, storeTable = "node/store/internal/engine", "node/store/internal/table"
 
-// storeLayer is what a layer of the store may reach: other layers, and the small packages that have
-// no state of a table.
+// storeLayer returns what a layer of the store may import: the given lower layers, and the small
+// packages that hold no table state.
 func storeLayer(lower ...string) []string {
 	const dir = "node/store/internal/"
 	return append(lower, "internal", "model", "privacy", dir+"forget", dir+"keyindex",
 		dir+"overlap", dir+"sorter")
 }
 
-// unreachable has the exceptions to layers. They keep the predictor for web pages small.
+// unreachable lists imports that are forbidden although layers allows them. They keep the predictor
+// for web pages small.
 var unreachable = map[string][]string{
 	"model/predict":              {"model/csource"},
 	"internal/predict/predictor": {"model/csource"},
 }
 
-// dataPackages lists the data layer from the bottom up. A package may not reach a later one.
+// dataPackages lists the packages of the data layer, lowest first. A package may not import one
+// that is listed after it.
 var dataPackages = []string{
 	"internal/data/dialects", "internal/data/schemas", "internal/data/growth",
 	"internal/data/datasets", "internal/data/validate", "internal/data/readers/grid",
@@ -150,9 +153,9 @@ var dataPackages = []string{
 	"internal/data/readers", "internal/data/infer", "internal/data/samples", "model/data",
 }
 
-// highestData names the last of dataPackages that the packages in a tree may reach; the longest
-// name that fits applies. So code that needs only a schema links no readers. Coordinators read a
-// job's public and validation sets.
+// highestData maps a directory tree to the last entry of dataPackages that it may import; the
+// longest matching name applies. This keeps file readers out of code that needs only a schema.
+// Coordinators need readers for a job's public and validation sets.
 var highestData = map[string]string{
 	"coordinator":                "internal/data/readers",
 	"coordinator/state":          "internal/data/validate",
@@ -168,11 +171,13 @@ var highestData = map[string]string{
 	"web":                        "internal/data/schemas",
 }
 
-// wrapperUsers may import model/data, because public structs have its Format and Options.
+// wrapperUsers lists the packages that may import model/data, because public structs use its Format
+// and Options types.
 var wrapperUsers = []string{"cmd/choir/internal/tableimport", "node", "node/inference",
 	"node/store/internal/ingest", "simulate/dataset"}
 
-// contained says which packages may import a third party, by prefix of its import path.
+// contained maps the import path prefix of a third-party dependency to the packages that may import
+// it.
 var contained = map[string][]string{
 	"github.com/hashicorp/raft":       {"coordinator/internal/...", "coordinator"},
 	"github.com/hashicorp/memberlist": {"coordinator/internal/...", "coordinator"},
@@ -209,12 +214,12 @@ var contained = map[string][]string{
 
 type goPackage struct {
 	ImportPath string
-	GoFiles    []string // none in a folder that only has tests
+	GoFiles    []string // empty in a directory that contains only tests
 	Imports    []string
-	Deps       []string // direct or not
+	Deps       []string // direct and indirect dependencies
 }
 
-// listed is what go list says of all packages.
+// listed returns the output of go list for all packages.
 var listed = sync.OnceValues(func() ([]byte, error) {
 	cmd := exec.Command("go", "list", "-json=ImportPath,GoFiles,Imports,Deps", "./...")
 	cmd.Stderr = os.Stderr
@@ -304,8 +309,8 @@ func TestDataLayer(t *testing.T) {
 	}
 }
 
-// Programs outside the module must be able to do what the examples and libchoir do. Groups of
-// commands share code through other packages.
+// The examples and libchoir import only public packages, so that programs outside the module can do
+// the same. Command groups do not import each other; they share code through other packages.
 func TestDirectImports(t *testing.T) {
 	const commands = "cmd/choir/internal/commands"
 	for _, p := range listPackages(t) {
@@ -320,7 +325,7 @@ func TestDirectImports(t *testing.T) {
 			case imported == "model/data" && !under(path, "examples") &&
 				!slices.Contains(wrapperUsers, path):
 				t.Errorf("%s imports model/data; import the packages in internal/data", path)
-			case path == commands+"/modelcmd" && imported == commands+"/jobcmd": // a push is a job
+			case path == commands+"/modelcmd" && imported == commands+"/jobcmd": // a push submits a job
 			case under(path, "cmd/choir/internal") && under(imported, commands):
 				t.Errorf("%s imports the commands of %s", path, imported)
 			}
@@ -345,7 +350,7 @@ func TestThirdPartiesAreContained(t *testing.T) {
 	}
 }
 
-// layerOf returns the longest name in layers under which a package lies.
+// layerOf returns the longest name in layers that matches a package path.
 func layerOf(path string) (layer string, known bool) {
 	for name := range layers {
 		if under(path, name) && len(name) > len(layer) {
@@ -355,7 +360,7 @@ func layerOf(path string) (layer string, known bool) {
 	return layer, layer != ""
 }
 
-// under reports whether path is tree or lies below it.
+// under reports whether path equals tree or is a subdirectory of it.
 func under(path, tree string) bool { return path == tree || strings.HasPrefix(path, tree+"/") }
 
 func underAny(path string, trees []string) bool {

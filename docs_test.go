@@ -20,16 +20,16 @@ var (
 	fencedCode = regexp.MustCompile("(?ms)^ *```.*?^ *```$")
 	inlineCode = regexp.MustCompile("`[^`\n]*`")
 	mdHeading  = regexp.MustCompile(`(?m)^#+ +(.*)$`)
-	// [text](target), or the source of an HTML image
+	// mdLink matches [text](target), or the source of an HTML image.
 	mdLink = regexp.MustCompile(`\]\(([^)\s]+)\)|<img [^>]*src="([^"]+)"`)
-	// what GitHub leaves out of a heading's anchor: a link's target, and punctuation
+	// notInAnchor matches what GitHub omits from a heading's anchor: link targets and punctuation.
 	notInAnchor = regexp.MustCompile(`\]\([^)]*\)|[^\pL\pN_ -]`)
-	// a path below docs, and what stands before it, such as the start of a URL
+	// docsPath matches a path under docs and any prefix, such as the start of a URL.
 	docsPath = regexp.MustCompile(`([\w:/.-]*)\b(docs/[\w/-]+\.(?:md|png|svg)(?:#[\w-]+)?)`)
 )
 
-// Every relative link in Markdown, and every path below docs that any file names, leads to a file
-// and to a heading in it. The index lists every page.
+// Every relative link in Markdown, and every path under docs that any file mentions, points to an
+// existing file and heading. The index lists every page.
 func TestDocsReferencesResolve(t *testing.T) {
 	for _, fault := range docsFaults(t, os.DirFS(".")) {
 		t.Error(fault)
@@ -60,7 +60,7 @@ func TestDocsCheckFindsFaults(t *testing.T) {
 	}
 }
 
-// docsFaults lists the broken references in a tree, and the pages that its index lacks.
+// docsFaults lists the broken references in a tree, and the pages missing from its index.
 func docsFaults(t *testing.T, tree fs.FS) (faults []string) {
 	t.Helper()
 	texts := textFiles(t, tree)
@@ -104,8 +104,8 @@ func docsFaults(t *testing.T, tree fs.FS) (faults []string) {
 	return faults
 }
 
-// textFiles reads the text files of a tree by their paths. It leaves out what tools download or
-// build, and this file, whose examples are broken on purpose.
+// textFiles returns the text files of a tree, by path. It skips downloaded and built files, and
+// this file, whose examples are deliberately broken.
 func textFiles(t *testing.T, tree fs.FS) map[string]string {
 	t.Helper()
 	texts := map[string]string{}

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// A version number does not say what code depends on. So product code names a feature of
-// internal/protocol instead.
+// A version number does not show which feature the code depends on, so non-test code must name a
+// feature of internal/protocol instead.
 func TestProductCodeNamesFeaturesNotVersions(t *testing.T) {
 	version := regexp.MustCompile(`^protocol\.V\d+$`)
 	walkSources(t, func(files *token.FileSet, path string, file *ast.File) {

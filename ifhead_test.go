@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// A reader of "if f.Close(); err != nil" takes err for the result of Close. So the head of an if
-// may hold a statement only if the condition tests what that statement sets.
+// In "if f.Close(); err != nil", err looks like the result of Close. An if may therefore have an
+// init statement only if the condition uses a value that the statement sets.
 func TestIfHeadsHideNoStatement(t *testing.T) {
 	walkSources(t, func(files *token.FileSet, _ string, file *ast.File) {
 		for _, hidden := range hiddenStatements(file) {
@@ -73,8 +73,7 @@ func TestHiddenStatements(t *testing.T) {
 	}
 }
 
-// hiddenStatements returns the statements in heads of ifs that set nothing which the condition
-// reads.
+// hiddenStatements returns the init statements of ifs that set nothing that the condition reads.
 func hiddenStatements(file *ast.File) (hidden []ast.Stmt) {
 	for node := range ast.Preorder(file) {
 		s, ok := node.(*ast.IfStmt)

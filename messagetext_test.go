@@ -13,14 +13,14 @@ import (
 	"testing"
 )
 
-// allowedMatches has the texts that code outside internal/reasons/legacy.go may look for, as they
-// are written in that code.
+// allowedMatches lists the texts that code outside internal/reasons/legacy.go may search for,
+// exactly as they appear in the source.
 var allowedMatches = []string{
-	// Errors of gRPC and bbolt, which have no type.
+	// Errors from gRPC and bbolt that have no distinct type.
 	`"EOF"`, `"connection reset"`, `"mmap too large"`, `"mmap allocate error"`,
 	// File formats.
 	`"\nend of trees"`, `"binary sigmoid:"`,
-	// These only keep a message from repeating words, whatever they are.
+	// These only prevent a message from repeating words, and do not depend on the wording.
 	`doing`, `state.ErrState.Error() + ": "`,
 	// An officer's own note must not name the person who is erased.
 	`strings.ToLower(strings.TrimSpace(id))`,
@@ -101,11 +101,11 @@ var (
 	twoWords = regexp.MustCompile(`^".*[a-z]{2} [a-z]{2}`)
 )
 
-// textMatches returns what a file looks for in a message, and the phrases that it looks for in any
-// text. It judges by names, without types.
+// textMatches returns the expressions that a file searches for in a message, and the phrases that
+// it searches for in any text. It relies on identifier names, not on types.
 func textMatches(file *ast.File) (sought []ast.Expr) {
 	isMessage := func(e ast.Expr) bool {
-		_, joined := e.(*ast.BinaryExpr) // a message that is being put together
+		_, joined := e.(*ast.BinaryExpr) // a message that is being concatenated
 		return !joined && message.MatchString(types.ExprString(e))
 	}
 	compare := func(subject, with ast.Expr) {

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// The single file is a copy, because a link is only a line of text in a raw download or in a clone
-// on Windows.
+// The single file is a copy rather than a symbolic link, because a link is just a line of text in a
+// raw download or in a clone on Windows.
 func TestSingleFileIsThePackagesSource(t *testing.T) {
 	const source, single = "python/choir/__init__.py", "examples/trainer/choir.py"
 	if !bytes.Equal(regularFile(t, source), regularFile(t, single)) {
@@ -29,7 +29,7 @@ func TestDocsStateThePinnedVersions(t *testing.T) {
 		name := strings.ToLower(m[1])
 		stated = append(stated, cmp.Or(onPyPI[name], name)+" "+m[2])
 	}
-	// What the pins have only for the tests' own scripts.
+	// Packages that are pinned only for the tests' own scripts.
 	unstated := []string{"pandas", "onnxscript", "onnxmltools", "torchvision",
 		"Flask", "flask-cors", "alembic", "aiohttp", "numpy"} // and for MLflow's server
 	pin := regexp.MustCompile(`(?m)^([\w-]+)(?:\[.*\])?==(\d+\.\d+)`)

@@ -15,7 +15,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// maxLines is the most lines that an example may have.
+// maxLines is the maximum number of lines of an example.
 var maxLines = map[string]int{"strategy": 39}
 
 // Every example runs, learns, and is as short as docs/how-to/extend.md claims.
@@ -47,7 +47,7 @@ func TestExamplesRun(t *testing.T) {
 	}
 }
 
-// The code in docs/how-to/extend.md is that of the examples.
+// The code in docs/how-to/extend.md matches the examples.
 func TestWalkThroughIsOfTheExamples(t *testing.T) {
 	doc, err := os.ReadFile(filepath.Join("..", "docs", "how-to", "extend.md"))
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"choir.example/internal/platform/lowpriority"
 )
 
-// niceness returns that of the calling thread. The system call answers with 20 minus it.
+// niceness returns the calling thread's nice value. The system call returns 20 minus that value.
 func niceness(t *testing.T) int {
 	priority, err := syscall.Getpriority(syscall.PRIO_PROCESS, syscall.Gettid())
 	if err != nil {

@@ -25,7 +25,7 @@ import (
 
 const token = "a token that only tests know"
 
-// file writes a file of a test.
+// file writes a temporary file and returns its path.
 func file(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -35,7 +35,7 @@ func file(t *testing.T, name, text string) string {
 	return path
 }
 
-// serving starts a server that ends with the test.
+// serving starts a server that stops when the test ends.
 func serving(t *testing.T, c scrape.Config) *scrape.Server {
 	t.Helper()
 	r := prometheus.NewRegistry()

@@ -12,7 +12,7 @@ import (
 	"choir.example/internal/textencoder/vectors"
 )
 
-// pair returns a schema with two texts, of which each has its own encoder.
+// pair returns a schema with two text columns, each with its own encoder.
 func pair(t *testing.T) (*schemas.Schema, vectors.Set) {
 	s := &schemas.Schema{Name: "s", Unit: "row", Label: "y",
 		Columns: []schemas.Column{{Name: "y", Kind: schemas.Boolean}}}
@@ -52,7 +52,7 @@ func TestPutGivesEachColumnItsEncodersVector(t *testing.T) {
 		seen = vector
 		textvalue.PutVector(want[from:to], vector)
 	}
-	for _, wantCut := range []int{1, 0} { // the second call finds only vectors
+	for _, wantCut := range []int{1, 0} { // by the second call, all texts are already vectors
 		cut, err := set.EncodeRows(s, rows)
 		if err != nil || cut != wantCut || !slices.Equal(rows[0], want) || s.Check(rows[1]) != nil ||
 			textvalue.FormOf(rows[1][1:]) != textvalue.Missing {

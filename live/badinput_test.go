@@ -13,7 +13,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// A second process on the same directory, or with a port that is in use, is refused.
+// A second process fails to start on the same directory, or on a port that is in use.
 func TestDirectoryOrPortInUse(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -41,7 +41,8 @@ func TestDirectoryOrPortInUse(t *testing.T) {
 	}
 }
 
-// Tokens that are cut, used by another node, expired or for another role admit nobody.
+// Tokens that are truncated, already used by another node, expired or meant for another role admit
+// nobody.
 func TestTokensThatDoNotAdmit(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -57,7 +58,7 @@ func TestTokensThatDoNotAdmit(t *testing.T) {
 	s.choir("token", "create", "--role", "coordinator", "--out", "role.token")
 	s.fails(s.start("n9", "node", "--join-file", "role.token", "--config", "n9.yaml"), "coordinator")
 
-	// it expires before the node has started
+	// This token expires before the node has started.
 	s.choir("token", "create", "--expiry", "1ms", "--out", "old.token")
 	s.fails(s.start("n9", "node", "--join-file", "old.token", "--config", "n9.yaml"), "expired")
 
@@ -84,7 +85,7 @@ func (s *site) copyConfig(from, to string) {
 	write(s.t, s.path(to+".yaml"), text)
 }
 
-// The context of a person and a token from another federation are refused.
+// A user context and a token from another federation are rejected.
 func TestForeignContextAndTokenAreRefused(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -95,12 +96,12 @@ func TestForeignContextAndTokenAreRefused(t *testing.T) {
 		"--passphrase-file", "pass")
 	other.ready("c1")
 
-	// An operator of the other federation asks this one.
+	// An operator of the other federation connects to this one.
 	path := other.path(".config", "choir", "context.yaml")
 	write(t, path, strings.ReplaceAll(read(t, path), other.ports[mainPort(t)], s.ports[mainPort(t)]))
 	other.refuses("not of this federation", "cluster", "status")
 
-	// A node of this federation gets the other one's token.
+	// A node of this federation gets the other federation's token.
 	s.procs["n1"].stop(t)
 	write(t, path, strings.ReplaceAll(read(t, path), s.ports[mainPort(t)], other.ports[mainPort(t)]))
 	other.choir("token", "create", "--out", "n1.token")
@@ -108,7 +109,7 @@ func TestForeignContextAndTokenAreRefused(t *testing.T) {
 	s.fails(s.start("n1", "node", "--join-file", "foreign.token", "--config", "n1.yaml"),
 		"the token is of another", "use another directory")
 
-	// Founding a second federation in the same directory is refused.
+	// Creating a second federation in the same directory fails.
 	s.procs["c1"].stop(t)
 	s.fails(s.start("c1", "coordinator", "--bootstrap", "--config", "c1.yaml", "--root-key",
 		"other.key", "--passphrase-file", "pass"), "already belongs to a coordinator",
@@ -125,8 +126,8 @@ func mainPort(t testing.TB) string {
 	return m[2]
 }
 
-// A job that waits for nodes says for which ones. A job for a schema that no node has fails with
-// the nodes' reason.
+// A job that is waiting for nodes reports which ones. A job for a schema that no node has fails
+// with the nodes' reason.
 func TestJobsThatCannotStart(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

@@ -17,17 +17,17 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// bigBytes is the size of the file. The test needs three times as much in TMPDIR.
+// bigBytes returns the size of the test file. The test needs three times as much space in TMPDIR.
 func bigBytes() int64 { return int64(tier.Size(300)) << 20 }
 
-// maxImport is the memory that an import may take in bytes, whatever the file's size: for the
-// process itself, a few transactions of 4 MiB, and the pages of the store that the kernel counts
-// for it.
+// maxImport is the maximum memory of an import in bytes, whatever the file's size. It covers the
+// process itself, a few transactions of 4 MiB, and the store's pages that the kernel attributes to
+// the process.
 const maxImport = 100 << 20
 
-// A large CSV file is imported in pieces, with the node running or stopped. A bad row at
-// its end refuses all of it, and a kill in the middle imports nothing. Neither costs disk space
-// afterwards.
+// A large CSV file is imported in pieces, with the node running or stopped. If its last row is bad,
+// the whole file is rejected. If the import is killed halfway, nothing is imported. Neither case
+// uses disk space afterwards.
 func TestBigFile(t *testing.T) {
 	tier.Scale.Require(t)
 	s := stopped(t)
@@ -37,7 +37,7 @@ func TestBigFile(t *testing.T) {
 	before := usage(t, s.path("n1"))
 	lean := func(what string) {
 		t.Helper()
-		if got := s.examples("n1"); got != small { // which opens the store again, if no node has it open
+		if got := s.examples("n1"); got != small { // reopens the store if no node has it open
 			t.Errorf("%s: n1 holds %d examples, want %d", what, got, small)
 		}
 		if got := usage(t, s.path("n1")); got > before+(32<<20) {
@@ -56,7 +56,8 @@ func TestBigFile(t *testing.T) {
 
 	t.Log("by a running node:")
 	n1 := s.again("n1")
-	eventually(t, tier.Timeout, "n1 runs", func() error { // it is not ready: no coordinator answers
+	// running but not ready, because no coordinator responds
+	eventually(t, tier.Timeout, "n1 runs", func() error {
 		code, body, err := s.health("n1", "/healthz")
 		if err == nil && code != http.StatusOK {
 			err = fmt.Errorf("%d %s", code, body)
@@ -70,7 +71,8 @@ func TestBigFile(t *testing.T) {
 	lean("deleted again")
 }
 
-// bigFile repeats a made-up shop's rows until the file has a size, and returns their number.
+// bigFile repeats a synthetic shop's rows until the file reaches the given size, and returns the
+// number of rows.
 func (s *site) bigFile(name string, size int64) (rows int) {
 	s.t.Helper()
 	s.choir("data", "generate", "shop", "--seed", "9", "--sessions", "50000", "--to", "some")
@@ -151,8 +153,8 @@ func (s *site) killedImport() {
 	p.kill()
 }
 
-// importBig imports the file. It checks that progress is printed, and the memory of the importing
-// process.
+// importBig imports the file. It checks that progress is printed and that the importing process
+// stays within its memory limit.
 func (s *site) importBig(rows int, node *process) {
 	s.t.Helper()
 	before, start := s.examples("n1"), time.Now()
@@ -207,7 +209,7 @@ func usage(t testing.TB, dir string) (n int64) {
 	for _, f := range files {
 		var info syscall.Stat_t
 		if err := syscall.Lstat(filepath.Join(dir, f.Name()), &info); err == nil {
-			// a spooled file may be gone
+			// The error is ignored because a spooled file may have been deleted.
 			n += info.Blocks * 512
 		}
 	}

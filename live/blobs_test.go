@@ -31,8 +31,9 @@ func (s *site) pull(from string) {
 		"float32", "--to", file)
 }
 
-// Two coordinators lose their models at once, then all of them in turn, each as soon as the one
-// before is ready. No release is lost, and a coordinator without a release is not ready.
+// Two coordinators lose their models at the same time. Then all three lose them in turn, each as
+// soon as the previous one is ready. No release is lost, and a coordinator that lacks a release is
+// not ready.
 func TestModelsSurviveEmptiedDisks(t *testing.T) {
 	tier.Soak.Require(t)
 	t.Parallel()
@@ -54,7 +55,7 @@ func TestModelsSurviveEmptiedDisks(t *testing.T) {
 			return err
 		})
 	}
-	s.again("c3") // the last that has it
+	s.again("c3") // the last coordinator that has the release
 	for _, c := range coordinators {
 		s.ready(c)
 	}
@@ -79,8 +80,8 @@ func (s *site) empty(coordinator string) {
 	}
 }
 
-// A coordinator finds a flipped byte in a release by itself, reports it to operators, and gets the
-// file from the others. Afterwards it alone can restore the file to them.
+// A coordinator detects a flipped byte in a release by itself, reports it to operators, and fetches
+// the file from the other coordinators. Afterwards it can restore their copies on its own.
 func TestFlippedByte(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -122,7 +123,7 @@ func TestFlippedByte(t *testing.T) {
 	s.pull("c3")
 }
 
-// released is where a coordinator keeps the release.
+// released returns the path at which a coordinator stores the release.
 func (s *site) released(coordinator string) string {
 	s.t.Helper()
 	rel := decode[struct {

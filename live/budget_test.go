@@ -10,7 +10,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// Two jobs at once use up one budget, while the leader dies. Both end with a release.
+// Two concurrent jobs use up one privacy budget while the leader is killed. Both finish with a
+// release.
 func TestBudgetRunsOut(t *testing.T) {
 	tier.Soak.Require(t)
 	t.Parallel()
@@ -36,7 +37,7 @@ func TestBudgetRunsOut(t *testing.T) {
 	})
 }
 
-// budget is more than the epsilon of one job of overspend, and less than that of two.
+// budget is more than the epsilon of one job submitted by overspend, and less than that of two.
 const budget = 3.7
 
 func (s *site) overspend() {
@@ -61,7 +62,7 @@ func (s *site) overspend() {
 	}
 }
 
-// submitTogether submits jobs while the nodes are down, so that none gets ahead.
+// submitTogether submits jobs while the nodes are down, so that no job gets a head start.
 func (s *site) submitTogether(jobs []string, keys string) {
 	for _, n := range s.nodes() {
 		s.procs[n].stop(s.t)

@@ -18,7 +18,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// skewed is choir with a wrong clock.
+// skewed returns the path of a choir binary whose clock is off by the given duration.
 func skewed(t *testing.T, off time.Duration) string {
 	t.Helper()
 	binary, err := skewable()
@@ -33,7 +33,7 @@ func skewed(t *testing.T, off time.Duration) string {
 	return script
 }
 
-// skewable builds choir with another clock.go.
+// skewable builds choir with a replacement for clock.go.
 var skewable = sync.OnceValues(func() (binary string, err error) {
 	path, err := filepath.Abs("../cmd/choir/internal/clock/clock.go")
 	if err != nil {
@@ -56,7 +56,7 @@ var skewable = sync.OnceValues(func() (binary string, err error) {
 	return binary, build(binary, "-overlay", overlay)
 })
 
-// skewedClock takes the place of clock.go.
+// skewedClock is the replacement for clock.go.
 const skewedClock = `package clock
 
 import (
@@ -75,7 +75,7 @@ func Now() time.Time {
 
 const day = 24 * time.Hour
 
-// with starts a daemon of another binary.
+// with starts a daemon using a different binary.
 func (s *site) with(binary, name string, args ...string) *process {
 	s.t.Helper()
 	p := spawn(s.t, name, s.dir, s.env(), append([]string{binary}, args...)...)
@@ -83,8 +83,8 @@ func (s *site) with(binary, name string, args ...string) *process {
 	return p
 }
 
-// clockSays is what a message about a wrong clock must show: the machine's date. It leaves out the
-// hour, so the test can fail only at midnight.
+// clockSays returns what a message about a wrong clock must contain: the machine's date. The hour
+// is omitted, so the test can fail spuriously only at midnight.
 func clockSays(off time.Duration) string {
 	return `clock says ` + time.Now().Add(off).UTC().Format("2006-01-02 ")
 }
@@ -103,7 +103,8 @@ func (s *site) refusesClock(binary string, off time.Duration, args ...string) {
 
 var validFrom = regexp.MustCompile(`valid from \d{4}-\d\d-\d\d \d\d:\d\d:\d\d to \d{4}-`)
 
-// borrowsTime wants a node to enrol by the coordinators' time and to say so. It stops the node.
+// borrowsTime checks that a node enrols using the coordinators' time and logs this. It then stops
+// the node.
 func (s *site) borrowsTime(p *process, name string) {
 	s.t.Helper()
 	s.ready(name)
@@ -113,8 +114,8 @@ func (s *site) borrowsTime(p *process, name string) {
 	p.stop(s.t)
 }
 
-// rightAgain starts everything with a right clock, including what was refused, and checks that
-// nothing was lost.
+// rightAgain starts everything with a correct clock, including the processes that were rejected,
+// and checks that nothing was lost.
 func (s *site) rightAgain(joined string) {
 	s.t.Helper()
 	for _, name := range append(coordinators, "n1", "n2", "n3") {
@@ -164,8 +165,8 @@ func TestClockBehind(t *testing.T) {
 	s.rightAgain("n8")
 }
 
-// On a machine whose clock is a day ahead, a token seems to have expired. The node enrols by the
-// coordinators' time. Longer certificates still work.
+// On a machine whose clock is a day ahead, a token appears to have expired, so the node enrols
+// using the coordinators' time. Certificates with a longer validity still work.
 func TestClockAhead(t *testing.T) {
 	tier.Soak.Require(t)
 	t.Parallel()

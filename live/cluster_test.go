@@ -13,23 +13,23 @@ import (
 	"testing"
 )
 
-// cluster runs the objects of deploy/kubernetes as processes on this machine. It does what
-// Kubernetes does: it schedules pods, mounts volumes, gives addresses and names, and runs probes.
+// cluster simulates a Kubernetes cluster by running the objects of deploy/kubernetes as processes
+// on this machine. It schedules pods, mounts volumes, assigns addresses and names, and runs probes.
 type cluster struct {
 	t    testing.TB
-	dir  string // with a copy of choir: pods have links to it, which do not cross file systems
+	dir  string // holds a copy of choir, because the pods' hard links cannot cross file systems
 	net  string // prefix of the pods' loopback addresses
 	move func(string) string
 
 	mu        sync.Mutex                   // guards the fields below
 	configs   map[string]map[string]string // ConfigMaps, by name and file
 	secrets   map[string]map[string]string
-	addresses map[string]string          // of pods and machines
-	names     map[string]string          // in DNS, of the same
-	labels    map[string]map[string]bool // KEY=VALUE, of machines
+	addresses map[string]string          // addresses of pods and machines
+	names     map[string]string          // DNS names of pods and machines
+	labels    map[string]map[string]bool // machine labels, as KEY=VALUE
 	daemons   []manifest
 	pods      map[string]*pod
-	deleted   []string // claims, which go with the pod that uses them
+	deleted   []string // deleted claims; each is removed with the pod that uses it
 }
 
 func newCluster(t testing.TB, move func(string) string) *cluster {
@@ -60,7 +60,7 @@ func (c *cluster) address(of string) string {
 	return c.addresses[of]
 }
 
-// hosts is the cluster's DNS, as a file.
+// hosts returns the cluster's DNS records as a hosts file.
 func (c *cluster) hosts() (text string) {
 	for name, of := range c.names {
 		text += c.address(of) + " " + name + "\n"
@@ -114,8 +114,8 @@ func (c *cluster) replicas(m manifest) error {
 	return nil
 }
 
-// claim makes an empty volume if there is none. Like the kubelet's, its directory belongs to root
-// and is open to the pod's group.
+// claim creates an empty volume if there is none. As with the kubelet, its directory belongs to
+// root and is accessible to the pod's group.
 func (c *cluster) claim(name string) error {
 	err := os.Mkdir(c.path("volumes", name), 0o755)
 	if errors.Is(err, os.ErrExist) {
@@ -125,7 +125,7 @@ func (c *cluster) claim(name string) error {
 		os.Chmod(c.path("volumes", name), 0o775|os.ModeSetgid))
 }
 
-// everywhere starts the missing pods of DaemonSets on machines with their labels.
+// everywhere starts each DaemonSet's missing pods on the machines whose labels match.
 func (c *cluster) everywhere() error {
 	for _, m := range c.daemons {
 		w, err := decoded[workload](m.Spec)
@@ -148,7 +148,7 @@ func (c *cluster) everywhere() error {
 	return nil
 }
 
-// run starts a pod with the volumes that outlive it.
+// run starts a pod with its persistent volumes.
 func (c *cluster) run(name, machine string, spec podSpec) error {
 	p := &pod{t: c.t, name: name, machine: machine, ip: c.address(name), spec: spec,
 		root: c.path("pods", name), volumes: map[string]string{}}
@@ -170,8 +170,8 @@ func (c *cluster) run(name, machine string, spec podSpec) error {
 	return p.start(c)
 }
 
-// restart ends a pod and starts it again, as its controller does. A pod without a controller is
-// gone.
+// restart stops a pod and starts it again, as its controller would. A pod without a controller is
+// not restarted.
 func (c *cluster) restart(name string) error {
 	p := c.pods[name]
 	if p == nil {

@@ -16,8 +16,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// builder is buildah with its own store. It uses no daemon and no namespaces, because a container
-// that runs this test may not be allowed to.
+// builder runs buildah with a separate store. It uses no daemon and no namespaces, because these
+// may be forbidden in a container that runs this test.
 type builder struct {
 	t    *testing.T
 	dir  string
@@ -77,7 +77,7 @@ func (b *builder) image() string {
 	return container
 }
 
-// The image has the binary and a directory for state, and runs as a user that is not root.
+// The image contains the binary and a state directory, and runs as a non-root user.
 func TestContainer(t *testing.T) {
 	tier.Deploy.Require(t)
 	b := newBuilder(t)
@@ -123,8 +123,8 @@ func TestContainer(t *testing.T) {
 	}
 }
 
-// A coordinator in the container, running as its user, founds a federation on a fresh volume and
-// gets ready.
+// A coordinator in the container, running as the image's user, creates a federation on a new volume
+// and becomes ready.
 func TestContainerRuns(t *testing.T) {
 	tier.Deploy.Require(t)
 	b := newBuilder(t)
@@ -178,7 +178,7 @@ func TestContainerRuns(t *testing.T) {
 	}
 }
 
-// find returns the only file with a name below a directory.
+// find returns the only file with the given name under a directory.
 func find(t *testing.T, dir, name string) string {
 	t.Helper()
 	var found []string

@@ -14,8 +14,9 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// Each of 30 exports has the rows of seven days. With a key they give the rows and splits of one
-// export, at least half as fast as version 2 imports them without a key.
+// Each of 30 daily exports contains seven days of rows. With a key column, importing them gives the
+// same rows and splits as one combined export, at least half as fast as version 2 imports them
+// without a key.
 func TestDailyExports(t *testing.T) {
 	tier.Scale.Require(t)
 	daily := tier.Size(10_000) // new rows in each export
@@ -74,7 +75,7 @@ func (s *site) splits(node string) []int {
 	return sums
 }
 
-// processorTime returns the time that a process has computed, in steps of 10 ms.
+// processorTime returns the CPU time that a process has used, with a resolution of 10 ms.
 func processorTime(t *testing.T, p *process) (used time.Duration) {
 	_, stat, _ := strings.Cut(read(t, fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid)), ") ")
 	for _, field := range strings.Fields(stat)[11:13] {

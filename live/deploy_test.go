@@ -15,8 +15,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// systemd accepts the units. They start an existing command and keep their hardening, also with a
-// line that passes a credential.
+// systemd accepts the units. They start an existing command and keep their hardening, even with an
+// added line that passes a credential.
 func TestUnits(t *testing.T) {
 	tier.Deploy.Require(t)
 	tool, err := exec.LookPath("systemd-analyze")
@@ -30,7 +30,7 @@ func TestUnits(t *testing.T) {
 		if strings.Count(text, "\nExecStart="+start) != 1 {
 			t.Errorf("%s does not start %s", unit, start)
 		}
-		// verify looks for the program, which is not installed here
+		// systemd's verify command looks for the program, which is not installed here.
 		text = strings.ReplaceAll(text, "=/usr/local/bin/choir", "="+choir)
 		for _, line := range []string{"", "LoadCredential=", "LoadCredentialEncrypted="} {
 			t.Run(unit+" "+line, func(t *testing.T) {
@@ -83,7 +83,7 @@ func TestBinaryIsStatic(t *testing.T) {
 	}
 }
 
-// The schema in deploy/local is that of generated shops.
+// The schema in deploy/local matches that of synthetic shops.
 func TestShopSchema(t *testing.T) {
 	s := newSite(t)
 	s.choir("data", "generate", "shop", "--to", "shop", "--sessions", "10")

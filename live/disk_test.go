@@ -62,7 +62,7 @@ func fill(t testing.TB, path string) {
 	}
 }
 
-// first puts a coordinator's address before the others in the operator's context.
+// first moves a coordinator's address to the front of the list in the operator's context.
 func (s *site) first(name string) {
 	s.t.Helper()
 	_, address, _ := strings.Cut(addressLine.FindString(read(s.t, s.path(name+".yaml"))), ":")
@@ -75,8 +75,8 @@ func (s *site) first(name string) {
 	write(s.t, path, strings.Replace(rest, "addresses:\n", "addresses:\n"+line, 1))
 }
 
-// When a coordinator's disk fills up during a job, the others continue, and operators and nodes are
-// sent to them. The coordinator comes back when there is space.
+// When a coordinator's disk fills up during a job, the other coordinators continue, and operators
+// and nodes are redirected to them. The coordinator recovers when there is disk space again.
 func TestCoordinatorDiskFull(t *testing.T) {
 	tier.Disks.Require(t)
 	s := stopped(t)
@@ -85,7 +85,7 @@ func TestCoordinatorDiskFull(t *testing.T) {
 	s.submit("first", small(2))
 	s.ended("first", tier.Timeout)
 	fill(t, s.path("c3", "ballast"))
-	s.first("c3") // and it is the one that everybody asks first
+	s.first("c3") // and everybody contacts it first
 	s.submit("second", small(5))
 	if seen := s.choir("job", "watch", "second"); !strings.Contains(seen,
 		"second: finished after round 5") {
@@ -117,7 +117,7 @@ func TestCoordinatorDiskFull(t *testing.T) {
 	if said := s.procs["c3"].log.String(); !strings.Contains(said, "no space left on device") {
 		t.Errorf("c3 never says that its disk is full:\n%s", last(said, 20))
 	}
-	// It is complete, so it can be part of a majority.
+	// c3 has caught up, so it can be part of a majority.
 	s.procs["c1"].kill()
 	s.submit("third", small(2))
 	s.ended("third", tier.Timeout)
@@ -126,7 +126,7 @@ func TestCoordinatorDiskFull(t *testing.T) {
 	s.exact("third")
 }
 
-// A coordinator whose disk is full when it stops and starts loses nothing that it has promised.
+// A coordinator whose disk is full when it stops and starts loses nothing that it has acknowledged.
 func TestCoordinatorStartsOnAFullDisk(t *testing.T) {
 	tier.Disks.Require(t)
 	s := stopped(t)
@@ -153,8 +153,8 @@ func TestCoordinatorStartsOnAFullDisk(t *testing.T) {
 	s.exact("first")
 }
 
-// A node whose disk is full during an import and a round says so, keeps its data, and continues
-// when there is space.
+// A node whose disk is full during an import and a round reports this, keeps its data, and
+// continues when there is disk space again.
 func TestNodeDiskFull(t *testing.T) {
 	tier.Disks.Require(t)
 	s := stopped(t)
@@ -190,7 +190,7 @@ func TestNodeDiskFull(t *testing.T) {
 	s.exact("second")
 }
 
-// With all disks full, the status says so.
+// The status reports it when all disks are full.
 func TestEveryDiskFull(t *testing.T) {
 	tier.Disks.Require(t)
 	s := stopped(t)

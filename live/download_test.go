@@ -12,8 +12,9 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// Two nodes share BANKING77's questions, and train the default job on the drafted schema. The count
-// has all that n1 receives from the job's submission until it serves, with TLS.
+// Two nodes split BANKING77's questions between them, and train the default job on the drafted
+// schema. The test counts all bytes that n1 receives, including TLS overhead, from the job's
+// submission until n1 serves the release.
 func TestDownloadOfBanking77(t *testing.T) {
 	tier.Datasets.Require(t)
 	dir := tier.DataDir(t)

@@ -12,12 +12,12 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// request finds the commands of an example's page that ask for a prediction, up to a comment or the
-// end of the block.
+// request matches the commands on an example's page that request a prediction, up to a comment or
+// the end of the block.
 var request = regexp.MustCompile("(?ms)^(choir predict [^\n]*|curl .*?)\n```$")
 
-// Each example of a shop trains on its sample in a federation of real processes, and answers the
-// questions of its page. It has one round, and so its gates are open.
+// Each shop example trains on its sample in a federation of real processes, and serves the
+// prediction requests on its page. The job has only one round, so its quality gates are disabled.
 func TestShopExamples(t *testing.T) {
 	tier.Programs.Require(t)
 	for name, answer := range map[string]string{"purchase": "probability", "questions": "label",
@@ -67,7 +67,8 @@ func (s *site) example(name string) {
 		"rounds: 1\nstudent_rows: 200\ngate_int8: 1\ngate_pruned: 1")
 	job = regexp.MustCompile(`(?m)^gate_student:.*$`).ReplaceAllString(job, "")
 	write(s.t, s.path("job.yaml"), job+"gate_student: 1\n")
-	write(s.t, s.path("n1.yaml"), read(s.t, s.path("n1.yaml"))+"\nserve_worse: true\n") // after one round
+	// the model trains for only one round
+	write(s.t, s.path("n1.yaml"), read(s.t, s.path("n1.yaml"))+"\nserve_worse: true\n")
 	write(s.t, s.path("pass"), passphrase+"\n")
 	s.start("c1", "coordinator", "--bootstrap", "--config", "c1.yaml", "--root-key", "root.key",
 		"--passphrase-file", "pass")

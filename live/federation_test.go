@@ -22,9 +22,9 @@ var coordinators = []string{"c1", "c2", "c3"}
 
 const passphrase = "a passphrase that is used in tests only"
 
-// seeds are stopped federations of three coordinators and three nodes with data. Names and
-// addresses are part of a federation's state, so tests that run at the same time each take a seed;
-// later tests take copies of it.
+// seeds holds templates: stopped federations of three coordinators and three nodes with data. Names
+// and addresses are part of a federation's state, so concurrent tests each need their own seed.
+// Later tests reuse copies of it.
 var seeds struct {
 	mu   sync.Mutex // guards the field below
 	free []*site
@@ -49,7 +49,8 @@ func stopped(t testing.TB) *site {
 	return s
 }
 
-// lend returns a seed. No other test uses its ports until the test and its processes have ended.
+// lend returns a seed. No other test uses its ports until this test and its processes have
+// finished.
 func lend(t testing.TB) *site {
 	t.Helper()
 	seeds.mu.Lock()
@@ -69,7 +70,7 @@ func lend(t testing.TB) *site {
 	return seed
 }
 
-// found makes a seed.
+// found creates a seed.
 func found(t testing.TB) *site {
 	t.Helper()
 	s := newSite(t)
@@ -85,7 +86,7 @@ func found(t testing.TB) *site {
 	return &site{dir: dir, ports: s.ports}
 }
 
-// foundAll makes a federation of three coordinators and three nodes with data, and leaves it
+// foundAll creates a federation of three coordinators and three nodes with data, and leaves it
 // running.
 func (s *site) foundAll() {
 	s.t.Helper()
@@ -99,7 +100,8 @@ func (s *site) foundAll() {
 	}
 }
 
-// join makes a coordinator a member: token, request, approval.
+// join adds a coordinator to the federation: it creates a token, sends the join request and
+// approves it.
 func (s *site) join(name string) {
 	s.t.Helper()
 	s.choir("token", "create", "--role", "coordinator", "--out", name+".token")
@@ -120,7 +122,7 @@ func (s *site) approve(name string) {
 	s.choir("cluster", "approve", name, "--root-key", "root.key", "--passphrase-file", "pass")
 }
 
-// enrol makes a node a member and leaves it running.
+// enrol enrols a node and leaves it running.
 func (s *site) enrol(name string) {
 	s.t.Helper()
 	s.choir("token", "create", "--label", "region="+name[1:], "--out", name+".token")
@@ -128,7 +130,7 @@ func (s *site) enrol(name string) {
 	s.ready(name)
 }
 
-// generate imports made-up data at a node.
+// generate imports synthetic data into a node.
 func (s *site) generate(node string, seed, rows int) {
 	s.t.Helper()
 	out := fmt.Sprintf("%s-data", node)
@@ -152,7 +154,7 @@ func (s *site) startAll() {
 	}
 }
 
-// again starts a process that is a member already.
+// again restarts a process that is already a member of the federation.
 func (s *site) again(name string) *process {
 	s.t.Helper()
 	command := "node"
@@ -176,13 +178,13 @@ func (s *site) stopAll() {
 	}
 }
 
-// addressLine is where a coordinator's configuration says how others reach it.
+// addressLine matches the line of a coordinator's configuration that sets its public address.
 var addressLine = regexp.MustCompile(`(?m)^address:.*$`)
 
 // healthPattern finds the health listener in a configuration.
 var healthPattern = regexp.MustCompile(`(?m)^health:\s*"?([^"\s#]+)`)
 
-// health asks a process's health listener.
+// health sends a request to a process's health listener.
 func (s *site) health(name, path string) (int, string, error) {
 	text, err := os.ReadFile(s.path(name + ".yaml"))
 	if err != nil {
@@ -195,11 +197,11 @@ func (s *site) health(name, path string) (int, string, error) {
 	return get("http://" + string(m[1]) + path)
 }
 
-// client keeps no connections, because the process may have been killed.
+// client does not reuse connections, because the process may have been killed.
 var client = &http.Client{Timeout: tier.Timeout,
 	Transport: &http.Transport{DisableKeepAlives: true}}
 
-// ready waits until a process says that it is.
+// ready waits until a process reports that it is ready.
 func (s *site) ready(name string) {
 	s.t.Helper()
 	eventually(s.t, tier.Timeout, name+" is ready", func() error {
@@ -214,7 +216,7 @@ func (s *site) ready(name string) {
 	})
 }
 
-// status asks the cluster.
+// status runs choir cluster status.
 func (s *site) status() (status, error) {
 	out, errs, code := s.try("cluster", "status", "-o", "json")
 	if code != 0 {
@@ -240,7 +242,7 @@ func (s *site) leader() string {
 	return name
 }
 
-// only makes a context with the address of one coordinator and returns its directory.
+// only creates a context with the address of a single coordinator, and returns its directory.
 func (s *site) only(name string) string {
 	s.t.Helper()
 	context := s.path("only-" + name)
@@ -255,15 +257,15 @@ func (s *site) only(name string) string {
 	return context
 }
 
-// submit writes a job's file from deploy/local/job.yaml with some keys changed, and submits it.
+// submit writes a job file based on deploy/local/job.yaml with some keys changed, and submits it.
 func (s *site) submit(name string, keys map[string]string) {
 	s.t.Helper()
 	text, err := os.ReadFile(s.path("job.yaml"))
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	// Tests of disks, memory and uploads count on updates of full size. Every version knows this key,
-	// and a job that names it gets no codec.
+	// Tests of disks, memory and uploads rely on full-size updates. Every version supports this
+	// key, and a job that sets it gets no codec.
 	all := map[string]string{"name": name, "compression": "{range: 4}"}
 	for k, v := range keys {
 		all[k] = v
@@ -292,11 +294,11 @@ func (s *site) nodes() (names []string) {
 	}
 }
 
-// spooled returns the newest round whose update a node has sent, or is sending, without an answer
-// yet.
+// spooled returns the newest round for which a node has sent, or is sending, an update that has no
+// response yet.
 func (s *site) spooled(job string) (newest uint64) {
 	for _, n := range s.nodes() {
-		files, _ := os.ReadDir(s.path(n, "spool")) // it may not be there yet
+		files, _ := os.ReadDir(s.path(n, "spool")) // the directory may not exist yet
 		for _, f := range files {
 			var round, attempt uint64
 			if _, err := fmt.Sscanf(f.Name(), fmt.Sprintf("%x.%%d.%%d", job), &round, &attempt); err == nil {
@@ -310,7 +312,7 @@ func (s *site) spooled(job string) (newest uint64) {
 // recounted exports and verifies the audit log and compares it with the nodes' receipts.
 func (s *site) recounted() tally {
 	s.t.Helper()
-	_ = os.Remove(s.path("run.bundle")) // of an earlier recount
+	_ = os.Remove(s.path("run.bundle")) // left by an earlier recount
 	s.choir("audit", "export", "run.bundle")
 	root := strings.Fields(regexp.MustCompile(`(?m)^root:.*$`).FindString(read(s.t,
 		s.path(".config", "choir", "context.yaml"))))[1]
@@ -322,7 +324,7 @@ func (s *site) recounted() tally {
 	return recount(records(s.t, s.path("run.bundle")), nodes)
 }
 
-// sent returns the updates that a node says it has sent.
+// sent returns the updates that a node reports having sent.
 func (s *site) sent(node string) []sent {
 	s.t.Helper()
 	return decode[struct{ Sent []sent }](s.t,
@@ -338,7 +340,7 @@ func read(t testing.TB, path string) string {
 	return string(b)
 }
 
-// get asks a listener on loopback.
+// get sends a GET request to a listener on loopback.
 func get(url string) (int, string, error) {
 	r, err := client.Get(url)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// The commands of docs/tutorials/first-experiment.md work, and show what that page says.
+// The commands in docs/tutorials/first-experiment.md work, and their output matches the page.
 func TestFirstExperiment(t *testing.T) {
 	tier.Programs.Require(t)
 	s := newSite(t)

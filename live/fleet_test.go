@@ -29,11 +29,12 @@ import (
 
 const nodesInProcess = 2500
 
-// fleetSize is the number of nodes in TestLargeFleet. 5,000 need 6 GB of memory.
+// fleetSize returns the number of nodes in TestLargeFleet. 5,000 nodes need 6 GB of memory.
 func fleetSize() int { return tier.Size(5000) }
 
-// All nodes of a large fleet are invited to each round of a job without a duration. Then a coordinator
-// is killed and starts again, so that its nodes all connect at once, and a second job runs.
+// All nodes of a large fleet are invited to each round of a job that sets no duration. Then a
+// coordinator is killed and restarted, so that all its nodes connect at once, and a second job
+// runs.
 func TestLargeFleet(t *testing.T) {
 	tier.Scale.Require(t)
 	if first, err := strconv.Atoi(tier.Setting("FIRST_NODE")); err == nil { // a child process

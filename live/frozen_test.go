@@ -12,8 +12,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// A process that hangs is worse than one that dies, because its machine still accepts connections.
-// Rounds must continue within four seconds, and then at half of their usual pace at least.
+// A frozen process is harder to handle than a dead one, because its machine still accepts
+// connections. Rounds must resume within four seconds, and then run at least half as fast as usual.
 func TestFrozenCoordinator(t *testing.T) {
 	tier.Limits.Require(t)
 	s := federation(t)
@@ -31,7 +31,8 @@ func TestFrozenCoordinator(t *testing.T) {
 	s.choir("job", "stop", "long")
 }
 
-// freeze stops a coordinator for some seconds and watches the rounds from another.
+// freeze suspends a coordinator for some seconds and watches the rounds through another
+// coordinator.
 func (s *site) freeze(victim string, leads bool) {
 	s.t.Helper()
 	other := coordinators[(slices.Index(coordinators, victim)+1)%len(coordinators)]
@@ -71,7 +72,7 @@ func (s *site) freeze(victim string, leads bool) {
 		s.ready(victim)
 	}()
 	eventually(s.t, tier.Timeout, "a round closes", func() error {
-		if now := round(); now < before+3 { // a current round may still close
+		if now := round(); now < before+3 { // a round in progress may still close
 			return fmt.Errorf("round %d, it was %d", now, before)
 		}
 		return nil

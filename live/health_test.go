@@ -13,7 +13,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// Every daemon reports that it is alive and ready, and its metrics for Prometheus.
+// Every daemon reports liveness and readiness, and serves Prometheus metrics.
 func TestHealth(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

@@ -17,12 +17,13 @@ import (
 	"choir.example/model/data"
 )
 
-// fashionDir has Fashion-MNIST. If it is empty, tests use a few synthetic images.
+// fashionDir returns the directory of Fashion-MNIST. If it is empty, tests use a few synthetic
+// images.
 func fashionDir() string { return tier.Setting("FASHION_MNIST") }
 
 func imageRounds() int { return tier.Size(2) }
 
-// pictures are images of several nodes, and some to test with.
+// pictures holds the training images of several nodes, and some test images.
 type pictures struct {
 	shape       []int
 	classes     int
@@ -30,7 +31,7 @@ type pictures struct {
 	nodes       int
 }
 
-// stripes returns made-up images: the class is the brightest row.
+// stripes returns synthetic images whose class is the index of the brightest row.
 func stripes() pictures {
 	p := pictures{shape: []int{8, 8}, classes: 3, nodes: 3}
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -67,7 +68,7 @@ func (p *pictures) csv(t testing.TB, path string, set *data.Set, images []int) {
 	write(t, path, b.String())
 }
 
-// kinds names the classes.
+// kinds returns the class names.
 func (p *pictures) kinds() (names []string) {
 	for c := range p.classes {
 		names = append(names, fmt.Sprintf("c%d", c))
@@ -75,7 +76,7 @@ func (p *pictures) kinds() (names []string) {
 	return names
 }
 
-// owner is the node of an image, from 0.
+// owner returns the zero-based index of the node that holds an image.
 func (p *pictures) owner(i int) int { return i % p.nodes }
 
 // all lists the images of a set.
@@ -86,7 +87,7 @@ func all(set *data.Set) (images []int) {
 	return images
 }
 
-// learnt returns the images that an experiment trains on, in its order.
+// learnt returns the images that an experiment trains on, in the experiment's order.
 func (p *pictures) learnt(t testing.TB, path string) (images []int) {
 	t.Helper()
 	s := &schemas.Schema{Name: "images", Unit: "image", Label: "kind", Ignore: []string{"node"},
@@ -113,8 +114,8 @@ func (p *pictures) learnt(t testing.TB, path string) (images []int) {
 	return images
 }
 
-// Nodes that train on images of their own give the same model as an experiment with the same
-// images, to the last bit.
+// Nodes that train on their own images produce a model that is bit-identical to that of an
+// experiment with the same images.
 func TestImages(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -157,8 +158,8 @@ func (s *site) params(path string) *model.Model {
 	return m
 }
 
-// imageFederation starts a coordinator and nodes with the names of an experiment's. Each node
-// learns from its images, and measures on some of the test images.
+// imageFederation starts a coordinator and nodes with the same names as an experiment's nodes. Each
+// node trains on its images, and evaluates on some of the test images.
 func (s *site) imageFederation(p *pictures) {
 	s.t.Helper()
 	learnt := p.learnt(s.t, s.path("all.csv"))
@@ -200,7 +201,7 @@ func (p *pictures) writeSchema(s *site) {
 			p.shape[0], p.shape[1], strings.Join(p.kinds(), ", ")))
 }
 
-// importAt gives the i-th node its part of the learnt images, and of the test images.
+// importAt gives the i-th node its share of the training images and of the test images.
 func (p *pictures) importAt(s *site, name string, i int, learnt []int) {
 	others := func(image int) bool { return p.owner(image) != i }
 	p.csv(s.t, s.path("train.csv"), &p.train, slices.DeleteFunc(slices.Clone(learnt), others))

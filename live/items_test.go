@@ -12,8 +12,9 @@ import (
 	"choir.example/model/data"
 )
 
-// A shop's customers buy things in a fixed order. Three nodes learn it together, each from its own
-// customers, and offer the next thing that somebody does not have yet.
+// A shop's customers buy items in a fixed order. Three nodes learn this order by federated
+// training, each on its own customers, and recommend the next item that a customer does not have
+// yet.
 func TestNextItem(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -75,7 +76,7 @@ local: {epochs: 5, negatives: 4}
 	})
 }
 
-// purchases are those of 20 customers. Each begins with another thing.
+// purchases returns the purchases of 20 customers, each of whom starts with a different item.
 func purchases(part string, from int) string {
 	var b strings.Builder
 	b.WriteString("customer,at,item\n")
@@ -87,8 +88,8 @@ func purchases(part string, from int) string {
 	return b.String()
 }
 
-// Measures the latency at 500 requests a second, for a table and for ten items of 3,659. The
-// node looks up the customer's history.
+// BenchmarkLatencyOfShop measures the latency at 500 requests a second, for a tabular model and for
+// recommending ten of 3,659 items. The node looks up the customer's history.
 func BenchmarkLatencyOfShop(b *testing.B) {
 	s, url, body := served(b)
 	vegeta(b, url, body, 500, loadTime)().report(b, "table-p99-ms")

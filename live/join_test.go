@@ -11,7 +11,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// A new node gets from its token to its first receipt, including an import, while a job runs.
+// While a job is running, a new node enrols with its token, imports rows and gets its first
+// receipt.
 func TestTokenToReceipt(t *testing.T) {
 	tier.Long.Require(t)
 	s := federation(t)

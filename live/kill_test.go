@@ -11,12 +11,12 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// When the leader is killed again and again during uploads, every round commits and each receipt
-// counts once.
+// When the leader is killed repeatedly during uploads, every round commits and each update with a
+// receipt is counted once.
 func TestLeaderKilled(t *testing.T) {
 	kills := tier.Long.Size(1, 2)
 	s := federation(t)
-	rounds := 200 * kills // many pass while a coordinator restarts; the test stops the job
+	rounds := 200 * kills // many rounds pass while a coordinator restarts; the test stops the job
 	s.submit("stress", map[string]string{"rounds": fmt.Sprint(rounds),
 		"architecture": "{name: mlp, hidden: [256, 128]}", "local": "{epochs: 1}", "wait": "20s"})
 	var times []time.Duration
@@ -54,7 +54,7 @@ func TestLeaderKilled(t *testing.T) {
 			after = max(round, j.Round)
 		}
 	}
-	_, _, _ = s.try("job", "stop", "stress") // refused if it has finished
+	_, _, _ = s.try("job", "stop", "stress") // fails if the job has already finished
 	var j job
 	eventually(t, tier.Timeout, "the job ends", func() (err error) {
 		if j, err = s.job("stress"); err == nil && j.State != "finished" && j.State != "stopped" {
@@ -76,7 +76,7 @@ func TestLeaderKilled(t *testing.T) {
 	}
 }
 
-// nothingWaits waits until every node has an answer to everything it sent.
+// nothingWaits waits until every node has received a response to every update that it sent.
 func (s *site) nothingWaits(job string) {
 	s.t.Helper()
 	eventually(s.t, tier.Timeout, "every update is answered", func() error {

@@ -15,8 +15,8 @@ import (
 	"strings"
 )
 
-// kubectl is the kubectl that the commands of docs/how-to/kubernetes.md call. It passes them to the
-// test.
+// kubectl is a fake kubectl script for the commands in docs/how-to/kubernetes.md. It forwards its
+// arguments to the test.
 const kubectl = `#!/usr/bin/env bash
 exec 3<>/dev/tcp/127.0.0.1/%s
 printf '%%s\n' "$PWD" "$@" '' >&3
@@ -25,7 +25,7 @@ cat <&3
 exit "$code"
 `
 
-// serve answers kubectl until the test ends. It returns the port.
+// serve handles requests from the fake kubectl until the test ends. It returns the port.
 func (c *cluster) serve() (port string) {
 	c.t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -95,10 +95,10 @@ func (c *cluster) kubectl(dir string, args []string) (string, error) {
 		return "", c.ready(name)
 	case args[0] == "wait":
 		what := args[len(args)-1]
-		if name, ok := strings.CutPrefix(what, "statefulset/"); ok { // for its first pod
+		if name, ok := strings.CutPrefix(what, "statefulset/"); ok { // wait for its first pod
 			return "", c.pods[name+"-0"].ready()
 		}
-		return "", nil // other pods run when apply has returned
+		return "", nil // other pods are already running when apply returns
 	case args[0] == "cp":
 		return "", c.copy(filepath.Join(dir, args[1]), args[2])
 	case args[0] == "logs":
@@ -139,7 +139,7 @@ func (c *cluster) createSecret(dir, name string, flags []string) error {
 	return nil
 }
 
-// label takes machines and, at the end, the label that they get.
+// label adds a label to machines. args lists the machines, followed by the label.
 func (c *cluster) label(args []string) error {
 	for _, machine := range args[:len(args)-1] {
 		c.labels[machine] = map[string]bool{args[len(args)-1]: true}
@@ -157,7 +157,7 @@ func (c *cluster) copy(from, to string) error {
 	return exec.Command("chown", "-R", "65532:65532", to).Run()
 }
 
-// ready waits until all pods of a controller are.
+// ready waits until all pods of a controller are ready.
 func (c *cluster) ready(controller string) error {
 	for name, p := range c.pods {
 		if !strings.HasPrefix(name, controller+"-") {
@@ -204,12 +204,12 @@ func relay(conn net.Conn, to string) {
 	_, _ = io.Copy(conn, there)
 }
 
-// lookup is an HTTP proxy that finds hosts in a file. The file replaces the operator's /etc/hosts,
-// which a test must not change.
+// lookup is an HTTP proxy that resolves host names from a file. The file stands in for the
+// operator's /etc/hosts, which a test must not change.
 func lookup(hosts string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		name, port, _ := net.SplitHostPort(r.Host)
-		text, _ := os.ReadFile(hosts) // it is written on the way
+		text, _ := os.ReadFile(hosts) // the file is created during the test
 		for line := range strings.Lines(string(text)) {
 			address, names, _ := strings.Cut(strings.TrimSpace(line), " ")
 			if !strings.Contains(" "+names+" ", " "+name+" ") {

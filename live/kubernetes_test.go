@@ -43,7 +43,7 @@ func TestKubernetes(t *testing.T) {
 	c.withoutCoordinators()
 }
 
-// elsewhere replaces the ports in the documents by free ones.
+// elsewhere returns a function that replaces the ports in the documents with free ports.
 func elsewhere(s *site) func(string) string {
 	var pairs []string
 	for _, port := range []string{"7101", "9101", "9301", "8080", "9201"} {
@@ -52,8 +52,8 @@ func elsewhere(s *site) func(string) string {
 	return strings.NewReplacer(pairs...).Replace
 }
 
-// operator prepares the machine of the person who types the commands, and returns its environment.
-// choir uses the hosts file through a proxy.
+// operator prepares the machine on which the operator types the commands, and returns its
+// environment. choir uses the hosts file through a proxy.
 func (c *cluster) operator(s *site) []string {
 	c.t.Helper()
 	deploy, err := filepath.Abs("../deploy")
@@ -70,8 +70,8 @@ func (c *cluster) operator(s *site) []string {
 		"PATH="+bin+":"+filepath.Dir(choir)+":"+os.Getenv("PATH"))
 }
 
-// again restarts every pod when the tokens are gone, because the containers' commands are the same
-// at each start.
+// again deletes the tokens and restarts every pod. This must work because the containers run the
+// same commands at each start.
 func (c *cluster) again() {
 	c.t.Helper()
 	delete(c.secrets, "coordinator-tokens")
@@ -87,7 +87,8 @@ func (c *cluster) again() {
 	}
 }
 
-// withoutCoordinators checks that nodes which are not ready pass all probes and answer predictions.
+// withoutCoordinators checks that nodes that are not ready still pass all probes and serve
+// predictions.
 func (c *cluster) withoutCoordinators() {
 	c.t.Helper()
 	var nodes []*pod

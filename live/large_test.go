@@ -19,9 +19,9 @@ const largeNodes = 3
 
 func largeParameters() int { return tier.Size(50_000_000) }
 
-// Three rounds of FedAvg take at most 5 times the model on the coordinator, and 4 times on a node.
-// Much smaller models miss that, as the programs need some memory of their own. The other jobs must
-// only stay within their estimates.
+// Three rounds of FedAvg use at most 5 times the model's size in memory on the coordinator, and 4
+// times on a node. Much smaller models exceed these ratios, because each process has a fixed
+// overhead. The other jobs only need to stay within their estimates.
 func TestLargeModel(t *testing.T) {
 	tier.Scale.Require(t)
 	for _, c := range []struct {
@@ -51,8 +51,9 @@ func TestLargeModel(t *testing.T) {
 	}
 }
 
-// peaksOf trains a large mlp, and returns the peaks of resident memory over the model's size.
-// They must lie within the estimates. A further node is too small, and so tells its estimate.
+// peaksOf trains a large mlp, and returns the peak resident memory divided by the model's size. The
+// peaks must be within the estimates. One extra node has too little memory, so it declines and
+// reports its estimate.
 func peaksOf(t *testing.T, rounds int, keys string) (coordinator, node float64) {
 	s := newSite(t)
 	s.bootstrap()
@@ -61,9 +62,11 @@ func peaksOf(t *testing.T, rounds int, keys string) (coordinator, node float64) 
 		nodes = append(nodes, s.nodeWith(i+1, ""))
 	}
 	small, c1 := s.nodeWith(0, "memory: 48MiB"), s.procs["c1"]
-	// The coordinator has opened its keys with 256 MiB of scrypt. Linux forgets that peak here.
+	// The coordinator used 256 MiB for scrypt to decrypt its keys. This resets the peak that Linux
+	// recorded.
 	write(t, fmt.Sprintf("/proc/%d/clear_refs", c1.cmd.Process.Pid), "5")
-	width := int(math.Sqrt(float64(largeParameters()))) - 12 // the rest is in the other layers
+	// the other layers have the remaining parameters
+	width := int(math.Sqrt(float64(largeParameters()))) - 12
 	s.submitText("large", fmt.Sprintf("schema: shop.yaml\nrounds: %d\nduration: 20m\n"+
 		"minimum_cohort: %d\narchitecture: {name: mlp, hidden: [%d, %[3]d]}\n%s\n",
 		rounds, len(nodes), width, keys))
@@ -76,10 +79,11 @@ func peaksOf(t *testing.T, rounds int, keys string) (coordinator, node float64) 
 		if keys == "" {
 			s.until(10*time.Minute, "probability", append([]string{"predict", "large", "--config",
 				n + ".yaml"}, strings.Fields(session)...)...)
-			node = max(node, float64(s.procs[n].status(t, "VmHWM:"))) // with the node's comparisons
+			// includes the node's model comparisons
+			node = max(node, float64(s.procs[n].status(t, "VmHWM:")))
 			continue
 		}
-		estimate := largestSize(t, declined, "its update: about ") + 32<<20 // and the program
+		estimate := largestSize(t, declined, "its update: about ") + 32<<20 // plus the program itself
 		node = max(node, peakWithin(t, n, s.procs[n], estimate))
 	}
 	coordinator = peakWithin(t, "c1", c1, largestSize(t, c1.log.String(), " memory="))
@@ -89,7 +93,7 @@ func peaksOf(t *testing.T, rounds int, keys string) (coordinator, node float64) 
 	return coordinator / model, node / model
 }
 
-// nodeWith enrols a node that has some rows, and further keys in its configuration.
+// nodeWith enrols a node that has some rows, and extra keys in its configuration.
 func (s *site) nodeWith(number int, keys string) (name string) {
 	name = fmt.Sprint("n", number)
 	write(s.t, s.path(name+".yaml"), fmt.Sprintf("name: %[1]s\ndir: %[1]s\nhttp: 127.0.0.1:%s\n"+
@@ -99,7 +103,8 @@ func (s *site) nodeWith(number int, keys string) (name string) {
 	return name
 }
 
-// peakWithin returns a process's peak. Estimates leave out mapped files, which Linux can drop.
+// peakWithin checks a process's peak memory against the estimate, and returns the peak. Estimates
+// exclude mapped files, which Linux can evict.
 func peakWithin(t *testing.T, name string, p *process, estimate int64) float64 {
 	peak, mapped := p.status(t, "VmHWM:"), p.status(t, "RssFile:")
 	t.Logf("%s: %d MB, of which %d are mapped files; the estimate is %d", name, peak/1e6, mapped/1e6,
@@ -110,7 +115,7 @@ func peakWithin(t *testing.T, name string, p *process, estimate int64) float64 {
 	return float64(peak)
 }
 
-// largestSize returns the largest size that follows some words in a text.
+// largestSize returns the largest size that follows the given words in text.
 func largestSize(t *testing.T, text, words string) (bytes int64) {
 	for _, m := range regexp.MustCompile(words+`(\d+)MiB`).FindAllStringSubmatch(text, -1) {
 		n, _ := strconv.ParseInt(m[1], 10, 64)

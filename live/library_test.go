@@ -26,7 +26,7 @@ const (
 		`"visits": 3, "pages": 14, "seconds": 400}`
 )
 
-// A C program with libchoir does all that a node does, beside two ordinary ones.
+// A C program that uses libchoir does everything that a node does, alongside two ordinary nodes.
 func TestLibrary(t *testing.T) {
 	tier.Library.Require(t)
 	s := newSite(t)
@@ -80,7 +80,7 @@ func TestLibrary(t *testing.T) {
 	}
 }
 
-// A C program fetches a job's encoder, trains on its texts, and answers without a coordinator.
+// A C program fetches a job's encoder, trains on its texts, and predicts without a coordinator.
 func TestLibraryWithAnEncoder(t *testing.T) {
 	tier.Library.Require(t)
 	s := newSite(t)
@@ -135,7 +135,7 @@ func compile(s *site, source string) string {
 	return program
 }
 
-// app is examples/app, running.
+// app is a running instance of examples/app.
 type app struct {
 	*site
 	cmd *exec.Cmd
@@ -147,12 +147,12 @@ func startApp(s *site) *app {
 	s.t.Helper()
 	cmd := exec.CommandContext(s.t.Context(), compile(s, "../examples/app/app.c"), appConfig)
 	cmd.Dir, cmd.Env, cmd.Stderr = s.dir, s.env(), os.Stderr
-	in, _ := cmd.StdinPipe() // after an error Start fails, too
+	in, _ := cmd.StdinPipe() // if this fails, so does Start
 	out, _ := cmd.StdoutPipe()
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
 	}
-	s.t.Cleanup(func() { _ = cmd.Wait() }) // the test's end kills it
+	s.t.Cleanup(func() { _ = cmd.Wait() }) // the process is killed when the test ends
 	return &app{s, cmd, in, bufio.NewReader(out)}
 }
 
@@ -181,8 +181,8 @@ func (a *app) do(command string) string {
 	return a.want("0", command)
 }
 
-// wantCounted checks how many nodes each closed round has counted. The app is the third: it has
-// receipts for all rounds, or has sent nothing.
+// wantCounted checks how many nodes each closed round has counted. The app is the third node: it
+// must have receipts for all rounds, or have sent nothing.
 func (a *app) wantCounted(j job, nodes int) {
 	a.t.Helper()
 	closed := slices.DeleteFunc(j.Rounds, func(r round) bool { return r.State != "closed" })
@@ -200,7 +200,8 @@ func (a *app) wantCounted(j job, nodes int) {
 	})
 }
 
-// predictsLike compares the app's answer with a node's, and returns the id of its prediction.
+// predictsLike compares the app's prediction with a node's, and returns the id of the app's
+// prediction.
 func (a *app) predictsLike(node string) string {
 	a.t.Helper()
 	type answer struct {
@@ -235,7 +236,7 @@ func listeners(t *testing.T, cmd *exec.Cmd) (n int) {
 	open := map[string]bool{}
 	files, _ := filepath.Glob(proc + "/fd/*")
 	for _, file := range files {
-		target, _ := os.Readlink(file) // it may be closed by now
+		target, _ := os.Readlink(file) // the descriptor may be closed by now
 		open[target] = true
 	}
 	for _, table := range []struct {

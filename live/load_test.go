@@ -28,7 +28,7 @@ const maxIdleBytes = 55_000_000
 func TestIdleMemory(t *testing.T) {
 	tier.Limits.Require(t)
 	s := federation(t)
-	time.Sleep(15 * time.Second) // idleness is what is measured
+	time.Sleep(15 * time.Second) // the test measures idle processes
 	for name, p := range s.procs {
 		resident := p.memory(t)
 		t.Logf("%s: %.1f MB RSS", name, float64(resident)/1e6)
@@ -38,7 +38,8 @@ func TestIdleMemory(t *testing.T) {
 	}
 }
 
-// served is a federation whose n1 answers predictions, with a valid request.
+// served returns a federation in which n1 serves predictions, with the URL and body of a valid
+// request.
 func served(t testing.TB) (s *site, url, body string) {
 	t.Helper()
 	s = federation(t)
@@ -63,7 +64,7 @@ func served(t testing.TB) (s *site, url, body string) {
 	return s, url + "/infer", requestFor(t, text)
 }
 
-// requestFor makes a request of one row from the model's own description, all columns named.
+// requestFor builds a one-row request from the model's metadata, with a value for every column.
 func requestFor(t testing.TB, metadata string) string {
 	t.Helper()
 	m := decode[struct {
@@ -100,7 +101,7 @@ func tool(t testing.TB, name string) string {
 	return path
 }
 
-// attack is what vegeta reports.
+// attack holds vegeta's report.
 type attack struct {
 	Latencies struct {
 		P50  time.Duration `json:"50th"`
@@ -166,7 +167,8 @@ func vegeta(t testing.TB, url, body string, rate int, d time.Duration) (report f
 	}
 }
 
-// Predictions over HTTP with 16 connections: requests a second, and the latency at 5,000 a second.
+// BenchmarkLoad measures predictions over HTTP with 16 connections: the throughput, and the latency
+// at 5,000 requests a second.
 func BenchmarkLoad(b *testing.B) {
 	_, url, body := served(b)
 	dir := b.TempDir()
@@ -188,7 +190,7 @@ func BenchmarkLoad(b *testing.B) {
 	vegeta(b, url, body, 5000, loadTime)().report(b, "p99-ms")
 }
 
-// Predictions while the same process trains.
+// BenchmarkLoadWhileTraining measures predictions while the same process is training.
 func BenchmarkLoadWhileTraining(b *testing.B) {
 	s, url, body := served(b)
 	s.submit("heavy", map[string]string{"rounds": "1000",
@@ -215,7 +217,7 @@ func BenchmarkLoadWhileTraining(b *testing.B) {
 func TestSwapUnderLoad(t *testing.T) {
 	tier.Scale.Require(t)
 	s, url, body := served(t)
-	s.procs["n1"].stop(t) // a release may do worse by chance, and is to be served all the same
+	s.procs["n1"].stop(t) // a release may happen to be worse, and must be served anyway
 	write(t, s.path("n1.yaml"), read(t, s.path("n1.yaml"))+"\nserve_worse: true\n")
 	s.again("n1")
 	s.ready("n1")
@@ -237,7 +239,7 @@ func TestSwapUnderLoad(t *testing.T) {
 	}
 }
 
-// version is the release that answers.
+// version returns the version of the release that serves predictions.
 func (s *site) version(url string) uint64 {
 	_, text, err := get(strings.TrimSuffix(url, "/infer"))
 	if err != nil {
@@ -251,12 +253,12 @@ func (s *site) version(url string) uint64 {
 	return v
 }
 
-// Many node processes on one machine, 20 rounds of the purchase job.
+// Many node processes on one machine run 20 rounds of the purchase job.
 func TestFleet(t *testing.T) {
 	tier.Scale.Require(t)
 	size := max(5, tier.Size(50))
 	s := federation(t)
-	names := []string{"n1", "n2", "n3"} // which have their data
+	names := []string{"n1", "n2", "n3"} // these nodes already have data
 	more := size - len(names)
 	s.choir("token", "create", "--count", strconv.Itoa(more), "--out", "fleet.token")
 	for i := range more {

@@ -22,9 +22,10 @@ var choir string
 var scratch string
 
 // Most tests here wait for elections, retries and rounds, so three run at a time unless -parallel
-// says otherwise.
+// is set.
 func TestMain(m *testing.M) {
-	if err := flag.Set("test.parallel", "3"); err != nil { // the command line is read afterwards
+	// the command line is parsed later and overrides this
+	if err := flag.Set("test.parallel", "3"); err != nil {
 		panic(err)
 	}
 	code, err := withBinary(m)

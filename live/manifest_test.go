@@ -12,12 +12,12 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// manifest is the part of an object in deploy/kubernetes that says what runs. Kubernetes' own
-// validation checks the rest.
+// manifest holds the fields of an object in deploy/kubernetes that define what runs. Kubernetes'
+// own validation checks the rest.
 type manifest struct {
 	Kind     string
 	Metadata struct{ Name string }
-	Data     map[string]string // of a ConfigMap
+	Data     map[string]string // a ConfigMap's files
 	Spec     json.RawMessage
 }
 
@@ -70,8 +70,8 @@ type volume struct {
 	PersistentVolumeClaim *struct{ ClaimName string }
 }
 
-// source is where the files of a volume come from. A volume names a Secret in another way than a
-// source in a projected volume.
+// source describes where a volume's files come from. A volume names its Secret with SecretName,
+// whereas a source in a projected volume uses Name.
 type source struct {
 	Name, SecretName string
 	Optional         bool

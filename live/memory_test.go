@@ -19,8 +19,9 @@ import (
 
 func memoryRows() int { return tier.Size(1_000_000) }
 
-// A node with memory: 64MiB stays within it from the import to its own comparison, and its rounds
-// take at most twice as long as those of a node that holds its examples. Both train on all rows.
+// A node with "memory: 64MiB" stays within that limit from the import to its local comparison. Its
+// rounds take at most twice as long as those of a node that keeps its examples in memory. Both
+// nodes train on all rows.
 func TestMemory(t *testing.T) {
 	tier.Scale.Require(t)
 	peak, streamed := lifeOfANode(t, "memory: 64MiB", `"alone"`)
@@ -32,8 +33,9 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// A node with memory: 64MiB stays within it while another node trains models for it: one that is
-// too large, one that fits, and the successor of that, which loads beside it.
+// A node with "memory: 64MiB" stays within that limit while another node trains models for it to
+// serve: one that is too large, one that fits, and a successor that is loaded alongside the one
+// that fits.
 func TestMemoryOfServedModels(t *testing.T) {
 	tier.Scale.Require(t)
 	s := newSite(t)
@@ -84,8 +86,8 @@ func TestMemoryOfServedModels(t *testing.T) {
 	}
 }
 
-// lifeOfANode returns the peak of a node's anonymous memory, and the processor time of a round. The
-// node lives until its status has the key last.
+// lifeOfANode returns a node's peak anonymous memory, and its CPU time per round. The node runs
+// until its status contains the key given by last.
 func lifeOfANode(t *testing.T, key, last string) (peak int64, round time.Duration) {
 	const patience = time.Hour
 	s := newSite(t)
@@ -136,7 +138,7 @@ func (s *site) until(atMost time.Duration, text string, args ...string) (out str
 		var errs string
 		var code int
 		if out, errs, code = s.try(args...); code != 0 || !strings.Contains(out, text) {
-			time.Sleep(time.Second) // asking costs the node's time
+			time.Sleep(time.Second) // each poll costs the node CPU time
 			return fmt.Errorf("exit %d: %s%s", code, out, errs)
 		}
 		return nil
@@ -144,7 +146,7 @@ func (s *site) until(atMost time.Duration, text string, args ...string) (out str
 	return out
 }
 
-// manyRows repeats the rows of a made-up shop until a file has so many.
+// manyRows repeats a synthetic shop's rows until the file has the given number of rows.
 func (s *site) manyRows(name string, rows int) {
 	s.choir("data", "generate", "shop", "--seed", "9", "--sessions", "50000", "--to", "some")
 	lines := slices.Collect(strings.Lines(read(s.t, s.path("some", "sessions.csv"))))
@@ -162,8 +164,8 @@ func (s *site) manyRows(name string, rows int) {
 	}
 }
 
-// gauge samples a process's anonymous memory and processor time. Linux keeps no peak of the
-// former.
+// gauge samples a process's anonymous memory and CPU time, because Linux does not record the peak
+// of anonymous memory.
 type gauge struct {
 	stop func()
 
@@ -198,7 +200,7 @@ func (g *gauge) sample(pid int) {
 	anon := rssAnon.FindSubmatch(status)
 	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
 	if anon == nil || len(fields) < 13 {
-		return // it has ended
+		return // the process has exited
 	}
 	number := func(b []byte) int64 { n, _ := strconv.ParseInt(string(b), 10, 64); return n }
 	g.mu.Lock()
@@ -207,7 +209,7 @@ func (g *gauge) sample(pid int) {
 	g.used = append(g.used, time.Duration(number(fields[11])+number(fields[12]))*10*time.Millisecond)
 }
 
-// peak returns the most memory since the last call.
+// peak returns the peak memory since the last call.
 func (g *gauge) peak() (limit int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -215,8 +217,8 @@ func (g *gauge) peak() (limit int64) {
 	return limit
 }
 
-// roundIn returns the mean processor time from one training update in a node's status to the next.
-// That leaves out the first round, in which a node fills its memory.
+// roundIn returns the mean CPU time between consecutive training updates in a node's status. This
+// excludes the first round, in which a node loads its data into memory.
 func (g *gauge) roundIn(t *testing.T, status string) time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()

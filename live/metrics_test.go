@@ -18,7 +18,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// series are the samples of a process's metrics by name and labels, as Prometheus writes them.
+// series holds a process's metric samples, keyed by name and labels in Prometheus format.
 type series map[string]float64
 
 func (s *site) metrics(name string) series {
@@ -47,11 +47,11 @@ func samples(t testing.TB, body string) series {
 	return out
 }
 
-// selector is a metric in an expression, with its labels.
+// selector matches a metric and its labels in an expression.
 var selector = regexp.MustCompile(`\b((?:choir|go|process)_[a-z0-9_]+)(?:\{([^}]*)\})?`)
 
-// has reports whether a process has series for a selector. It checks only labels that must equal a
-// value.
+// has reports whether a process has a series that matches a selector. It checks only equality
+// matchers.
 func (m series) has(name, labels string) bool {
 	for s := range m {
 		found := s == name || strings.HasPrefix(s, name+"{")
@@ -65,9 +65,9 @@ func (m series) has(name, labels string) bool {
 	return false
 }
 
-// The series of all alerts and the dashboard exist before the first event, because a counter that
-// appears with its first event hides it. After a job all processes that count an event agree, and a
-// restart counts nothing again.
+// Every series used by the alerts and the dashboard exists before its first event, because
+// Prometheus misses the first increment of a counter that appears with that event. After a job, all
+// processes that count an event agree, and a restart does not count anything twice.
 func TestMetrics(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -84,10 +84,10 @@ func TestMetrics(t *testing.T) {
 		return nil
 	})
 	all["choir_coordinator_job_round"] = 1
-	for _, name := range []string{"failed_runs", "overdue_seconds"} { // only of recurring jobs
+	for _, name := range []string{"failed_runs", "overdue_seconds"} { // only for recurring jobs
 		all["choir_coordinator_job_"+name] = 1
 	}
-	all["choir_node_predictions_total"] = 1 // by model, of which there is none yet
+	all["choir_node_predictions_total"] = 1 // labelled by model, and there is no model yet
 	s.ended("purchase", tier.Timeout)
 	eventually(t, tier.Timeout, "alerts are counted from the release on", func() error {
 		if m := s.metrics("n1"); !m.has("choir_node_alerts_total", `model="purchase"`) {
@@ -96,12 +96,12 @@ func TestMetrics(t *testing.T) {
 		return nil
 	})
 	all["choir_node_alerts_total"] = 1
-	for _, by := range []string{"release", "uptake"} { // by model, too
+	for _, by := range []string{"release", "uptake"} { // also labelled by model
 		if name := "choir_coordinator_nodes_by_" + by; s.metrics("c1").has(name, "") {
 			all[name] = 1
 		}
 	}
-	// Package coordinator checks the series of live quality, which need outcomes.
+	// The series of live metrics need outcomes, so package coordinator tests them.
 	for _, name := range []string{"live", "promised", "live_rows", "live_nodes"} {
 		all["choir_coordinator_model_"+name] = 1
 	}
@@ -166,8 +166,8 @@ func (s *site) addUp() {
 			return nil
 		})
 	}
-	// A batch with an unknown result is given up, for instance when the leader changes. Its updates
-	// may still count.
+	// A batch whose result is unknown is abandoned, for example when the leader changes. Its
+	// updates may still have been counted.
 	if rounds["closed"] == 0 || receipts == 0 || counted != receipts || committed > receipts ||
 		committed+givenUp < receipts {
 		s.t.Errorf("in %v closed rounds there are %v receipts; the nodes count %v, the coordinators %v",
@@ -175,8 +175,8 @@ func (s *site) addUp() {
 	}
 }
 
-// expressions returns the Prometheus expressions of the alerts and the dashboard in
-// deploy/monitoring whose files have a prefix.
+// expressions returns the Prometheus expressions in the alert and dashboard files in
+// deploy/monitoring whose names start with prefix.
 func expressions(t testing.TB, prefix string) (out []string) {
 	t.Helper()
 	dir := filepath.Join("..", "deploy", "monitoring")
@@ -211,7 +211,7 @@ func expressions(t testing.TB, prefix string) (out []string) {
 	return out
 }
 
-// A collector on another machine gets the metrics from their own listener, with the token in the
+// A collector on another machine gets the metrics from a dedicated listener, using the token in the
 // configuration.
 func TestRemoteMetrics(t *testing.T) {
 	tier.Long.Require(t)

@@ -19,19 +19,19 @@ type upgrade struct {
 	*site
 	binaries map[string]string // old and new
 	runs     map[string]string // old or new, by process
-	started  []*process        // all that ever ran
+	started  []*process        // every process started so far
 	releases int
 	start    time.Time
 }
 
-// A federation is upgraded while it trains, one process after the other. A coordinator that has led
-// returns to the old binary for a while, and one node keeps the old one. No round is repeated, no
-// update is lost, and all coordinators have the same log.
+// A federation is upgraded one process at a time while it trains. A former leader is rolled back to
+// the old binary for a while, and one node is never upgraded. No round is repeated, no update is
+// lost, and all coordinators have the same log.
 func TestMixedVersions(t *testing.T) {
 	tier.Upgrade.Require(t)
 	t.Parallel()
 	u := newUpgrade(t)
-	keys := small(10_000) // it is stopped in the end
+	keys := small(10_000) // the test stops the job at the end
 	keys["duration"] = "20s"
 	u.submit("long", keys)
 	u.trains("all are old")
@@ -44,7 +44,7 @@ func TestMixedVersions(t *testing.T) {
 	u.leads("new")
 	u.trains("a new coordinator leads, an old one follows")
 
-	u.restart("n1", "new") // nodes have other owners, who need not wait for the coordinators
+	u.restart("n1", "new") // node owners may upgrade before the coordinators
 	u.restart(u.leader(), "old")
 	u.leads("old")
 	u.trains("the coordinator that led is old again, and an old one leads")
@@ -56,7 +56,8 @@ func TestMixedVersions(t *testing.T) {
 	}
 	u.restart("n2", "new")
 	u.trains("all coordinators are new, n3 is old")
-	u.binary = u.binaries["new"] // of commands; until here most were old, whoever answered
+	// for commands; until now most used the old binary, whichever coordinator responded
+	u.binary = u.binaries["new"]
 	u.agreed()
 	u.leavesOut("n3")
 	u.trains("the newest protocol is in force")
@@ -69,8 +70,9 @@ func TestMixedVersions(t *testing.T) {
 	u.recallMoves("n3")
 }
 
-// recallMoves recalls the release that an old node serves, while the others serve one that it
-// cannot read. The old node goes back to an earlier model, and stays outstanding.
+// recallMoves recalls the release that an old node serves, while the other nodes serve a release
+// that it cannot read. The old node falls back to an earlier model, and its confirmation remains
+// outstanding.
 func (u *upgrade) recallMoves(old string) {
 	u.t.Helper()
 	if u.with("old").protocol("version") >= 3 {
@@ -98,7 +100,7 @@ func (u *upgrade) recallMoves(old string) {
 	}
 }
 
-// newUpgrade makes a federation with the old binary, and leaves it running.
+// newUpgrade creates a federation with the old binary, and leaves it running.
 func newUpgrade(t *testing.T) *upgrade {
 	t.Helper()
 	old := tier.Input(t, "OLD")
@@ -130,7 +132,7 @@ func (u *upgrade) with(version string) *site {
 	return &s
 }
 
-// follower is a coordinator that does not lead.
+// follower returns a coordinator that is not the leader.
 func (u *upgrade) follower() string {
 	u.t.Helper()
 	if u.leader() == coordinators[0] {
@@ -139,10 +141,10 @@ func (u *upgrade) follower() string {
 	return coordinators[0]
 }
 
-// leads restarts the leader until a coordinator with the old or the new binary leads.
+// leads restarts the leader until the new leader runs the given version, old or new.
 func (u *upgrade) leads(version string) {
 	u.t.Helper()
-	for range 30 { // raft's elections cannot be seeded
+	for range 30 { // Raft's elections cannot be seeded
 		leader := u.leader()
 		if u.runs[leader] == version {
 			return
@@ -152,8 +154,8 @@ func (u *upgrade) leads(version string) {
 	u.t.Fatalf("the %s version comes not to lead: %v", version, u.runs)
 }
 
-// trains waits until the long job has closed three more rounds and another job has made a release.
-// All processes must take part and agree.
+// trains waits until the long job has closed three more rounds and another job has published a
+// release. All processes must participate and agree.
 func (u *upgrade) trains(when string) {
 	u.t.Helper()
 	before, err := u.job("long")
@@ -182,9 +184,9 @@ func (u *upgrade) trains(when string) {
 		when)
 }
 
-// trainsMasked adds a round to a job with secure aggregation, which the old version began. Masks
-// only cancel if old and new processes derive the same ones. Version 4 changed masked evaluations,
-// so upgrades from earlier versions have no such job.
+// trainsMasked adds a round to a masked job that was started by the old version. Masks cancel only
+// if old and new processes derive the same ones. Version 4 changed masked evaluations, so upgrades
+// from earlier versions skip this job.
 func (u *upgrade) trainsMasked() {
 	u.t.Helper()
 	if u.with("old").protocol("version") < 4 {
@@ -210,7 +212,7 @@ func (u *upgrade) trainsMasked() {
 	}
 }
 
-// agree checks that no process complains about versions and that all coordinators have the same
+// agree checks that no process reports a version problem and that all coordinators have the same
 // audit log. Call it before the next restart, because a coordinator rebuilds its state when it
 // starts, which would hide a difference.
 func (u *upgrade) agree() {
@@ -233,8 +235,8 @@ func (u *upgrade) agree() {
 	})
 }
 
-// head is the size and root of the audit log that a coordinator exports. All coordinators sign
-// them, and each signs only a log that it has.
+// head returns the size and root of the audit log that a coordinator exports. All coordinators sign
+// this log head, and each signs only if it has the same log.
 func (u *upgrade) head(context string) (string, error) {
 	file := u.path("head.bundle")
 	if _, errs, code := u.with("new").try("audit", "export", file, "--force", "--context",
@@ -251,7 +253,7 @@ func (u *upgrade) head(context string) (string, error) {
 	return fmt.Sprintf("%d records, root %x", bundle.Head.Size, bundle.Head.Root), nil
 }
 
-// agreed waits until the coordinators use what the new binary brought, if it brought anything.
+// agreed waits until the federation uses the newest protocol version of the new binary.
 func (u *upgrade) agreed() {
 	u.t.Helper()
 	eventually(u.t, tier.Timeout, "the newest protocol is in force", func() error {
@@ -263,14 +265,14 @@ func (u *upgrade) agreed() {
 	})
 }
 
-// protocol is the version that a command names; binaries of protocol 1 name none.
+// protocol returns the protocol version that a command prints. Binaries of protocol 1 print none.
 func (s *site) protocol(command ...string) int {
 	s.t.Helper()
 	return decode[struct{ Protocol int }](s.t, s.choir(append(command, "-o", "json")...)).Protocol
 }
 
-// leavesOut submits a job that needs a new version on all nodes. The job waits and says which node
-// is too old.
+// leavesOut submits a job that needs a new version on all nodes. The job waits and reports which
+// node is too old.
 func (u *upgrade) leavesOut(old string) {
 	u.t.Helper()
 	newest, spoken := u.protocol("version"), max(1, u.with("old").protocol("version"))
@@ -293,8 +295,8 @@ func (u *upgrade) leavesOut(old string) {
 	}
 }
 
-// masksLeaveOut submits a masked job that names no version. It waits for a third node, and never
-// falls back to plain updates.
+// masksLeaveOut submits a masked job that specifies no protocol version. The job waits for a third
+// node, and never falls back to unmasked updates.
 func (u *upgrade) masksLeaveOut(old string, spoken int) {
 	u.t.Helper()
 	keys := small(1)
@@ -313,8 +315,9 @@ func (u *upgrade) masksLeaveOut(old string, spoken int) {
 	u.choir("job", "stop", "masked")
 }
 
-// complete checks that all rounds closed at the first attempt and each update counted once. Only
-// the rounds while a node restarts may lack its update: one gap for each restart.
+// complete checks that all rounds closed at the first attempt and that each update was counted
+// once. A node's update may be missing only from rounds during its restart, with one gap per
+// restart.
 func (u *upgrade) complete() {
 	u.t.Helper()
 	got := u.exact("long")
@@ -372,7 +375,7 @@ func (u *upgrade) sameHeads() {
 	})
 }
 
-// samePredictions checks that all nodes serve the last release and give the same answers up to
+// samePredictions checks that all nodes serve the last release and give the same predictions, up to
 // rounding.
 func (u *upgrade) samePredictions() {
 	u.t.Helper()

@@ -28,13 +28,14 @@ func (s *site) bootstrap() {
 	s.ready("c1")
 }
 
-// shopLine is the line of node n1 to all coordinators.
+// shopLine is the network connection from node n1 to all coordinators.
 type shopLine struct {
 	slowline.Link
-	node atomic.Int64 // id of its process
+	node atomic.Int64 // n1's process id
 }
 
-// behindLine starts a coordinator and two nodes with so many rows each, and returns the line of n1.
+// behindLine starts a coordinator and two nodes with the given number of rows each, and returns
+// n1's connection.
 func behindLine(t *testing.T, rows int) (*site, *shopLine) {
 	t.Parallel()
 	s := newSite(t)
@@ -60,7 +61,8 @@ func (s *site) startBehind(line *shopLine, flags ...string) {
 	line.node.Store(int64(p.cmd.Process.Pid))
 }
 
-// relay takes the address of a coordinator that has not started yet, and passes connections on to it.
+// relay listens on the address of a coordinator that has not started yet, and forwards connections
+// to that coordinator.
 func (s *site) relay(coordinator string, line *shopLine) {
 	file, inner := s.path(coordinator+".yaml"), freeport.Address(s.t)
 	config := read(s.t, file)
@@ -99,7 +101,7 @@ func owns(pid int64, conn net.Conn) bool {
 	return false
 }
 
-// watchJob waits for a job's end, and returns what job watch printed.
+// watchJob waits until a job finishes, and returns the output of job watch.
 func (s *site) watchJob(name string) string {
 	p := s.start("watch", "job", "watch", name)
 	if code := p.wait(s.t, 20*time.Minute); code != 0 {
@@ -119,7 +121,7 @@ func (s *site) n1Serves(model string) {
 	})
 }
 
-// n1Is waits until n1 and the centre both tell its trouble.
+// n1Is waits until both n1 and the coordinators report n1's problem.
 func (s *site) n1Is(atHome, atTheCentre string) {
 	s.t.Helper()
 	eventually(s.t, tier.Timeout, "n1 tells its trouble", func() error {
@@ -158,7 +160,8 @@ func TestLineThatIsCut(t *testing.T) {
 	}
 }
 
-// One of three nodes has a poor line. It counts in every round, and serves the release.
+// One of three nodes has a slow connection. Its update is counted in every round, and it serves the
+// release.
 func TestLineThatIsSlow(t *testing.T) {
 	tier.Network.Require(t)
 	t.Parallel()
@@ -193,8 +196,8 @@ func TestLineThatIsSlow(t *testing.T) {
 	}
 }
 
-// An idle node moves at most 3 MB a day, whatever it refuses. The count begins after half of the time
-// that it lasts, because a node tries more often at first.
+// An idle node transfers at most 3 MB a day, even if it keeps rejecting a roster or a release.
+// Counting starts halfway through the test, because a node retries more often at first.
 func TestLineThatIsIdle(t *testing.T) {
 	tier.Network.Require(t)
 	idleTime := time.Duration(tier.Size(20)) * time.Minute

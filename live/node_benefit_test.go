@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// The owner of a node sees what a released model is worth, also while the node does not run.
+// A node owner can see how a released model benefits the node, even while the node is stopped.
 func TestWorth(t *testing.T) {
 	tier.Soak.Require(t)
 	t.Parallel()

@@ -12,7 +12,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// The commands of docs/how-to/audit.md work, and tell what that page says.
+// The commands in docs/how-to/audit.md work, and their output matches the page.
 func TestOfficersYear(t *testing.T) {
 	tier.Programs.Require(t)
 	s := newSite(t)
@@ -74,7 +74,7 @@ func TestEachQuestionHasOneCommand(t *testing.T) {
 			if strings.HasPrefix(word, "--") {
 				pattern += ".*"
 			}
-			if word == strings.ToLower(word) { // the others are placeholders
+			if word == strings.ToLower(word) { // words with capitals are placeholders
 				pattern += " " + word
 			}
 		}

@@ -17,7 +17,7 @@ import (
 // block matches the code blocks of a page that are meant to be typed.
 var block = regexp.MustCompile("(?ms)^```sh\n(.*?)^```$")
 
-// commandsOf returns the blocks of commands of a page in docs.
+// commandsOf returns the command blocks of a page in docs.
 func commandsOf(t *testing.T, page string) []string {
 	t.Helper()
 	text, err := os.ReadFile("../docs/" + page + ".md")
@@ -43,8 +43,8 @@ func (s *site) follow(t *testing.T, page string) string {
 // typeIn runs blocks of commands in one shell, and returns what they print.
 func (s *site) typeIn(t *testing.T, name string, blocks []string) string {
 	t.Helper()
-	// Each block ends with a mark, so that a failure names its block; the daemons end with the shell's
-	// process group.
+	// Each block ends with a marker, so that a failure identifies its block. The daemons are
+	// stopped with the shell's process group.
 	script := "set -eu -o pipefail\n"
 	for i, b := range blocks {
 		script += s.move(b) + "\necho \"done $((" + strconv.Itoa(i+1) + ")) $(date +%s.%N)\"\n"
@@ -58,11 +58,12 @@ func (s *site) typeIn(t *testing.T, name string, blocks []string) string {
 	return p.log.String()
 }
 
-// The README's first commands are the quickstart's, which lead through the second day.
+// The README's first commands also appear in the quickstart, which continues through the second
+// day.
 func TestQuickstart(t *testing.T) {
 	tier.Programs.Require(t)
 	blocks := commandsOf(t, "tutorials/quickstart")
-	for i, b := range blocks { // in place of a second terminal
+	for i, b := range blocks { // run choir up in the background instead of in a second terminal
 		blocks[i] = strings.Replace(b, "choir up chain\n", "choir up chain &\n", 1)
 	}
 	opening, _, _ := strings.Cut(read(t, "../README.md"), "\n## ")
@@ -110,7 +111,8 @@ func TestThreeCoordinators(t *testing.T) {
 			t.Errorf("the guide never prints %q", want)
 		}
 	}
-	// All files are in the folder, so a second federation does not disturb the first.
+	// All files are in the working directory, so a second federation does not interfere with the
+	// first.
 	if _, err := os.Stat(s.path(".config", "choir")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the guide leaves a context in the home directory: %v", err)
 	}
@@ -118,7 +120,7 @@ func TestThreeCoordinators(t *testing.T) {
 }
 
 // nothingSecretForGit checks that git ignores all keys, tokens, passphrases and data in the site's
-// folder.
+// directory.
 func (s *site) nothingSecretForGit() {
 	s.t.Helper()
 	for _, args := range [][]string{{"init", "--quiet"}, {"add", "--all", "--dry-run"}} {

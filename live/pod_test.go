@@ -15,21 +15,22 @@ import (
 	"time"
 )
 
-// pod runs the processes of a pod. Each sees only the pod's files and runs as the pod's user, with
-// the permissions that the kubelet gives. In place of its own network, the pod has a loopback
-// address.
+// pod runs the processes of a pod. Each process sees only the pod's files and runs as the pod's
+// user, with the permissions that the kubelet would set. Instead of its own network, the pod has a
+// loopback address.
 type pod struct {
 	t       testing.TB
 	name    string
-	machine string // which it runs on
+	machine string // the machine that the pod runs on
 	ip      string
 	spec    podSpec
-	root    string            // directory that its processes take for /
-	volumes map[string]string // where its lasting volumes lie while it does not run, by their names
-	process *process          // its container
+	root    string            // the root directory of the pod's processes
+	volumes map[string]string // where each persistent volume is kept while the pod is stopped, by name
+	process *process          // the container's process
 }
 
-// anyAddress is where a program in a pod listens: on all addresses of the pod, or on its loopback.
+// anyAddress matches the addresses on which a program in a pod listens: all of the pod's addresses,
+// or its loopback.
 var anyAddress = regexp.MustCompile(`\b(0\.0\.0\.0|127\.0\.0\.1)\b`)
 
 // start writes the pod's files and starts its containers.
@@ -56,14 +57,14 @@ func (p *pod) start(c *cluster) error {
 			return fmt.Errorf("pod %s, container %s: %w\n%s", p.name, init.Name, err, out)
 		}
 	}
-	if main.Image != "choir" { // only its files are needed
+	if main.Image != "choir" { // only the pod's files are needed
 		return nil
 	}
 	p.process = spawnAs(p.t, p.name, "/", p.env(main), p.as(main), p.command(main)...)
 	return nil
 }
 
-// stop ends the pod and keeps its lasting volumes.
+// stop stops the pod and keeps its persistent volumes.
 func (p *pod) stop() error {
 	if p.process != nil {
 		p.process.stop(p.t)
@@ -111,23 +112,23 @@ func (p *pod) mount(c *cluster, name, at string) error {
 	return fmt.Errorf("the pod has none")
 }
 
-// mountFile puts one file of a ConfigMap where the container sees it. It adds to a file that is
-// there, because /etc/hosts also stands for the cluster's DNS.
+// mountFile puts one file of a ConfigMap where the container sees it. It appends to an existing
+// file, because /etc/hosts also simulates the cluster's DNS.
 func (p *pod) mountFile(c *cluster, name, file, at string) error {
 	for _, v := range p.spec.Volumes {
 		if v.Name != name || v.ConfigMap == nil {
 			continue
 		}
 		if text, has := c.configs[v.ConfigMap.Name][file]; has {
-			before, _ := os.ReadFile(at) // there need be none
+			before, _ := os.ReadFile(at) // the file may not exist
 			return os.WriteFile(at, append([]byte(text), before...), 0o644)
 		}
 	}
 	return fmt.Errorf("no ConfigMap of the pod has the file %s", file)
 }
 
-// open gives the pod's group access to a claimed volume, as the kubelet does: to all files in it,
-// unless the pod says otherwise.
+// open gives the pod's group access to a claimed volume, as the kubelet does. This applies to all
+// files in the volume, unless the pod's fsGroupChangePolicy is OnRootMismatch.
 func (p *pod) open(name, at string) error {
 	for _, v := range p.spec.Volumes {
 		if v.Name == name && v.PersistentVolumeClaim != nil &&
@@ -164,7 +165,7 @@ func (p *pod) files(at string, files map[string]string, s source) error {
 	return nil
 }
 
-// env is the container's environment, without ours.
+// env returns the container's environment, without the test's own variables.
 func (p *pod) env(c container) (env []string) {
 	fields := map[string]string{"metadata.name": p.name, "metadata.namespace": "choir",
 		"spec.nodeName": p.machine}
@@ -175,7 +176,7 @@ func (p *pod) env(c container) (env []string) {
 		}
 		env = append(env, v.Name+"="+expand(value, env))
 	}
-	return append(env, "HOME=/") // as engines set it for a user without a name
+	return append(env, "HOME=/") // as container engines set it for a user without a name
 }
 
 // expand fills in $(NAME).
@@ -187,7 +188,7 @@ func expand(text string, env []string) string {
 	return text
 }
 
-// command is the image's entry point with the container's arguments.
+// command returns the image's entry point with the container's arguments.
 func (p *pod) command(c container) []string {
 	args := append(c.Command, "/choir")[:max(1, len(c.Command))]
 	for _, a := range c.Args {
@@ -196,7 +197,7 @@ func (p *pod) command(c container) []string {
 	return args
 }
 
-// as is the user of a container and the files that it sees.
+// as returns the process attributes that set a container's user and root directory.
 func (p *pod) as(c container) syscall.SysProcAttr {
 	user, group := p.spec.SecurityContext.RunAsUser, p.spec.SecurityContext.RunAsGroup
 	if c.SecurityContext.RunAsUser != nil {
@@ -216,7 +217,7 @@ func (p *pod) exec(args ...string) (out string, err error) {
 	return string(b), err
 }
 
-// ready runs the container's probes until they say that it has started, is ready and lives.
+// ready runs the container's startup, readiness and liveness probes until all of them pass.
 func (p *pod) ready() error {
 	c := p.spec.Containers[0]
 	for _, probe := range []probe{c.StartupProbe, c.ReadinessProbe, c.LivenessProbe} {
@@ -236,7 +237,8 @@ func (p *pod) ready() error {
 	return nil
 }
 
-// foreign runs the command of another image with this machine's program and the pod's files.
+// foreign runs the command of a non-choir image, using this machine's copy of the program and the
+// pod's files.
 func (p *pod) foreign(c container) *exec.Cmd {
 	var args []string
 	for _, a := range c.Command {

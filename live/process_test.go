@@ -19,15 +19,15 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// process is one running choir.
+// process is a running choir process.
 type process struct {
 	name string
 	cmd  *exec.Cmd
 	log  *tail
-	done chan struct{} // closed when it has ended
+	done chan struct{} // closed when the process has exited
 }
 
-// tail keeps all that a process printed.
+// tail collects everything that a process prints.
 type tail struct {
 	mu  sync.Mutex // guards the fields below
 	buf bytes.Buffer
@@ -45,13 +45,14 @@ func (l *tail) String() string {
 	return l.buf.String()
 }
 
-// spawn starts a command in a directory. It ends with the test, which shows its output on failure.
+// spawn starts a command in a directory. The process is stopped when the test ends, and its output
+// is shown if the test fails.
 func spawn(t testing.TB, name, dir string, env []string, args ...string) *process {
 	t.Helper()
 	return spawnAs(t, name, dir, env, syscall.SysProcAttr{}, args...)
 }
 
-// spawnAs is spawn for a command that runs as another user or sees other files.
+// spawnAs is like spawn, but can run the command as another user or with another root directory.
 func spawnAs(t testing.TB, name, dir string, env []string, as syscall.SysProcAttr,
 	args ...string) *process {
 	t.Helper()
@@ -76,29 +77,30 @@ func spawnAs(t testing.TB, name, dir string, env []string, as syscall.SysProcAtt
 	return p
 }
 
-// last is the end of a text.
+// last returns the last lines of a text.
 func last(text string, lines int) string {
 	all := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	return strings.Join(all[max(0, len(all)-lines):], "\n")
 }
 
-// kill is `kill -9`. It returns when the process has ended.
+// kill is the equivalent of `kill -9`. It returns when the process has exited.
 func (p *process) kill() {
 	if p.running() {
-		// and what it started; it may have ended by itself
+		// Kill the whole process group, including children. It may already have exited.
 		_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
 	}
 	<-p.done
 }
 
-// stop is `kill`. It returns the exit code, and fails the test if the process does not end.
+// stop is the equivalent of `kill`. It returns the exit code, and fails the test if the process
+// does not exit.
 func (p *process) stop(t testing.TB) int {
 	t.Helper()
 	_ = p.cmd.Process.Signal(syscall.SIGTERM)
 	return p.wait(t, tier.Timeout)
 }
 
-// wait waits for the process to end by itself and returns its exit code.
+// wait waits for the process to exit by itself and returns its exit code.
 func (p *process) wait(t testing.TB, atMost time.Duration) int {
 	t.Helper()
 	select {
@@ -118,14 +120,14 @@ func (p *process) running() bool {
 	}
 }
 
-// memory is what the process holds in memory now (RSS), in bytes.
+// memory returns the process's current resident memory (RSS), in bytes.
 func (p *process) memory(t testing.TB) int64 {
 	t.Helper()
 	return p.status(t, "VmRSS:")
 }
 
-// status is a size of the process in bytes, as the kernel calls it: VmRSS is in memory now, VmHWM
-// was at most.
+// status returns a memory size of the process in bytes, by its name in /proc: VmRSS is the current
+// resident memory, and VmHWM is the peak.
 func (p *process) status(t testing.TB, name string) int64 {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
@@ -145,11 +147,11 @@ func (p *process) status(t testing.TB, name string) int64 {
 	return 0
 }
 
-// errEnded makes eventually fail at once, because waiting is in vain.
+// errEnded makes eventually fail immediately, because further waiting cannot help.
 var errEnded = errors.New("the process has ended")
 
-// eventually calls ask until there is no error. Between calls it pauses four times as long as a
-// call takes, at most a fifth of a second, to leave the processors to the tested processes.
+// eventually calls ask until it returns no error. Between calls it pauses four times as long as a
+// call takes, up to 200 ms, to leave CPU time for the processes under test.
 func eventually(t testing.TB, atMost time.Duration, what string, ask func() error) {
 	t.Helper()
 	if err := within(atMost, ask); err != nil {
@@ -157,7 +159,7 @@ func eventually(t testing.TB, atMost time.Duration, what string, ask func() erro
 	}
 }
 
-// within calls ask until it returns nil or errEnded, or the time is over, and returns the last
+// within calls ask until it returns nil or errEnded, or until the timeout, and returns the last
 // error.
 func within(atMost time.Duration, ask func() error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), atMost)
@@ -176,7 +178,7 @@ func within(atMost time.Duration, ask func() error) error {
 	}
 }
 
-// run runs a command to its end.
+// run runs a command and waits for it to exit.
 func run(dir string, env []string, stdin string, args ...string) (stdout, stderr string, code int) {
 	ctx, cancel := context.WithTimeout(context.Background(), tier.Timeout)
 	defer cancel()

@@ -15,8 +15,9 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// A coordinator trains with a node of its own kind, a 64-bit ARM node and a 32-bit one. The ARM
-// nodes run under qemu. Every node counts in every round, all answer alike, and the log verifies.
+// A coordinator trains with a native node, a 64-bit ARM node and a 32-bit ARM node. The ARM nodes
+// run under qemu. Every node counts in every round, all nodes make the same predictions, and the
+// log verifies.
 func TestMixedProcessors(t *testing.T) {
 	tier.Processors.Require(t)
 	t.Parallel()
@@ -30,7 +31,7 @@ func TestMixedProcessors(t *testing.T) {
 		s.ready(n)
 		s.generate(n, i+1, 300)
 	}
-	// Masked updates are rotated from 4,096 parameters on.
+	// Masked updates are rotated if they have at least 4,096 parameters.
 	const common = "schema: shop.yaml\nrounds: 3\nminimum_cohort: 3\nduration: 300s\n" +
 		"architecture: {name: mlp, hidden: [96, 64]}\nlocal: {epochs: 1}\n" +
 		"student_rows: 200\nstudent_epochs: 1\n"
@@ -65,7 +66,8 @@ func (s *site) enrolEmulated(name, binary string, emulator ...string) {
 		"--config", name+".yaml")...)
 }
 
-// answerAlike checks that all nodes serve a model's first release and predict the same with it.
+// answerAlike checks that all nodes serve a model's first release and make the same predictions
+// with it.
 func (s *site) answerAlike(model string) {
 	s.t.Helper()
 	var answers []float64
@@ -118,8 +120,8 @@ func (s *site) allCounted(shadowed ...string) {
 	}
 }
 
-// sentRotated checks that a node's second update was rotated: it has 9 bits a parameter, and the
-// first, which is exact, at least 23.
+// sentRotated checks that a node's second update was rotated. That update uses 9 bits per
+// parameter, whereas the first, which is exact, uses at least 23.
 func (s *site) sentRotated(node, job string) {
 	s.t.Helper()
 	bytes := map[uint64]int{}

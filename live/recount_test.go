@@ -11,7 +11,7 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// sent is what a node says about one update that left it.
+// sent is a node's record of one update that it sent.
 type sent struct {
 	Job     string
 	Round   uint64
@@ -22,7 +22,7 @@ type sent struct {
 	Bytes   int
 }
 
-// attempt names one try at a round.
+// attempt identifies one attempt at a round.
 type attempt struct {
 	job     string
 	round   uint64
@@ -35,8 +35,9 @@ type tally struct {
 	problems                               []string
 }
 
-// recount compares the nodes' receipts with the exported records: each update with a receipt is
-// counted once, each counted update has a receipt, and closed rounds have the right numbers.
+// recount compares the nodes' receipts with the exported records. It checks that each update with a
+// receipt is counted once, that each counted update has a receipt, and that closed rounds have the
+// right totals.
 func recount(records []audit.Record, nodes map[string][]sent) tally {
 	var t tally
 	counted := map[attempt]map[string][]string{} // updates by node
@@ -100,7 +101,7 @@ func recount(records []audit.Record, nodes map[string][]sent) tally {
 	return t
 }
 
-// records reads the audit log that a file holds.
+// records reads the audit log from a file.
 func records(t testing.TB, path string) []audit.Record {
 	t.Helper()
 	file, err := os.ReadFile(path)
@@ -118,7 +119,7 @@ func records(t testing.TB, path string) []audit.Record {
 	return all
 }
 
-// The recount finds lost and repeated updates.
+// The recount detects lost and duplicated updates.
 func TestRecountFindsMistakes(t *testing.T) {
 	update := func(b byte) (d [32]byte) { d[0] = b; return }
 	name := func(b byte) string { d := update(b); return hex.EncodeToString(d[:]) }

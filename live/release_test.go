@@ -45,7 +45,7 @@ func must(t *testing.T, dir string, args ...string) string {
 	return out
 }
 
-// SHA256SUMS is right for every other file.
+// SHA256SUMS has the correct checksum of every other file.
 func TestReleaseSums(t *testing.T) {
 	tier.Packages.Require(t)
 	dir := filepath.Dir(releaseFile(t, "SHA256SUMS"))
@@ -95,7 +95,7 @@ func TestReleaseModules(t *testing.T) {
 	}
 }
 
-// unpacked is a file in the one directory of an archive.
+// unpacked returns the content of a file in an archive's only directory.
 func unpacked(t *testing.T, archive, name string) []byte {
 	t.Helper()
 	f, err := os.Open(archive)
@@ -122,7 +122,7 @@ func unpacked(t *testing.T, archive, name string) []byte {
 	}
 }
 
-// bareRoot is a directory for chroot with a shell and a few tools, but without choir.
+// bareRoot returns a chroot directory with a shell and a few tools, but without choir.
 func bareRoot(t *testing.T) string {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -155,7 +155,7 @@ func bareRoot(t *testing.T) string {
 	return root
 }
 
-// installedPackage is a root in which the package was installed by dpkg.
+// installedPackage returns a root directory in which dpkg has installed the package.
 func installedPackage(t *testing.T) string {
 	t.Helper()
 	archive := releaseFile(t, "choir_*_amd64.deb")
@@ -164,8 +164,8 @@ func installedPackage(t *testing.T) string {
 	return root
 }
 
-// The package makes users and their directories, and the files that its units and configurations
-// name.
+// The package creates the users, their directories, and the files that its units and configurations
+// refer to.
 func TestReleasePackage(t *testing.T) {
 	tier.Packages.Require(t)
 	t.Parallel()
@@ -204,8 +204,8 @@ func demoRuns(t *testing.T, choir ...string) {
 	}
 }
 
-// stranger runs docs/how-to/three-coordinators.md up to its first prediction, in a directory with
-// the examples, on free ports. The rest of the page needs curl.
+// stranger follows docs/how-to/three-coordinators.md as a new user would, up to the first
+// prediction, on free ports in a directory with the examples. The rest of the page needs curl.
 func stranger(t *testing.T, examples, dir string, shell []string, before string) {
 	t.Helper()
 	s := &site{t: t, ports: map[string]string{}}
@@ -225,7 +225,7 @@ func stranger(t *testing.T, examples, dir string, shell []string, before string)
 	}
 	p := spawn(t, "stranger", dir, []string{"PATH=" + os.Getenv("PATH"), "HOME=/home"},
 		append(shell, script)...)
-	// the daemons, which outlive the shell
+	// Kill the daemons, which outlive the shell.
 	t.Cleanup(func() { _ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL) })
 	if code := p.wait(t, tier.Timeout); code != 0 ||
 		!strings.Contains(p.log.String(), "\nprobability 0.") {
@@ -233,7 +233,7 @@ func stranger(t *testing.T, examples, dir string, shell []string, before string)
 	}
 }
 
-// With nothing but the package and a shell, the guide leads to a prediction.
+// With only the package and a shell, following the guide produces a prediction.
 func TestReleasePackageLeadsToPrediction(t *testing.T) {
 	tier.Packages.Require(t)
 	t.Parallel()
@@ -243,7 +243,7 @@ func TestReleasePackageLeadsToPrediction(t *testing.T) {
 		"cp -r /usr/share/choir/deploy/local /home/shop && cd /home/shop")
 }
 
-// releasedImage is a container of the image, and where its files lie.
+// releasedImage returns a container of the release image, and the directory that holds its files.
 func releasedImage(t *testing.T) (b *builder, container, root string) {
 	t.Helper()
 	archive := releaseFile(t, "choir_*_oci.tar")
@@ -253,7 +253,7 @@ func releasedImage(t *testing.T) (b *builder, container, root string) {
 	return b, container, b.run("mount", container)
 }
 
-// The demo runs with the image's files, as its user.
+// The demo runs with the image's files, as the image's user.
 func TestReleaseImage(t *testing.T) {
 	tier.Packages.Require(t)
 	t.Parallel()
@@ -261,7 +261,7 @@ func TestReleaseImage(t *testing.T) {
 	demoRuns(t, "chroot", "--userspec=65532:65532", root, "/choir")
 }
 
-// With nothing but the image, the guide leads to a prediction, too.
+// With only the image, following the guide also produces a prediction.
 func TestReleaseImageLeadsToPrediction(t *testing.T) {
 	tier.Packages.Require(t)
 	t.Parallel()

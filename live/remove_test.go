@@ -11,8 +11,9 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// Three coordinators become two and then one. A removed coordinator ends and says why, even if it
-// was down at the time. The last one decides alone, also after a restart.
+// Three coordinators are reduced to two and then one. A removed coordinator exits and reports why,
+// even if it was down when it was removed. The last coordinator commits on its own, also after a
+// restart.
 func TestRemoveCoordinatorsDownToOne(t *testing.T) {
 	tier.Soak.Require(t)
 	t.Parallel()
@@ -40,8 +41,8 @@ func TestRemoveCoordinatorsDownToOne(t *testing.T) {
 	s.refuses("it is the last one, which stays", "cluster", "remove", "c1", "--yes")
 }
 
-// A node is ready while coordinators answer it. A revoked node says so and how to come back; a new
-// token alone does not help.
+// A node is ready while coordinators respond to it. A revoked node reports that it is revoked and
+// how to rejoin; a new token alone is not enough.
 func TestRevokedNode(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

@@ -14,7 +14,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// small is a job whose rounds take less than two seconds.
+// small returns the keys of a job whose rounds take less than two seconds.
 func small(rounds int) map[string]string {
 	return map[string]string{"rounds": fmt.Sprint(rounds), "architecture": "{name: mlp, hidden: [32]}",
 		"local": "{epochs: 1}", "student_rows": "2000", "student_epochs": "2", "duration": "4s"}
@@ -31,7 +31,7 @@ func (s *site) uploading(job string) {
 	})
 }
 
-// exact checks that every receipt is counted once.
+// exact checks that every update with a receipt is counted exactly once.
 func (s *site) exact(job string) tally {
 	s.t.Helper()
 	s.nothingWaits(job)
@@ -61,8 +61,8 @@ func TestAllProcessesKilledAtOnce(t *testing.T) {
 	s.exact("again")
 }
 
-// A node that is killed during an upload and during an import continues where it was. The import
-// has happened completely or not at all.
+// A node that is killed during an upload and during an import resumes where it stopped. The import
+// is atomic.
 func TestNodeKilledDuringUploadAndImport(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -85,7 +85,7 @@ func TestNodeKilledDuringUploadAndImport(t *testing.T) {
 	file := filepath.Join("more", "sessions.csv")
 	importing := spawn(t, "import", s.dir, s.env(), choir, "data", "import", "--config", "n1.yaml",
 		"--schema", "shop.yaml", file)
-	time.AfterFunc(150*time.Millisecond, s.procs["n1"].kill) // in the middle of it
+	time.AfterFunc(150*time.Millisecond, s.procs["n1"].kill) // in the middle of the import
 	if code := importing.wait(t, tier.Timeout); code == 0 {
 		t.Log("the import was faster than the kill")
 	}
@@ -117,7 +117,8 @@ func (s *site) examples(node string) int {
 	return n
 }
 
-// After SIGTERM the leader exits with 0, another coordinator leads at once, and the job continues.
+// After SIGTERM, the leader exits with code 0, another coordinator takes over immediately, and the
+// job continues.
 func TestGracefulStop(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -146,8 +147,8 @@ func TestGracefulStop(t *testing.T) {
 	s.exact("again")
 }
 
-// A coordinator that lost its disk is removed, joins again with an empty directory, and counts for
-// the majority.
+// A coordinator that lost its disk is removed, joins again with an empty directory, and counts
+// towards the majority.
 func TestLostDisk(t *testing.T) {
 	tier.Soak.Require(t)
 	t.Parallel()
@@ -158,15 +159,15 @@ func TestLostDisk(t *testing.T) {
 	if err := os.RemoveAll(s.path("c3")); err != nil {
 		t.Fatal(err)
 	}
-	// It cannot start with its old configuration, and says so.
+	// The coordinator cannot start with its old configuration, and reports why.
 	p := s.again("c3")
 	if code := p.wait(t, tier.Timeout); code != 1 || !strings.Contains(p.log.String(), "--join") {
 		t.Errorf("without its disk c3 exits with %d and says\n%s", code, p.log)
 	}
 	s.choir("cluster", "remove", "c3", "--yes")
-	_ = os.Remove(s.path("c3.token")) // of its first time
+	_ = os.Remove(s.path("c3.token")) // left from its first join
 	s.join("c3")
-	// With it and without c1 there is a majority, and it has the data that the next job needs.
+	// Without c1, the majority needs c3, which must have the data for the next job.
 	s.procs["c1"].kill()
 	s.submit("second", small(2))
 	s.ended("second", tier.Timeout)
@@ -175,7 +176,7 @@ func TestLostDisk(t *testing.T) {
 	s.exact("second")
 }
 
-// Any two of three coordinators continue, also from a cold start.
+// Any two of three coordinators keep working, even after a cold start.
 func TestTwoOfThreeCoordinatorsStart(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -192,7 +193,7 @@ func TestTwoOfThreeCoordinatorsStart(t *testing.T) {
 					s.ready(c)
 				}
 			}
-			s.choir("token", "create", "--out", "new.token") // something is decided
+			s.choir("token", "create", "--out", "new.token") // requires a commit
 		})
 	}
 }

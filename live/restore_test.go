@@ -16,7 +16,7 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// served is the version of a model that a node serves, 0 if none.
+// served returns the version of a model that a node serves, or 0 if it serves none.
 func (s *site) served(node, model string) uint64 {
 	s.t.Helper()
 	status := decode[struct {
@@ -33,7 +33,7 @@ func (s *site) served(node, model string) uint64 {
 	return 0
 }
 
-// serves waits until a node serves a version of a model or a later one.
+// serves waits until a node serves at least the given version of a model.
 func (s *site) serves(node, model string, version uint64) {
 	s.t.Helper()
 	eventually(s.t, tier.Timeout, fmt.Sprintf("%s serves version %d of %s", node, version, model),
@@ -45,7 +45,7 @@ func (s *site) serves(node, model string, version uint64) {
 		})
 }
 
-// The key that opens the drill's backup, and its recipient. They are used in tests only.
+// The key that decrypts the drill's backup, and its recipient. They are used only in tests.
 const (
 	backupKey = "AGE-SECRET-KEY-1XWD2PC5C6Y0JUCPRU00TTQHGAUVZRUCN4ZDCD5SAQV9H26232YZS7C4NRD"
 	backupFor = "age1kj9gxnphrlhsu6epw5e8tuqgnrqtatnep4z89eqpkp0puszm2cdstm8t0f"
@@ -60,13 +60,13 @@ func drill(t *testing.T, section string) (commands [][]string) {
 		for line := range strings.Lines(m[1]) {
 			line, _, _ = strings.Cut(strings.ReplaceAll(line, "age1…", backupFor), " #")
 			words := strings.Fields(line)
-			commands = append(commands, words[1:]) // after choir
+			commands = append(commands, words[1:]) // without the leading "choir"
 		}
 	}
 	return commands
 }
 
-// All coordinators are lost some rounds and a release after the backup. With the commands in
+// All coordinators are lost a few rounds and one release after the backup. After the commands in
 // docs/how-to/backup.md, running nodes continue by themselves.
 func TestAllCoordinatorsAreLost(t *testing.T) {
 	tier.Soak.Require(t)
@@ -89,7 +89,7 @@ func TestAllCoordinatorsAreLost(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.submit("lost", small(1)) // nodes serve a release that the backup does not know
+	s.submit("lost", small(1)) // nodes serve a release that is not in the backup
 	s.ended("lost", tier.Timeout)
 	s.serves("n1", "purchase", 2)
 	eventually(t, tier.Timeout, "rounds follow the backup",
@@ -116,7 +116,7 @@ func TestAllCoordinatorsAreLost(t *testing.T) {
 		time.Since(began).Round(time.Millisecond))
 
 	s.choir("job", "stop", "long")
-	s.choir("model", "rollback", "purchase", "--to", "1") // the newest that the backup knows
+	s.choir("model", "rollback", "purchase", "--to", "1") // the newest release in the backup
 	for _, n := range []string{"n1", "n2", "n3"} {
 		s.serves(n, "purchase", 1_000_001)
 	}
@@ -131,11 +131,12 @@ func TestAllCoordinatorsAreLost(t *testing.T) {
 	s.receipts("after.bundle")
 }
 
-// receipts compares the nodes' receipts with the log of a restored federation: updates that were
-// counted before the backup are in it, and only updates between backup and restore are missing.
+// receipts compares the nodes' receipts with the log of a restored federation. Updates that were
+// counted before the backup must be in the log, and only updates between the backup and the restore
+// may be missing.
 func (s *site) receipts(bundle string) {
 	s.t.Helper()
-	// by update; the last round before the restore, by job
+	// counted is keyed by update. last holds each job's last round before the restore.
 	counted, last := map[string]bool{}, map[string]uint64{}
 	for _, r := range records(s.t, s.path(bundle)) {
 		if b, ok := r.(*audit.BatchAccepted); ok {
@@ -181,7 +182,8 @@ func (s *site) reached(job string, round uint64) error {
 	return nil
 }
 
-// The last of three coordinators gives a backup with all that its log holds, also after a restart.
+// The only survivor of three coordinators can produce a backup of its whole log, even after a
+// restart.
 func TestSurvivorIsBackedUp(t *testing.T) {
 	tier.Soak.Require(t)
 	t.Parallel()

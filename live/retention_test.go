@@ -16,7 +16,7 @@ import (
 // models.
 func TestPastRoundsLeaveTheDisk(t *testing.T) {
 	tier.Scale.Require(t)
-	rounds := tier.Size(60) // their models alone have 230 MB
+	rounds := tier.Size(60) // the models of these rounds alone take 230 MB
 	s := federation(t)
 	before := map[string]int64{}
 	for _, c := range coordinators {
@@ -52,8 +52,8 @@ func TestPastRoundsLeaveTheDisk(t *testing.T) {
 	}
 }
 
-// blobs is the disk space of a coordinator's models and batches, in bytes. Some may be deleted
-// meanwhile.
+// blobs returns the disk space used by a coordinator's models and batches, in bytes. Some files may
+// be deleted concurrently.
 func (s *site) blobs(coordinator string) (n int64) {
 	_ = filepath.WalkDir(s.path(coordinator, "blobs"),
 		func(path string, d fs.DirEntry, err error) error {

@@ -11,7 +11,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// root is the fingerprint of the federation's root as the cluster tells it.
+// root returns the fingerprint of the federation's root, as reported by the coordinators.
 func (s *site) root() string {
 	s.t.Helper()
 	return decode[struct {
@@ -30,9 +30,10 @@ func (s *site) says(name, text string) {
 	})
 }
 
-// The root is rotated while a job runs and a node and a coordinator are stopped. Rounds continue,
-// and both come back by themselves. Only the new root key admits a new coordinator. Every receipt
-// counts once, and the audit log verifies with the first root and the last.
+// The root is rotated while a job runs and while one node and one coordinator are stopped. Rounds
+// continue, and both rejoin by themselves. Only the new root key admits a new coordinator. Every
+// update with a receipt is counted once, and the audit log verifies with both the first and the
+// last root.
 func TestRootIsRotatedWhileAJobRuns(t *testing.T) {
 	tier.Soak.Require(t)
 	t.Parallel()
@@ -43,7 +44,8 @@ func TestRootIsRotatedWhileAJobRuns(t *testing.T) {
 			t.Errorf("%s: exit %d", name, code)
 		}
 	}
-	// before it has an update whose receipt it could miss: that is too old after eight rounds
+	// Stop n3 before it sends an update. Otherwise it could miss the receipt, which is no longer
+	// available after eight rounds.
 	stop("n3")
 	s.submit("long", small(5000))
 	s.uploading("long")
@@ -79,7 +81,7 @@ func TestRootIsRotatedWhileAJobRuns(t *testing.T) {
 	s.says("n3", "the federation has a new root")
 	s.ready("n3")
 
-	// A fourth coordinator; the old key is refused, with the reason.
+	// Add a fourth coordinator. The old key is rejected, with the reason.
 	s.copyConfig("c3", "c4")
 	s.choir("token", "create", "--role", "coordinator", "--out", "c4.token")
 	s.start("c4", "coordinator", "--join", "c4.token", "--config", "c4.yaml")

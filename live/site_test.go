@@ -24,10 +24,10 @@ type site struct {
 	ports map[string]string // port in deploy/local → port here
 	procs map[string]*process
 
-	binary string // what start, choir and try run
+	binary string // the binary that start, choir and try run
 }
 
-// loopback matches the ports that the files of deploy/local and the guides name.
+// loopback matches the loopback addresses in the files of deploy/local and in the guides.
 var loopback = regexp.MustCompile(`\b(127\.0\.0\.1|localhost):([0-9]{4,5})\b`)
 
 // newSite copies deploy/local.
@@ -62,7 +62,7 @@ func (s *site) move(text string) string {
 	})
 }
 
-// env is the environment of a new user: an empty home and the binary on the path.
+// env returns the environment of a new user: an empty home directory, and the binary on the PATH.
 func (s *site) env() []string {
 	return []string{"HOME=" + s.dir, "PATH=" + filepath.Dir(choir) + ":" + os.Getenv("PATH"),
 		"TMPDIR=" + os.TempDir(), "CREDENTIALS_DIRECTORY=" + s.path("credentials")}
@@ -72,7 +72,7 @@ func (s *site) path(name ...string) string {
 	return filepath.Join(append([]string{s.dir}, name...)...)
 }
 
-// choir runs a command of choir that must succeed, and returns what it printed on stdout.
+// choir runs a choir command that must succeed, and returns its standard output.
 func (s *site) choir(args ...string) string {
 	s.t.Helper()
 	out, errs, code := s.try(args...)
@@ -82,12 +82,12 @@ func (s *site) choir(args ...string) string {
 	return out
 }
 
-// try runs a command of choir.
+// try runs a choir command that may fail.
 func (s *site) try(args ...string) (stdout, stderr string, code int) {
 	return run(s.dir, s.env(), "", append([]string{s.binary}, args...)...)
 }
 
-// refuses runs a command of choir that must fail with these texts.
+// refuses runs a choir command that must fail with an error that contains text.
 func (s *site) refuses(text string, args ...string) {
 	s.t.Helper()
 	out, errs, code := s.try(args...)
@@ -97,7 +97,7 @@ func (s *site) refuses(text string, args ...string) {
 	}
 }
 
-// start starts a daemon of choir under a name.
+// start starts a choir daemon under the given name.
 func (s *site) start(name string, args ...string) *process {
 	s.t.Helper()
 	p := spawn(s.t, name, s.dir, s.env(), append([]string{s.binary}, args...)...)
@@ -105,7 +105,7 @@ func (s *site) start(name string, args ...string) *process {
 	return p
 }
 
-// status is what cluster status says, for scripts.
+// status is the JSON output of cluster status.
 type status struct {
 	Leader   string
 	Term     uint64
@@ -127,7 +127,7 @@ func decode[T any](t testing.TB, text string) T {
 	return v
 }
 
-// job is what job show says, for scripts.
+// job is the JSON output of job show.
 type job struct {
 	Name, State string
 	Reason      string
@@ -156,7 +156,7 @@ func (s *site) job(name string) (job, error) {
 	return j, nil
 }
 
-// stop stops a job, and waits for the end of the round under way.
+// stop stops a job, and waits for the current round to finish.
 func (s *site) stop(name string) {
 	s.t.Helper()
 	s.choir("job", "stop", name)

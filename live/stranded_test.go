@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// stranded replaces the only coordinator under an earlier version, whose nodes then refuse the roster.
-// Afterwards it upgrades all processes.
+// stranded replaces the only coordinator while running an older version, whose nodes then reject
+// the new roster. It then upgrades all processes.
 func stranded(t *testing.T) (*site, *shopLine) {
 	old := tier.Input(t, "OLD")
 	s := newSite(t)
@@ -33,7 +33,7 @@ func stranded(t *testing.T) (*site, *shopLine) {
 	for _, node := range []string{"n1", "n2"} {
 		logs(node, "the coordinators changed", 2) // the first roster has only c1
 	}
-	s.choir("cluster", "status") // the context learns the new address
+	s.choir("cluster", "status") // updates the context with the new address
 	s.choir("cluster", "remove", "c1", "--yes")
 	logs("n1", "is not signed by a majority", 1)
 
@@ -48,7 +48,8 @@ func stranded(t *testing.T) (*site, *shopLine) {
 	return s, line
 }
 
-// One token mends all nodes that an earlier version has stranded. They train on the rows that they had.
+// One token repairs all nodes that an older version has left stranded. They train on the rows that
+// they already had.
 func TestStrandedNodesAreRepaired(t *testing.T) {
 	tier.Upgrade.Require(t)
 	t.Parallel()

@@ -12,7 +12,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// fails checks that a process ends by itself with exit code 1 and a text.
+// fails checks that a process exits by itself with code 1 and prints the given texts.
 func (s *site) fails(p *process, texts ...string) {
 	s.t.Helper()
 	if code := p.wait(s.t, tier.Timeout); code != 1 {
@@ -89,7 +89,8 @@ func TestTornCoordinator(t *testing.T) {
 	}
 }
 
-// A coordinator whose blobs are all damaged says so and gets them from the others.
+// A coordinator whose blobs are all damaged reports this and fetches them from the other
+// coordinators.
 func TestTornBlobs(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -110,7 +111,7 @@ func TestTornBlobs(t *testing.T) {
 	}
 	s.again("c1")
 	s.ready("c1")
-	// Only c1 is asked, and all its blobs are damaged.
+	// Only c1 is contacted, and all its blobs are damaged.
 	s.choir("model", "pull", "--context", s.only("c1"), "purchase", "--variant", "int8", "--to",
 		"model.safetensors")
 	s.submit("second", small(1))
@@ -118,8 +119,8 @@ func TestTornBlobs(t *testing.T) {
 	s.exact("second")
 }
 
-// flipPages flips a bit in the header of each page of a store but the first two. A flip among the
-// rows costs only their block, and the node starts.
+// flipPages flips a bit in the header of every page of a store except the first two. A flipped bit
+// in the rows would lose only their block, and the node would start normally.
 func flipPages(t testing.TB, path string) {
 	t.Helper()
 	b, err := os.ReadFile(path)
@@ -132,7 +133,7 @@ func flipPages(t testing.TB, path string) {
 	write(t, path, string(b))
 }
 
-// A node with a damaged store starts, and names the cure. It never trains on half a store.
+// A node with a damaged store starts and suggests a fix. It never trains on a partial store.
 func TestTornStore(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

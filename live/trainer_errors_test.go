@@ -25,8 +25,8 @@ def train(model, rows, task):
 choir.serve({"w": [0]})
 `
 
-// Only n1 shares its trainer's lines: n2 has the default, and n3 sends no figures. Operators get
-// them from each coordinator, nobody else does, and nothing keeps them.
+// Only n1 shares its trainer's output: n2 uses the default, and n3 sends no metrics. Operators can
+// read the output from every coordinator. Nobody else can, and it is never stored.
 func TestTrainerSharesErrors(t *testing.T) {
 	tier.Programs.Require(t)
 	t.Parallel()
@@ -92,7 +92,8 @@ func TestTrainerSharesErrors(t *testing.T) {
 		t.Errorf("the console shows %s", page)
 	}
 
-	// What a backup takes from a coordinator survives its restart. The lines do not.
+	// Everything that goes into a backup survives a coordinator's restart. The trainer's output
+	// must not survive it.
 	for _, c := range coordinators {
 		p := s.procs[c]
 		p.stop(t)
@@ -129,13 +130,13 @@ func (s *site) consolePage(path string) (page string) {
 			regexp.MustCompile(`http://\S+\n`).FindString(console.log.String())))
 		return err
 	})
-	jar, _ := cookiejar.New(nil) // it never fails
+	jar, _ := cookiejar.New(nil) // cannot fail
 	for _, address := range []string{first.String(), "http://" + first.Host + path} {
 		reply, err := (&http.Client{Jar: jar}).Get(address)
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		body, _ := io.ReadAll(reply.Body) // the caller checks it
+		body, _ := io.ReadAll(reply.Body) // the caller checks the body
 		reply.Body.Close()
 		page = string(body)
 	}

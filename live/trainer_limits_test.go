@@ -29,8 +29,8 @@ def predict(model, x):
 choir.serve({"w": [0] * %d} if "--save" in sys.argv else None)`, parameters)
 }
 
-// Measures the median round of 10 nodes and a million parameters, with a trainer that does nothing
-// and with choir's own, which takes a single step.
+// BenchmarkCostOfTrainers measures the median round time for 10 nodes and a million parameters. It
+// compares a trainer that does nothing with choir's own training, which takes a single step.
 func BenchmarkCostOfTrainers(b *testing.B) {
 	s, nodes := withTrainer(b, 3, 10, "json", idler(1_000_000))
 	for i, n := range nodes {
@@ -39,7 +39,7 @@ func BenchmarkCostOfTrainers(b *testing.B) {
 	const rounds = 10
 	var times [2][]float64
 	for turn := range 14 {
-		whose := (turn + 1) / 2 % 2 // 0, 1, 1, 0: a machine that slows down is fair to both
+		whose := (turn + 1) / 2 % 2 // 0, 1, 1, 0, so that a machine that slows down affects both equally
 		name := fmt.Sprint("job", turn)
 		s.submitText(name, fmt.Sprintf("schema: shop.yaml\npublish: none\nminimum_cohort: 10\n"+
 			"compression: {codec: none}\nrounds: %d\n%s", rounds,
@@ -54,7 +54,8 @@ func BenchmarkCostOfTrainers(b *testing.B) {
 	b.ReportMetric(times[1][3], "external-s/round")
 }
 
-// A node trains, measures and serves 100 million parameters with at most twice their memory.
+// A node trains, evaluates and serves a model of 100 million parameters in at most twice the
+// model's memory.
 func TestMemoryBesideTrainer(t *testing.T) {
 	tier.Scale.Require(t)
 	const parameters = 100_000_000
@@ -73,9 +74,9 @@ func TestMemoryBesideTrainer(t *testing.T) {
 	}
 }
 
-// The PyTorch example trains in a federation whose leader is killed halfway. Nothing is lost or
-// counted twice, and nodes answer without PyTorch. On Fashion-MNIST it ends within a point of
-// choir's own cnn.
+// The PyTorch example trains in a federation whose leader is killed halfway. No update is lost or
+// counted twice, and nodes predict without PyTorch. On Fashion-MNIST, the result is within one
+// point of choir's own cnn.
 func TestTrainerOfImages(t *testing.T) {
 	tier.Python.Require(t)
 	t.Parallel()

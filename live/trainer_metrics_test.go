@@ -12,7 +12,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// Nodes of 1, 2 and 3 examples report 3, 6 and 9, so the mean is 42/6. Masks keep that on the nodes.
+// Nodes with 1, 2 and 3 examples report 3, 6 and 9, so the weighted mean is 42/6. In a masked job,
+// these metrics stay on the nodes.
 func TestTrainerSettingsAndMetrics(t *testing.T) {
 	tier.Programs.Require(t)
 	t.Parallel()
@@ -30,7 +31,8 @@ func TestTrainerSettingsAndMetrics(t *testing.T) {
 	lacks := func(out string, texts ...string) {
 		t.Helper()
 		for _, text := range texts {
-			if regexp.MustCompile(`\b` + text + `\b`).MatchString(out) { // a digest may have f1
+			// whole words only, because a digest may contain "f1"
+			if regexp.MustCompile(`\b` + text + `\b`).MatchString(out) {
 				t.Errorf("%q is in:\n%s", text, out)
 			}
 		}

@@ -52,7 +52,7 @@ func (s *site) submitText(name, keys string) {
 	s.choir("job", "submit", name+".job.yaml")
 }
 
-// prints fails unless a command prints all of the texts.
+// prints checks that a command prints all of the texts.
 func (s *site) prints(command string, texts ...string) string {
 	s.t.Helper()
 	out := s.choir(strings.Fields(command)...)
@@ -64,8 +64,8 @@ func (s *site) prints(command string, texts ...string) string {
 	return out
 }
 
-// The example in plain Python trains on the nodes' rows, and answers their predictions with each
-// node's own bias. A crash costs one attempt.
+// The plain Python example trains on the nodes' rows, and predicts with each node's own bias. A
+// crash costs one attempt.
 func TestTrainerOnRows(t *testing.T) {
 	tier.Programs.Require(t)
 	t.Parallel()
@@ -113,7 +113,7 @@ func TestTrainerOnRows(t *testing.T) {
 	s.refuses("the trainer saved no graph", "model", "export", "mine", "--to", "mine.onnx")
 }
 
-// Clients with Flower's methods train on data of their own. Their release can be pulled.
+// Clients with Flower's methods train on their own data. Their release can be pulled.
 func TestTrainerOfFlower(t *testing.T) {
 	tier.Python.Require(t)
 	t.Parallel()
@@ -126,7 +126,7 @@ func TestTrainerOfFlower(t *testing.T) {
 	s.exact("points")
 }
 
-// unitKey returns a value of a shipped unit.
+// unitKey returns the value of a key in a shipped systemd unit.
 func unitKey(t *testing.T, unit, key string) string {
 	t.Helper()
 	m := regexp.MustCompile(`(?m)^` + key + `=(.*)$`).FindStringSubmatch(
@@ -154,8 +154,9 @@ def train(model, rows, task):
 choir.serve({"w": [0]})
 `
 
-// With the users, modes and variables of the shipped units, a trainer trains but gets EACCES at the
-// node's keys, spool and control socket. systemd's own tool starts it from its socket.
+// With the users, modes and variables of the shipped units, a trainer can train but gets EACCES for
+// the node's keys, spool and control socket. systemd's own socket activation tool starts the
+// trainer.
 func TestTrainerUnderUnits(t *testing.T) {
 	tier.Deploy.Require(t)
 	t.Parallel()
@@ -170,7 +171,7 @@ func TestTrainerUnderUnits(t *testing.T) {
 	as := func(id int) syscall.SysProcAttr {
 		return syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(id), Gid: uint32(id)}}
 	}
-	dir := strings.TrimSpace(must(t, "/", "mktemp", "-d", "-p", "/tmp")) // other users can reach it
+	dir := strings.TrimSpace(must(t, "/", "mktemp", "-d", "-p", "/tmp")) // accessible to other users
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	s.choir("token", "create", "--out", "token")
 	write(t, s.path("n1.yaml"),

@@ -13,8 +13,9 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// tritonClient asks a node in every way, for two rows: the arguments, and the same with one page.
-// It prints the probabilities of each way.
+// tritonClient is a script that requests predictions from a node in every supported way, for two
+// rows: the row given by the arguments, and the same row with pages=1. It prints the probabilities
+// for each way.
 const tritonClient = `
 import json, sys, numpy, tritonclient.grpc, tritonclient.http
 from tritonclient.utils import InferenceServerException, triton_to_np_dtype
@@ -59,8 +60,8 @@ json.dump({
 }, sys.stdout)
 `
 
-// NVIDIA's client gets the answers of choir predict, over HTTP and over gRPC, from a node that
-// requires the token.
+// NVIDIA's client gets the same predictions as choir predict, over HTTP and over gRPC, from a node
+// that requires the token.
 func TestTritonClient(t *testing.T) {
 	tier.Python.Require(t)
 	t.Parallel()

@@ -9,9 +9,9 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// A node and a coordinator whose keys are sealed anew under a passphrase start with it, by
-// themselves and in the memory that they have otherwise: what scrypt took is given back. So do
-// those that get an identity as a credential.
+// A node and a coordinator whose keys were re-encrypted with a passphrase start with it unattended.
+// They use no more memory than usual, because scrypt's memory is released. The same holds for
+// processes that get an identity as a credential.
 func TestStartWithResealedKeys(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

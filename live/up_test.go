@@ -18,7 +18,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// chain is a folder for choir up, with two shops whose rows have no key.
+// chain is a directory for choir up, with two shops whose rows have no key.
 type chain struct {
 	t   *testing.T
 	dir string
@@ -52,9 +52,9 @@ func newChain(t *testing.T) chain {
 
 func (c chain) env() []string { return []string{"HOME=" + c.dir} }
 
-// start starts choir up with a binary, and sends its summary to a file.
+// start starts choir up with the given binary, and writes its summary to a file.
 func (c chain) start(binary string) *process {
-	_ = os.Remove(filepath.Join(c.dir, "summary")) // the first start has none
+	_ = os.Remove(filepath.Join(c.dir, "summary")) // does not exist on the first start
 	return spawn(c.t, "up", c.dir, c.env(), "/bin/sh", "-c", `exec "$0" up -o json > summary`, binary)
 }
 
@@ -66,7 +66,8 @@ type upSummary struct {
 	}
 }
 
-// serves waits for the summary, in which each node must have its rows once, and a release.
+// serves waits for the summary, and checks that each node has its rows exactly once and serves a
+// release.
 func (c chain) serves() (s upSummary) {
 	c.t.Helper()
 	eventually(c.t, tier.Timeout, "the summary", func() error {
@@ -81,7 +82,7 @@ func (c chain) serves() (s upSummary) {
 	return s
 }
 
-// says runs a command until its output has a text so many times.
+// says repeats a command until its output contains text the given number of times.
 func (c chain) says(binary, command, text string, times int) {
 	c.t.Helper()
 	eventually(c.t, tier.Timeout, command, func() error {
@@ -103,7 +104,7 @@ func (c chain) verifies(binary string) {
 	c.says(binary, "audit verify log.bundle --root "+root, "1 of 1 coordinators signed", 1)
 }
 
-// A first start is killed a moment after each of its files has appeared.
+// The first start of choir up is killed shortly after each of its files appears.
 func TestUpGoesOnAfterKills(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -116,9 +117,9 @@ func TestUpGoesOnAfterKills(t *testing.T) {
 			"nodes/south/node.sock", "nodes/south/sent.log"} {
 			path := filepath.Join(c.dir, file)
 			longest := 3 * time.Millisecond
-			if strings.HasSuffix(file, ".sock") { // imports and the job follow
+			if strings.HasSuffix(file, ".sock") { // the imports and the job come after the socket
 				longest = 150 * time.Millisecond
-				_ = os.Remove(path) // a killed node leaves it
+				_ = os.Remove(path) // left behind by a killed node
 			}
 			up := c.start(choir)
 			for end := time.Now().Add(tier.Timeout); ; time.Sleep(200 * time.Microsecond) {
@@ -140,8 +141,8 @@ func TestUpGoesOnAfterKills(t *testing.T) {
 	}
 }
 
-// After more than a year all certificates but the coordinator's have expired, and other programs
-// have all ports.
+// After more than a year, all certificates except the coordinator's have expired, and other
+// programs have taken all the ports.
 func TestUpAfterAYear(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -151,7 +152,7 @@ func TestUpAfterAYear(t *testing.T) {
 	up.stop(t)
 	for _, address := range []string{before.Coordinator, before.Nodes[0].URL, before.Nodes[1].URL} {
 		if l, err := net.Listen("tcp", strings.TrimPrefix(address, "http://")); err == nil {
-			defer l.Close() // otherwise it is taken already
+			defer l.Close() // if Listen fails, the port is already taken
 		}
 	}
 	later := skewed(t, 400*day)
@@ -161,7 +162,7 @@ func TestUpAfterAYear(t *testing.T) {
 		t.Errorf("the ports have stayed: %+v", after)
 	}
 	c.says(later, "predict returned --node south price=80", "probability", 1)
-	c.says(later, "job show returned -o json", // it has trained again
+	c.says(later, "job show returned -o json", // the job has run again
 		`"next":"`+time.Now().Add(401*day).UTC().Format("2006-01"), 1)
 	c.says(later, "cluster nodes", "present", 2)
 	c.verifies(later)

@@ -27,14 +27,14 @@ import (
 
 const phoneWidth = 360
 
-// phone is a tab of Chromium with examples/web.
+// phone is a Chromium tab that shows examples/web.
 type phone struct {
 	testing.TB
 	ctx    context.Context
 	server *httptest.Server
 }
 
-// openShop returns when the page says that it has stored itself.
+// openShop opens the page and returns when the page reports that it is cached for offline use.
 func openShop(t testing.TB) *phone {
 	t.Helper()
 	server := httptest.NewServer(http.FileServer(http.Dir(install(t))))
@@ -68,7 +68,7 @@ func (p *phone) visit() {
 	}
 }
 
-// evaluate returns the JSON of an expression, which may await.
+// evaluate returns the value of an expression as JSON. The expression may use await.
 func (p *phone) evaluate(expression string) []byte {
 	p.Helper()
 	text, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](
@@ -99,7 +99,7 @@ func TestAnswersInChromium(t *testing.T) {
 	compare(t, all, p.ask("answers", all))
 }
 
-// The page loads, recommends and answers after its server and the browser's HTTP cache are gone.
+// The page loads, recommends and predicts after its server and the browser's HTTP cache are gone.
 func TestShopWorksOffline(t *testing.T) {
 	tier.Web.Require(t)
 	p := openShop(t)
@@ -140,7 +140,8 @@ func TestShopWorksOffline(t *testing.T) {
 	}
 }
 
-// offersAfter returns the names of the four gifts that model/predict offers after one.
+// offersAfter returns the names of the four gifts that model/predict recommends after the given
+// gift.
 func offersAfter(gift string) (offers []string) {
 	read := func(name string) []byte { return must(os.ReadFile(filepath.Join(tier.Setting("MODELS"), name))) }
 	names := strings.Split(string(read("recommend-items.txt")), "\n")
@@ -154,7 +155,7 @@ func offersAfter(gift string) (offers []string) {
 	return offers
 }
 
-// BenchmarkChromium times predictions in the page, from JavaScript's values to its answer.
+// BenchmarkChromium times predictions in the page, from JavaScript input values to the result.
 func BenchmarkChromium(b *testing.B) {
 	p := openShop(b)
 	for _, e := range examples() {
@@ -172,8 +173,8 @@ func BenchmarkChromium(b *testing.B) {
 	}
 }
 
-// threadTime is the processor time of the page's thread, in seconds. Other programs change it less
-// than they change the clock's time.
+// threadTime returns the CPU time of the page's thread, in seconds. Other programs affect it less
+// than they affect wall time.
 func (p *phone) threadTime() (seconds float64) {
 	p.do(chromedp.Func(func(ctx context.Context, target *chromedp.Target) error {
 		must(cdp.Call(ctx, target, performance.Enable, performance.EnableParams{}))

@@ -1,12 +1,13 @@
-// Package web tests the package for npm, in Node.js and in Chromium, and the page in examples/web.
-// npm/ has its JavaScript, and wasm/ its Go. .ci/run web prepares and runs the tests. By hand:
+// Package web tests the npm package, in Node.js and in Chromium, and the page in examples/web. The
+// package's JavaScript is in npm/ and its Go code is in wasm/. .ci/run web prepares and runs the
+// tests. To run them manually:
 //
 //	go -C tools run ./release --npm
 //	export CHOIR_TEST_PACKAGE=$(echo $PWD/dist/choir-*.tgz) CHOIR_TEST_MODELS=DIR
 //	CHOIR_TIER=full CHOIR_KERNEL=go go test ./web
 //
-// DIR has the files that the five demos leave in models/ with --keep. Plain Go kernels round as
-// WebAssembly does, so that near ties among items fall the same way.
+// DIR contains the files that the five demos leave in models/ with --keep. The pure Go kernels
+// round as WebAssembly does, so that nearly tied items are ranked in the same order.
 package web
 
 import (
@@ -41,7 +42,8 @@ func check(t testing.TB, err error) {
 	}
 }
 
-// install sets up a copy of examples/web as its README says, and adds the scripts of testdata.
+// install sets up a copy of examples/web as its README describes, and adds the scripts from
+// testdata.
 func install(t testing.TB) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -89,7 +91,7 @@ func TestDownloadIsSmall(t *testing.T) {
 	}
 }
 
-// The module keeps the promises of choir.d.ts.
+// The module behaves as choir.d.ts declares.
 func TestModule(t *testing.T) {
 	tier.Web.Require(t)
 	dir := install(t)

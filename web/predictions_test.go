@@ -16,7 +16,7 @@ import (
 	"choir.example/model/predict"
 )
 
-// example is a release file, and what testdata/ask.mjs asks it.
+// example is a release file and the prediction requests that testdata/ask.mjs makes with it.
 type example struct {
 	File      string     `json:"file"`
 	Questions []question `json:"questions"`
@@ -71,7 +71,7 @@ func samples(name string, inputs []string) (all []question) {
 	return all
 }
 
-// baskets have 0 to 24 items.
+// baskets returns requests with 0 to 24 items.
 func baskets() (all []question) {
 	for i := range 50 {
 		history := []int{}
@@ -83,7 +83,8 @@ func baskets() (all []question) {
 	return all
 }
 
-// withOptions returns the examples with more questions: some with options, and one that is refused.
+// withOptions returns the examples with extra requests: some with options, and one that is
+// rejected.
 func withOptions(all []example) []example {
 	for i, e := range all {
 		for _, o := range []options{{Reasons: true}, {Items: 1}, {Items: 101},
@@ -95,7 +96,7 @@ func withOptions(all []example) []example {
 	return all
 }
 
-// compare holds the answers of ask.mjs to those of model/predict.
+// compare checks that the predictions of ask.mjs match those of model/predict.
 func compare(t *testing.T, all []example, text []byte) {
 	t.Helper()
 	var predictions [][]map[string]any
@@ -119,7 +120,7 @@ func compare(t *testing.T, all []example, text []byte) {
 	}
 }
 
-// expected is the answer of model/predict, as decoded JSON.
+// expected returns the prediction of model/predict, as decoded JSON.
 func expected(r *predict.Release, q question) map[string]any {
 	o := q.Options
 	a, err := r.Predict(q.Values, predict.Options{Items: o.Items, Reasons: o.Reasons,

@@ -19,8 +19,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// foundation returns the bundle of a new federation with one coordinator, and the root's
-// fingerprint.
+// foundation returns the audit bundle of a new federation with one coordinator, and the fingerprint
+// of its root.
 func foundation(t *testing.T) (bundle []byte, fingerprint string) {
 	t.Helper()
 	must := func(err error) {
@@ -61,7 +61,7 @@ func TestAuditVerify(t *testing.T) {
 		}
 	}
 	for _, test := range []struct {
-		name, args string // FILE is in the directory
+		name, args string // file names in args are relative to the test directory
 		code       int
 		out, errs  []string
 	}{
@@ -120,7 +120,8 @@ func TestAuditVerify(t *testing.T) {
 	}
 }
 
-// holds checks that the output contains each text, or is empty if there are none.
+// holds checks that the output contains each text in want. If want is empty, the output must be
+// empty.
 func holds(t *testing.T, where, said string, want []string) {
 	t.Helper()
 	for _, w := range want {
@@ -164,7 +165,7 @@ func TestAuditVerifyJSON(t *testing.T) {
 	for name, test := range map[string]struct {
 		args   []string
 		code   int
-		want   object // but for the checks
+		want   object // expected output, without the list of checks
 		checks int
 	}{
 		"verified": {[]string{file, "--root", root}, exitOK,
@@ -200,8 +201,8 @@ func TestAuditVerifyJSON(t *testing.T) {
 	}
 }
 
-// A large file that is not a bundle is refused without being held in memory, even if it starts like
-// one.
+// A large file that is not an audit bundle is rejected without being read into memory, even if it
+// starts like a bundle.
 func TestAuditVerifyOfALargeFile(t *testing.T) {
 	tier.Long.Require(t)
 	for name, c := range map[string]struct {

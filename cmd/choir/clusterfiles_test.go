@@ -19,7 +19,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// indexedJob has the tested fields of deploy/kubernetes/sweep.yaml.
+// indexedJob holds the fields of deploy/kubernetes/sweep.yaml that the test checks.
 type indexedJob struct {
 	Kind string
 	Spec struct {
@@ -52,9 +52,9 @@ type indexedJob struct {
 	}
 }
 
-// A namespace of level restricted admits the job, which runs as the image's user. The job tells its
-// pods how many there are, because Kubernetes only gives them their own number. All pods together
-// run the sweep.
+// The Kubernetes job meets the "restricted" pod security level and runs as the image's user. It
+// passes the number of pods to each pod, because Kubernetes provides only the pod's own index.
+// Together, the pods run the whole sweep.
 func TestKubernetesSweep(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -102,7 +102,7 @@ func TestKubernetesSweep(t *testing.T) {
 	})
 }
 
-// All tasks of the array together run the sweep.
+// Together, the tasks of the Slurm job array run the whole sweep.
 func TestSlurmSweep(t *testing.T) {
 	tier.Programs.Require(t)
 	t.Parallel()
@@ -136,8 +136,8 @@ func TestSlurmSweep(t *testing.T) {
 	})
 }
 
-// shortened reads a file and reduces its sweep to two seeds and one round. between stands between
-// the words of its command.
+// shortened reduces the sweep in text to two seeds and one round. between is the separator between
+// the arguments of the sweep's command.
 func shortened(t *testing.T, text, between string) string {
 	t.Helper()
 	long, short := "--seeds"+between+"0-9", "--seeds"+between+"0-1"+between+"--set"+between+"rounds=1"
@@ -147,8 +147,9 @@ func shortened(t *testing.T, text, between string) string {
 	return strings.Replace(text, long, short, 1)
 }
 
-// sharesMakeAll runs the shares of a sweep of 2·3 setups with two seeds. Exactly one share runs
-// each cell, a second run has nothing to do, and the report has all cells.
+// sharesMakeAll runs all shards of a sweep of 2·3 setups with two seeds. It checks that exactly one
+// shard runs each cell, that a second run has nothing to do, and that the report contains all
+// cells.
 func sharesMakeAll(t *testing.T, out string, shares int, command func(i int) *exec.Cmd) {
 	t.Helper()
 	cells := 0
@@ -191,7 +192,7 @@ func sharesMakeAll(t *testing.T, out string, shares int, command func(i int) *ex
 	}
 }
 
-// results are the cells' results in a directory, and when they were written.
+// results returns the modification time of each cell's result file in a directory.
 func results(t *testing.T, dir string) map[string]int64 {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(dir, "*", "result.json"))

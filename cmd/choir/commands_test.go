@@ -6,8 +6,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// The parser gets only the command that the arguments name. It gets all for help, for suggestions,
-// and for the commands that print the whole tree.
+// The parser is built with only the command that the arguments name. It is built with all commands
+// for help, for suggestions, and for commands that print the whole command tree.
 func TestParserGetsOnlyTheNamedCommand(t *testing.T) {
 	top := func(args ...string) []*kong.Node {
 		parser, err := kong.New(parserCommands(args), durationMapper())

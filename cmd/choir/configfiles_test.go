@@ -24,7 +24,7 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// every configuration file that the program reads, by its struct.
+// configFiles holds the struct of every configuration file that choir reads.
 var configFiles = map[string]any{
 	"coordinator": coordinatorfile.File{}, "node": localnode.File{}, "job": job.Description{},
 	"schema":  schemas.Schema{},
@@ -39,8 +39,8 @@ var configFiles = map[string]any{
 	"evaluation": simulate.EvaluationSettings{},
 }
 
-// A misspelt key is an error with the line and the right name. A value of another type is an error
-// with the line and the key. This goes for each key of each file.
+// For every key of every file, a misspelt key gives an error with the line and the correct name,
+// and a value of the wrong type gives an error with the line and the key.
 func TestEveryKeyIsChecked(t *testing.T) {
 	for name, file := range configFiles {
 		typ := reflect.TypeOf(file)
@@ -68,7 +68,7 @@ func TestEveryKeyIsChecked(t *testing.T) {
 	}
 }
 
-// wrongValues are of other types than t.
+// wrongValues returns YAML values that are not of type t.
 func wrongValues(t reflect.Type) []string {
 	switch {
 	case t.Kind() == reflect.Pointer:
@@ -97,7 +97,7 @@ func wrongValues(t reflect.Type) []string {
 	panic("no wrong value for " + t.String())
 }
 
-// The program reads the files in deploy/local, also with every commented key switched on.
+// The files in deploy/local are valid, also when every commented-out key is enabled.
 func TestDeployedFilesAreRead(t *testing.T) {
 	for _, pattern := range []struct {
 		glob string

@@ -22,8 +22,9 @@ import (
 	"choir.example/simulate"
 )
 
-// troubledFleet is a console's source with all that the pages can show, and the longest names. Its
-// models have a release each night, each month, one point and none.
+// troubledFleet is a data source for the console that contains everything the pages can show, with
+// names of the maximum length. Its models vary from nightly and monthly releases to a single data
+// point and no data.
 type troubledFleet struct {
 	state    *state.State
 	records  []audit.Record
@@ -33,7 +34,7 @@ type troubledFleet struct {
 
 var fleetTime = time.Date(2026, 3, 2, 8, 0, 0, 0, time.UTC)
 
-// longest pads a name to the most that names may have, without a place to break a line.
+// longest pads a name to the maximum length, without any character at which a line could wrap.
 func longest(name string) string { return name + strings.Repeat("w", 63-len(name)) }
 
 func auc(value float64) *choirv1.Figure {

@@ -15,8 +15,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// Neither a page of the console nor the privacy report scrolls sideways on a telephone, as a whole
-// or in a part, with few nodes or many.
+// No console page and no privacy report scrolls horizontally on a phone, either as a whole or in
+// any element, whether there are few nodes or many.
 func TestPagesFitATelephone(t *testing.T) {
 	tier.Programs.Require(t)
 	for _, nodes := range []int{3, 500} {
@@ -53,7 +53,8 @@ func TestPagesFitATelephone(t *testing.T) {
 
 const openDetails = `document.querySelectorAll("details").forEach(d => d.open = true)`
 
-// stickingOut lists the elements that scroll sideways, and the texts that a chart cuts off.
+// stickingOut is a script that lists the elements that scroll horizontally and the chart labels
+// that are cut off.
 const stickingOut = `[
 	...[...document.querySelectorAll("html, .card, nav")].filter(e => e.scrollWidth > e.clientWidth),
 	...[...document.querySelectorAll("svg text")].filter(e => {
@@ -61,7 +62,8 @@ const stickingOut = `[
 		return text.left < chart.left || text.right > chart.right
 	})].map(e => e.outerHTML.slice(0, 200))`
 
-// fitTelephone checks that nothing sticks out at 360 pixels. Only short pages get pictures.
+// fitTelephone checks that nothing overflows at a width of 360 pixels. Screenshots are saved only
+// for short pages.
 func (b *tab) fitTelephone(page string, short bool) {
 	b.Helper()
 	b.shape(look{scheme: "light", width: 360})
@@ -74,7 +76,8 @@ func (b *tab) fitTelephone(page string, short bool) {
 	}
 }
 
-// serve serves the console, and the privacy report as /report.html. It returns their address.
+// serve serves the console, and the privacy report at /report.html. It returns the server's
+// address.
 func (f *troubledFleet) serve(t *testing.T) string {
 	report, err := auditreport.New(f.records, auditreport.Config{}).HTML()
 	if err != nil {

@@ -21,11 +21,12 @@ import (
 	"choir.example/simulate"
 )
 
-// unruly is a text that would run a script, turn its line round and stretch a page.
+// unruly is a text that, unless escaped, would run a script, reverse the text direction and widen
+// the page.
 var unruly = hostile + "\u202e" + strings.Repeat("wide", 30)
 
-// testOfficersPages reads the officer's page and the report in a browser. The node "stranger" never
-// comes, so it stays outstanding.
+// testOfficersPages opens the officer's page and the report in a browser. The node "stranger" never
+// connects, so its confirmation remains outstanding.
 func testOfficersPages(t *testing.T, s *consoleSite) {
 	browserPath(t)
 	olga := s.contextOf(t, seal.RoleOfficer, "olga")
@@ -84,8 +85,8 @@ func (s *consoleSite) submitUnapproved(t *testing.T) {
 	}
 }
 
-// read waits for a heading, and checks that the page has some texts, shows what people wrote only
-// as text, and fits a wide and a narrow window.
+// read waits for a heading. It then checks that the page contains the given texts, escapes all user
+// input, and fits both a wide and a narrow window.
 func (b *tab) read(page, heading string, texts ...string) {
 	b.Helper()
 	b.do(chromedp.WaitVisible(chromedp.Search(`//h1[.="` + heading + `"]`)))
@@ -107,14 +108,14 @@ func (b *tab) read(page, heading string, texts ...string) {
 	}
 }
 
-// madeUp is a console's source that has only nodes and their ledger.
+// madeUp is a synthetic data source for the console that contains only nodes and their ledger.
 type madeUp struct{ state *state.State }
 
 func (m madeUp) State(context.Context) (*state.State, error) { return m.state, nil }
 func (madeUp) Cluster(context.Context) (web.Cluster, error)  { return web.Cluster{}, nil }
 func (madeUp) Present(context.Context) map[string]bool       { return nil }
 
-// spentIn returns a source with the spending of a log.
+// spentIn returns a data source with the privacy spending recorded in an audit bundle.
 func spentIn(t *testing.T, bundle *audit.Bundle) madeUp {
 	s := state.New()
 	s.Nodes = map[string]state.Node{}

@@ -25,7 +25,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// consolePicture photographs the overview of shops that have run for weeks of virtual time.
+// consolePicture takes a screenshot of the overview page after shops have run for weeks of virtual
+// time.
 func consolePicture(t *testing.T) []byte {
 	var pages map[string][]byte
 	synctest.Test(t, func(t *testing.T) {
@@ -61,8 +62,8 @@ func consolePicture(t *testing.T) []byte {
 	return smallPNG(t, page, image.Rect(0, 0, page.Bounds().Dx(), height))
 }
 
-// runShops lets six shops import each day, for a weekly job. Near the end their customers change,
-// and one shop's export breaks.
+// runShops runs a weekly job on six shops that import rows every day. Near the end, customer
+// behaviour changes and one shop's export breaks.
 func (l *life) runShops() {
 	const shops, days, changed, broken = 6, 42, 39, 37
 	l.foundCluster()
@@ -80,7 +81,8 @@ func (l *life) runShops() {
 		l.choir("data schema --config ./%s.yaml ./schema.yaml", s.name)
 	}
 	for day := range days {
-		if day > 0 { // machines are off at night, because idle seconds cost more than rounds
+		// machines are off at night, because simulating idle time is slower than running rounds
+		if day > 0 {
 			for _, s := range l.shops {
 				s.stop()
 			}
@@ -107,7 +109,7 @@ func (l *life) runShops() {
 	}
 }
 
-// visits returns a shop's export of a day. After the change, dear things sell better.
+// visits returns one day's export of a shop. If changed is true, expensive items sell better.
 func (l *life) visits(changed bool) string {
 	var file strings.Builder
 	file.WriteString("price,pages,purchase\n")
@@ -122,7 +124,7 @@ func (l *life) visits(changed bool) string {
 	return file.String()
 }
 
-// consolePages fetches some paths of the console, as the operator.
+// consolePages fetches the given console paths as the operator.
 func (l *life) consolePages(paths ...string) map[string][]byte {
 	f, err := client.Open(l.path("ops"))
 	l.must(err)

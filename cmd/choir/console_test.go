@@ -40,17 +40,18 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// hostile is a label that would run a script and stretch a page that does not escape it.
+// hostile is a label that would run a script and widen the page unless it is escaped.
 const hostile = `<script>document.title="taken"</script>`
 
-// consoleSite is a federation that has trained and published, and contexts of its people.
+// consoleSite is a federation that has trained and published a model, with the contexts of its
+// users.
 type consoleSite struct {
 	*federation.Federation
 	dir string
 }
 
-// startSite starts three coordinators and three nodes, runs a job of four rounds, and enrols a
-// fourth node that never comes, with hostile labels.
+// startSite starts three coordinators and three nodes and runs a job of four rounds. It also enrols
+// a fourth node, which has hostile labels and never connects.
 func startSite(t *testing.T) *consoleSite {
 	t.Helper()
 	schema, rows, regions, err := samples.Shoppers()
@@ -86,7 +87,7 @@ func (s *consoleSite) train(t *testing.T, schema *schemas.Schema, nodes int) {
 	defer cancel()
 	spec := simulate.PurchaseJob(schema, nodes, 4, 0)
 	spec.StudentRows, spec.StudentEpochs = 64, 1
-	spec.GateStudentPpm = 0 // the student misses its gate
+	spec.GateStudentPpm = 0 // the student fails its quality gate
 	if _, err := s.Operator().SubmitJob(ctx, &choirv1.SubmitJobRequest{Spec: spec}); err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +119,7 @@ func (s *consoleSite) enrolHostile(t *testing.T, network *federation.Network) {
 	}
 }
 
-// context writes the context of a new person.
+// context writes the context directory of a new user with the given role.
 func (s *consoleSite) context(t *testing.T, role seal.Role) string {
 	t.Helper()
 	return s.contextOf(t, role, "ada")
@@ -141,8 +142,8 @@ func (s *consoleSite) contextOf(t *testing.T, role seal.Role, name string) strin
 	return dir
 }
 
-// openConsole runs `choir console` and returns the address that it prints. It must end well when it
-// is interrupted.
+// openConsole runs `choir console` and returns the address that it prints. The command must exit
+// successfully when it is interrupted.
 func openConsole(t *testing.T, dir string) string {
 	t.Helper()
 	ctx, interrupt := context.WithCancel(t.Context())
@@ -170,10 +171,10 @@ func openConsole(t *testing.T, dir string) string {
 	return url
 }
 
-// host is an address without its path.
+// host returns a URL without its path.
 func host(url string) string { return strings.Join(strings.SplitN(url, "/", 4)[:3], "/") }
 
-// reader is a browser of few words.
+// reader is a minimal HTTP client that acts as a browser.
 type reader struct {
 	*testing.T
 	http.Client
@@ -192,7 +193,7 @@ func newReader(t *testing.T) *reader {
 	return r
 }
 
-// read gets a page; change may alter the request.
+// read fetches a page. The change callback may modify the request first.
 func (r *reader) read(url string, change func(*http.Request)) (*http.Response, string) {
 	r.Helper()
 	req, err := http.NewRequestWithContext(r.Context(), http.MethodGet, url, nil)
@@ -214,8 +215,8 @@ func (r *reader) read(url string, change func(*http.Request)) (*http.Response, s
 	return reply, string(body)
 }
 
-// The console, from the outside in: who gets to the pages, and what survives the death of a
-// coordinator.
+// This end-to-end test of the console checks who can access the pages, and that they keep working
+// when a coordinator fails.
 func TestConsole(t *testing.T) {
 	tier.Programs.Require(t)
 	s := startSite(t)
@@ -225,7 +226,8 @@ func TestConsole(t *testing.T) {
 	t.Run("shows no half of a page", func(t *testing.T) { testBreaksOff(t, s) })
 	t.Run("in a browser", func(t *testing.T) { testBrowser(t, s) })
 	t.Run("the officer's page and the report", func(t *testing.T) { testOfficersPages(t, s) })
-	t.Run("outlives coordinators", func(t *testing.T) { testOutlives(t, s) }) // last: it kills
+	// runs last because it kills the coordinators
+	t.Run("outlives coordinators", func(t *testing.T) { testOutlives(t, s) })
 }
 
 func testOneBrowser(t *testing.T, s *consoleSite) {
@@ -293,8 +295,8 @@ func testOtherRoles(t *testing.T, s *consoleSite) {
 	}
 }
 
-// lie starts a server with a coordinator's certificate and another handler, and returns its
-// address.
+// lie starts a server that has a coordinator's certificate but uses the given handler. It returns
+// the server's address.
 func (s *consoleSite) lie(t *testing.T, handler http.HandlerFunc) string {
 	t.Helper()
 	cred, err := s.Credential(seal.RoleCoordinator, "liar")
@@ -310,7 +312,7 @@ func (s *consoleSite) lie(t *testing.T, handler http.HandlerFunc) string {
 	return liar.Listener.Addr().String()
 }
 
-// auditor writes an auditor's context with addresses of its own.
+// auditor writes an auditor's context with the given coordinator addresses.
 func (s *consoleSite) auditor(t *testing.T, addresses ...string) string {
 	t.Helper()
 	dir := s.context(t, seal.RoleAuditor)
@@ -321,7 +323,7 @@ func (s *consoleSite) auditor(t *testing.T, addresses ...string) string {
 	return dir
 }
 
-// If a page breaks off, the next coordinator sends it completely.
+// If a response is cut off, the complete page is fetched from the next coordinator.
 func testBreaksOff(t *testing.T, s *consoleSite) {
 	broken := s.lie(t, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "<h1>half")
@@ -337,7 +339,7 @@ func testBreaksOff(t *testing.T, s *consoleSite) {
 	}
 }
 
-// Headers of a coordinator do not weaken the protection of the browser.
+// Headers sent by a malicious coordinator cannot weaken the browser's security settings.
 func testLiar(t *testing.T, s *consoleSite) {
 	liar := s.lie(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Cookie") != "" || r.Header.Get("Referer") != "" ||
@@ -369,8 +371,8 @@ func testLiar(t *testing.T, s *consoleSite) {
 	}
 }
 
-// Pages still work when their coordinator dies. When all coordinators are dead, the page says so
-// and tries again.
+// Pages still work when their coordinator fails. When all coordinators are down, the page reports
+// this and retries.
 func testOutlives(t *testing.T, s *consoleSite) {
 	dir := s.context(t, seal.RoleOperator)
 	url := openConsole(t, dir)
@@ -399,7 +401,7 @@ func testOutlives(t *testing.T, s *consoleSite) {
 	}
 }
 
-// browserPath finds a browser that speaks the DevTools protocol.
+// browserPath finds a browser that supports the DevTools protocol.
 func browserPath(t *testing.T) string {
 	t.Helper()
 	names := []string{"chromium", "chromium-browser", "google-chrome", "chrome"}
@@ -421,13 +423,13 @@ type tab struct {
 	complaints []string
 }
 
-// openTab starts a headless browser. Complaints in its console fail the test.
+// openTab starts a headless browser. Any error in the browser's console fails the test.
 func openTab(t *testing.T) *tab {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(browserPath(t)),
-		chromedp.Flag("no-sandbox", os.Geteuid() == 0), // root cannot start it otherwise
+		chromedp.Flag("no-sandbox", os.Geteuid() == 0), // required to start the browser as root
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
-		// a container has neither
+		// Containers have no GPU and no usable /dev/shm.
 		chromedp.DisableGPU, chromedp.Flag("disable-dev-shm-usage", true))
 	limit, cancelTime := context.WithTimeout(t.Context(), 3*time.Minute)
 	ctx, cancelBrowser := chromedp.NewExecAllocator(limit, options...)
@@ -471,7 +473,7 @@ func (b *tab) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// get runs an action for its value.
+// get runs a browser action and returns its result.
 func get[T any](b *tab, a chromedp.Action[T]) T {
 	b.Helper()
 	v, err := chromedp.Run(b.ctx, a)
@@ -504,8 +506,8 @@ var looks = []look{
 	{"360-dark", "dark", 360},
 }
 
-// loaded evaluates an expression on a page that has loaded completely. Pages reload themselves, and
-// lack their style sheet for a moment.
+// loaded evaluates an expression once the page has loaded completely. Pages reload themselves and
+// are briefly without their style sheet.
 func loaded[T any](b *tab, expression string) T {
 	b.Helper()
 	script := `document.readyState === "complete" ? [` + expression + `] : []`
@@ -516,7 +518,7 @@ func loaded[T any](b *tab, expression string) T {
 	}
 }
 
-// see checks a page of the console with every look.
+// see checks a console page in every window width and colour scheme.
 func (b *tab) see(page string) {
 	b.Helper()
 	for _, l := range looks {
@@ -548,7 +550,7 @@ func (b *tab) fit(page string, l look) {
 	}
 }
 
-// text is the page's visible text, with every run of white space as one space.
+// text returns the page's visible text, with each run of white space replaced by one space.
 func (b *tab) text() string {
 	b.Helper()
 	return strings.Join(strings.Fields(loaded[string](b, `document.body.innerText`)), " ")
@@ -561,7 +563,7 @@ func testBrowser(t *testing.T, s *consoleSite) {
 	for _, step := range []struct {
 		page  string
 		click string // an XPath
-		head  string // the heading that appears
+		head  string // the heading expected after the click
 		texts []string
 	}{
 		{"overview", ``, "Overview", []string{"purchase", "3 present"}},

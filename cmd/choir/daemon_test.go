@@ -46,7 +46,7 @@ func TestReloadOnSIGHUP(t *testing.T) {
 	}
 }
 
-// told is a log whose lines can be waited for.
+// told is a log writer that lets a test wait for lines.
 type told chan string
 
 func (c told) Write(line []byte) (int, error) {
@@ -86,7 +86,7 @@ func TestErrorsNameFileAndLine(t *testing.T) {
 	}
 }
 
-// written is the path of a new file with the text.
+// written writes text to a new file and returns its path.
 func written(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -96,8 +96,8 @@ func written(t *testing.T, name, text string) string {
 	return path
 }
 
-// Replicas that share a file get their names and addresses from the environment. Errors about them
-// name the variable.
+// Replicas that share a configuration file take their names and addresses from the environment.
+// Errors about these values name the environment variable.
 func TestNamesFromTheEnvironment(t *testing.T) {
 	path := written(t, "c1.yaml", "name: c1\ncluster: shop\ndir: c1\n")
 	t.Setenv("CHOIR_NAME", "c2")

@@ -12,8 +12,8 @@ import (
 	"choir.example/node/store"
 )
 
-// A private job with an encoder needs public texts if it recurs. With them, each day's run trains
-// on the texts that have come since.
+// A recurring private job with an encoder requires public texts. Given those, each daily run trains
+// on the newly imported texts.
 func TestDailyPrivateJobWithAnEncoder(t *testing.T) {
 	tier.Long.Require(t)
 	for _, name := range []string{"HOME", "XDG_CACHE_HOME", "LocalAppData"} {

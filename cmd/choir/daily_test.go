@@ -28,10 +28,11 @@ import (
 	"choir.example/node/store"
 )
 
-// dailyDays is how long a daily job runs.
+// dailyDays returns the number of days for which the daily job runs.
 func dailyDays() int { return tier.Size(24) }
 
-// dailyWindow is the job's window in days. The full window of 30 days needs four times as many.
+// dailyWindow returns the job's window in days. The full window of 30 days is used only if the test
+// runs for at least 120 days.
 func dailyWindow() int {
 	if dailyDays() >= 120 {
 		return 30
@@ -43,16 +44,17 @@ const (
 	dailyCap   = 8
 	dailyShops = 3
 	dailyRows  = 100    // for each shop and day
-	dailyHeld  = 12_000 // rows for public validation, and for the last model's AUC
+	dailyHeld  = 12_000 // rows reserved for public validation and for the last model's AUC
 	aDay       = 24 * time.Hour
 )
 
-// A private job runs every day under a cap, while the coordinator and a shop are lost and restored.
-// A count that reads no ledger finds no row above the cap. With the full window the last model is
-// nearly as good as that of the same job without privacy.
+// A private job runs every day under an epsilon cap, while the coordinator and a shop are lost and
+// restored. An independent count, which reads no ledger, checks that no row exceeds the cap. With
+// the full window, the last model is nearly as good as that of the same job without privacy.
 //
-// Machines run once a day until the job rests, because idle seconds cost more than rounds.
-// CHOIR_TEST_PRIVACY adds privacy keys to the job, each after a comma.
+// Each day, the machines run only until the job is idle, because simulating idle time is slower
+// than running rounds. CHOIR_TEST_PRIVACY adds privacy settings to the job, each preceded by a
+// comma.
 func TestDailyPrivateJob(t *testing.T) {
 	tier.Long.Require(t)
 	var private, plain *daily
@@ -81,9 +83,9 @@ func TestDailyPrivateJob(t *testing.T) {
 	}
 }
 
-// dailyLabel takes the place of a session's purchase.
+// dailyLabel is a label that replaces a session's purchase label.
 type dailyLabel struct {
-	column string // in the schema
+	column string // the column's definition in the schema
 	draw   func(rng *rand.Rand, price float64, bought bool) string
 }
 
@@ -106,8 +108,8 @@ var dailyLabels = map[string]*dailyLabel{
 		}},
 }
 
-// After the last run, the mean of a number and the share of yes or of every class are right within
-// 15 %.
+// After the last run, the mean prediction is within 15 % of the true value: the mean of a numeric
+// label, or the frequency of each class. Plain clipping fails this test.
 func TestOnlyPlainClippingBiasesDailyAnswers(t *testing.T) {
 	tier.Quality.Require(t)
 	check := func(name string, label *dailyLabel, keys string, want bool) {
@@ -117,7 +119,8 @@ func TestOnlyPlainClippingBiasesDailyAnswers(t *testing.T) {
 			t.Errorf("%s%s: calibrated is %v, want %v", name, keys, right, want)
 		}
 	}
-	// Plain clipping gives purchases about .82. Noise would decide on which side of .85 that falls.
+	// With plain clipping, the ratio for purchases is about 0.82. That case is not tested, because
+	// noise would decide whether it is above or below 0.85.
 	check("boolean", nil, "", true)
 	for name, label := range dailyLabels {
 		check(name, label, "", true)
@@ -125,8 +128,8 @@ func TestOnlyPlainClippingBiasesDailyAnswers(t *testing.T) {
 	}
 }
 
-// meanDailyRatios averages daily.ratios over several federations with many rows. Noise
-// moves a rare class of a single one by some 7 %.
+// meanDailyRatios averages daily.ratios over several federations with many rows. In a single
+// federation, noise changes the ratio of a rare class by about 7 %.
 func meanDailyRatios(t *testing.T, name string, l *dailyLabel, keys string) []float64 {
 	all := make([]daily, 6)
 	t.Run(name+keys, func(t *testing.T) {
@@ -152,9 +155,9 @@ type daily struct {
 	*life
 	private  bool
 	draw     uint64      // added to the seed
-	rows     int         // that each shop gets a day
-	keys     string      // further keys of its privacy, each after a comma
-	label    *dailyLabel // nil for the purchase
+	rows     int         // rows that each shop imports per day
+	keys     string      // extra privacy settings, each preceded by a comma
+	label    *dailyLabel // nil means the purchase label
 	privacy  fedavg.Privacy
 	header   string
 	sessions []string
@@ -163,17 +166,18 @@ type daily struct {
 	last [dailyShops]time.Time // when each shop last sent an update
 	runs int
 	auc  float64
-	// mean answer over mean label, of the newest release on the test rows; one for each class
+	// ratios holds, for each class, the newest release's mean prediction divided by the mean label
+	// on the test rows.
 	ratios []float64
 }
 
-// dailyRow is a row of a shop, on whichever machine and under whichever name the shop runs.
+// dailyRow identifies a shop's row, regardless of the shop's current machine and node name.
 type dailyRow struct {
 	shop int
 	key  string
 }
 
-// dailyReads counts the updates that left a shop while a row was in their window.
+// dailyReads counts the updates that a shop sent while a row was in the job's window.
 type dailyReads struct{ statistics, trainings int }
 
 func runDaily(t *testing.T, d *daily) *daily {
@@ -229,7 +233,7 @@ func (d *daily) offline(format string, args ...any) {
 	}
 }
 
-// generate makes the sessions of all days, and gives their schema a key.
+// generate creates the sessions for all days and adds a key column to their schema.
 func (d *daily) generate() {
 	n := dailyHeld + dailyDays()*d.rows*dailyShops
 	d.offline("data generate shop --to ./shop --seed %d --sessions %d --users %d", d.seed, n, n/8)
@@ -260,7 +264,7 @@ func (d *daily) generate() {
 		"columns:\n", "columns:\n  - {name: session, key: true}\n").Replace(string(schema)))
 }
 
-// relabel replaces the purchase, which is the last cell of a session's line.
+// relabel replaces the purchase label, which is the last field of a session's line.
 func (d *daily) relabel(line string) string {
 	if d.label == nil {
 		return line
@@ -297,8 +301,8 @@ func (d *daily) install(s *lifeShop, name string) {
 	s.node = nil
 }
 
-// submit submits the job with its default rounds. Without privacy it has as many, and its shops
-// keep only the rows of the window.
+// submit submits the job with the default number of rounds. The non-private job gets the same
+// number of rounds, and its shops keep only the rows inside the window.
 func (d *daily) submit() {
 	const job = "name: daily\nschema: schema.yaml\nevery: 24h\nvalidation: public.csv\n" +
 		"student_rows: 64\nstudent_epochs: 1\n"
@@ -325,7 +329,7 @@ func (d *daily) export(shop, day int) {
 	}
 	table, keep := d.shops[shop].node.Store(), time.Duration(dailyWindow())*aDay-aDay/2
 	if d.private {
-		keep += 3 * aDay // the job must leave them out by itself
+		keep += 3 * aDay // the job itself must exclude the older rows
 	}
 	for _, old := range table.List() {
 		if time.Since(old.Time) > keep {
@@ -338,7 +342,7 @@ func (d *daily) export(shop, day int) {
 	d.must(err)
 }
 
-// awaitRest waits until the job has run, or waits for its budget.
+// awaitRest waits until the job has finished its run or is waiting for privacy budget.
 func (d *daily) awaitRest(day int) {
 	for range 60 {
 		time.Sleep(2 * time.Second)
@@ -357,7 +361,8 @@ func (d *daily) awaitRest(day int) {
 	d.t.Logf("day %d: %+v", day, d.states["daily"])
 }
 
-// count adds the updates in a shop's journal to the rows that were in their windows.
+// count goes through the updates in a shop's journal and counts each one against the rows that were
+// in its window.
 func (d *daily) count(shop int, since time.Time) {
 	n := d.shops[shop].node
 	status, err := n.Status()
@@ -386,8 +391,8 @@ func (d *daily) count(shop int, since time.Time) {
 	}))
 }
 
-// night lets a day pass. The coordinator is lost twice and a shop once, each two days after a
-// backup.
+// night advances the clock by one day. Over the whole test, the coordinator is lost twice and a
+// shop once, each time two days after a backup.
 func (d *daily) night(day int) {
 	at := func(eighths, later int) bool { return d.private && day == dailyDays()*eighths/8+later }
 	shop := d.shops[0]
@@ -403,7 +408,7 @@ func (d *daily) night(day int) {
 		d.install(shop, "n1-again")
 		d.choir("data restore ./rows.backup --config ./%s.yaml --passphrase-file ./pass", shop.name)
 	}
-	if day%300 == 299 { // people's certificates last a year
+	if day%300 == 299 { // user certificates expire after a year
 		for role, context := range map[string]string{"operator": "ops", "officer": "olga"} {
 			d.choir("credential create %s --renew %s --context ./%s", role, lifeRoot, context)
 		}
@@ -413,7 +418,7 @@ func (d *daily) night(day int) {
 	d.startCoordinator(nil)
 }
 
-// measure takes the figures of the newest release on rows that no shop had.
+// measure computes the metrics of the newest release on rows that no shop had.
 func (d *daily) measure() {
 	d.choir("model pull daily --variant float32 --to ./last.safetensors")
 	file, err := os.ReadFile(d.path("last.safetensors"))
@@ -442,7 +447,7 @@ func (d *daily) measure() {
 	}
 }
 
-// classRatios returns each class's mean probability over its share of the rows.
+// classRatios returns each class's mean predicted probability divided by its frequency in the rows.
 func classRatios(m *model.Model, rows []schemas.Row) []float64 {
 	x, y := m.Statistics.Matrix(rows)
 	classes := m.Network.Outputs()
@@ -465,7 +470,8 @@ func classRatios(m *model.Model, rows []schemas.Row) []float64 {
 	return ratios
 }
 
-// maxEpsilon returns the most that any row has spent, by an accountant of its own.
+// maxEpsilon returns the maximum epsilon spent by any row. It uses an independent privacy
+// accountant.
 func (d *daily) maxEpsilon() (limit float64) {
 	p, seen := d.privacy, map[dailyReads]bool{}
 	for _, reads := range d.read {

@@ -29,7 +29,8 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// harm is a kind of damage. It returns what is left of a file; nil removes it.
+// harm is a kind of file damage. Its function returns the damaged content, or nil to remove the
+// file.
 type harm struct {
 	name string
 	do   func(file []byte) []byte
@@ -54,19 +55,19 @@ var harms = []harm{
 	{"wiped", func(file []byte) []byte { return make([]byte, len(file)) }},
 }
 
-// damagedShop is a node that has done everything, and what it was like before any damage.
+// damagedShop is a node that has used every feature, with a record of its state before any damage.
 type damagedShop struct {
 	*life
 	*lifeShop
-	files     map[string][]byte // by path in its directory
-	withdrawn map[string][]byte // the saved file of a release that was recalled since
+	files     map[string][]byte // by path in the node's directory
+	withdrawn map[string][]byte // the saved file of a release that was later recalled
 	sound     *node.Status
 	tables    []store.Table
 	answer    string
-	step      string // for failures
+	step      string // shown in failure messages
 }
 
-// The test walks the directory, so it also damages files that were added after it was written.
+// The test walks the node's directory, so it also covers files that future versions add.
 func TestDamageToEachFile(t *testing.T) {
 	tier.Long.Require(t)
 	exhaustive := tier.Soak.Enabled()
@@ -93,7 +94,7 @@ func TestDamageToEachFile(t *testing.T) {
 				if exhaustive || inVersion || ofRows || j == i%len(harms) && !isSpare {
 					try(h, name)
 				}
-				// Who removes both copies starts over, unless other files tell of them.
+				// Removing both copies resets the node, unless other files show that they existed.
 				known := h.name != "removed" || slices.Contains([]string{"ledger", "erasures"}, name)
 				if d.hasSpare(name) && known && (exhaustive || j == 1 || h.name == "removed") {
 					try(h, name, "spare/"+name)
@@ -151,7 +152,7 @@ func (d *damagedShop) doEverything() {
 	running := d.readFiles()
 	d.stop()
 	d.files = d.readFiles()
-	for name, file := range running { // the tables are as a kill leaves them
+	for name, file := range running { // keep the table files as they would be after a kill
 		if isOfTable(name) {
 			d.files[name] = file
 		}
@@ -180,7 +181,7 @@ func (d *damagedShop) importAll() {
 
 const (
 	journalFile = store.FileName + ".journal"
-	sentRows    = 4 // to each table
+	sentRows    = 4 // rows sent to each table
 )
 
 func isOfTable(name string) bool {
@@ -221,12 +222,12 @@ func (d *damagedShop) readFiles() map[string][]byte {
 	return files
 }
 
-// hasSpare reports whether a file has a whole second copy.
+// hasSpare reports whether a file has a complete second copy.
 func (d *damagedShop) hasSpare(name string) bool {
 	return d.files["spare/"+name] != nil && !strings.HasPrefix(name, "release-")
 }
 
-// put replaces a file of the node; nil removes it.
+// put replaces one of the node's files, or removes it if file is nil.
 func (d *damagedShop) put(name string, file []byte) {
 	path := d.path("n1/" + name)
 	d.must(errors.Join(os.RemoveAll(path), os.MkdirAll(filepath.Dir(path), 0o700)))
@@ -235,7 +236,7 @@ func (d *damagedShop) put(name string, file []byte) {
 	}
 }
 
-// start starts the node, with or without its line, and lets it settle.
+// start starts the node, online or offline, and waits until it is idle.
 func (d *damagedShop) start(online bool) error {
 	file, err := localnode.ReadConfig(d.path("n1.yaml"))
 	d.must(err)
@@ -265,7 +266,7 @@ func (d *damagedShop) status() *node.Status {
 	return s
 }
 
-// predict returns the node's answer with the release that gave it, or the error.
+// predict returns the node's prediction and the release that made it, or the error.
 func (d *damagedShop) predict() string {
 	var answer struct {
 		Version string `json:"model_version"`
@@ -276,7 +277,8 @@ func (d *damagedShop) predict() string {
 	return cmp.Or(refusal, fmt.Sprint(answer))
 }
 
-// suffer damages files of the sound node, starts it, follows the cure, and checks the result.
+// suffer damages files of the healthy node, starts it, applies the suggested fix, and checks the
+// result.
 func (d *damagedShop) suffer(h harm, names []string) {
 	defer func() { d.stop() }()
 	d.must(os.RemoveAll(d.path("n1")))
@@ -287,7 +289,7 @@ func (d *damagedShop) suffer(h harm, names []string) {
 		d.put(name, file)
 	}
 	name := names[0]
-	if name == "orders" && len(names) > 1 { // as after a crash in the middle of the recall
+	if name == "orders" && len(names) > 1 { // simulate a crash in the middle of the recall
 		for name, file := range d.withdrawn {
 			d.put(name, file)
 		}
@@ -334,7 +336,7 @@ func (d *damagedShop) suffer(h harm, names []string) {
 	d.checkSound()
 }
 
-// checkDataCommands checks that no command makes a damaged node look sound or empty.
+// checkDataCommands checks that no command reports a damaged node as healthy or empty.
 func (d *damagedShop) checkDataCommands(name string) {
 	switch name {
 	case store.ErasedFileName:
@@ -342,23 +344,25 @@ func (d *damagedShop) checkDataCommands(name string) {
 		if ok || !strings.Contains(messages, "run choir data erase for each customer") {
 			d.failf(ruleWorks, "data repair: success %v, and it says: %s", ok, messages)
 		}
-	case journalFile: // a closed table goes by the name of its file
+	case journalFile: // a table that cannot be opened is identified by its file name
 		d.expect(d.choir("data list --table store.db --config ./n1.yaml"), "cannot be listed")
 	}
 }
 
-// checkLoss bounds the rows that damage to a file of a table has cost. told is what the node said.
+// checkLoss checks that damage to a table's file has not lost too many rows. told is the node's
+// message.
 func (d *damagedShop) checkLoss(h harm, name, told string) {
 	table, limit := "visits", 0
 	if strings.HasPrefix(name, "tables/") {
 		table = "notes"
 	}
 	switch base := filepath.Base(name); {
-	case base == store.FileName && h.name == "a bit flipped in the middle": // one block, or none
+	// at most one block is lost
+	case base == store.FileName && h.name == "a bit flipped in the middle":
 		limit = rowsIn(d.tables, table) - min(sentRows, rowsIn(d.tables, table)-sentRows)
 	case strings.Contains(h.name, "flipped"):
 	case base == journalFile:
-		limit = sentRows - 1 // the first one started the journal
+		limit = sentRows - 1 // the first row sent started the journal
 	default:
 		limit = math.MaxInt
 	}
@@ -379,7 +383,7 @@ func rowsIn(tables []store.Table, name string) (n int) {
 	return n
 }
 
-// importAgain gives a table that has lost rows its file and its batches again.
+// importAgain repeats the file import and the batches of a table that has lost rows.
 func (d *damagedShop) importAgain() {
 	if !maps.Equal(d.status().Rows, d.sound.Rows) {
 		d.stop()
@@ -389,7 +393,7 @@ func (d *damagedShop) importAgain() {
 	}
 }
 
-// checkSafe checks what must hold while the node is damaged.
+// checkSafe checks the invariants that must hold while the node is damaged.
 func (d *damagedShop) checkSafe(mustServe bool) {
 	s := d.status()
 	isM := func(m inference.ModelInUse) bool { return m.Name == "m" }
@@ -412,7 +416,8 @@ func (d *damagedShop) checkSpent(s *node.Status) {
 	}
 }
 
-// checkErased offers the node a row of the erased customer. It returns why that was refused.
+// checkErased sends the node a row of the erased customer. It returns the error with which the row
+// was rejected.
 func (d *damagedShop) checkErased() error {
 	table, err := d.node.Tables().Find("visits")
 	if err != nil {
@@ -426,7 +431,7 @@ func (d *damagedShop) checkErased() error {
 	return err
 }
 
-// checkSound checks that the node is as it was.
+// checkSound checks that the node is in the same state as before the damage.
 func (d *damagedShop) checkSound() {
 	d.checkSafe(true)
 	d.must(d.checkErased())
@@ -439,12 +444,12 @@ func (d *damagedShop) checkSound() {
 	}
 }
 
-// cureStep finds what a message tells the owner to do.
+// cureStep matches the steps of the fix that a message gives to the node owner.
 var cureStep = regexp.MustCompile(`remove (/\S+) and (/[^\s,]+)|put back a copy of (/[^\s,;]+)|` +
 	`choir ((?:node|data)(?: (?:succeed|erase|repair|drop \S+|--[a-z-]+(?: FILE)?))+)|` +
 	`put back the pair of files|restore it from its copy|(/\S+) is missing[^;]*; put it back`)
 
-// follow does what a message says, in its order, while the node is stopped.
+// follow performs the steps in a message, in order, while the node is stopped.
 func (d *damagedShop) follow(message string) {
 	steps := cureStep.FindAllStringSubmatch(message, -1)
 	if len(steps) == 0 {
@@ -470,7 +475,7 @@ func (d *damagedShop) follow(message string) {
 			d.stop()
 		case command == "data erase": // for each customer who was erased
 			d.choir("%s --owner customer-1 --yes --config ./n1.yaml", command)
-		case command == "data repair": // it asks before rows go, and may name another cure
+		case command == "data repair": // asks before dropping rows, and may suggest another fix
 			out, messages, ok := d.command(command + " --yes --config ./n1.yaml")
 			if !ok {
 				d.follow(strings.ReplaceAll(out+messages, "choir data repair", ""))

@@ -18,8 +18,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// keys lists the keys of a decoded JSON value, nested with dots; of a list those of its first
-// element.
+// keys lists the keys of a decoded JSON value, with nested keys joined by dots. For an array, it
+// lists the keys of the first element.
 func keys(prefix string, v any) []string {
 	var out []string
 	switch v := v.(type) {
@@ -35,7 +35,7 @@ func keys(prefix string, v any) []string {
 	return out
 }
 
-// Exactly one JSON object comes on standard output, with the keys that scripts rely on.
+// The demo prints exactly one JSON object to standard output, with the keys that scripts rely on.
 func TestDemoJSON(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "kept")
 	out, errs, code := choir(t, "demo", "--rounds", "2", "--nodes", "3", "--seed", "5", "-o", "json",
@@ -75,7 +75,7 @@ func TestDemoJSON(t *testing.T) {
 			t.Errorf("not kept: %v", err)
 		}
 	}
-	if !strings.Contains(errs, "\ntraining") { // which of two short rounds is seen is chance
+	if !strings.Contains(errs, "\ntraining") { // timing decides which of the two short rounds is shown
 		t.Errorf("no progress on standard error: %q", errs)
 	}
 	root, err := os.ReadFile(filepath.Join(dir, "audit", "root.fingerprint"))
@@ -88,9 +88,9 @@ func TestDemoJSON(t *testing.T) {
 	}
 }
 
-// A demo with a failed check says so and exits 1. With one round and this many nodes the model has
-// hardly learnt, so its student misses the gate. The other results are there, and failover is an
-// object although no coordinator was killed.
+// A demo with a failed check reports it and exits with code 1. With one round and this many nodes
+// the model has barely trained, so its student fails the quality gate. The other results are still
+// present, and failover is a JSON object although no coordinator was killed.
 func TestDemoFails(t *testing.T) {
 	tier.Long.Require(t)
 	dir := filepath.Join(t.TempDir(), "kept")
@@ -144,7 +144,7 @@ func TestDemoInterrupted(t *testing.T) {
 	}
 }
 
-// interrupter interrupts during the training.
+// interrupter interrupts the demo during training.
 type interrupter struct {
 	bytes.Buffer
 	cancel context.CancelFunc

@@ -7,7 +7,7 @@ import (
 	"choir.example/model"
 )
 
-// Every named architecture can be described, and the sums over its layers are right.
+// Every named architecture can be described, and the totals over its layers are correct.
 func TestDescribeEveryArchitecture(t *testing.T) {
 	t.Parallel()
 	for _, name := range model.Architectures() {

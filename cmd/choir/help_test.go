@@ -12,7 +12,7 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// commands are all commands of the program that do something.
+// commands returns all runnable commands of choir.
 func commands(t *testing.T) []*kong.Node {
 	t.Helper()
 	parser, err := kong.New(&commandLine{}, kong.Name("choir"), durationMapper())
@@ -22,8 +22,8 @@ func commands(t *testing.T) []*kong.Node {
 	return parser.Model.Leaves(false)
 }
 
-// Every command explains itself with an example that starts with its own name and that the parser
-// takes.
+// Every command's help has an example that starts with the command's name and that the parser
+// accepts.
 func TestEveryCommandHasAnExample(t *testing.T) {
 	for _, leaf := range commands(t) {
 		words := strings.Fields(leaf.FullPath())[1:]
@@ -43,7 +43,7 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 		}
 		example, _, _ = strings.Cut(example, " > ")
 		if strings.ContainsAny(example, "$;|") {
-			continue // for a shell
+			continue // this example needs a shell
 		}
 		args := strings.Fields(example)[1:]
 		parser, err := kong.New(parserCommands(args), kong.Name("choir"), durationMapper())
@@ -100,8 +100,8 @@ func TestOtherWaysToAskForHelp(t *testing.T) {
 	}
 }
 
-// The help of a command with a default subcommand explains that one. The help of a group lists its
-// commands.
+// The help of a command with a default subcommand describes that subcommand. The help of a group
+// lists its commands.
 func TestHelpOfCommandGroups(t *testing.T) {
 	for command, want := range map[string][]string{
 		"coordinator": {"--bootstrap", "--join", "Example: choir coordinator --bootstrap",
@@ -166,7 +166,7 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
-// In bash, what may follow is offered: commands, then flags and fixed values.
+// Bash completion offers commands first, then flags and enumerated values.
 func TestCompletionInBash(t *testing.T) {
 	tier.Programs.Require(t)
 	bash, err := exec.LookPath("bash")

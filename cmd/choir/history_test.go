@@ -16,8 +16,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The verifier accepts every history that the replicated state records, whatever coordinators,
-// nodes and operators ask for. So a bundle that does not verify was not written by the state.
+// The verifier accepts every history that the replicated state can record, whatever coordinators,
+// nodes and operators request. A bundle that fails verification therefore cannot have been written
+// by the state machine.
 func TestAuditLogOfRandomHistoryVerifies(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -48,7 +49,7 @@ func TestAuditLogOfRandomHistoryVerifies(t *testing.T) {
 	}
 }
 
-// world proposes commands, some of which the state refuses.
+// world proposes random commands, some of which the state rejects.
 type world struct {
 	t     *testing.T
 	rng   *rand.Rand
@@ -57,7 +58,7 @@ type world struct {
 	names []string
 	keys  map[string]ed25519.PrivateKey
 	s     *state.State
-	made  int // names and digests made up
+	made  int // number of names and digests generated
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
@@ -165,7 +166,7 @@ func (w *world) epoch() *choirv1.Command {
 	}}}}
 }
 
-// enrol uses a node's token, sometimes for another node or with another key.
+// enrol redeems a node's token, sometimes for the wrong node or with the wrong key.
 func (w *world) enrol() *choirv1.Command {
 	token := w.node()
 	return &choirv1.Command{Body: &choirv1.Command_Enrol{Enrol: &choirv1.Enrol{
@@ -240,8 +241,8 @@ func (w *world) step(job string, r *state.Round) *choirv1.Command {
 	return &choirv1.Command{Body: &choirv1.Command_RecordIncident{RecordIncident: c}}
 }
 
-// accept proposes a batch of some of the cohort, sometimes of nodes that are counted already. Every
-// batch has the same sum, so that a round's sum is that of its batches.
+// accept proposes a batch from part of the cohort, sometimes with nodes that were already counted.
+// Every batch has the same sum, so that the round's sum matches the total of its batches.
 func (w *world) accept(key *choirv1.RoundKey, r *state.Round) *choirv1.Command {
 	c := &choirv1.AcceptBatch{Key: key, Batch: w.fresh(), Sum: digestOf("sum"),
 		Coordinator: w.names[w.rng.IntN(3)], Holders: w.names}
@@ -249,7 +250,7 @@ func (w *world) accept(key *choirv1.RoundKey, r *state.Round) *choirv1.Command {
 		if _, counted := r.Accepted[node]; w.rng.IntN(2) == 0 || counted && w.rng.IntN(10) > 0 {
 			continue
 		}
-		weight := int64(w.rng.IntN(10)) // 0 is refused
+		weight := int64(w.rng.IntN(10)) // a weight of 0 is rejected
 		c.Accepted = append(c.Accepted, &choirv1.Accepted{Node: node, Update: w.fresh(), Weight: weight})
 		c.Weight += weight
 	}
@@ -269,7 +270,8 @@ func (w *world) close(key *choirv1.RoundKey, r *state.Round) *choirv1.Command {
 	return &choirv1.Command{Body: &choirv1.Command_CloseRound{CloseRound: c}}
 }
 
-// evaluation is of a positive and a negative example, in one bin or in two.
+// evaluation returns an evaluation of one positive and one negative example, in the same bin or in
+// different bins.
 func (w *world) evaluation(r *state.Round) *choirv1.EvaluationSum {
 	e := &choirv1.EvaluationSum{Nodes: uint64(r.Count), Examples: 2, Correct: 1,
 		Positives: make([]int64, model.Bins), Negatives: make([]int64, model.Bins)}

@@ -7,8 +7,8 @@ import (
 	"choir.example/node/store"
 )
 
-// Random lives hardly ever change enough for a job to forget rows. This one does, so its release is
-// judged on only the newest rows, and says so.
+// In the random scenarios of TestLife, the data rarely drifts enough for a job to train on recent
+// rows only. Here it does, so the release is evaluated on the newest rows only, and reports this.
 func TestALifeForgetsAfterAChange(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

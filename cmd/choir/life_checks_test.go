@@ -19,7 +19,7 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// The rules that hold after each step.
+// The invariants that must hold after each step.
 const (
 	ruleServes   = "each node serves what the operator was told, or the operator is told why not"
 	ruleMetric   = "served answers to raw rows have the reported metric"
@@ -35,27 +35,29 @@ const (
 // metricSlack allows for the bins of the reported AUC, and for rounding.
 const metricSlack = .01
 
-// Up to minEvaluated rows, a recurring job is judged on all that it learns from.
+// A recurring job with at most minEvaluated rows is evaluated on the whole period that it trains
+// on.
 const minEvaluated = 4000
 
-// lifeModel is what users have done, and have been told.
+// lifeModel is the test's reference model: what users have done and what choir has reported to
+// them.
 type lifeModel struct {
 	lifeCentre
 	backup    *lifeCentre
 	restores  int
-	values    [][]string // categories or items of each schema, by its growth
+	values    [][]string // categories or items of each schema version
 	customers int64
-	ids       int64 // of rows
+	ids       int64 // last row id used
 	jobs      map[string]lifeJob
 	states    map[string]lifeJobState
 	answers   map[string]map[*rawRow]servedAnswer // by the digest of the served model
-	checked   map[string]bool                     // comparisons that need no repeating
+	checked   map[string]bool                     // comparisons that were already made
 }
 
-// lifeCentre is the part that a restore takes back.
+// lifeCentre is the part of the reference model that a restore of the coordinators rolls back.
 type lifeCentre struct {
 	required  bool
-	decisions map[string]string // the officer's last, by job
+	decisions map[string]string // the officer's last decision, by job
 	releases  []lifeRelease
 }
 
@@ -64,14 +66,16 @@ func (c *lifeCentre) clone() *lifeCentre {
 }
 
 type lifeJob struct {
-	growth int // of its schema
+	growth int // version of the job's schema
 	recurs bool
 	masked bool
-	// a recommender offers what a customer has already; otherwise such a purchase only trains
+	// repeats is true if the recommender offers items that a customer already has. Otherwise repeat
+	// purchases are used only for training.
 	repeats bool
-	// digest of a model that cannot be compared with the job's, and that a person submitted it to replace
+	// replaces is the digest of a model that a user submitted this job to replace, and that cannot
+	// be compared with the job's model.
 	replaces string
-	public   []*rawRow // that measure it instead of the nodes' rows
+	public   []*rawRow // rows used for evaluation instead of the nodes' rows
 }
 
 type lifeJobState struct{ Name, State, Reason string }
@@ -90,9 +94,10 @@ type lifeRelease struct {
 		Metrics   map[string]float64
 	}
 
-	rows     []*rawRow // on which it was measured
-	mustBeat string    // digest of what it replaced without a person's order
-	// whether it may be judged on only the newest rows: its job has forgotten some, or has many
+	rows     []*rawRow // rows on which the release was evaluated
+	mustBeat string    // digest of the model that the release replaced automatically
+	// mayCut is true if the release may have been evaluated on the newest rows only, because its
+	// job trained on recent rows only or has many rows.
 	mayCut bool
 }
 
@@ -114,7 +119,7 @@ func newLifeModel() lifeModel {
 
 func (m *lifeModel) growth() int { return len(m.values) - 1 }
 
-// last returns the newest release of some sort; its version is 0 if there is none.
+// last returns the newest release for which such returns true. Its version is 0 if there is none.
 func (m *lifeModel) last(such func(lifeRelease) bool) (r lifeRelease) {
 	for _, r := range slices.Backward(m.releases) {
 		if such(r) {
@@ -128,7 +133,7 @@ func (m *lifeModel) release(version uint64) lifeRelease {
 	return m.last(func(r lifeRelease) bool { return r.Version == version })
 }
 
-// settle waits until jobs and nodes have come to rest, and checks the rules.
+// settle waits until all jobs and nodes are idle, then checks the invariants.
 func (l *life) settle() {
 	for wait, end := time.Second, time.Now().Add(5*time.Minute); ; wait = min(2*wait, 7*time.Second) {
 		l.collectAnswers() // a recurring job may replace the model at any time
@@ -157,8 +162,8 @@ func (l *life) settle() {
 	}
 }
 
-// listJobs reports whether a job is at work. One that waits says for what, and that is no approval
-// which it has.
+// listJobs reports whether any job is busy. A job that is waiting must give a reason, and must not
+// be waiting for an approval that it already has.
 func (l *life) listJobs() (busy bool) {
 	var list struct{ Jobs []lifeJobState }
 	c := new(commandLine).Job.List
@@ -181,7 +186,7 @@ func (l *life) listJobs() (busy bool) {
 	return busy
 }
 
-// listReleases learns of new and promoted releases. Each needs its approval.
+// listReleases records new and promoted releases, and checks that each was approved.
 func (l *life) listReleases() {
 	var list struct{ Releases []lifeRelease }
 	c := new(commandLine).Model.List
@@ -210,7 +215,8 @@ func (l *life) checkApproved(r lifeRelease) {
 	}
 }
 
-// withOrigin adds to a new release the rows on which it was measured, and what it must beat.
+// withOrigin adds to a new release the rows on which it was evaluated and the model that it must
+// beat.
 func (l *life) withOrigin(r lifeRelease) lifeRelease {
 	job := l.jobs[r.Job]
 	r.rows = job.public
@@ -241,9 +247,9 @@ func (l *life) withOrigin(r lifeRelease) lifeRelease {
 	return r
 }
 
-// lastCohort returns the nodes that counted in the last round before a release, and whether its
-// job has planned a run on only the newest rows by then. A run that takes the older ones back is
-// still judged on the newest.
+// lastCohort returns the nodes that counted in the last round before a release. It also reports
+// whether the job had by then planned a run on the newest rows only. A later run that includes the
+// older rows again is still evaluated on the newest rows.
 func (l *life) lastCohort(r lifeRelease) (_ map[string]bool, forgot bool) {
 	file, err := os.ReadFile(l.exportLog())
 	l.must(err)
@@ -278,7 +284,8 @@ func (l *life) serving(s *lifeShop) node.ModelInUse {
 	return append(status.Models, node.ModelInUse{})[0]
 }
 
-// checkServing compares what nodes serve with cluster nodes, and that with the releases.
+// checkServing compares what nodes serve with the output of cluster nodes, and that output with the
+// releases.
 func (l *life) checkServing() {
 	var list struct {
 		Nodes []struct {
@@ -291,7 +298,7 @@ func (l *life) checkServing() {
 	l.read(&list, c.Run)
 	newest, first := l.last(lifeRelease.isLive), 0
 	stable := l.last(func(r lifeRelease) bool { return r.isLive() && r.Canary == nil })
-	// nodes get nothing from before a recalled release, except by a rollback
+	// Nodes get no release older than a recalled one, except through a rollback.
 	cut := l.last(func(r lifeRelease) bool { return r.Recalled && r.isPublished() }).Version
 	if stable.Version < cut {
 		stable = lifeRelease{}
@@ -323,10 +330,12 @@ func (l *life) checkShop(s *lifeShop, told view.Delivery) {
 	r, compares := l.release(served.Version), len(s.judged()) >= 3
 	switch {
 	case told.VerifiedOnly && compares && told.Version != nil && *told.Version == told.Due &&
-		served.Version < told.Due && l.release(told.Due).From == 0: // it hides that it kept a better one
+		// the node hides that it kept a better model
+		served.Version < told.Due && l.release(told.Due).From == 0:
 	case told.VerifiedOnly && compares && told.Version != nil && *told.Version > served.Version &&
-		l.release(*told.Version).Version == 0 && l.restores > 0: // the same, of a release that is lost
-	case len(l.releases) == 0 && l.restores > 0: // the restored federation knows no model to show
+		// likewise, for a release that a restore has lost
+		l.release(*told.Version).Version == 0 && l.restores > 0:
+	case len(l.releases) == 0 && l.restores > 0: // the restored federation has no model to show
 	case told.Version == nil || *told.Version != served.Version:
 		shown, _ := json.Marshal(told)
 		l.failf(ruleServes, "%s serves release %d, and is shown as %s", s.name, served.Version, shown)
@@ -337,12 +346,13 @@ func (l *life) checkShop(s *lifeShop, told view.Delivery) {
 	case served.Version > told.Due && told.State == "withdrawn" && !r.isLive():
 	case told.Reason == "":
 		l.failf(ruleServes, "%s serves release %d instead of %d", s.name, served.Version, told.Due)
-	case l.release(told.Due).From > 0 || !compares: // others may refuse a worse model
+	case l.release(told.Due).From > 0 || !compares: // other nodes may reject a worse model
 		l.failf(rulePrinted, "%s does not take release %d: %s", s.name, told.Due, told.Reason)
 	}
 }
 
-// collectAnswers asks each served model for all validation rows that it has not answered.
+// collectAnswers requests predictions from each served model for all validation rows that it has
+// not yet predicted.
 func (l *life) collectAnswers() {
 	for _, s := range l.running() {
 		served := l.serving(s)
@@ -365,7 +375,7 @@ func (l *life) collectAnswers() {
 	}
 }
 
-// metric measures a model by its served answers. ok is false if no node gave them.
+// metric evaluates a model from its served predictions. ok is false if no node has served them.
 func (l *life) metric(digest string, rows []*rawRow) (value float64, ok bool) {
 	var answers []servedAnswer
 	for _, r := range rows {
@@ -377,8 +387,9 @@ func (l *life) metric(digest string, rows []*rawRow) (value float64, ok bool) {
 	return l.kind.measure(rows, answers), true
 }
 
-// judgedOnFewer reports whether a release was judged on only the newest of the rows, with a reason.
-// Only its nodes know which those are. TestAYear compares such figures with served answers.
+// judgedOnFewer reports whether a release was evaluated on the newest rows only, for a valid
+// reason. Only the nodes can determine which rows those are. TestAYear compares such metrics with
+// served predictions.
 func (r lifeRelease) judgedOnFewer() bool {
 	return r.mayCut && r.NewestRows && int(r.Variants[0].Metrics["examples"]) < len(r.rows)
 }
@@ -420,7 +431,7 @@ func (l *life) checkBetter(r lifeRelease) {
 	}
 }
 
-// checkRows checks that a shop has the rows that it was given, and finds its customers in them.
+// checkRows checks that a shop has the rows that it was given, and can find its customers' rows.
 func (l *life) checkRows(s *lifeShop) {
 	status, err := s.node.Status()
 	l.must(err)
@@ -463,7 +474,8 @@ func (l *life) checkLog() {
 	l.checkSpending(bundle)
 }
 
-// verify runs choir audit verify without the parser, like read, and returns what it prints.
+// verify runs choir audit verify and returns its output. Like read, it skips the command-line
+// parser.
 func (l *life) verify(bundle, output string, since ...string) (string, error) {
 	c := new(commandLine).Audit.Verify
 	c.Bundle, c.Root, c.Output, c.Since = bundle, l.root, output, since

@@ -19,7 +19,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// orderErasure has the officer erase a customer of a running shop. Its owner may cancel.
+// orderErasure has the officer order the erasure of a running shop's customer. The node owner may
+// cancel the order.
 func (l *life) orderErasure() bool {
 	s := pick(l, l.running()...)
 	if s == nil || s.train[0].customer == 0 {
@@ -77,7 +78,8 @@ func (l *life) pending(s *lifeShop) []node.Erasure {
 	return status.Erasures
 }
 
-// outstanding returns the nodes that have not done an order, as in "n1: n2:cancelled".
+// outstanding returns the nodes that have not carried out an erasure order, for example "n1:
+// n2:cancelled".
 func (l *life) outstanding(order uint64) string {
 	var all []struct {
 		Order       uint64
@@ -120,10 +122,10 @@ func (l *life) switchOff(s *lifeShop) {
 	s.node = nil
 }
 
-// filesWith returns the files below the life's directory that have a text in their name or body.
+// filesWith returns the files in the test's directory tree whose name or content contains text.
 func (l *life) filesWith(text string) (found []string) {
 	l.must(filepath.WalkDir(l.dir, func(path string, _ fs.DirEntry, _ error) error {
-		body, _ := os.ReadFile(path) // nothing for a directory
+		body, _ := os.ReadFile(path) // empty for a directory
 		if strings.Contains(path, text) || bytes.Contains(body, []byte(text)) {
 			found = append(found, strings.TrimPrefix(path, l.dir+"/"))
 		}
@@ -187,7 +189,7 @@ func TestErasureAcrossTheFleet(t *testing.T) {
 		}
 		l.choir("cluster status")
 		time.Sleep(time.Minute)
-		for _, s := range l.shops { // their running times now have the same phase
+		for _, s := range l.shops { // restart them so that their timers are in step
 			l.switchOff(s)
 			s.knows = l.address
 		}
@@ -214,7 +216,7 @@ func TestErasureAcrossTheFleet(t *testing.T) {
 			t.Errorf("a node with rows answers %+v, and one without %+v", a, b)
 		}
 
-		l.switchOn(off) // it gets the id although the leader has gone
+		l.switchOn(off) // receives the id although the original leader is gone
 		l.until("the order arrives", func() bool { return len(l.pending(off)) > 0 })
 		l.wantLetters(off, anna, 1, 1)
 		if files := l.filesWith(anna); len(files) > 0 || len(l.filesWith(secret)) == 0 {
@@ -232,7 +234,7 @@ func TestErasureAcrossTheFleet(t *testing.T) {
 			}
 		}
 
-		l.switchOff(holds) // an earlier copy of its directory comes back
+		l.switchOff(holds) // restore an earlier copy of its directory
 		l.must(os.RemoveAll(l.path(holds.name)))
 		l.must(os.Rename(l.path("copy"), l.path(holds.name)))
 		l.must(filepath.WalkDir(l.path(holds.name),
@@ -258,7 +260,7 @@ func TestNodesLeave(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		l.must(runs.node.Leave(l.t.Context(), node.Leaving{}))
 		l.switchOff(stopped)
-		l.choir("node leave --config ./n4.yaml --receipt ./n4.receipt --yes") // it waits for the node
+		l.choir("node leave --config ./n4.yaml --receipt ./n4.receipt --yes") // waits for the node
 		l.choir("node leave --config ./n3.yaml --receipt ./n3.receipt --keep-rows --yes")
 		for name, want := range map[string]string{"n4": "left",
 			"n3": "estate keys ledger left sent.log spare store.db store.erased store.expiry store.keys " +

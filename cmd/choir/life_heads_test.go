@@ -17,7 +17,8 @@ import (
 
 const ruleOneHistory = "the log extends each head that was kept, restores aside"
 
-// compareHeads lets the officer compare the log with each shop's heads, and with her last bundle.
+// compareHeads has the officer compare the audit log with each shop's log heads and with the
+// officer's last audit bundle.
 func (l *life) compareHeads() bool {
 	bundle := l.exportLog()
 	for _, s := range l.shops {
@@ -47,7 +48,7 @@ func (l *life) expectHistory(older string) {
 	}
 }
 
-// since returns the verdicts of the last exported bundle against an older file.
+// since verifies the last exported audit bundle against an older file and returns the verdicts.
 func (l *life) since(older string) (verdicts []string) {
 	out, err := l.verify(l.path("bundle"), "json", l.path(older))
 	var r struct{ Since []audit.Comparison }
@@ -61,8 +62,8 @@ func (l *life) since(older string) (verdicts []string) {
 	return verdicts
 }
 
-// An operator puts back an old copy of the coordinator's disk. Its log then grows in another way.
-// Nodes notice, and go on serving; a restore by the root ends the fork.
+// An operator restores an old copy of the coordinator's disk, so the audit log forks. Nodes detect
+// the fork and keep serving. A restore authorised by the root resolves it.
 func TestNodesNoticeADiskThatWasRolledBack(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -121,7 +122,7 @@ func TestNodesNoticeADiskThatWasRolledBack(t *testing.T) {
 	}
 }
 
-// rollBackDir replaces a directory by a copy of it, which only its owner may read.
+// rollBackDir replaces a directory with an earlier copy, readable only by its owner.
 func rollBackDir(dir, copied string) error {
 	err := filepath.WalkDir(copied, func(path string, e os.DirEntry, err error) error {
 		if err != nil {

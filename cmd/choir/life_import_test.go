@@ -17,7 +17,8 @@ import (
 	"choir.example/model"
 )
 
-// pushONNX pushes a graph of PyTorch. It has one output, so it suits a yes or no and a number.
+// pushONNX pushes a graph exported from PyTorch. The graph has one output, so it suits boolean and
+// numeric labels.
 func (l *life) pushONNX() bool {
 	if l.kind.metric != "auc" && l.kind.metric != "rmse" {
 		return false
@@ -28,8 +29,8 @@ func (l *life) pushONNX() bool {
 		job.growth, l.write("public.csv", "%s", text)))
 }
 
-// submitFrozen trains on from the newest release without its first trained layer, which must keep
-// every bit.
+// submitFrozen continues training from the newest release with its first trainable layer frozen.
+// That layer must stay identical, bit for bit.
 func (l *life) submitFrozen() bool {
 	r := l.last(lifeRelease.isLive)
 	first := l.modelOf("model pull m --variant float32 --version %d", r.Version)
@@ -52,7 +53,7 @@ func (l *life) submitFrozen() bool {
 	return true
 }
 
-// modelOf returns the model that a command writes, or nil if the command is refused.
+// modelOf returns the model that a command writes, or nil if the command fails.
 func (l *life) modelOf(command string, of any) *model.Model {
 	if _, ok := l.try(command+" --to ./seen.safetensors --force", of); !ok {
 		return nil
@@ -64,7 +65,8 @@ func (l *life) modelOf(command string, of any) *model.Model {
 	return m
 }
 
-// compareLayers returns the layers whose parameters have the same bits in two models, and the others.
+// compareLayers returns the layers whose parameters are bit-identical in two models, and the layers
+// that differ.
 func compareLayers(a, b *model.Model) (same, changed []string) {
 	x, y := raw.Bytes(a.Params), raw.Bytes(b.Params)
 	for _, l := range a.Network.Layers() {
@@ -98,11 +100,11 @@ func withImportedModel(t *testing.T, f func(l *life)) {
 	})
 }
 
-// trainOn runs a job to its release. It returns the layers that differ from the release before, and
-// the gain in AUC over the imported model, on new rows.
+// trainOn runs a job until its release. It returns the layers that differ from the previous
+// release, and the gain in AUC over the imported model on new rows.
 func (l *life) trainOn(name string, from int, keys string) (changed string, gain float64) {
 	releases, public := len(l.releases), []*rawRow(nil)
-	if strings.Contains(keys, "protect") { // nodes then measure nothing
+	if strings.Contains(keys, "protect") { // nodes do not evaluate a private job's model
 		var text string
 		public, text = l.drawRows(100, 0, false)
 		keys += "\nvalidation: " + l.write("public.csv", "%s", text)
@@ -124,7 +126,7 @@ func (l *life) trainOn(name string, from int, keys string) (changed string, gain
 	return strings.Join(layers, " "), aucOf(last, rows) - aucOf(l.modelOf(pull, 1), rows)
 }
 
-// aucOf measures a model that reads the raw values of orders.
+// aucOf returns the AUC of a model that takes the raw values of orders as input.
 func aucOf(m *model.Model, rows []*rawRow) float64 {
 	var answers []servedAnswer
 	for _, r := range rows {
@@ -149,7 +151,7 @@ func TestImportedModelTrainsOn(t *testing.T) {
 		}{
 			{1, "rounds: 4", all},
 			{1, body + "rounds: 4", "head"},
-			{3, "rounds: 1", "head"}, // it inherits what is frozen
+			{3, "rounds: 1", "head"}, // inherits the frozen layers
 			{3, "architecture: {frozen: []}\nrounds: 3", all},
 			{1, "architecture: {frozen: [body.3]}\nrounds: 3\nprivacy: {updates: masked}\n" +
 				"compression: {codec: adaptive}", "body.0 head"},
@@ -158,7 +160,8 @@ func TestImportedModelTrainsOn(t *testing.T) {
 		} {
 			changed, gain := l.trainOn(fmt.Sprint("j", i), c.from, c.keys)
 			minimum := 0.0
-			if strings.Contains(c.keys, "protect") { // its noise has no seed; it must not wreck the model
+			// the noise is not seeded, so only check that the model is not ruined
+			if strings.Contains(c.keys, "protect") {
 				minimum = -.02
 			}
 			t.Logf("%q gains %.3f", c.keys, gain)
@@ -176,7 +179,8 @@ func TestImportedModelTrainsOn(t *testing.T) {
 	})
 }
 
-// A job of defaults ends by itself. Its frozen body crosses a slow line once, and not in each round.
+// A job with default settings stops early by itself. Its frozen layers cross a slow connection only
+// once, not in every round.
 func TestFrozenLayersSpareASlowLine(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -189,7 +193,8 @@ func TestFrozenLayersSpareASlowLine(t *testing.T) {
 		body, traffic := 4*l.modelOf("model pull m --variant float32 --version %d", 2).Network.Frozen(), line.Traffic()
 		t.Logf("%d rounds gain %.3f with %+v; the body has %d bytes", job.Round, gain, traffic, body)
 		if changed != "head" || gain < .01 || job.Round < 10 ||
-			max(traffic.Up, traffic.Down-2*body) > job.Round*body/8 { // and once as an int8 candidate
+			// the frozen layers are also downloaded once as part of the int8 candidate
+			max(traffic.Up, traffic.Down-2*body) > job.Round*body/8 {
 			t.Errorf("layers %s have changed; want a better head, for a small part of the bytes", changed)
 		}
 	})

@@ -20,8 +20,9 @@ func (l *life) later(s *lifeShop) *node.LaterEvaluation {
 	return status.Worth[0].Later
 }
 
-// The odd shop gets rows of the others' rule. Its own models are wrong about them until they have
-// learnt from them, and the figures must be from before that.
+// The outlier shop receives rows that follow the other shops' rule. Its own models predict these
+// rows badly until they have trained on them, and the metrics must be computed before that
+// training.
 func TestModelsAreComparedOnRowsThatCameAfterThem(t *testing.T) {
 	tier.Long.Require(t)
 	personalStory(t, "", func(l *life, odd *lifeShop) {
@@ -60,7 +61,7 @@ func TestModelsAreComparedOnRowsThatCameAfterThem(t *testing.T) {
 		if got := l.later(odd); got.Rows != 620 {
 			l.failf(rulePrinted, "after 20 more rows: %v", got)
 		}
-		l.owned(odd, "erase", 1<<41) // before any change of models has closed the day
+		l.owned(odd, "erase", 1<<41) // before a model change has finalised the day's metrics
 		time.Sleep(2 * time.Hour)
 		l.reconfigure(odd, "")
 		if got := l.later(odd); got.Rows != 620 {

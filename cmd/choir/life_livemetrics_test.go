@@ -13,8 +13,8 @@ import (
 	"choir.example/node/store"
 )
 
-// liveStory runs a story in which the first shop has rows enough to know its columns. A job with
-// some keys has been released.
+// liveStory runs a test in which the first shop has enough rows for reliable column statistics. A
+// job with the given keys has already been released.
 func liveStory(t *testing.T, keys string, story func(l *life, s *lifeShop)) {
 	t.Parallel()
 	recallStory(t, func(l *life) {
@@ -24,7 +24,7 @@ func liveStory(t *testing.T, keys string, story func(l *life, s *lifeShop)) {
 	})
 }
 
-// live returns a shop's live quality, and what it tells of it.
+// live returns a shop's live metrics, and the shop's report about them.
 func (l *life) live(s *lifeShop) (q node.LiveQuality, told string) {
 	time.Sleep(90 * time.Second)
 	status, err := s.node.Status()
@@ -62,7 +62,7 @@ func TestANodeMeasuresWhatItServes(t *testing.T) {
 			l.failf(rulePrinted, "a second figure on one day: %s", again)
 		}
 
-		l.reconfigure(s, "") // it forgets the requests so far
+		l.reconfigure(s, "") // the restart discards the requests so far
 		rows, _ := l.drawRows(200, 0, false)
 		for i, r := range rows {
 			r.x *= 100
@@ -72,7 +72,7 @@ func TestANodeMeasuresWhatItServes(t *testing.T) {
 		}
 		l.ask(s, rows, false)
 		_, told = l.live(s)
-		l.expectNo(told, "drifted") // that may have been one customer
+		l.expectNo(told, "drifted") // a single request may have come from one customer
 		for few := range slices.Chunk(rows, 2) {
 			l.ask(s, few, false)
 		}
@@ -97,7 +97,7 @@ func TestANodeMeasuresWhatItServes(t *testing.T) {
 	})
 }
 
-// The owner sees the figures in each case.
+// In every case the node owner still sees the metrics.
 func TestProtectionStopsLiveMetrics(t *testing.T) {
 	tier.Long.Require(t)
 	for name, c := range map[string]struct {
@@ -136,7 +136,8 @@ func TestProtectionStopsLiveMetrics(t *testing.T) {
 	}
 }
 
-// The shops have been in no masked round, so only the officer's policy stops their counts.
+// The shops have not been in any masked round, so only the officer's policy stops them from sending
+// canary counts.
 func TestRequiredMasksStopCanaryCounts(t *testing.T) {
 	tier.Long.Require(t)
 	liveStory(t, "", func(l *life, s *lifeShop) {
@@ -161,7 +162,7 @@ func TestRequiredMasksStopCanaryCounts(t *testing.T) {
 	})
 }
 
-// The shop is off during the masked job, so it protects nothing by itself.
+// The shop is off during the masked job, so its own history gives it no reason to withhold metrics.
 func TestMetricsOfAMaskedReleaseNeverLeave(t *testing.T) {
 	tier.Long.Require(t)
 	liveStory(t, "", func(l *life, s *lifeShop) {

@@ -11,7 +11,8 @@ func (l *life) submitMasked() bool {
 		pick(l, "", "", "\nevery: 3m", "\nstart: m"))
 }
 
-// pinPeers lets a shop's owner demand masks, and count on all other shops or on all but one.
+// pinPeers has a node owner require secure aggregation and pin either all other shops or all but
+// one as peers.
 func (l *life) pinPeers() bool {
 	s := pick(l, l.shops...)
 	if !s.pinned.IsZero() {
@@ -35,13 +36,13 @@ func (l *life) pinPeers() bool {
 	return true
 }
 
-// requireMasks lets the officer demand masks. The verifier checks that rounds obey.
+// requireMasks has the officer require secure aggregation. The verifier checks that rounds comply.
 func (l *life) requireMasks() bool {
 	l.choir("cluster policy --masks %s --context ./olga", pick(l, "required", "required", "optional"))
 	return true
 }
 
-// checkMasked reads what a shop has sent.
+// checkMasked checks that a shop's updates were masked whenever its owner or the job required it.
 func (l *life) checkMasked(s *lifeShop) {
 	status, err := s.node.Status()
 	l.must(err)

@@ -13,8 +13,8 @@ import (
 	"choir.example/node/store"
 )
 
-// personalStory runs a story in which the first shop follows the opposite rule of the others. A job
-// with some keys, and otherwise the defaults, has been released.
+// personalStory runs a test in which the first shop's labels follow the opposite rule to those of
+// the other shops. A job with the given keys, and defaults otherwise, has already been released.
 func personalStory(t *testing.T, keys string, story func(l *life, odd *lifeShop)) {
 	t.Parallel()
 	recallStory(t, func(l *life) {
@@ -31,7 +31,7 @@ func personalStory(t *testing.T, keys string, story func(l *life, odd *lifeShop)
 	})
 }
 
-// releaseDefault runs a job with default settings to its release.
+// releaseDefault runs a job with default settings until it publishes a release.
 func (l *life) releaseDefault(name, keys string) {
 	l.write("job.yaml", "name: %s\nmodel: m\nschema: schema-0.yaml\nrounds: 6\nstudent_rows: 64\n"+
 		"student_epochs: 1\n%s\n", name, keys)
@@ -40,8 +40,8 @@ func (l *life) releaseDefault(name, keys string) {
 	l.settle()
 }
 
-// wantAnswer checks which model answers a request that names none, and returns its AUC on new rows
-// of the first shop's rule.
+// wantAnswer checks which model serves a request that does not choose one. It returns that model's
+// AUC on new rows that follow the first shop's rule.
 func (l *life) wantAnswer(s *lifeShop, want string) float64 {
 	rows, _ := l.drawRows(200, 0, true)
 	reply, answers := l.askFor("personal", s, rows, false)
@@ -64,7 +64,8 @@ func (l *life) personalFiles(s *lifeShop) []string {
 	return names
 }
 
-// reconfigure restarts a shop with further keys in place of those that it got here before.
+// reconfigure restarts a shop with extra configuration keys, which replace those of the previous
+// call.
 func (l *life) reconfigure(s *lifeShop, keys string) {
 	config, err := os.ReadFile(l.path(s.name + ".yaml"))
 	l.must(err)
@@ -77,7 +78,8 @@ func (l *life) reconfigure(s *lifeShop, keys string) {
 	time.Sleep(10 * time.Second)
 }
 
-// resting returns hours in which a node does not train for a while.
+// resting returns training hours that exclude the present time, so that a node does not train for a
+// while.
 func resting() string {
 	hour := time.Now().UTC().Hour()
 	return fmt.Sprintf("hours: %d-%d UTC", (hour+6)%24, (hour+7)%24)
@@ -133,7 +135,8 @@ func TestOwnersDecideOnPersonalModels(t *testing.T) {
 	})
 }
 
-// The shop rests, so that no new training hides what has become of the model.
+// The shop is outside its training hours, so that retraining cannot hide what happened to the
+// personal model.
 func TestAPersonalModelGoesWithItsRows(t *testing.T) {
 	tier.Long.Require(t)
 	for name, loses := range map[string]func(*life, *lifeShop){
@@ -158,7 +161,7 @@ func TestAPersonalModelGoesWithItsRows(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			personalStory(t, "", func(l *life, odd *lifeShop) {
 				l.reconfigure(odd, resting())
-				l.wantAnswer(odd, "personal") // it was saved
+				l.wantAnswer(odd, "personal") // the personal model was saved
 				loses(l, odd)
 				time.Sleep(time.Second)
 				l.wantAnswer(odd, "shared")
@@ -206,13 +209,13 @@ func TestAnUpdateSwitchesPersonalModelsForLaterReleases(t *testing.T) {
 		l.expect(l.choir("job update j ./job.yaml"), "personalise")
 		l.wantAnswer(shop, "shared")
 		l.importRows(shop, store.Train, 400, false)
-		l.importRows(shop, store.Validation, 800, false) // on which the next model is better
+		l.importRows(shop, store.Validation, 800, false) // rows on which the next model is better
 		time.Sleep(time.Hour + 5*time.Minute)
 		l.wantAnswer(shop, "personal")
 	})
 }
 
-// An earlier program kept nothing about a release but its file.
+// Older versions stored only a release's file, without any other information about it.
 func TestAReleaseThatCameBeforeAnUpgradeIsAdapted(t *testing.T) {
 	tier.Long.Require(t)
 	personalStory(t, "", func(l *life, odd *lifeShop) {

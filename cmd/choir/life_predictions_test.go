@@ -10,10 +10,11 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// waiting runs a command that takes longer than life.command allows.
+// waiting runs a command that takes longer than the timeout of life.command.
 func (l *life) waiting(line string) string { return l.waitingFor(exitOK, line) }
 
-// waitingFor is waiting for any exit code. After a failure it returns standard error, too.
+// waitingFor is like waiting but expects the given exit code. After a failure it also returns
+// standard error.
 func (l *life) waitingFor(exit int, line string) string {
 	var out, messages strings.Builder
 	if code := run(l.t.Context(), strings.Fields(strings.ReplaceAll(line, "./", l.dir+"/")),
@@ -26,7 +27,8 @@ func (l *life) waitingFor(exit int, line string) string {
 	return out.String() + messages.String()
 }
 
-// With --wait, one command orders an erasure and lists the answers. It ends when all have come.
+// With --wait, one command orders an erasure and lists the confirmations. It exits when all nodes
+// have confirmed.
 func TestEraseWaitsForAnswers(t *testing.T) {
 	t.Parallel()
 	recallStory(t, func(l *life) {
@@ -45,8 +47,8 @@ func TestEraseWaitsForAnswers(t *testing.T) {
 	})
 }
 
-// Two nodes cannot reach all rows. The officer sees why, their owners follow the cures, and the
-// order closes.
+// Two nodes cannot erase all of the rows. The officer sees why, the node owners apply the suggested
+// fixes, and the order completes.
 func TestPartialErasuresAreFixed(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

@@ -8,10 +8,10 @@ import (
 	"choir.example/node"
 )
 
-// askQuestion counts the fleet's rows. The count must be that of the shops that answer, and none of
-// these may have hidden its rows behind masks or noise.
+// askQuestion runs a query that counts the fleet's rows. The count must equal the total of the
+// shops that respond, and no shop may respond if it has protected its rows with masks or noise.
 func (l *life) askQuestion() bool {
-	if l.required { // the command would wait for the officer
+	if l.required { // the command would wait for the officer's approval
 		return false
 	}
 	out, ok := l.try("query --schema ./schema-%d.yaml --count --minimum-cohort 1 -o json",

@@ -17,7 +17,7 @@ import (
 
 const ruleRecalled = "no node that has been in contact serves or keeps a recalled release"
 
-// recall recalls some release, as the operator or the officer.
+// recall recalls a random release, as the operator or the officer.
 func (l *life) recall() bool {
 	version := l.someVersion()
 	if _, ok := l.try("model recall m --version %d --reason why --yes %s", version,
@@ -42,7 +42,8 @@ func (l *life) checkRecalled(s *lifeShop) {
 	}
 }
 
-// hasFile reports whether a daemon's directory has a blob: by its name, or as a saved release.
+// hasFile reports whether a daemon's directory contains a blob, either under its digest or as a
+// saved release.
 func (l *life) hasFile(dir, digest string) (has bool) {
 	_ = filepath.WalkDir(l.path(dir), func(path string, _ fs.DirEntry, _ error) error {
 		has = has || strings.Contains(path, digest[2:])
@@ -55,7 +56,7 @@ func (l *life) hasFile(dir, digest string) (has bool) {
 	return has
 }
 
-// recallStory runs a story in a federation of four shops, and verifies the log at its end.
+// recallStory runs a test in a federation of four shops, and verifies the audit log at the end.
 func recallStory(t *testing.T, story func(*life)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLife(t, 0)
@@ -66,7 +67,7 @@ func recallStory(t *testing.T, story func(*life)) {
 	})
 }
 
-// trainJob submits a job and lets it come to rest.
+// trainJob submits a job and waits until it is idle.
 func (l *life) trainJob(name string, seed int, keys string) {
 	l.write("job.yaml", "name: %s\nmodel: m\nschema: schema-0.yaml\nseed: %d\nstudent_rows: 64\n"+
 		"student_epochs: 1\n%s\n%s\n", name, seed, l.kind.good[0], keys)
@@ -75,7 +76,7 @@ func (l *life) trainJob(name string, seed int, keys string) {
 	l.settle()
 }
 
-// recalled runs the command and sums up what it says.
+// recalled runs choir model recall and summarises its output.
 func (l *life) recalled(version uint64, flags string) string {
 	var r struct {
 		Serves      uint64
@@ -160,7 +161,8 @@ func TestRecallReachesEveryNode(t *testing.T) {
 		l.write("job.yaml", "name: j\nmodel: m\nschema: schema-0.yaml\nstart: m@2\n%s\n", l.kind.good[0])
 		l.refuses("job submit ./job.yaml", "release 2 of m was recalled")
 
-		// Without an earlier release predictions fail. A revoked node hears of that, too.
+		// Predictions fail if there is no earlier release to fall back to. A revoked node also
+		// receives the recall.
 		l.expect(l.recalled(3, ""), "serves 5")
 		l.choir("cluster revoke n2 --yes")
 		time.Sleep(5 * time.Minute)
@@ -172,7 +174,8 @@ func TestRecallReachesEveryNode(t *testing.T) {
 	})
 }
 
-// Nodes remember a recall that a restore loses, also with a new token, and tell the operator.
+// If a restore loses a recall, nodes still keep it, even after enrolling with a new token, and
+// report it to the operator.
 func TestRestoreUndoesNoRecall(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -209,8 +212,8 @@ func TestRestoreUndoesNoRecall(t *testing.T) {
 	})
 }
 
-// A recall ends a canary, and a job that trains from the model. A recurring job goes on from the
-// release that replaces it. The release of a halted job replaces nothing.
+// A recall ends a canary, and any job that trains from the recalled model. A recurring job
+// continues from the replacement release. A release of a halted job is never used as a replacement.
 func TestRecallAndJobs(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -256,8 +259,8 @@ func TestRecallAndJobs(t *testing.T) {
 	})
 }
 
-// A recall reaches nodes that were off or revoked, also if the root changes before they return.
-// Afterwards a person needs a certificate by the new root to give one.
+// A recall reaches nodes that were off or revoked, even if the root is rotated before they return.
+// After the rotation, a user needs a certificate from the new root to order a recall.
 func TestRecallAndRotation(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -279,7 +282,7 @@ func (l *life) recallAndRotate(flags string) {
 	l.expect(l.recalled(2, "--context ./olga"), "outstanding [{n1 false} {n2 false} {n3 true}]")
 	l.choir("cluster rotate-root --new-root-key ./root-2.key --yes %s %s", lifeRoot, flags)
 	time.Sleep(10 * time.Second)
-	off[1].knows = "" // it returns with a token of the new root
+	off[1].knows = "" // the shop returns with a token from the new root
 	for _, s := range off {
 		l.switchOn(s)
 	}

@@ -12,7 +12,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// readReport checks that the report and the verifier find the same spending in one bundle.
+// readReport checks that the report and the verifier compute the same privacy spending from one
+// audit bundle.
 func (l *life) readReport() bool {
 	path := l.exportLog()
 	var report auditreport.Report

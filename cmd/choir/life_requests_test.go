@@ -14,7 +14,8 @@ func (l *life) servingShop() *lifeShop {
 	return nil
 }
 
-// narrow asks a recommender with exclude and candidates. The other items must keep their order.
+// narrow requests recommendations with exclude and candidates. The remaining items must keep their
+// order.
 func (l *life) narrow() bool {
 	s := l.servingShop()
 	if s == nil || l.kind.label != nil {
@@ -30,7 +31,7 @@ func (l *life) narrow() bool {
 		}
 		return reply, slices.DeleteFunc(reply.Outputs[0].Data, func(item any) bool { return item == "" })
 	}
-	all := l.values[l.growth()] // the release may lack some
+	all := l.values[l.growth()] // the release may lack some of these items
 	exclude, candidates := []string{pick(l, all...), pick(l, all...)}, all[l.rng.IntN(len(all)):]
 	before, want := ask(map[string]any{})
 	want = slices.DeleteFunc(want, func(item any) bool {
@@ -44,8 +45,8 @@ func (l *life) narrow() bool {
 	return true
 }
 
-// feedbackInParts tells outcomes one by one, repeats one, and corrects it: the items of a new
-// customer's basket, or the rows of a batch.
+// feedbackInParts sends outcomes one at a time, then repeats one and corrects it. The outcomes are
+// the items of a new customer's basket, or the rows of a batch.
 func (l *life) feedbackInParts() bool {
 	s := l.servingShop()
 	if s == nil {

@@ -10,32 +10,32 @@ import (
 	"choir.example/node/store"
 )
 
-// rawRow is a row as a shop's export has it, with an id, a customer and a time. A table has x, z, way
-// and a label; a purchase has the earlier purchases, and an item as its label.
+// rawRow is a row of a shop's export, with an id, a customer and a time. A tabular row has x, z,
+// way and a label. A purchase has the customer's earlier purchases, and an item as its label.
 type rawRow struct {
-	id, at   int64 // 0 in feedback
+	id, at   int64 // 0 for feedback rows
 	x, z     float64
 	way      string
 	customer int64
 	history  []string
 	label    any
 
-	validates bool // it came as feedback, and the node has made it a validation row
+	validates bool // true if the node assigned this feedback row to the validation split
 }
 
-// labelKind is what the test knows of a kind of label. It shares no code with the product. values are
-// the categories or items of a schema.
+// labelKind is the test's own description of a kind of label; it shares no code with choir. The
+// values parameters are the categories or items of a schema.
 type labelKind struct {
 	name       string
 	schema     func(values []string) string
 	label      func(r *rawRow, signal float64) any // nil for purchases
-	good, weak []string                            // keys of jobs
+	good, weak []string                            // settings of good and weak jobs
 	metric     string
-	sign       float64 // -1: less is better
+	sign       float64 // -1 if a lower metric is better
 	measure    func(rows []*rawRow, answers []servedAnswer) float64
 }
 
-// servedAnswer has the outputs for one row, by name.
+// servedAnswer holds the outputs of the prediction for one row, by name.
 type servedAnswer map[string][]any
 
 func (a servedAnswer) number(output string) float64 { return a[output][0].(float64) }
@@ -91,7 +91,7 @@ var labelKinds = []labelKind{
 		weakJob, "ndcg@10", 1, discountedGain},
 }
 
-// pairsInOrder is the AUC.
+// pairsInOrder computes the AUC.
 func pairsInOrder(rows []*rawRow, answers []servedAnswer) float64 {
 	scores, sum := map[any][]float64{}, 0
 	for i, r := range rows {
@@ -105,7 +105,7 @@ func pairsInOrder(rows []*rawRow, answers []servedAnswer) float64 {
 	return float64(sum) / float64(2*len(scores[true])*len(scores[false]))
 }
 
-// discountedGain is NDCG@10. An item ranks behind those of the same score.
+// discountedGain computes NDCG@10. An item is ranked after other items with the same score.
 func discountedGain(rows []*rawRow, answers []servedAnswer) (gain float64) {
 	for i, r := range rows {
 		rank, scores := slices.Index(answers[i]["items"], r.label), answers[i]["scores"]
@@ -119,13 +119,14 @@ func discountedGain(rows []*rawRow, answers []servedAnswer) (gain float64) {
 	return gain / float64(len(rows))
 }
 
-// drawRows returns rows of a schema, and their file. Wrong rows teach the opposite.
+// drawRows returns random rows for a schema version, and a file that contains them. If wrong is
+// true, the labels follow the opposite rule.
 func (l *life) drawRows(n, growth int, wrong bool) (rows []*rawRow, file string) {
 	values, sign := len(l.values[growth]), 1
 	if wrong {
 		sign = -1
 	}
-	for l.kind.label == nil && len(rows) < n { // a customer buys four items in their order
+	for l.kind.label == nil && len(rows) < n { // each customer buys four consecutive items
 		var history []string
 		l.customers++
 		for k, first := 0, values+l.rng.IntN(values); k < 4; k++ {
@@ -150,7 +151,7 @@ func (l *life) drawRows(n, growth int, wrong bool) (rows []*rawRow, file string)
 	return rows, l.export(rows)
 }
 
-// export returns the file of rows.
+// export returns the rows as the text of a file.
 func (l *life) export(rows []*rawRow) string {
 	var b strings.Builder
 	for _, r := range rows {
@@ -166,7 +167,7 @@ func (l *life) export(rows []*rawRow) string {
 	return "id,customer,at,x,z,way,y\n" + b.String()
 }
 
-// servedReply is a node's reply to a prediction.
+// servedReply is a node's response to a prediction request.
 type servedReply struct {
 	Version    uint64 `json:"model_version,string"`
 	Parameters struct {
@@ -180,13 +181,13 @@ type servedReply struct {
 	}
 }
 
-// ask sends raw rows to a shop's shared model. With byCustomer the node looks up the history of a
-// purchase.
+// ask requests predictions for raw rows from a shop's federated model. If byCustomer is true, the
+// node looks up each customer's purchase history.
 func (l *life) ask(s *lifeShop, rows []*rawRow, byCustomer bool) (servedReply, []servedAnswer) {
 	return l.askFor("shared", s, rows, byCustomer)
 }
 
-// askFor is ask for the shared or the personal answer.
+// askFor is like ask but selects the federated or the personal model.
 func (l *life) askFor(
 	answer string, s *lifeShop, rows []*rawRow, byCustomer bool,
 ) (servedReply, []servedAnswer) {
@@ -225,14 +226,15 @@ func (l *life) askFor(
 	return reply, answers
 }
 
-// judged returns a shop's validation rows. Those of feedback stand among its training rows, because
-// they belong to its customers.
+// judged returns a shop's validation rows. The test keeps feedback rows in s.train even if the node
+// uses them for validation, because they belong to the same customers.
 func (s *lifeShop) judged() []*rawRow {
 	feedback := slices.DeleteFunc(slices.Clone(s.train), func(r *rawRow) bool { return !r.validates })
 	return slices.Concat(s.validation, feedback)
 }
 
-// keepFeedback notes a row that a shop has just taken as feedback, with the part that it got.
+// keepFeedback records a row that a shop has just accepted as feedback, and the split it was
+// assigned to.
 func (l *life) keepFeedback(s *lifeShop, row *rawRow) {
 	status, err := s.node.Status()
 	l.must(err)
@@ -240,7 +242,7 @@ func (l *life) keepFeedback(s *lifeShop, row *rawRow) {
 	s.train = append(s.train, row)
 }
 
-// nextPurchase returns a row with all that a customer has bought at a shop.
+// nextPurchase returns a row whose history is everything that a customer has bought at a shop.
 func (s *lifeShop) nextPurchase(customer int64) *rawRow {
 	next := &rawRow{customer: customer}
 	for _, r := range s.train {

@@ -38,7 +38,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// life is a federation under test, and what its users know of it.
+// life is a federation under test, together with the reference model of what its users expect.
 type life struct {
 	lifeModel
 	t    *testing.T
@@ -48,8 +48,8 @@ type life struct {
 	dir  string
 
 	network         *federation.Network
-	coordinators    int    // that have run; the last one runs
-	address, root   string // of that one; fingerprint
+	coordinators    int    // number started so far; only the last one is running
+	address, root   string // the running coordinator's address; the root's fingerprint
 	stopCoordinator func()
 	shops           []*lifeShop
 	stops           []func()
@@ -64,20 +64,20 @@ type life struct {
 type lifeShop struct {
 	name string
 	line slowline.Link
-	node *node.Node // nil while it is off
+	node *node.Node // nil while the shop is off
 	port *bufconn.Listener
 	stop func()
 
-	knows             string // address of a coordinator
-	fingerprint       string // line for files of peers
-	growth            int    // of its schema
+	knows             string // coordinator address that the shop has stored
+	fingerprint       string // the shop's line in a file of pinned peers
+	growth            int    // version of the shop's schema
 	train, validation []*rawRow
-	imports           []lifeImport // of training rows
+	imports           []lifeImport // imports of training rows
 	erased            *rawRow      // a row of the last deleted import or erased customer, or nil
-	blocked           []*rawRow    // of erased customers
-	notes             []int64      // customers of the rows in its second table
-	pinned            time.Time    // since when its owner demands masks; zero: never
-	alone             bool         // it trains models alone
+	blocked           []*rawRow    // rows of erased customers
+	notes             []int64      // customers of the rows in the shop's second table
+	pinned            time.Time    // when the owner began to require masks; zero if never
+	alone             bool         // true if the shop trains local models
 }
 
 type lifeImport struct {
@@ -87,7 +87,8 @@ type lifeImport struct {
 
 func newLife(t *testing.T, seed uint64) *life {
 	time.Sleep(time.Until(time.Date(2040, 1, 1, 0, 0, 0, 0, time.UTC)))
-	dir, err := os.MkdirTemp("/dev/shm", "choir-life-") // a life syncs thousands of files
+	// in memory, because a test syncs thousands of files
+	dir, err := os.MkdirTemp("/dev/shm", "choir-life-")
 	if err != nil {
 		dir = t.TempDir()
 	}
@@ -101,11 +102,11 @@ func (l *life) end() {
 	for _, stop := range slices.Backward(l.stops) {
 		stop()
 	}
-	time.Sleep(time.Minute) // gossip's timers run out
+	time.Sleep(time.Minute) // let the gossip timers expire
 	_ = os.RemoveAll(l.dir)
 }
 
-// tell adds a line to the story that a failure prints.
+// tell adds a line to the trace that is printed on failure.
 func (l *life) tell(format string, args ...any) {
 	line := strings.ReplaceAll(fmt.Sprintf(format, args...), l.dir+"/", "")
 	l.story = append(l.story, line)
@@ -134,16 +135,17 @@ func (l *life) write(name, format string, args ...any) string {
 	return l.path(name)
 }
 
-// command runs choir, as the operator unless the line names a context. ./ is the life's directory. A
-// command that waits is interrupted after half a minute.
+// command runs choir, as the operator unless the line names a context. ./ refers to the test's
+// directory. A command that blocks is interrupted after 30 seconds.
 func (l *life) command(line string) (out, messages string, ok bool) {
 	if !strings.Contains(line, "--context") {
 		line += " --context ./ops"
 	}
 	ctx, cancel := context.WithTimeout(l.t.Context(), 30*time.Second)
 	defer cancel()
-	// A command that opens a stopped node lowers the memory limit of the process and then restores
-	// it. Two parallel lives could leave it low, and the garbage collector would run all the time.
+	// A command that opens a stopped node lowers the process's memory limit and then restores it.
+	// Two parallel tests could leave the limit low, and the garbage collector would then run
+	// constantly.
 	defer debug.SetMemoryLimit(math.MaxInt64)
 	var stdout, stderr strings.Builder
 	code := run(ctx, strings.Fields(strings.ReplaceAll(line, "./", l.dir+"/")),
@@ -154,7 +156,7 @@ func (l *life) command(line string) (out, messages string, ok bool) {
 	return stdout.String(), stderr.String(), code == exitOK
 }
 
-// try runs a command that may be refused, and tells of it.
+// try runs a command that is allowed to fail, and adds it to the trace.
 func (l *life) try(format string, args ...any) (out string, ok bool) {
 	line := fmt.Sprintf(format, args...)
 	out, messages, ok := l.command(line)
@@ -185,7 +187,7 @@ func (l *life) flags() client.ListFlags {
 		OutputFlag: cli.OutputFlag{Output: "json"}}
 }
 
-// daemon runs f until the returned function is called, or the life ends.
+// daemon runs f until the returned function is called or the test ends.
 func (l *life) daemon(f func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(l.t.Context())
 	var wg sync.WaitGroup
@@ -201,7 +203,7 @@ func (l *life) daemon(f func(context.Context) error) (stop func()) {
 
 const lifeRoot = "--root-key ./root.key --passphrase-file ./pass"
 
-// foundCluster makes a federation of a coordinator and an officer.
+// foundCluster creates a federation with one coordinator and an officer.
 func (l *life) foundCluster() {
 	l.write("pass", "many voices, one song\n")
 	l.bootstrapCoordinator()
@@ -213,7 +215,7 @@ func (l *life) foundCluster() {
 	l.choir("credential install ./olga.crt --context ./olga --from ./ops")
 }
 
-// found adds four shops with rows.
+// found creates the federation and adds four shops with rows.
 func (l *life) found() {
 	l.foundCluster()
 	l.writeSchema()
@@ -226,7 +228,8 @@ func (l *life) found() {
 		l.switchOn(s)
 		l.setSchema(s)
 		l.importRows(s, store.Train, 160, false)
-		l.importRows(s, store.Validation, 40+80*(i/3), false) // only the last compares releases
+		// only the last shop has enough rows to compare releases
+		l.importRows(s, store.Validation, 40+80*(i/3), false)
 	}
 }
 
@@ -236,7 +239,7 @@ func (l *life) configureCoordinator(address string) {
 	l.write("c.yaml", "name: c%[1]d\ndir: c%[1]d\ncluster: shop\naddress: %s\n", l.coordinators, address)
 }
 
-// bootstrapCoordinator is choir coordinator --bootstrap.
+// bootstrapCoordinator is the equivalent of choir coordinator --bootstrap.
 func (l *life) bootstrapCoordinator() {
 	c := new(commandLine).Coordinator.Run
 	c.Operator, c.Context = "ops", l.path("ops")
@@ -247,7 +250,8 @@ func (l *life) bootstrapCoordinator() {
 	})
 }
 
-// joinCoordinator is choir coordinator --join. The new coordinator waits for its approval.
+// joinCoordinator is the equivalent of choir coordinator --join. The new coordinator waits for
+// approval.
 func (l *life) joinCoordinator(address string) {
 	c := new(commandLine).Coordinator.Run
 	c.Join = l.token("coordinator")
@@ -255,14 +259,15 @@ func (l *life) joinCoordinator(address string) {
 	l.startCoordinator(c.JoinFederation)
 }
 
-// enrol is the first step of choir node --join-file.
+// enrol performs the first step of choir node --join-file.
 func (l *life) enrol(cfg node.Config, deps node.Deps) {
 	c := new(commandLine).Node.Run
 	c.Join, c.Context = l.token("node"), l.path("ops")
 	l.must(c.Enrol(l.t.Context(), cfg, deps))
 }
 
-// startCoordinator is choir coordinator on the network in memory. furnish may be nil.
+// startCoordinator is the equivalent of choir coordinator on the in-memory network. If furnish is
+// not nil, it is called first to prepare the coordinator.
 func (l *life) startCoordinator(furnish func(context.Context, coordinator.Config, coordinator.Deps) error) {
 	file, err := coordinatorfile.Read(l.path("c.yaml"))
 	l.must(err)
@@ -293,7 +298,8 @@ func (l *life) token(role string) string {
 	return l.path("token")
 }
 
-// switchOn is choir node without sockets. A shop that knows no address any more gets a token.
+// switchOn is the equivalent of choir node, without sockets. A shop that has no valid coordinator
+// address gets a new token.
 func (l *life) switchOn(s *lifeShop) {
 	file, err := localnode.ReadConfig(l.path(s.name + ".yaml"))
 	l.must(err)
@@ -328,8 +334,8 @@ func (l *life) writeSchema() {
 		strings.Replace(l.kind.schema(l.values[l.growth()]), "ID", id, 1))
 }
 
-// setSchema gives a shop the newest schema. A running node has no control socket here, so this and
-// the steps that import and delete rows call its store.
+// setSchema gives a shop the newest schema. Running nodes have no control socket in this test, so
+// this step and those that import and delete rows call the store directly.
 func (l *life) setSchema(s *lifeShop) {
 	s.growth = l.growth()
 	path := l.path(fmt.Sprintf("schema-%d.yaml", s.growth))
@@ -365,7 +371,8 @@ func (l *life) importFile(s *lifeShop, name string, part store.Part, text string
 	return done
 }
 
-// post calls a shop's prediction server about the model. It returns the text of an error.
+// post sends a request about the model to a shop's prediction server. It returns the error message,
+// if any.
 func (l *life) post(s *lifeShop, route string, body, into any) (refusal string) {
 	text, err := json.Marshal(body)
 	l.must(err)

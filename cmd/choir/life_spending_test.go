@@ -8,8 +8,8 @@ import (
 	"choir.example/cmd/choir/internal/view"
 )
 
-// checkSpending compares the coordinators' running sums, which have been through snapshots and
-// restores, with those that the verifier computes from the log.
+// checkSpending compares the coordinators' running totals of privacy spending, which have been
+// through snapshots and restores, with the totals that the verifier computes from the log.
 func (l *life) checkSpending(bundle string) {
 	var verified, live struct{ Spending []view.Spending }
 	said, err := l.verify(bundle, "json")

@@ -13,7 +13,8 @@ import (
 	"choir.example/node/store"
 )
 
-// lifeOperation is something that users do. It reports whether it happened; a refusal is no fault.
+// lifeOperation is a user action. It reports whether the action took place; a rejected action is
+// not a test failure.
 type lifeOperation struct {
 	name   string
 	weight int
@@ -78,7 +79,7 @@ func operationNamed(name string) lifeOperation {
 		func(op lifeOperation) bool { return op.name == name })]
 }
 
-// pick returns one of some things, or the zero value.
+// pick returns a random one of its arguments, or the zero value if there are none.
 func pick[T any](l *life, of ...T) (one T) {
 	draw := l.rng.Float64()
 	if len(of) > 0 {
@@ -93,16 +94,17 @@ func (l *life) someJob() string {
 
 func (l *life) someVersion() uint64 { return max(pick(l, l.releases...).Version, 1) }
 
-// submit submits a good or a weak job, mostly for the newest schema. Mostly the officer approves it.
+// submit submits a good or a weak job, usually for the newest schema. The officer usually approves
+// it.
 func (l *life) submit(keys string) bool {
 	growth := pick(l, l.growth(), l.growth(), max(l.growth()-1, 0))
 	return l.submitAs(l.jobName(), growth, pick(l, pick(l, l.kind.good, l.kind.weak)...)+"\n"+keys)
 }
 
-// jobName names the job of this step.
+// jobName returns the job name for the current step.
 func (l *life) jobName() string { return fmt.Sprint("j", l.taken[len(l.taken)-1].number) }
 
-// submitAs submits a job with these keys for one of the schemas.
+// submitAs submits a job with the given keys for the given schema version.
 func (l *life) submitAs(name string, growth int, keys string) bool {
 	keys = fmt.Sprintf("schema: schema-%d.yaml\n%s", growth, keys)
 	l.tell("   %s", strings.ReplaceAll(keys, "\n", "; "))
@@ -152,7 +154,7 @@ func (l *life) importSome() bool {
 	return true
 }
 
-// deleteImport deletes training rows that a shop has imported after its first ones.
+// deleteImport deletes one of a shop's imports of training rows, other than the initial one.
 func (l *life) deleteImport() bool {
 	s := pick(l, slices.DeleteFunc(slices.Clone(l.shops),
 		func(s *lifeShop) bool { return len(s.imports) < 2 })...)
@@ -174,7 +176,8 @@ func (l *life) deleteImport() bool {
 	return true
 }
 
-// grow adds a value at the front of the list, within it or at its end. One shop may lag behind.
+// grow adds a category or item at the start, in the middle or at the end of the schema's list. One
+// shop may keep the old schema.
 func (l *life) grow() bool {
 	old := l.values[l.growth()]
 	grown := slices.Insert(slices.Clone(old), pick(l, 0, len(old)/2, len(old)), fmt.Sprint("v", len(old)))
@@ -188,7 +191,7 @@ func (l *life) grow() bool {
 	return true
 }
 
-// push pushes the last model of a job, to be measured by the nodes or on public rows.
+// push pushes the last model of a job, to be evaluated by the nodes or on public rows.
 func (l *life) push() bool {
 	from, flags := l.someJob(), pick(l, "", "", "--canary 50%")
 	if _, ok := l.try("job model %s --to ./model.safetensors --force", from); !ok {
@@ -203,7 +206,7 @@ func (l *life) push() bool {
 	return l.pushAs(job, "./model.safetensors "+flags)
 }
 
-// pushAs pushes a file with flags, and notes its job.
+// pushAs pushes a file with the given flags, and records the resulting job.
 func (l *life) pushAs(job lifeJob, arguments string) bool {
 	out, ok := l.try("model push %s --name m -o json", arguments)
 	l.listJobs()
@@ -217,16 +220,17 @@ func (l *life) pushAs(job lifeJob, arguments string) bool {
 		l.printedRelease(out)
 	} else {
 		l.listReleases()
-		if pushed != "" { // its release must not precede the approval
+		if pushed != "" { // the release must not appear before the approval
 			l.mostlyApprove(pushed)
 		}
 	}
 	return ok
 }
 
-// printedRelease returns the release that a command has printed. It must be listed, and published.
+// printedRelease returns the release that a command has printed. The release must be listed and
+// published.
 func (l *life) printedRelease(out string) lifeRelease {
-	var printed struct{ Version, Release uint64 } // push prints its job, again and again
+	var printed struct{ Version, Release uint64 } // push prints its job's status repeatedly
 	for line := range strings.Lines(out) {
 		l.must(json.Unmarshal([]byte(line), &printed))
 	}
@@ -285,7 +289,7 @@ func (l *life) controlJob() bool {
 
 func (l *life) requireOfficer() bool {
 	l.choir("cluster policy --officer required --context ./olga")
-	l.listReleases() // those from before need no approval
+	l.listReleases() // earlier releases need no approval
 	l.required = true
 	return true
 }
@@ -298,7 +302,8 @@ func (l *life) decide(decision, job string) bool {
 	return ok
 }
 
-// anotherLike returns a row for feedback. Only a recommender is told whose it is.
+// anotherLike returns a copy of a random row to use as feedback. It includes the customer only for
+// a recommender.
 func (l *life) anotherLike(s *lifeShop) rawRow {
 	row := *pick(l, s.train...)
 	row.id, row.at = 0, 0
@@ -308,7 +313,7 @@ func (l *life) anotherLike(s *lifeShop) rawRow {
 	return row
 }
 
-// feedback tells the outcome of a prediction, which becomes a row.
+// feedback reports the outcome of a prediction, which the node stores as a row.
 func (l *life) feedback() bool {
 	s := l.servingShop()
 	if s == nil {
@@ -328,7 +333,7 @@ func (l *life) feedback() bool {
 	return refusal == ""
 }
 
-// switchNode switches a shop off, or the one on that is off.
+// switchNode switches a shop off or, if one is already off, switches that shop on.
 func (l *life) switchNode() bool {
 	s := pick(l, l.shops...)
 	if i := slices.IndexFunc(l.shops, func(s *lifeShop) bool { return s.node == nil }); i >= 0 &&
@@ -379,7 +384,8 @@ func (l *life) backUp() bool {
 	return true
 }
 
-// restore loses the coordinator. A restore drops approvals, and keeps halts.
+// restore simulates losing the coordinator and restores it from a backup. A restore drops approvals
+// and keeps halts.
 func (l *life) restore() bool {
 	if l.backup == nil {
 		return false

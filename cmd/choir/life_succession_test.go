@@ -10,7 +10,8 @@ import (
 	"choir.example/node"
 )
 
-// succeedOldTill lets a shop take over from an old machine, whose table it does not keep.
+// succeedOldTill makes a shop the successor of an old machine, then drops the table that it
+// inherited.
 func (l *life) succeedOldTill() bool {
 	s, old := pick(l, l.running()...), fmt.Sprint("old", l.taken[len(l.taken)-1].number)
 	if s == nil {

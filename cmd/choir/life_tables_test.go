@@ -10,10 +10,10 @@ import (
 	"choir.example/node/store"
 )
 
-// lifeKeep is so long that only the rows of letRowsExpire grow too old.
+// lifeKeep is a retention period so long that only the rows of letRowsExpire expire.
 const lifeKeep = 7300 * 24 * time.Hour
 
-// keyed reports whether the rows of this life have a key.
+// keyed reports whether the rows in this test run have a key column.
 func (l *life) keyed() bool { return l.seed/uint64(len(labelKinds))%2 == 0 }
 
 // table returns the name of the table that jobs train on.
@@ -24,8 +24,8 @@ func (l *life) table() string {
 	return "orders"
 }
 
-// exportAgain imports some rows that a shop has, those of its erased customers, and new ones. Of the
-// known rows of a table, one has changed.
+// exportAgain imports a mix of rows that a shop already has, rows of its erased customers, and new
+// rows. For tabular data, one of the existing rows is modified.
 func (l *life) exportAgain() bool {
 	s := pick(l, l.shops...)
 	added, _ := l.drawRows(8, s.growth, false)
@@ -49,7 +49,7 @@ func (l *life) exportAgain() bool {
 	return true
 }
 
-// postRows sends new rows and those of erased customers, and sends them again.
+// postRows sends new rows and rows of erased customers, then sends them all again.
 func (l *life) postRows() bool {
 	s := pick(l, l.running()...)
 	if s == nil {
@@ -92,7 +92,8 @@ func (l *life) fillAnotherTable() bool {
 	return true
 }
 
-// owned runs data show or data erase, and returns the number of rows that it names.
+// owned runs data show or data erase for a customer, and returns the number of rows that the
+// command reports.
 func (l *life) owned(s *lifeShop, command string, customer int64) (rows int) {
 	owned, err := new(store.Owned), error(nil)
 	switch id := fmt.Sprint(customer); {
@@ -116,7 +117,7 @@ func (l *life) owned(s *lifeShop, command string, customer int64) (rows int) {
 	return rows
 }
 
-// eraseCustomer erases the first customer of a shop, or the last, who may have given feedback.
+// eraseCustomer erases a shop's first customer, or its last customer, who may have given feedback.
 func (l *life) eraseCustomer() bool {
 	s := pick(l, l.shops...)
 	gone := pick(l, s.train[0], s.train[len(s.train)-1])
@@ -141,7 +142,7 @@ func (l *life) eraseCustomer() bool {
 	return true
 }
 
-// letRowsExpire imports a customer's rows a minute before they are too old.
+// letRowsExpire imports a customer's rows one minute before they expire.
 func (l *life) letRowsExpire() bool {
 	s := pick(l, l.shops...)
 	rows, _ := l.drawRows(4, s.growth, false)

@@ -22,7 +22,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// addRounds continues a job. That ends its approval, which the officer mostly gives again.
+// addRounds continues a job. This invalidates its approval, which the officer usually renews.
 func (l *life) addRounds() bool {
 	job := l.someJob()
 	_, ok := l.try("job continue %s --rounds 1", job)
@@ -41,7 +41,7 @@ func (l *life) outgrown(job string) {
 	}
 }
 
-// checkActs checks that every act in the log has its person and time.
+// checkActs checks that every user action in the audit log records the user and the time.
 func (l *life) checkActs() []oversight.Act {
 	var log struct{ Acts []oversight.Act }
 	f, c := l.flags(), new(commandLine).Audit.Log
@@ -84,7 +84,7 @@ func (l *life) report(flags string) string {
 	return html.UnescapeString(string(page))
 }
 
-// says fails unless a text has all the parts, and nothing that reverses text.
+// says checks that text contains all the parts and no characters that reverse the text direction.
 func (l *life) says(text string, parts ...string) {
 	for _, part := range parts {
 		if !strings.Contains(text, part) || strings.Contains(text, "\u202e") {
@@ -93,7 +93,7 @@ func (l *life) says(text string, parts ...string) {
 	}
 }
 
-// tellStory runs one story with real commands, a coordinator and nodes, in virtual time.
+// tellStory runs an end-to-end test with real commands, a coordinator and nodes, in virtual time.
 func tellStory(t *testing.T, story func(*life)) {
 	t.Parallel()
 	op := lifeOperation{name: t.Name(), do: func(l *life) bool { story(l); return true }}
@@ -154,7 +154,7 @@ func TestTermsReadTheSameEverywhere(t *testing.T) {
 	})
 }
 
-// skip lets days pass while all machines are off.
+// skip advances the clock by some days while all machines are off.
 func (l *life) skip(days int) {
 	for _, s := range l.shops {
 		s.stop()
@@ -181,7 +181,7 @@ func TestAnApprovalHasLimits(t *testing.T) {
 			}
 		}
 		waits := func(job, why string) {
-			delete(l.decisions, job) // a release is a fault from here on
+			delete(l.decisions, job) // from here on, a release fails the test
 			l.settle()
 			l.says(l.choir("job show %s", job), "waits for an officer's approval, because it "+why)
 			l.says(l.console("/jobs/"+job), why)
@@ -190,7 +190,7 @@ func TestAnApprovalHasLimits(t *testing.T) {
 		l.choir("job continue j --rounds 2")
 		waits("j", "has more rounds than were approved")
 		l.says(l.choir("job show j"), "at most 3, with 2 that operators added")
-		approve("", 2) // the end date stays
+		approve("", 2) // the end date is kept
 
 		l.submitSmall("daily", "every: 24h")
 		l.choir("job approve daily --until 2040-01-01 --context ./olga")

@@ -14,17 +14,18 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// This is a model-based test of a federation's life. A seed draws a kind of label and a sequence of
-// what users do. Real commands, coordinators and nodes do it in virtual time.
+// This is a model-based test of a federation's life cycle. A seed selects a kind of label and a
+// sequence of user actions. Real commands, coordinators and nodes perform the actions in virtual
+// time.
 //
-//	life_steps_test.go    what users do; a new feature adds a row to lifeOperations
-//	life_requests_test.go those that narrow an answer or give feedback in parts
-//	life_tables_test.go   those that feed tables again, erase customers and let rows expire
-//	life_masks_test.go    those that train with masks, or demand them
-//	life_query_test.go    the one that asks the fleet a question
-//	life_recall_test.go   recalls, also in stories of their own
-//	life_change_test.go   a story in which a recurring job forgets rows
-//	life_checks_test.go   the model, and what must hold after each step
+//	life_steps_test.go    user actions; a new feature adds a row to lifeOperations
+//	life_requests_test.go actions that filter recommendations or send feedback in parts
+//	life_tables_test.go   actions that import rows again, erase customers and let rows expire
+//	life_masks_test.go    actions that use or require secure aggregation
+//	life_query_test.go    the action that runs a query on the fleet
+//	life_recall_test.go   recalls, as actions and as separate tests
+//	life_change_test.go   a test in which a recurring job trains on recent rows only
+//	life_checks_test.go   the reference model, and the invariants checked after each step
 //	life_rows_test.go     raw rows of each kind of label, and their metrics
 //	life_site_test.go     the daemons and commands
 
@@ -33,7 +34,8 @@ const lifeSteps = 24
 // lifeOnly lists the steps to replay with full logs, such as "0,4,7". Empty means all steps.
 func lifeOnly() string { return tier.Setting("STEPS") }
 
-// lifeStep is an operation with its own chance, so that it does the same when others are left out.
+// lifeStep is an operation with its own random seed, so that it behaves the same when other steps
+// are omitted.
 type lifeStep struct {
 	lifeOperation
 	number int
@@ -60,7 +62,7 @@ func TestLife(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			mu.Lock()
-			enough := counts["failed seeds"] > 0 // shrinking is slow, and more of the same says little
+			enough := counts["failed seeds"] > 0 // shrinking is slow, and further failures add little
 			mu.Unlock()
 			if enough {
 				tier.Unsupported(t, "another seed has failed")
@@ -78,15 +80,16 @@ func TestLife(t *testing.T) {
 	}
 }
 
-// drawLife draws the steps of a seed. Each seed favours other operations, so that rare pairs meet.
+// drawLife generates the steps for a seed. Each seed favours different operations, so that rare
+// combinations occur.
 func drawLife(seed uint64) (steps []lifeStep) {
 	rng := rand.New(rand.NewPCG(seed, math.MaxUint64))
 	var urn []lifeOperation
 	for _, op := range lifeOperations {
 		urn = append(urn, slices.Repeat([]lifeOperation{op}, op.weight*(1+2*rng.IntN(2)))...)
 	}
-	// Some changes matter only to the steps after them, so many lives make them early.
-	early := map[int]string{0: "train"} // little can be done without a release
+	// Some changes affect only later steps, so many runs make them early.
+	early := map[int]string{0: "train"} // most steps need a release
 	if rng.IntN(2) == 0 {
 		early[1+rng.IntN(3)] = "grow the schema"
 	}
@@ -105,14 +108,14 @@ func drawLife(seed uint64) (steps []lifeStep) {
 	return steps
 }
 
-// lifeFault is a broken rule. It ends a life as a panic.
+// lifeFault describes a violated invariant. It is raised as a panic to end the run.
 type lifeFault struct{ rule, text string }
 
 func (l *life) failf(rule, format string, args ...any) {
 	panic(&lifeFault{rule, fmt.Sprintf(format, args...)})
 }
 
-// faultOf returns the rule that f breaks, or nil.
+// faultOf returns the invariant that f violates, or nil.
 func faultOf(f func()) (fault *lifeFault) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -125,7 +128,7 @@ func faultOf(f func()) (fault *lifeFault) {
 	return nil
 }
 
-// runLife takes steps until one breaks a rule.
+// runLife performs steps until one violates an invariant.
 func runLife(t *testing.T, seed uint64, steps []lifeStep) (l *life) {
 	synctest.Test(t, func(t *testing.T) {
 		l = newLife(t, seed)
@@ -149,7 +152,8 @@ func runLife(t *testing.T, seed uint64, steps []lifeStep) (l *life) {
 	return l
 }
 
-// shrinkLife leaves out steps, first many and then single ones, while the same rule breaks.
+// shrinkLife minimises a failing run. It removes steps, first in groups and then one by one, as
+// long as the same invariant is violated.
 func shrinkLife(t *testing.T, l *life) *life {
 	for size := len(l.taken) / 2; size > 0 && lifeOnly() == ""; size /= 2 {
 		for i := 0; i+size < len(l.taken); {

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// tracePrediction leads from the id of a prediction to the release that answered it.
+// tracePrediction traces a prediction id back to the release that made the prediction.
 func (l *life) tracePrediction() bool {
 	s := l.servingShop()
 	if s == nil {
 		return false
 	}
 	reply, _ := l.ask(s, []*rawRow{new(l.anotherLike(s))}, true)
-	if l.release(reply.Version).Version == 0 { // a restore has lost it
+	if l.release(reply.Version).Version == 0 { // a restore has lost the release
 		return false
 	}
 	out := l.choir("audit trace %s", reply.Parameters.Prediction)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// submitWindowed trains with differential privacy on the last days, which only a key allows. A shop
-// that takes part must show what those days have spent, and nothing for rows to come.
+// submitWindowed trains with differential privacy on a window of recent days, which requires a key
+// column. A participating shop must show the budget spent for those days, and none for future rows.
 func (l *life) submitWindowed() bool {
 	name, user := fmt.Sprint("j", l.taken[len(l.taken)-1].number), ""
 	if l.kind.label == nil {

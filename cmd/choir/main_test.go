@@ -27,7 +27,7 @@ func TestExitCodesOfWrongUsage(t *testing.T) {
 	for _, test := range []struct {
 		args string
 		code int
-		err  string // in what is said on standard error
+		err  string // expected in standard error
 	}{
 		{"demo --coordinators 2", exitUsage, "add --no-kill"},
 		{"demo --coordinators 1", exitUsage, "add --no-kill"},

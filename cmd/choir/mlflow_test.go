@@ -22,7 +22,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// testdata/mlflow.txtar reports to a real MLflow server, and reads what that has stored.
+// testdata/mlflow.txtar reports to a real MLflow server, and reads back what the server stored.
 func TestMLflow(t *testing.T) {
 	tier.MLflow.Require(t)
 	server := startMLflow(t, python.With(t, "mlflow"))
@@ -43,7 +43,8 @@ func TestMLflow(t *testing.T) {
 	})
 }
 
-// startMLflow starts a server on loopback that contacts nobody, and returns its address.
+// startMLflow starts an MLflow server on loopback that makes no outbound connections, and returns
+// its address.
 func startMLflow(t *testing.T, python string) string {
 	port, dir := freeport.Port(t), t.TempDir()
 	log, err := os.Create(filepath.Join(dir, "log"))
@@ -94,8 +95,8 @@ func mlflowWorkspace(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// runs EXPERIMENT prints the runs in $MLFLOW_WORKSPACE on $SERVER, the newest first. Each metric
-// has all its values.
+// runs EXPERIMENT prints the runs in $MLFLOW_WORKSPACE on $SERVER, newest first, with all values of
+// each metric.
 func mlflowRuns(ts *testscript.TestScript, _ bool, args []string) {
 	ask := func(path, body string, into any) {
 		method := map[bool]string{true: "GET", false: "POST"}[body == ""]

@@ -29,7 +29,7 @@ const (
 var exportHeader = []string{"order", "placed", "category", "channel", "items", "amount", "weight",
 	"discount", "shipping", "returned"}
 
-// export is the lines of a file, the header first.
+// export holds the lines of a file, starting with the header.
 type export [][]string
 
 func (e export) csv() []byte {
@@ -48,7 +48,7 @@ func (e export) clone() export {
 	return all
 }
 
-// product is a category of a shop.
+// product is a product category of a shop.
 type product struct {
 	name                    string
 	price, weight, returned float64
@@ -56,13 +56,13 @@ type product struct {
 }
 
 // exportingShop writes an export each night. It has seasons, sales and closed days. It adds
-// products, raises its prices by a fifth in a year, and doubles in the middle of it.
+// products, raises its prices by a fifth over a year, and doubles in size at mid-year.
 type exportingShop struct {
 	rng      *rand.Rand
-	orders   float64 // on an average first day
+	orders   float64 // average orders per day at the start
 	products []product
 	last     int64      // number of the last order
-	open     [][]string // yesterday's orders whose outcome was not known, with that outcome
+	open     [][]string // yesterday's orders that were exported without an outcome, now with it
 	known    int        // orders that were exported with their outcome
 }
 
@@ -83,7 +83,7 @@ func (s *exportingShop) addProduct(name string) {
 
 func season(day, peak int) float64 { return 1 + .7*math.Cos(2*math.Pi*float64(day-peak)/365) }
 
-// night returns the export of a day, counted from the start of the shop.
+// night returns the export for a day, counted from the shop's first day.
 func (s *exportingShop) night(day int, date time.Time) export {
 	if day > 30 && day%23 == 0 {
 		s.addProduct(fmt.Sprintf("new line %c", 'A'+day/23))
@@ -151,14 +151,15 @@ func numberIn(field string) float64 {
 	return x
 }
 
-// mistake spoils an export.
+// mistake is an error that corrupts an export.
 type mistake struct {
 	what  string
-	named string // a pattern for the column or the kind, which the refusal must name
+	named string // pattern for the column or kind of error that the rejection must name
 	spoil func(export) []byte
 }
 
-// inField changes a field in the rows that where picks; i counts from 0 to 1.
+// inField changes a field in the rows that where selects. i is a row's relative position, from 0 to
+// 1.
 func inField(
 	field int, where func(i float64, row []string) bool, change func(string) string,
 ) func(export) []byte {
@@ -184,7 +185,8 @@ func inYen(field string) string              { return fmt.Sprintf("¥%.0f", 160*
 func withFifteenDigits(field string) string  { return field[:15] + "0" }
 func withExponent(field string) string       { return field[:1] + "," + field[1:15] + "E+15" }
 
-// withTotal adds a row of totals, with a word in some field, at the end or below the header.
+// withTotal adds a totals row, with word in the given field, at the end of the file or directly
+// below the header.
 func withTotal(word string, field int, first bool) func(export) []byte {
 	return func(e export) []byte {
 		total := make([]string, len(exportHeader))
@@ -240,7 +242,7 @@ func withFormulas(result string) func(export) []byte {
 				`</workbook>`},
 			{"xl/sheet.xml", "<worksheet><sheetData>" + rows.String() + "</sheetData></worksheet>"},
 		} {
-			w, _ := z.Create(part[0]) // a buffer takes everything
+			w, _ := z.Create(part[0]) // writing to a buffer cannot fail
 			fmt.Fprint(w, part[1])
 		}
 		_ = z.Close()

@@ -19,8 +19,8 @@ import (
 // publicTable is a public data set that a shop could have exported period by period.
 type publicTable struct {
 	file, label string
-	period      func(row []string) string // sorts as time does
-	shop        int                       // the field that tells shops apart
+	period      func(row []string) string // must sort chronologically
+	shop        int                       // index of the field that identifies the shop
 }
 
 func dayOfMinute(field int) func([]string) string {
@@ -40,7 +40,8 @@ var publicTables = []publicTable{
 	}, 13},
 }
 
-// Real tables, cut into days, months or years, pass: whole, and as two of their shops have them.
+// Real data sets, split into days, months or years, import successfully. Each is tested whole and
+// with the rows of two individual shops.
 func TestPublicTablesByPeriod(t *testing.T) {
 	tier.Datasets.Require(t)
 	dir := tier.DataDir(t)
@@ -77,7 +78,8 @@ func readPublic(t *testing.T, path string) [][]string {
 	return rows
 }
 
-// byPeriod drafts from the first periods with 300 rows together, and imports the others singly.
+// byPeriod drafts a schema from the first periods that total 300 rows, and imports the other
+// periods one by one.
 func (n nightly) byPeriod(table publicTable, rows [][]string, shop string) {
 	periods := map[string][][]string{}
 	for _, row := range rows[1:] {

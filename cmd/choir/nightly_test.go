@@ -13,7 +13,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// nightlyOrders is the number of orders on one of the first days of TestAYearOfExports.
+// nightlyOrders is the number of orders per day at the start of TestAYearOfExports.
 const nightlyOrders = 40
 
 // nightly is a stopped node whose owner imports exports.
@@ -28,7 +28,8 @@ func withNightly(t *testing.T, story func(n nightly)) {
 			n.bootstrapCoordinator()
 			n.write("n1.yaml", "name: n1\ndir: n1\n")
 			n.switchOn(&lifeShop{name: "n1"})
-			for _, stop := range slices.Backward(n.stops) { // idle days would cost more than imports
+			// simulating idle days would be slower than the imports
+			for _, stop := range slices.Backward(n.stops) {
 				stop()
 			}
 			story(n)
@@ -39,7 +40,7 @@ func withNightly(t *testing.T, story func(n nightly)) {
 	})
 }
 
-// load imports a file, and returns all that the command says.
+// load imports a file and returns all of the command's output.
 func (n nightly) load(file []byte, flags string) (said string, ok bool) {
 	n.write("export", "%s", file)
 	out, messages, ok := n.command("data import --config ./n1.yaml ./export " + flags)
@@ -65,7 +66,7 @@ func (n nightly) stored() (schema string, rows int) {
 }
 
 // A shop drafts its schema from one month, and then imports each night for a year without any flag.
-// On twenty days its first attempt has a mistake.
+// On twenty days, the first export that it tries contains a mistake.
 func TestAYearOfExports(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -97,7 +98,7 @@ func TestAYearOfExports(t *testing.T) {
 	})
 }
 
-// firstMonth drafts a schema, takes up the key that it suggests, and imports.
+// firstMonth drafts a schema, adopts the key that the draft suggests, and imports the rows.
 func (n nightly) firstMonth(shop *exportingShop, start time.Time) {
 	month := export{exportHeader}
 	for day := range 30 {
@@ -116,8 +117,8 @@ func (n nightly) firstMonth(shop *exportingShop, start time.Time) {
 	}
 }
 
-// spoilt returns the number of lines that a mistake adds or changes, but for rows without an
-// outcome, which are not read. It is at least 1 if the number of lines changes.
+// spoilt returns the number of lines that a mistake adds or changes. Rows without an outcome are
+// not counted, because they are not read. The result is at least 1 if the number of lines changes.
 func (m mistake) spoilt(right export) (lines int) {
 	was, is := string(right.csv()), string(m.spoil(right.clone()))
 	for line := range strings.Lines(is) {
@@ -133,8 +134,9 @@ func (m mistake) spoilt(right export) (lines int) {
 
 var namesALine = regexp.MustCompile(`export:\d+|lines? \d+`)
 
-// wantNamed wants a spoilt export to be refused, with the place and a cure, and to leave nothing.
-// Another seed may choose a shop in which a mistake spoils too few rows for that; a warning then does.
+// wantNamed checks that a corrupted export is rejected with the location of the error and a fix,
+// and that the table is unchanged. With a non-default seed, a mistake may affect too few rows for a
+// rejection; a warning is then enough.
 func (n nightly) wantNamed(day int, m mistake, right export) {
 	schema, rows := n.stored()
 	said, ok := n.load(m.spoil(right.clone()), "")

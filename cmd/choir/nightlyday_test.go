@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// A shop drafts from one day. The next day's rows differ only in their date, and a day later the
-// shop follows the draft's comments on the columns that had one value.
+// A shop drafts a schema from one day. The next day's rows differ only in their date. A day later,
+// the shop follows the draft's comments about the columns that had a single value.
 func TestDraftFromOneDay(t *testing.T) {
 	t.Parallel()
 	day := func(same string) []byte {
@@ -35,7 +35,8 @@ func TestDraftFromOneDay(t *testing.T) {
 	})
 }
 
-// In a small file, rounded keys are too few to be sure of. If they repeat, that is the cause.
+// A small file has too few keys to be sure that they were rounded. If such keys repeat, the error
+// names rounding as the cause.
 func TestKeysThatRepeatAreBlamedOnRounding(t *testing.T) {
 	t.Parallel()
 	withNightly(t, func(n nightly) {

@@ -25,14 +25,14 @@ columns:
   - {name: back, kind: boolean}
 `
 
-// wantLoaded imports a file, and wants the command to say something.
+// wantLoaded imports a file and checks that the output contains want.
 func (n nightly) wantLoaded(file, flags, want string) {
 	if said, ok := n.load([]byte(file), flags); !ok || !strings.Contains(said, want) {
 		n.t.Errorf("import %s: %s\nwant %q", flags, said, want)
 	}
 }
 
-// wantListed wants choir data list to say something.
+// wantListed checks that the output of choir data list contains want.
 func (n nightly) wantListed(table, want string) {
 	said := n.choir("data list --config ./n1.yaml --table %s", table)
 	if !strings.Contains(said, want) {
@@ -81,8 +81,8 @@ columns:
 	})
 }
 
-// Setting the zone must not count as setting the words that rows have brought, which would then
-// outlive those rows.
+// Setting the time zone must not turn the vocabulary learnt from rows into declared values, which
+// would outlive those rows.
 func TestAZoneDeclaresNoGrownWord(t *testing.T) {
 	t.Parallel()
 	withNightly(t, func(n nightly) {
@@ -100,7 +100,7 @@ func TestAZoneDeclaresNoGrownWord(t *testing.T) {
 	})
 }
 
-// saveRelease gives the node a release of orders with a zone, as if it had fetched it.
+// saveRelease gives the node a release for orders with a time zone, as if the node had fetched it.
 func (n nightly) saveRelease(zone string) (plain *schemas.Schema) {
 	n.write("n1.yaml", "name: n1\ndir: n1\nvariant: float32\n")
 	plain, err := rowsfile.ReadTableSchema(

@@ -10,8 +10,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// The pages of an experiment and of a sweep fit a telephone, follow its light or dark setting, and
-// start with the accuracy.
+// The pages of an experiment and of a sweep fit a phone's screen, follow its light or dark mode,
+// and start with the accuracy.
 func TestPagesInABrowser(t *testing.T) {
 	tier.Programs.Require(t)
 	dir := t.TempDir()

@@ -62,7 +62,7 @@ func smallPNG(t *testing.T, picture image.Image, part image.Rectangle) []byte {
 	return file.Bytes()
 }
 
-// tryPicture photographs the top of the quickstart's page.
+// tryPicture takes a screenshot of the top of the quickstart's page.
 func tryPicture(t *testing.T) []byte {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
@@ -116,7 +116,7 @@ rounds: 40
 	return chart
 }
 
-// The parties of a round, by the x coordinate of their lifelines.
+// The participants of a round, each given as the x coordinate of its lifeline in the diagram.
 const (
 	nodeLine     = 90
 	followerLine = 380
@@ -124,11 +124,11 @@ const (
 )
 
 // roundMessages are the steps of "A round" in docs/explanation/architecture.md, for a node that
-// polls a follower. A party that sends to itself is working.
+// polls a follower. A message from a participant to itself represents local work.
 var roundMessages = []struct {
 	from, to int
 	text     string
-	logged   bool // an entry of the raft log
+	logged   bool // true for an entry of the Raft log
 }{
 	{leaderLine, leaderLine, "1 plan: wait for nodes", false},
 	{leaderLine, followerLine, "2 open: OpenRound", true},

@@ -18,7 +18,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Nodes and commands use the proxy in the environment, and report its refusal.
+// Nodes and commands use the proxy set in the environment, and report it if the proxy rejects them.
 func TestBehindAProxy(t *testing.T) {
 	asked := make(chan string, 10)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// A probe's exit code says whether a daemon is ready, and its output why not.
+// A probe's exit code shows whether a daemon is ready. If it is not, the output gives the reason.
 func TestReadyProbe(t *testing.T) {
 	t.Parallel()
 	var code int

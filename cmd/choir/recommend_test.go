@@ -11,12 +11,13 @@ import (
 	"choir.example/node/store"
 )
 
-// inShops tells a story in a federation of TestLife whose customers buy items in their order. Each
-// job checks the rules of a life, such as that served answers have the reported metric.
+// inShops runs a test in a TestLife federation whose customers buy items in a fixed order. After
+// each job it checks the invariants of TestLife, for example that served predictions match the
+// reported metric.
 func inShops(t *testing.T, story func(l *life)) {
 	synctest.Test(t, func(t *testing.T) {
 		items := slices.IndexFunc(labelKinds, func(k labelKind) bool { return k.label == nil })
-		l := newLife(t, uint64(items+len(labelKinds))) // a seed without keys
+		l := newLife(t, uint64(items+len(labelKinds))) // a seed whose rows have no key column
 		defer l.end()
 		if l.fault = faultOf(func() { l.found(); story(l) }); l.fault != nil {
 			t.Errorf("%s: %s\n%s", l.fault.rule, l.fault.text, strings.Join(l.story, "\n"))
@@ -24,7 +25,7 @@ func inShops(t *testing.T, story func(l *life)) {
 	})
 }
 
-// train runs a job of the newest schema, which the first shop must then serve.
+// train runs a job on the newest schema, and checks that the first shop then serves its release.
 func (l *life) train(keys string) (job string) {
 	job = fmt.Sprint("j", len(l.jobs))
 	l.tell("%s: %s", job, strings.ReplaceAll(keys, "\n", "; "))
@@ -38,13 +39,13 @@ func (l *life) train(keys string) (job string) {
 	return job
 }
 
-// offers returns the first shop's items for a history.
+// offers returns the items that the first shop recommends for a purchase history.
 func (l *life) offers(history ...string) []any {
 	_, answers := l.ask(l.shops[0], []*rawRow{{history: history}}, false)
 	return answers[0]["items"]
 }
 
-// wantOrder checks that the served model knows what follows the items v1 to v10.
+// wantOrder checks that the served model predicts the next item after each of v1 to v10.
 func (l *life) wantOrder() {
 	for i := 1; i <= 10; i++ {
 		if got := l.offers(fmt.Sprint("v", i-1), fmt.Sprint("v", i)); got[0] != fmt.Sprint("v", i+1) {
@@ -92,7 +93,8 @@ func TestRecommendersTrainOnWhenTheCatalogueGrows(t *testing.T) {
 				l.failf(ruleWorks, "%s has not learnt %s", how, item)
 			}
 		}
-		// These jobs learn next to nothing, so only their start can know the order.
+		// These jobs learn almost nothing, so they can predict the order only if their starting
+		// model does.
 		l.train(itemNetwork(.02) + "rounds: 3")
 		recurring := itemNetwork(1e-6) + "rounds: 1\nevery: 24h"
 		for range 2 {
@@ -110,7 +112,7 @@ func TestRecommendersTrainOnWhenTheCatalogueGrows(t *testing.T) {
 	})
 }
 
-// importMilk imports customers who buy v0 with every other purchase.
+// importMilk imports customers for whom every second purchase is v0.
 func (l *life) importMilk(s *lifeShop, part store.Part, customers int) {
 	file := "customer,at,item\n"
 	for range customers {

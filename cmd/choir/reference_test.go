@@ -58,7 +58,8 @@ func TestReference(t *testing.T) {
 	}
 }
 
-// daemonDefaults reads files that have only the keys without a fixed default, and clears those.
+// daemonDefaults returns the daemons' default configurations. It reads files that set only the keys
+// without a fixed default, then clears those keys.
 func daemonDefaults(t *testing.T) (localnode.File, coordinatorfile.File) {
 	t.Helper()
 	file := func(text string) string {
@@ -80,12 +81,13 @@ func daemonDefaults(t *testing.T) (localnode.File, coordinatorfile.File) {
 	return n, c
 }
 
-// reference is the page while it is written.
+// reference holds the state of the reference page while it is generated.
 type reference struct {
 	*testing.T
-	page     strings.Builder
-	sections map[reflect.Type]string // key under which a struct is described; others link there
-	packages map[string][]*ast.File  // by import path
+	page strings.Builder
+	// the key under which each struct is described; other uses link to it
+	sections map[reflect.Type]string
+	packages map[string][]*ast.File // by import path
 }
 
 // section writes the table of a struct's keys, and then a section for each struct inside it.
@@ -115,7 +117,7 @@ func (r *reference) section(heading, prefix, about string, defaults reflect.Valu
 	}
 }
 
-// structIn returns the struct that a value is or holds, or the zero Value.
+// structIn returns v if it is a struct, the struct that v contains, or else the zero Value.
 func structIn(v reflect.Value) reflect.Value {
 	switch v.Kind() {
 	case reflect.Struct:
@@ -165,10 +167,11 @@ func splitDefault(comment string) (text, stated string) {
 	return strings.TrimSuffix(comment, m[0]), m[1] + m[2]
 }
 
-// wholeUnits drops the zeros at the end of a duration, as in 24h0m0s.
+// wholeUnits removes trailing zero units from a duration such as 24h0m0s.
 var wholeUnits = strings.NewReplacer("h0m0s", "h", "m0s", "m")
 
-// defaultOf prefers the value that the program sets, then the tag usual, then the comment's word.
+// defaultOf returns a field's default. It prefers the value that choir sets, then the "usual"
+// struct tag, then the default stated in the field's comment.
 func defaultOf(f yamlfile.Field, stated string) string {
 	v := f.Value
 	if said := cmp.Or(f.ZeroDefault, stated); v.IsZero() && said != "" {
@@ -187,7 +190,8 @@ func defaultOf(f yamlfile.Field, stated string) string {
 	return fmt.Sprint(v.Interface())
 }
 
-// comment returns the comment of the field that has a key, in a struct or in one that it embeds.
+// comment returns the comment of the field with the given key, in a struct or in one of its
+// embedded structs.
 func (r *reference) comment(t reflect.Type, key string) string {
 	for _, field := range reflect.VisibleFields(t) {
 		if field.Tag.Get("yaml") != key {
@@ -206,7 +210,7 @@ func (r *reference) comment(t reflect.Type, key string) string {
 	return ""
 }
 
-// declaration finds a struct in the source of the package that defines it, behind any alias.
+// declaration finds a struct in the source of the package that defines it, following any aliases.
 func (r *reference) declaration(importPath, name string) *ast.StructType {
 	for _, file := range r.source(importPath) {
 		for n := range ast.Preorder(file) {
@@ -214,7 +218,7 @@ func (r *reference) declaration(importPath, name string) *ast.StructType {
 				if s, ok := spec.Type.(*ast.StructType); ok {
 					return s
 				}
-				if s, ok := spec.Type.(*ast.SelectorExpr); ok { // defined by another package's struct
+				if s, ok := spec.Type.(*ast.SelectorExpr); ok { // defined as a struct from another package
 					return r.declaration(importOf(file, s), s.Sel.Name)
 				}
 			}
@@ -258,8 +262,8 @@ func (r *reference) source(importPath string) []*ast.File {
 
 var pageName = regexp.MustCompile(`docs/([a-z-]+/([a-z-]+\.md)(#[a-z-]+)?)`)
 
-// markdown turns a comment into a table's cell. It links pages, and spells out the choices where
-// the comment names the function that lists them.
+// markdown converts a comment to a table cell. It links to pages, and lists the allowed values
+// where the comment names the function that returns them.
 func markdown(comment string) string {
 	for function, choices := range map[string][]string{
 		"Architectures": model.Architectures(), "Kinds": model.Kinds(), "Losses": model.Losses(),

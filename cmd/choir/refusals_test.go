@@ -11,7 +11,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// openRefusal returns the refusal of a table after which it has taken no file.
+// openRefusal returns the kind of a table's last rejected import, unless a later import has
+// succeeded.
 func (n nightly) openRefusal(name string) (kind importlog.Kind) {
 	box, err := seal.OpenKeys(filepath.Join(n.dir, "n1", "keys"), rand.Reader)
 	n.must(err)
@@ -49,7 +50,7 @@ func TestATableLearnsOfRefusalsThatNeverReachIt(t *testing.T) {
 			{"./a.csv", importlog.ImportedBefore},
 			{"./b.csv", ""},
 			{"./calls.csv --schema ./calls.yaml", ""},
-			{"./gone.csv", ""}, // nobody knows for which table
+			{"./gone.csv", ""}, // the target table is unknown
 			{"./gone.csv --schema ./calls.yaml", ""},
 			{"./gone.csv --schema ./visits.yaml", importlog.Unreadable},
 		} {

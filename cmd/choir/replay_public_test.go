@@ -16,9 +16,9 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// A default recurring job follows two public tables, and a rule that switches. Trees reach a goal,
-// which is near what boosted trees on pooled rows reach if they try four windows in each period.
-// The network comes within 5 % of it. Each replay takes minutes.
+// A default recurring job tracks two public data sets and a synthetic one whose rule changes. Trees
+// must reach a target close to that of pooled boosted trees that try four windows in each period.
+// The network must come within 5 % of the target. Each replay takes minutes.
 func TestReplayReachesItsGoals(t *testing.T) {
 	tier.Datasets.Require(t)
 	dir := tier.DataDir(t)
@@ -61,7 +61,8 @@ func TestReplayReachesItsGoals(t *testing.T) {
 	}
 }
 
-// loansByYear has the loans in a random order within their year, with the sector of their industry.
+// loansByYear returns the loans in random order within each year, with the sector of their
+// industry.
 func loansByYear(t *testing.T, dir string) [][]string {
 	const lender, industry, year, defaulted = 0, 2, 3, 14
 	rows := readPublic(t, filepath.Join(dir, "sba-loans/loans.csv.gz"))
@@ -78,7 +79,7 @@ func loansByYear(t *testing.T, dir string) [][]string {
 	return rows
 }
 
-// taxiByTwoDays has the minutes of trips as their label.
+// taxiByTwoDays returns taxi trips with their duration in minutes as the label.
 func taxiByTwoDays(t *testing.T, dir string) [][]string {
 	rows := [][]string{{"zone", "dropoff", "miles", "hour", "weekday", "label", "period"}}
 	for _, trip := range readPublic(t, filepath.Join(dir, "green-taxi/trips.csv.gz"))[1:] {
@@ -90,7 +91,8 @@ func taxiByTwoDays(t *testing.T, dir string) [][]string {
 	return rows
 }
 
-// switchingRule has orders whose returns move from invoices to wallets in period 12 of 20.
+// switchingRule returns orders whose returns shift from invoice to wallet payments in period 12 of
+// 20.
 func switchingRule(*testing.T, string) [][]string {
 	rng, rows := rand.New(rand.NewPCG(0, 0)), [][]string{{"amount", "paid", "label", "period"}}
 	for i := range 20 * 600 {

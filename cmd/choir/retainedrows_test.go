@@ -7,7 +7,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// comeBack lets a node leave with its rows, and enrols another name in its directory.
+// comeBack makes a node leave while keeping its rows, then enrols a node with a new name in the
+// same directory.
 func (m *removal) comeBack(old *lifeShop, name string) *lifeShop {
 	old.stop()
 	m.choir("node leave --config ./%s.yaml --receipt ./receipt --keep-rows --yes", old.name)
@@ -21,7 +22,7 @@ func (m *removal) comeBack(old *lifeShop, name string) *lifeShop {
 func TestKeptRowsKeepWhatTheyHaveSpent(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
-	for _, limit := range []string{ownLimit, ""} { // the owner's, or the officer's
+	for _, limit := range []string{ownLimit, ""} { // the node owner's limit, or the officer's cap
 		moveShop(t, limit, func(m *removal, n1 *lifeShop) {
 			if limit == "" {
 				m.capAt(3)
@@ -41,7 +42,7 @@ func TestTheOfficerRepeatsAnErasureForASuccessor(t *testing.T) {
 	t.Parallel()
 	moveShop(t, "erasures: {delay: 5m}", func(m *removal, n1 *lifeShop) {
 		m.capAt(3)
-		m.on(n1, true, "", "data drop visits --yes") // it has no owner column
+		m.on(n1, true, "", "data drop visits --yes") // the table has no owner column
 		m.addLetters(n1, true, "anna", "bo")
 		m.on(n1, true, "", "data backup ./early")
 		first := m.order("anna", "--nodes n1")
@@ -67,7 +68,7 @@ func TestTheOfficerRepeatsAnErasureForASuccessor(t *testing.T) {
 			m.wantText(messages, want)
 		}
 
-		m.comeBack(n1, "n4") // kept rows may never have seen an order, either
+		m.comeBack(n1, "n4") // the kept rows may also have missed an erasure order
 		m.wantOutstanding(first, "n4:inherited")
 	})
 }

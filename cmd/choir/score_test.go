@@ -30,7 +30,7 @@ columns:
   - {name: returned, kind: boolean, required: true}
 `
 
-// ordersFile returns n made-up orders as csv, german or jsonl.
+// ordersFile returns n synthetic orders in the format "csv", "german" or "jsonl".
 func ordersFile(n int, form string) []byte {
 	var b bytes.Buffer
 	header := "order,at,price,discount,items,category,member,returned\n"

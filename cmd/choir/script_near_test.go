@@ -10,8 +10,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// near OUTPUT FILE TOLERANCE compares an output in the answer that post printed with the numbers in
-// a file. The tolerance is relative to the largest of them.
+// near OUTPUT FILE TOLERANCE compares an output in the response that post printed with the numbers
+// in a file. The tolerance is relative to the largest of those numbers.
 func near(ts *testscript.TestScript, neg bool, args []string) {
 	var answer struct {
 		Outputs []struct {

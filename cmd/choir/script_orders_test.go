@@ -9,8 +9,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// orders FILE FROM TO [german] writes the orders with these numbers. Most shoes come back. A German
-// file has semicolons and decimal commas.
+// orders FILE FROM TO [german] writes the orders numbered FROM to TO. Most shoes are returned. A
+// German file has semicolons and decimal commas.
 func orders(ts *testscript.TestScript, _ bool, args []string) {
 	from, err := strconv.Atoi(args[1])
 	ts.Check(err)

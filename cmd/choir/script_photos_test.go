@@ -14,8 +14,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// photos DIR N writes N noisy images into each of DIR/red and DIR/blue: PNG of 224 × 224 pixels and
-// larger JPEG in turn.
+// photos DIR N writes N noisy images into each of DIR/red and DIR/blue, alternating between PNGs of
+// 224 × 224 pixels and larger JPEGs.
 func photos(ts *testscript.TestScript, _ bool, args []string) {
 	n, err := strconv.Atoi(args[1])
 	ts.Check(err)

@@ -12,9 +12,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// questions FILE SEED ROWS writes questions with their intents: delivery, refund or card. It also
-// writes two tiny encoders, which know their words, to the folders tiny and other, unless tiny
-// exists.
+// questions FILE SEED ROWS writes questions with their intents: delivery, refund or card. Unless
+// the directory tiny exists, it also writes two tiny encoders for the questions' vocabulary to the
+// directories tiny and other.
 func questions(ts *testscript.TestScript, _ bool, args []string) {
 	if _, err := os.Stat(ts.MkAbs("tiny")); err != nil {
 		ts.Check(os.CopyFS(ts.MkAbs("tiny"), encodertest.Folder(1)))

@@ -28,14 +28,15 @@ import (
 
 // Scripts wait more than they compute, so several run at the same time unless -parallel is set.
 func TestMain(m *testing.M) {
-	if err := flag.Set("test.parallel", "4"); err != nil { // the command line is read afterwards
+	// the command line is parsed later and overrides this
+	if err := flag.Set("test.parallel", "4"); err != nil {
 		panic(err)
 	}
 	testscript.Main(m, map[string]func(){"choir": cheap, "program": main})
 }
 
-// cheap is main with a cheap scrypt for passphrases, because the scripts open keys a hundred times.
-// strength.txtar runs main itself.
+// cheap runs main with weak scrypt parameters, because the scripts decrypt keys about a hundred
+// times. strength.txtar runs the real main.
 func cheap() {
 	const work = 4
 	os.Exit(runProcess(&cli.Terminal{Out: os.Stdout, Err: os.Stderr, ScryptWork: work}))
@@ -58,7 +59,8 @@ func TestLimitScripts(t *testing.T) {
 	runScripts(t, "limits")
 }
 
-// A script's folder is its suite, so it must be in one of those above, and must not skip itself.
+// A script's directory determines its test tier, so every script must be in one of the directories
+// above and must not skip itself.
 func TestEveryScriptBelongsToATier(t *testing.T) {
 	known := regexp.MustCompile(`^(unit|long|programs|limits)/[^/]+\.txtar$`)
 	skips := regexp.MustCompile(`(?m)^(\[.*\] )?(skip|stop)( |$)`)
@@ -78,11 +80,12 @@ func TestEveryScriptBelongsToATier(t *testing.T) {
 	}
 }
 
-// runScripts runs a folder of testdata/script. Each file is an end-to-end test, whose commands are
-// separate processes of this program.
+// runScripts runs the scripts in a subdirectory of testdata/script. Each file is an end-to-end test
+// whose commands run as separate choir processes.
 func runScripts(t *testing.T, folder string) {
 	t.Parallel()
-	program.TrackFiles(t, "../../model/internal/classic/testdata") // through $EXAMPLES/..
+	// scripts read it through $EXAMPLES/..
+	program.TrackFiles(t, "../../model/internal/classic/testdata")
 	program.TrackFiles(t, "../../model/internal/importer/testdata")
 	inputs := []string{
 		"SAMPLES=" + program.TrackFiles(t, "../../internal/data/readers/testdata/typed"),
@@ -145,17 +148,17 @@ func until(ts *testscript.TestScript, _ bool, args []string) {
 				cmd.Env = append(cmd.Env, key+"="+value)
 			}
 		}
-		out, _ := cmd.CombinedOutput() // only the output counts
+		out, _ := cmd.CombinedOutput() // only the output matters
 		if said = string(out); want.MatchString(said) {
 			return
 		}
-		// leave the processors to the other processes
+		// Leave CPU time for the other processes.
 		time.Sleep(min(max(100*time.Millisecond, 4*time.Since(start)), time.Second))
 	}
 	ts.Fatalf("%s never printed %q; last it said\n%s", strings.Join(args[1:], " "), args[0], said)
 }
 
-// post URL FILE sends a file with the bearer token $TOKEN, and prints the status and the answer.
+// post URL FILE sends a file with the bearer token $TOKEN, and prints the status and the response.
 func post(ts *testscript.TestScript, _ bool, args []string) {
 	r, err := http.NewRequest("POST", args[0], strings.NewReader(ts.ReadFile(args[1])))
 	ts.Check(err)

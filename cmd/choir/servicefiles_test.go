@@ -27,7 +27,8 @@ func unit(t *testing.T, name string) map[string]string {
 	return keys
 }
 
-// systemd always restarts a node, but not a coordinator that refuses its own log again and again.
+// systemd always restarts a node, but does not keep restarting a coordinator that rejects its own
+// log.
 func TestUnitsStartAgain(t *testing.T) {
 	t.Parallel()
 	if u := unit(t, "choir-node.service"); u["Restart"] != "always" ||
@@ -41,7 +42,7 @@ func TestUnitsStartAgain(t *testing.T) {
 	}
 }
 
-// Go reads how many connections may wait to be accepted from /proc/sys.
+// Go reads the maximum listen backlog from /proc/sys, so the units must not hide that directory.
 func TestUnitsShowTheKernelsLimits(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"choir-node.service", "choir-coordinator.service"} {
@@ -51,7 +52,7 @@ func TestUnitsShowTheKernelsLimits(t *testing.T) {
 	}
 }
 
-// The command that waits for a sweep on Kubernetes also ends if the sweep fails.
+// The command that waits for a sweep on Kubernetes also exits if the sweep fails.
 func TestKubernetesWaitEnds(t *testing.T) {
 	t.Parallel()
 	b, err := os.ReadFile(filepath.Join("..", "..", "deploy", "kubernetes", "sweep.yaml"))
@@ -64,8 +65,8 @@ func TestKubernetesWaitEnds(t *testing.T) {
 	}
 }
 
-// The daemons accept the configurations beside the units. Their directory is the one that the unit
-// lets them write.
+// The daemons accept the configuration files next to the systemd units. Each data directory is the
+// one that the unit makes writable.
 func TestServiceConfigurations(t *testing.T) {
 	t.Parallel()
 	coordinator, err := coordinatorfile.Read("../../deploy/systemd/coordinator.yaml")

@@ -11,7 +11,8 @@ import (
 	"choir.example/simulate"
 )
 
-// quick learns from the rows of each kind of example, and from a file of 40 rows.
+// The experiment "quick" learns from the rows of each kind of example, and from a file of only 40
+// rows.
 func TestQuickFollowsTheRows(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

@@ -22,11 +22,12 @@ import (
 // removal is a federation in virtual time whose one shop moves between machines.
 type removal struct {
 	*life
-	policy     string // of each machine
-	jobs, rows int    // so far
+	policy     string // the policy of every machine
+	jobs, rows int    // counts so far
 }
 
-// moveShop runs a story. It begins with node n1, which has rows and has spent nothing.
+// moveShop runs an end-to-end test that starts with node n1, which has rows and has spent no
+// privacy budget.
 func moveShop(t *testing.T, policy string, story func(m *removal, n1 *lifeShop)) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &removal{life: newLife(t, 0), policy: policy}
@@ -39,7 +40,7 @@ func moveShop(t *testing.T, policy string, story func(m *removal, n1 *lifeShop))
 			n1 := m.machine("n1")
 			m.fill(n1)
 			story(m, n1)
-			m.choir("audit export ./log.bundle") // which verifies it
+			m.choir("audit export ./log.bundle") // the export also verifies the log
 		})
 		if fault != nil {
 			t.Fatal(fault.text)
@@ -54,7 +55,7 @@ func (m *removal) machine(name string) *lifeShop {
 	return s
 }
 
-// on runs a command on a machine, whose node is stopped meanwhile, and wants some text of it.
+// on runs a command on a machine, with its node stopped, and checks that the output contains want.
 func (m *removal) on(s *lifeShop, succeeds bool, want, line string) {
 	s.stop()
 	if strings.HasPrefix(line, "data backup") || strings.HasPrefix(line, "data restore") {
@@ -87,7 +88,7 @@ func (m *removal) capAt(epsilon int) {
 	m.choir("cluster policy --epsilon %d --context ./olga", epsilon)
 }
 
-// train runs a private job, and wants exactly these nodes to finish it.
+// train runs a private job and checks that exactly the nodes in want complete it.
 func (m *removal) train(epsilon float64, keys string, all []*lifeShop, want ...*lifeShop) {
 	m.jobs++
 	name := fmt.Sprint("j", m.jobs)
@@ -172,14 +173,14 @@ func TestFinalLedgerPassesWhatIsLeftToOneSuccessor(t *testing.T) {
 		m.train(2.5, "", shops(n2, n3))
 		m.train(1.5, "", shops(n2, n3), n2)
 
-		spent := m.status(n2).Spent.Epsilon // neither the backup nor the final ledger takes it back
+		spent := m.status(n2).Spent.Epsilon // neither the backup nor the final ledger may reduce this
 		m.on(n2, true, "", "data drop visits --yes")
 		m.on(n2, true, "has succeeded n1", "data restore ./early --final-ledger ./final")
 		m.wantSpent(n2, spent, 0)
 	})
 }
 
-// Without a policy only the coordinators' cap protects the rows.
+// Without a node policy, only the coordinators' epsilon cap protects the rows.
 func TestCapFollowsTheRows(t *testing.T) {
 	t.Parallel()
 	moveShop(t, "", func(m *removal, n1 *lifeShop) {
@@ -257,7 +258,7 @@ func TestRowsAfterARestoreHaveTheirOwnBudget(t *testing.T) {
 		n1.stop()
 		n2 := m.machine("n2")
 		m.on(n2, true, "rows up to 2040-01-01 count as spent", "data restore ./early")
-		m.fill(n2) // what the backup lacks
+		m.fill(n2) // rows that are not in the backup
 		n2.stop()
 		m.stopCoordinator()
 		time.Sleep(48 * time.Hour)
@@ -285,7 +286,7 @@ func TestRowsThatWereNeverProtectedRestoreWithoutAWord(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		m.wantSpent(n2, 0, 0)
 		m.train(3, "", shops(n2), n2)
-		m.on(n3, true, "", "data restore ./early") // but now they have paid
+		m.on(n3, true, "", "data restore ./early") // by now, budget has been spent on these rows
 		m.on(n3, true, "node n2 has paid for private jobs", "node status")
 		m.train(1, "", shops(n2, n3), n2)
 	})

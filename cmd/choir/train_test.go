@@ -10,13 +10,13 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// trainAndTest trains in one place and returns the figures of the test part.
+// trainAndTest trains centrally and returns the metrics on the test split.
 func trainAndTest(t *testing.T, args ...string) map[string]float64 {
 	t.Helper()
 	return trainAndMeasure(t, args...).Test
 }
 
-// parts are figures by name.
+// parts holds the metrics of each split, by name.
 type parts struct{ Validation, Test map[string]float64 }
 
 func trainAndMeasure(t *testing.T, args ...string) (done parts) {
@@ -31,7 +31,7 @@ func trainAndMeasure(t *testing.T, args ...string) (done parts) {
 	return done
 }
 
-// Central training reaches this AUC on the test part of the built-in data.
+// Central training reaches the required AUC on the test split of the built-in data.
 func TestCentralShoppers(t *testing.T) {
 	tier.Long.Require(t)
 	for name, floor := range map[string]float64{"logistic": .912, "mlp": .925, "svm": .90} {
@@ -53,7 +53,7 @@ func publicData(t *testing.T, name string) string {
 	return filepath.Join(dir, name)
 }
 
-// Images: the required accuracy of mlp, and the accuracy of a convolutional network after one
+// On images, mlp reaches the required accuracy, and so does a convolutional network after one
 // epoch.
 func TestCentralImages(t *testing.T) {
 	tier.Datasets.Require(t)
@@ -74,7 +74,8 @@ func TestCentralImages(t *testing.T) {
 	}
 }
 
-// Texts: the accuracy after a training of seconds, which is also the best.
+// On texts, a few seconds of training reach the required accuracy. Longer training does not improve
+// it.
 func TestCentralTexts(t *testing.T) {
 	tier.Datasets.Require(t)
 	got := trainAndTest(t, "--data", "banking77", "--from", publicData(t, "banking77"), "--model",
@@ -84,8 +85,8 @@ func TestCentralTexts(t *testing.T) {
 	}
 }
 
-// Characters: the loss of a small recurrent network after two epochs, in nats a character. Guessing
-// by frequency has 3.3.
+// On characters, a small recurrent network reaches the required loss, in nats per character, after
+// two epochs. Predicting by character frequency gives 3.3.
 func TestCentralCharacters(t *testing.T) {
 	tier.Datasets.Require(t)
 	dir := publicData(t, "tinyshakespeare")

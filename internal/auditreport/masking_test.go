@@ -7,7 +7,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// maskedRecords has two groups. The second fails in round 1, and round 2 is void.
+// maskedRecords returns a log with two groups. The second group fails in round 1, and round 2 is
+// void.
 func maskedRecords(rounds uint64) []audit.Record {
 	records := []audit.Record{&audit.Genesis{Cluster: "shop"},
 		&audit.Decision{Action: audit.DecidePolicy, Masks: audit.Masks{HideAmong: 2, Colluders: 1}},
@@ -48,9 +49,10 @@ func TestPageShowsMaskedRounds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The second decision says nothing of masks, and keeps them.
+	// The second decision does not mention masks, so they remain required.
 	for text, want := range map[string]int{
-		"masks: required, with at least hide_among 2 and colluders 1":  4, // also summary and act
+		// also in the summary and the list of actions
+		"masks: required, with at least hide_among 2 and colluders 1":  4,
 		"Masked by secure aggregation":                                 1,
 		"1 of 2 groups counted, threshold 3, 6 of 7 survived":          1,
 		">2 groups, threshold 3, 6 of 7 survived":                      99,

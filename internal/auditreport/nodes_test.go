@@ -26,7 +26,8 @@ func wantOnPage(t *testing.T, r *Report, texts ...string) string {
 	return string(page)
 }
 
-// Order 1 is done on January 5, order 2 on January 6 by one node only, and order 3 is of January 7.
+// Order 1 is carried out on January 5, order 2 on January 6 by one node only, and order 3 is issued
+// on January 7.
 func TestOrdersAsOfThePeriodsEnd(t *testing.T) {
 	done := func(node string, order uint64, ms int64) audit.Record {
 		return &audit.OrdersConfirmed{Confirmations: []audit.Confirmation{
@@ -70,7 +71,8 @@ func TestWithdrawalsAndSuccessionsAreNoIncidents(t *testing.T) {
 	wantOnPage(t, r, "node a withdrew", "node c succeeded b")
 }
 
-// Two rounds on two days read a window of two days, so only the day between pays twice.
+// Two rounds on consecutive days each read a two-day window, so only the day in both windows is
+// charged twice.
 func TestEpsilonByPeriod(t *testing.T) {
 	price, budget := dp.Gaussian(10, 1), dp.Budget(3, 1e-5)
 	r := New([]audit.Record{&audit.Genesis{}, &audit.Enrolled{Node: "a"},

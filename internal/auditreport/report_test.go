@@ -9,7 +9,8 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// baseRecords has an unprotected job on January 2, and a private one on January 3 and 4.
+// baseRecords returns a log with an unprotected job on January 2, and a private job on January 3
+// and 4.
 func baseRecords() []audit.Record {
 	january := func(day int64) audit.Record { return &audit.Dated{TimeMS: (day - 1) * 24 * 3600e3} }
 	price, budget := dp.Gaussian(10, 1), dp.Budget(3, 1e-5)
@@ -30,7 +31,7 @@ func baseRecords() []audit.Record {
 func TestPeriods(t *testing.T) {
 	for _, c := range []struct {
 		from, to, want string
-		charges        int64 // of node a
+		charges        int64 // charges to node a
 	}{
 		{"", "", "plain 1, private 2, 1 incidents, 1 deleted", 3},
 		{"", "1970-01-02", "plain 1, 1 incidents, 0 deleted", 0},
@@ -56,7 +57,7 @@ func TestPageEscapesPurposes(t *testing.T) {
 	}
 }
 
-// An older log may have a cap at a delta at which every epsilon is 0.
+// An older log may contain a cap whose delta is so large that every epsilon would be 0.
 func TestLargeDeltaHidesNoSpending(t *testing.T) {
 	capped := append(baseRecords(),
 		&audit.Decision{Action: audit.DecidePolicy, Epsilon: "8", Delta: "0.5"})

@@ -10,7 +10,7 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// summaryOf writes a summary as lines, with "!" before those that need attention.
+// summaryOf formats a summary as lines, with "!" before the lines that need attention.
 func summaryOf(r *Report) string {
 	var b strings.Builder
 	for _, f := range r.Summary {

@@ -8,8 +8,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// updatedRecords has release 1 from plain round 1, and release 2 from that and masked round 2. A
-// second update follows both.
+// updatedRecords returns a log in which release 1 comes from unmasked round 1, and release 2 from
+// rounds 1 and 2, of which round 2 is masked. A second job update follows both releases.
 func updatedRecords() []audit.Record {
 	plain := audit.JobTerms{Job: "j", Purpose: "offers", Privacy: audit.Unprotected}
 	masked := plain

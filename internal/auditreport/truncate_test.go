@@ -23,7 +23,7 @@ func longReport(t testing.TB, c audittest.Config) *Report {
 	return New(records, Config{})
 }
 
-// In full, each of these pages would have more than 1 MB.
+// Without truncation, each of these pages would exceed 1 MB.
 func TestLongPagesAreShortened(t *testing.T) {
 	tier.Long.Require(t)
 	r := longReport(t,

@@ -8,7 +8,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// A plain job has round 0. Its update brings masks, and goes beyond its approval.
+// An unmasked job runs round 0. A job update then adds secure aggregation and exceeds the approved
+// terms.
 func TestPageShowsRoundsUnderTheirTerms(t *testing.T) {
 	story := maskedRecords(1)
 	masked := *story[4].(*audit.JobTerms)
@@ -26,12 +27,13 @@ func TestPageShowsRoundsUnderTheirTerms(t *testing.T) {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]int{
-		"Earlier terms, of rounds 0\n<tr><th>Purpose<td>offers":                  1,
-		"<th>Protection<td>no differential privacy; plain updates":               1,
-		"<th>Approved by<td>olga<":                                               1,
-		"<th>Approved by<td>oleg\n":                                              1,
-		"purpose: from [offers] to [pricing]; columns: adds z and drops y; prot": 2, // once as an act
-		"group 1 (threshold 3":                                                   1,
+		"Earlier terms, of rounds 0\n<tr><th>Purpose<td>offers":    1,
+		"<th>Protection<td>no differential privacy; plain updates": 1,
+		"<th>Approved by<td>olga<":                                 1,
+		"<th>Approved by<td>oleg\n":                                1,
+		// once in the list of actions
+		"purpose: from [offers] to [pricing]; columns: adds z and drops y; prot": 2,
+		"group 1 (threshold 3": 1,
 	} {
 		if got := strings.Count(string(page), text); got != want {
 			t.Errorf("%q is on the page %d times, want %d", text, got, want)

@@ -18,8 +18,8 @@ func verify(t testing.TB, file []byte, root string) audit.Report {
 	return r
 }
 
-// Copying a table of all jobs for each round would show in the bytes that are allocated.
-// TestLedgerSumsNoJobTwice in privacy/audit has the sums.
+// Allocations would reveal it if the verifier copied a table of all jobs in each round.
+// TestLedgerSumsNoJobTwice in privacy/audit covers the sums.
 func TestVerifyAllocatesInProportionToJobs(t *testing.T) {
 	tier.Long.Require(t)
 	perJob := func(jobs int) uint64 {
@@ -44,8 +44,9 @@ func TestDailyJobVerifiesWithItsPeriods(t *testing.T) {
 		t.Fatalf("spending at delta %v: %v", r.Delta, r.Spending)
 	}
 	s := r.Spending[2]
-	// six days that missed early rounds, the first day with its statistics, the many that paid for
-	// 14 rounds, and six days that are still in the window
+	// The 14 periods are six days that missed early rounds, the first day (which was also charged
+	// for statistics), one range of the many days that were charged for 14 rounds, and six days
+	// that are still in the window.
 	first, last := s.Periods[0], s.Periods[len(s.Periods)-1]
 	if s.Epsilon < .95 || s.Epsilon > 1 || s.Base != 0 || len(s.Periods) != 14 ||
 		first.From.String() != "2026-02-24" || last.To.String() != "2026-06-10" {

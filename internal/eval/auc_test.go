@@ -56,7 +56,7 @@ func TestAUCOfOneClassIsNaN(t *testing.T) {
 	}
 }
 
-// One positive among three rows gives an AUC of 0, 1/2 or 1 with equal chance.
+// One positive among three rows gives an AUC of 0, 1/2 or 1 with equal probability.
 func TestChanceAUCStdErr(t *testing.T) {
 	checkClose(t, "standard error", ChanceAUCStdErr(1, 2), math.Sqrt(1./6), 1e-15)
 }

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// scipy.stats.ttest_rel gives the one-sided p-value 0.02043, which is that of z = 2.04495. The mean
-// loss rises by 0.25, from 0.7083.
+// scipy.stats.ttest_rel gives the one-sided p-value 0.02043, which corresponds to z = 2.04495. The
+// mean loss rises by 0.25, from 0.7083.
 func TestComparisonMatchesSciPy(t *testing.T) {
 	reference := []float32{.5, .25, 1, .75, .5, 1.25, nan32}
 	candidate := []float32{.75, .5, 1, 1.25, .5, 1.75, 9}
@@ -31,7 +31,7 @@ func TestComparisonMatchesSciPy(t *testing.T) {
 
 func TestComparisonOfFewRows(t *testing.T) {
 	for name, c := range map[string]struct {
-		candidate []float32 // the reference has the loss 1 on each row
+		candidate []float32 // the reference has a loss of 1 on each row
 		worse     bool
 	}{
 		"no rows":                {nil, false},

@@ -38,7 +38,7 @@ func TestEvaluateByHand(t *testing.T) {
 		{-512, 0, 1, 0, 0},
 		{511, 1, 1, 0, 1023},
 		{50, 0, 0, 50 * LossUnit, 1013},
-		{100, 0, 0, 64 * LossUnit, 1018}, // the most that one example can add
+		{100, 0, 0, 64 * LossUnit, 1018}, // the maximum loss of one example
 		{-100, 0, 1, 0, 5},
 		{3e38, 1, 1, 0, 1023},
 		{-3e38, 0, 1, 0, 0},
@@ -76,7 +76,8 @@ func TestBinsAreInOrder(t *testing.T) {
 		if bin < last || bin > last+1 {
 			t.Fatalf("logit %v is in bin %d, the one before in %d", z, bin, last)
 		}
-		if mirror := Bins - 1 - Bin(-z); mirror != bin && mirror != bin-1 { // a bin has its lower edge
+		// a bin includes its lower edge
+		if mirror := Bins - 1 - Bin(-z); mirror != bin && mirror != bin-1 {
 			t.Fatalf("logit %v is in bin %d, its negative in %d", z, bin, Bin(-z))
 		}
 		last = bin
@@ -122,8 +123,8 @@ func TestEvaluationsAddUp(t *testing.T) {
 	}
 }
 
-// scores returns n scores on a coarse grid, so that some are equal, and labels that depend on them
-// a little.
+// scores returns n scores on a coarse grid, so that some are tied, and labels that are weakly
+// correlated with them.
 func scores(rng *rand.Rand, n int) (z, y []float32) {
 	z, y = make([]float32, n), make([]float32, n)
 	for i := range z {
@@ -145,7 +146,7 @@ func pairs(z, y []float32) float64 {
 			}
 			n++
 			switch a, b := z[i], z[j]; {
-			case a != a || b != b: // a NaN loses
+			case a != a || b != b: // a pair with a NaN counts as wrong
 			case a > b:
 				won++
 			case a == b:
@@ -188,8 +189,8 @@ func TestAUC(t *testing.T) {
 	}
 }
 
-// TestHistogramAUC uses scores on the edges of bins, where a histogram loses nothing. So both ways
-// to compute the AUC must agree except for rounding, also with NaNs.
+// TestHistogramAUC uses scores on bin edges, where a histogram loses no information. Both ways of
+// computing the AUC must then agree up to rounding, even with NaNs.
 func TestHistogramAUC(t *testing.T) {
 	rng := rand.New(rand.NewPCG(4, 4))
 	for range 30 {
@@ -266,7 +267,7 @@ func TestGate(t *testing.T) {
 	}
 }
 
-// auc computes the AUC of two small histograms with fractions.
+// auc computes the exact AUC of two small histograms with rational numbers.
 func auc(positives, negatives []int64) *big.Rat {
 	var twice, n int64
 	for i, p := range positives {

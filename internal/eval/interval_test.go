@@ -13,8 +13,8 @@ func equallyWeighted(values ...float64) (rows []RowScore) {
 	return rows
 }
 
-// The expected margins are t.ppf(0.975, n-1) · sem from scipy.stats, of the rows' differences and
-// of the means of five pairs.
+// The expected margins are t.ppf(0.975, n-1) · sem from scipy.stats, computed on the rows'
+// differences and on the means of five pairs.
 func TestClusteredIntervalMatchesSciPy(t *testing.T) {
 	a := equallyWeighted(1, 1, 1, 0, 1, 1, 1, 0, 0, 1)
 	b := equallyWeighted(0, 0, 1, 0, 0, 0, 1, 0, 1, 1)
@@ -40,7 +40,8 @@ func TestClusteredIntervalMatchesSciPy(t *testing.T) {
 	}
 }
 
-// The squared errors have the mean 5 and the standard error 4/√3, which the root divides by 2√5.
+// The squared errors have mean 5 and standard error 4/√3. Taking the square root divides the
+// standard error by 2√5.
 func TestIntervalOfAnRMSE(t *testing.T) {
 	margin, _ := ClusteredInterval{RootMean, .95, 2}.Margin(equallyWeighted(1, 9, 1, 9),
 		equallyWeighted(0, 0, 0, 0))

@@ -7,7 +7,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// The labels are 0, 0, 0 and 1. The outputs are the second one's and the last one's, twice each.
+// The labels are 0, 0, 0 and 1. The outputs equal the second row's label twice and the last row's
+// label twice.
 func TestRatioOfEachKindOfLabel(t *testing.T) {
 	for column, want := range map[string]float64{
 		`"kind":"boolean"`:                         2 * (.5 + 1/(1+math.Exp(-1))), // as logits

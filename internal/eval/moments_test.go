@@ -3,7 +3,7 @@ package eval
 import "testing"
 
 func TestExceeds(t *testing.T) {
-	// 1, 2 and 3 have the mean 2 and a standard error of 0.577, so they are 3.46 of them above 0.
+	// 1, 2 and 3 have mean 2 and standard error 0.577, so the mean is 3.46 standard errors above 0.
 	up, down := Moments{3, 6 * Grid, 14 * Grid}, Moments{3, -6 * Grid, 14 * Grid}
 	for _, c := range []struct {
 		m      Moments
@@ -21,7 +21,7 @@ func TestExceeds(t *testing.T) {
 }
 
 func TestMoments(t *testing.T) {
-	m := Moments{3, 6 * Grid, 14 * Grid} // of 1, 2 and 3
+	m := Moments{3, 6 * Grid, 14 * Grid} // moments of 1, 2 and 3
 	if m.Mean() != 2 || m.Variance() != 1 || m.Plus(m).Minus(m) != m || !m.Consistent() {
 		t.Errorf("mean %v, variance %v, consistent %v", m.Mean(), m.Variance(), m.Consistent())
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// 1, 2 and 3 have the mean 2 and a standard error of 0.577, so z is 3.464.
+// 1, 2 and 3 have mean 2 and standard error 0.577, so z is 3.464.
 func TestMeanAboveZero(t *testing.T) {
 	var s Sample
 	s.Add(1)

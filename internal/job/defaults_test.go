@@ -37,7 +37,7 @@ func schemaOf(columns ...schemas.Column) *schemas.Schema {
 	return &schemas.Schema{Name: "s", Unit: "row", Label: last.Name, Columns: columns}
 }
 
-// withDefaults returns the complete job that names only some settings.
+// withDefaults returns a job that has the given settings and defaults for the rest.
 func withDefaults(s *schemas.Schema, named fedavg.Settings) Description {
 	return Description{Settings: named}.Complete(Basis{Schema: s})
 }
@@ -95,7 +95,8 @@ func TestEverySchemaGetsAJob(t *testing.T) {
 	}
 }
 
-// A release whose embeddings have no gain goes on with Adam, by name or as layers.
+// A job that starts from a release whose embeddings have no gain continues with Adam, whether the
+// architecture is given by name or as layers.
 func TestStartKeepsTheOptimiserOfItsEmbeddings(t *testing.T) {
 	s := schemaOf(text, channel)
 	for want, starts := range map[string][]model.Architecture{
@@ -111,13 +112,14 @@ func TestStartKeepsTheOptimiserOfItsEmbeddings(t *testing.T) {
 	}
 }
 
-// Eight rows with a text and an id, of which one is a yes, and six are of the first class.
+// There are eight rows with a text and an id. One has a positive label, and six belong to the first
+// class.
 func TestFirstModelAnswersTheBaseRate(t *testing.T) {
 	for _, c := range []struct {
 		label     schemas.Column
 		labels    []float64
 		quantiles []float64
-		want      []float64 // each class has half a row more
+		want      []float64 // smoothed by adding half a row to each class
 	}{
 		{yes, []float64{1, 0, 0, 0, 0, 0, 0, 0}, nil, []float64{math.Log(1.5 / 7.5)}},
 		{channel, []float64{0, 0, 0, 0, 0, 0, 1, 1}, nil,

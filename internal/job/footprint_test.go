@@ -11,7 +11,7 @@ import (
 	"choir.example/model"
 )
 
-// allocated returns the bytes that f allocates. No peak within f is higher.
+// allocated returns the bytes that f allocates, which is an upper bound on its peak memory.
 func allocated(f func()) int64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -53,7 +53,7 @@ func TestEstimatesCoverAllocations(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		slack := int64(a.Size()) // a quarter of a copy, for buffers of a fixed size
+		slack := int64(a.Size()) // a quarter of a model copy, for fixed-size buffers
 		var u *fedavg.Update
 		node := allocated(func() {
 			var shared [][]float32

@@ -14,10 +14,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// localKeys are the keys that say which files to read and how. The files' contents travel.
+// localKeys are the keys that specify which files to read and how. The files' contents are sent
+// instead of these keys.
 var localKeys = []string{"schema", "validation", "public", "read"}
 
-// otherValues has a valid value beside the default for each key that change cannot guess.
+// otherValues holds a valid non-default value for each key for which change cannot generate one.
 var otherValues = map[string]any{
 	"architecture": model.Architecture{Name: "mlp", Hidden: []int{3}},
 	"student":      model.Architecture{Name: "mlp", Hidden: []int{2}},
@@ -32,7 +33,7 @@ var otherValues = map[string]any{
 	"gate_answers": new(true),
 }
 
-// change gives a key another value. In a section it changes every key.
+// change sets a key to a different value. For a section, it changes every key.
 func change(t *testing.T, key string, v reflect.Value) {
 	switch other, listed := otherValues[key]; {
 	case listed:
@@ -62,8 +63,8 @@ func change(t *testing.T, key string, v reflect.Value) {
 	}
 }
 
-// A key without a binding comes back with its default, and one that is bound to another key's
-// field changes that key, too.
+// This round trip detects two bugs: a key without a binding comes back with its default, and a key
+// bound to the wrong field also changes another key.
 func TestEveryKeyTravelsToTheSpecificationAndBack(t *testing.T) {
 	keys := fieldsByKey(reflect.TypeFor[Description]())
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
@@ -92,7 +93,8 @@ func TestEveryKeyTravelsToTheSpecificationAndBack(t *testing.T) {
 	}
 }
 
-// Coordinators add each run to the rounds of a recurring job. Its description stays the same.
+// Coordinators add each run's rounds to the specification of a recurring job. The job's description
+// must stay the same.
 func TestARecurringJobGivesItsFirstSpecificationAgain(t *testing.T) {
 	for _, schema := range []*schemas.Schema{schemaOf(number, yes), schemaOf(text, channel)} {
 		d := Defaults()

@@ -16,7 +16,8 @@ func TestCoarse(t *testing.T) {
 	}
 }
 
-// Whatever the first count, a weight bounds the rows, and outlasts the loss of a third of them.
+// For any initial row count, the weight is at least that count, and is unchanged if a third of the
+// rows are erased.
 func TestErasuresLeaveAWeightAlone(t *testing.T) {
 	for rows := int64(1); rows < 20_000; rows++ {
 		first := weight.Next(0, rows)
@@ -37,8 +38,8 @@ func TestWeightDoesNotSwingAtABoundary(t *testing.T) {
 	}
 }
 
-// Beside the two lightest peers, a node of 600 is 600 / (600 + 100 + 300). A cap of 400 makes that
-// 400 / 800, and one of 200 makes it 200 / (200 + 100 + 200).
+// With the two lightest peers, a node of weight 600 has a share of 600 / (600 + 100 + 300). A cap
+// of 400 makes that 400 / 800, and a cap of 200 makes it 200 / (200 + 100 + 200).
 func TestShare(t *testing.T) {
 	s := weight.Sum{Own: 600, Peers: []uint64{9000, 300, 100}, Honest: 2}
 	if got := weight.Percent(s.MaxShare()); got != 60 {

@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/platform/shred"
 )
 
-// A second link to the old content shows whether it was overwritten.
+// A hard link to the old content shows whether it was overwritten.
 func TestFormerContent(t *testing.T) {
 	for name, c := range map[string]struct {
 		replaced, crash bool
@@ -22,7 +22,7 @@ func TestFormerContent(t *testing.T) {
 		"crash before the rename": {false, true, "old", "old"},
 	} {
 		if c.crash && runtime.GOOS != "windows" {
-			continue // only there does the content outlive the process
+			continue // only on Windows does the old content outlive the process
 		}
 		dir := t.TempDir()
 		path, witness := filepath.Join(dir, "key"), filepath.Join(dir, "witness")

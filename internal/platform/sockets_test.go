@@ -21,7 +21,7 @@ func TestErrorsOfThisSystem(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer caller.Close()
-	// The caller's own port stays ours, and nobody listens there.
+	// The caller's local port is still reserved by this test, and nothing listens on it.
 	if _, err := net.Dial("tcp", caller.LocalAddr().String()); !sockets.IsRefused(err) || sockets.IsInUse(err) {
 		t.Errorf("dial a port without a listener: %v", err)
 	}

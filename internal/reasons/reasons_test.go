@@ -16,7 +16,7 @@ import (
 	"testing"
 )
 
-// declared returns the codes that have a text, by the names of their constants.
+// declared returns the codes that have a text, keyed by the names of their constants.
 func declared(t *testing.T) map[string]Code {
 	file, err := parser.ParseFile(token.NewFileSet(), "codes.go", nil, 0)
 	if err != nil {
@@ -54,7 +54,8 @@ func TestEveryCodeRenders(t *testing.T) {
 	}
 }
 
-// A call with too few or too many arguments would render as nothing. Replay needs frozen sentences.
+// A call with too few or too many arguments would render as an empty message. Reasons that are
+// replayed from the log must have frozen sentences.
 func TestCallsFitTheirCodes(t *testing.T) {
 	codes, files, checked := declared(t), token.NewFileSet(), map[Code]bool{}
 	for _, dir := range []string{"coordinator", "coordinator/state", "coordinator/internal/*",
@@ -155,7 +156,8 @@ func TestSentencesOfOlderVersionsDecode(t *testing.T) {
 	}
 }
 
-// Older versions must recognise each sentence that they parse, however its code is worded.
+// Older versions parse some sentences, so rewording a code's message must not change those
+// sentences.
 func TestRewordingChangesNoSentence(t *testing.T) {
 	parsed := slices.Concat(slices.Collect(maps.Keys(prefixes)), slices.Collect(maps.Keys(phrases)),
 		[]Code{FetchesEncoder, EncodesTexts, SawFork, DoesWorse, RoundAbandoned})

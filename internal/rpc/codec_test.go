@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// messages are those with a chunk that is copied less, once with and once without one, and a
-// message that has none.
+// messages returns the message types whose chunk field the codec optimises, each with and without a
+// chunk, and one type that has no chunk field.
 func messages() []proto.Message {
 	body := bytes.Repeat([]byte("choir"), ChunkBytes/5)
 	chunk := func(b []byte) proto.Message {
@@ -69,8 +69,8 @@ func TestCodecSpeaksProtobuf(t *testing.T) {
 	}
 }
 
-// The chunk of a message is not copied when it is sent. When it arrives, it is copied out of its
-// buffers.
+// A message's chunk is not copied when it is sent. On arrival, it is copied once, out of the
+// receive buffers.
 func TestChunksAreCopiedOnce(t *testing.T) {
 	body := bytes.Repeat([]byte{5}, 1000)
 	out, err := newCodec().Marshal(&choirv1.BlobChunk{Data: body})
@@ -91,7 +91,8 @@ func TestChunksAreCopiedOnce(t *testing.T) {
 	}
 }
 
-// FuzzCodec checks that for any bytes our codec and gRPC's read the same message, or both refuse.
+// FuzzCodec checks that for any bytes our codec and gRPC's either decode the same message or both
+// fail.
 func FuzzCodec(f *testing.F) {
 	for _, m := range messages() {
 		b, err := proto.Marshal(m)
@@ -119,7 +120,7 @@ func FuzzCodec(f *testing.F) {
 	})
 }
 
-// A buffer has the requested length, and is used again for the next request of its size.
+// A buffer has the requested length, and is reused for the next request of its size.
 func TestBuffers(t *testing.T) {
 	b := newBufferPool()
 	for _, n := range []int{0, 1, 1 << 10, 1<<10 + 1, 16 << 10, ChunkBytes, ChunkBytes + 4<<10,
@@ -152,7 +153,8 @@ func TestCopiedChunkMayBeOverwritten(t *testing.T) {
 	}
 }
 
-// What a node later keeps in an envelope's memory must not leave with a chunk that is still queued.
+// If a node reuses an envelope's memory, the new content must not be sent with a chunk that is
+// still queued.
 func TestUploadedChunkMayBeOverwritten(t *testing.T) {
 	envelope := bytes.Repeat([]byte{5}, 20_000)
 	m := &choirv1.UploadRequest{Body: &choirv1.UploadRequest_Chunk{Chunk: envelope}}

@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// Errors have the text of the server or of the dialer, and nothing of gRPC's. Their code and reason
-// stay.
+// Errors contain the text from the server or the dialer, without gRPC's additions. Their code and
+// reason are preserved.
 func TestDialSpeaksPlainly(t *testing.T) {
 	wire, server := bufconn.Listen(1<<16),
 		grpc.NewServer(grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error {

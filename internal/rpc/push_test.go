@@ -20,7 +20,8 @@ func (p *pushed) Recv() (m *choirv1.PushRequest, err error) {
 	return m, nil
 }
 
-// Sets that fit the first message stay there, where coordinators of any protocol take them.
+// Data sets that fit in the first message are sent there, so that coordinators on any protocol
+// version accept them.
 func TestLargeSetsFollowTheirJob(t *testing.T) {
 	for size, split := range map[int]bool{3 << 19: false, 3 << 20: true} {
 		job := &choirv1.SubmitJobRequest{Spec: &choirv1.JobSpec{Name: "j"},

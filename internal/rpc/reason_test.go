@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// A reason is sent in addition to text and code, which stay the same for clients that do not know
-// reasons.
+// A reason is sent in addition to the text and code, which are unchanged for clients that do not
+// support reasons.
 func TestReason(t *testing.T) {
 	plain := status.Error(codes.InvalidArgument, "continue toy: for no rounds")
 	err := WithReason(plain, NoRounds)
@@ -34,7 +34,7 @@ func TestReason(t *testing.T) {
 	}
 }
 
-// If several coordinators were asked, the code may be in any of their errors.
+// If several coordinators were tried, the code may be in any of their errors.
 func TestHasCode(t *testing.T) {
 	err := fmt.Errorf("enrol: %w", errors.Join(
 		fmt.Errorf("c1: %w", status.Error(codes.Unavailable, "away")),

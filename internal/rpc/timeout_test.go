@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// silent answers a call when its time is over, with its own error or not at all.
+// silent is a server that waits until a call's deadline, and then returns its own error or nothing.
 type silent struct {
 	choirv1.UnimplementedEnrolmentServer
 	says error
@@ -32,7 +32,7 @@ func (s silent) Enrol(ctx context.Context, _ *choirv1.EnrolRequest) (*choirv1.En
 	return nil, s.says
 }
 
-// Whichever end notices first that a deadline has passed, the error says how long the caller
+// Whichever side first notices that a deadline has passed, the error states how long the caller
 // waited.
 func TestPatience(t *testing.T) {
 	const within = 15 * time.Second

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// written is a connection that remembers its writes.
+// written is a connection that records its writes.
 type written struct {
 	net.Conn
 	all    []byte

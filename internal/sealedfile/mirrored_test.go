@@ -75,7 +75,7 @@ func TestFileStaysLostUntilItIsRemoved(t *testing.T) {
 	wantContents(t, f, "")
 }
 
-// An older program, or a crash, leaves the spare behind the file.
+// After a crash or a write by an older version, the spare copy is older than the main file.
 func TestSpareFollowsTheFile(t *testing.T) {
 	f := written(t)
 	must(t, In(f.Dir, f.Name, f.Box).Write([]byte("two")))

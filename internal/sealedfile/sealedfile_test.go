@@ -21,7 +21,8 @@ func newFile(t *testing.T) File {
 	return In(dir, "state", box)
 }
 
-// On disk is exactly what the box seals under the file's name, as all released versions wrote it.
+// The file on disk is exactly what the box seals under the file's name. All released versions wrote
+// this format.
 func TestStoredFormat(t *testing.T) {
 	f := newFile(t)
 	for want, write := range map[string]func([]byte) error{

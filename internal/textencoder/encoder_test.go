@@ -25,7 +25,7 @@ type reference struct {
 	Texts []string
 	Cases []struct {
 		Name, Folder string
-		Files        map[string]*string // they replace the folder's; nil removes one
+		Files        map[string]*string // files to replace in the directory; nil removes a file
 		Tokens       [][]int32
 		Vectors      [][]float32
 	}
@@ -46,7 +46,7 @@ func decoded[T any](t testing.TB, path string) (v T) {
 	return v
 }
 
-// tiny returns a copy of a folder in testdata.
+// tiny returns a copy of a directory in testdata.
 func tiny(name string) fstest.MapFS {
 	from, folder := os.DirFS("testdata/"+name), fstest.MapFS{}
 	for _, file := range append(must(fs.Glob(from, "*.*")), "1_Pooling/config.json") {
@@ -55,7 +55,8 @@ func tiny(name string) fstest.MapFS {
 	return folder
 }
 
-// changed returns a folder in testdata with some files replaced, or removed by nil.
+// changed returns a copy of a directory in testdata with some files replaced. A nil value removes
+// the file.
 func changed(name string, files map[string]*string) fstest.MapFS {
 	folder := tiny(name)
 	for name, body := range files {
@@ -125,7 +126,7 @@ func TestCutTextsAreReported(t *testing.T) {
 	}
 }
 
-// A vector must not reveal other rows, also not through memory that is used again.
+// A vector must not reveal other rows, not even through reused memory.
 func TestAVectorDependsOnNoOtherText(t *testing.T) {
 	texts := decoded[reference](t, "testdata/cases.json").Texts
 	for _, p := range []Precision{Int8, Float32} {
@@ -150,8 +151,8 @@ func TestAVectorDependsOnNoOtherText(t *testing.T) {
 	}
 }
 
-// Jobs name an encoder by its digest, wherever it was converted. A process has one path of the
-// kernels, so the test runs itself with each.
+// Jobs identify an encoder by its digest, which must not depend on where it was converted. A
+// process uses only one kernel implementation, so the test reruns itself with each.
 func TestAllKernelsConvertToTheSameDigest(t *testing.T) {
 	h := sha256.New()
 	for _, p := range []Precision{Int8, Float32} {
@@ -165,14 +166,14 @@ func TestAllKernelsConvertToTheSameDigest(t *testing.T) {
 	for _, path := range []string{"go", "avx2", "avx512", "neon"} {
 		cmd := exec.Command(os.Args[0], "-test.v", "-test.run", "^"+t.Name()+"$")
 		cmd.Env = append(os.Environ(), "CHOIR_KERNEL="+path)
-		out, err := cmd.CombinedOutput() // a path that the processor lacks becomes its fastest
+		out, err := cmd.CombinedOutput() // an unsupported kernel falls back to the fastest one
 		if err != nil || !bytes.Contains(out, []byte(digest)) {
 			t.Errorf("%s: %v\n%swant the %s", path, err, out, digest)
 		}
 	}
 }
 
-// Running jobs and stored models name these digests.
+// Running jobs and stored models refer to these digests.
 func TestDigestsStayTheSame(t *testing.T) {
 	for name, want := range map[string]string{
 		"wordpiece": "9d415f03423fae0ab4a15f0fec2966153468e175abaad254f19c39eb99293d57",
@@ -184,7 +185,8 @@ func TestDigestsStayTheSame(t *testing.T) {
 	}
 }
 
-// Programs that know only version 1 ignore the tokeniser's keys spaces and lower_first.
+// Versions of choir that support only format version 1 ignore the tokeniser keys "spaces" and
+// "lower_first".
 func TestVersion1HasNothingThatEarlierProgramsIgnore(t *testing.T) {
 	for _, c := range decoded[reference](t, "testdata/cases.json").Cases {
 		e, want := converted(t, changed(c.Folder, c.Files), Int8), 1

@@ -9,7 +9,7 @@ import (
 	"testing/fstest"
 )
 
-// patch sets a value in a file of JSON, by a path with dots. An empty path replaces the file.
+// patch sets the value at a dotted path in a JSON file. An empty path replaces the whole file.
 func patch(folder fstest.MapFS, name, path, value string) {
 	if path != "" {
 		value = string(patched(folder[name].Data, path, value))
@@ -37,7 +37,7 @@ func wantRefusal(t *testing.T, what string, err error, want string) {
 	}
 }
 
-// Check needs neither weights nor a tokeniser to refuse these.
+// Check rejects these configurations without needing weights or a tokeniser.
 func TestRefusalsNameWhatAConfigurationHas(t *testing.T) {
 	const (
 		model, pooling = "config.json", "1_Pooling/config.json"

@@ -10,7 +10,7 @@ import (
 	"choir.example/model/kernel"
 )
 
-// unplaced returns a random int8 network of one block, whose tokens do not know their positions.
+// unplaced returns a random int8 network of one block, without position information for its tokens.
 func unplaced(d *encoderConfig) *network {
 	rng := rand.New(rand.NewPCG(3, 3))
 	floats := func(n int) []float32 {
@@ -34,8 +34,8 @@ func unplaced(d *encoderConfig) *network {
 			layer(d.Inner, d.Dim), all, all}}}
 }
 
-// Without positions, a token's vector depends only on the proportions of the text's tokens. So a
-// text that repeats itself over several chunks has the vectors of its beginning.
+// Without positions, a token's vector depends only on the proportions of the text's tokens. A text
+// that repeats over several chunks therefore has the same vectors as its beginning.
 func TestChunksAndPaddingChangeNoVector(t *testing.T) {
 	d := &encoderConfig{IDs: 5, Dim: 18, Inner: 37, Heads: 3, Tokens: 511, Epsilon: 1e-5}
 	n, s, ids := unplaced(d), &scratch{}, []int32{0, 1, 2, 3, 4, 1, 1}

@@ -28,7 +28,8 @@ import (
 	policyvalidation "k8s.io/kubernetes/pkg/apis/policy/validation"
 )
 
-// codecs decode objects as strictly as kubectl apply: an unknown or repeated key is an error.
+// codecs returns decoders that are as strict as kubectl apply: an unknown or repeated key is an
+// error.
 func codecs(t *testing.T) serializer.CodecFactory {
 	t.Helper()
 	scheme := runtime.NewScheme()
@@ -44,7 +45,7 @@ func codecs(t *testing.T) serializer.CodecFactory {
 	return serializer.NewCodecFactory(scheme, serializer.EnableStrict)
 }
 
-// refusal is the error with which Kubernetes refuses an object, or nil.
+// refusal returns the error with which Kubernetes rejects an object, or nil.
 func refusal(decoder runtime.Decoder, text string) error {
 	object, _, err := decoder.Decode([]byte(text), nil, nil)
 	if err != nil {
@@ -100,7 +101,7 @@ func validate(object runtime.Object) field.ErrorList {
 // namespace is the default that kubectl fills in.
 const namespace = "choir"
 
-// objects are the YAML documents of a file.
+// objects returns the YAML documents of a file.
 func objects(t *testing.T, path string) []string {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -110,7 +111,7 @@ func objects(t *testing.T, path string) []string {
 	return strings.Split(string(text), "\n---\n")
 }
 
-// Kubernetes takes each object of deploy/kubernetes.
+// Kubernetes accepts every object in deploy/kubernetes.
 func TestKubernetesAcceptsObjects(t *testing.T) {
 	decoder := codecs(t).UniversalDecoder()
 	files, err := filepath.Glob("../../deploy/kubernetes/*.yaml")
@@ -126,7 +127,7 @@ func TestKubernetesAcceptsObjects(t *testing.T) {
 	}
 }
 
-// It refuses objects that are wrong.
+// Kubernetes rejects invalid objects.
 func TestKubernetesRefusesWrongObjects(t *testing.T) {
 	decoder := codecs(t).UniversalDecoder()
 	all := strings.Join(append(objects(t, "../../deploy/kubernetes/coordinators.yaml"),

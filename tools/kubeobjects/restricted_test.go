@@ -44,7 +44,7 @@ func TestPodsMeetRestrictedStandard(t *testing.T) {
 	}
 }
 
-// template is the pod template of an object, or nil.
+// template returns the pod template of an object, or nil.
 func template(object runtime.Object) *corev1.PodTemplateSpec {
 	switch o := object.(type) {
 	case *corev1.Pod:

@@ -13,7 +13,7 @@ import (
 
 const dir = "../../deploy/monitoring/"
 
-// Prometheus takes the alert rules as they are.
+// Prometheus accepts the alert rules unchanged.
 func TestAlerts(t *testing.T) {
 	for _, file := range []string{"alerts.yaml", "node-alerts.yaml"} {
 		t.Run(file, func(t *testing.T) { checkAlerts(t, file) })
@@ -34,7 +34,7 @@ func checkAlerts(t *testing.T, file string) {
 	}
 }
 
-// Each expression of the dashboard is one of Prometheus'.
+// Every expression in the dashboard is valid PromQL.
 func TestDashboard(t *testing.T) {
 	for _, file := range []string{"dashboard.json", "node-dashboard.json"} {
 		t.Run(file, func(t *testing.T) { checkDashboard(t, file) })

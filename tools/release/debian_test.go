@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// A failure of systemd does not leave the package half configured. The scripts find only stand-ins
-// for the programs that they call.
+// A systemd failure does not leave the package half configured. The scripts run with stubs for all
+// the programs that they call.
 func TestScriptsSurviveSystemd(t *testing.T) {
 	dir := t.TempDir()
 	for name, code := range map[string]string{"getent": "2", "useradd": "0", "install": "0",
@@ -42,7 +42,8 @@ func TestPackageHasAllUnits(t *testing.T) {
 	for _, path := range units {
 		s.install(file{path: strings.TrimPrefix(path, "../../")})
 	}
-	if len(units) == 0 || len(s.contents) != 2*len(units) { // as an example, and for systemd
+	// each unit is installed as an example and for systemd
+	if len(units) == 0 || len(s.contents) != 2*len(units) {
 		t.Errorf("%v are installed as %v", units, s.contents)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Untracked files in the checkout are not released: one may be a key.
+// Untracked files in the checkout are not released, because one of them could be a key.
 func TestOnlyCheckedInFilesAreReleased(t *testing.T) {
 	root := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(root, "deploy"), 0o755); err != nil {

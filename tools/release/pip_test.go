@@ -15,7 +15,7 @@ import (
 	"github.com/BurntSushi/toml"
 )
 
-// The build backend makes the wheel of a release from every kind of source.
+// The build backend produces the same wheel as a release, from every kind of source.
 func TestPipBuildsTheReleasesWheel(t *testing.T) {
 	root, python := packageRepository(t), pythonWithBackend(t)
 	compare := func(source, version string) {
@@ -49,8 +49,8 @@ func TestPipBuildsTheReleasesWheel(t *testing.T) {
 	compare(filepath.Join(sdist, "choir-1.2.3.tar.gz"), "v1.2.3")
 }
 
-// A folder plays PyPI, where another project has the same name and a higher version. The lines
-// that the docs give for a requirements file install ours, and an upgrade keeps it.
+// A directory simulates PyPI, where another project has the same name and a higher version. The
+// requirements lines from the docs install our package, and an upgrade keeps it.
 func TestPipKeepsOurPackage(t *testing.T) {
 	root, pypi, earlier, release := packageRepository(t), t.TempDir(), t.TempDir(), t.TempDir()
 	plainWheel(t, pypi, "2099.1")
@@ -88,7 +88,7 @@ func pythonWithBackend(t *testing.T) string {
 	dir := t.TempDir()
 	python := filepath.Join(dir, "bin", "python")
 	succeed(t, dir, "python3", "-m", "venv", "--without-pip", ".")
-	// Hatchling asks for editables only in an editable build.
+	// Hatchling requires the editables package only for an editable build.
 	install := []string{"-m", "pip", "--python", python, "install", "editables"}
 	succeed(t, dir, "python3", append(install, tables.Build.Requires...)...)
 	return python
@@ -136,8 +136,9 @@ func succeed(t *testing.T, dir, program string, args ...string) {
 	}
 }
 
-// wheelIn returns the files of a folder's only wheel, by the wheel's name and their paths. It
-// omits the contents of WHEEL, which names the builder, and of RECORD, which has WHEEL's digest.
+// wheelIn returns the files of a directory's only wheel, keyed by the wheel's name and their paths.
+// It omits the contents of WHEEL, which names the builder, and of RECORD, which contains WHEEL's
+// digest.
 func wheelIn(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	wheels, _ := filepath.Glob(filepath.Join(dir, "*.whl"))

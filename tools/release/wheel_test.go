@@ -32,8 +32,8 @@ func TestWheelRejectsUnknownMetadata(t *testing.T) {
 	}
 }
 
-// The wheel is the same twice and has a checksum. pip installs it without a registry, with the
-// single file as its core, and a script of protocol 2 saves its model with it.
+// The wheel is reproducible and has a checksum. pip installs it without a registry, its core is the
+// single-file SDK, and a script written for protocol 2 can save its model with it.
 func TestWheel(t *testing.T) {
 	const name = "choir-1.2.3rc1-py3-none-any.whl"
 	read := func(path ...string) []byte {

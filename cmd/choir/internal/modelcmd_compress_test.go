@@ -110,8 +110,9 @@ func TestCompressImages(t *testing.T) {
 	}
 }
 
-// distilEvents returns a command that distils a teacher who knows the labels of shuffled events.
-// Gathering histories sorts the rows by time, and a part of a time is derived like a history.
+// distilEvents returns a command that distils a teacher whose outputs equal the labels of shuffled
+// events. Building the histories sorts the rows by time. The hour column is also derived, like the
+// history.
 func distilEvents(t *testing.T) (command modelcmd.Command, rows []string) {
 	rows = []string{"who,at,item,y"}
 	var outputs []string

@@ -14,7 +14,7 @@ func TestWord(t *testing.T) {
 	}
 }
 
-// If several known words begin with the given one, the nearest is suggested, or none.
+// If the given word is a prefix of several known words, either the nearest is suggested or none is.
 func TestWordBegun(t *testing.T) {
 	known := []string{"dirichlet", "iid", "quantity-dirichlet", "quantity-lognormal"}
 	for word, want := range map[string]string{"diric": "dirichlet", "quantity": "",
@@ -43,7 +43,7 @@ func TestUnknown(t *testing.T) {
 	}
 }
 
-// From "kitten" to "sitting": two letters become others and one is added.
+// From "kitten" to "sitting" takes two substitutions and one insertion.
 func TestDistance(t *testing.T) {
 	for _, c := range []struct {
 		a, b string

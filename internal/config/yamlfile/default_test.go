@@ -9,8 +9,8 @@ import (
 	"choir.example/simulate"
 )
 
-// An explicit 0 is refused in files and flags if 0 means another default, and accepted if it means
-// 0.
+// In files and flags, an explicit 0 is rejected if it would select a non-zero default, and accepted
+// if it really means 0.
 func TestZeroIsRefusedWhereItMeansDefault(t *testing.T) {
 	for key, want := range map[string]string{
 		"local.learning_rate": "0.1", "strategy.beta1": "the strategy's", "partition.variance": "0.1",
@@ -46,7 +46,8 @@ func TestZeroIsRefusedWhereItMeansDefault(t *testing.T) {
 	}
 }
 
-// Every built-in experiment is written without a zero that reading would refuse.
+// Every built-in experiment is written without any zero that would be rejected when it is read
+// back.
 func TestBuiltinsAreReadAsTheyAreWritten(t *testing.T) {
 	for _, b := range simulate.Builtins() {
 		text, err := Encode(b.Experiment)

@@ -13,7 +13,7 @@ func TestSetKeys(t *testing.T) {
 		"\ufeffhttp: b:2\nx: 1\n":             entry + "x: 1\n",
 		"x:\n  http: b:2\n\n":                 "x:\n  http: b:2\n" + entry,
 		"# empty\n":                           "# empty\n" + entry,
-		"{x: 1, http: b}\n":                   "", // refused
+		"{x: 1, http: b}\n":                   "", // rejected
 		"x: [\n":                              "",
 	} {
 		got, err := SetKeys([]byte(before), map[string]string{"http": "a:1"})

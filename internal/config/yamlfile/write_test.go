@@ -13,7 +13,7 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// The YAML text of an experiment gives the same experiment when it is read.
+// Reading an experiment's YAML text gives back the same experiment.
 func TestBuiltinsAreWrittenAsFiles(t *testing.T) {
 	for _, b := range simulate.Builtins() {
 		text, err := Encode(b.Experiment)
@@ -27,7 +27,8 @@ func TestBuiltinsAreWrittenAsFiles(t *testing.T) {
 	}
 }
 
-// fullExperiment has a value for every key, including texts that look like other types.
+// fullExperiment returns an experiment with a value for every key, including strings that look like
+// other types.
 func fullExperiment() (x simulate.Experiment) {
 	fillValue(reflect.ValueOf(&x).Elem())
 	x.Own = simulate.Own{}
@@ -43,7 +44,7 @@ func fillValue(v reflect.Value) {
 		}
 	case v.Kind() == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
-		fillValue(v.Index(1)) // the first one stays zero, or empty
+		fillValue(v.Index(1)) // the first element keeps its zero value
 		if first := v.Index(0); first.Kind() == reflect.Slice {
 			first.Set(reflect.MakeSlice(first.Type(), 0, 0))
 		}
@@ -114,8 +115,8 @@ func TestSet(t *testing.T) {
 	}
 }
 
-// The experiment in docs/reference/experiments.md is valid, and has every key that
-// docs/reference/configuration.md lacks.
+// The experiment in docs/reference/experiments.md is valid, and contains every key that
+// docs/reference/configuration.md does not cover.
 func TestDocsExplainExperimentKeys(t *testing.T) {
 	doc, err := os.ReadFile(filepath.FromSlash("../../../docs/reference/experiments.md"))
 	if err != nil {

@@ -52,7 +52,7 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// A gigabyte is refused before it is held in memory.
+// A one-gigabyte file is rejected without being read into memory.
 func TestLargeConfigurationIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "large.yaml")
 	if err := os.WriteFile(path, nil, 0o600); err != nil {

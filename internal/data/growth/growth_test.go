@@ -18,7 +18,8 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// growing returns a schema with Grow, of some columns and the label y, which they may include.
+// growing returns a schema with Grow set and the given columns. It adds the label y unless the
+// columns include it.
 func growing(columns ...schemas.Column) *schemas.Schema {
 	s := &schemas.Schema{Name: "shop", Unit: "order", Label: "y", Grow: true, Columns: columns}
 	if schemas.ColumnIndex(s, "y") < 0 {
@@ -35,7 +36,7 @@ var (
 	grownCount = schemas.Column{Name: "n", Kind: schemas.Numeric, Max: 7}
 )
 
-// grownFrom reads a file, and checks that its rows fit the grown schema and that s has stayed.
+// grownFrom reads a file, and checks that its rows fit the grown schema and that s is unchanged.
 func grownFrom(
 	t *testing.T, s *schemas.Schema, how readers.CSV, file string,
 ) (*growth.Growth, string, validate.Skipped, error) {
@@ -66,7 +67,7 @@ func TestNewValuesGrowASchema(t *testing.T) {
 	with := func(c schemas.Column, edit func(*schemas.Column)) schemas.Column { edit(&c); return c }
 	for _, c := range []struct {
 		column            schemas.Column
-		values, rows, say string // the values of CSV and JSON alike
+		values, rows, say string // values are used for both CSV and JSON
 	}{
 		{grownKind, `"skis"|"SKIS"|"Shoes"|"T  Shirt"|"NULL"|7.0|7`, "2 2 0 1 NaN 3 3",
 			`new in x: "skis", "7"; 1 value of x counts as unknown ("NULL": ` + nullHint + ")"},
@@ -186,7 +187,7 @@ func TestHistoriesFollowAGrowingCatalogue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	other := growth.New(s) // takes the numbers 3 and 4 first
+	other := growth.New(s) // assigns the indices 3 and 4 first
 	for _, item := range []string{"e", "f"} {
 		err = errors.Join(err, other.Set(make(schemas.Row, 4), "y", item))
 	}
@@ -261,7 +262,7 @@ func TestTypedFilesHaveAliasesAndFurtherColumns(t *testing.T) {
 	}
 }
 
-// An import of images goes through Plain.
+// Image imports use Plain.
 func TestPlainKeepsNewValuesAndAbsentColumns(t *testing.T) {
 	s := growing(grownKind, grownCount)
 	var out bytes.Buffer

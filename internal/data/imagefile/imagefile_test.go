@@ -36,7 +36,7 @@ func decode(file []byte, to Size) ([]byte, error) {
 	return f.Decode(to)
 }
 
-// pillow returns the pixels of a file that make.py wrote, without this package's code.
+// pillow returns the pixels in a file that make.py wrote. It does not use this package's code.
 func pillow(t *testing.T, path string) (pixels []byte, size Size) {
 	m, err := png.Decode(bytes.NewReader(read(t, path)))
 	if err != nil {
@@ -53,7 +53,8 @@ func pillow(t *testing.T, path string) (pixels []byte, size Size) {
 	return pixels, size
 }
 
-// A PNG gives Pillow's very pixels. JPEG decoders round differently, and libjpeg smooths colours.
+// A PNG decodes to exactly Pillow's pixels. A JPEG only comes close, because decoders round
+// differently and libjpeg smooths colours.
 func TestPixelsAreThoseOfPillow(t *testing.T) {
 	dir := cmp.Or(tier.Setting("SAMPLES"), "testdata")
 	wants, _ := filepath.Glob(filepath.Join(dir, "*.want.png"))
@@ -88,7 +89,7 @@ func TestProgressiveJPEGWithRestartsNamesItsFix(t *testing.T) {
 }
 
 func TestSixteenBitsOfColour(t *testing.T) {
-	for _, alpha := range []uint16{0, 0xffff} { // the decoder returns another type for each
+	for _, alpha := range []uint16{0, 0xffff} { // the decoder returns a different type for each
 		m := image.NewNRGBA64(image.Rect(0, 0, 1, 1))
 		m.SetNRGBA64(0, 0, color.NRGBA64{0x10ff, 0x2000, 0xf080, alpha})
 		var file bytes.Buffer
@@ -99,7 +100,7 @@ func TestSixteenBitsOfColour(t *testing.T) {
 	}
 }
 
-// claiming returns a PNG whose header has another size than its pixels.
+// claiming returns a PNG whose header states a size that does not match its pixels.
 func claiming(t *testing.T, width, height uint32) []byte {
 	file := read(t, "testdata/rgb.png")
 	binary.BigEndian.PutUint32(file[16:], width)
@@ -143,7 +144,8 @@ func TestMemoryBoundsDecoding(t *testing.T) {
 	var files [3]bytes.Buffer
 	_ = png.Encode(&files[0], image.NewNRGBA64(bounds))
 	_ = jpeg.Encode(&files[1], image.NewRGBA(bounds), nil)
-	files[2].Write(read(t, "testdata/progressive.jpg")) // its header claims more, so it fails late
+	// the header will claim a larger size, so decoding fails late
+	files[2].Write(read(t, "testdata/progressive.jpg"))
 	b := files[2].Bytes()
 	copy(b[bytes.Index(b, []byte{0xff, markProgressive})+5:], "\x02\xbc\x03\x84")
 	for i := range files {

@@ -12,7 +12,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// withColumns puts columns before 40 rows of the till. %d in their values is a day of the month.
+// withColumns returns 40 till rows with the given columns prepended. %d in values is replaced by a
+// day of the month.
 func withColumns(names, values string) string {
 	rows, _ := datatest.TillRows(1, 40)
 	text, day := names+","+datatest.TillHeader, 0

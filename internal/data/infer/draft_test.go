@@ -20,7 +20,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// exported has rows as a shop exports them.
+// exported returns rows in the format of a shop's export.
 func exported(rows int) string {
 	var b strings.Builder
 	b.WriteString("visit,day,store,price,items,customer,zip,member,bought\n")
@@ -126,8 +126,8 @@ func TestDraftKinds(t *testing.T) {
 	}
 }
 
-// A few words among many numbers are mistakes or stand for missing values. A column of codes is
-// neither.
+// A few words in a column of numbers are treated as mistakes or missing values. The words in a
+// column of codes are not.
 func TestDraftOfNumbersWithWords(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("price,zip,size,bought\n")
@@ -148,7 +148,7 @@ func TestDraftOfNumbersWithWords(t *testing.T) {
 	}
 }
 
-// Where an import refuses to guess, a draft does not guess either.
+// A draft rejects the same ambiguous input that an import rejects.
 func TestDraftRefuses(t *testing.T) {
 	for text, want := range map[string]error{
 		"price,bought\n\"1,249\",yes\n19,no\n":      validate.ErrThousands,
@@ -170,7 +170,7 @@ func TestDraftRefuses(t *testing.T) {
 	}
 }
 
-// Values in lines of JSON have types, and all values of a column must have the same one.
+// JSON Lines values are typed, and all values of a column must have the same type.
 func TestDraftOfObjects(t *testing.T) {
 	var b strings.Builder
 	for i := range 100 {
@@ -184,8 +184,8 @@ func TestDraftOfObjects(t *testing.T) {
 	}
 }
 
-// The draft for a generated shop is good enough for a network to learn from it, and its ids are
-// such that a model can predict them.
+// The schema drafted for a synthetic shop is good enough for a network to learn from, and its id
+// columns can be used as labels.
 func TestDraftOfShop(t *testing.T) {
 	tier.Long.Require(t)
 	shop, err := samples.GenerateShop(7, 500, 300, 8000)
@@ -226,7 +226,7 @@ func FuzzDraft(f *testing.F) {
 	f.Add("a\"1;b\"2\n1;0\n2;1\n", "")
 	f.Add("a,y\n"+strings.Repeat("web,1\napp,0\n", 5)+"once,1\n", "")
 	f.Add("zone,id,y\n"+strings.Repeat("1.0,7,2\n2,NA,3\n3,9,\n", 5), "y")
-	// the word is tried as the one for true, and as the label's name
+	// The fuzzed word is tried both as the value for true and as the label's name.
 	f.Fuzz(func(t *testing.T, text, word string) {
 		for positive, want := range map[string]infer.DraftOptions{word: {},
 			"": {Label: word, Assume: true}} {
@@ -255,8 +255,8 @@ func fitsItsDraft(t *testing.T, text string, how readers.CSV, want infer.DraftOp
 	}
 }
 
-// The same holds for tables that are put together from awkward values, which mutations of bytes
-// rarely reach.
+// Rows also fit the drafted schema for tables built from awkward values, which byte-level mutation
+// rarely produces.
 func FuzzDraftOfTables(f *testing.F) {
 	names := strings.Fields(`y label customer_id item date zone price email order_id hour x history
 		date_hour Y`)
@@ -289,7 +289,7 @@ func FuzzDraftOfTables(f *testing.F) {
 						object[name] = json.RawMessage(value)
 					}
 				}
-				_ = json.NewEncoder(&objects).Encode(object) // into memory
+				_ = json.NewEncoder(&objects).Encode(object) // writing to memory cannot fail
 				return row
 			})
 		for _, text := range []string{table, objects.String()} {

@@ -25,8 +25,8 @@ func oneOf(r *rand.Rand, words string) string {
 	return all[r.IntN(len(all))]
 }
 
-// Personal values appear nowhere, though they repeat, predict the label, and have a header that
-// says nothing. Nor can they be the label.
+// Personal values are never listed in a draft, even if they repeat, predict the label and have an
+// uninformative header. They cannot be the label either.
 func TestDraftListsNoPersonalValues(t *testing.T) {
 	tier.Long.Require(t)
 	from := func(words string) func(int) string {
@@ -40,7 +40,7 @@ func TestDraftListsNoPersonalValues(t *testing.T) {
 	for name, c := range map[string]struct {
 		header  string
 		value   func(i int) string
-		certain bool // so that it is refused as the label; other labels get a warning
+		certain bool // certainly personal, so rejected as the label; other labels get a warning
 	}{
 		"e-mail":       {"c1", form("kim%d@example.com"), true},
 		"names":        {"c1", func(i int) string { return given(i) + " " + family(i) }, true},
@@ -92,7 +92,7 @@ func TestDraftListsNoPersonalValues(t *testing.T) {
 	}
 }
 
-// Classes that resemble personal values are listed all the same.
+// Categories that merely resemble personal values are still listed.
 func TestDraftListsThings(t *testing.T) {
 	for header, words := range map[string]string{
 		"Ship Mode":     "First Class|Second Class|Same Day",
@@ -116,7 +116,7 @@ func TestDraftListsThings(t *testing.T) {
 	}
 }
 
-// Single values that point to somebody are left out of a category, and read as missing.
+// Rare values that could identify a person are omitted from the categories and read as missing.
 func TestDraftLeavesSingleValuesOut(t *testing.T) {
 	text := datatest.MakeCSV("email,source,zip,price,paid", 1000, func(i int, r *rand.Rand) []any {
 		source := oneOf(r, "web|app|phone|shop|fair|radio|poster")
@@ -145,7 +145,7 @@ func TestDraftLeavesSingleValuesOut(t *testing.T) {
 		!math.IsNaN(rows[0][0]) || math.IsNaN(rows[99][0]) {
 		t.Errorf("%+v: %v", c, err)
 	}
-	d.Schema.Grow = false // or it would list the values
+	d.Schema.Grow = false // otherwise the schema would add the values
 	for other, warnings := range map[string]int{text: 0, "source,zip,paid\nWWW,N1,1\napp,N1,0\n": 1} {
 		if skipped, err := readers.FormatCSV.Check(strings.NewReader(other), "f", d.Schema,
 			readers.CSV{}); err != nil || len(skipped.Warnings) != warnings {
@@ -250,7 +250,7 @@ func TestDraftLabels(t *testing.T) {
 	}
 }
 
-// Column x gives the label y away. Column z is a good and honest predictor, and w is noise.
+// Column x leaks the label y. Column z is a good, legitimate predictor, and w is noise.
 func TestDraftWarnsOfLeaks(t *testing.T) {
 	tier.Long.Require(t)
 	for name, pair := range map[string]func(z float64, r *rand.Rand) (x, y any){
@@ -321,7 +321,8 @@ func TestDraftOfLogs(t *testing.T) {
 	}
 }
 
-// Texts without blanks are texts, also beside numbers, and times give their parts.
+// Texts without spaces are still recognised as texts, even next to numbers, and time columns
+// produce derived features such as the hour.
 func TestDraftOfReviews(t *testing.T) {
 	d := datatest.DraftFor(t, datatest.MakeCSV("时间,评论,价格,意图", 300, func(i int, r *rand.Rand) []any {
 		return []any{fmt.Sprintf("2026/3/%d %d:30", 1+i%28, i%24), oneOf(r, "|你好，|请问|在吗，") +
@@ -346,7 +347,7 @@ func TestDraftOfReviews(t *testing.T) {
 	}
 }
 
-// What one value leaves open, the whole file may show.
+// If one value is ambiguous, the rest of the file may determine the format options.
 func TestDraftFindsSettings(t *testing.T) {
 	tier.Long.Require(t)
 	rows := func(row string) string { return strings.Repeat(row, 2+parse.BufferSize/len(row)) }

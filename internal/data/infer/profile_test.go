@@ -9,7 +9,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// A draft keeps only a bounded part of a file, however long that is.
+// Drafting keeps only a bounded part of a file in memory, however long the file is.
 func TestDraftIsBounded(t *testing.T) {
 	tier.Long.Require(t)
 	d := &drafter{name: "long.csv", byName: map[string]int{}}

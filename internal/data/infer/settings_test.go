@@ -48,7 +48,7 @@ func TestRowNumbersAreNoColumn(t *testing.T) {
 			t.Errorf("%s: %v", way, err)
 		}
 	}
-	// 12,5 without quotes is no row number and a value.
+	// An unquoted 12,5 must not be read as a row number followed by a value.
 	s := datatest.SchemaOf(t, `{"name":"s","unit":"u","label":"y","columns":[
 		{"name":"x","kind":"numeric","max":99},{"name":"y","kind":"boolean"}]}`)
 	if _, _, err := datatest.ReadAll(s, "x,y\n12,5,1\n13,5,0\n14,5,1\n"); err == nil {
@@ -99,7 +99,7 @@ func TestRefusedNumbersNameTheirOption(t *testing.T) {
 		{"", "-", `; --missing="-" reads it as a missing value`},
 		{"", "12,5", validate.ErrDecimalComma.Error()},
 		{"", "1,249", validate.ErrThousands.Error()},
-		// no option reads these
+		// No format option makes these values readable.
 		{"", "１２", "is not a number"},
 		{"", "12,5 kg", "is not a number"},
 		{dialects.NumbersComma, "2500,5", "]"},

@@ -15,7 +15,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// No file has a sound row, so a draft that read on would end with another error.
+// None of the files has a valid row, so a draft that read past the header would fail with a
+// different error.
 func TestADraftRefusesTooManyColumnsFromTheHeader(t *testing.T) {
 	each := func(pattern, between string) string {
 		names := make([]string, schemas.MaxColumns+1)

@@ -21,7 +21,7 @@ func (l *faultLines) Take(b *validate.BadRow) error {
 	return nil
 }
 
-// A caller can ask for a report of everything that is wrong, before the file is refused.
+// A caller can request a report of all errors before the file is rejected.
 func TestAllBadRows(t *testing.T) {
 	s := datatest.SchemaOf(t, salesSchema)
 	csv := "day,Straße,price,member,bought\n1,Köln,cheap,perhaps,yes\n2,Köln,1,no,no\nsoon,Köln,1,no,\n1,Köln,1\n"
@@ -48,7 +48,7 @@ func TestAllBadRows(t *testing.T) {
 	}
 }
 
-// If the label's two words are not those of the schema, the rows with one of them may not be
+// If the label's two values differ from those in the schema, rows with one of them must not be
 // skipped, because a whole class would be missing. The same holds for numbers in JSON.
 func TestNoClassOfALabelIsLeftOut(t *testing.T) {
 	s := datatest.SchemaOf(t, `{"name":"s","unit":"row","label":"y","columns":[{"name":"x","kind":"numeric","max":9},{"name":"y","kind":"boolean"}]}`)

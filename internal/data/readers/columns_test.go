@@ -13,7 +13,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// No export has note.
+// None of the test's exports has the column "note".
 const notedSchema = `{"name":"s","unit":"u","label":"paid","grow":%v,"columns":[
 	{"name":"note","kind":"numeric","max":9},{"name":"id","kind":"numeric","max":9},
 	{"name":"price","kind":"numeric","max":9,"required":%v},{"name":"paid","kind":"boolean"}]}`

@@ -34,8 +34,8 @@ func encodedAs(t *testing.T, e interface{ String(string) (string, error) }, text
 	return out
 }
 
-// However people, databases and spreadsheets save a table, either the same rows are read, or the
-// error names the cause and the option that helps.
+// However a table was saved (by hand, by a database or by a spreadsheet), either the same rows are
+// read, or the error names the cause and the option that fixes it.
 func TestEverydayFiles(t *testing.T) {
 	s := datatest.SchemaOf(t, salesSchema)
 	want, _, err := datatest.ReadAll(s, sales)
@@ -121,7 +121,7 @@ func TestEverydayFiles(t *testing.T) {
 	}
 }
 
-// An ambiguous file is refused. The kind of the error tells which option resolves the ambiguity.
+// An ambiguous file is rejected. The kind of error indicates which option resolves the ambiguity.
 func TestAmbiguousEverydayFiles(t *testing.T) {
 	s := datatest.SchemaOf(t, salesSchema)
 	row := func(day, price, member, bought string) string {
@@ -178,8 +178,8 @@ func TestAmbiguousEverydayFiles(t *testing.T) {
 	}
 }
 
-// If the caller says that numbers have a decimal comma, but the file looks otherwise, the error
-// says so.
+// If the caller specifies a decimal comma but the file appears not to use one, the error reports
+// the mismatch.
 func TestAmbiguousDecimalComma(t *testing.T) {
 	s := datatest.SchemaOf(t, salesSchema)
 	read := func(price string) validate.Skipped {
@@ -199,7 +199,7 @@ func TestAmbiguousDecimalComma(t *testing.T) {
 	}
 }
 
-// Ids that are texts are numbered by the schema's list or hashed, in the same way on every machine.
+// Text ids are numbered by the schema's list or hashed, in the same way on every machine.
 func TestIdsOfText(t *testing.T) {
 	s := datatest.SchemaOf(t, `{"name":"purchases","unit":"purchase","label":"item","columns":[{"name":"user","kind":"id","hashed":true,"min":1,"max":500},
 		{"name":"item","kind":"id","categories":["i9","i168"],"min":1,"max":2,"required":true}]}`)
@@ -220,8 +220,8 @@ func TestIdsOfText(t *testing.T) {
 	}
 }
 
-// A time gives its hour, weekday and month as features. They are those of a clock on the wall, both
-// in files and in predictions.
+// A time provides its hour, weekday and month as features. They use wall-clock time, both in files
+// and in predictions.
 func TestPartsOfTimes(t *testing.T) {
 	s := datatest.SchemaOf(t, `{"name":"visits","unit":"visit","label":"bought","columns":[{"name":"at","kind":"time"},
 		{"name":"month","kind":"category","of":"at","part":"month","categories":["1","2","3","4","5","6","7","8","9","10","11","12"]},

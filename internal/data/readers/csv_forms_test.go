@@ -15,7 +15,7 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// All forms of CSV give the same rows.
+// All CSV dialects give the same rows.
 func TestCSVForms(t *testing.T) {
 	s := datatest.Visits(t)
 	plain := visitsHeader + "31,12.5,Tue,TRUE,a,FALSE\n,,,,b,true\n"
@@ -63,7 +63,7 @@ func TestCSVFormsRefused(t *testing.T) {
 	s, good := datatest.Visits(t), "31,12.5,Tue,TRUE,a,FALSE\n"
 	whole := datatest.Gzip(t, visitsHeader+strings.Repeat(good, 1000))
 	flipped := bytes.Clone(whole)
-	flipped[len(flipped)-6] ^= 1 // its checksum
+	flipped[len(flipped)-6] ^= 1 // corrupt the checksum
 	for _, c := range []struct {
 		name, text string
 		csv        readers.CSV
@@ -97,8 +97,8 @@ func TestCSVFormsRefused(t *testing.T) {
 	}
 }
 
-// Bad rows can be skipped. They are counted, the first five are named, and one more than allowed
-// ends the reading.
+// Bad rows can be skipped. They are counted and the first five are reported. Reading fails as soon
+// as the limit is exceeded.
 func TestSkipBad(t *testing.T) {
 	s, good := datatest.Visits(t), "31,12.5,Tue,TRUE,a,FALSE\n"
 	bad := []string{"old,1,Tue,1,a,0\n", "1,1,Tue\n", "1,1,Sun,1,a,0\n", "1,1,\"T\"ue,1,a,0\n",
@@ -194,8 +194,8 @@ func (c *countingReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// FuzzCSV checks that whatever can be read fits the schema, in any form, and that skipped rows are
-// counted.
+// FuzzCSV checks that all rows that can be read fit the schema, with any format options, and that
+// skipped rows are counted.
 func FuzzCSV(f *testing.F) {
 	f.Add([]byte(visitsHeader+"31,12.5,Tue,TRUE,a,FALSE\n,,,,b,true\n"), byte(0), true, 3)
 	f.Add([]byte(strings.ReplaceAll(visitsHeader+"31,12.5,Tue,TRUE,a,FALSE\n", ",", ";")), byte(0),

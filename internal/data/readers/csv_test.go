@@ -101,8 +101,8 @@ func TestReadCSVPassesErrors(t *testing.T) {
 	}
 }
 
-// TestReadCSVSpeed reads 100,000 rows of the built-in data. This takes a core a fraction of a
-// second; the limit leaves time for a busy machine and the race detector.
+// TestReadCSVSpeed reads 100,000 rows of the built-in data. This takes a fraction of a second on
+// one core; the limit allows for a busy machine and the race detector.
 func TestReadCSVSpeed(t *testing.T) {
 	tier.Limits.Require(t)
 	s, text := manyShoppers(t, 100_000)
@@ -175,7 +175,7 @@ func FuzzReadCSV(f *testing.F) {
 	})
 }
 
-// TestWriteCSV checks that written rows can be read again with the same bits.
+// TestWriteCSV checks that written rows read back identically, bit for bit.
 func TestWriteCSV(t *testing.T) {
 	s, nan := datatest.Visits(t), math.NaN()
 	s.Columns[2].Categories[1] = "Tue, \"late\"\nshift"
@@ -191,8 +191,8 @@ func TestWriteCSV(t *testing.T) {
 	}
 }
 
-// TestWriteCSVRefuses checks that a row that ReadCSV would not read back is an error that names the
-// row, and that nothing is written.
+// TestWriteCSVRefuses checks that writing a row that ReadCSV could not read back gives an error
+// that names the row, and that nothing is written.
 func TestWriteCSVRefuses(t *testing.T) {
 	s, nan := datatest.Visits(t), math.NaN()
 	good := schemas.Row{31, 12.5, 1, 1, 0, 0}
@@ -243,7 +243,7 @@ type fullDisk struct{ err error }
 
 func (d fullDisk) Write([]byte) (int, error) { return 0, d.err }
 
-// A file without any positive row is read, and named.
+// A file without any positive row is read, and the result reports that it has only one label value.
 func TestOneLabelIsNamed(t *testing.T) {
 	s := &schemas.Schema{Name: "s", Unit: "loan", Label: "lost",
 		Columns: []schemas.Column{{Name: "new", Kind: schemas.Boolean},

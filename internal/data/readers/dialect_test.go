@@ -38,8 +38,8 @@ func ordersWithTime(t *testing.T, zone string) *schemas.Schema {
 	return s
 }
 
-// ordersFile returns a file with the values in one column, and plain ones in the others. The value
-// "…" stands for more rows than are looked at in advance.
+// ordersFile returns a file with the given values in one column and ordinary values in the others.
+// The value "…" expands to more rows than the reader inspects in advance.
 func ordersFile(separator, column string, values ...string) string {
 	names := []string{"at", "price", "city", "back"}
 	text := strings.Join(names, separator) + "\n"
@@ -75,7 +75,7 @@ func TestMemoryDecidesOnlyWhatAFileLeavesOpen(t *testing.T) {
 		earlier           dialects.Dialect
 		how               readers.CSV
 		separator, column string
-		values            string // separated by blanks
+		values            string // separated by spaces
 		last, remembers   string // the last row's value, and part of the new dialect
 		err               error
 	}{

@@ -20,7 +20,7 @@ func TestOnlyASecondFileChangesTheMemory(t *testing.T) {
 	two := dialects.Dialect{Positive: "2", Negative: "1"}
 	for _, c := range []struct {
 		memory        dialects.Dialect
-		column, files string // files of one value; one that begins with ; has that separator
+		column, files string // each file has one value; a leading ; sets the separator
 		last          string
 		err           error
 	}{

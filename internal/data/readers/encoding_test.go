@@ -22,15 +22,15 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// With any setting, a text is read as it was written or refused, and the refusal names no setting
-// but the right one.
+// With any encoding setting, a text is either read correctly or rejected, and the error never
+// suggests a wrong setting.
 func TestNoAdviceGarblesText(t *testing.T) {
 	tier.Long.Require(t)
 	s := datatest.SchemaOf(t, `{"name":"s","unit":"u","label":"y","columns":[
 		{"name":"x","kind":"id","hashed":true,"min":1,"max":1000000},{"name":"y","kind":"boolean"}]}`)
 	for _, c := range []struct {
 		in     encoding.Encoding
-		right  string // the setting; empty if there is none
+		right  string // the correct setting; empty if there is none
 		values string
 	}{
 		{encoding.Nop, dialects.EncodingUTF8, "Köln/Zürich"},

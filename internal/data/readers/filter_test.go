@@ -14,7 +14,7 @@ func TestFilterSkipsOtherRowsUnread(t *testing.T) {
 	s := &schemas.Schema{Name: "orders", Unit: "order", Label: "back", Ignore: []string{"shop"},
 		Columns: []schemas.Column{{Name: "price", Kind: schemas.Numeric, Max: 100},
 			{Name: "back", Kind: schemas.Boolean, Required: true}}}
-	// Only the other shop has the positive word, and a bad price.
+	// Only the shop that is filtered out has the positive label value and an invalid price.
 	how := readers.CSV{Positive: "ja", Filter: &readers.Filter{Column: "shop",
 		Values: []string{"a", ""}}}
 	for _, text := range []string{

@@ -119,8 +119,8 @@ func TestReadIDXRefuses(t *testing.T) {
 	}
 }
 
-// FuzzReadIDX checks that the rows fit the schema and that there are no more of them than the files
-// have bytes for.
+// FuzzReadIDX checks that the rows fit the schema and that there are no more rows than the files'
+// bytes can hold.
 func FuzzReadIDX(f *testing.F) {
 	images, labels := datatest.IDXImages(2, 2, "abcd", "efgh"), datatest.IDXLabels(1, 0)
 	f.Add([]byte(images), []byte(labels), 0)

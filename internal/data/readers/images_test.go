@@ -32,7 +32,7 @@ func noise(shape []int, seed byte) (pixels []byte, text string) {
 	return pixels, imagefile.Text(pixels, size)
 }
 
-// folderOf writes files. A content that starts with "png " is base64.
+// folderOf writes files to a new directory. Content that starts with "png " is base64-encoded.
 func folderOf(t *testing.T, files map[string]string) string {
 	dir := t.TempDir()
 	for name, text := range files {
@@ -102,7 +102,8 @@ func TestLargeImagesHaveOneColumnAndNoStatistics(t *testing.T) {
 	}
 }
 
-// A folder, paths and base64 give the pixels of the files, whether they have one column or many.
+// A directory, file paths and base64 values all give the pixels of the files, whether the schema
+// has one image column or one column per pixel.
 func TestImagesInAllForms(t *testing.T) {
 	for _, shape := range [][]int{{5, 7}, {4, 5, 3}, {67, 65}, {41, 43, 3}} {
 		cat, catText := noise(shape, 1)
@@ -174,7 +175,7 @@ func TestBadImagesAreBadRows(t *testing.T) {
 		!strings.Contains(err.Error(), "has no label") {
 		t.Errorf("an image beside the subfolders: %v", err)
 	}
-	t.Chdir(dir) // rows from others name no files of this machine
+	t.Chdir(dir) // rows from a stream must not be able to read local files
 	stream := strings.NewReader("image,pet\noutside.png,cat\n")
 	if _, err := readers.FormatCSV.Check(stream, "", s, readers.CSV{}); err == nil {
 		t.Error("a stream has read a file")

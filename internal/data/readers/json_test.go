@@ -236,7 +236,7 @@ func FuzzReadLines(f *testing.F) {
 	})
 }
 
-// without reports whether a file has no rows: it is blank, or an array without objects.
+// without reports whether a file has no rows, because it is blank or an array without objects.
 func without(body string) bool {
 	text, err := readers.NewParser(readers.CSV{}).OpenText(strings.NewReader(body), "f")
 	if err != nil {

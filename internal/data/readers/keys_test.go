@@ -11,7 +11,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// ordersWith returns a completed schema of orders, with more columns in front.
+// ordersWith returns a completed schema of orders, with the given columns prepended.
 func ordersWith(more ...schemas.Column) *schemas.Schema {
 	s := &schemas.Schema{Name: "orders", Unit: "order", Label: "paid", Columns: append(more,
 		schemas.Column{Name: "total", Kind: schemas.Numeric, Max: 100},
@@ -155,7 +155,8 @@ func TestKeyAndOwnerAreGrowth(t *testing.T) {
 	}
 }
 
-// So a job is what it was before the key, also for nodes that know no keys.
+// A key column may stay in the ignore list, so that adding the key does not change the job, even
+// for nodes that do not support keys.
 func TestKeyMayStayInIgnore(t *testing.T) {
 	old, s := ordersWith(), ordersWith(schemas.Column{Name: "id", Key: true})
 	old.Ignore, s.Ignore, s.Columns[1].Key = []string{"id", "note"}, []string{"id", "note"}, true

@@ -15,9 +15,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// TestGatherByHand checks that user 7's purchases are in the order of time, not of the file, that
-// items which were not bought are in no history, and that events with the same time keep the file's
-// order.
+// TestGatherByHand checks that user 7's purchases are ordered by time rather than by file position,
+// that items that were not bought appear in no history, and that events with the same time keep the
+// file's order.
 func TestGatherByHand(t *testing.T) {
 	s := datatest.SchemaOf(t, datatest.EventsJSON)
 	text := `user,item,at,shop,bought
@@ -32,7 +32,7 @@ func TestGatherByHand(t *testing.T) {
 `
 	nan := math.NaN()
 	moment := float64(1772600767)
-	want := []schemas.Row{ // user, item, three items by user, time, shop, two by shop, bought
+	want := []schemas.Row{ // user, item, user's history (3), time, shop, shop's history (2), bought
 		{7, 11, 0, 0, 0, 100, 1, 0, 0, 1},
 		{7, 12, 0, 0, 11, 200, nan, 0, 0, 1},
 		{8, 80, 0, 0, 0, 200, 1, 0, 11, 0},
@@ -60,7 +60,8 @@ func TestGatherByHand(t *testing.T) {
 	}
 }
 
-// TestGatherAgainstNaive searches all earlier rows for every row.
+// TestGatherAgainstNaive compares with a naive implementation that searches all earlier rows for
+// every row.
 func TestGatherAgainstNaive(t *testing.T) {
 	s := datatest.SchemaOf(t, strings.Replace(datatest.EventsJSON,
 		`{"name":"at","kind":"time"},`, "", 1))
@@ -373,8 +374,8 @@ func TestSplitByClass(t *testing.T) {
 	}
 }
 
-// FuzzGather checks that for any file each event appears once, in the order of time, with the
-// newest matching ids before it.
+// FuzzGather checks that for any file each event appears once, in time order, with the most recent
+// matching ids as its history.
 func FuzzGather(f *testing.F) {
 	f.Add("user,at,item,bought\n1,3,2,true\n1,1,4,true\n1,2,3,false\n", false)
 	f.Add("bought,item,user,at\ntrue,,1,2026-03-04T05:06:07Z\ntrue,5,,\ntrue,5,1,1e300\n", false)
@@ -444,8 +445,8 @@ func FuzzDecodeRowOfIDs(f *testing.F) {
 	})
 }
 
-// The owner of a row groups histories. Models do not read it, and predictions do not need it,
-// though files must have it.
+// The row owner column groups histories. Files must contain it, but models do not read it and
+// predictions do not need it.
 func TestOwnerIsNoFeature(t *testing.T) {
 	s, err :=
 		schemas.ParseSchema([]byte(`{"name":"s","unit":"purchase","label":"item","columns":[` +

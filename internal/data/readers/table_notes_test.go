@@ -11,7 +11,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// beside writes 40 rows of the till with three more columns, which have no names.
+// beside returns 40 till rows with three extra unnamed columns.
 func beside(cells func(row int) string) string {
 	rows, _ := datatest.TillRows(1, 40)
 	text := strings.TrimSpace(datatest.TillHeader) + ",,,\n"
@@ -87,12 +87,12 @@ func TestValuesThatMayHaveMovedAreNoNotes(t *testing.T) {
 			return map[bool]string{true: "1,,", false: fmt.Sprint(i+1, ",,")}[i == 30]
 		}),
 		"f:3: column 5 has the value": beside(inRow(1, "x,,,")),
-		// a decimal comma, in a line that is no longer than the header
+		// An unquoted decimal comma, in a line that has no more fields than the header.
 		`f:42: column 5 has the value "1"`:  beside(inRow(-1, "")) + "c1,1,12,50,1,,\n",
 		`f:42: column 5 has the value "NA"`: beside(inRow(-1, "")) + "c1,1,12,50,NA,,\n",
 		`f:42: column 4 has the value "debit"`: "id,amount,paid,\n" +
 			strings.Repeat("1,5,cash,\n2,7,card,\n", 20) + "3,12,50,debit\n",
-		// so few rows count up by chance
+		// With so few rows, values can look like a counter by accident.
 		`f:2: column 4 has the value "1"`: "id,amount,items,\n3,12,50,1\n",
 		`f:2: column 4 has the value "3"`: "id,amount,items,\n3,12,50,3\n4,11,20,4\n",
 	} {

@@ -18,10 +18,10 @@ func TestATimeHasOneMeaning(t *testing.T) {
 	t.Parallel()
 	const berlin, tokyo, evening = "Europe/Berlin", "Asia/Tokyo", "07-01 18:00 hour 20 wednesday"
 	for _, c := range []struct {
-		zone        string // of the schema
+		zone        string // the schema's time zone
 		how         readers.CSV
 		at          string
-		want        string // the stored time in UTC, and its parts
+		want        string // the stored time in UTC, and its derived parts
 		sets, warns string
 	}{
 		{zone: berlin, at: "2026-07-01 20:00", want: evening},
@@ -83,7 +83,8 @@ func TestDraftGivesAnInstantOneHour(t *testing.T) {
 	} {
 		file := "at,price,back\n"
 		for i := range 60 {
-			at := time.Date(2026, 3, 1, 1+23*i, 30, 0, 0, time.UTC) // summer time begins meanwhile
+			// daylight saving time starts within this range
+			at := time.Date(2026, 3, 1, 1+23*i, 30, 0, 0, time.UTC)
 			file += fmt.Sprintf("%s,%d,%v\n", at.Format(c.layout), i%7, i%3 == 0)
 		}
 		d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(file), "f",
@@ -134,7 +135,7 @@ func TestDraftGuessesAZoneFromAllOffsets(t *testing.T) {
 	}
 }
 
-// Validation files, replays and imports of images pass through Plain.
+// Validation files, replays and image imports all use Plain.
 func TestPlainRowsKeepTheirHours(t *testing.T) {
 	t.Parallel()
 	read := func(s *schemas.Schema, file string, how readers.CSV) (got string) {
@@ -184,7 +185,7 @@ func TestParquetGivesItsZoneToASchemaWithoutOne(t *testing.T) {
 		warns      string
 	}{
 		{"", "Asia/Tokyo", 8, ""}, {"Europe/Berlin", "Asia/Tokyo", 8, ""}, {"Europe/Berlin", "", 0, ""},
-		{"", "", 23, "choir data schema --zone"}, // as earlier releases have stored it
+		{"", "", 23, "choir data schema --zone"}, // as stored by older versions
 	} {
 		how, hour := readers.CSV{Unlabelled: true, SetsZone: c.sets != ""}, -1.
 		got, err := how.Read(bytes.NewReader(sample(t, "zone-polars.parquet")), "f", s.WithZone(c.zone),

@@ -29,7 +29,7 @@ func TestMergedCellsAreFilledDownwards(t *testing.T) {
 	}
 }
 
-// The list of merged cells is longer than what the search holds at once, and in no order.
+// The list of merged cells is unsorted and larger than the buffer used to search it.
 func TestManyMergedCells(t *testing.T) {
 	tier.Long.Require(t)
 	const pairs = 4000
@@ -76,7 +76,7 @@ func TestMainPartOfAWorkbook(t *testing.T) {
 			w, _ := z.Create(name)
 			_, _ = io.WriteString(w, text)
 		}
-		_ = z.Close() // a buffer takes it all
+		_ = z.Close() // writing to a buffer cannot fail
 		if got := fmt.Sprint(textsOf(&file, readers.CSV{})); !strings.Contains(got, want) {
 			t.Errorf("%s, want %s", got, want)
 		}

@@ -23,7 +23,8 @@ const partsSchema = `{"name":"s","unit":"u","label":"paid","ignore":["town"],"co
 	{"name":"id","kind":"numeric","max":2},{"name":"price","kind":"numeric","max":9},
 	{"name":"paid","kind":"boolean"}]}`
 
-// folderWith returns a copy of a folder that testdata/typed/folders.py wrote, with further files.
+// folderWith returns a copy of a directory that testdata/typed/folders.py wrote, with extra files
+// added.
 func folderWith(t testing.TB, name string, files map[string]string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "f")
@@ -39,7 +40,7 @@ func folderWith(t testing.TB, name string, files map[string]string) string {
 	return dir
 }
 
-// joinedParts returns a folder as the one file that a node receives.
+// joinedParts packs a directory into the single file that a node receives.
 func joinedParts(dir string) ([]byte, error) {
 	file, err := new(readers.CSV).Open(dir, &schemas.Schema{})
 	if err != nil {
@@ -153,7 +154,7 @@ func TestErrorsNameThePart(t *testing.T) {
 	}
 }
 
-// The second part has town where the first has price.
+// The second part file has the column town where the first has price.
 func TestColumnsThatPartsLack(t *testing.T) {
 	const schema = `{"name":"s","unit":"u","label":"paid","grow":true,%s"columns":[
 		{"name":"id","kind":"numeric","max":9},{"name":"price","kind":%s},
@@ -178,7 +179,7 @@ func TestColumnsThatPartsLack(t *testing.T) {
 	}
 }
 
-// The parts of a stranger's folder share one allowance.
+// All part files of an untrusted directory share one limit on decompressed size.
 func TestBombOfParts(t *testing.T) {
 	bomb := string(sample(t, "bomb-runs.parquet"))
 	file, err := joinedParts(folderWith(t, "years", map[string]string{"4.parquet": bomb}))

@@ -32,7 +32,7 @@ func sample(t testing.TB, name string) []byte {
 	return b
 }
 
-// stream hides that a file can be read at any place.
+// stream wraps b in a reader that does not support random access.
 func stream(b []byte) io.Reader { return struct{ io.Reader }{bytes.NewReader(b)} }
 
 // textsOf returns a file's header and rows, with | between the fields.
@@ -119,7 +119,8 @@ func TestTypedValues(t *testing.T) {
 			"65504", ""}},
 		{"report.xlsx", readers.CSV{}, report},
 		{"report-1904.xlsx", readers.CSV{Sheet: "三月"}, report},
-		// the setting is for texts, and must not make 1125 of a number
+		// The number format applies only to text cells, and must not turn the numeric cell 1.125
+		// into 1125.
 		{"sheets.xlsx", readers.CSV{Sheet: "german", Numbers: dialects.NumbersGroupedByPoint},
 			[]string{"price|paid", "1,125|true", "1.249,5|false", "#N/A|true"}},
 	} {
@@ -209,7 +210,7 @@ func TestCellFormats(t *testing.T) {
 	}
 }
 
-// A workbook with more texts than memory comes through a pipe.
+// A workbook whose strings do not fit in memory is read from a pipe.
 func TestWorkbookBeyondMemory(t *testing.T) {
 	var rows, shared strings.Builder
 	var want []string
@@ -248,7 +249,7 @@ func TestBombsAreRefusedEarly(t *testing.T) {
 			t.Errorf("%s: %d rows, %v", name, len(rows), err)
 		}
 	}
-	// These show only while they are read.
+	// These files are detected as too large only while they are being read.
 	for name, file := range map[string][]byte{
 		"a wide header": datatest.Workbook(t, zip.Deflate, `<row><c><v>1</v></c><c r="XFD1"><v>2</v></c></row>`+
 			strings.Repeat(`<row><c><v>0</v></c></row>`, 5000), "", ""),
@@ -274,7 +275,7 @@ func TestBombsAreRefusedEarly(t *testing.T) {
 	}
 }
 
-// readDamaged fails if a file is read with a panic, even a recovered one.
+// readDamaged fails the test if reading a file panics, even if the panic is recovered.
 func readDamaged(t *testing.T, file []byte) {
 	_, err := textsOf(bytes.NewReader(file), readers.CSV{Room: &readers.Room{Memory: 8 << 20}})
 	if errors.Is(err, grid.ErrPanic) {
@@ -294,7 +295,8 @@ func FuzzTyped(f *testing.F) {
 		`<c t="inlineStr"><is><t>_x000D_</t></is></c></row><row><c><v>1e16</v></c></row>`+
 		`<mergeCell ref="C2:D3"/>`), "[$€-407]0.0%")
 	f.Fuzz(func(t *testing.T, file []byte, format string) {
-		// checksums would keep changes from reaching the XML
+		// Wrap the fuzzed bytes in a valid archive. Otherwise zip checksums would stop mutations
+		// from reaching the XML parser.
 		if !readers.NewParser(readers.CSV{}).Decoder.Detects(file) {
 			file = datatest.Workbook(t, zip.Store, string(file), "<si><t>a</t></si>",
 				`<numFmts><numFmt numFmtId="5" formatCode="`+cmp.Or(format, "d")+`"/></numFmts>`+

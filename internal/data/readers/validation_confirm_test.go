@@ -14,7 +14,8 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// nights reads files of the till in turn. Only the last notes stay, as if older imports expired.
+// nights reads a series of till files. It keeps only the most recent notes, as if older imports had
+// expired.
 type nights struct {
 	t     *testing.T
 	notes validate.Notes
@@ -55,7 +56,7 @@ func amountsFile(amounts ...string) string {
 	return datatest.TillHeader + "a,1," + strings.Join(amounts, ",1\na,1,") + ",1\n"
 }
 
-// tillBook returns a workbook of lines of CSV. A cell that begins with < is its own XML.
+// tillBook converts CSV lines to a workbook. A cell that starts with < is inserted as raw XML.
 func tillBook(t *testing.T, text string) string {
 	var sheet strings.Builder
 	for line := range strings.Lines(text) {
@@ -97,7 +98,7 @@ func TestConfirmedIDsStayConfirmed(t *testing.T) {
 		n.want("taken", file, readers.CSV{})
 		n.want("taken", idsFile("guest"), readers.CSV{})
 		n.want("taken", file, readers.CSV{})
-		n.want("taken", idsFile("4826300012345611"), readers.CSV{}) // the export was mended
+		n.want("taken", idsFile("4826300012345611"), readers.CSV{}) // the export was corrected
 		n.want("refused", zeros, readers.CSV{})
 	}
 }
@@ -151,7 +152,7 @@ func TestConfirmedUnitMayBeAnException(t *testing.T) {
 
 func TestAnotherCurrencyIsABadRow(t *testing.T) {
 	n, stray := nights{t: t}, amountsFile("€4", "$5", "6 €")
-	// only $5 would be kept
+	// Skipping bad rows would keep only $5.
 	n.want("refused", amountsFile("$5", "€4", "€6"), readers.CSV{SkipBad: 9})
 	lines := `{"amount":"€4","paid":1}` + "\n" + `{"amount":"$5","paid":1}` + "\n" +
 		`{"amount":6,"paid":1}`
@@ -206,7 +207,7 @@ func TestNameWithTheWordTotalIsNoTotal(t *testing.T) {
 	for rows, total := range map[string]bool{
 		two + "Colgate Total,1,3.10,\n":            false,
 		"Colgate Total,1,3.10,\n" + two:            false,
-		two + "Colgate Total,4,3.10,\n":            false, // 1 + 3 by chance
+		two + "Colgate Total,4,3.10,\n":            false, // 4 happens to equal 1 + 3
 		"soap,1,2.50,no\nColgate Total,1,3.1,no\n": false,
 		"Colgate Total,0,0,no\n":                   false,
 		two + "Total sales,4,6.70,\n":              true,

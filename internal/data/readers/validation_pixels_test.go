@@ -12,7 +12,7 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// pixelFile has images whose first pixel is nearly black in half of them, as at an object's edge.
+// pixelFile returns images of which half have a nearly black first pixel, as at an object's edge.
 func pixelFile(scale float64) string {
 	r := rand.New(rand.NewPCG(1, 2))
 	var text strings.Builder

@@ -33,7 +33,7 @@ func TestTotalsAreNamedAndCanBeLeftOut(t *testing.T) {
 		rows, total := datatest.TillRows(1, n)
 		for _, cells := range [][2]string{{"Total", ""}, {"合计", "1"}, {"", ""}, {"Kokku", "1"}} {
 			if n < 20 && cells[0] == "Kokku" || n == 1 && cells[0] == "" {
-				continue // that may be an order
+				continue // this row could be a real order
 			}
 			total := fmt.Sprintf(total, cells[0], cells[1])
 			for body, line := range map[string]int{
@@ -68,7 +68,8 @@ func TestTotalsAreNamedAndCanBeLeftOut(t *testing.T) {
 	}
 }
 
-// Few prices and small quantities often add up by chance.
+// With few distinct prices and small quantities, a row often equals the sum of others by
+// coincidence.
 func TestOrdinaryRowsAreNoTotals(t *testing.T) {
 	tier.Long.Require(t)
 	s := datatest.SchemaOf(t, tillSchema)

@@ -82,7 +82,8 @@ func TestTimeFormats(t *testing.T) {
 	}
 }
 
-// A time that lacks its date, or is absent from a JSON object, is no Thursday or Monday.
+// A time without a date, or one that is missing from a JSON object, must not get a default weekday
+// such as Thursday or Monday.
 func TestPartsOfMissingTimes(t *testing.T) {
 	s := &schemas.Schema{Name: "s", Unit: "u", Label: "y",
 		Columns: []schemas.Column{{Name: "x", Kind: schemas.Time},

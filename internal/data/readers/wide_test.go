@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// wideRow returns a schema of 784 pixels, and a row's values by name, the last pixel first.
+// wideRow returns a schema of 784 pixels, and a row's names and values in reverse order.
 func wideRow(t testing.TB) (s *schemas.Schema, names []string, values []any) {
 	s = &schemas.Schema{Name: "images", Unit: "image", Label: "ok", Image: []int{28, 28},
 		Columns: []schemas.Column{{Name: "ok", Kind: schemas.Boolean}}}

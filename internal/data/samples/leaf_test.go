@@ -12,8 +12,8 @@ import (
 	"choir.example/internal/data/samples"
 )
 
-// The rows of a generated shop are those of its file, and their users are in the column that its
-// schema ignores.
+// The rows of a synthetic shop match its file, and their users come from the column that the schema
+// ignores.
 func TestShopRows(t *testing.T) {
 	shop, err := samples.GenerateShop(4, 9, 5, 200)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// realData is the directory with the public data sets, each in a directory of its own name.
+// realData returns the directory of the named public data set.
 func realData(t testing.TB, name string) string {
 	t.Helper()
 	dir := tier.DataDir(t)
@@ -129,8 +129,8 @@ func TestBANKING77(t *testing.T) {
 	}
 }
 
-// TestTinyShakespeare uses 30 characters, of which 27 are for training: 13 windows of two and the
-// character after the last.
+// TestTinyShakespeare uses 30 characters, of which 27 are for training: 13 windows of two
+// characters, plus the character after the last window.
 func TestTinyShakespeare(t *testing.T) {
 	text := strings.Repeat("ab\nab", 4) + "é" + strings.Repeat("a", 9) // 30 characters
 	dir := datatest.Directory(t, map[string]string{"input.txt.gz": string(datatest.Gzip(t, text))})
@@ -165,8 +165,8 @@ func TestTinyShakespeare(t *testing.T) {
 	}
 }
 
-// TestOnlineRetail has a customer 2 who buys 9, 4, 9 again, 7, 5 and 6. The file's minutes are not
-// in order, and 6 is the earliest purchase.
+// TestOnlineRetail uses a customer 2 who buys 9, 4, 9 again, 7, 5 and 6. The file is not sorted by
+// time, and 6 is the earliest purchase.
 func TestOnlineRetail(t *testing.T) {
 	files := map[string]string{"purchases.csv": `customer,country,minute,item
 2,4,10,9
@@ -240,7 +240,7 @@ func TestOnlineRetail(t *testing.T) {
 	}
 }
 
-// TestPublishedSplits reads the real data sets if they are there, and checks their sizes. For
+// TestPublishedSplits reads the real data sets if they are available, and checks their sizes. For
 // purchases it also checks the digest of the split that others use for comparison.
 func TestPublishedSplits(t *testing.T) {
 	tier.Datasets.Require(t)

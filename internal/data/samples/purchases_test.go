@@ -10,9 +10,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// Both splits are those on which the figures of other recommenders in
-// docs/explanation/measurements.md were measured. The digests are of a line for each customer, with
-// ids from 0.
+// These are the two splits on which the other recommenders in docs/explanation/measurements.md were
+// evaluated. Each digest is computed over one line per customer, with ids starting at 0.
 func TestSplitsOfPurchases(t *testing.T) {
 	tier.Long.Require(t)
 	p, err := ReadPurchases()
@@ -37,7 +36,7 @@ func TestSplitsOfPurchases(t *testing.T) {
 	}
 }
 
-// Holdings reach further back than a history, and keep the order of rows with one time.
+// Holdings go further back than a history, and rows with the same time keep their order.
 func TestHoldingsBeforeRows(t *testing.T) {
 	schema := (&Purchases{Items: make([]string, 9)}).Schema(1)
 	rows := []schemas.Row{{1, 20, 7, 0}, {1, 20, 5, 0}, {2, 5, 9, 0}, {1, 10, 3, 0}, {1, 30, 7, 0}}

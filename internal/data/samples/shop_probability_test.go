@@ -8,7 +8,7 @@ import (
 )
 
 // Even the formula that generates the purchases cannot predict all of them: its own probabilities
-// reach an area under the curve of about 0.88. So a model can only do better by luck.
+// reach an AUC of about 0.88. A model can exceed that only by luck.
 func TestShopIsNotSeparable(t *testing.T) {
 	shop, err := GenerateShop(2, 500, 200, 1)
 	if err != nil {

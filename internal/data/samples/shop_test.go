@@ -48,7 +48,8 @@ func shopRows(
 	return s, rows, text, bought.String()
 }
 
-// train fits a model on some columns of training rows and measures it on others.
+// train fits a model on the training rows, using the columns in s, and evaluates it on the test
+// rows.
 func train(t *testing.T, s *schemas.Schema, rows, test []schemas.Row, hidden, epochs int) float64 {
 	t.Helper()
 	stats, err := schemas.NewStatistics(s, schemas.Collect(s, rows))
@@ -73,9 +74,9 @@ func train(t *testing.T, s *schemas.Schema, rows, test []schemas.Row, hidden, ep
 	return model.Evaluate(model.NewPredictor(network, params), x, y).AUC()
 }
 
-// A small network can learn the generated shop. On the sessions of a shop with another seed, its
-// area under the curve is at least 0.85. The formula's own probabilities reach 0.88, and a network
-// with two units is clearly worse.
+// A small network can learn the synthetic shop. On the sessions of a shop with a different seed,
+// its AUC is at least 0.85. The formula's own probabilities reach 0.88, and a network with two
+// units is clearly worse.
 func TestShopIsLearnable(t *testing.T) {
 	tier.Long.Require(t)
 	s, rows, _, _ := shopRows(t, 1, 20_000)
@@ -91,7 +92,7 @@ func TestShopIsLearnable(t *testing.T) {
 	}
 }
 
-// No single column contains the answer: a model on the best of them is much worse than the network.
+// No single column determines the label: a model on the best column is much worse than the network.
 func TestShopIsNotTrivial(t *testing.T) {
 	s, rows, _, _ := shopRows(t, 1, 10_000)
 	positives := 0
@@ -116,7 +117,8 @@ func TestShopIsNotTrivial(t *testing.T) {
 	}
 }
 
-// The same settings give the same bytes, on every machine; another seed gives others.
+// The same settings give the same bytes on every machine, and a different seed gives different
+// bytes.
 func TestShopIsTheSameEachTime(t *testing.T) {
 	_, _, text, purchases := shopRows(t, 7, 300)
 	_, _, again, _ := shopRows(t, 7, 300)
@@ -130,7 +132,7 @@ func TestShopIsTheSameEachTime(t *testing.T) {
 	}
 }
 
-// Purchases are the sessions that ended with one, at the price after the discount.
+// The purchases file lists the sessions that ended with a purchase, at the discounted price.
 func TestShopPurchasesAreOfItsSessions(t *testing.T) {
 	_, _, text, purchases := shopRows(t, 3, 400)
 	read := func(text string) (out []map[string]string) {

@@ -30,7 +30,7 @@ func TestFedProxSynthetic(t *testing.T) {
 		}
 		held := 0
 		for _, n := range sizes {
-			all := (n*10 + 8) / 9 // the least of which n are nine tenths, rounded down
+			all := (n*10 + 8) / 9 // smallest total whose nine tenths, rounded down, is n
 			held += all - n
 		}
 		if minItems := slices.Min(sizes); minItems < 45 || test.Len() < held ||
@@ -57,8 +57,8 @@ func TestFedProxSynthetic(t *testing.T) {
 }
 
 // variances compares the variances of the largest device's features with j^-1.2. The variance of a
-// sample of n normal values has a relative deviation of sqrt(2/n). The limit of six deviations
-// would only be exceeded by accident, even with 60 features.
+// sample of n normal values has a relative standard deviation of sqrt(2/n). Correct data is very
+// unlikely to exceed the limit of six standard deviations, even with 60 features.
 func variances(t *testing.T, s datasets.Set, owners []int32, limit int) {
 	t.Helper()
 	device := owners[0]

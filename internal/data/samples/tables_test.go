@@ -45,7 +45,7 @@ func TestTables(t *testing.T) {
 	}
 }
 
-// Rows are written with their texts, and read again as the same rows.
+// Rows are written with their text values, and read back as the same rows.
 func TestTableWritesItsTexts(t *testing.T) {
 	tier.Long.Require(t)
 	table, err := ReadTable("questions")

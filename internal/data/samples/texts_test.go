@@ -10,7 +10,7 @@ import (
 
 const play = "First Citizen:\nBefore we\nproceed.\n\nAll:\nSpeak.\n\nFirst Citizen:\nYou are.\n\nACT II\n\nAll:\nno\n"
 
-// The text of a role consists of the lines after its name, speech after speech.
+// A role's text consists of the lines that follow its name, with all speeches concatenated.
 func TestByRole(t *testing.T) {
 	for _, text := range []string{play, strings.ReplaceAll(play, "\n", "\r\n")} {
 		names, speech := byRole(text)
@@ -22,8 +22,9 @@ func TestByRole(t *testing.T) {
 	}
 }
 
-// First Citizen says 28 characters, of which 25 are for training: 12 windows of 2. The other 3 make
-// one window. All says 10, of which 9 make four windows, and the remaining character none.
+// First Citizen has 28 characters, of which 25 are for training and make 12 windows of 2. The other
+// 3 make one test window. The role All has 10 characters, of which 9 make four windows; the
+// remaining character makes none.
 func TestShakespeareRoles(t *testing.T) {
 	train, test, owners, roles, err := ShakespeareRoles(textDir(t, play), 2)
 	if err != nil || train.Len() != 16 || test.Len() != 1 || count(owners, 0) != 12 ||
@@ -31,7 +32,7 @@ func TestShakespeareRoles(t *testing.T) {
 		t.Fatalf("%d, %d, %v, %q, %v", train.Len(), test.Len(), owners, roles, err)
 	}
 	alphabet := slices.Compact(slices.Sorted(slices.Values([]rune(play))))
-	for i := range train.X[:23] { // within a role a target is the next input
+	for i := range train.X[:23] { // within a role, each target is the next input
 		if train.Y[i] != train.X[i+1] {
 			t.Errorf("window %d: %q is followed by %q", i/2, alphabet[int(train.X[i+1])],
 				alphabet[int(train.Y[i])])
@@ -52,7 +53,7 @@ func TestShakespeareRoles(t *testing.T) {
 	}
 }
 
-// textDir returns a directory whose input.txt has a text.
+// textDir returns a directory whose input.txt contains text.
 func textDir(t *testing.T, text string) string {
 	t.Helper()
 	dir := t.TempDir()

@@ -24,7 +24,7 @@ func visitsOf(change func(s *schemas.Schema)) *schemas.Schema {
 	return s
 }
 
-// grownVisits has more values in each, with its words in another order.
+// grownVisits adds values to each column and reorders its vocabulary.
 func grownVisits(s *schemas.Schema) {
 	s.Columns[0].Min, s.Columns[0].Max = 0, 500
 	s.Columns[1].Categories = []string{"advert", "search", "mail"}
@@ -81,7 +81,7 @@ func TestCovers(t *testing.T) {
 	}
 }
 
-// Stored rows have the numbers of words, so these numbers must not change when the schema grows.
+// Stored rows contain vocabulary indices, so these indices must not change when the schema grows.
 func TestWordsKeepTheirPlaces(t *testing.T) {
 	old := visitsOf(func(*schemas.Schema) {})
 	s := visitsOf(grownVisits).After(old)

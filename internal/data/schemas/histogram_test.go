@@ -13,7 +13,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// shapes are columns that a grid over the range does not resolve.
+// shapes lists distributions that a uniform grid over the column's range cannot resolve.
 var shapes = []struct {
 	name     string
 	min, max float64
@@ -62,7 +62,7 @@ func viewOf(t testing.TB, inputs string, columns ...Column) *Schema {
 	return s
 }
 
-// statisticsOf returns the rows' statistics as a node reads them from a model's file.
+// statisticsOf returns the rows' statistics as a node would read them from a model file.
 func statisticsOf(t testing.TB, s *Schema, rows []Row) *Statistics {
 	t.Helper()
 	made, err := NewStatistics(s, Collect(s, rows))
@@ -137,8 +137,8 @@ func TestFewValuesHaveBinsOfTheirOwn(t *testing.T) {
 	}
 }
 
-// Each ramp rises over about a sixteenth of the rows. Ramps are centred on average: a frequent
-// value that shares its counts with other cells makes the estimate worse for some.
+// Each ramp covers about a sixteenth of the rows. Ramps are centred only on average, because a
+// frequent value that shares its counts with other cells makes the estimate worse for some ramps.
 func TestRampsLieBetweenQuantiles(t *testing.T) {
 	for _, c := range shapes {
 		rows := drawn(5000, c.draw)
@@ -165,7 +165,8 @@ func TestRampsLieBetweenQuantiles(t *testing.T) {
 	}
 }
 
-// mixed has a column of each kind that a view changes, with an id among them.
+// mixed returns a schema and rows with one column of each kind that a view transforms, and an id
+// column among them.
 func mixed(t testing.TB, inputs string) (*Schema, []Row) {
 	nan := math.NaN()
 	return viewOf(t, inputs, Column{Name: "n", Kind: Numeric, Max: 100},
@@ -190,7 +191,8 @@ func TestInputsByHand(t *testing.T) {
 		t.Errorf("shares %v of %d rows", got, stats.Rows())
 	}
 
-	// The ramp from 0 to 10 is 1 in three of four rows, that from 10 to 30 in one.
+	// The ramp from 0 to 10 is 1 in three of the four rows, and the ramp from 10 to 30 is 1 in one
+	// row.
 	s, rows = mixed(t, InputsPiecewise)
 	x, _ = statisticsOf(t, s, rows).Matrix([]Row{{20, 7, 0, 1, 0}, rows[4]})
 	unused := make([]float32, maxRamps-2)
@@ -199,14 +201,15 @@ func TestInputsByHand(t *testing.T) {
 	if !slices.Equal(x, want) || len(s.FeatureColumns()) != len(want)/2 {
 		t.Errorf("ramps %v, want %v", x, want)
 	}
-	// No row has trained the weights for a missing value, so it stands for an average one.
+	// No training row had a missing value, so its weights are untrained and it is treated as the
+	// average value.
 	if x, _ = statisticsOf(t, s, rows[:4]).Matrix(rows[4:]); slices.Max(x) != 0 {
 		t.Errorf("a value that was never missing gives %v", x)
 	}
 }
 
-// Released models hold these bytes, and every processor must make them. Shifts keep the rows free
-// of functions that processors round differently.
+// Released models contain these bytes, so every processor must produce the same ones. The rows are
+// generated with bit shifts to avoid functions that processors round differently.
 func TestStatisticsHaveTheSameBits(t *testing.T) {
 	rows := drawn(3000, func(r *rand.Rand) float64 {
 		return float64(r.IntN(1e6)>>r.IntN(12)-99) / 100
@@ -262,8 +265,8 @@ func TestLyingSumsAreRefused(t *testing.T) {
 	}
 }
 
-// Any numbers give the same sums however they are split, and small inputs. A liar may also count
-// values outside the range, and what is no number.
+// For any numbers, the sums do not depend on how the rows are split, and the model inputs stay
+// small. A Byzantine node may also count out-of-range values and NaNs.
 func FuzzHistograms(f *testing.F) {
 	f.Add([]byte("some bytes that are numbers, more or less"), 0.0, 1e300, uint8(3))
 	f.Add([]byte{0, 0, 0, 0x80, 1, 0, 0, 0, 2, 0, 0, 0x80, 0xff, 0xff, 0xff, 0x7f, 0, 0, 0x80, 0xff},
@@ -331,7 +334,7 @@ func FuzzDecodePieces(f *testing.F) {
 		f.Add(append(b, 0))
 	}
 	for _, row := range rows {
-		row[1] = 1 // an id is no small input
+		row[1] = 1 // ids are not scaled, so keep them small
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		stats, err := DecodeStatistics(s, b)

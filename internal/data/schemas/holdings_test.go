@@ -39,12 +39,12 @@ func TestHashedOwnersStayApart(t *testing.T) {
 	}
 }
 
-// Feedback on 5 March 2020 lies between the rows that are stored and those of later days.
+// Feedback given on 5 March 2020 is ordered after the stored rows and before rows of later days.
 func TestFeedbackIsTheNewestRow(t *testing.T) {
 	s := purchases()
 	for stored, later := range map[float64]float64{
 		20200304: 20200306, 20200304163000: 20200306000000, 1583339400e3: 1583500000e3,
-		1583420000: 1583500000, // a clock that is ahead
+		1583420000: 1583500000, // stored by a clock that runs ahead
 	} {
 		row := Row{7, 0, 0, 1}
 		h := NewHoldings(s, nil)

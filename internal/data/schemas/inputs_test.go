@@ -13,7 +13,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// column returns the value of one input, given beside the required shop.
+// column returns inputs that consist of the named column and the required column shop.
 func column(name string, v schemas.Values) iter.Seq2[string, *schemas.Values] {
 	return func(yield func(string, *schemas.Values) bool) {
 		_ = yield("shop", &schemas.Values{Texts: slices.Repeat([]string{"a"}, v.Len())}) &&
@@ -21,8 +21,8 @@ func column(name string, v schemas.Values) iter.Seq2[string, *schemas.Values] {
 	}
 }
 
-// Values that a column does not know are replaced, in whatever form they come: they count as
-// missing, or become the end of the range. The result lists them.
+// Values that a column has not seen are replaced, whatever their representation: they count as
+// missing, or are clamped to the range. The result lists them.
 func TestUnseenValues(t *testing.T) {
 	s, nan := datatest.Visits(t), math.NaN()
 	for _, c := range []struct {
@@ -75,8 +75,8 @@ func TestUnseenValues(t *testing.T) {
 	}
 }
 
-// An unknown id counts as missing, unless ids start at 0, because then a missing one would be a
-// real id. A sequence continues without it.
+// An unknown id counts as missing, unless ids start at 0, because a missing id would then look like
+// a real one. A sequence simply omits an unknown id.
 func TestUnseenIDs(t *testing.T) {
 	s, err := schemas.ParseSchema([]byte(`{"name":"x","unit":"row","label":"y","columns":[{"name":"user","kind":"id","min":1,"max":9},
 		{"name":"first","kind":"id","max":9,"required":true},{"name":"seen","kind":"sequence","max":5,"length":3},{"name":"y","kind":"boolean"}]}`))
@@ -116,8 +116,8 @@ func TestUnseenIDs(t *testing.T) {
 	}
 }
 
-// Rows that come in one call have the same features as each would have alone. A call without rows
-// gives none.
+// Rows passed in one call get the same features as they would separately. A call without rows
+// returns no features.
 func TestRowFeatures(t *testing.T) {
 	tier.Long.Require(t)
 	schema, rows, _, err := datatest.ShoppersCopy()

@@ -93,7 +93,7 @@ func TestRowsFromInputs(t *testing.T) {
 			"input age: a list for a numeric column"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			fine := map[string]any{"shop": "b"} // the first of two rows
+			fine := map[string]any{"shop": "b"} // a valid first row; the second is under test
 			rows, err := s.RowsFromInputs(2, func(yield func(string, []any) bool) {
 				for _, name := range slices.Sorted(maps.Keys(c.in)) {
 					if !yield(name, []any{fine[name], c.in[name]}) {

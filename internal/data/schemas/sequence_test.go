@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestGatherIsBounded checks that a file that needs too much memory is refused.
+// TestGatherIsBounded checks that a file that needs too much memory is rejected.
 func TestGatherIsBounded(t *testing.T) {
 	g := NewGathering(purchases())
 	g.values = maxGathered - 10

@@ -78,8 +78,8 @@ func TestStatisticsAddUp(t *testing.T) {
 	}
 }
 
-// TestStatisticsAgainstFloats compares with a computation in floats that goes over the rows twice.
-// The tolerance is that of the grid: half a unit in the mean, and 1.5 units in the variance.
+// TestStatisticsAgainstFloats compares with a two-pass floating-point computation. The tolerance
+// comes from the quantisation grid: half a unit in the mean, and 1.5 units in the variance.
 func TestStatisticsAgainstFloats(t *testing.T) {
 	s, rows, _, err := datatest.ShoppersCopy()
 	if err != nil {
@@ -204,8 +204,8 @@ func TestNewStatisticsRefuses(t *testing.T) {
 }
 
 // TestSynthetic checks that rows drawn from the statistics have the same moments. A standardised
-// column has mean 0 and deviation 1. Cutting the normal distribution at the ends of the range
-// changes this by about a tenth in the two rates without a logarithm.
+// column has mean 0 and standard deviation 1. Truncating the normal distribution to the range
+// changes this by about a tenth for the two rate columns that are not log-scaled.
 func TestSynthetic(t *testing.T) {
 	s, rows, _, err := datatest.ShoppersCopy()
 	if err != nil {
@@ -231,8 +231,8 @@ func TestSynthetic(t *testing.T) {
 	}
 }
 
-// TestSyntheticNeedsNoRows checks that the rows depend only on the sums, also if another machine
-// decodes these.
+// TestSyntheticNeedsNoRows checks that synthetic rows depend only on the sums, even if another
+// machine decodes the sums.
 func TestSyntheticNeedsNoRows(t *testing.T) {
 	s := datatest.Visits(t)
 	st, err := schemas.NewStatistics(s, schemas.Collect(s,

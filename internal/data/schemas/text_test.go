@@ -17,7 +17,7 @@ func TestSplitWords(t *testing.T) {
 		"don’t 'quote' rock'n'roll s'": "don't|quote|rock'n'roll|s",
 		"£1.50 fee, 3%":                "£|1|50|fee|3|%",
 		"ÄRGER Straße İstanbul":        "ärger|straße|istanbul",
-		"e\u0301te\u0301 x\u0000y":     "e\u0301te\u0301|x|y", // a mark belongs to the word
+		"e\u0301te\u0301 x\u0000y":     "e\u0301te\u0301|x|y", // a combining mark is part of its word
 		"お金ABC送":                       "お|金|abc|送",
 		"деньги Ω٣":                    "деньги|ω٣",
 		"a\xff\xfeb \xc3":              "a|b",
@@ -57,8 +57,8 @@ func TestGrams(t *testing.T) {
 	}
 }
 
-// TestTokeniserAgainstItsText follows the description in the comment: it computes ids with the
-// standard library's FNV and big integers.
+// TestTokeniserAgainstItsText reimplements the algorithm that the tokeniser's comment describes,
+// using the standard library's FNV and big integers.
 func TestTokeniserAgainstItsText(t *testing.T) {
 	const text = "Why wasn't my top-up of £20 added to the balance of my card yet?"
 	for _, tok := range []Tokeniser{{1000, 1, 0, 0}, {2, 2, 0, 1}, {1<<24 - 1, 3, 6, 1 << 63},
@@ -102,8 +102,8 @@ func TestTokeniserIsFixed(t *testing.T) {
 }
 
 // TestTokeniserSpreads checks that 10,000 n-grams that differ in a single character spread evenly
-// over 64 buckets. The count of a bucket has a deviation of 12.4 around 156. With random hashes,
-// one of 3·10^4 runs would exceed the limit of 5 deviations.
+// over 64 buckets. A bucket's count has mean 156 and standard deviation 12.4. With random hashes,
+// one in 3·10^4 runs would exceed the limit of 5 standard deviations.
 func TestTokeniserSpreads(t *testing.T) {
 	tok, counts, id := Tokeniser{Buckets: 64, Words: 1}, make([]int, 65), make([]float32, 1)
 	for i := range 10_000 {

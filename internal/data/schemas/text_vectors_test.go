@@ -8,7 +8,7 @@ import (
 	"choir.example/internal/data/textvalue"
 )
 
-// rowsWithVectors returns a row for each unit vector; nil stands for a missing text.
+// rowsWithVectors returns a row for each unit vector; nil means a missing text.
 func rowsWithVectors(s *Schema, vectors ...[]float32) (rows []Row) {
 	for _, v := range vectors {
 		row := make(Row, s.Values())
@@ -34,7 +34,8 @@ func TestExactStatisticsSayNothingOfVectors(t *testing.T) {
 
 func TestBoundedStatisticsCentreVectors(t *testing.T) {
 	s := questions(t, jobQuestion)
-	// The mean is (.6, 0), which leaves (0, ±.8). The missing text must not pull it towards 0.
+	// The mean is (0.6, 0), so the centred vectors are (0, ±0.8). The missing text must not pull
+	// the mean towards 0.
 	rows := rowsWithVectors(s, []float32{.6, .8}, []float32{.6, -.8}, nil)
 	stats, err := NoisedStatistics(s, CollectBounded(s, rows, nil).Sums, 3)
 	if err == nil {

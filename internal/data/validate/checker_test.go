@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// check passes the texts of one column through a Checker, from line 2 on. It returns the warnings,
-// and the lines that were refused as bad rows.
+// check passes the values of one column through a Checker, starting at line 2. It returns the
+// warnings, and the lines that were rejected as bad rows.
 func check(kind schemas.Kind, r *Review, asIs bool, texts ...string) (all []Warning, bad []int) {
 	s := &schemas.Schema{Columns: []schemas.Column{{Name: "x", Kind: kind}}}
 	c := NewChecker(s, r, asIs)
@@ -43,7 +43,7 @@ func reviewAfter(note Note, numbers ...float64) *Review {
 	return &Review{Past: map[string]*History{"x": h}}
 }
 
-// prices returns n different numbers from 10 to 100, in no order, multiplied by a factor.
+// prices returns n distinct, unsorted numbers from 10 to 100, multiplied by factor.
 func prices(n int, factor float64) []float64 {
 	return draw(n,
 		func(i int) float64 { return factor * (10 + float64(i*37%90) + float64(i)/1024) })
@@ -56,7 +56,7 @@ func textsOf(numbers []float64) (texts []string) {
 	return texts
 }
 
-// finding is what the tests compare of a warning.
+// finding holds the fields of a warning that the tests compare.
 type finding struct {
 	kind  Kind
 	level Level

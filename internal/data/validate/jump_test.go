@@ -11,7 +11,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// series is one column of a table that takes files of numbers.
+// series is one numeric column of a table into which files are imported.
 type series struct {
 	files [][]float64
 	notes []Note
@@ -36,7 +36,7 @@ func (s *series) check(file []float64, asIs bool) (*Warning, Note) {
 	return nil, r.Notes["x"]
 }
 
-// take stores a file, whatever the doubt.
+// take stores a file even if it causes a validation warning, and returns the warning.
 func (s *series) take(file []float64, asIs bool) *Warning {
 	w, note := s.check(file, asIs)
 	s.files, s.notes = append(s.files, file), append(s.notes, note)
@@ -207,7 +207,7 @@ func TestOnlyConfirmedJumpsBecomeUsual(t *testing.T) {
 			s.take(file, day.asIs)
 		}
 	}
-	// an export that reaches back to before the change
+	// An export that includes rows from before the change.
 	both := times(euros(r, 200, .7), 100, func(i int) bool { return i > 99 })
 	if w, _ := s.check(both, false); w != nil {
 		t.Error(w.Message)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// table splits lines at blanks, and their cells at semicolons.
+// table splits text into rows at spaces, and rows into cells at semicolons.
 func table(text string) (rows [][]string) {
 	for line := range strings.FieldsSeq(text) {
 		rows = append(rows, strings.Split(line, ";"))
@@ -22,7 +22,7 @@ func TestTotals(t *testing.T) {
 	for name, c := range map[string]struct {
 		rows  string
 		comma bool
-		want  []int // the rows that are totals, from 0
+		want  []int // zero-based indices of the totals rows
 	}{
 		"none":              {rows: orders},
 		"last, with a word": {rows: orders + "Total;11;188.10", want: []int{5}},
@@ -49,7 +49,8 @@ func TestTotals(t *testing.T) {
 	}
 }
 
-// A long file is only skimmed, and a total in its first row shows only at its end.
+// Only part of a long file is profiled, and a total in its first row can be recognised only at the
+// end of the file.
 func TestTotalsOfALongFile(t *testing.T) {
 	var rows [][]string
 	cents := 0
@@ -80,7 +81,7 @@ func TestTotalsOfALongFile(t *testing.T) {
 func TestCheckHeader(t *testing.T) {
 	for text, want := range map[string]bool{
 		"who;count;amount" + orders:          false,
-		"who;2024;2025" + orders:             false, // years can be names
+		"who;2024;2025" + orders:             false, // years can be column names
 		"Zoe;7;12.50" + orders:               true,
 		"who;count;amount ;pcs;EUR" + orders: true,
 	} {
@@ -95,7 +96,8 @@ func TestFindHeader(t *testing.T) {
 	for text, want := range map[string]int{
 		"who;count;amount" + orders:                  0,
 		"Report;; March;; who;count;amount" + orders: 2,
-		"who;count;amount Zoe;7;1.50;note" + orders:  0, // a row with a note is fuller
+		// a row with a note has more cells than the header
+		"who;count;amount Zoe;7;1.50;note" + orders: 0,
 	} {
 		var scores []int
 		for _, row := range table(text) {

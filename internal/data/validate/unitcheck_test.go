@@ -43,7 +43,7 @@ func TestUnitCheck(t *testing.T) {
 func TestRateIncreased(t *testing.T) {
 	for counts, want := range map[[4]int64]bool{
 		{50, 100, 10, 1000}:    true,
-		{2, 100, 10, 1000}:     false, // twice the rate, but by chance
+		{2, 100, 10, 1000}:     false, // twice the rate, but not significant
 		{15e4, 1e6, 10e4, 1e6}: false, // significant, but not twice the rate
 		{101, 100, 10, 1000}:   false,
 	} {

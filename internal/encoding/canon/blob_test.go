@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/encoding/blob"
 )
 
-// naive computes the id step by step: "choir/blob/v1" with its length in front, the blob's length,
-// and the digest of each leaf.
+// naive computes the id step by step from the length-prefixed string "choir/blob/v1", the blob's
+// length, and the digest of each leaf.
 func naive(body []byte) [32]byte {
 	manifest := append([]byte{13}, "choir/blob/v1"...)
 	manifest = binary.AppendUvarint(manifest, uint64(len(body)))
@@ -47,7 +47,7 @@ func TestID(t *testing.T) {
 	}
 }
 
-// TestIDsNeverChange has fixed ids, because logs and bundles keep them forever.
+// TestIDsNeverChange checks fixed ids, because logs and audit bundles store them permanently.
 func TestIDsNeverChange(t *testing.T) {
 	for n, want := range map[int]string{
 		0:                  "6c4db5ef076c56a94fd68475c724d52c3fe20bd4cbfabe303cbd0b6cc3c94076",
@@ -60,8 +60,8 @@ func TestIDsNeverChange(t *testing.T) {
 	}
 }
 
-// TestEveryByteCounts checks that a changed byte, swapped leaves and added zeros at the end give
-// other ids.
+// TestEveryByteCounts checks that changing a byte, swapping leaves and appending zeros each change
+// the id.
 func TestEveryByteCounts(t *testing.T) {
 	body := pattern(2*blob.LeafBytes + 3)
 	id := blob.ID(body)

@@ -17,7 +17,7 @@ func TestKnownEncodings(t *testing.T) {
 	}{
 		{"uint 0", func(w *Writer) { w.Uint(0) }, "00"},
 		{"uint 127", func(w *Writer) { w.Uint(127) }, "7f"},
-		// seven bits a byte, least first: 0000000 | 0000001
+		// Seven bits per byte, least significant first: 0000000 | 0000001
 		{"uint 128", func(w *Writer) { w.Uint(128) }, "8001"},
 		{"uint 300", func(w *Writer) { w.Uint(300) }, "ac02"}, // 300 = 2·128 + 44, 44 = 0x2c
 		{"uint max", func(w *Writer) { w.Uint(math.MaxUint64) }, "ffffffffffffffffff01"},
@@ -168,7 +168,7 @@ func randomMessage(rng *rand.Rand) []step {
 	return message
 }
 
-// Every message can be read back, and with any single bit flipped it is an error or another
+// Every message can be read back, and flipping any single bit gives either an error or a different
 // message.
 func TestEveryBitCounts(t *testing.T) {
 	const seed = 1
@@ -200,7 +200,7 @@ func TestEveryBitCounts(t *testing.T) {
 	}
 }
 
-// FuzzReader reads a message whose first bytes say which kind each value has. Writing the values
+// FuzzReader reads a message whose first bytes specify the kind of each value. Writing the values
 // again must give the same bytes.
 func FuzzReader(f *testing.F) {
 	f.Add([]byte{0, 1, 2}, []byte{0xac, 0x02, 0x01, 0x01})

@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/encoding/seeds"
 )
 
-// These are the hashed bytes, worked out by hand: each string has its length in front, and each
-// number is a varint, such as 300 = ac 02.
+// These are the hashed bytes, worked out manually: each string is prefixed with its length, and
+// each number is a varint, such as 300 = ac 02.
 func TestKnownAnswers(t *testing.T) {
 	for _, c := range []struct {
 		domain string
@@ -35,8 +35,7 @@ func TestKnownAnswers(t *testing.T) {
 	}
 }
 
-// Each argument changes the seed, and moving characters from one argument to the next gives another
-// seed, too.
+// Each argument changes the seed, and so does moving characters from one argument to the next.
 func TestSeedsOfUsesDiffer(t *testing.T) {
 	seen := map[uint64]string{}
 	for _, domain := range []string{"a", "ab", ""} {

@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// roundTrip checks everything that the package promises of one vector, and returns its encoding.
+// roundTrip checks all of the package's guarantees for one vector, and returns its encoding.
 func roundTrip[T int32 | int64](t *testing.T, v []T) []byte {
 	t.Helper()
 	b := Append([]byte("before"), v)[len("before"):]
@@ -32,7 +32,7 @@ func roundTrip[T int32 | int64](t *testing.T, v []T) []byte {
 	return b
 }
 
-// mixed draws a vector whose density, width and tails are themselves drawn.
+// mixed returns a random vector whose density, bit width and tails are also random.
 func mixed(r *rand.Rand) []int64 {
 	v := make([]int64, []int{r.IntN(40), r.IntN(3 * Block), Block}[r.IntN(3)])
 	density, width, kind := math.Pow(1.1*r.Float64(), 2), 1+r.IntN(64), r.IntN(5)
@@ -76,13 +76,13 @@ func TestVectorsComeBack(t *testing.T) {
 	}
 }
 
-// The example of docs/internals/wire.md. Bits are listed in the order of writing, the lowest of a
-// byte first.
+// This is the example in docs/internals/wire.md. Bits are listed in the order in which they are
+// written, starting with the lowest bit of each byte.
 //
-//	02                 two are not zero
+//	02                 two values are non-zero
 //	10 01 011 11       runs 3 and 1, in the Rice code with k = 1
 //	1 01               signs follow: plus, minus
-//	10 1 1 01          magnitudes less one, 0 and 1, in the Rice code with k = 0
+//	10 1 1 01          magnitudes minus one, 0 and 1, in the Rice code with k = 0
 func TestExample(t *testing.T) {
 	if got := roundTrip(t, []int32{0, 0, 0, 1, 0, -2, 0}); string(got) != "\x02\xe9\xdb\x02" {
 		t.Errorf("written as %x", got)
@@ -109,7 +109,8 @@ func TestPiecesAreTheWhole(t *testing.T) {
 	}
 }
 
-// Noise takes at most 0.6 bit more than its width, and 0.1 from 5 bits on.
+// Random integers need at most 0.6 bits more than their width, and at most 0.1 more for widths of 5
+// bits and above.
 func TestNoiseTakesLittleMoreThanItsWidth(t *testing.T) {
 	r, v := rand.New(rand.NewPCG(5, 6)), make([]int64, 4*Block)
 	for width := 1; width <= 64; width++ {
@@ -127,7 +128,7 @@ func TestNoiseTakesLittleMoreThanItsWidth(t *testing.T) {
 }
 
 func TestDecodeRefuses(t *testing.T) {
-	// block has n non-zero integers, all positive.
+	// block encodes a block of n positive integers.
 	block := func(n byte, runs, values func(*writer)) []byte {
 		w := writer{buf: append([]byte{n}, make([]byte, 9000)...), offset: 1}
 		runs(&w)
@@ -222,7 +223,8 @@ func TestFixedWidthsComeBack(t *testing.T) {
 	}
 }
 
-// Whatever Decode accepts is a vector that comes back, and that both types read alike.
+// Any input that Decode accepts gives a vector that survives a round trip and decodes identically
+// as int32 and int64.
 func FuzzDecode(f *testing.F) {
 	r := rand.New(rand.NewPCG(9, 10))
 	for range 30 {

@@ -54,7 +54,7 @@ func TestRestoreUndoesRotate(t *testing.T) {
 	}
 }
 
-// The lengths are those at which the two blocks overlap most and least.
+// The lengths include those at which the two blocks overlap most and least.
 func TestUnevenVectorsBecomeEven(t *testing.T) {
 	for _, n := range []int{8192, 8193, 12000, 16383} {
 		for _, part := range [][2]int{{0, 1}, {n - 1, n}, {0, 64}, {n - 640, n}, {0, n}} {

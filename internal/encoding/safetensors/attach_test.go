@@ -49,7 +49,7 @@ func TestDetachRefusesHeadersThatDiffer(t *testing.T) {
 	if _, _, err := Detach(bytes.Replace(file, []byte(`"v"`), []byte(`"w"`), 1)); err == nil {
 		t.Error("the outer header says what the inner one does not")
 	}
-	for i := range file { // no damage may panic
+	for i := range file { // no corruption may cause a panic
 		damaged := bytes.Clone(file)
 		damaged[i]++
 		_, _, _ = Detach(damaged)

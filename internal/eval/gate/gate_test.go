@@ -17,14 +17,14 @@ type recorded struct{}
 
 func (recorded) Predict(x, outputs []float32) { copy(outputs, x) }
 
-// hear returns a listener that has heard rows of so many logits.
+// hear returns a Recorder that has recorded the given logits, in rows of the given width.
 func hear(width int, logits ...float32) *Recorder {
 	l := &Recorder{Predictor: recorded{}, width: width, rowsLeft: maxRecorded / width}
 	l.Predict(logits, make([]float32, len(logits)))
 	return l
 }
 
-// logits returns those of ten times the probabilities.
+// logits returns the logits of the probabilities, repeated ten times.
 func logits(probabilities ...float64) (all []float32) {
 	for _, p := range probabilities {
 		all = append(all, float32(math.Log(p/(1-p))))
@@ -40,7 +40,7 @@ func TestDistanceIsTheUnexplainedShare(t *testing.T) {
 		want          uint32
 	}{
 		"equal": {1, logits(.1, .3), logits(.1, .3), 1},
-		// the variance is .01, and the mean squared difference .1²/2
+		// The variance is 0.01, and the mean squared difference is 0.1²/2.
 		"shrunk":            {1, logits(.1, .3), logits(.1, .2), 500_000},
 		"shrunk and rare":   {1, logits(.0001, .0003), logits(.0001, .0002), 500_000},
 		"constant":          {1, logits(.01, .03), logits(.02, .02), 1_000_000},
@@ -56,7 +56,7 @@ func TestDistanceIsTheUnexplainedShare(t *testing.T) {
 	}
 }
 
-// pairs returns the logits of two classes for those of one.
+// pairs converts each binary logit to an equivalent pair of two-class logits.
 func pairs(logits []float32) (all []float32) {
 	for _, z := range logits {
 		all = append(all, 0, z)
@@ -72,7 +72,8 @@ func TestAListenerKeepsFewAnswers(t *testing.T) {
 	}
 }
 
-// Each node's answers are constant, so only their sum has a variance. The third node is older.
+// Each node's predictions are constant, so they have a variance only across nodes. The third node
+// runs an older version.
 func TestDistancesOfNodesAddUp(t *testing.T) {
 	l := Layout{Models: 1, Variants: 3, Outputs: 1}
 	sum := make([]int64, l.Len())
@@ -119,13 +120,13 @@ func TestLimitsAreExact(t *testing.T) {
 		{schemas.Boolean, 0, 0, 10_000, 2000, ""},
 		{schemas.Boolean, 0, 0, 10_001, 2000, "agreement 0.9899; the gate wants 0.9900"},
 		{schemas.Numeric, 0, 0, 10_001, 2000, "agreement"},
-		// 1 % of 400 nat, and 3 by chance
+		// The gate allows 1 % of 400 nats, plus 3 for random variation.
 		{schemas.Boolean, 400 * nat, 407 * nat, 0, 2000, ""},
 		{schemas.Boolean, 400 * nat, 407*nat + 1, 0, 2000, "cross entropy 0.4070 against 0.4000"},
 		{schemas.Category, 400 * nat, 408 * nat, 1, 2000, "cross entropy"},
 		{schemas.ID, 400 * nat, 408 * nat, 0, 2000, "cross entropy"},
 		{schemas.Numeric, 400 * nat, 408 * nat, 1, 2000, ""},
-		// 1 % of the least 50 nat
+		// The 1 % is taken of at least 50 nats.
 		{schemas.Boolean, nat, 9 * nat / 2, 0, 2000, ""},
 		{schemas.Boolean, nat, 9*nat/2 + 1, 0, 2000, "cross entropy"},
 		{schemas.Boolean, nat, nat, 1, 0, ""},

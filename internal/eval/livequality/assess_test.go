@@ -14,7 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// world draws the score of a node's rows on a day. A broken model has lost its rule.
+// world generates the score of a node's rows on a day. If broken is true, the model no longer
+// predicts the label.
 type world struct {
 	metric *choirv1.Figure
 	draw   func(rng *rand.Rand, node, day, rows int, broken bool) Score
@@ -74,7 +75,7 @@ var worlds = map[string]world{
 		}},
 }
 
-// play calls see with each day's falls. Nodes have from 20 to 200 rows a day.
+// play calls see with the degradations detected on each day. Nodes have 20 to 200 rows a day.
 func (w world) play(
 	seed uint64, nodes, days int, broken func(node, day int) bool, see func(int, []Degradation),
 ) {
@@ -137,7 +138,8 @@ func TestAFallIsNamedWhileItLasts(t *testing.T) {
 					(len(falls) != 1 || falls[0].Fleet != (c.only == nil) ||
 						!slices.Contains(falls[0].Nodes, "0") ||
 						c.only != nil && !slices.Equal(falls[0].Nodes, c.only)),
-					(day >= 7 && day < from || day > to+2) && len(falls) > 0: // the first Saturday is news
+					// the first Saturday may raise an alert, so skip the first week
+					(day >= 7 && day < from || day > to+2) && len(falls) > 0:
 					t.Errorf("%s, %d nodes, day %d: %v", name, c.nodes, day, falls)
 				}
 			})

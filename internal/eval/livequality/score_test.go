@@ -13,8 +13,8 @@ func TestScoresAddUp(t *testing.T) {
 		e := judge.Measure(outputs, y)
 		return ScoreOf(judge, &e)
 	}
-	right := day([]float32{-1, -1, 1, 1}, []float32{0, 0, 1, 1}) // 4 pairs in 4 rows weigh 1
-	wrong := day([]float32{1, -1}, []float32{0, 1})              // 1 pair in 2 rows weighs .5
+	right := day([]float32{-1, -1, 1, 1}, []float32{0, 0, 1, 1}) // 4 pairs in 4 rows have weight 1
+	wrong := day([]float32{1, -1}, []float32{0, 1})              // 1 pair in 2 rows has weight 0.5
 	blank := day([]float32{1, -1}, []float32{0, 0})
 	if v := blank.Value("auc"); v != nil {
 		t.Errorf("one label gives AUC %v", *v)

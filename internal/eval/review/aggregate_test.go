@@ -14,7 +14,7 @@ import (
 
 var twoModels = Layout{labelled(`"kind":"numeric","max":9`), 2, true}
 
-// judgedRow is a validation row with the losses of a contender and of the served model.
+// judgedRow is a validation row with the losses of a candidate model and of the served model.
 type judgedRow struct {
 	band        int
 	now, before float32
@@ -75,8 +75,8 @@ func counts(ages []eval.Moments) map[int]int64 {
 	return all
 }
 
-// Errors of a hundred-thousandth of the deviation keep their digits, and the largest ones fit. Each
-// node has the losses 1 and 3 against 2 and 8, times a scale.
+// Errors of a hundred-thousandth of the standard deviation keep their precision, and the largest
+// errors do not overflow. Each node has the losses 1 and 3 against 2 and 8, multiplied by a scale.
 func TestMomentsKeepTheirPrecision(t *testing.T) {
 	for _, scale := range []float32{1e-10, 1e-4, 1, maxLoss / 8} {
 		node := ownOf(slices.Repeat([]judgedRow{{24, scale, 2 * scale}, {24, 3 * scale, 8 * scale}},
@@ -129,15 +129,15 @@ func TestNothingIsPublishedOfTooFewNodesOrRows(t *testing.T) {
 		t.Errorf("a review of one node: %+v", r)
 	}
 	for minimum, want := range map[int64]map[int]int64{
-		1: {8: 21, 24: 35},  // a band has ten rows
-		2: {15: 22, 24: 34}, // and the newest rows are of enough nodes
+		1: {8: 21, 24: 35},  // a band needs at least ten rows
+		2: {15: 22, 24: 34}, // and the newest band must cover enough nodes
 	} {
 		r := summed(t, minimum, large.Scalars(false), small.Scalars(false))
 		if got := counts(r.Models[0].Ages); !reflect.DeepEqual(got, want) {
 			t.Errorf("with at least %d nodes the bands have %v rows, want %v", minimum, got, want)
 		}
 	}
-	small.Gains[0] = eval.Comparison{} // it has no rows in the judging window
+	small.Gains[0] = eval.Comparison{} // the node has no rows in the evaluation window
 	if m := summed(t, 2, large.Scalars(false), small.Scalars(false)).Models[0]; m.Nodes != 0 ||
 		m.Gain != (eval.Moments{}) {
 		t.Errorf("the comparison of one node: %+v", m)
@@ -151,9 +151,9 @@ func TestAMaskedReviewHasNoBandOfOneOrTwoRows(t *testing.T) {
 	}{
 		{[]int{2, 9, 14, 14, 20, 22, 22}, map[int]int64{14: 4, 22: 3}},
 		{[]int{2, 9, 14, 20, 20, 20, 24}, map[int]int64{14: 3, 24: 4}},
-		{[]int{2, 9}, map[int]int64{9: 2}}, // as much as its evaluation tells
+		{[]int{2, 9}, map[int]int64{9: 2}}, // reveals no more than the node's evaluation does
 	} {
-		// ten such nodes fill each band, so that the leader merges none
+		// Ten such nodes fill each band, so the leader does not merge any.
 		r := summed(t, 3, slices.Repeat([][]int64{ownOf(inBands(c.bands...)...).Scalars(true)}, 10)...)
 		got := counts(r.Models[1].Ages)
 		for band := range got {
@@ -193,8 +193,8 @@ func TestImpossibleReviewsOfANodeAreRefused(t *testing.T) {
 	}
 }
 
-// Whatever intake lets through must add up to a review that the log takes. Otherwise one node could
-// keep a round from closing.
+// Any values that pass the coordinator's input checks must add up to a review that the log accepts.
+// Otherwise one node could prevent a round from closing.
 func TestWhatPassesAddsUp(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	honest, passed := ownOf(inBands(9, 20, 20, 24, 24, 24)...).Scalars(false), 0

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// shop is a world whose runs learn: the share of returns for each of three ways to pay.
+// shop is a world whose runs really learn something: the return rate for each of three payment
+// methods.
 type shop struct {
 	*world
 	orders []order
@@ -17,7 +18,7 @@ type order struct {
 	returned, validates bool
 }
 
-// day adds orders, of which those that are paid in one way come back far more often.
+// day adds orders. Those paid with the risky method are returned far more often.
 func (s *shop) day(rows, risky int) (trial Plan) {
 	for range rows {
 		paid, chance := s.random.IntN(3), .15
@@ -65,7 +66,7 @@ func (s *shop) lossesOf(shares [3]float64) (losses []float64) {
 	return losses
 }
 
-// By the loss alone, half of these changes never show.
+// Looking at the loss alone would miss half of these changes.
 func TestASwitchAt200RowsADayIsTriedWithinTwoRuns(t *testing.T) {
 	const shops = 50
 	tried := 0

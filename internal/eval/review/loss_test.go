@@ -19,13 +19,13 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// labelled returns a schema with a number and a label.
+// labelled returns a schema with one numeric column and a label.
 func labelled(label string) *schemas.Schema {
 	return must(schemas.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
 		{"name":"x","kind":"numeric","max":9},{"name":"y",` + label + `}]}`)))
 }
 
-// modelOf returns a model with the statistics of rows. Tests bring its outputs.
+// modelOf returns a model with the statistics of rows. Each test supplies the model's outputs.
 func modelOf(s *schemas.Schema, outputs int, rows ...schemas.Row) *model.Model {
 	spec := model.MLP(s.Features(), 2)
 	spec.Layers[len(spec.Layers)-1].Units = outputs
@@ -73,8 +73,8 @@ func TestCrossEntropyOfEachRow(t *testing.T) {
 	}
 }
 
-// The new model's labels have the mean 30 and the deviation 10, the old one's 100 and 50. Each
-// answers its mean.
+// The new model's labels have mean 30 and standard deviation 10, and the old model's have 100 and
+// 50. Each model predicts its mean.
 func TestErrorsOfTwoModelsHaveOneUnit(t *testing.T) {
 	s := labelled(`"kind":"numeric","max":256`)
 	now, old := modelOf(s, 1, schemas.Row{1, 20}, schemas.Row{2, 40}),
@@ -85,7 +85,8 @@ func TestErrorsOfTwoModelsHaveOneUnit(t *testing.T) {
 }
 
 func TestWhatAnOlderModelCannotSayCountsAgainstIt(t *testing.T) {
-	// It knows labels up to 64, and answers that. The job's have the deviation 10.
+	// The old model's label range ends at 64, so it predicts 64. The job's labels have standard
+	// deviation 10.
 	old := modelOf(labelled(`"kind":"numeric","max":64`), 1, schemas.Row{1, 8}, schemas.Row{2, 16})
 	job := modelOf(labelled(`"kind":"numeric","max":256`), 1, schemas.Row{1, 20}, schemas.Row{2, 40})
 	var e model.Evaluation
@@ -112,7 +113,8 @@ func TestWhatAnOlderModelCannotSayCountsAgainstIt(t *testing.T) {
 	}
 }
 
-// Of the items 1 to 4 each owner has 1 in the history, and the second also 2. All scores are equal.
+// There are items 1 to 4. Each row owner has item 1 in the history, and the second owner also has
+// item 2. All scores are equal.
 func TestItemsThatAnOwnerHasDoNotCount(t *testing.T) {
 	purchases := func(items int) *schemas.Schema {
 		return must(schemas.ParseSchema(fmt.Appendf(nil, `{"name":"s","unit":"row","label":"y","columns":[

@@ -9,7 +9,8 @@ import (
 	"choir.example/model"
 )
 
-// fires returns how often a model is called clearly worse, in comparisons on so many rows.
+// fires returns the fraction of comparisons, each on the given number of rows, that find a model
+// significantly worse.
 func fires(
 	minimum float64, rows int, losses func(rng *rand.Rand) (before, now float64),
 ) (share float64) {
@@ -28,8 +29,9 @@ func fires(
 	return share / tries
 }
 
-// scores returns the losses of two calibrated models, whose scores lie so many deviations apart
-// for the two classes, and are correlated. The AUC is Φ(apart/√2).
+// scores returns a generator of the losses of two calibrated models with correlated scores. before
+// and now give the distance between the two classes' scores in standard deviations. A distance d
+// gives an AUC of Φ(d/√2).
 func scores(before, now, correlation float64) func(*rand.Rand) (float64, float64) {
 	return func(rng *rand.Rand) (float64, float64) {
 		y, a := rng.IntN(2), rng.NormFloat64()

@@ -9,14 +9,14 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// world is a fleet's rows in the order of time, and a job that follows Next on them.
+// world holds a fleet's rows in time order, and simulates a job whose runs are planned by Next.
 type world struct {
 	random *rand.Rand
-	luck   *rand.Rand // of training
-	losses []float64  // of the served model; NaN for a training row
-	winner []float64  // the same of the run's model
+	luck   *rand.Rand // randomness of training
+	losses []float64  // losses of the served model; NaN for a training row
+	winner []float64  // losses of the run's model
 	past   Past
-	forgot int // rows before the served release's window
+	forgot int // number of rows before the served release's window
 	trials []Plan
 }
 
@@ -25,8 +25,8 @@ func newWorld(seed uint64) *world {
 		past: Past{Restarts: true}}
 }
 
-// day adds rows whose loss has a mean and a long tail, and runs the job. The run's model answers
-// otherwise than the served one, but no better.
+// day adds rows whose losses have the given mean and a long tail, and runs the job. The run's model
+// predicts differently from the served model, but no better.
 func (w *world) day(rows int, mean float64, wins bool) (trial Plan) {
 	for range rows {
 		off := math.NaN()
@@ -39,7 +39,7 @@ func (w *world) day(rows int, mean float64, wins bool) (trial Plan) {
 	return w.night(rows, wins)
 }
 
-// night runs the job after so many new rows. A trial wins if wins is set.
+// night runs the job after the given number of new rows. A trial wins if wins is true.
 func (w *world) night(rows int, wins bool) (trial Plan) {
 	p := &w.past
 	plan, _ := Next(*p, 1, true)
@@ -175,8 +175,8 @@ func TestMisfitStatisticsAreRenewedOnTheSameRows(t *testing.T) {
 func TestWhenAnOrdinaryRunTrainsFromScratch(t *testing.T) {
 	for name, c := range map[string]struct {
 		past      Past
-		rows      int64 // of the last run anew
-		runs      int   // since then
+		rows      int64 // rows in the last run from scratch
+		runs      int   // runs since then
 		wantsAnew bool
 	}{
 		"a network":           {Past{Restarts: true}, 900, 0, false},
@@ -193,7 +193,7 @@ func TestWhenAnOrdinaryRunTrainsFromScratch(t *testing.T) {
 	}
 }
 
-// changed returns a world whose trial on the day of a change has just lost.
+// changed returns a world in which the data has just changed and that day's trial has lost.
 func changed(t *testing.T) *world {
 	w := newWorld(1)
 	for range 60 {
@@ -255,7 +255,7 @@ func TestAGrossChangeShowsOnADayOfASmallFleet(t *testing.T) {
 	}
 }
 
-// A window's oldest rows may be from before the change, and masked nodes round windows up.
+// A window's oldest rows may predate the change, and nodes in masked jobs round windows up.
 func TestRunsAfterAChangeAreEvaluatedWellWithinTheirWindow(t *testing.T) {
 	w := newWorld(1)
 	w.day(2000, 1, false)

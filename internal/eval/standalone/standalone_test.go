@@ -30,8 +30,8 @@ func network(t *testing.T) *fedavg.Algorithm {
 		Local:        fedavg.LocalSettings{Epochs: 2, Batch: 4, LearningRate: .1}})
 }
 
-// noisy returns few training rows whose label follows the first input loosely, so that a network
-// soon overfits them.
+// noisy returns a small training set whose label depends weakly on the first input, so that a
+// network soon overfits.
 func noisy(seed uint64) Examples {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	draw := func(n int) (x, y []float32) {

@@ -7,7 +7,8 @@ import (
 	"choir.example/model/task"
 )
 
-// Set a is easy and set b is hard, so a total says more about who came than about the model.
+// Set a is easy and set b is hard, so an overall metric depends more on which sets participated
+// than on the model.
 func TestModelsAreComparedOnTheSameSets(t *testing.T) {
 	point := func(auc int64, losses map[string]int64) (p stopping.Point) {
 		p.Values, p.Sets = []int64{auc, 0, 0, 0}, map[string]stopping.SetLoss{}

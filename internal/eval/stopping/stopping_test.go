@@ -20,13 +20,14 @@ func point(round int, examples int64, auc, loss float64) Point {
 		Values: []int64{int64(auc * 1e6), 0, 0, int64(loss * 1e6)}}
 }
 
-// learning is a curve that covers 63 % of its way in a number of rounds.
+// learning returns a point on a learning curve that completes 63 % of its improvement in the given
+// number of rounds.
 func learning(round int, rounds float64) Point {
 	left := math.Exp(-float64(round) / rounds)
 	return point(round, 1000, .9-.3*left, .3+.3*left)
 }
 
-// train returns the curve up to the round that ends the training, at most 200.
+// train returns the curve up to the round in which training stops, at most round 200.
 func train(r Rule, measure func(round int) Point) (curve []Point) {
 	best, worse := Point{}, uint32(0)
 	for round := 1; round <= 200 && !r.Ends(labelTask, curve, worse); round++ {
@@ -81,7 +82,8 @@ func TestWhenTrainingEnds(t *testing.T) {
 	}
 }
 
-// With other nodes in each round, a lucky round ends the exact rule long before the model is good.
+// With different nodes in each round, one lucky round makes the exact rule stop long before the
+// model is good.
 func TestNoiseDoesNotEndTraining(t *testing.T) {
 	tooSoon := func(r Rule) (n int) {
 		for seed := range uint64(200) {
@@ -91,7 +93,7 @@ func TestNoiseDoesNotEndTraining(t *testing.T) {
 				p.Examples, p.Values[0], p.Loss = 900+rng.Int64N(200), p.Values[0]+luck, p.Loss-luck
 				return p
 			})
-			if len(curve) < 45 { // a fifth of the way is left
+			if len(curve) < 45 { // a fifth of the improvement is still to come
 				n++
 			}
 		}

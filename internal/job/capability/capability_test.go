@@ -29,7 +29,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// A trait without a row would never be missed.
+// A trait without a row in the table would never be reported as missing.
 func TestEachTraitHasARow(t *testing.T) {
 	for i, row := range traits {
 		if row.trait != 1<<i || row.role == 0 || row.meaning == "" {

@@ -8,7 +8,8 @@ import (
 	"choir.example/internal/job/jobspec"
 )
 
-// Whole sets, the rest of a broken set, and newcomers all have about the same chance.
+// Complete sets, the remaining nodes of a broken set, and new nodes are all sampled with about the
+// same probability.
 func TestCohortsPartNoSet(t *testing.T) {
 	letters := func(s string) []string { return strings.Split(s, "") }
 	sets := jobspec.Sets{Fixed: [][]string{letters("abc"), letters("defg"), letters("hij")},

@@ -12,7 +12,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A histogram has 2,048 counts. It travels without its zeros, and only in protocol 3.
+// A histogram has 2,048 counts. It is sent without its zeros, and requires protocol 3.
 func TestHistogramsAreSmallOnTheWire(t *testing.T) {
 	schema := &schemas.Schema{Name: "s", Unit: "row", Label: "y", Columns: []schemas.Column{
 		{Name: "x", Kind: schemas.Numeric, Max: 1e6}, {Name: "y", Kind: schemas.Boolean}}}

@@ -9,7 +9,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// An algorithm of one's own takes the place of the specification's; the schema stays its own.
+// A custom algorithm replaces the one in the specification, but the schema still comes from the
+// specification.
 func TestParse(t *testing.T) {
 	rows := &choirv1.JobSpec{Name: "job", Schema: []byte(schema), Hidden: []uint32{7}, Batch: 4,
 		LearningRate: .25, Range: 2, WeightCap: 9}

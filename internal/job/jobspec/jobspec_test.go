@@ -12,7 +12,7 @@ import (
 
 const schema = `{"name":"shop","unit":"visit","label":"buys","columns":[{"name":"age","kind":"numeric","max":100},{"name":"buys","kind":"boolean"}]}`
 
-// tensors is a job without a schema.
+// tensors returns a job without a schema.
 func tensors(t *testing.T, s fedavg.Settings) *choirv1.JobSpec {
 	t.Helper()
 	b, err := Encode(&s)
@@ -46,8 +46,8 @@ func TestAlgorithm(t *testing.T) {
 	}
 }
 
-// A job of an older client says in its own fields what it trains. Numbers count as they stand, 0
-// epochs, too.
+// A job from an older client describes its training in legacy fields. Their values are taken
+// literally, even 0 epochs.
 func TestOlderJob(t *testing.T) {
 	spec := &choirv1.JobSpec{
 		Name: "job", Schema: []byte(schema), Hidden: []uint32{7}, LocalEpochs: 0, Batch: 4,

@@ -14,7 +14,7 @@ import (
 
 const questions = `{"name":"shop","unit":"question","label":"topic","columns":[{"name":"text","kind":"text","length":8,"buckets":64,"words":1},{"name":"topic","kind":"category","categories":["price","time","other"]}]}`
 
-// release is a job with a release of an architecture, for rows of a schema.
+// release returns a job that releases a model of the given architecture and schema.
 func release(t *testing.T, schema string, a, student model.Architecture) *choirv1.JobSpec {
 	t.Helper()
 	spec := tensors(t, fedavg.Settings{Architecture: a})
@@ -54,8 +54,8 @@ func TestVariants(t *testing.T) {
 	}
 }
 
-// A student has the architecture that the job names, or that of the model with half of its width if
-// it reads texts.
+// A student has the architecture that the job specifies or, for a text model, the model's
+// architecture at half the width.
 func TestStudent(t *testing.T) {
 	small := model.Architecture{Layers: []model.LayerSpec{
 		{Kind: "embedding-bag", Rows: []int{65}, Dim: 3}, {Kind: "dense", Units: 3}}}
@@ -119,7 +119,8 @@ func TestStudentRefused(t *testing.T) {
 	}
 }
 
-// A gate compares a student with its model on the same purchases. Older nodes do not know the key.
+// A quality gate compares a student with its model on the same purchases. Older nodes do not
+// support the repeats key.
 func TestRepeats(t *testing.T) {
 	for _, how := range []string{"counts", "neural", "both"} {
 		s := fedavg.Settings{Architecture: model.Architecture{Name: "next-item"},

@@ -11,11 +11,11 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// A new field of a task must enter the digest, or be listed here.
+// A new field of Task must either be included in the digest or be listed here.
 func TestWorkDigestCoversTheTask(t *testing.T) {
 	ignored := []protoreflect.Name{"keys", "signatures", "remaining_ms", "protocol", "grouped",
-		"next", "shadowed", "grouping", "regrouping", // older nodes share groups, and know no sets
-		"terms"} // only a refusal names them, and no update follows from them
+		"next", "shadowed", "grouping", "regrouping", // older nodes share groups and do not support sets
+		"terms"} // used only in refusals; they do not affect any update
 	fields := (&choirv1.Task{}).ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
 		f, task := fields.Get(i), &choirv1.Task{}
@@ -68,7 +68,7 @@ func TestWhichSumsRepeat(t *testing.T) {
 	sgd := fedavg.StrategySettings{Name: "fedsgd"}
 	for name, c := range map[string]struct {
 		settings fedavg.Settings
-		rounds   [3]bool // 1, 2, and 6, which begins the second run
+		rounds   [3]bool // rounds 1, 2 and 6; round 6 starts the second run
 	}{
 		"network": {fedavg.Settings{}, [3]bool{}},
 		"fedsgd":  {fedavg.Settings{Strategy: sgd}, [3]bool{true, true, true}},
@@ -99,7 +99,7 @@ func TestWhichSumsRepeat(t *testing.T) {
 	}
 }
 
-// Keys that are signed ahead serve one attempt of one job, whatever its model, and no other.
+// Keys that are signed in advance are valid for exactly one attempt of one job, whatever its model.
 func TestAheadDigestNamesTheAttemptAndNoModel(t *testing.T) {
 	key := &choirv1.RoundKey{Job: "j", Round: 2, Attempt: 1}
 	seen := map[[32]byte]bool{WorkDigest(&choirv1.Task{Key: key}): true}

@@ -32,7 +32,7 @@ func TestCalibratedClippingIsTheDefaultAndCostsNothing(t *testing.T) {
 	}
 }
 
-// At rate .5 and noise 2, 25 steps move a parameter by 5/divisor. So the divisor should be 100.
+// At rate 0.5 and noise 2, 25 steps move a parameter by 5/divisor, so the divisor should be 100.
 func TestSmallNodesTakeShorterSteps(t *testing.T) {
 	plain := fedavg.Privacy{Protect: "example", Clip: 1, SampleRate: .5, NoiseMultiplier: 2,
 		Steps: 25}
@@ -48,7 +48,8 @@ func TestSmallNodesTakeShorterSteps(t *testing.T) {
 	}
 }
 
-// Two columns, five nodes and noise 10 give a count a deviation of √2 · 10 · √(5/.2), or 71.
+// With two columns, five nodes and noise 10, a count has a standard deviation of
+// √2 · 10 · √(5/0.2), or 71.
 func TestNoiseRulesNoAnswerOut(t *testing.T) {
 	s, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
 		{"name":"x","kind":"boolean"},{"name":"y","kind":"boolean"}]}`))

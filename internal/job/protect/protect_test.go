@@ -81,7 +81,7 @@ func TestAnyNoiseGivesStatistics(t *testing.T) {
 	}
 }
 
-// Zeros in an update would tell which items a node lacks.
+// Zeros in an update would reveal which items a node lacks.
 func TestUnreadRowsAreNoised(t *testing.T) {
 	p, err := Plan(fedavg.Privacy{Protect: "example", Epsilon: 3}, 1)
 	if err != nil {
@@ -109,7 +109,7 @@ func TestUnreadRowsAreNoised(t *testing.T) {
 	}
 }
 
-// BenchmarkWholeStep times steps of a 2NN on 1,000 examples, with sampling and noise or without.
+// BenchmarkWholeStep times steps of a 2NN on 1,000 examples, with and without sampling and noise.
 func BenchmarkWholeStep(b *testing.B) {
 	const steps = 10
 	set, err := samples.Blobs(1000, 784, 10, 1, 1)

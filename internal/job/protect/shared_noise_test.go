@@ -55,7 +55,8 @@ func (s site) update(seed uint64, units int64, x []float32) *fedavg.Update {
 	return u
 }
 
-// Of t = hide_among + c survivors, c add no noise. Nodes differ in weight.
+// Of the t = hide_among + c survivors, the c colluders add no noise. The nodes have different
+// weights.
 func TestGuardHonestSurvivorsBringWholeNoise(t *testing.T) {
 	s := newSite(t, sharing(), 20_000)
 	sum := fedavg.NewSum(s.Shape())
@@ -69,7 +70,7 @@ func TestGuardHonestSurvivorsBringWholeNoise(t *testing.T) {
 		squares += float64(v * v)
 	}
 	sigma := s.Privacy.NoiseMultiplier * float64(s.grid.Clip)
-	// the estimate has a standard error of 1 %
+	// The estimate has a standard error of 1 %.
 	if got := squares / float64(s.Size()) / (sigma * sigma); got < .97 || got > 1.03 {
 		t.Errorf("the sum has %.3f of the variance that is paid for", got)
 	}
@@ -90,8 +91,9 @@ func TestGuardSharedNoiseRefusesTwoSteps(t *testing.T) {
 	}
 }
 
-// With the same chance, the update of any rows is that of none plus their rounded sum. So nothing
-// that depends on rows happens after the noise, even where the sum is limited.
+// With the same random seed, the update for any rows equals the update for no rows plus the rows'
+// rounded sum. So nothing that depends on the rows happens after the noise is added, even where the
+// sum is clamped.
 func TestGuardNothingRoundsAfterSharedNoise(t *testing.T) {
 	s := newSite(t, sharing(), 3)
 	noise := s.update(1, 100, nil)
@@ -128,7 +130,8 @@ func TestServerDividesByNoisedCounts(t *testing.T) {
 	err := cmp.Or(sum.Add(&fedavg.Update{Vectors: [][]int32{{5 * clip, 0}}, Weight: 10}),
 		sum.Add(&fedavg.Update{Vectors: [][]int32{{15 * clip, -clip}}, Weight: 30}))
 	next, combined := s.Combine([]float32{1, 0}, nil, fedavg.Counted{Sum: sum, Round: 1})
-	// 20 and -1 clips of .5, over a quarter of 40 rows, at a rate of 3
+	// The sums are 20 and -1 times the clip norm of 0.5, divided by a quarter of 40 rows, at a
+	// learning rate of 3.
 	if want := []float32{-2, .15}; cmp.Or(err, combined) != nil || !slices.Equal(next, want) {
 		t.Errorf("%v, want %v; error %v", next, want, cmp.Or(err, combined))
 	}

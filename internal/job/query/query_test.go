@@ -17,7 +17,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// orders has rows of kind, paid, amount and at, and then of further columns.
+// orders returns a schema with the columns kind, paid, amount and at, followed by the given
+// columns.
 func orders(more ...schemas.Column) *schemas.Schema {
 	return &schemas.Schema{Name: "orders", Unit: "order", Label: "paid", Grow: true,
 		Columns: append([]schemas.Column{
@@ -37,7 +38,7 @@ func must[T any](x T, err error) T {
 	return x
 }
 
-// vector returns what a node with some rows sends.
+// vector returns the vector that a node with the given rows sends.
 func vector(p *Plan, table *schemas.Schema, rows []schemas.Row) []int64 {
 	tally := must(p.NewAccumulator(table))
 	for _, row := range rows {
@@ -46,7 +47,7 @@ func vector(p *Plan, table *schemas.Schema, rows []schemas.Row) []int64 {
 	return tally.Scalars()
 }
 
-// answer adds up the nodes' vectors as a round does, within its bounds.
+// answer sums the nodes' vectors as a round does, within the round's bounds.
 func answer(q *Question, schema, table *schemas.Schema, nodes ...[]schemas.Row) *Answer {
 	p := must(Parse(q.Encode(), schema))
 	sum := fedavg.NewSum(p.Shape())
@@ -83,7 +84,8 @@ func text(a *Answer) string {
 
 func TestGroupsAndFilters(t *testing.T) {
 	table, nan := orders(), math.NaN()
-	table.Columns[0].Categories = []string{"garden", "TOYS", "books"} // it has grown in its own way
+	// the table's vocabulary has grown differently
+	table.Columns[0].Categories = []string{"garden", "TOYS", "books"}
 	table = table.WithZone("+09:00")
 	const march1 = 20513 // 2026-03-01
 	const evening = march1*daySeconds + 16*3600
@@ -106,7 +108,7 @@ func TestGroupsAndFilters(t *testing.T) {
 	}
 }
 
-// Nothing of a figure leaves a node unless ten owners are behind it.
+// A node sends nothing for a statistic unless at least ten row owners contribute to it.
 func TestFewOwnersStayOnTheNode(t *testing.T) {
 	table, nan := orders(customer), math.NaN()
 	by := func(owners int, row ...float64) (rows []schemas.Row) {
@@ -121,7 +123,7 @@ func TestFewOwnersStayOnTheNode(t *testing.T) {
 	ownerless := repeat(50, 0, 1, 5, 0, nan)
 	described := &Question{Parts: Describe(table), Days: &Days{0, 1}}
 	for _, q := range []*Question{grouped, described} {
-		p := must(q.Plan(orders())) // the question need not admit that there are owners
+		p := must(q.Plan(orders())) // the query's schema need not declare the owner column
 		for name, v := range map[string][]int64{
 			"nine owners":            vector(p, table, by(9, 0, 1, 5, 0)),
 			"nine and unknown ones":  vector(p, table, append(by(9, 0, 1, 5, 0), ownerless...)),
@@ -147,7 +149,7 @@ func TestFewOwnersStayOnTheNode(t *testing.T) {
 	}
 }
 
-// Both the question's schema and the table's own must allow each column.
+// Both the query's schema and the table's own schema must allow each column.
 func TestNoQuestionReadsWhatSinglesOut(t *testing.T) {
 	listed := schemas.Column{Name: "x", Kind: schemas.Category, Categories: []string{"a"}}
 	number := schemas.Column{Name: "x", Kind: schemas.Numeric, Max: 1}
@@ -242,7 +244,7 @@ func TestQuantilesHoldTheirRank(t *testing.T) {
 		name   string
 		max    float64
 		draw   func() float64
-		rounds int // that one cell may take
+		rounds int // maximum rounds for one cell
 	}{
 		{"skewed", 1000, skewed, 1},
 		{"a loose max", 1e12, skewed, 1},
@@ -259,11 +261,11 @@ func TestQuantilesHoldTheirRank(t *testing.T) {
 		for i := range values {
 			values[i] = c.draw()
 		}
-		slices.Sort(values) // so the nodes differ as much as they can
+		slices.Sort(values) // so that the nodes differ as much as possible
 		schema := orders()
 		schema.Columns[2].Max = c.max
 		one := Part{Measures: []Measure{{Column: "amount", Percents: []float64{1, 25, 50, 90, 99}}}}
-		many := Part{By: []string{"at"}, Measures: one.Measures} // as many cells as may be
+		many := Part{By: []string{"at"}, Measures: one.Measures} // the maximum number of cells
 		for _, part := range []Part{one, many} {
 			maxN := map[int]int{0: c.rounds, 1: 1 + MaxRefinements}[len(part.By)]
 			var a *Answer
@@ -314,7 +316,8 @@ func TestQuantilesKeepAwayFromTheEnds(t *testing.T) {
 	}
 }
 
-// The command prints a description by this shape, also one that another client has asked for.
+// The command relies on this structure to print a description, even one that another client
+// requested.
 func TestDescriptionHasItsShape(t *testing.T) {
 	for _, parts := range [][]Part{{{}, {}}, {{By: []string{"kind"}}}} {
 		if _, err := (&Question{Parts: parts, Describes: true}).Plan(orders()); err == nil {
@@ -337,7 +340,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// Neither a coordinator's question nor a node's numbers cause a panic.
+// Neither a coordinator's query nor a node's numbers can cause a panic.
 func FuzzQuestion(f *testing.F) {
 	f.Add((&Question{Parts: Describe(orders()), Days: &Days{0, 3}, Zooms: []Zoom{{0, -1, 1e308}},
 		Where: []Filter{{"paid", []string{"true"}}}}).Encode(), int64(-3))

@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/encoding/safetensors"
 )
 
-// Tensors grow, shrink and change in a few places, and the header changes its length with them.
+// Tensors grow, shrink and change in a few places, and the header's length changes with them.
 func TestEditsAreExactAndSmall(t *testing.T) {
 	rng, bodies := rand.New(rand.NewPCG(1, 2)), map[string][]byte{}
 	next := func() []byte {
@@ -49,7 +49,8 @@ func TestEditsAreExactAndSmall(t *testing.T) {
 	}
 }
 
-// A coordinator may send any chain, also one whose edits make room for a longer difference.
+// A coordinator may send any chain, including one whose edits lengthen the file before a longer
+// difference is applied.
 func TestDifferenceAfterEditsThatLengthenTheFile(t *testing.T) {
 	edits := slices.Concat([]byte{versionEdits, 12, 0, 20}, make([]byte, 20), []byte{0, 0, 0})
 	got, err := Apply(fileOf(0), append(edits, differenceOf(1, 1, 2, 3, 4, 5, 6)...))

@@ -38,7 +38,7 @@ func follow(t testing.TB, file []byte, m *model.Model) []byte {
 	return difference
 }
 
-// lag returns the root mean square of what a shadow lacks of a model.
+// lag returns the root mean square difference between a shadow and a model.
 func lag(file []byte, m *model.Model) (sum float64) {
 	for i, v := range must(model.DecodeAny(file)).Params {
 		sum += math.Pow(float64(v-m.Params[i]), 2)
@@ -46,8 +46,8 @@ func lag(file []byte, m *model.Model) (sum float64) {
 	return math.Sqrt(sum / float64(len(m.Params)))
 }
 
-// Whatever the updates look like, a difference stays within its budget, the lag does not grow, and
-// a chain brings a node to the same bytes.
+// For any updates, a difference stays within its budget, the lag does not grow, and applying a
+// chain gives a node the same bytes.
 func TestShadowFollows(t *testing.T) {
 	tier.Long.Require(t)
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -55,7 +55,7 @@ func TestShadowFollows(t *testing.T) {
 		name   string
 		inputs int
 		draw   func(i int) float64
-		lag    float64 // at most
+		lag    float64 // upper limit
 	}{
 		{"normal", 700, func(int) float64 { return rng.NormFloat64() }, .55},
 		{"all alike", 700, func(int) float64 { return 1 }, .55},
@@ -80,7 +80,7 @@ func TestShadowFollows(t *testing.T) {
 		if _, err := Apply(node, chain); err != nil || !bytes.Equal(node, file) {
 			t.Errorf("%s: the chain gives another file: %v", c.name, err)
 		}
-		for range 12 { // later rounds make up for the lag
+		for range 12 { // later rounds reduce the lag
 			follow(t, file, m)
 		}
 		if got := lag(file, m); got > 1e-6 {
@@ -89,7 +89,7 @@ func TestShadowFollows(t *testing.T) {
 	}
 }
 
-// The sample that chooses the step sees none of this gap.
+// The sample used to choose the step contains none of the values that differ.
 func TestBudgetHoldsWhenTheEstimateIsWrong(t *testing.T) {
 	const n = 4 * blockSize
 	shadow, exact, rng := make([]float32, n), make([]float32, n), rand.New(rand.NewPCG(1, 2))
@@ -152,7 +152,7 @@ func TestFollowRefuses(t *testing.T) {
 	}
 }
 
-// withTrainer returns an external model with 40,000 frozen numbers, and 20,004 that are trained.
+// withTrainer returns an external model with 40,000 frozen and 20,004 trainable parameters.
 func withTrainer(t testing.TB) *model.Model {
 	header := `{"a.base":{"dtype":"F32","shape":[40000],"data_offsets":[0,160000]},` +
 		`"b.weight":{"dtype":"F32","shape":[10000],"data_offsets":[160000,200000]},` +
@@ -189,7 +189,7 @@ func FuzzApply(f *testing.F) {
 	f.Fuzz(func(t *testing.T, chain []byte) {
 		memory := fileOf(make([]float32, 5001)...)
 		file, behind := memory[:len(memory)-4], memory[len(memory)-4:]
-		_, _ = Apply(file, chain) // most chains are wrong
+		_, _ = Apply(file, chain) // most chains are invalid
 		if !bytes.Equal(file[:8], make([]byte, 8)) || !bytes.Equal(behind, make([]byte, 4)) {
 			t.Error("it wrote outside the tensors")
 		}
@@ -210,7 +210,8 @@ func BenchmarkFollow(b *testing.B) {
 	}
 }
 
-// Frozen layers lie at the end of a file, whatever their names, and cost a difference nothing.
+// Frozen layers are stored at the end of a file, whatever their names, and add nothing to the size
+// of a difference.
 func TestFrozenLayersDoNotTravel(t *testing.T) {
 	spec := model.MLP(700, 100, 3)
 	spec.Layers[0].Frozen, spec.Layers[2].Frozen = true, true

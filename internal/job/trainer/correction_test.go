@@ -13,15 +13,15 @@ import (
 	"choir.example/model"
 )
 
-// loops opens testdata/loops.py. The result trains its bias and weight, which start at 0, with
-// the loop that a Python expression names.
+// loops opens testdata/loops.py. The returned function trains the script's bias and weight, which
+// start at 0, with the loop given as a Python expression.
 func loops(t *testing.T) func(loop string, l fedavg.LocalConfig) ([]float32, int, error) {
 	script, err := os.ReadFile("testdata/loops.py")
 	if err != nil {
 		t.Fatal(err)
 	}
 	command, start := python.Trainer(t, t.TempDir(), "torch,opacus", string(script))
-	// Behind a socket, a failed round costs a fork and not another import of PyTorch.
+	// With a socket, a failed round costs only a fork, not another import of PyTorch.
 	p, m := opened(t, listening(t, command), model.Architecture{Model: start})
 	return func(loop string, l fedavg.LocalConfig) (params []float32, steps int, err error) {
 		s, err := p.Open(m, Caller{Job: loop})
@@ -37,8 +37,9 @@ func loops(t *testing.T) func(loop string, l fedavg.LocalConfig) ([]float32, int
 	}
 }
 
-// Each loop takes two steps of 1/4 with gradients of 1. With μ = 1 these are -1/4 and -3/16, and
-// twice that with a shift of 1. All loops share a process, so a hook that stays would show.
+// Each loop takes two steps of 1/4 with gradients of 1. With μ = 1 the steps are -1/4 and -3/16,
+// and twice that with a shift of 1. All loops share a process, so a hook that was not removed would
+// be detected.
 func TestCorrectionOnceForEachStep(t *testing.T) {
 	tier.Python.Require(t)
 	t.Parallel()
@@ -66,7 +67,7 @@ func TestCorrectionOnceForEachStep(t *testing.T) {
 		check(loop, fedavg.LocalConfig{Mu: 1}, 2, -7./16, -7./16)
 		check(loop, fedavg.LocalConfig{}, 2, -.5, -.5)
 	}
-	// Without an optimiser the node assumes a step for each of the three rows.
+	// Without an optimiser, the node assumes one step for each of the three rows.
 	for _, loop := range []string{"manual()", "manual(discard=True)", "functional()",
 		"manual_correction(first=True)", "manual(), measure()", "measure(), manual()"} {
 		check(loop, both, 3, -7./8, -7./8)

@@ -17,8 +17,9 @@ import (
 	"choir.example/model"
 )
 
-// Each of these clients adds to its i-th array i, the step of pyproject.toml, and the number of its
-// node's trainings before. There are twelve arrays, so that the order of their names is another.
+// Each of these clients adds three things to its i-th array: i, the step from pyproject.toml, and
+// the number of times its node has trained before. There are twelve arrays, so that sorting their
+// names as strings gives a different order.
 const flowers = `
 import os
 os.environ["FLWR_TELEMETRY_ENABLED"] = "0"
@@ -87,7 +88,7 @@ func TestTrainersOfFlower(t *testing.T) {
 	python.With(t, "flwr")
 	for _, c := range []struct {
 		serve    string
-		restarts bool // its state is the node's
+		restarts bool // true if the node stores the client's state
 		mu       float64
 	}{
 		{"app, **save", true, 1},
@@ -126,7 +127,7 @@ func TestTrainersOfFlower(t *testing.T) {
 	}
 }
 
-// An app as Flower's quickstart writes it imports nothing from flwr.client or flwr.common.
+// An app written as in Flower's quickstart imports nothing from flwr.client or flwr.common.
 func TestTrainerOfFlowersQuickstart(t *testing.T) {
 	tier.Flower.Require(t)
 	t.Parallel()
@@ -150,7 +151,7 @@ choir.serve(app, start=ArrayRecord([numpy.array([1., 2])]))`)
 	}
 }
 
-// flowerRound evaluates and trains, and returns the parameters and what the node keeps.
+// flowerRound evaluates and trains, and returns the parameters and the state that the node keeps.
 func flowerRound(
 	t *testing.T, p *Program, m *model.Model, state []byte, mu float64,
 ) (params []float32, kept []byte) {
@@ -178,7 +179,8 @@ func flowerRound(
 	return params, s.Personal
 }
 
-// The single file runs a client without get_parameters, and says what it cannot do alone.
+// The single-file SDK runs a client without get_parameters, and reports what it cannot do on its
+// own.
 func TestSingleFileNamesTheFix(t *testing.T) {
 	tier.Python.Require(t)
 	const script = `

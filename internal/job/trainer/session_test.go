@@ -20,7 +20,7 @@ import (
 	"choir.example/model"
 )
 
-// opened returns a program and the model that its script starts from, for rows of two features.
+// opened returns a program and its script's initial model, for rows of two features.
 func opened(t *testing.T, cfg Config, a model.Architecture) (*Program, *model.Model) {
 	t.Helper()
 	m, err := a.ReadExternal(model.Head{}, []int{2}, 1, nil)
@@ -50,7 +50,7 @@ func trained(
 	return s, params, err
 }
 
-// faulty does what its job's name says.
+// faulty is a trainer script that executes its job's name as Python code.
 const faulty = `
 import choir, os, socket, sys, time
 listen = socket.socket.listen
@@ -74,8 +74,8 @@ func listening(t *testing.T, command []string) Config {
 	return cfg
 }
 
-// Each fault is named with the node, the round and the trainer's last lines. The next round works,
-// however much the trainer prints.
+// Each failure is reported with the node, the round and the trainer's last lines of output. The
+// next round works, however much the trainer prints.
 func TestTrainerFaults(t *testing.T) {
 	tier.Programs.Require(t)
 	command, start := python.Trainer(t, t.TempDir(), "json", faulty)
@@ -111,7 +111,7 @@ func TestTrainerFaults(t *testing.T) {
 				cancel()
 				last := "about to   fail"
 				if err != nil && strings.Contains(err.Error(), `File "`) {
-					last = "its last lines" // a traceback has pushed it out, even one that a kill cut short
+					last = "its last lines" // a traceback, even one cut short by a kill, has displaced that line
 				}
 				if strings.Contains(want, "deadline") && !tier.Limits.Enabled() {
 					last = "" // on a busy machine the deadline may pass before the trainer prints
@@ -148,8 +148,8 @@ def train(model, rows, task):
 choir.serve()
 `
 
-// Of a PyTorch module only the adapters travel, whatever their types. Its gradients are corrected
-// without a word in its loop, and its head comes back in the next round.
+// Only the adapters of a PyTorch module are sent, whatever their types. Its gradients are corrected
+// without any change to its training loop, and its head is restored in the next round.
 func TestTrainerOfPyTorch(t *testing.T) {
 	tier.Python.Require(t)
 	t.Parallel()
@@ -159,9 +159,9 @@ func TestTrainerOfPyTorch(t *testing.T) {
 	if file, err := m.Encode(); err != nil || len(file) > 2000 || len(m.Params) != 2 {
 		t.Fatalf("%d parameters in %d bytes, %v", len(m.Params), len(file), err)
 	}
-	// Each gradient is 1. With μ = 1, two steps of 1/4 are -1/4 and -3/16; twice that with a shift of
-	// 1.
-	m.Params[0] += 1e-4 // less than bf16 holds
+	// Each gradient is 1. With μ = 1, two steps of 1/4 become -1/4 and -3/16, and twice that with a
+	// shift of 1.
+	m.Params[0] += 1e-4 // below the precision of bf16
 	s, got, err := trained(t.Context(), p, m, "",
 		fedavg.LocalConfig{Epochs: 1, Batch: 2, Rate: .25, Mu: 1, Shift: []float32{0, 1}})
 	if err != nil || math.Abs(float64(got[0])-(9./16+1e-4)) > 1e-6 || got[1] != 1./8 {

@@ -20,7 +20,7 @@ from sklearn.linear_model import *
 from sklearn.neural_network import *
 choir.serve(`
 
-// Estimators learn as they are, and choir's own layers then answer as they do.
+// Estimators train unmodified, and choir's own layers then make the same predictions.
 func TestTrainerOfScikitLearn(t *testing.T) {
 	tier.Python.Require(t)
 	python.With(t, "sklearn")

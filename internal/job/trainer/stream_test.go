@@ -9,7 +9,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A trainer cannot tell a source from a matrix, in whatever order and sizes it reads.
+// A trainer cannot distinguish a streaming source from a matrix, whatever order and batch sizes it
+// reads in.
 func TestSourceAnswersLikeAMatrix(t *testing.T) {
 	schema, rows, _, err := samples.Shoppers()
 	if err != nil {

@@ -18,7 +18,8 @@ import (
 	"choir.example/model"
 )
 
-// reading fails unless its job's name is true of each batch.
+// reading is a trainer script that evaluates its job's name as a Python condition on each batch,
+// and fails if it is false.
 const reading = `
 import choir
 def check(x, y=None):
@@ -34,7 +35,8 @@ def train(model, rows, task):
 choir.serve({"w": [1]})
 `
 
-// readTexts lets the script reading train on one row of these columns, and predict it.
+// readTexts runs the script reading to train on one row of the given columns and then predict that
+// row.
 func readTexts(
 	t *testing.T, command []string, start, want string, columns []schemas.Column, values ...any,
 ) error {

@@ -24,7 +24,8 @@ func wantError(t *testing.T, err error, want string) {
 	}
 }
 
-// tied also saves a file that does not note its tie, and one that has the tied tensor once.
+// tied is a script with tied weights. It also saves a file that does not record the tie, and a file
+// that stores the tied tensor only once.
 const tied = `
 import choir, sys, torch
 from torch.nn import *
@@ -100,7 +101,7 @@ func TestStartOutlastsARequest(t *testing.T) {
 		model.Architecture{Model: start})
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	for range 64 { // an ended request gets its turn by chance
+	for range 64 { // a cancelled request is picked up only at random
 		_ = p.do(ended, Caller{}, nil)
 	}
 	first := p.process
@@ -118,7 +119,7 @@ func TestStartOutlastsARequest(t *testing.T) {
 	}
 }
 
-// Current PyTorch fails like this where the package onnx is missing.
+// Current PyTorch fails like this if the onnx package is missing.
 func TestSavingNeedsNoONNX(t *testing.T) {
 	tier.Python.Require(t)
 	t.Parallel()

@@ -19,7 +19,8 @@ import (
 	"choir.example/model"
 )
 
-// variants saves many modules in one process, each beside the first file under its name.
+// variants is a script that saves many modules in one process, each under its own name next to the
+// first file.
 const variants = `
 import choir, sys, torch
 from torch.nn import *
@@ -73,7 +74,8 @@ save("gradientless", net.requires_grad_(False))`)
 	}
 }
 
-// A graph is marked only if it answers as the trainer does. A first Linear saves the example.
+// A graph is marked only if its predictions match the trainer's. If the first layer is Linear, no
+// example input is needed.
 func TestGraphsAreMarked(t *testing.T) {
 	tier.Python.Require(t)
 	t.Parallel()
@@ -146,8 +148,8 @@ if "--save" in sys.argv:
 choir.serve(net)
 `
 
-// Only the adapter travels, and peft loads the export. peft's own file is a start, too, and so is
-// one with the module's names.
+// Only the adapter is sent, and peft can load the export. Training can also start from peft's own
+// file, or from a file that uses the module's parameter names.
 func TestTrainerOfPeft(t *testing.T) {
 	tier.Python.Require(t)
 	t.Parallel()
@@ -162,7 +164,7 @@ func TestTrainerOfPeft(t *testing.T) {
 		}
 	}
 	trainFrom("own/adapter_model.safetensors")
-	defer trainFrom("earlier.safetensors") // last, because it changes the base's statistics
+	defer trainFrom("earlier.safetensors") // runs last because it changes the base model's statistics
 	m := startOf(t, model.Architecture{Model: start})
 	first := predicted(t, p, m, 1, 2)
 	var err error
@@ -195,7 +197,7 @@ def train(model, rows, task):
         model.train_on_batch(x, y)
 choir.serve(net)`)
 	p, m := opened(t, Config{Command: command}, model.Architecture{Model: start})
-	m.Params[2] = 1e-6 // at 0 the loss has no gradient in Keras' formula
+	m.Params[2] = 1e-6 // Keras' formula for the loss has no gradient at 0
 	// The errors are 1/2, -1/2 and -1/2, so the gradients are -7/6, -8/6 and -1/6.
 	_, got, err := trained(t.Context(), p, m, "", fedavg.LocalConfig{Epochs: 1})
 	if err != nil || !near(got, []float32{7. / 12, 8. / 12, 1. / 12}) {

@@ -16,8 +16,8 @@ import (
 	"choir.example/model"
 )
 
-// classifier follows peft's quick tour, with a tiny BERT as its checkpoint. It sets no seed, so each
-// process draws another head. The job "stray" changes the base.
+// classifier follows peft's quick tour, with a tiny BERT as its checkpoint. It sets no seed, so
+// each process initialises a different head. The job "stray" modifies the base model.
 const classifier = `
 import choir, os, sys, torch
 from peft import AutoPeftModelForSequenceClassification, LoraConfig, TaskType, get_peft_model
@@ -51,7 +51,8 @@ def train(model, rows, task):
 choir.serve(net)
 `
 
-// peft's usual classifier trains, and peft loads the export. The base is still checked.
+// The standard peft classifier trains, and peft can load the export. The base model is still
+// checked.
 func TestTrainerOfPeftClassifier(t *testing.T) {
 	tier.Python.Require(t)
 	t.Parallel()

@@ -11,7 +11,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Masks keep coarse histograms exactly, and the AUC of common and of rare labels to three digits.
+// Secure aggregation preserves coarse histograms exactly, and the AUC of common and rare labels to
+// three digits.
 func TestCoarseTreesUnderMasks(t *testing.T) {
 	const train = choirv1.RoundKind_ROUND_KIND_TRAIN
 	const schema = `{"name":"s","unit":"row","label":"y","columns":[` +
@@ -53,7 +54,8 @@ func TestCoarseTreesUnderMasks(t *testing.T) {
 	}
 }
 
-// scored evaluates normal logits around a middle. Those of positives are higher by 1.
+// scored evaluates normally distributed logits centred on middle. The logits of positives are
+// higher by 1.
 func scored(rng *rand.Rand, middle float64) model.Evaluation {
 	e := model.Evaluation{Examples: 2000, Positives: make([]int64, model.Bins),
 		Negatives: make([]int64, model.Bins)}

@@ -11,12 +11,12 @@ import (
 
 const benchLength = 1 << 20
 
-// eachCase runs a benchmark on each kind of vector. It reports megabytes of float32 a second, also
-// by processor time, which other work on the machine changes little.
+// eachCase runs a benchmark on each kind of vector. It reports megabytes of float32 per second of
+// both wall time and CPU time; CPU time is less affected by other load on the machine.
 func eachCase(b *testing.B, do func(b *testing.B, c codedCase, x []float32, q []int32, p []byte)) {
 	cpu := func() time.Duration {
 		var u syscall.Rusage
-		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // it fails only for wrong arguments
+		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only for invalid arguments
 		return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 	}
 	for _, c := range codedCases {

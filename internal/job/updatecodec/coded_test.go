@@ -11,8 +11,9 @@ import (
 	"choir.example/model/codec"
 )
 
-// delta draws an update with an rms of 1. Its rows of 64 differ in scale, so its tails are as
-// heavy as those of real updates; a share of the rows is zero, as in an embedding.
+// delta returns a random update with an RMS of 1. Its rows of 64 values differ in scale, which
+// gives tails as heavy as those of real updates. A fraction of the rows is zero, as in an
+// embedding.
 func delta(length int, spread, unread float64) []float32 {
 	r, x := rand.New(rand.NewPCG(1, 2)), make([]float32, length)
 	var scale, squares float64
@@ -36,11 +37,11 @@ func delta(length int, spread, unread float64) []float32 {
 type codedCase struct {
 	name           string
 	spread, unread float64 // see delta
-	step           float64 // in rms
-	bits           float64 // most that a coordinate may take, with head and padding
+	step           float64 // in multiples of the RMS
+	bits           float64 // maximum bits per coordinate, including header and padding
 }
 
-// Of all updates, Gaussian ones take the most bits on a step of 4 rms: their entropy is 0.92.
+// At a step of 4 RMS, Gaussian updates need the most bits: their entropy is 0.92.
 var codedCases = []codedCase{
 	{"update", 1, 0, 4, .8},
 	{"gaussian", 0, 0, 4, 1.06},
@@ -54,7 +55,7 @@ func (c codedCase) encode(t testing.TB, x []float32, q []int32) []byte {
 	var err error
 	grid := (codec.Grid{Range: c.step * codec.MaxQ})
 	if c.name == "difference" {
-		_, err = grid.Quantise(x, q) // on the way down, to the nearest
+		_, err = grid.Quantise(x, q) // downloads round to the nearest value
 	} else {
 		_, err = grid.QuantiseRandomly(x, q, rand.NewPCG(3, 4))
 	}
@@ -67,7 +68,7 @@ func codedShape(length int) fedavg.Shape {
 	return fedavg.Shape{Vectors: []int{length}, WeightCap: 1, Coded: true}
 }
 
-// The lengths span an octave, so that some meet the worst padding.
+// The lengths span a factor of two, so that some get the worst-case padding.
 func TestBitsOfCodedUpdates(t *testing.T) {
 	tier.Long.Require(t)
 	for _, c := range codedCases {
@@ -82,7 +83,7 @@ func TestBitsOfCodedUpdates(t *testing.T) {
 	}
 }
 
-// Coordinators have room for a coded payload of integers that no code shortens.
+// The coordinators' size limit allows a coded payload of incompressible integers.
 func TestLimitHoldsCodedNoise(t *testing.T) {
 	r, shape := rand.New(rand.NewPCG(5, 6)), codedShape(100_000)
 	shape.Scalars, shape.WeightCap = 100_000, fedavg.MaxWeight

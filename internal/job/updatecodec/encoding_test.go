@@ -9,9 +9,9 @@ import (
 	"choir.example/fedavg"
 )
 
-// Each encoding carries the same updates to the same sum, within its limit.
+// Every encoding gives the same sum for the same updates, and stays within its size limit.
 func TestEncodingsAddUpAlike(t *testing.T) {
-	const n = 200_000 // every other value is zero, the worst for runs
+	const n = 200_000 // every second value is zero, the worst case for run-length coding
 	vector := slices.Repeat([]int32{0, -fedavg.MaxQ}, n/2)
 	var sums []*fedavg.Sum
 	for _, sparse := range []bool{false, true} {

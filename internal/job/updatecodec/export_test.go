@@ -2,7 +2,7 @@ package updatecodec
 
 import "choir.example/privacy/secagg"
 
-// Layout lets a test mask numbers that no update has.
+// Layout lets a test mask values that no valid update could contain.
 func Layout(r Round, unit uint64, weights []uint64, evaluates bool) secagg.Layout {
 	f, _ := r.frame(unit, weights, evaluates)
 	return f.layout

@@ -34,7 +34,7 @@ func ok(t testing.TB, err error) {
 
 func nameOf(i int) string { return fmt.Sprintf("n%02d", i) }
 
-// group is one masked group whose members have all shared. Node i is member i.
+// group is a masked group whose members have all shared their secrets. Node i is member i.
 type group struct {
 	testing.TB
 	*secagg.Group
@@ -67,7 +67,7 @@ func newGroup(t testing.TB, r updatecodec.Round, updates ...*fedavg.Update) *gro
 	return g
 }
 
-// open has a node open its boxes, and returns the sharers.
+// open makes node i decrypt the shares sent to it, and returns the sharers.
 func (g *group) open(i int) secagg.Set {
 	return must(g.nodes[i].Open(must(g.Boxes(i, g.shares))(g)))(g)
 }
@@ -77,7 +77,7 @@ func (g *group) payload(i int) []byte {
 	return must(g.held[i].Encode(fedavg.Header{Job: "job", Node: nameOf(i)}, g.nodes[i], g.open(i)))(g)
 }
 
-// payloads returns those of the first n nodes.
+// payloads returns the payloads of the first n nodes.
 func (g *group) payloads(n int) (all [][]byte) {
 	for i := range n {
 		all = append(all, g.payload(i))
@@ -85,18 +85,18 @@ func (g *group) payloads(n int) (all [][]byte) {
 	return all
 }
 
-// stream gives bytes as a coordinator reads them.
+// stream returns b in the form in which a coordinator reads it.
 func stream(b []byte) (io.Reader, int64) {
 	return iotest.HalfReader(bytes.NewReader(b)), int64(len(b))
 }
 
 func encoded(s updatecodec.Sum) []byte {
 	var b bytes.Buffer
-	_, _ = s.WriteTo(&b) // a buffer takes everything
+	_, _ = s.WriteTo(&b) // writing to a buffer cannot fail
 	return b.Bytes()
 }
 
-// batch returns the sum of payloads, which must pass.
+// batch returns the sum of the payloads, which must be valid.
 func (g *group) batch(payloads ...[]byte) updatecodec.Sum {
 	g.Helper()
 	sum := g.adder.NewSum()
@@ -110,7 +110,8 @@ func (g *group) batch(payloads ...[]byte) updatecodec.Sum {
 	return sum
 }
 
-// unmask adds up the payloads of the first nodes, each as a batch that is stored and read again.
+// unmask sums and unmasks the payloads of the first nodes. Each payload is a batch that is stored
+// and read back.
 func (g *group) unmask(payloads [][]byte) (*fedavg.Sum, error) {
 	g.Helper()
 	all, survivors := g.adder.NewSum(), secagg.Set(1)<<len(payloads)-1
@@ -132,7 +133,8 @@ func (g *group) unmask(payloads [][]byte) (*fedavg.Sum, error) {
 	return sum, err
 }
 
-// sum returns the sum of the first n nodes, and wants the same bits without masks.
+// sum returns the sum of the first n nodes' updates, and checks that it is bit-identical to the
+// unmasked sum.
 func (g *group) sum(n int) *fedavg.Sum {
 	g.Helper()
 	got := must(g.unmask(g.payloads(n)))(g)

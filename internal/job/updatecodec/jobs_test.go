@@ -55,9 +55,9 @@ func madeUp(s *schemas.Schema, n int) (rows []schemas.Row) {
 	return rows
 }
 
-// Each kind of job runs its statistics round, three training rounds and an evaluation round among
-// five nodes, of which the last is lost after it has shared. group.sum compares each sum with the
-// one without masks. What is not rounded must also be what a plain job adds up.
+// Each kind of job runs its statistics round, three training rounds and an evaluation round on five
+// nodes. The last node drops out after sharing its secrets. group.sum compares each sum with the
+// unmasked sum. Values that are not rounded must also equal the sums of an unmasked job.
 func TestEveryKindOfRoundAddsUpUnderMasks(t *testing.T) {
 	tier.Long.Require(t)
 	mlp := model.Architecture{Name: "mlp", Hidden: []int{3}}
@@ -101,7 +101,7 @@ type job struct {
 	state [][]float32
 }
 
-// round returns the masked and the plain sum of all nodes but the last.
+// round returns the masked and the unmasked sum of all nodes but the last.
 func (j *job) round(
 	kind choirv1.RoundKind, number uint64, of func(rows []schemas.Row) *fedavg.Update,
 ) (masked, plain *fedavg.Sum) {
@@ -176,7 +176,7 @@ func (j *job) review(rows []schemas.Row) []int64 {
 	return own.Scalars(true)
 }
 
-// Nobody sees a masked review, so only its group's sum can be refused.
+// Nobody sees an individual masked review, so only the group's sum can be rejected.
 func TestAnImpossibleMaskedReviewSpoilsOnlyItsSum(t *testing.T) {
 	j := maskedJob(t, yesOrNo, fedavg.Settings{Architecture: model.Architecture{Name: "mlp"}})
 	r := j.WithReview(1, false).Round(choirv1.RoundKind_ROUND_KIND_EVALUATE, 2, 1)
@@ -184,7 +184,7 @@ func TestAnImpossibleMaskedReviewSpoilsOnlyItsSum(t *testing.T) {
 	unchecked.Shape.Review = nil
 	lie := &fedavg.Update{Weight: 1, Scalars: make([]int64, r.Shape.Scalars),
 		Evaluations: make([]model.Evaluation, 1)}
-	lie.Scalars[1] = -1 // rows
+	lie.Scalars[1] = -1 // the row count
 	if _, err := r.NewPending(lie, 1); err == nil {
 		t.Error("a node would send it")
 	}
@@ -210,8 +210,8 @@ func (j *job) evaluate() {
 	}
 }
 
-// A tally's rings follow the nodes' rows, rounded up to a power of two, unless a weight cap hides
-// their number.
+// The size of a tally's rings depends on the nodes' row counts, rounded up to a power of two,
+// unless a weight cap hides those counts.
 func TestATallyAnnouncesItsRows(t *testing.T) {
 	j := &job{T: t, Job: maskedJob(t, yesOrNo,
 		fedavg.Settings{Architecture: model.Architecture{Name: "trees", Depth: 2, Trees: 4}})}
@@ -231,7 +231,8 @@ func TestATallyAnnouncesItsRows(t *testing.T) {
 	}
 }
 
-// A round that may wrap may be void, so its sum must not repeat. Shared noise is never rounded.
+// A round whose sum can wrap around may become void, so its sum must not be repeated. Shared noise
+// is never rounded.
 func TestGuardWhichJobsAreRotated(t *testing.T) {
 	private := fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 3, SampleRate: .5, Steps: 1}
 	trees := model.Architecture{Name: "trees"}

@@ -17,7 +17,7 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// vectors is a training round with one vector on a grid from -limit to limit.
+// vectors returns a training round with one vector on a grid from -limit to limit.
 func vectors(length int, limit int64) updatecodec.Round {
 	return updatecodec.Round{Shape: fedavg.Shape{Vectors: []int{length}, WeightCap: fedavg.MaxWeight},
 		Masks: usualMasks, Limit: limit, Means: true}
@@ -27,7 +27,7 @@ func update(weight int64, q ...int32) *fedavg.Update {
 	return &fedavg.Update{Vectors: [][]int32{q}, Weight: weight}
 }
 
-// drawn returns an update for each weight, uniform on a round's grid.
+// drawn returns a random update for each weight, uniformly distributed on the round's grid.
 func drawn(r updatecodec.Round, seed uint64, weights ...int64) (all []*fedavg.Update) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for _, w := range weights {
@@ -40,12 +40,14 @@ func drawn(r updatecodec.Round, seed uint64, weights ...int64) (all []*fedavg.Up
 	return all
 }
 
-// The weights are those of three shops. A coordinator that knows them lists all 15³ triples.
+// The weights are those of three shops. A coordinator that knows them can enumerate all 15³ triples
+// of values.
 func TestGuardPublicWeightsDoNotDecodeASum(t *testing.T) {
 	const length, limit = 200, 7 // 4 bits
 	r, weights := vectors(length, limit), []int64{4780, 1136, 2403}
 	updates := drawn(r, 1, weights...)
-	// decoded counts the coordinates of a sum that only one triple comes near enough to, the true one.
+	// decoded counts the coordinates of a sum for which the true triple is the only one that comes
+	// close enough.
 	decoded := func(sum []int64, near int64) (n int) {
 		for k, s := range sum {
 			fits, found := 0, false
@@ -74,8 +76,9 @@ func TestGuardPublicWeightsDoNotDecodeASum(t *testing.T) {
 	}
 }
 
-// A node of a tenth of the unit sends a tenth of its ones. Whoever could tell which, from the
-// public seed and a guess of the update, would know where the sum shows the other nodes alone.
+// A node whose weight is a tenth of the unit sends a random tenth of its ones. An attacker who
+// could predict which ones, from the public seed and a guess of the update, would know where the
+// sum contains only the other nodes.
 func TestGuardTheDitherIsSecret(t *testing.T) {
 	const length, unit = 4000, 1024
 	r, ones := vectors(length, 127), slices.Repeat([]int32{1}, length)
@@ -110,7 +113,7 @@ func TestGuardARowOfOneNodeIsNoMultipleOfItsWeight(t *testing.T) {
 		if node > 0 {
 			clear(u.Vectors[0])
 		}
-		for k, q := range u.Vectors[0] { // as a strategy's scalars are sent
+		for k, q := range u.Vectors[0] { // encoded like a strategy's scalars
 			u.Scalars[2*k], u.Scalars[2*k+1] = u.Weight*int64(q>>20), u.Weight*int64(q&(1<<20-1))
 		}
 	}
@@ -162,7 +165,8 @@ func TestGuardALoneEvaluationIsNotSent(t *testing.T) {
 	r := vectors(3, 127)
 	r.Shape.Evaluations, r.Shape.Task, r.Outputs = 1, task.ForClasses(1), 1
 	some := model.Measure([]float32{-1, 2, .5}, 1, []float32{0, 1, 0})
-	// Five nodes have a threshold of four. Any four must include three that evaluated.
+	// Five nodes have a threshold of four. Evaluations are sent only if every set of four nodes
+	// includes three that evaluated.
 	for evaluating, want := range map[int]int64{0: 0, 1: 0, 3: 0, 4: 4, 5: 5} {
 		updates := drawn(r, 3, 5, 6, 7, 8, 9)
 		for i, u := range updates {
@@ -186,7 +190,7 @@ func TestGuardALoneEvaluationIsNotSent(t *testing.T) {
 	}
 }
 
-// Rounding at random keeps the mean, however small a node is beside the unit.
+// Stochastic rounding preserves the mean, however small a node's weight is compared with the unit.
 func TestRoundingIsUnbiased(t *testing.T) {
 	const length, unit = 20_000, 1 << 12
 	r := vectors(length, 127)
@@ -197,7 +201,7 @@ func TestRoundingIsUnbiased(t *testing.T) {
 			for _, x := range must(r.Unmasked(unit, false, h))(t).Vectors[0] {
 				total += float64(x)
 			}
-			// a rounding has a deviation of at most half a unit
+			// Each rounding error has a standard deviation of at most half a unit.
 			if off := total/length - float64(weight*int64(q)); math.Abs(off) > 4*unit/2/math.Sqrt(length) {
 				t.Errorf("weight %d, q %d: the mean is off by %v", weight, q, off)
 			}
@@ -216,7 +220,8 @@ func TestSummedVectorsAreNeitherWeightedNorRounded(t *testing.T) {
 	}
 }
 
-// The largest group has the widest rings. The protocol's own messages get the rest of 40 kB.
+// The largest group has the widest rings. The rest of the 40 kB allowance is for the protocol's own
+// messages.
 func TestBytesUp(t *testing.T) {
 	const parameters, protocol = 1_000_000, 20_000
 	r := vectors(parameters, fedavg.MaxQ)
@@ -236,7 +241,8 @@ func TestBytesUp(t *testing.T) {
 	}
 }
 
-// A node that runs other code can mask anything. What shows in the sum is refused.
+// A node that runs modified code can mask any values. A sum that valid updates cannot produce is
+// rejected.
 func TestSumsThatNoUpdatesHaveAreRefused(t *testing.T) {
 	honest := vectors(100, 100)
 	honest.Shape.Evaluations, honest.Shape.Task, honest.Outputs = 1, task.ForClasses(1), 1
@@ -357,7 +363,7 @@ func TestJobsKnowTheSizesOfGroups(t *testing.T) {
 	}
 }
 
-// Whatever passes as a payload or a batch has one encoding, and can be added.
+// Any accepted payload or batch has a unique encoding and can be added to a sum.
 func FuzzMaskedPayload(f *testing.F) {
 	r := vectors(5, 127)
 	g := newGroup(f, r, drawn(r, 5, 3, 5, 9)...)
@@ -375,7 +381,7 @@ func FuzzMaskedPayload(f *testing.F) {
 			if p.Header != h || sum.Weight() != weight || !bytes.HasSuffix(b, encoded(sum)[2:]) {
 				t.Error("the payload is not what was read")
 			}
-			must(secagg.DecodeSum(encoded(sum)[2:]))(t) // it passes when it is read whole, too
+			must(secagg.DecodeSum(encoded(sum)[2:]))(t) // it is also accepted when read in one piece
 		}
 		sum.Clear()
 		if sum.MergeFrom(stream(b)) == nil {

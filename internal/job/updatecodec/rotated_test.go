@@ -15,15 +15,15 @@ import (
 
 const rotatedLength = 5000
 
-// adaptive is a round of a job with the codec, which has no steps yet.
+// adaptive returns a round of a job with the codec, before any steps are set.
 func adaptive(length int) updatecodec.Round {
 	r := vectors(length, fedavg.MaxQ)
 	r.Adaptive, r.Spacing, r.Number = true, 0x1p-21, 2
 	return r
 }
 
-// uneven returns updates as of a model with an embedding table: each node has a few rows of its
-// own, and all agree on the last layer, which is far larger.
+// uneven returns updates like those of a model with an embedding table. Each node updates a few
+// rows of its own, and all nodes agree on the last layer, whose values are far larger.
 func uneven(length int, scale float64, weights ...int64) (all []*fedavg.Update) {
 	for node, w := range weights {
 		q, random := make([]int32, length), rand.New(rand.NewPCG(uint64(node), 3))
@@ -43,7 +43,7 @@ func weightsOf(updates []*fedavg.Update) (weights []uint64) {
 	return weights
 }
 
-// after returns r with the steps that follow from an exact sum of updates.
+// after returns r with the steps derived from the exact sum of the updates.
 func after(t testing.TB, r updatecodec.Round, updates []*fedavg.Update) updatecodec.Round {
 	r.Steps = r.NextSteps(nil, plainSum(t, r.Shape, updates...), weightsOf(updates))
 	return r
@@ -97,7 +97,7 @@ func TestRotatedSumsAreUnbiased(t *testing.T) {
 	}
 }
 
-// Two nodes cancel each other, so their own numbers lie far outside the ring.
+// Two nodes' updates cancel out, so their individual values can lie far outside the ring.
 func TestOnlyTheRotatedSumMustFit(t *testing.T) {
 	updates := uneven(rotatedLength, 1000, 900, 900, 500, 300, 800)
 	r := after(t, adaptive(rotatedLength), updates)
@@ -127,7 +127,7 @@ func TestGuardAWrapOfTheNarrowRingIsFound(t *testing.T) {
 	}
 }
 
-// However small a coordinator says the sums are, rotating back must not give weight·q.
+// However small a coordinator claims the sums are, undoing the rotation must not reveal weight·q.
 func TestGuardARotatedRowIsNoMultipleOfItsWeight(t *testing.T) {
 	const weight = 1009
 	r := adaptive(rotatedLength)
@@ -198,7 +198,7 @@ func TestGuardStepsFollowSumsByABoundedFactor(t *testing.T) {
 	}
 }
 
-// A coordinator may name steps for any round. These stay exact all the same.
+// A coordinator may specify steps for any round, but these rounds must stay exact.
 func TestGuardSomeRoundsAreNeverRotated(t *testing.T) {
 	shared, without, short := adaptive(rotatedLength), vectors(rotatedLength, 1000), adaptive(4095)
 	shared.Shape.Summed = true
@@ -214,7 +214,7 @@ func TestGuardSomeRoundsAreNeverRotated(t *testing.T) {
 	}
 }
 
-// BenchmarkHoldAndMask is a node's work on a million parameters in a group of 50.
+// BenchmarkHoldAndMask measures a node's work on a million parameters in a group of 50.
 func BenchmarkHoldAndMask(b *testing.B) {
 	const length = 1_000_000
 	updates := slices.Repeat(uneven(length, 1000, 1000), 50)

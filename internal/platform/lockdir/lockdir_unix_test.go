@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// If the file system has no locks, the error names the file and says what to do.
+// If the file system does not support locks, the error names the file and suggests a fix.
 func TestNoLocks(t *testing.T) {
 	for _, why := range []syscall.Errno{syscall.ENOSYS, syscall.EOPNOTSUPP, syscall.ENOLCK} {
 		path := filepath.Join(t.TempDir(), "lock")

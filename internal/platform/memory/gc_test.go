@@ -18,7 +18,7 @@ func TestGarbagePercent(t *testing.T) {
 	}
 }
 
-// The pace follows a model that comes and goes.
+// The garbage collector's pacing adapts when a model is loaded and freed.
 func TestPace(t *testing.T) {
 	t.Setenv("GOGC", "")
 	PaceGC()

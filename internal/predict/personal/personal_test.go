@@ -18,7 +18,7 @@ import (
 	"choir.example/model"
 )
 
-// world makes rows with some numbers, a category of four values, and a label.
+// world generates rows with some numeric columns, a category of four values, and a label.
 type world struct {
 	rng     *rand.Rand
 	release *model.Model
@@ -62,7 +62,8 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// A rule returns the logit of yes or of the first class, or the mean of a number.
+// A rule returns the logit of the positive label or of the first class, or the mean of a numeric
+// label.
 type rule func(x, way float64) float64
 
 func usual(x, _ float64) float64 { return x - 1 }
@@ -90,7 +91,8 @@ func (w *world) rows(n int, r rule) (rows []schemas.Row) {
 	return rows
 }
 
-// Predict is a release that knows the usual rule exactly. An interval is 1 to each side.
+// Predict acts as a release that has learnt the usual rule exactly. Its prediction interval extends
+// 1 to each side.
 func (w *world) Predict(x, outputs []float32) {
 	clear(outputs)
 	for i := 0; i*w.label.Outputs < len(outputs); i++ {
@@ -127,7 +129,8 @@ func eachLabel(t *testing.T, test func(t *testing.T, w *world)) {
 	}
 }
 
-// The release is the best model for the usual rule. The opposite one is no harder to predict.
+// The release is the best possible model for the usual rule. The opposite rule is equally easy to
+// predict.
 func TestAShopThatDiffersComesCloseToTheBest(t *testing.T) {
 	tier.Long.Require(t)
 	eachLabel(t, func(t *testing.T, w *world) {
@@ -139,7 +142,7 @@ func TestAShopThatDiffersComesCloseToTheBest(t *testing.T) {
 	})
 }
 
-// Forty rows would shrink the weight to 0.29, but leave no doubt.
+// With only forty rows, shrinkage would reduce the weight to 0.29, but here the evidence is clear.
 func TestClearRowsAreNotShrunk(t *testing.T) {
 	w := newWorld(t, 1, 2, 1, number)
 	steep := func(x, way float64) float64 { return 4*math.Sin(3*x) + 3*way*math.Cos(2*x) }
@@ -148,7 +151,7 @@ func TestClearRowsAreNotShrunk(t *testing.T) {
 	}
 }
 
-// With a fixed step of 1, small shops lose several per cent.
+// With a fixed step of 1, small shops would lose several per cent.
 func TestShopsLikeTheOthersLoseNextToNothing(t *testing.T) {
 	tier.Long.Require(t)
 	eachLabel(t, func(t *testing.T, w *world) {
@@ -180,7 +183,7 @@ func TestRareLabelsAreLittleEvidence(t *testing.T) {
 	for _, row := range validation {
 		positives += row[5]
 	}
-	// The release is far off, so the own trees are at their best alone.
+	// The release is far off, so the node's own trees would do best without it.
 	got := w.adapt(t, w.rows(4000, rare), validation).Served.Weight
 	limit := 2 * positives / halfWeightRows
 	if got == 0 || float64(got) > limit {
@@ -223,7 +226,7 @@ func TestOddRowsGiveFiniteAnswersThatSurviveSaving(t *testing.T) {
 	eachLabel(t, func(t *testing.T, w *world) {
 		rows := w.rows(300, opposite)
 		for i, row := range rows {
-			row[1], row[2] = math.NaN(), 3 // never there, and constant
+			row[1], row[2] = math.NaN(), 3 // an always-missing and a constant column
 			if i%3 == 0 {
 				row[3], row[4] = math.NaN(), math.NaN()
 			}
@@ -266,7 +269,7 @@ func manyClasses(n int) string {
 
 func TestAdaptingStaysWithinItsRoom(t *testing.T) {
 	tier.Long.Require(t)
-	const room = 2800 << 10 // of a node with the least memory
+	const room = 2800 << 10 // the allowance on a node with the minimum memory
 	live := func() int64 {
 		var m runtime.MemStats
 		runtime.GC()

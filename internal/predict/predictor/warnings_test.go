@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A schema with many columns does not make warnings endless.
+// The warnings stay bounded even for a schema with many columns.
 func TestWarningsAreBounded(t *testing.T) {
 	var odd Warnings
 	for i := range maxWarnings + 2 {

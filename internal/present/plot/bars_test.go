@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// Each row has a bar, with pieces as long as their values. Special characters in texts are escaped.
+// Each row has a bar whose segments are proportional to their values. Special characters in labels
+// are escaped.
 func TestBars(t *testing.T) {
 	svg := Bars{
 		Title: "who holds <what>", XLabel: "examples", YLabel: "node", Parts: []string{"no", "yes"},
@@ -31,7 +32,7 @@ func TestBars(t *testing.T) {
 			for _, a := range e.Attr {
 				at[a.Name.Local] = a.Value
 			}
-			if at["height"] != "10" { // of the legend
+			if at["height"] != "10" { // skip the legend
 				widths[at["class"]+" "+at["y"]] = at["width"]
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A file is XML in the SVG name space, with literal colours and a size.
+// A file is XML in the SVG namespace, with literal colours and a size.
 func TestFile(t *testing.T) {
 	c := Chart{Title: `a > b & "c"`, Marks: []Mark{{2, "x"}}, Levels: []Level{{"l", 1}}}
 	for range 10 {

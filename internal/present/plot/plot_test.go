@@ -80,7 +80,7 @@ func TestBand(t *testing.T) {
 	}
 }
 
-// Values that cannot be drawn are left out, without an effect on the rest of the chart.
+// Values that cannot be drawn are omitted, without affecting the rest of the chart.
 func TestSVGLeavesOut(t *testing.T) {
 	whole := line("t", []float64{1, 2, 3}, []float64{.1, .2, .4}, Mark{2, "here"}).SVG()
 	for name, c := range map[string]Chart{
@@ -97,7 +97,7 @@ func TestSVGLeavesOut(t *testing.T) {
 	}
 }
 
-// Everything is inside the chart, also the texts of marks at both ends.
+// Everything is inside the chart, including the labels of marks at both ends.
 func TestDrawingStaysInside(t *testing.T) {
 	xs, ys := []float64{1, 10, 20}, []float64{1e-4, 5, -3e6}
 	svg := Chart{Title: "t", Lines: []Line{{Name: "a", X: xs, Y: ys, End: true}},
@@ -131,8 +131,8 @@ func TestDrawingStaysInside(t *testing.T) {
 	}
 }
 
-// Levels are within the range of the axis. Each has a line in the legend, which makes the chart
-// higher.
+// Levels are within the range of the axis. Each adds a line to the legend, which makes the chart
+// taller.
 func TestLegend(t *testing.T) {
 	c := line("auc", []float64{1, 2}, []float64{.91, .93})
 	c.Levels = []Level{{"central", .95}, {"alone", .90}, {"nothing", math.NaN()}}

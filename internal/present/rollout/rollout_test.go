@@ -7,8 +7,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Nodes that only verified a release never count among those that serve it, and free reasons do not
-// make a group for each node.
+// Nodes that only verified a release are never counted as serving it, and free-text reasons do not
+// create a group for each node.
 func TestGroups(t *testing.T) {
 	var nodes []*choirv1.NodeStatus
 	for i := range 100 {

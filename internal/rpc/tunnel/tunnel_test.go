@@ -19,8 +19,8 @@ import (
 // proxy is a small HTTP proxy with its own table of hosts.
 type proxy struct {
 	t     *testing.T
-	hosts map[string]string // from the requested address to the real one
-	login string            // the wanted value of Proxy-Authorization
+	hosts map[string]string // maps a requested address to the real one
+	login string            // the required value of Proxy-Authorization
 	asked atomic.Int64
 }
 
@@ -37,7 +37,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !ok:
 		w.WriteHeader(http.StatusForbidden)
 		return
-	case to == "": // it never answers
+	case to == "": // never responds
 		<-r.Context().Done()
 		return
 	}
@@ -84,7 +84,7 @@ func echo(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// setenv sets the variables that name a proxy, and clears those that this machine may have.
+// setenv sets the proxy environment variables, and clears any that this machine already has.
 func setenv(t *testing.T, https, no string) {
 	for _, key := range []string{"https_proxy", "no_proxy", "HTTP_PROXY", "http_proxy"} {
 		t.Setenv(key, "")
@@ -127,7 +127,7 @@ func TestDial(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
 			conn, err := Dial(ctx, c.to)
-			// On a busy machine the short deadline may pass before the proxy is asked.
+			// On a busy machine, the short deadline may pass before the proxy is contacted.
 			if asked := p.asked.Load(); asked != c.asked && (c.to != slow || tier.Limits.Enabled()) {
 				t.Errorf("the proxy was asked %d times", asked)
 			}

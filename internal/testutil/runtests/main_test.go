@@ -10,7 +10,7 @@ import (
 	"testing/fstest"
 )
 
-// inModule makes a module with one test file the working directory.
+// inModule creates a module with one test file and makes it the working directory.
 func inModule(t *testing.T, tests string) {
 	t.Helper()
 	dir := t.TempDir()

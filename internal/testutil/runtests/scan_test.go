@@ -23,8 +23,8 @@ func readFile(t *testing.T, tree fs.FS, name string) string {
 	return string(text)
 }
 
-// No test bypasses the tiers, a stage of the right tier runs each suite, and some stage runs the
-// tests of each further module. .ci/run runs every file in the folders of the stages.
+// No test bypasses the tiers, each suite is run by a stage of the right tier, and the tests of
+// every other module are run by some stage. .ci/run runs every file in the stages' directories.
 func TestEveryTestBelongsToATier(t *testing.T) {
 	repository := os.DirFS("../../..")
 	tests, err := scan(repository)

@@ -30,7 +30,7 @@ func write(t *testing.T, path, content string) {
 	check(t, os.WriteFile(path, []byte(content), 0o600))
 }
 
-// path returns a path in the model's folder.
+// path returns a path in the model's directory.
 func (m *mirror) path(names ...string) string {
 	return filepath.Join(m.Cache, "models--acme--tiny", filepath.Join(names...))
 }
@@ -57,8 +57,8 @@ func contents(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// share moves the fetched weights into the store of all models, as huggingface_hub does after a
-// download by Xet. Their name there is no SHA-256.
+// share moves the fetched weights into the blob store shared by all models, as huggingface_hub does
+// after a Xet download. There, the file's name is not its SHA-256.
 func (m *mirror) share(t *testing.T) (shared string) {
 	inStore := filepath.Join("blobs", "ee", strings.Repeat("e", 64))
 	shared = filepath.Join(m.Cache, inStore)

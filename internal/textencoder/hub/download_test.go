@@ -14,7 +14,8 @@ import (
 	"choir.example/internal/textencoder/hub"
 )
 
-// withoutSize makes the hub itself serve a file: by HEAD without its size, and by GET with get.
+// withoutSize makes the hub serve a file itself. HEAD responses omit the size, and GET requests go
+// to get.
 func (m *mirror) withoutSize(file string, get http.HandlerFunc) {
 	m.intercept = func(w http.ResponseWriter, r *http.Request) bool {
 		if path.Base(r.URL.Path) != file {
@@ -44,7 +45,7 @@ func TestTheSizeMayComeWithTheFile(t *testing.T) {
 	}
 	m.Cache = t.TempDir()
 	m.withoutSize(weights, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) })
-	m.mustFetch(t) // in chunks, so no answer has stated a size
+	m.mustFetch(t) // chunked, so no response states a size
 }
 
 func TestFilesWithoutASizeHaveLimits(t *testing.T) {
@@ -63,7 +64,7 @@ func TestFilesWithoutASizeHaveLimits(t *testing.T) {
 	}
 }
 
-// busy makes the hub refuse its first requests of a method.
+// busy makes the hub reject its first requests with the given method.
 func (m *mirror) busy(method string, times, code int, header string) {
 	m.intercept = func(w http.ResponseWriter, r *http.Request) bool {
 		m.mu.Lock()

@@ -34,15 +34,15 @@ const (
 type mirror struct {
 	hub.Config
 	files fstest.MapFS
-	serve http.HandlerFunc // replaces the storage's answer; may be nil
-	// answers in place of the hub if it returns true; may be nil
+	serve http.HandlerFunc // replaces the storage server's response; may be nil
+	// intercept handles a request instead of the hub if it returns true. It may be nil.
 	intercept func(http.ResponseWriter, *http.Request) bool
-	name      string // that is fetched
+	name      string // the model to fetch
 	waits     []time.Duration
 
 	mu     sync.Mutex // guards what follows
-	asked  []string   // files, of the hub
-	ranges []string   // of the storage
+	asked  []string   // files requested from the hub
+	ranges []string   // ranges requested from the storage server
 }
 
 func newMirror(t *testing.T) *mirror {
@@ -264,14 +264,14 @@ func TestFetchTakesAVocabularyForATokeniser(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		e, _ := textencoder.Open(file) // Convert has opened it
+		e, _ := textencoder.Open(file) // Convert has already opened it successfully
 		if ids, _ := e.Tokenise("My我的"); !slices.Equal(ids, []int32{2, 6, 5, 1, 3}) {
 			t.Errorf("got the tokens %v", ids)
 		}
 	}
 }
 
-// revisions makes the hub know only these revisions, as they stand in an address.
+// revisions makes the hub accept only these revisions, given as they appear in a URL.
 func (m *mirror) revisions(known ...string) {
 	m.intercept = func(w http.ResponseWriter, r *http.Request) bool {
 		if slices.Contains(known, strings.Split(r.URL.EscapedPath(), "/")[4]) {
@@ -297,7 +297,7 @@ func TestNamesPinRevisions(t *testing.T) {
 		m.Offline = true
 		m.mustFetch(t)
 		m.name = name
-		m.mustFail(t, "HF_HUB_OFFLINE") // main has no meaning yet
+		m.mustFail(t, "HF_HUB_OFFLINE") // the revision "main" is not cached yet
 	}
 
 	m, other := newMirror(t), strings.Repeat("f", 40)

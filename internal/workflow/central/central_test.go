@@ -10,7 +10,7 @@ import (
 	"choir.example/model"
 )
 
-// thresholdRows returns rows whose label says whether x is above one half.
+// thresholdRows returns rows whose label is true if x is above one half.
 func thresholdRows(t *testing.T, inputs string) *Dataset {
 	t.Helper()
 	rows := &Rows{Schema: &schemas.Schema{Name: "rows", Unit: "row", Label: "y",

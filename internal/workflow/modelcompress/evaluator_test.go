@@ -10,7 +10,8 @@ import (
 	"choir.example/model"
 )
 
-// Few buy, so no answer reaches a half. Shrunken logits keep the order of the rows, and so the AUC.
+// Few customers buy, so no predicted probability reaches 0.5. Shrinking the logits preserves the
+// rows' order, and therefore the AUC.
 func TestGatesSeeProbabilities(t *testing.T) {
 	s, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
 		{"name":"x","kind":"numeric","min":0,"max":1},{"name":"y","kind":"boolean"}]}`))

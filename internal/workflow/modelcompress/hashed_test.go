@@ -29,8 +29,8 @@ func (e encoderSet) Encode(
 
 func (encoderSet) Attach(file []byte, _ *schemas.Schema) ([]byte, error) { return file, nil }
 
-// The student has its own statistics, so a teacher's numbers must be converted. Here no public row
-// has a label.
+// The student has its own statistics, so the teacher's numeric outputs must be rescaled. Here no
+// public row has a label.
 func TestHashedStudentLearnsANumber(t *testing.T) {
 	check := func(err error) {
 		t.Helper()

@@ -12,7 +12,7 @@ import (
 	"choir.example/model/predict"
 )
 
-// A timed prediction begins with values that a reader takes for the row again.
+// A timed prediction starts from raw values that a reader parses back into the same row.
 func TestARequestHasTheValuesOfItsRow(t *testing.T) {
 	s, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
 		{"name":"x","kind":"numeric","min":0,"max":9},{"name":"b","kind":"boolean"},
@@ -43,7 +43,7 @@ func TestARequestHasTheValuesOfItsRow(t *testing.T) {
 	}
 }
 
-// A request that the model refuses would leave it without a time.
+// If the model rejected the request, no latency would be reported.
 func TestEachKindOfColumnIsTimed(t *testing.T) {
 	const (
 		gathered = `{"name":"u","kind":"id","min":1,"max":9,"owner":true,"required":true},

@@ -97,8 +97,8 @@ func recordedConfig(t *testing.T, s *schemas.Schema, rows, outputs []string) Con
 	return cfg
 }
 
-// ring is a teacher that no linear model can follow: it gives the distance from a centre, and a
-// logit of whether a point lies inside a circle.
+// ring generates data from a teacher that no linear model can imitate. The teacher outputs a
+// point's distance from a centre, and a logit for whether the point lies inside a circle.
 func ring(n int, label func(distance float64) any) (rows, unlabelled, logits, numbers []string) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	rows, unlabelled = []string{"a,b,y"}, []string{"a,b"}

@@ -22,8 +22,8 @@ func itemSchema(t *testing.T, label, columns string) *schemas.Schema {
 	return parseSchema(t, "{name: s, unit: row, label: "+label+", columns: ["+columns+"]}")
 }
 
-// walks returns shuffled purchases of customers who go up the catalogue in steps, both as events
-// and with histories. The teacher knows each item, and names another one second.
+// walks returns shuffled purchases of customers who move through the catalogue in fixed steps, both
+// as events and with histories. The teacher ranks the correct item first and another item second.
 func walks(step int) (events, written, best []string) {
 	for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(600) {
 		who, k := i/15, i%15
@@ -52,7 +52,7 @@ func TestStudentLearnsBestItems(t *testing.T) {
 		if err != nil {
 			t.Fatal(name, err)
 		}
-		// Nothing tells a customer's first item, which is one in 15. Guessing gets about 0.12.
+		// A customer's first item, one row in 15, is unpredictable. Guessing scores about 0.12.
 		teacher, student := metric(r.Variants[0], "ndcg@10"), metric(r.Variants[1], "ndcg@10")
 		if teacher != 1 || student < .88 || strings.Contains(o.notes, "repeat") {
 			t.Errorf("%s: teacher %v, student %v; %s", name, teacher, student, o.notes)
@@ -94,10 +94,10 @@ func TestUselessBestItemsAreRefused(t *testing.T) {
 	}
 }
 
-// --student none is refused beside --teacher-outputs, so it is no fix.
+// --student none cannot be combined with --teacher-outputs, so the hint must not suggest it.
 func TestAWeakStudentOfOutputsIsToldToLearnMore(t *testing.T) {
 	rows, outputs := []string{"x,y"}, []string{}
-	for i := range 100 { // x tells nothing
+	for i := range 100 { // x is uninformative
 		rows, outputs = append(rows, fmt.Sprint("1,", i%2 == 0)), append(outputs, fmt.Sprint(1-i%2))
 	}
 	c := teaching(t, itemSchema(t, "y", "{name: x, kind: numeric, max: 2}, {name: y, kind: boolean}"),

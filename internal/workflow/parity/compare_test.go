@@ -15,7 +15,7 @@ import (
 	"choir.example/model"
 )
 
-// sample is a graph of another library, with rows and onnxruntime's predictions for them.
+// sample is a graph exported by another library, with rows and onnxruntime's predictions for them.
 type sample struct {
 	Config
 	graph  []byte
@@ -104,7 +104,8 @@ func TestMatchingPredictionsPass(t *testing.T) {
 	}
 }
 
-// failure describes a failed check that has a hint. It is empty for any other outcome.
+// failure describes a failed check that has a hint. It returns an empty string for any other
+// outcome.
 func failure(r Result, err error) string {
 	if hinted, ok := errors.AsType[*usererr.Hinted](err); ok {
 		return hinted.Error() + hinted.Hint
@@ -221,7 +222,7 @@ func TestCodesAreInferredFromPredictions(t *testing.T) {
 	if m, codes := InferCodes(s.Config, from, s.reimport); m != s.Model || codes != nil {
 		t.Errorf("a model that was trained on indices has the codes %q", codes)
 	}
-	// The graph knows the numbers 0 to 3, which now differ from their indices.
+	// The graph expects the codes 0 to 3, which now differ from the categories' indices.
 	s.schema.Columns[3].Categories = []string{"3", "2", "1", "0"}
 	for _, row := range s.Rows {
 		row[3] = 3 - row[3]

@@ -12,8 +12,8 @@ import (
 	"choir.example/model"
 )
 
-// recommender returns a model of nine items, and rows with its three best items that the history
-// lacks.
+// recommender returns a model of nine items, and rows with the model's top three items that are not
+// in the history.
 func recommender(t *testing.T) Config {
 	t.Helper()
 	s, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[

@@ -13,7 +13,7 @@ func TestMeanRatioByHand(t *testing.T) {
 		kind        schemas.Kind
 		labels      []string
 		predictions [2]float64
-		want        float64 // 0: there is none
+		want        float64 // 0 means that no ratio is reported
 		warns       bool
 	}{
 		{schemas.Boolean, []string{"TRUE", "FALSE"}, [2]float64{.2, .05}, .25, true},

@@ -10,7 +10,7 @@ const datedSchema = `{name: s, unit: row, label: y, ignore: [shop, year], column
   {name: at, kind: time, zone: Europe/Berlin}, {name: x, kind: numeric, max: 9},
   {name: y, kind: boolean, required: true}]}`
 
-// Summer time begins on 29 March. The rows are not in order, and one has no time.
+// Daylight saving time starts on 29 March. The rows are not in order, and one has no time.
 const datedRows = `at,x,y,shop,year
 2026-03-30 00:10,3,yes,north,1997
 2026-03-28 23:50,1,no,south,1995
@@ -19,7 +19,7 @@ const datedRows = `at,x,y,shop,year
 2026-05-02 12:00,4,no,east,2001
 `
 
-// periodsOf writes each period as name=values of x, with | before the first that is scored.
+// periodsOf formats each period as name=values of x, with | before the first period that is scored.
 func periodsOf(f *File) (text string) {
 	for i, p := range f.periods {
 		if i == f.first {

@@ -12,8 +12,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// The leader is lost in the first night. Then the coordinator that the replay follows is lost in
-// the second, whether it leads or not.
+// The leader is lost in the first night. In the second night, the coordinator that the replay
+// follows is lost, whether or not it is the leader.
 func TestThreeCoordinatorsReplayLikeOneThoughLeadersChange(t *testing.T) {
 	tier.Long.Require(t)
 	play := func(t *testing.T, coordinators int) (periods []Period) {
@@ -32,7 +32,7 @@ func TestThreeCoordinatorsReplayLikeOneThoughLeadersChange(t *testing.T) {
 				}
 			}})
 		must(t, err)
-		defer time.Sleep(time.Minute) // in virtual time, for the last probes of gossip
+		defer time.Sleep(time.Minute) // in virtual time, for the last gossip probes
 		defer func() { must(t, p.Close()) }()
 		must(t, p.Begin(ctx, f.periods[:1]))
 		for i, one := range f.periods[1:] {
@@ -45,7 +45,7 @@ func TestThreeCoordinatorsReplayLikeOneThoughLeadersChange(t *testing.T) {
 			night, err := p.NextDay(ctx)
 			must(t, err)
 			if coordinators > 1 {
-				must(t, p.Restart(victim)) // an error if it was not killed
+				must(t, p.Restart(victim)) // fails if the coordinator was not killed
 			}
 			periods = append(periods, Period{
 				Scores:   Scores{Served: scored.Served, First: scored.First},

@@ -18,7 +18,7 @@ const purchasesSchema = `{name: purchases, unit: purchase, label: item, ignore: 
   {name: history, kind: sequence, length: 2, max: 80, of: item, by: customer},
   {name: item, kind: id, min: 1, max: 80, required: true}]}`
 
-// replayPurchases plays rows on two nodes.
+// replayPurchases replays rows on two nodes.
 func replayPurchases(t *testing.T, rows, from, keys string, feedback bool) *Result {
 	t.Helper()
 	schema, job := readJob(t, purchasesSchema, keys)
@@ -30,8 +30,9 @@ func replayPurchases(t *testing.T, rows, from, keys string, feedback bool) *Resu
 	return r
 }
 
-// Each item of a basket lies 1 to 8 places after the one before it, and from day 6 on before it.
-// Counts of all rows would go on offering the old taste, and have the lower cross entropy.
+// Each item of a basket is 1 to 8 places after the previous item in the catalogue, and from day 6
+// onwards 1 to 8 places before it. Counts over all rows would keep recommending the old pattern,
+// yet have the lower cross entropy.
 func TestARecommenderFollowsATasteThatSwitches(t *testing.T) {
 	tier.Long.Require(t)
 	const switches, baskets, size = 6, 60, 6
@@ -60,7 +61,7 @@ func TestARecommenderFollowsATasteThatSwitches(t *testing.T) {
 }
 
 // Everybody buys items 1 to 20 in order. On day 1, a new customer does so too, and then buys item 1
-// again. By then it has left the history, and the node does not know of it.
+// again. By then item 1 has dropped out of the history, and the node has not stored that purchase.
 func TestWhatACustomerHasIsOfferedOnlyWithRepeats(t *testing.T) {
 	tier.Long.Require(t)
 	rows := &strings.Builder{}
@@ -71,7 +72,8 @@ func TestWhatACustomerHasIsOfferedOnlyWithRepeats(t *testing.T) {
 	for keys, repeated := range map[string]int{"": 1, "repeats: true": 0} {
 		synctest.Test(t, func(t *testing.T) {
 			r := replayPurchases(t, rows.String(), "1", "recommend: counts\n"+keys, true)
-			// Popular items tie, so the trivial answer has the first ten that it may offer.
+			// All items are equally popular, so the baseline recommends the first ten that it is
+			// allowed to.
 			trivial := map[int]float64{1: 1, 0: 11. / 21}[repeated]
 			if r.FirstRows != 400 || r.Rows != 21 || r.Repeated != repeated ||
 				r.Served["hr@10"] < .9 || r.Served["ndcg@10"] != r.First["ndcg@10"] ||

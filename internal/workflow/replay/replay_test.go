@@ -43,7 +43,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// visits has 120 rows a day. The label tells whether x is above one half, and from day 3 on below.
+// visits returns 120 rows a day. The label is yes if x is above one half, and from day 3 onwards if
+// x is below one half.
 func visits(days int, yes, no string) string {
 	rng, text := rand.New(rand.NewPCG(1, 1)), "day,x,y\n"
 	for i := range 120 * days {
@@ -61,7 +62,7 @@ func visitsSchema(label string) string {
 		"{name: x, kind: numeric, max: 1}, {name: y, required: true, " + label + "}]}"
 }
 
-// replayVisits plays rows on two nodes from day 2, with a job's keys.
+// replayVisits replays rows on two nodes from day 2, with the given job keys.
 func replayVisits(t *testing.T, rows, label, keys string, feedback bool) *Result {
 	t.Helper()
 	schema, job := readJob(t, visitsSchema(label), keys)
@@ -73,7 +74,8 @@ func replayVisits(t *testing.T, rows, label, keys string, feedback bool) *Result
 	return r
 }
 
-// The rule turns round on day 3. Nodes that had seen that day's rows would not be so wrong on it.
+// The rule is reversed on day 3. If nodes had already trained on that day's rows, their predictions
+// for it would not be this bad.
 func TestEachPeriodIsScoredBeforeItsRowsArrive(t *testing.T) {
 	for _, c := range []struct {
 		label, yes, no string
@@ -106,7 +108,7 @@ func TestEachPeriodIsScoredBeforeItsRowsArrive(t *testing.T) {
 	}
 }
 
-// Certificates of nodes last a week, and those of other federations in this process a month.
+// Node certificates are valid for a week, and those of other in-process federations for a month.
 func TestRowsArriveForLongerThanCertificatesLast(t *testing.T) {
 	tier.Long.Require(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -16,7 +16,7 @@ func TestMetricsByHand(t *testing.T) {
 		predictions []prediction
 		want        Metrics
 	}{
-		// one pair is in order and one is tied
+		// One pair is ranked correctly and one is tied.
 		{schemas.Boolean, []string{"TRUE", "FALSE", "TRUE"},
 			[]prediction{one(.8), one(.5), one(.5)},
 			Metrics{"log_loss": -math.Log(.8*.5*.5) / 3, "auc": .75}},

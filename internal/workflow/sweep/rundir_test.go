@@ -24,7 +24,8 @@ func TestRunWithoutLocks(t *testing.T) {
 	}
 }
 
-// A run whose coordinators and nodes were removed starts again, whatever its snapshot says.
+// A run whose coordinators and nodes were removed restarts from scratch, regardless of its
+// snapshot.
 func TestSystemRunWithoutItsFederationRestarts(t *testing.T) {
 	dir, x := filepath.Join(t.TempDir(), "run"), simulate.Experiment{Name: "x", Seeds: []uint64{1}}
 	d, _, _, err := openRunDir(dir, &x, simulate.System, false)
@@ -46,7 +47,8 @@ func TestSystemRunWithoutItsFederationRestarts(t *testing.T) {
 	}
 }
 
-// A directory without the keys clipping and personalise is from a program that had neither.
+// A run directory without the keys clipping and personalise was written by a version that had
+// neither setting.
 func TestARunKeepsTheClippingThatItBeganWith(t *testing.T) {
 	for want, isEarlier := range map[string]bool{"": false, "plain": true} {
 		dir, x := filepath.Join(t.TempDir(), "run"), simulate.Experiment{Name: "x", Seeds: []uint64{1}}

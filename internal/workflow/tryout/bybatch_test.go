@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Features that are made by batch change no figure.
+// Computing features batch by batch does not change any metric.
 func TestFeaturesByBatchGiveTheSameMetrics(t *testing.T) {
 	csv := []byte("n,y\n")
 	for i := range 200 {

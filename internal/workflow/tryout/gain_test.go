@@ -11,7 +11,8 @@ import (
 	"choir.example/model/task"
 )
 
-// scored deals the rows, and returns what measures answers of one output for them.
+// scored distributes the rows to nodes, and returns the fleet and a scorer for single-output
+// predictions.
 func scored(t *testing.T, c Config) (*fleet, scorer) {
 	t.Helper()
 	f, err := loadFleet(c)
@@ -29,7 +30,7 @@ func scored(t *testing.T, c Config) (*fleet, scorer) {
 	return f, scorer{labelTask, d, 1}
 }
 
-// sheetsOf measures an answer on each node.
+// sheetsOf evaluates a prediction function on each node.
 func sheetsOf(f *fleet, s scorer, predict func(node int, row schemas.Row) float64) (all []scores) {
 	for i := range f.evaluated {
 		n := &f.evaluated[i]
@@ -46,7 +47,7 @@ const ownersSchema = `{name: s, unit: row, label: y, columns: [
 	{name: who, kind: id, min: 1, max: 9999, owner: true}, {name: x, kind: numeric, max: 1},
 	{name: y, kind: boolean}]}`
 
-// Over all rows, an answer that only knows each shop's rate would have an AUC of 0.9.
+// Over all rows together, predicting only each shop's base rate would give an AUC of 0.9.
 func TestNoRowIsRankedAgainstAnotherNodes(t *testing.T) {
 	t.Parallel()
 	f, s := scored(t, chain(t, ownersSchema, "who,x,y", []int{200, 200}, func(shop, i int) string {
@@ -58,8 +59,9 @@ func TestNoRowIsRankedAgainstAnotherNodes(t *testing.T) {
 	}
 }
 
-// Two answers are equally good: each is the label with its own noise, one value for each owner. So
-// 5 % of the intervals should miss 0. If the rows of an owner counted singly, half would.
+// Two predictors are equally good: each is the label plus its own noise, with one noise value per
+// row owner. So 5 % of the intervals should exclude 0. If an owner's rows were treated as
+// independent, half would.
 func TestIntervalsHoldTheTruth(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -95,8 +97,9 @@ func TestIntervalsHoldTheTruth(t *testing.T) {
 	}
 }
 
-// The errors are 1 and 3 in turn against 3 everywhere: RMSE √5 against 3. A row's squared error is
-// 4 from the mean, so with 60 rows the root's standard error is 4/√59/(2√5); t has 59 degrees.
+// One model's errors alternate between 1 and 3, and the other's are always 3, so the RMSEs are √5
+// and 3. Each squared error is 4 from the mean, so with 60 rows the RMSE's standard error is
+// 4/√59/(2√5). The t distribution has 59 degrees of freedom.
 func TestTheIntervalOfAnRMSE(t *testing.T) {
 	t.Parallel()
 	f, s := scored(t, parcels(t, 300, func(kg float64, _ int) float64 { return kg }))

@@ -20,7 +20,7 @@ func TestSeriesAreFoundInTheRows(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for name, c := range map[string]struct {
 		row  func(i int) (day, item, code int)
-		want []string // nil if the rows are no series
+		want []string // nil if the rows are not a time series
 	}{
 		"one for each shop": {func(i int) (int, int, int) { return i, rng.IntN(6), 0 }, []string{}},
 		"by item": {func(i int) (int, int, int) { return i / 6, i % 6, 0 },
@@ -50,8 +50,8 @@ func TestSeriesAreFoundInTheRows(t *testing.T) {
 	}
 }
 
-// Every series rises by 1 a day, which no column shows. Its last 7 days have the mean of the fourth
-// last, so the 10 test days are 4 to 13 above it.
+// Every series rises by 1 per day, a trend that no column captures. The mean of its last 7 days
+// equals the value on the fourth-last day, so the 10 test days are 4 to 13 above that mean.
 func TestTheRecentMeanIsTheTrivialAnswerOfASeries(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

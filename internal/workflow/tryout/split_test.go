@@ -30,7 +30,7 @@ func TestTheNewestRowsAreForTesting(t *testing.T) {
 	const schema = `{name: s, unit: row, label: y, columns: [{name: at, kind: time, zone: Asia/Tokyo},
 		{name: x, kind: numeric, max: 999}, {name: y, kind: boolean}]}`
 	for name, c := range map[string]struct {
-		at     func(shop, i int) string // of 100 rows in each of three shops
+		at     func(shop, i int) string // the time of each of 100 rows in each of three shops
 		want   Split
 		tested int
 	}{

@@ -35,7 +35,7 @@ func config(t *testing.T, schema, header string, rows int, row func(i int) strin
 	return Config{Files: []File{{Path: file}}, Schema: s}
 }
 
-// parcels returns rows of three shops, whose postage follows from the weight and the shop.
+// parcels returns rows of three shops, in which the postage depends on the weight and the shop.
 func parcels(t *testing.T, rows int, postage func(kg float64, shop int) float64) Config {
 	rng := rand.New(rand.NewPCG(1, 2))
 	c := config(t, `{name: parcels, unit: parcel, label: postage, ignore: [shop], columns: [
@@ -57,8 +57,9 @@ func run(t *testing.T, c Config) *Result {
 	return r
 }
 
-// The shops' tariffs are 5 apart, and no column tells them apart. So a shared model is off by
-// √(50/3) = 4.1, and a shop alone by nearly nothing. A shop's mean misses the weight: √(100/12).
+// The shops' tariffs are 5 apart, and no column identifies the shop. The federated model is
+// therefore off by √(50/3) = 4.1, and a local model by almost nothing. Predicting a shop's mean
+// ignores the weight and is off by √(100/12).
 func TestShopsThatDifferAreEvaluatedByTheirPersonalModels(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -90,8 +91,8 @@ func TestShopsThatDifferAreEvaluatedByTheirPersonalModels(t *testing.T) {
 	}
 }
 
-// purchases returns a log in which each customer walks through the items in order, and begins again
-// after some.
+// purchases returns a log in which each customer buys the items in order, and starts over after the
+// given number of distinct items.
 func purchases(t *testing.T, distinct int) Config {
 	const items, customers, bought = 120, 100, 8
 	return config(t, fmt.Sprintf(`{name: log, unit: purchase, label: item, columns: [
@@ -117,7 +118,8 @@ func TestRepeatsAreOfferedIfCustomersBuyAgain(t *testing.T) {
 	}
 }
 
-// A node sees few of the steps from item to item, and all nodes together see all.
+// Each node sees only a few of the transitions between items, but together the nodes see all of
+// them.
 func TestCustomersStayOnOneNodeAndJoiningPays(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

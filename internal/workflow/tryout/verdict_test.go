@@ -18,7 +18,7 @@ func TestOutcomes(t *testing.T) {
 	for i, c := range []struct {
 		gain, overTrivial *Gain
 		useful            bool
-		improved          int // of 4 nodes
+		improved          int // out of 4 nodes
 		want              Outcome
 	}{
 		{above, above, true, 3, federationBetter}, {above, above, true, 2, betterForSome},
@@ -39,7 +39,7 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// orders returns three shops' rows, whose label follows from the amount and the refund.
+// orders returns three shops' rows, whose label depends on the amount and the refund.
 func orders(t *testing.T, seed uint64, rows int, kind string,
 	label func(rng *rand.Rand, amount, refund float64) any,
 ) Config {

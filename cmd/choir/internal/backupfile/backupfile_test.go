@@ -15,8 +15,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Each error about a backup has its own hint, also in a directory whose name mentions recipients
-// and identities.
+// Each backup error has its own hint, even if the directory's name contains the words "recipients"
+// and "identities".
 func TestBackupHints(t *testing.T) {
 	store := func() *node.Store {
 		s, err := node.OpenStore(filepath.Join(t.TempDir(), "recipient-identity"), rand.Reader)

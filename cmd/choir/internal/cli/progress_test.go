@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Long stages are printed every two seconds with their name. Short ones are not, and nothing is
-// printed after the end.
+// The name of a long stage is printed every two seconds. Short stages are not printed, and nothing
+// is printed after the last stage ends.
 func TestStagesAreShownEveryTwoSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b bytes.Buffer
@@ -28,7 +28,7 @@ func TestStagesAreShownEveryTwoSeconds(t *testing.T) {
 	})
 }
 
-// There is no time left after the last round, and less than a second is shown as under 1s.
+// No remaining time is shown after the last round, and less than a second is shown as "under 1s".
 func TestMeterShowsTimeLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b bytes.Buffer

@@ -27,14 +27,15 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A command that waits for a coordinator says so after two seconds, then every ten.
+// A command that is waiting for a coordinator reports this after two seconds, then every ten
+// seconds.
 func TestWaitingIsReported(t *testing.T) {
 	for wait, lines := range map[time.Duration]int{time.Second: 0, 3 * time.Second: 1,
 		11 * time.Second: 1, 30 * time.Second: 3} {
 		synctest.Test(t, func(t *testing.T) {
 			var stopped strings.Builder
 			done := reportWaiting(&stopped, "127.0.0.1:7101")
-			time.Sleep(wait) // of the fake clock
+			time.Sleep(wait) // advances the fake clock
 			done()
 			if n := strings.Count(stopped.String(), "no answer from 127.0.0.1:7101 yet; waiting"); n != lines {
 				t.Errorf("%v: %d lines, want %d: %s", wait, n, lines, stopped.String())
@@ -43,14 +44,14 @@ func TestWaitingIsReported(t *testing.T) {
 	}
 }
 
-// unavailableServer refuses every call with code Unavailable, in words like those of a network
+// unavailableServer rejects every call with code Unavailable and a message that resembles a network
 // error.
 func unavailableServer(any, grpc.ServerStream) error {
 	return status.Error(codes.Unavailable, `ask c2: "transport: Error while dialing: dial tcp: EOF"`)
 }
 
-// Hints tell apart a silent network, a closed connection and a coordinator's refusal, whatever the
-// words are.
+// Hints distinguish an unresponsive network, a closed connection and a rejection by the
+// coordinator, regardless of the error's text.
 func TestUnavailableReasons(t *testing.T) {
 	shop, other := newTestRoot(t), newTestRoot(t)
 	nobody := func(seal.Identity) error { return seal.ErrRevoked }
@@ -102,7 +103,8 @@ func endingTLS(t *testing.T) string {
 	return s.Listener.Addr().String()
 }
 
-// withProxyHeader starts a relay that begins each connection with a line of the PROXY protocol.
+// withProxyHeader starts a relay that sends a PROXY protocol header at the start of each
+// connection.
 func withProxyHeader(t *testing.T, to string) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -125,13 +127,14 @@ func withProxyHeader(t *testing.T, to string) string {
 	return l.Addr().String()
 }
 
-// A silent coordinator is given up within two seconds, once for all calls of a command, and no call
-// is made twice.
+// An unresponsive coordinator times out within two seconds. This happens once per command, not once
+// per call, and no call is made twice.
 func TestSilentCoordinator(t *testing.T) {
 	tier.Limits.Require(t)
 	t.Parallel()
 	shop := newTestRoot(t)
-	// the kernel accepts connections for it, as for a stopped process
+	// The kernel accepts connections on this listener but nothing responds, as with a stopped
+	// process.
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -162,7 +165,7 @@ func TestSilentCoordinator(t *testing.T) {
 	}
 }
 
-// testRoot is a root that certifies coordinators and people for a test.
+// testRoot is a root that issues certificates to coordinators and users in a test.
 type testRoot struct{ *seal.Root }
 
 func newTestRoot(t *testing.T) testRoot {
@@ -187,13 +190,14 @@ func (r testRoot) credential(t *testing.T, role seal.Role) *seal.Credential {
 	return &seal.Credential{Chain: chain, Key: key}
 }
 
-// serve runs an unavailableServer and returns its address. check refuses callers, if it is not nil.
+// serve runs an unavailableServer and returns its address. If check is not nil, it decides which
+// callers are rejected.
 func (r testRoot) serve(t *testing.T, check func(seal.Identity) error) string {
 	t.Helper()
 	return r.serveBy(t, check, unavailableServer)
 }
 
-// serveBy runs a server that answers every call by a handler.
+// serveBy runs a server that passes every call to the given handler.
 func (r testRoot) serveBy(
 	t *testing.T, check func(seal.Identity) error, handler grpc.StreamHandler,
 ) string {

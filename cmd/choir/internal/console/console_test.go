@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// The coordinator that answered last is asked first, until it dies.
+// Requests go first to the coordinator that responded last, until it fails.
 func TestLastAnswerIsAskedFirst(t *testing.T) {
 	coordinator := httptest.NewTLSServer(http.NotFoundHandler())
 	defer coordinator.Close()

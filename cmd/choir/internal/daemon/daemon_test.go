@@ -13,7 +13,7 @@ import (
 	"choir.example/internal/config/yamlfile"
 )
 
-// file is a configuration with a level and something else.
+// file is a configuration with a log level and one other setting.
 type file struct {
 	Level   string `yaml:"level"`
 	Uploads int    `yaml:"uploads"`
@@ -28,7 +28,8 @@ func readFile(path string) (f file, err error) {
 
 const fileText = "level: %s\nuploads: %d\n"
 
-// A reload sets the log level and names the other changed keys. A bad file changes nothing.
+// A reload applies the log level and reports the other keys that changed. An invalid file changes
+// nothing.
 func TestReload(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "c1.yaml")
 	write := func(text string) {
@@ -72,7 +73,7 @@ func TestReload(t *testing.T) {
 	}
 }
 
-// log: json writes one object a line.
+// With "log: json", each line is one JSON object.
 func TestLogFormats(t *testing.T) {
 	var out bytes.Buffer
 	log, _, err := LogKeys{"json", "warn"}.Start(&out)

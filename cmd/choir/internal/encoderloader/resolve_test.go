@@ -66,7 +66,7 @@ func TestCacheFollowsTheFolder(t *testing.T) {
 	if vectors.Digest(cached) != first.Columns[0].Digest {
 		t.Fatal("the converted file is not cached")
 	}
-	resolved(t, first, "nowhere") // by its digest alone
+	resolved(t, first, "nowhere") // found by its digest alone
 
 	path := filepath.Join(string(userCache()), first.Columns[0].Digest)
 	if err := os.WriteFile(path, bytes.ToUpper(cached), 0o600); err != nil {

@@ -13,8 +13,8 @@ import (
 	"choir.example/simulate"
 )
 
-// An error names the flag that set the wrong value, or the line in the file. It does not blame
-// flags that set other values, or the right one.
+// An error names the flag or the line of the file that set the invalid value. It does not blame
+// flags that set other keys or a valid value.
 func TestErrorsNameFlagOrLine(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "x.yaml")
 	if err := os.WriteFile(path,
@@ -62,8 +62,8 @@ func TestErrorsNameFlagOrLine(t *testing.T) {
 	}
 }
 
-// A section of zeros is refused if zeros mean the default, whether a file has it or several flags
-// make it.
+// A section whose values are all zero is rejected if that would mean the default, whether it comes
+// from a file or from several flags.
 func TestSectionOfZerosIsRefused(t *testing.T) {
 	const want = "fleet.availability: 0 would mean the default, nodes that are always there: leave it out for the default, or use more than 0"
 	for text, refused := range map[string]bool{

@@ -16,7 +16,8 @@ import (
 	"choir.example/simulate"
 )
 
-// writeQuestions writes rows whose text begins with the word of its topic, and schemas for them.
+// writeQuestions writes rows whose text starts with the name of their topic, and schemas for those
+// rows.
 func writeQuestions(t *testing.T, dir string) {
 	rng, words := rand.New(rand.NewPCG(1, 2)), encodertest.Words
 	rows := "text,shop,topic,urgent,minutes\n"

@@ -12,7 +12,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// A job may list as many ids as a schema, and leaves room for its sets in one message.
+// A job's schema may list the maximum number of ids, provided that the job still fits in one
+// message with space for its data sets.
 func TestLargestCatalogue(t *testing.T) {
 	tier.Long.Require(t)
 	for width, want := range map[int]string{44: "<nil>", 46: "list fewer or shorter ids"} {

@@ -17,7 +17,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A job with the codec needs protocol 3, and does not give the codec up for older nodes.
+// A job that specifies the codec requires protocol 3, and keeps the codec even if there are older
+// nodes.
 func TestCodecNeedsProtocolThree(t *testing.T) {
 	for _, keys := range []string{"", "architecture: {name: logistic}\n"} {
 		s, settings, note := submitted(t, keys+"compression: {codec: adaptive}\n",
@@ -83,7 +84,7 @@ func TestAnExperimentIsSubmittedAsItWasSimulated(t *testing.T) {
 	}
 }
 
-// Older programs know no codec none, so it does not travel.
+// Older versions do not recognise "codec: none", so it is omitted from the job specification.
 func TestCodecNoneIsTheJobOfOlderPrograms(t *testing.T) {
 	s, _, note := submitted(t, logistic+noCodec, federation{protocol: protocol.V2, older: 1})
 	if strings.Contains(string(s.Spec.Algorithm), "codec") || s.Spec.Protocol > protocol.V2 ||
@@ -104,7 +105,7 @@ func TestTheDefaultCodecKeepsNoOlderMemberOut(t *testing.T) {
 	}
 }
 
-// Nodes of protocol 3 have the codec, but round a private update too coarsely.
+// Nodes on protocol 3 support the codec, but round a private update too coarsely.
 func TestAPrivateJobGetsTheCodecOnlyWithProtocolFour(t *testing.T) {
 	const private = "privacy: {protect: example, epsilon: 3}\n"
 	for keys, want := range map[string]bool{
@@ -119,7 +120,7 @@ func TestAPrivateJobGetsTheCodecOnlyWithProtocolFour(t *testing.T) {
 	}
 }
 
-// A file that is unchanged gives the same terms, so an officer's approval still holds.
+// An unchanged file gives the same job terms, so an officer's approval remains valid.
 func TestAnUpdateKeepsTheChoiceOfTheCodec(t *testing.T) {
 	const adaptive, none = "compression: {codec: adaptive}\n", noCodec
 	for _, c := range []struct {
@@ -154,7 +155,8 @@ func TestAnUpdateKeepsTheChoiceOfTheCodec(t *testing.T) {
 	}
 }
 
-// The file leaves out settings that are the defaults of protocol 2, which has no codec.
+// The updated file omits settings that equal the defaults of protocol 2. That protocol has no
+// codec, but the job must keep its codec.
 func TestAnUpdateToEarlierDefaultsKeepsTheCodec(t *testing.T) {
 	present, _, _ := submitted(t, "architecture: {name: mlp, hidden: [32]}\nrounds: 20\n", current)
 	s, err := Read(jobFile(t, ""), Overrides{}, io.Discard)

@@ -18,10 +18,10 @@ import (
 
 const private = "privacy: {protect: example, epsilon: 3, user: customer}"
 
-// trees need a table, and not the purchases of the other columns.
+// Trees require tabular data, not the purchase sequences that the table's other columns use.
 const trees = "architecture: {name: trees}"
 
-// The table's columns and rows are lines of a job's file.
+// Each column and row of the table is a line of a job file.
 var (
 	kindsOfJobs = [][2]string{
 		{"network", ""},
@@ -74,7 +74,8 @@ Some settings also rule each other out, whatever the model:
 ` + "`CHOIR_TIER=ci CHOIR_TEST_REWRITE=1 go test ./cmd/choir/internal/jobfile -run Combinations`" + ` writes this page from the answers of the code.
 `
 
-// TestCombinations submits each pair, and holds docs/reference/combinations.md to the answers.
+// TestCombinations submits each pair of settings and checks that docs/reference/combinations.md
+// matches the results.
 func TestCombinations(t *testing.T) {
 	tier.Long.Require(t)
 	dir, table, missing := filesOfJobs(t), "| setting |", []string{}
@@ -121,7 +122,7 @@ func TestNoJobTrainsAForest(t *testing.T) {
 	}
 }
 
-// together joins two lines of a job's file, which may both be the section privacy.
+// together joins two lines of a job file, merging them if both set the privacy section.
 func together(a, b string) string {
 	keys, isPrivacy := strings.CutPrefix(b, "privacy: {")
 	switch {
@@ -133,7 +134,8 @@ func together(a, b string) string {
 	return a + "\n" + b
 }
 
-// refusal reads a job as choir job submit does. Any other error than a refusal fails the test.
+// refusal reads a job as choir job submit does and returns the conflict, if any. Any other error
+// fails the test.
 func refusal(t *testing.T, dir, lines string) (r *capability.ConflictError) {
 	path := filepath.Join(dir, "job.yaml")
 	schema := "schema.yaml"
@@ -143,7 +145,8 @@ func refusal(t *testing.T, dir, lines string) (r *capability.ConflictError) {
 	}
 	write(t, path, "name: job\nschema: "+schema+"\nrounds: 1\n"+lines+"\n")
 	s, err := Read(path, Overrides{}, io.Discard)
-	if err == nil && len(s.Validation) > 0 { // a coordinator stores the rows, and checks again
+	// a coordinator stores the rows and then validates the job again
+	if err == nil && len(s.Validation) > 0 {
 		s.Spec.Validation = slices.Repeat([]byte{1}, len(state.Digest{}))
 		err = state.CheckSpec(s.Spec)
 	}

@@ -14,7 +14,7 @@ import (
 
 const toySchema = "name: toy\nunit: row\nlabel: y\ncolumns:\n  - {name: x, kind: numeric, min: 0, max: 1}\n  - {name: y, kind: boolean}\n"
 
-// sections are the shared sections of experiments and jobs, without default values.
+// sections holds the sections that experiments and jobs have in common, with non-default values.
 const sections = `architecture: {name: mlp, hidden: [16]}
 local: {epochs: 2, batch: 16, learning_rate: 0.05, optimiser: {kind: momentum, momentum: 0.8}, schedule: {kind: cosine, warmup: 3}, clip: 5}
 strategy: {name: fedprox, mu: 0.1, server_rate: 0.9, uniform: true}
@@ -24,7 +24,7 @@ privacy: {mechanism: none, clip: 10}
 rounds: 3
 `
 
-// written is the path of a file with the text, beside toy.yaml.
+// written writes text to a file next to toy.yaml and returns its path.
 func written(t *testing.T, name, text string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -36,8 +36,8 @@ func written(t *testing.T, name, text string) string {
 	return filepath.Join(dir, name)
 }
 
-// The shared sections give the same algorithm in an experiment and in a job. The whole experiment
-// gives the same job as the job's own file.
+// The common sections give the same algorithm in an experiment and in a job. Submitting the whole
+// experiment file gives the same job as the equivalent job file.
 func TestExperimentFileIsAJobFile(t *testing.T) {
 	job, err := Read(written(t, "job.yaml",
 		"name: toy\nschema: toy.yaml\ngoal: 5\nminimum_cohort: 4\nover_selection_percent: 20\nseed: 7\n"+sections), Overrides{}, io.Discard)
@@ -69,7 +69,7 @@ func TestExperimentFileIsAJobFile(t *testing.T) {
 	}
 }
 
-// Settings that a job cannot have are refused with file, line and key.
+// Settings that a job does not support are rejected with the file, line and key.
 func TestExperimentFileThatIsNoJob(t *testing.T) {
 	for text, want := range map[string]string{
 		"data: {}\ncohort:\n  share: 0.1\n":          "x.yaml:3: cohort: share is 0.1, but a job needs cohort.nodes, the number of nodes",
@@ -90,7 +90,7 @@ func TestExperimentFileThatIsNoJob(t *testing.T) {
 	}
 }
 
-// Errors about a key name the key as experiments do.
+// Errors use the key names of experiment files.
 func TestErrorsUseExperimentKeys(t *testing.T) {
 	for text, want := range map[string]string{
 		"data: {}\ncohort: {nodes: 1}\n":           "goal 1 is below minimum_cohort 2",

@@ -56,7 +56,8 @@ choir.serve({"a": [1], "n.running_mean": [0, 0], "n.running_var": [1, 1], "w": [
 	}
 }
 
-// A job gets variants unless somebody could not follow them, and says so then.
+// An external job gets variants unless something prevents it, such as older members or frozen
+// tensors. In that case a note gives the reason.
 func TestWhenAnExternalJobHasVariants(t *testing.T) {
 	start, err := filepath.Abs("../../../../model/testdata/trainer/line.safetensors")
 	schema, again := filepath.Abs("../../testdata/onnx/bought.yaml")

@@ -8,7 +8,8 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// Older coordinators cannot take the default, and an update keeps what the job has.
+// gate_answers is on by default unless the coordinators are too old for it. An update keeps the
+// job's current value.
 func TestGatesOfAnswersAreForNewJobs(t *testing.T) {
 	older := federation{protocol: protocol.V3}
 	for to, want := range map[*federation]bool{&upgraded: true, &mixed: true, &older: false} {
@@ -18,7 +19,7 @@ func TestGatesOfAnswersAreForNewJobs(t *testing.T) {
 			job.Spec.GateAnswers != want || strings.Contains(stderr.String(), "metric alone") == want {
 			t.Fatalf("%+v: %v, %v; %s", *to, job.Spec.GateAnswers, err, &stderr)
 		}
-		job.Spec.Personalise = true // so that the newest defaults change least
+		job.Spec.Personalise = true // minimises the difference from the newest defaults
 		for keys, want := range map[string]bool{"": want, "\ngate_answers: true": true,
 			"\ngate_answers: false": false} {
 			update := zonedJob(t, "every: 24h"+keys)

@@ -15,7 +15,8 @@ import (
 	"choir.example/model"
 )
 
-// A set of images keeps its pixels if it can, becomes JPEG if it must, and else says how many fit.
+// An image set is stored losslessly if it fits, otherwise as JPEG. If it still does not fit, the
+// error reports how many images would.
 func TestImageSetsFitTheirRoom(t *testing.T) {
 	s := &schemas.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{80, 80},
 		Columns: []schemas.Column{{Name: "cat", Kind: schemas.Boolean}}}
@@ -58,7 +59,7 @@ func TestImageSetsFitTheirRoom(t *testing.T) {
 	}
 }
 
-// Noise does not shrink, so these images are more than the first message of a push holds.
+// Random pixels do not compress, so these images exceed the size of a push's first message.
 func TestAPushKeepsThePixelsOfManyImages(t *testing.T) {
 	tier.Long.Require(t)
 	s := &schemas.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{224, 224, 3},

@@ -15,7 +15,7 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Errors in a job's file name the file, the line, the key and the valid range in the file's units.
+// Errors in a job file name the file, the line, the key and the valid range in the file's units.
 func TestJobFileErrors(t *testing.T) {
 	const schema = "name: toy\nunit: row\nlabel: y\ncolumns:\n  - {name: x, kind: numeric, min: 0, max: 1}\n  - {name: y, kind: boolean}\n"
 	const job = "name: j\nschema: toy.yaml\n"
@@ -111,7 +111,7 @@ func TestJobFileErrors(t *testing.T) {
 	}
 }
 
-// Hints about a public set name keys of the job's file.
+// Hints about a public set name keys of the job file.
 func TestPublicSetWithWarnings(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
@@ -131,7 +131,7 @@ func TestPublicSetWithWarnings(t *testing.T) {
 	}
 }
 
-// Jobs are only for nodes that can read their schema.
+// A job requires nodes whose version can read its schema.
 func TestJobNeedsNodesThatReadItsSchema(t *testing.T) {
 	const schema = "name: toy\nunit: row\nlabel: y\ncolumns:\n  - {name: at, kind: time}\n  - {name: x, kind: numeric, max: 1}\n  - {name: y, kind: boolean}\n"
 	for text, want := range map[string]uint32{schema: 0,
@@ -150,7 +150,7 @@ func TestJobNeedsNodesThatReadItsSchema(t *testing.T) {
 	}
 }
 
-// Nodes run the student, too, whatever else the job needs.
+// Nodes also run the student, so they must support it in addition to the job's other requirements.
 func TestJobNeedsNodesThatRunItsStudent(t *testing.T) {
 	const student = "student: {layers: [{kind: dense, units: 4}, " +
 		"{kind: activation, activation: erf}, {kind: dense, units: 1}]}\n"
@@ -173,7 +173,7 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		j := job.Defaults()
-		_ = yamlfile.Decode("f.yaml", b, &j) // it must come back
+		_ = yamlfile.Decode("f.yaml", b, &j) // must return without panicking
 		var s schemas.Schema
 		_ = yamlfile.Decode("f.yaml", b, &s)
 	})

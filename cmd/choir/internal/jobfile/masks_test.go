@@ -70,7 +70,8 @@ func TestMaskedTreesGetAMinimumLeaf(t *testing.T) {
 	}
 }
 
-// wide has a text, so its defaults are sparse, and enough numbers for large histograms.
+// wide is a schema with a text column, which makes updates sparse by default, and enough numeric
+// columns for large histograms.
 const wide = `name: wide
 unit: row
 label: y

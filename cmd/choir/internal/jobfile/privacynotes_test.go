@@ -11,7 +11,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// fleetOf is a federation of so many nodes.
+// fleetOf is a federation with a given number of nodes.
 type fleetOf struct {
 	federation
 	nodes uint32

@@ -14,9 +14,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Officers approve a job by the digest of its specification. These are the digests that the release
-// of protocol 3 gave. Only a deliberate change of the defaults may change them. That release
-// had no default codec, so a new job needs codec: none for them, and an update of its job does not.
+// Officers approve a job by the digest of its specification. These digests come from the choir
+// release that introduced protocol 3, and only a deliberate change of the defaults may change them.
+// That release had no default codec, so a new job needs "codec: none" to get the same digests,
+// while an update of an existing job does not.
 func TestJobFilesKeepTheirSpecifications(t *testing.T) {
 	current, older := federation{protocol: 3}, federation{protocol: 2}
 	withRelease := federation{protocol: 3, release: &fedavg.Settings{Inputs: "piecewise",

@@ -18,18 +18,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// federation answers what a client asks before it submits a job.
+// federation is a fake that responds to the requests a client makes before it submits a job.
 type federation struct {
 	protocol uint32
 	older    uint32
-	release  *fedavg.Settings // nil: as coordinators of protocol 2 answer
-	variants int              // of the release
+	release  *fedavg.Settings // nil, as from coordinators on protocol 2
+	variants int              // number of variants in the release
 }
 
 func (f federation) NodesBelowProtocol(
 	_ context.Context, version uint32,
 ) (*choirv1.StatusReply, error) {
-	if version != protocol.V3 && version != protocol.V4 { // which the defaults need
+	if version != protocol.V3 && version != protocol.V4 { // the versions that the defaults require
 		return nil, fmt.Errorf("asked for the nodes that lack protocol %d", version)
 	}
 	return &choirv1.StatusReply{Protocol: f.protocol, OlderCount: f.older,
@@ -46,7 +46,7 @@ func (f federation) ReleaseWithSettings(
 	return r, err
 }
 
-// jobFile writes a job with some keys beside its schema, and returns its path.
+// jobFile writes a job file with the given keys next to its schema, and returns its path.
 func jobFile(t *testing.T, keys string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -60,7 +60,8 @@ func jobFile(t *testing.T, keys string) string {
 	return filepath.Join(dir, "job.yaml")
 }
 
-// submitted returns the job with some keys as a federation gets it, and the notes.
+// submitted returns a job with the given keys as it would be sent to the federation, and the
+// printed notes.
 func submitted(t *testing.T, keys string, to federation) (*Submission, *fedavg.Settings, string) {
 	t.Helper()
 	var stderr strings.Builder
@@ -78,7 +79,7 @@ func submitted(t *testing.T, keys string, to federation) (*Submission, *fedavg.S
 	return s, settings, stderr.String()
 }
 
-// Defaults decide how long a job trains only as far as its file leaves that open.
+// The defaults for the length of training apply only to settings that the job file omits.
 func TestLengthOfAJob(t *testing.T) {
 	type length struct {
 		rounds, every     uint64
@@ -119,7 +120,7 @@ func TestLengthOfAJob(t *testing.T) {
 	}
 }
 
-// A federation with older members gets the very job that protocol 2 made of the file.
+// A federation with older members gets exactly the job that the file produced under protocol 2.
 func TestOlderFederationGetsTheOldDefaults(t *testing.T) {
 	before, _, _ := submitted(t, "architecture: {name: mlp, hidden: [32]}\n", federation{})
 	for _, c := range []struct {

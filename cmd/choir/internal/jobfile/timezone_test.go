@@ -14,7 +14,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// withoutZones is a federation whose older nodes speak protocol 3.
+// withoutZones is a federation whose older nodes use protocol 3.
 type withoutZones struct{ federation }
 
 func (f withoutZones) NodesBelowProtocol(
@@ -26,7 +26,7 @@ func (f withoutZones) NodesBelowProtocol(
 	return &choirv1.StatusReply{Protocol: f.protocol, OlderCount: f.older}, nil
 }
 
-// zonedJob reads a job whose schema has a zone.
+// zonedJob reads a job whose schema has a time zone.
 func zonedJob(t *testing.T, keys string) *Submission {
 	t.Helper()
 	dir := t.TempDir()
@@ -112,7 +112,8 @@ func TestAJobWithHoursButNoZoneIsWarnedOf(t *testing.T) {
 	}
 }
 
-// An update keeps what the job has, and older coordinators cannot take the default.
+// Personal models are on by default unless the coordinators are too old for them. An update keeps
+// the job's current setting.
 func TestPersonalModelsFitTheFederation(t *testing.T) {
 	older := federation{protocol: protocol.V3}
 	for to, want := range map[*federation]bool{&upgraded: true, &mixed: true, &older: false} {

@@ -50,7 +50,8 @@ func TestWindowsAreRefusedWithTheFix(t *testing.T) {
 	}
 }
 
-// The noise is the least with which all runs that can read a row keep the job's epsilon.
+// The noise is the minimum that keeps the total over all runs that can read a row within the job's
+// epsilon.
 func TestEpsilonCoversAllRunsOfARow(t *testing.T) {
 	for every, runs := range map[string]int64{"24h": 30, "7h": 103, "168h": 5} {
 		s, err := readWindowed(t, windowedJob+"window: 30d; validation: rows.csv; every: "+every)
@@ -66,7 +67,7 @@ func TestEpsilonCoversAllRunsOfARow(t *testing.T) {
 	}
 }
 
-// A job that reads a row in many runs takes smaller steps, unless its file says how to step.
+// A job that reads a row in many runs takes smaller steps, unless its file sets the step size.
 func TestRecurringPrivateJobsTakeSmallerSteps(t *testing.T) {
 	const windowed = windowedJob + "window: 30d; validation: rows.csv; "
 	shared := strings.Replace(windowed, "8}", "8, updates: masked, hide_among: 5, noise: shared}", 1)

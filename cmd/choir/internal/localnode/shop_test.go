@@ -12,7 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 )
 
-// chain makes the folder of choir up for some shops, and changes to a directory below it.
+// chain creates a choir up directory for the given shops, and changes to one of its subdirectories.
 func chain(t *testing.T, shops ...string) (dir string) {
 	dir = t.TempDir()
 	list := "shops:\n"
@@ -65,7 +65,8 @@ func TestFlagsChooseAShop(t *testing.T) {
 	}
 }
 
-// The output of choir try may be meant for a federation elsewhere.
+// The directory provides the context only after choir up, because the output of choir try may be
+// meant for another federation.
 func TestOnlyAStartedFolderGivesTheContext(t *testing.T) {
 	dir := chain(t, "north")
 	if got, err := (Flag{}).Dir(); got != filepath.Join(dir, "context") {
@@ -82,7 +83,7 @@ func TestOnlyAStartedFolderGivesTheContext(t *testing.T) {
 func TestAFileGoesToTheShopThatItIsNamedAfter(t *testing.T) {
 	dir := chain(t, "north", "south", "south-west", "shop1", "shop12")
 	for file, want := range map[string]string{
-		"exports/of-SOUTHS":       "south", // listed
+		"exports/of-SOUTHS":       "south", // the file listed for the shop
 		"south2.csv":              "south",
 		"Orders South 12-30.xlsx": "south",
 		"south_west.csv":          "south-west",

@@ -14,7 +14,8 @@ import (
 	"testing"
 )
 
-// ownHome hides the user's credentials file, and returns the new home.
+// ownHome sets a new home directory to hide the user's credentials file, and returns that
+// directory.
 func ownHome(t *testing.T) string {
 	home := t.TempDir()
 	t.Setenv("HOME", home)
@@ -52,7 +53,7 @@ func TestCertificatesComeFromTheirVariables(t *testing.T) {
 	dir := ownHome(t)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(
 		func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") }))
-	// TLS 1.3 refuses a client only after its handshake, so the error would vary.
+	// TLS 1.3 rejects a client only after the handshake, so the error would vary. Use TLS 1.2.
 	server.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: tls.VersionTLS12}
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()

@@ -15,10 +15,10 @@ import (
 	"time"
 )
 
-// faulty is a server with one run, for the faults that a real one does not show on demand.
-// cmd/choir tests against the real one.
+// faulty is a fake MLflow server with one run. It injects failures that a real server cannot
+// produce on demand. The tests in cmd/choir use a real server.
 type faulty struct {
-	// fault runs after a request took effect, and may replace the answer.
+	// fault runs after a request has taken effect, and may replace the response.
 	fault   func(*http.Request) (*http.Response, error)
 	created int
 	status  Status
@@ -34,7 +34,7 @@ func (f *faulty) RoundTrip(req *http.Request) (*http.Response, error) {
 		Metrics []metric
 		Status  Status
 	}
-	_ = json.NewDecoder(req.Body).Decode(&body) // a GET has none
+	_ = json.NewDecoder(req.Body).Decode(&body) // a GET request has no body
 	switch path.Base(req.URL.Path) {
 	case "create":
 		f.created, f.status = f.created+1, running
@@ -52,7 +52,8 @@ func (f *faulty) RoundTrip(req *http.Request) (*http.Response, error) {
 	return reply(http.StatusOK, string(text)), err
 }
 
-// train reports rounds of a second each. It returns what was said, and how long End took.
+// train reports rounds that take one second each. It returns the printed messages and how long End
+// took.
 func train(t *testing.T, url string, f *faulty, rounds int) (string, time.Duration) {
 	s, err := Flag{&url}.Server()
 	if err != nil {
@@ -161,7 +162,8 @@ func TestCredentialsAreSentAndNeverPrinted(t *testing.T) {
 	}
 }
 
-// Such a server ignores the header, so the run would be visible outside its workspace.
+// A server without workspaces ignores the workspace header, so the run would be visible outside its
+// workspace.
 func TestAServerWithoutWorkspacesGetsNoRun(t *testing.T) {
 	t.Setenv("MLFLOW_WORKSPACE", "risk")
 	for _, status := range []int{http.StatusNotFound, http.StatusOK} {

@@ -13,7 +13,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// wantAlerts compares the alerts of choir status, each as its kind and its nodes.
+// wantAlerts checks the alerts of choir status. Each expected alert is written as its kind and its
+// nodes.
 func (s *story) wantAlerts(want ...string) {
 	s.t.Helper()
 	var got []string
@@ -32,7 +33,7 @@ func (s *story) job() *choirv1.JobStatus {
 	return job
 }
 
-// settle gives nodes the time to connect, and a run the time to end.
+// settle waits long enough for nodes to connect and for a run to finish.
 func settle() { time.Sleep(2 * time.Minute) }
 
 func TestStatusNamesWhatStallsAJob(t *testing.T) {
@@ -68,7 +69,7 @@ func TestStatusNamesWhatStallsAJob(t *testing.T) {
 	}
 }
 
-// All nodes lack a column that an update adds. Taking it out again ends both alerts.
+// All nodes lack a column that a job update adds. Removing the column again clears both alerts.
 func TestStatusNamesNodesThatDecline(t *testing.T) {
 	tier.Long.Require(t)
 	schema := yearSchema("car, van")
@@ -124,7 +125,7 @@ func TestContinueStartsARunAfterAnUpdateOfThePeriod(t *testing.T) {
 	})
 }
 
-// A job that is on hold, or has too few nodes to evaluate a model, would start no run.
+// No run is announced for a job that is on hold or has too few nodes to evaluate a model.
 func TestContinueAnnouncesNoRunThatCannotBegin(t *testing.T) {
 	tier.Long.Require(t)
 	refuses := func(s *story, why string) {

@@ -11,8 +11,9 @@ import (
 	"choir.example/internal/workflow/replay"
 )
 
-// Sums of errors are in units of the label's deviation, which is small for the year's trips. So a
-// second job prices seats and whole charters, which differ by ten thousand times a fare's noise.
+// Error sums are measured in units of the label's standard deviation, which is small for the trips
+// of TestAYear. This second job therefore prices both single seats and whole charters, which differ
+// by ten thousand times the noise of a fare.
 func pricesCharters(t *testing.T) {
 	const charter = 10000
 	rng := rand.New(rand.NewPCG(1+testseed.Of(t), 1))
@@ -30,7 +31,7 @@ func pricesCharters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		schema, job := readJob(t, yearSchema("car, bus"),
 			"rounds: 2\narchitecture: {name: linear}\nlocal: {epochs: 20, learning_rate: 0.05}\n"+
-				"compression: {codec: none}") // the codec needs more rounds for such precision
+				"compression: {codec: none}") // the codec needs more rounds to reach this precision
 		p, err := replay.NewPlayer(testseed.Context(t), schema, yearNodes[:shops],
 			replay.Config{Job: job})
 		must(t, err)

@@ -17,8 +17,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// An absent node counts for 14 days from the first run that it misses. A job that lacks judges
-// runs every fifth day, so it notices at most that much later.
+// An absent node is still expected for 14 days after the first run that it misses. A job with too
+// few nodes for evaluation runs every fifth day, so it notices up to 5 days later.
 const goneAfter, noticedAfter = 14, goneAfter + 5
 
 // Three of five shops close, and the other two lower their fares.
@@ -39,8 +39,8 @@ func outlivesShops(t *testing.T) {
 	})
 }
 
-// Three shops lower their fares, and a small one does not. Its few rows show that the new release
-// is worse for it.
+// Three shops lower their fares, but a small shop does not. Its few rows are enough to show that
+// the new release is worse for it.
 func refusesOnFewRows(t *testing.T) {
 	tell(t, 4, yearSchema("car, van"), "", func(s *story) {
 		s.sellSome(0, 40, "car", 22, 1)
@@ -55,8 +55,8 @@ func refusesOnFewRows(t *testing.T) {
 	})
 }
 
-// The first release is judged on all rows of four shops. Then one closes, and the others lower
-// their fares, so the next is judged on the newest rows of three.
+// The first release is evaluated on all rows of four shops. Then one shop closes and the others
+// lower their fares, so the next release is evaluated on the newest rows of three shops.
 func showsBasis(t *testing.T) {
 	tell(t, 4, yearSchema("car, van"), "", func(s *story) {
 		all := s.rows(node.Validation)
@@ -74,8 +74,8 @@ func showsBasis(t *testing.T) {
 	})
 }
 
-// A run stops by the figures of its training rounds. After a change of fares, old rows would make
-// each round look worse than the one before.
+// Early stopping uses the metrics of the training rounds, which must come from the newest rows.
+// After a change of fares, old rows would make each round look worse than the one before.
 func stopsOnNewest(t *testing.T) {
 	tell(t, 3, yearSchema("car, van"), "", func(s *story) {
 		old := s.rows(node.Validation)
@@ -96,8 +96,8 @@ func stopsOnNewest(t *testing.T) {
 	})
 }
 
-// basis checks that model show has so many nodes behind each figure, and which rows of theirs. It
-// returns the number of those rows.
+// basis checks that model show reports the given number of nodes for each metric, and which of
+// their rows were used. It returns the number of those rows.
 func (s *story) basis(which string, nodes int) int {
 	s.t.Helper()
 	shown := s.choir(seal.RoleOperator, "model", "show", "j")
@@ -120,7 +120,8 @@ func (s *story) basis(which string, nodes int) int {
 	return rows
 }
 
-// Two of nine shops close, and break two of the three sets. The others lower their fares.
+// Two of nine shops close, which breaks two of the three fixed sets. The other shops lower their
+// fares.
 func keepsSets(t *testing.T) {
 	tell(t, 9, yearSchema("car, van"), "privacy: {updates: masked}", func(s *story) {
 		sets := s.firstSets()
@@ -137,7 +138,7 @@ func keepsSets(t *testing.T) {
 		}
 		s.says(s.choir(seal.RoleOperator, "job", "show", "j"), "choir job regroup j")
 		s.choir(seal.RoleOperator, "job", "regroup", "j", "--yes")
-		time.Sleep(10 * time.Second) // so that the clock does not jump in an overdue run
+		time.Sleep(10 * time.Second) // so that the clock does not jump during an overdue run
 		if n := s.pass(); n.Release == 0 {
 			s.t.Fatalf("the regrouped job releases nothing: %s", n.Reason)
 		}
@@ -165,11 +166,11 @@ func (s *story) firstSets() [][]string {
 	return nil
 }
 
-// In a masked job only the owner of the shop in cents learns of it.
+// In a masked job, only the owner of the shop that exports fares in cents is warned about it.
 func tellsOwner(t *testing.T) {
 	tell(t, 3, yearSchema("car, van"), "privacy: {updates: masked}", func(s *story) {
 		s.sellAt(centsShop, "car", 22, 100)
-		time.Sleep(6 * time.Second) // until the node has looked at its new rows
+		time.Sleep(6 * time.Second) // until the node has checked its new rows
 		if odd := oddNodes(s.pass()); len(odd) > 0 {
 			s.t.Errorf("the centre sees %v", odd)
 		}
@@ -189,8 +190,9 @@ func tellsOwner(t *testing.T) {
 	})
 }
 
-// The job requires a vehicle that it knows, so it leaves out whole rows of buses. The update that
-// takes them in has another purpose, which an officer must approve, and a run every other day.
+// The vehicle column is required, so the job skips all rows with the unknown vehicle "bus". The
+// update that adds buses also changes the purpose, which an officer must approve, and runs the job
+// every other day.
 func awaitsOfficer(t *testing.T) {
 	schema := func(vehicles string) string {
 		return strings.Replace(yearSchema(vehicles), "]}", "], required: true}", 1)
@@ -222,7 +224,8 @@ func awaitsOfficer(t *testing.T) {
 	})
 }
 
-// leftOutRows returns the number of rows that a job's status counts as left out for their vehicle.
+// leftOutRows returns the number of rows that a job's status reports as skipped because of their
+// vehicle.
 func leftOutRows(n replay.Activity) int {
 	for _, c := range n.Status.GetReview().GetColumns() {
 		if c.Name == "vehicle" {

@@ -10,7 +10,8 @@ import (
 
 func atShops(t trip) bool { return t.node < shops }
 
-// wantRMSE bounds the served RMSE of some trips on each weekday from one day to before another.
+// wantRMSE checks that the RMSE of the served predictions for the selected trips is within limit on
+// each weekday in [from, to).
 func (y *year) wantRMSE(t *testing.T, from, to int, of func(trip) bool, limit float64) {
 	t.Helper()
 	for day := from; day < min(to, len(y.days)); day++ {
@@ -32,7 +33,8 @@ func (y *year) splitsFeedback(t *testing.T) {
 	}
 }
 
-// On all validation rows, most of which have the old prices, the new model would lose.
+// The new model would lose a comparison on all validation rows, because most of them have the old
+// prices.
 func (y *year) judgesOnNewest(t *testing.T) {
 	d, all := y.days[newPrices+7], 0
 	for _, n := range d.validation {
@@ -44,8 +46,8 @@ func (y *year) judgesOnNewest(t *testing.T) {
 	}
 }
 
-// The old prices miss by 7, and so does a model of all rows for weeks. Two days bring enough rows,
-// and two runs follow.
+// The old prices are off by 7, and a model trained on all rows would be off by as much for weeks.
+// Two days provide enough new rows, and two runs follow.
 func (y *year) forgets(t *testing.T) {
 	y.wantRMSE(t, newPrices+3, newPrices+14, atShops, 3)
 	y.wantRMSE(t, newPrices+14, longTrips, atShops, 1.6)
@@ -67,14 +69,15 @@ func (y *year) keepsAllRows(t *testing.T) {
 	}
 }
 
-// With the first quantiles all trips beyond 10 km get one answer, which misses by 13. A kiosk
-// gets less than one validation row a day, so its own check may refuse the cure for a day longer.
+// With the initial quantiles, all trips over 10 km get the same prediction, which is off by 13. A
+// kiosk gets less than one validation row per day, so its own check may reject the improved release
+// for one more day.
 func (y *year) renews(t *testing.T) {
 	y.wantRMSE(t, longTrips+3, longTrips+4, func(t trip) bool { return t.km > 10 && atShops(t) }, 4)
 	y.wantRMSE(t, longTrips+4, buses, func(t trip) bool { return t.km > 10 }, 4)
 }
 
-// leftOut returns the number of values of vehicle that the status of a day counts as left out.
+// leftOut returns the number of vehicle values that the status on a given day reports as skipped.
 func (y *year) leftOut(day int) (n int) {
 	for _, c := range y.days[day].night.Status.GetReview().GetColumns() {
 		if c.Name == "vehicle" {
@@ -86,7 +89,7 @@ func (y *year) leftOut(day int) (n int) {
 
 func (y *year) countsBuses(t *testing.T) {
 	want := len(y.trips(buses, buses+5, isNew))
-	if got := y.leftOut(buses + 4); got < want*3/4 || got > want { // held rows need not count
+	if got := y.leftOut(buses + 4); got < want*3/4 || got > want { // held-out rows may not be counted
 		t.Errorf("the status counts %d values of vehicle as left out, and there were %d", got, want)
 	}
 	if got := y.leftOut(buses - 3); got > 0 {
@@ -98,7 +101,7 @@ func (y *year) takesBuses(t *testing.T) {
 	if got := y.leftOut(busesInJob + 1); got > 0 {
 		t.Errorf("%d values are left out after the update", got)
 	}
-	// one answer for both new vehicles would miss by 20
+	// The same prediction for both new vehicles would be off by 20.
 	y.wantRMSE(t, busesInJob+7, cents, isNew, 5)
 }
 
@@ -110,9 +113,9 @@ func (y *year) needsFairShare(t *testing.T) {
 	}
 }
 
-// A model that moves towards the cents is better on the sum of all rows. If it is worse for most
-// nodes, or for both other shops, which have most rows, it must not be released. That they would
-// refuse it is not enough.
+// A model that shifts towards the fares in cents has a lower error summed over all rows. It must
+// not be released if it is worse for most nodes, or for both other shops, which have most of the
+// rows. It is not enough that those nodes would reject it.
 func (y *year) outvotes(t *testing.T) {
 	end := max(y.corrected, cents+2)
 	for day := cents; day < end; day++ {
@@ -125,7 +128,8 @@ func (y *year) outvotes(t *testing.T) {
 	y.wantRMSE(t, cents, end+1, func(t trip) bool { return t.node < centsShop }, 3)
 }
 
-// A model of the sale is better for most nodes, and misses the dear shop's fares by 4.
+// A model trained on the sale prices is better for most nodes, but is off by 4 at the expensive
+// shop.
 func (y *year) sparesDearShop(t *testing.T) {
 	y.wantRMSE(t, sale, sale+5, func(t trip) bool { return t.node == dearShop }, 2.5)
 }
@@ -157,7 +161,7 @@ func (y *year) retries(t *testing.T) {
 	}
 }
 
-// The noise and the kiosks' discount make an RMSE of 1.25, in a range of 20,000.
+// The noise and the kiosks' discount give an RMSE of 1.25, while the label's range is 20,000.
 func (y *year) keepsPrecision(t *testing.T) {
 	served := rmseOf(y.trips(firstDays, newPrices, func(trip) bool { return true }))
 	if got := y.days[newPrices].reported.rmse; math.Abs(got/served-1) > .15 {
@@ -165,7 +169,7 @@ func (y *year) keepsPrecision(t *testing.T) {
 	}
 }
 
-// isSteady reports whether a day is a weekday, and two weeks after the last change.
+// isSteady reports whether a day is a weekday at least two weeks after the last change.
 func (y *year) isSteady(day int) bool {
 	for _, change := range [][2]int{{newPrices, newPrices}, {longTrips, longTrips},
 		{buses, busesInJob}, {cents, max(y.corrected, cents)}, {sale, sale}} {
@@ -176,7 +180,8 @@ func (y *year) isSteady(day int) bool {
 	return day >= firstDays && !isWeekend(day)
 }
 
-// Both figures are means over rows, so the standard error is that of their difference.
+// The reported and the served metric are both means over rows, so the test uses the standard error
+// of their difference.
 func (y *year) reportsWhatItServes(t *testing.T) {
 	var off []int
 	steady := 0

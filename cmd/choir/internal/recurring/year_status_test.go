@@ -20,17 +20,19 @@ type concern struct {
 	Nodes      []string
 }
 
-// concerns returns what choir status names.
+// concerns returns the alerts of choir status.
 func (s *story) concerns() []concern {
 	var status struct{ Concerns []concern }
 	must(s.t, json.Unmarshal([]byte(s.choir(seal.RoleOperator, "status", "-o", "json")), &status))
-	// Certificates other than the nodes' do expire in a year. Disk alerts depend on the host.
+	// Ignore two kinds of alerts: certificates other than the nodes' do expire within a year, and
+	// disk alerts depend on the host.
 	return slices.DeleteFunc(status.Concerns, func(c concern) bool {
 		return c.Kind == overview.Certificate && len(c.Nodes) == 0 || c.Kind == overview.Disk
 	})
 }
 
-// wantNamed checks that a concern begins within some days of its cause, counting the first.
+// wantNamed checks that an alert appears within the given number of days, counting the day of its
+// cause.
 func (y *year) wantNamed(t *testing.T, from, within int, kind, text, node string) {
 	is := func(c concern) bool {
 		return c.Kind == kind && strings.Contains(c.Text, text) &&
@@ -53,7 +55,8 @@ func (y *year) statusNamesCents(t *testing.T) {
 	y.wantNamed(t, cents, 1, overview.Drift, "fare", yearNodes[centsShop])
 }
 
-// Shops import from Monday to Friday. In the third week, one stops on each of these days.
+// Shops import from Monday to Friday. In the third week, one more shop stops importing on each of
+// these days.
 func statusNamesIdleShops(t *testing.T) {
 	const weekdays, first = 5, 14
 	tell(t, weekdays+2, yearSchema("car, van"), "personalise: false", func(s *story) {
@@ -73,7 +76,7 @@ func statusNamesIdleShops(t *testing.T) {
 				named = append(named, c.Nodes...)
 			}
 			for at, m := range s.Members {
-				without := day - first - at + 1 // days
+				without := day - first - at + 1 // days without an import
 				if is := slices.Contains(named, m.Name); is && (at >= weekdays || without < 1) ||
 					!is && at < weekdays && without >= 3 {
 					t.Errorf("day %d, %s: %v are named", day, m.Name, named)
@@ -83,7 +86,7 @@ func statusNamesIdleShops(t *testing.T) {
 	})
 }
 
-// poll is longer than a node's poll lasts.
+// poll is a duration longer than one poll of a node.
 const poll = 31 * time.Second
 
 func (y *year) statusIsQuiet(t *testing.T) {
@@ -94,8 +97,8 @@ func (y *year) statusIsQuiet(t *testing.T) {
 	}
 }
 
-// Fifty shops sell from 5 to 150 trips a day, at fares of their own. Every other one is off over
-// the weekend, and every tenth imports once a week. The job runs each night.
+// Fifty shops sell 5 to 150 trips a day, each at its own fares. Every second shop is off at
+// weekends, and every tenth imports once a week. The job runs each night.
 func TestASteadyYear(t *testing.T) {
 	tier.Quality.Require(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400))

@@ -24,21 +24,21 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// A story plays what does not fit into the year, with a small job on a fleet of its own. Its people
-// use the real commands.
+// A story is an end-to-end test for a scenario that does not fit into TestAYear. It runs a small
+// job on a separate fleet, using the real commands.
 type story struct {
 	*replay.Fleet
 	t        *testing.T
 	rng      *rand.Rand
-	contexts map[seal.Role]string // directories
+	contexts map[seal.Role]string // context directory of each role
 }
 
-// linearJob has the keys of a job that learns a story's fares in two rounds.
+// linearJob holds the settings of a job that learns a story's fares in two rounds.
 const linearJob = "rounds: 2\narchitecture: {name: linear}\n" +
 	"local: {epochs: 20, learning_rate: 0.05}\n"
 
-// tell starts so many shops with trips at a base fare of 22, and a job with further keys. It calls
-// plot once they serve the first release.
+// tell starts the given number of shops, with trips at a base fare of 22, and a job with the given
+// extra keys. It calls plot once the shops serve the first release.
 func tell(t *testing.T, nodes int, schema, keys string, plot func(*story)) {
 	synctest.Test(t, func(t *testing.T) {
 		beginYear()
@@ -63,8 +63,8 @@ func tell(t *testing.T, nodes int, schema, keys string, plot func(*story)) {
 	})
 }
 
-// admit writes a person's context. Commands do not follow the fleet's clock, so it comes before the
-// first night.
+// admit writes a user's context. Commands do not use the fleet's clock, so admit must be called
+// before the first night.
 func (s *story) admit(role seal.Role) {
 	credential, err := s.Credential(role, string(role))
 	must(s.t, err)
@@ -75,7 +75,7 @@ func (s *story) admit(role seal.Role) {
 	s.contexts[role] = dir
 }
 
-// choir runs a command as a person, and returns its output.
+// choir runs a command in the given role and returns its output.
 func (s *story) choir(as seal.Role, args ...string) string {
 	s.t.Helper()
 	var commands struct {
@@ -97,10 +97,11 @@ func (s *story) choir(as seal.Role, args ...string) string {
 	return out.String()
 }
 
-// storyTrips is how many trips a shop sells at once. They always include some validation rows.
+// storyTrips is the number of trips that a shop sells at once. It is large enough to always include
+// some validation rows.
 const storyTrips = 200
 
-// sell imports trips on each node that is on. A fare is the base, one for each km, and noise.
+// sell imports trips on each running node. A fare is the base fare plus 1 per km plus noise.
 func (s *story) sell(vehicle string, base float64) {
 	for at, m := range s.Members {
 		if !m.Offline() {
@@ -109,7 +110,7 @@ func (s *story) sell(vehicle string, base float64) {
 	}
 }
 
-// sellAt is sell for one node, with fares in a unit as in rowsOf.
+// sellAt is like sell but for one node. See rowsOf for the meaning of unit.
 func (s *story) sellAt(at int, vehicle string, base, unit float64) {
 	s.sellSome(at, storyTrips, vehicle, base, unit)
 }
@@ -124,7 +125,7 @@ func (s *story) sellSome(at, n int, vehicle string, base, unit float64) {
 	must(s.t, s.Import(s.t.Context(), at, trips[0].id, rowsOf(trips, unit)))
 }
 
-// rows returns how many rows of a part the nodes have that are on.
+// rows returns the number of rows in a split across all running nodes.
 func (s *story) rows(part node.Part) (n int) {
 	for _, m := range s.Members {
 		if !m.Offline() {
@@ -134,17 +135,17 @@ func (s *story) rows(part node.Part) (n int) {
 	return n
 }
 
-// closeShops stops nodes for good.
+// closeShops stops nodes permanently.
 func (s *story) closeShops(names ...string) {
 	for _, m := range s.Members {
 		if slices.Contains(names, m.Name) {
 			s.switchTo(m, true)
 		}
 	}
-	time.Sleep(time.Second) // until the coordinator has heard of it
+	time.Sleep(time.Second) // until the coordinator has noticed
 }
 
-// pass lets a night pass.
+// pass advances the simulation by one night.
 func (s *story) pass() replay.Activity {
 	s.t.Helper()
 	n, err := s.NextDay(s.t.Context())
@@ -155,7 +156,7 @@ func (s *story) pass() replay.Activity {
 	return n
 }
 
-// says checks that a command's output has a text.
+// says checks that a command's output contains text.
 func (s *story) says(output, text string) {
 	s.t.Helper()
 	if !strings.Contains(output, text) {

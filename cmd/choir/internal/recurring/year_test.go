@@ -31,25 +31,27 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// yearKeys are the settings of the year's job. Each run lasts at least its patience, so the default
-// one would double the test's time. The year's checks are about the federated model.
+// yearKeys holds the settings of the job in TestAYear. Each run has at least as many rounds as its
+// patience, so the default patience would double the test's time. Personal models are off because
+// the checks are about the federated model.
 const yearKeys = "stop_early: {patience: 2}\npersonalise: false"
 
-// A job runs unattended through the year of year_world_test.go. People do two things: they update
-// the job's schema, and correct the shop that choir names. Each promise has a subtest.
+// A job runs unattended through the year defined in year_world_test.go. Users intervene only twice:
+// to update the job's schema, and to correct the shop that choir reports. Each expected behaviour
+// has a subtest.
 func TestAYear(t *testing.T) {
 	tier.Long.Require(t)
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and rounds make garbage
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and rounds allocate a lot
 	y := &year{}
-	defer y.checkPromises(t) // also if the job dies
+	defer y.checkPromises(t) // also runs if the job fails
 	synctest.Test(t, y.live)
 }
 
-// checkPromises checks each promise on the days that were played.
+// checkPromises checks each expected behaviour on the days that were simulated.
 func (y *year) checkPromises(t *testing.T) {
 	for _, promise := range []struct {
 		name  string
-		needs int // the day from which it can tell
+		needs int // the day that must be reached before the check can run
 		check func(*testing.T)
 	}{
 		{"feedback is split", feedbackTo - 3, y.splitsFeedback},
@@ -88,32 +90,32 @@ func (y *year) checkPromises(t *testing.T) {
 	}
 }
 
-// year is the record of a year.
+// year records what happened during the simulated year.
 type year struct {
 	*replay.Player
 	operator  *story
 	days      []yearDay
 	slowLine  atomic.Bool
-	named     int // the day on which choir named the shop in cents; 0 before
-	corrected int // the first day after its rows were corrected; 0 before
+	named     int // the day on which choir reported the shop that exports cents; 0 until then
+	corrected int // the first day after that shop's rows were corrected; 0 until then
 }
 
 type yearDay struct {
 	trips      []trip
-	reported   report // by the newest release when the day began
+	reported   report // metric of the newest release at the start of the day
 	night      replay.Activity
-	morning    replay.Activity // on Mondays, when the shops are back
-	concerns   []concern       // after the night
-	validation []int           // rows of each node in the evening; 0 if it is off
+	morning    replay.Activity // activity on Monday morning, when the shops restart
+	concerns   []concern       // alerts at the end of the night
+	validation []int           // number of rows on each node in the evening; 0 if the node is off
 }
 
-// report is the figure of a release.
+// report holds the validation metric of a release.
 type report struct {
 	rmse, rows float64
-	windowed   bool // it has learnt from the newest rows only
+	windowed   bool // true if the release was trained on the newest rows only
 }
 
-// lineDelay is more than an attempt at a round may take.
+// lineDelay is a network delay longer than the time limit of a round's attempt.
 const lineDelay = 15 * time.Second
 
 func (y *year) live(t *testing.T) {
@@ -143,7 +145,7 @@ func (y *year) live(t *testing.T) {
 	}
 }
 
-// beginYear moves virtual time on from 2000, which nodes take for a clock that was never set.
+// beginYear advances virtual time past the year 2000, which nodes treat as an unset clock.
 func beginYear() { time.Sleep(time.Until(time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC))) }
 
 func yearConfig(t *testing.T, job *choirv1.SubmitJobRequest) replay.Config {
@@ -172,19 +174,19 @@ func (y *year) liveDay(t *testing.T, day int, trips [][]trip) (d yearDay) {
 			d.validation[i] = y.Node(m.Name).Tables().List()[0].Rows[node.Validation]
 		}
 	}
-	time.Sleep(6 * time.Second) // until the nodes have looked at their new rows
+	time.Sleep(6 * time.Second) // until the nodes have checked their new rows
 	y.slowLine.Store(day == badLine)
 	d.night, err = y.NextDay(ctx)
 	must(t, err)
 	if day == badLine {
 		y.slowLine.Store(false)
-		time.Sleep(lineDelay) // for the last updates
+		time.Sleep(lineDelay) // wait for the last updates
 	}
 	d.concerns = y.operator.concerns()
 	if y.named == 0 && day >= cents && len(oddNodes(d.night)) > 0 {
 		y.named = day
 	}
-	if !testing.Verbose() { // a year of lines would hide the promise that failed
+	if !testing.Verbose() { // a year of log lines would hide the check that failed
 		return d
 	}
 	n := d.night
@@ -195,11 +197,11 @@ func (y *year) liveDay(t *testing.T, day int, trips [][]trip) (d yearDay) {
 	return d
 }
 
-// withLosses returns the trips of all nodes, with the losses of the answers that they got.
+// withLosses returns the trips of all nodes, each with the loss of its served prediction.
 func withLosses(byNode [][]trip, scored *replay.Period) []trip {
 	trips := slices.Concat(byNode...)
 	for i, predicted := range scored.ServedValues() {
-		miss := predicted - trips[i].fare // in euros, whatever the till says
+		miss := predicted - trips[i].fare // in euros, even if the till exports cents
 		trips[i].loss = miss * miss
 	}
 	return trips
@@ -224,12 +226,12 @@ func (y *year) switchShops(t *testing.T, off bool) (changed bool) {
 		must(t, y.SetOffline(m, off))
 	}
 	if changed {
-		time.Sleep(time.Second) // until the coordinator has heard of it
+		time.Sleep(time.Second) // until the coordinator has noticed
 	}
 	return changed
 }
 
-// attend does what people do in the morning.
+// attend performs the users' actions for the morning of a day.
 func (y *year) attend(t *testing.T, day int) {
 	if day == busesInJob {
 		_, job := yearJob(t, "car, van, bus, bike")
@@ -251,7 +253,7 @@ func (y *year) attend(t *testing.T, day int) {
 	must(t, y.Import(t.Context(), centsShop, "corrected", rowsOf(own, 1)))
 }
 
-// report returns what model show says of the newest release.
+// report returns the output of model show for the newest release.
 func (y *year) report(t *testing.T) (out report) {
 	r, err := y.Operator().GetRelease(t.Context(),
 		&choirv1.ReleaseRequest{Model: "j", Version: y.LatestRelease})
@@ -281,7 +283,7 @@ func readJob(t *testing.T, schema, keys string) (*schemas.Schema, *choirv1.Submi
 	return s, job.SubmitJobRequest
 }
 
-// writeJob writes the file of job j beside its schema.yaml, and returns its path.
+// writeJob writes the file of job j next to its schema.yaml, and returns its path.
 func writeJob(t *testing.T, schema, keys string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -298,7 +300,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// oddNodes returns each odd node and column of a job's status, as node:column.
+// oddNodes returns each node and column that a job's status flags as an outlier, as node:column.
 func oddNodes(n replay.Activity) (all []string) {
 	for _, odd := range n.Status.GetOddNodes() {
 		for _, c := range odd.Columns {
@@ -308,7 +310,7 @@ func oddNodes(n replay.Activity) (all []string) {
 	return all
 }
 
-// trips returns some trips of the days from one to before another.
+// trips returns the trips of the days in [from, to) for which want returns true.
 func (y *year) trips(from, to int, want func(trip) bool) (some []trip) {
 	for _, d := range y.days[from:to] {
 		for _, t := range d.trips {

@@ -8,28 +8,29 @@ import (
 	"choir.example/internal/workflow/replay"
 )
 
-// Three shops and two small kiosks sell trips, and predict the fare. Day 0 is a Monday. On weekends
-// the shops are off. The kiosks give a discount that no column shows.
+// Three shops and two small kiosks sell trips and predict the fare. Day 0 is a Monday. The shops
+// are off at weekends. The kiosks give a discount that no column records.
 const (
 	daysInYear = 365
-	firstDays  = 14 // give the first model
+	firstDays  = 14 // days of data for the first model
 
 	feedbackFrom, feedbackTo = 56, 91 // no node imports anything
 	newPrices                = 63     // fares fall by 6, and by 8 for vans
 	longTrips                = 126    // up to 40 km instead of 10
 	buses                    = 182    // new categories: buses and bikes
 	busesInJob               = 189    // job update
-	badLine                  = 239    // the centre's line holds up all updates for a night
+	badLine                  = 239    // the coordinators' connection delays all updates for a night
 	cents                    = 280    // a shop's new till exports fares in cents
 	sale                     = 357    // fares fall by 6 again, but not at one shop
 
 	shops, centsShop, dearShop = 3, 2, 0
-	discount                   = 3 // the noise of a fare is 1
+	discount                   = 3 // for comparison, the noise of a fare is 1
 )
 
 var yearNodes = []string{"shop-a", "shop-b", "shop-c", "kiosk-a", "kiosk-b"}
 
-// yearSchema has room for long trips and for cents. Errors are tiny beside the label's range.
+// yearSchema returns a schema whose ranges allow long trips and fares in cents. Prediction errors
+// are therefore tiny compared with the label's range.
 func yearSchema(vehicles string) string {
 	return `name: trips
 unit: trip
@@ -49,7 +50,7 @@ type trip struct {
 	id, vehicle string
 	day, node   int
 	km, fare    float64
-	loss        float64 // of the served answer
+	loss        float64 // loss of the served prediction
 }
 
 // tripsOf returns a day's trips by node.
@@ -96,7 +97,7 @@ func (t *trip) draw(rng *rand.Rand) {
 
 func isNew(t trip) bool { return t.vehicle == "bus" || t.vehicle == "bike" }
 
-// rowsOf writes trips with fares in a unit: 1 for euros, 100 for cents.
+// rowsOf converts trips to rows, multiplying fares by unit: 1 for euros, 100 for cents.
 func rowsOf(trips []trip, unit float64) (rows []replay.Row) {
 	for _, t := range trips {
 		rows = append(rows, replay.Row{t.id, strconv.FormatFloat(t.km, 'f', 2, 64), t.vehicle,

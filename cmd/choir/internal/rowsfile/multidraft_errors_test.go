@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// spoil returns values of which that of line 9 is another.
+// spoil returns a generator like values, except that the value on line 9 of the file is stray.
 func spoil(values func(int) string, stray string) func(int) string {
 	return func(i int) string {
 		if i == 7 {
@@ -20,7 +20,8 @@ func spoil(values func(int) string, stray string) func(int) string {
 	}
 }
 
-// aloneAndBeside drafts a file alone, and after a sound one. Messages then call it FILE.
+// aloneAndBeside drafts a schema from a file on its own, and again after a valid file. The file's
+// name is replaced by FILE in the messages.
 func aloneAndBeside(
 	t *testing.T, sound, file string, check func(d drafted, read dialects.Options),
 ) {
@@ -48,7 +49,8 @@ func TestAOutlierCellKeepsItsColumn(t *testing.T) {
 		{values: prices, stray: "tbd", kind: "numeric", want: "a number", missing: true},
 		{values: prices, stray: "待定", kind: "numeric", want: "a number", missing: true},
 		{values: prices, stray: "12..5", kind: "numeric", want: "a number", bad: true},
-		{values: prices, stray: "no", kind: "numeric", want: "a number", bad: true}, // a label, too
+		// "no" is also a label value
+		{values: prices, stray: "no", kind: "numeric", want: "a number", bad: true},
 		{values: cycle("1 2 3"), stray: "two", kind: "numeric", want: "a number", missing: true},
 		{values: days, stray: "soon", kind: "time", want: "a date", missing: true},
 		{values: days, stray: "31/02/2026", kind: "time", want: "a date", bad: true},
@@ -129,7 +131,7 @@ func TestATypoIsNoClass(t *testing.T) {
 				}
 			})
 	}
-	// a class of another shop
+	// A rare value is not reported if it is a class in another shop's file.
 	d, err := draftChain(t, Flags{}, "", file(cycle("low mid high")),
 		file(spoil(cycle("low mid"), "high")))
 	if err != nil || strings.Contains(d.warned, `"high"`) {

@@ -28,14 +28,14 @@ func rows(header string, n int, line func(i int) string) string {
 	return b.String()
 }
 
-// with returns a file of 60 rows with a total, a label that says yes or no, and more columns.
+// with returns a file of 60 rows with a total, a yes/no label and the given extra columns.
 func with(header string, more func(i int) string) string {
 	return rows(header+",total,back", 60, func(i int) string {
 		return fmt.Sprintf("%s,%d.25,%s", more(i), 10+i*37%50, cycle("yes no no")(i))
 	})
 }
 
-// labelled returns a file of 60 rows whose label has these words.
+// labelled returns a file of 60 rows whose label takes the given values.
 func labelled(words string) string {
 	return rows("total,back", 60,
 		func(i int) string { return fmt.Sprintf("%d.25,%s", 10+i*37%50, cycle(words)(i)) })
@@ -50,20 +50,22 @@ func from(pattern string, first int) func(int) string {
 	return func(i int) string { return fmt.Sprintf(pattern, first+i) }
 }
 
-// drafted is what DraftShared has made of the files a.csv, b.csv and so on.
+// drafted is the result of DraftShared for the files a.csv, b.csv and so on.
 type drafted struct {
 	*SharedDraft
 	warned string
-	yes    []int // by file, the rows that an import reads as true
+	yes    []int // for each file, the number of rows that an import reads as true
 }
 
-// draftChain drafts a schema, and reads each file with the schema's text and the shop's spelling.
+// draftChain drafts a schema, then reads each file with the drafted schema text and that shop's
+// format options.
 func draftChain(t *testing.T, flags Flags, schema string, files ...string) (drafted, error) {
 	t.Helper()
 	return draftChainFrom(t, SchemaSource{Flags: &flags}, schema, files...)
 }
 
-// draftChainFrom is draftChain with further options. The label is back unless they name one.
+// draftChainFrom is like draftChain but accepts more options. The label column is "back" unless the
+// options name another.
 func draftChainFrom(
 	t *testing.T, source SchemaSource, schema string, files ...string,
 ) (d drafted, err error) {
@@ -120,10 +122,11 @@ func TestOneSchemaFitsAllFiles(t *testing.T) {
 		return fmt.Sprintf(`{"Total":%d.5,"back":%v,"pay_type":"card"}`, 10+i%40, i%3 == 0)
 	})
 	for name, c := range map[string]struct {
-		files            []string
-		flags            Flags
-		has, not, warned string           // in the schema, not in it, and on the terminal
-		read             dialects.Options // of the second file
+		files []string
+		flags Flags
+		// text expected in the schema, not in the schema, and on the terminal
+		has, not, warned string
+		read             dialects.Options // format options of the second file
 	}{
 		"separator, encoding, comma, order, case": {files: []string{with("ort", cycle("Ulm Bonn")), german},
 			has:  "{name: ort, kind: category, categories: [Bonn, Köln, Ulm]}",
@@ -249,7 +252,7 @@ func TestFilesGetTheirFormatForAGivenSchema(t *testing.T) {
 	}
 }
 
-// A try of one file reads no keys, so it only warns of what an import would refuse.
+// choir try with a single file reads no keys, so it only warns about what an import would reject.
 func TestOneFileNeedNotFitTheKey(t *testing.T) {
 	const schema = `{name: own, unit: row, label: back, columns: [{name: id, key: true},
   {name: total, kind: numeric, max: 99}, {name: back, kind: boolean}]}`

@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-// recurring returns ids that have three rows each.
+// recurring returns a generator of ids in which each id occurs in three rows.
 func recurring(pattern string) func(int) string {
 	return func(i int) string { return fmt.Sprintf(pattern, 1000+i/3) }
 }
 
 func TestOwnerOfAChain(t *testing.T) {
-	// Each customer's three rows have all labels, so the id says nothing about the label.
+	// Each customer's three rows cover all label values, so the id does not predict the label.
 	customers := with("customer_id", recurring("C%d"))
 	two := with("account,user_id", recurring("A%[1]d,U%[1]d"))
 	unknown := with("card_ref,town", func(i int) string {
@@ -28,7 +28,7 @@ func TestOwnerOfAChain(t *testing.T) {
 	for name, c := range map[string]struct {
 		flag, label, schema string
 		files               []string
-		owner, has, not     string // the last two: in the schema's text
+		owner, has, not     string // has must be in the schema's text, and not must be absent
 		warned, refusal     string
 	}{
 		"recognised": {files: []string{customers}, owner: "customer_id",

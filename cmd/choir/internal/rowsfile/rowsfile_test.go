@@ -24,8 +24,8 @@ const (
 	teaSales = "product,day,price,rating,source,bought\nGrüner Tee,2026-03-14,1249.5,4.5,Köln,yes\nKanne,2026-03-02,12.25,,web,no\n"
 )
 
-// The same table, as people, spreadsheets and databases save it, gives the same rows, or an error
-// with the cause and a hint. With the flags in the hint, the rows are the same, too.
+// A table saved by hand, by a spreadsheet or by a database gives either the same rows or an error
+// with the cause and a hint. With the flags from the hint, it gives the same rows too.
 func TestRowsFromSpreadsheetsAndDatabases(t *testing.T) {
 	schema, err := schemas.ParseSchema([]byte(teaShop))
 	if err != nil {
@@ -133,7 +133,7 @@ func TestRowsFromSpreadsheetsAndDatabases(t *testing.T) {
 	}
 }
 
-// zipOf is a zip file with one file in it or, without a name for that, gzip.
+// zipOf returns a zip archive that contains one file, or a gzip file if name is empty.
 func zipOf(t *testing.T, name, text string) string {
 	t.Helper()
 	var out bytes.Buffer

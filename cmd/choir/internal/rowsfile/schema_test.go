@@ -12,7 +12,7 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// schemaText reads a schema from a text.
+// schemaText parses a schema from text.
 func schemaText(t *testing.T, text string) (*schemas.Schema, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "visits.yaml")
@@ -22,8 +22,8 @@ func schemaText(t *testing.T, text string) (*schemas.Schema, error) {
 	return ReadTableSchema(path)
 }
 
-// A schema may leave out values that follow from the rest: the range of ids that are texts, and the
-// categories of a part of a time.
+// A schema may omit values that can be derived: the range of text ids, and the categories of a time
+// part such as the hour.
 func TestSchemaFileIsCompleted(t *testing.T) {
 	s, err := schemaText(t, `name: visits
 unit: visit

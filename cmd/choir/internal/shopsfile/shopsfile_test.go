@@ -42,7 +42,7 @@ func TestWrongShopsAreNamed(t *testing.T) {
 		`[{name: a}]`:            "a has no file",
 		`[{name: a, files: a}]`:  "files",
 		`[{name: a, file: a}, {name: a, file: b}]`: "two shops are called a",
-		`[{name: North, file: a}]`:                 "of a-z", // no coordinator would enrol it
+		`[{name: North, file: a}]`:                 "of a-z", // coordinators would reject this name
 		`[{name: a, file: a, read: {dates: odd}}]`: "odd",
 
 		`[{name: a, file: a, rows: {column: c}}]`: "needs a column and values",

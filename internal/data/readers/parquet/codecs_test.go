@@ -8,7 +8,7 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// hadoop packs stretches of blocks as Hadoop's BlockCompressorStream does.
+// hadoop compresses groups of blocks as Hadoop's BlockCompressorStream does.
 func hadoop(t testing.TB, stretches ...[][]byte) (packed []byte) {
 	for _, blocks := range stretches {
 		packed = binary.BigEndian.AppendUint32(packed, uint32(len(bytes.Join(blocks, nil))))

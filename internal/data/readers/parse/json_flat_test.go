@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/encoding/jsonvalue"
 )
 
-// What flatMembers accepts, a decoder reads in the same way.
+// Any input that flatMembers accepts must be read identically by a JSON decoder.
 func FuzzFlatMembers(f *testing.F) {
 	for line, flat := range map[string]bool{
 		`{}`: true, ` { "a" : -1.5e2 ,"":"x, }: [" , "é":null,"t":true,"f":false}` + "\t": true,

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Short numbers have a faster parser, which must give the same bits as strconv and leave all other
-// numbers to it.
+// Short numbers use a faster parser, which must give the same bits as strconv and fall back to
+// strconv for all other numbers.
 func TestShortNumbers(t *testing.T) {
 	for _, text := range []string{"", ".", "-1", "+1", "1e3", "1.2.3", "1,5", "0x1", "1_000", "NaN",
 		" 1", "1234567890123456", "0.1234567890123456"} {

@@ -14,7 +14,7 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// emptyBackup is the backup of a federation without jobs.
+// emptyBackup creates a backup of a federation without jobs.
 func emptyBackup(t *testing.T, version uint32) string {
 	t.Helper()
 	s := state.New()

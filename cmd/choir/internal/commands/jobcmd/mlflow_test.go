@@ -12,7 +12,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// trackedMetric names one value of a metric.
+// trackedMetric identifies one value of a metric.
 type trackedMetric struct {
 	Key  string
 	Step int
@@ -30,7 +30,7 @@ func track(t *testing.T, s *choirv1.JobStatus) (map[trackedMetric]int64, map[str
 				Timestamp int64
 			}
 		}
-		_ = json.NewDecoder(r.Body).Decode(&batch) // a GET has no body
+		_ = json.NewDecoder(r.Body).Decode(&batch) // a GET request has no body
 		for _, m := range batch.Metrics {
 			times[m.trackedMetric] = m.Timestamp
 		}

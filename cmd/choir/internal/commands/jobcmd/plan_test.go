@@ -10,7 +10,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// endedEarly is the status of a job that was given 200 rounds, and whose last one is round 26.
+// endedEarly returns the status of a job that was configured for 200 rounds but stopped after round
+// 26.
 func endedEarly(scope audit.Scope, added uint64) *choirv1.JobStatus {
 	return &choirv1.JobStatus{Name: "j", Algorithm: []byte("{}"), LastRound: 26,
 		TermRecords: [][]byte{audit.Encode(&audit.JobSubmitted{Job: "j"}),
@@ -23,7 +24,7 @@ func TestSettingsHaveTheGivenRounds(t *testing.T) {
 		200: endedEarly(audit.Scope{}, 0),
 		205: endedEarly(audit.Scope{}, 5),
 		30:  endedEarly(audit.Scope{Model: "m", EveryMS: 86400e3, EveryRounds: 30}, 5),
-		7:   {Algorithm: []byte("{}"), LastRound: 7}, // of an older coordinator
+		7:   {Algorithm: []byte("{}"), LastRound: 7}, // status from an older coordinator
 	} {
 		if got := newPlanView(s).Rounds; got != want {
 			t.Errorf("%d rounds, want %d", got, want)

@@ -16,11 +16,11 @@ func auc(x float64) metricfmt.Quality {
 	return metricfmt.Of(&choirv1.EvaluationSum{Nodes: 2, Examples: 9, AucMillionths: int64(x * 1e6)})
 }
 
-// A round measures the model of the last training round before it.
+// The metrics of a round describe the model from the previous training round.
 func TestQualityNamesABetterRound(t *testing.T) {
 	v := jobView{Name: "j", Rounds: []roundView{
 		{Round: 0, Kind: "statistics", State: "closed"},
-		// measures the initial model
+		// Round 1 evaluates the initial model.
 		{Round: 1, Kind: "train", State: "closed", Metrics: auc(.99)},
 		{Round: 2, Kind: "train", State: "closed", Metrics: auc(.7)},
 		{Round: 3, Kind: "evaluate", State: "closed"},
@@ -42,7 +42,7 @@ func TestQualityNamesABetterRound(t *testing.T) {
 		t.Errorf("other sets measured the better round: %q", got)
 	}
 	v.Rounds[5].Metrics.Examples--
-	v.releasesBest = true // the evaluation round measured the last model as equally good
+	v.releasesBest = true // the evaluation round found the last model equally good
 	if got := v.qualityText(); len(got) != 2 {
 		t.Errorf("the best is released: %q", got)
 	}
@@ -56,7 +56,7 @@ func TestQualityNamesABetterRound(t *testing.T) {
 	}
 }
 
-// The hint for a withheld release depends on who measured it.
+// The hint for a withheld release depends on who evaluated it.
 func TestWithheldHints(t *testing.T) {
 	for want, metrics := range map[string]metricfmt.Quality{
 		"on more nodes": {}, "file has only one class": {Examples: 5},

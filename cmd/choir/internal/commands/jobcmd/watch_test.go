@@ -7,7 +7,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The watcher prints each new state and each finished round once. The command prints the end.
+// The watcher prints each new state and each finished round once. The command, not the watcher,
+// prints the final result.
 func TestWatchPrintsEachChangeOnce(t *testing.T) {
 	var out strings.Builder
 	w := watcher{out: &out, printed: map[[2]uint64]bool{}}
@@ -71,7 +72,7 @@ func TestWatchAndShowTellOfVoidAndWaitingRounds(t *testing.T) {
 				Masking: &choirv1.MaskingStatus{Groups: groups, Step: choirv1.Step_STEP_CONFIRM}}}})
 	var watched, shown strings.Builder
 	w := watcher{out: &watched, printed: map[[2]uint64]bool{}}
-	for range 2 { // the second time there is no news
+	for range 2 { // the second pass has nothing new to print
 		if err := w.print(v); err != nil {
 			t.Fatal(err)
 		}

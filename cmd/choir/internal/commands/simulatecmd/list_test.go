@@ -7,7 +7,7 @@ import (
 	"choir.example/cmd/choir/internal/experimentfile"
 )
 
-// Each built-in experiment is in one of the groups that people are shown first.
+// Each built-in experiment belongs to one of the groups shown in the overview list.
 func TestExperimentsAreInGroups(t *testing.T) {
 	groups := map[string]bool{}
 	for _, g := range experimentGroups {

@@ -57,7 +57,7 @@ func TestAPrivateJobShowsItsCalibration(t *testing.T) {
 		if err := errors.Join(err, printReplay(&table, r), r.WriteHTML(&page)); err != nil {
 			t.Fatal(err)
 		}
-		// three sources of predictions, in the summary and in the only period
+		// Three sources of predictions each appear twice: in the summary and in the only period.
 		if n := strings.Count(string(text), `"mean_ratio":`); want && n != 6 || !want && n != 0 {
 			t.Errorf("private %v: %s", want, text)
 		}
@@ -70,7 +70,7 @@ func TestAPrivateJobShowsItsCalibration(t *testing.T) {
 	}
 }
 
-// replayFolder replays a folder's rows.csv with its job.yaml, on two nodes from day 2.
+// replayFolder replays a directory's rows.csv with its job.yaml, on two nodes, starting from day 2.
 func replayFolder(t *testing.T, dir string) *replay.Result {
 	t.Helper()
 	c := &replayCommand{File: filepath.Join(dir, "rows.csv"), Job: filepath.Join(dir, "job.yaml"),

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Every cell belongs to exactly one share, whether shares count from 0 or from 1.
+// Every cell belongs to exactly one shard, whether shards are numbered from 0 or from 1.
 func TestEachCellHasOneShard(t *testing.T) {
 	for n := 1; n < 6; n++ {
 		for first := range 2 {
@@ -39,7 +39,7 @@ func TestEachCellHasOneShard(t *testing.T) {
 func TestShardsOfSchedulers(t *testing.T) {
 	for _, c := range []struct {
 		env  string
-		want string // the share, or the start of the error
+		want string // the shard, or the start of the error
 	}{
 		{"", "0/1"},
 		{"JOB_COMPLETION_INDEX=0 JOB_COMPLETIONS=4", "0/4"},
@@ -56,7 +56,8 @@ func TestShardsOfSchedulers(t *testing.T) {
 		{"JOB_COMPLETION_INDEX=4 JOB_COMPLETIONS=4",
 			"JOB_COMPLETION_INDEX is 4 and JOB_COMPLETIONS is 4, but the last index is 4-1"},
 
-		// --array=0-14:7 and 0-15:7; 0,1,3, and the same of a Slurm that says no _MAX; 0,2,5,6 with the step of the first two
+		// The next cases are --array=0-14:7 and --array=0-15:7; --array=0,1,3 with and without
+		// _MAX; and --array=0,2,5,6, where _STEP is the gap between the first two tasks.
 		{"SLURM_ARRAY_TASK_ID=14 SLURM_ARRAY_TASK_COUNT=3 SLURM_ARRAY_TASK_MIN=0 SLURM_ARRAY_TASK_MAX=14 SLURM_ARRAY_TASK_STEP=7", "2/3"},
 		{"SLURM_ARRAY_TASK_ID=7 SLURM_ARRAY_TASK_COUNT=3 SLURM_ARRAY_TASK_MIN=0 SLURM_ARRAY_TASK_MAX=15 SLURM_ARRAY_TASK_STEP=7", "1/3"},
 		{"SLURM_ARRAY_TASK_ID=0 SLURM_ARRAY_TASK_COUNT=3 SLURM_ARRAY_TASK_MIN=0 SLURM_ARRAY_TASK_MAX=3 SLURM_ARRAY_TASK_STEP=1",

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// refusing is a coordinator that refuses overviews with a code, and knows of no leader.
+// refusing is a coordinator that rejects overview requests with a given code and has no leader.
 type refusing struct {
 	choirv1.OperatorsClient
 	code codes.Code

@@ -13,7 +13,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// Ctrl-C ends a training before its next step and leaves no file.
+// Ctrl-C stops training before the next step and leaves no file behind.
 func TestInterruptedTraining(t *testing.T) {
 	tier.Long.Require(t)
 	ctx, cancel := context.WithCancel(t.Context())

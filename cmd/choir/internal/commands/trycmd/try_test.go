@@ -17,8 +17,8 @@ import (
 	"choir.example/internal/workflow/tryout"
 )
 
-// compareModels runs the comparison on two nodes' files. It also returns the folder, which has
-// schema.yaml.
+// compareModels runs the comparison on two nodes' files. It also returns the directory that
+// contains schema.yaml.
 func compareModels(
 	t *testing.T, schema, header string, rows int, row func(node, i int) string,
 ) (*tryout.Result, string) {
@@ -77,7 +77,7 @@ func TestALeakIsPrinted(t *testing.T) {
 	wantPrinted(t, r, "\nwarning: ", "relies most on column kg")
 }
 
-// Every series rises by 1 a day, which no column shows.
+// Every series rises by 1 per day, a trend that no column captures.
 func TestSeriesArePrinted(t *testing.T) {
 	tier.Long.Require(t)
 	day := func(n int) string {
@@ -94,7 +94,7 @@ func TestSeriesArePrinted(t *testing.T) {
 		"(each series' recent mean)", "No model beats the trivial answer.", "forecasts from lags")
 }
 
-// choir up submits the job file, so it must have the settings that were tried.
+// choir up submits the job file, so the file must contain the settings that choir try used.
 func TestTheJobFileHasTheSettingsOfTheTrial(t *testing.T) {
 	r, dir := compareModels(t, parcelsSchema, "kg,postage", 30, parcel)
 	schema, err := rowsfile.ReadSchema(filepath.Join(dir, "schema.yaml"))

@@ -19,7 +19,7 @@ func TestOnlyAnAgreedAddressIsSaved(t *testing.T) {
 	}{
 		{[]string{"a:2"}, after},
 		{[]string{"a:1", "b:1", "c:1"}, before},
-		{[]string{"a:1", "a:2", "a:3"}, before}, // another coordinator's address
+		{[]string{"a:1", "a:2", "a:3"}, before}, // includes another coordinator's address
 	} {
 		d := &deployment{t: &cli.Terminal{Err: io.Discard}, folder: upfolder.Folder(t.TempDir()),
 			operator: &client.Federation{ContextFile: client.ContextFile{Addresses: c.agreed}}}
