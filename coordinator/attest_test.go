@@ -28,8 +28,8 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// finish answers every task of a job of one training round, at the leader, until its release is
-// there.
+// finish completes every task of a job with one training round at the leader, and waits until the
+// job's release is published.
 func (f *testFederation) finish(nodes []*testNode) {
 	f.t.Helper()
 	leader := f.leader()
@@ -43,15 +43,15 @@ func (f *testFederation) finish(nodes []*testNode) {
 	}
 }
 
-// proved is the release as one coordinator proves it to a node that verifies it by the roster it
-// was handed there.
+// proved fetches a release and its proof from one coordinator, and verifies the proof against the
+// roster that the same coordinator sent.
 func (n *testNode) proved(coordinator string) *audit.Released {
 	n.f.t.Helper()
 	reply, err := n.at(coordinator).Poll(n.f.ctx(), &choirv1.PollRequest{WaitMs: 500})
 	if err != nil {
 		n.f.t.Fatal(err)
 	}
-	for reply.Roster == nil { // it may be handed out a moment later
+	for reply.Roster == nil { // the roster may arrive in a later poll
 		if reply, err = n.at(coordinator).Poll(n.f.ctx(),
 			&choirv1.PollRequest{WaitMs: 500, Versions: map[string]uint64{"toy": 1}}); err != nil {
 			n.f.t.Fatal(err)
@@ -79,8 +79,8 @@ func (n *testNode) proved(coordinator string) *audit.Released {
 	return record.(*audit.Released)
 }
 
-// Every coordinator proves a release to nodes, as it was committed: the one that led, those that
-// followed, and one that was away when it was published.
+// Every coordinator can prove the committed release to nodes: the leader, the followers, and a
+// coordinator that was down when the release was published.
 func TestEveryCoordinatorProvesTheRelease(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -118,7 +118,7 @@ func TestEveryCoordinatorProvesTheRelease(t *testing.T) {
 	})
 }
 
-// signingPeer is a peer whose answer to SignHead a test chooses.
+// signingPeer is a fake peer whose response to SignHead is chosen by the test.
 type signingPeer struct {
 	choirv1.UnimplementedPeersServer
 	sign func(ctx context.Context, h audit.Head) ([]byte, error)
@@ -131,7 +131,8 @@ func (p *signingPeer) SignHead(
 	return &choirv1.SignHeadReply{Signature: &choirv1.Signature{Signature: sig}}, err
 }
 
-// heads is a coordinator c1 among peers, that does nothing but to ask for heads, and its state.
+// heads returns a minimal coordinator c1, which only asks its peers to sign log heads, and its
+// state.
 func heads(
 	t *testing.T, peers map[string]*signingPeer,
 ) (*attester, *state.State, map[string]*seal.Credential) {
@@ -167,8 +168,8 @@ func heads(
 	return c, s, creds
 }
 
-// A head carries only signatures that are their signer's. One peer that lies spoils nothing, and
-// one that does not answer holds up nobody once enough have signed.
+// A log head contains only valid signatures. One malicious peer cannot corrupt it, and an
+// unresponsive peer causes no delay once enough peers have signed.
 func TestHeadsAreGathered(t *testing.T) {
 	var creds map[string]*seal.Credential
 	as := func(name string) *signingPeer {

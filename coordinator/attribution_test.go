@@ -40,7 +40,8 @@ func (f *testFederation) asOperator() context.Context {
 	return f.calledBy(f.certify(seal.RoleOperator, "ada"), choirv1.Operators_SubmitJob_FullMethodName)
 }
 
-// actOf has the first record of each call with which a person changes the federation.
+// actOf maps each call with which a person changes the federation to the first audit record that
+// the call writes.
 var actOf = map[string]audit.Record{
 	"CreateToken":        &audit.TokenCreated{},
 	"RevokeToken":        &audit.TokenRevoked{},
@@ -63,8 +64,8 @@ var actOf = map[string]audit.Record{
 	"Give":               &audit.Order{},
 }
 
-// Whatever a person's call commits has that person and the time. A handler that drops its context
-// cannot get past that, because the call's record is refused without a person.
+// Every command that a person's call commits records that person and the time. A handler that drops
+// its context cannot bypass this, because a record without a person is rejected.
 func TestEveryCallThatChangesSomethingNamesItsPerson(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 1)
@@ -79,7 +80,8 @@ func TestEveryCallThatChangesSomethingNamesItsPerson(t *testing.T) {
 			if rule.fresh != command || !slices.Contains(readers, rule.roles[0]) {
 				continue
 			}
-			if method == choirv1.Encoders_Put_FullMethodName { // it commits nothing; the job's act follows
+			// commits nothing; the job's submission is recorded later
+			if method == choirv1.Encoders_Put_FullMethodName {
 				continue
 			}
 			if r := actOf[method[strings.LastIndex(method, "/")+1:]]; !audit.IsAct(nil, r) {

@@ -56,7 +56,8 @@ func TestVerifyBackup(t *testing.T) {
 	})
 }
 
-// A coordinator that starts alone has not applied its log, but heeds the revocations in it.
+// A coordinator that starts without its peers has not applied its log, but still enforces the
+// revocations in that log.
 func TestSurvivorGivesNoBackupToARevokedOperator(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

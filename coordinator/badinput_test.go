@@ -34,12 +34,12 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// attack is one node's upload, honest but for what a case changes in it.
+// attack is one node's upload. It is valid except for the changes that a test case makes.
 type attack struct {
 	n        *testNode
 	task     *choirv1.Task
 	payload  *fedavg.Payload
-	key      ed25519.PrivateKey // that signs
+	key      ed25519.PrivateKey // signs the update
 	to       []string           // recipients
 	header   *choirv1.UploadHeader
 	envelope []byte
@@ -54,7 +54,7 @@ func newAttack(n *testNode, task *choirv1.Task) *attack {
 	return a
 }
 
-// pack signs and seals what the payload now is.
+// pack signs and seals the current payload.
 func (a *attack) pack(t *testing.T) {
 	envelope, digest, err := seal.SealUpdate(a.payload.Encode(), a.key, a.to)
 	if err != nil {
@@ -68,7 +68,7 @@ func (a *attack) put(envelope []byte, digest [32]byte) {
 	a.header = &choirv1.UploadHeader{Key: a.task.Key, Update: digest[:], Size: uint64(len(envelope))}
 }
 
-// send sends it and returns how the coordinator turned it away.
+// send uploads the update and returns the error with which the coordinator rejected it.
 func (a *attack) send(ctx context.Context) error {
 	client := a.n.at("c1")
 	if a.messages == nil {
@@ -81,7 +81,7 @@ func (a *attack) send(ctx context.Context) error {
 	}
 	for _, m := range a.messages {
 		if stream.Send(m) != nil {
-			break // Recv knows why
+			break // Recv returns the reason
 		}
 	}
 	_ = stream.CloseSend()
@@ -99,12 +99,12 @@ func chunk(b []byte) *choirv1.UploadRequest {
 	return &choirv1.UploadRequest{Body: &choirv1.UploadRequest_Chunk{Chunk: b}}
 }
 
-// announced is a header for an envelope of any kind.
+// announced returns an upload header that announces an envelope of the given size.
 func (a *attack) announced(size uint64) *choirv1.UploadRequest {
 	return header(&choirv1.UploadHeader{Key: a.task.Key, Update: make([]byte, 32), Size: size})
 }
 
-// forge makes an envelope by hand, with signatures that are not SealUpdate's.
+// forge builds an envelope with the given signatures instead of those that SealUpdate would create.
 func (a *attack) forge(t *testing.T, signed []string, signature, envelope []byte) {
 	payload := a.payload.Encode()
 	var w canon.Writer
@@ -131,20 +131,21 @@ func freshRecipient(t *testing.T) string {
 	return k.Recipient()
 }
 
-// badUpdate is one way in which an update can be wrong. change runs before it is signed and sealed,
-// spoil after.
+// badUpdate is one way in which an update can be invalid. The change function runs before the
+// update is signed and sealed, and the spoil function runs afterwards.
 type badUpdate struct {
 	name   string
 	change func(t *testing.T, a *attack)
 	spoil  func(t *testing.T, a *attack)
-	code   codes.Code // InvalidArgument unless it says otherwise
-	text   string     // in the answer, after the node and the round where the code is InvalidArgument
-	reason string     // of the incident; empty: none
+	code   codes.Code // defaults to InvalidArgument
+	// expected in the error; follows the node and round if the code is InvalidArgument
+	text   string
+	reason string // reason of the expected incident; empty if there is none
 }
 
-// Updates that cannot be what an honest node sends, whatever the round. NaN, infinities and numbers
-// such as 1e30 have no place on the grid of integers; the nearest to them are the coordinates
-// outside it.
+// badUpdates lists updates that an honest node never sends, in any round. NaN, infinities and
+// values such as 1e30 cannot be represented on the quantisation grid, so the closest equivalents
+// are coordinates outside the grid's range.
 var badUpdates = []badUpdate{
 	{name: "coordinate above the grid",
 		change: func(_ *testing.T, a *attack) { a.payload.Vectors[0][3] = fedavg.MaxQ + 1 },
@@ -316,9 +317,10 @@ var badUpdates = []badUpdate{
 		code: codes.NotFound, text: `upload: round 0 attempt 0 of job "" is not known`},
 }
 
-// Every bad update is turned away with an answer that says why and names the node, and is an
-// incident with its reason where the node is to blame. Nothing of it is counted: each node's honest
-// update is taken afterwards, the round closes, and its sum is that of the honest ones.
+// Every invalid update is rejected with an error that gives the reason and names the node. If the
+// node is at fault, an incident with that reason is recorded. No invalid update is counted: each
+// node's valid update is accepted afterwards, and the round closes with the sum of the valid
+// updates.
 func TestBadUpdates(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -342,7 +344,7 @@ func TestBadUpdates(t *testing.T) {
 			good[i].pack(t)
 		}
 		answers := make([]chan error, len(badUpdates))
-		for i, bad := range badUpdates { // all at once
+		for i, bad := range badUpdates { // run the cases concurrently
 			a := newAttack(nodes[i], tasks[i])
 			if bad.change != nil {
 				bad.change(t, a)
@@ -384,7 +386,7 @@ func TestBadUpdates(t *testing.T) {
 		}
 		r := f.round("c1", 1, state.PhaseClosed)
 		want := fedavg.NewSum(fedavg.Shape{Vectors: []int{7}, Evaluations: 1, WeightCap: 1000})
-		refused := 1 // the thief
+		refused := 1 // starts at 1 to count the thief's incident
 		for i, a := range good {
 			if err := want.Add(&a.payload.Update); err != nil {
 				t.Fatal(err)
@@ -398,7 +400,7 @@ func TestBadUpdates(t *testing.T) {
 				r.Refused, refused, r.Sum)
 		}
 
-		// Round 2: what was good in round 1 is a replay.
+		// In round 2, an update that was valid in round 1 is a replay.
 		task := nodes[0].poll("c1")
 		replay := *good[0]
 		replay.header = &choirv1.UploadHeader{Key: task.Key, Update: good[0].header.Update,
@@ -413,7 +415,7 @@ func TestBadUpdates(t *testing.T) {
 	})
 }
 
-// refused checks the code and the texts of an answer.
+// refused checks the status code of an error and that its message contains the given texts.
 func (f *testFederation) refused(t *testing.T, err error, code codes.Code, texts ...string) {
 	t.Helper()
 	if status.Code(err) != code {
@@ -426,8 +428,8 @@ func (f *testFederation) refused(t *testing.T, err error, code codes.Code, texts
 	}
 }
 
-// incidentOf waits for the incident of a node in round 1, if there is to be one; nothing of the
-// node is counted.
+// incidentOf waits for a node's incident in round 1, if one is expected, and checks that no update
+// of the node was counted.
 func (f *testFederation) incidentOf(node, reason string) {
 	f.t.Helper()
 	s := f.wait("c1", "incident of "+node, func(s *state.State) bool {
@@ -439,8 +441,8 @@ func (f *testFederation) incidentOf(node, reason string) {
 	}
 }
 
-// A node that sends nonsense again and again costs one place in the log, no room in the spool, and
-// no memory.
+// A node that repeatedly sends invalid updates uses only one log entry, and no spool space or
+// memory.
 func TestNonsenseAgainAndAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -460,7 +462,7 @@ func TestNonsenseAgainAndAgain(t *testing.T) {
 			t.Errorf("the log grew by %d entries, want the batch alone", now-s.Index)
 		}
 		f.spoolEmpty("c1")
-		// the one that there is
+		// Get the existing collector.
 		k := m.rounds.Collector(attempt.Of(tasks[0].Key), nil, false)
 		f.eventually("the committed update is forgotten", func() bool { return k.InMemory() == 0 })
 	})
@@ -478,9 +480,9 @@ func (f *testFederation) spoolEmpty(name string) {
 	})
 }
 
-// Two different updates of one node, the second while the first still waits for its batch: the
-// second is refused, is an incident with both digests, whatever came before, and leaves nothing in
-// the spool.
+// A node sends a second, different update while its first is still waiting for a batch. The second
+// update is rejected and leaves nothing in the spool. An incident with both digests is recorded,
+// regardless of earlier incidents.
 func TestEquivocationBeforeTheBatch(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -498,7 +500,7 @@ func TestEquivocationBeforeTheBatch(t *testing.T) {
 		f.incidentOf("a", audit.ReasonShape)
 		m.rounds.Config.BatchDelay = time.Minute
 		k := m.rounds.Collector(attempt.Of(tasks[0].Key), updatecodec.Plain(shape), false)
-		k.BeginUpload() // another upload is under way, so the batch waits
+		k.BeginUpload() // another upload is in progress, so the batch waits
 		sent := make(chan *choirv1.Outcome, 1)
 		first, digest := n.sealed(tasks[0], n.payload(tasks[0], 1))
 		ctx := f.ctx()
@@ -533,7 +535,7 @@ func TestEquivocationBeforeTheBatch(t *testing.T) {
 	})
 }
 
-// Who may not come in is told so by the handshake.
+// An unauthorised caller receives a TLS alert during the handshake.
 func TestStrangersHearAnAlert(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -552,8 +554,8 @@ func TestStrangersHearAnAlert(t *testing.T) {
 	})
 }
 
-// Every field of a job's specification is checked before the job is in the log; the answer names
-// field and range.
+// Every field of a job specification is validated before the job enters the log. The error names
+// the field and its valid range.
 func TestBadJobs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -622,7 +624,7 @@ func TestBadJobs(t *testing.T) {
 	})
 }
 
-// Questions about what there is not, and answers that say so.
+// Requests for things that do not exist return errors that explain what is missing.
 func TestBadQuestions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -667,9 +669,9 @@ func TestBadQuestions(t *testing.T) {
 	})
 }
 
-// A committed batch is one node's own statistics or delta, where it holds one update. It is there,
-// and for coordinators only: nodes and operators are told that it is not public, while its round is
-// open and afterwards.
+// A committed batch with a single update reveals that node's statistics or delta. Only coordinators
+// may therefore fetch batches. Nodes and operators get an error that the blob is not public, both
+// during and after the round.
 func TestBatchesAreForCoordinatorsOnly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -726,7 +728,7 @@ func TestBatchesAreForCoordinatorsOnly(t *testing.T) {
 	})
 }
 
-// A configuration that cannot run is refused with the name of the field.
+// An invalid configuration is rejected with an error that names the field.
 func TestBadConfig(t *testing.T) {
 	for _, c := range []struct {
 		change func(*Config)
@@ -780,7 +782,8 @@ func TestBadConfig(t *testing.T) {
 	}
 }
 
-// What cannot be written ends the start with the path in the message, and leaves nothing running.
+// If a path is not writable, startup fails with an error that names the path, and nothing is left
+// running.
 func TestDirectoryThatCannotBeWritten(t *testing.T) {
 	for _, blocked := range []string{"", "keys", "spool", "raft.db", "snapshots"} {
 		t.Run("instead of "+filepath.Join("DIR", blocked), func(t *testing.T) {
@@ -813,11 +816,11 @@ func TestDirectoryThatCannotBeWritten(t *testing.T) {
 	}
 }
 
-// A port that is taken ends the start with the address in the message. Without a listener of the
-// caller's, the coordinator listens on its address itself.
+// If the port is in use, startup fails with an error that names the address. When the caller
+// provides no listener, the coordinator opens one on its own address.
 func TestPortInUse(t *testing.T) {
 	t.Parallel()
-	f := newFederation(t, loopback{t}) // the error is the kernel's
+	f := newFederation(t, loopback{t}) // the error must come from the kernel
 	m := f.founders(1)[0]
 	taken := m.deps.Listener
 	m.deps.Listener = nil
@@ -832,28 +835,29 @@ func TestPortInUse(t *testing.T) {
 	if err := taken.Close(); err != nil {
 		t.Fatal(err)
 	}
-	f.run(m) // now it starts
+	f.run(m) // now the coordinator starts
 	f.wait("c1", "founded", func(s *state.State) bool { return s.Cluster != "" })
 }
 
-// A coordinator whose port is closed under it says so and ends; it does not stay and listen to
-// nothing.
+// If its listener is closed unexpectedly, a coordinator exits with an error instead of running
+// without a listener.
 func TestListenerClosed(t *testing.T) {
 	t.Parallel()
-	f := newFederation(t, loopback{t}).found(1) // the error is a real listener's
+	f := newFederation(t, loopback{t}).found(1) // the error must come from a real listener
 	m := f.member("c1")
 	if err := m.deps.Listener.Close(); err != nil {
 		t.Fatal(err)
 	}
 	err := <-m.done
-	m.done <- nil // for the end of the test
+	m.done <- nil // the test's cleanup waits for this
 	if !errors.Is(err, net.ErrClosed) ||
 		!strings.Contains(err.Error(), "run coordinator c1: serve: ") {
 		t.Fatal(err)
 	}
 }
 
-// An update that fills several chunks is taken; one byte too many in any of them is not.
+// An update that spans several chunks is accepted, but a chunk that is one byte too large is
+// rejected.
 func TestUpdateOfManyChunks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -864,7 +868,7 @@ func TestUpdateOfManyChunks(t *testing.T) {
 		task := nodes[0].poll("c1")
 		a := newAttack(nodes[0], task)
 		for i := range a.payload.Vectors[0] {
-			a.payload.Vectors[0][i] = int32(i) << 5 // so that they need three bytes each
+			a.payload.Vectors[0][i] = int32(i) << 5 // large enough to need three bytes each
 		}
 		a.pack(t)
 		if len(a.envelope) < 2*rpc.ChunkBytes {

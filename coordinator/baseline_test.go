@@ -14,7 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A recurring job starts from what is served and must beat it, whoever released it.
+// A recurring job starts from the model being served and must outperform it, even if another job
+// released that model.
 func TestRecurringJobFollowsWhatIsServed(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -24,7 +25,8 @@ func TestRecurringJobFollowsWhatIsServed(t *testing.T) {
 		node := f.enrol("a")[0]
 		s := f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= 3 })
 		spec, step := testJob(t, 1), int32(0)
-		// run answers a training and an evaluation, and returns the first model and the last candidate.
+		// run completes a training round and an evaluation round. It returns the starting model and
+		// the last candidate.
 		run := func(wins bool, meanwhile func()) (start, rival state.Digest) {
 			train := node.poll("c1")
 			step += 1000
@@ -54,7 +56,7 @@ func TestRecurringJobFollowsWhatIsServed(t *testing.T) {
 		}
 		tomorrow := func() {
 			f.ahead.Add(int64(day))
-			f.token(time.Hour) // an entry has the leader look at its clock at once
+			f.token(time.Hour) // a new log entry makes the leader check its clock immediately
 		}
 		want := func(releases int, reason string) {
 			t.Helper()

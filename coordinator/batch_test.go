@@ -12,8 +12,9 @@ import (
 	"choir.example/internal/job/updatecodec"
 )
 
-// Until the round is cut a leader's own batches are apart, too. What is then merged is what was
-// committed: a sum in memory that is another one gives way to the batch's blob.
+// The leader keeps the sums of its own batches separate until the round is cut. It then merges
+// exactly what was committed: if a cached sum has the wrong digest, the leader uses the batch's
+// blob instead.
 func TestOwnBatchesAreMergedAfterTheCut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -34,7 +35,7 @@ func TestOwnBatchesAreMergedAfterTheCut(t *testing.T) {
 		add(0)
 		add(1)
 		made, key := &f.member("c1").rounds.PartialSums, attempt.Of(tasks[0].Key)
-		// The receipts come from the applied log, a moment before the sums are kept.
+		// Receipts come from the applied log, so they arrive slightly before the sums are cached.
 		own := map[state.Digest]rounds.PartialSum{}
 		f.eventually("two sums are kept", func() bool {
 			maps.Copy(own, made.Take(key))

@@ -29,16 +29,17 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// What the two benchmarks move: ten nodes, a model of about a million parameters, updates that need
-// four bytes each.
+// Both benchmarks use ten nodes, a model of about a million parameters, and updates that need four
+// bytes per parameter.
 const benchNodes = 10
 
 var benchHidden = []int{1000, 996}
 
-// benchSize is the number of parameters of one input and those hidden layers.
+// benchSize is the number of parameters of a network with one input and hidden layers of 1000 and
+// 996 units.
 const benchSize = 2*1000 + 1001*996 + 997
 
-// benchVector is an update that no narrower width than four bytes holds.
+// benchVector returns an update that needs four bytes per coordinate.
 func benchVector(i int) []int32 {
 	v := make([]int32, benchSize)
 	for k := range v {
@@ -48,10 +49,11 @@ func benchVector(i int) []int32 {
 	return v
 }
 
-// BenchmarkRound is a round in which nobody computes: each node polls, fetches the model, seals an
-// update, uploads it and waits for its receipt; the coordinator verifies, spools, folds, commits,
-// makes the next model and closes the round. Mutual TLS, signatures, age, fsync and the raft log
-// are all on; one coordinator, loopback, real time.
+// BenchmarkRound measures a round without any training. Each node polls, fetches the model, seals
+// an update, uploads it and waits for its receipt. The coordinator verifies, spools, sums and
+// commits the updates, computes the next model and closes the round. Mutual TLS, signatures, age
+// encryption, fsync and the Raft log are all enabled. It uses one coordinator, the loopback
+// interface and real time.
 func BenchmarkRound(b *testing.B) {
 	f := newFederation(b, loopback{b}).found(1)
 	var names []string
@@ -82,7 +84,7 @@ func BenchmarkRound(b *testing.B) {
 	b.ReportMetric(b.Elapsed().Seconds()/float64(b.N), "s/round")
 }
 
-// benchNode is a node with its connection and an update ready.
+// benchNode is a node with an open connection and a prepared update.
 type benchNode struct {
 	*testNode
 	client choirv1.NodesClient
@@ -90,7 +92,7 @@ type benchNode struct {
 	update *fedavg.Payload
 }
 
-// round answers one round, from the poll to the receipt.
+// round participates in one round, from the poll to the receipt.
 func (n *benchNode) round(number uint64) {
 	if err := n.try(number); err != nil {
 		n.f.t.Errorf("%s, round %d: %v", n.name, number, err)
@@ -111,7 +113,7 @@ func (n *benchNode) try(number uint64) error {
 	if err := fetchModel(ctx, n.client, t.Model); err != nil {
 		return err
 	}
-	if n.update == nil { // making it up is no part of a round
+	if n.update == nil { // generating the update is not part of a round
 		n.update = n.payload(t, 0)
 		n.update.Vectors = [][]int32{n.vector}
 	}
@@ -142,10 +144,14 @@ func fetchModel(ctx context.Context, client choirv1.NodesClient, id []byte) erro
 	return nil
 }
 
-// BenchmarkFloor moves the same bytes through the same primitives in a bare loop, without protocol,
-// log or checks: the model to all clients over TLS, hashed; their updates hashed, sealed, sent over
-// TLS, written and synced, opened, hashed, unpacked and folded; their sum sealed and synced; the
-// next model hashed and synced.
+// BenchmarkFloor gives a lower bound for BenchmarkRound. It passes the same bytes through the same
+// primitives, without protocol, log or checks:
+//
+//   - The model is sent to all clients over TLS and hashed.
+//   - Each update is hashed, sealed, sent over TLS, written and synced, decrypted, hashed, unpacked
+//     and added to the sum.
+//   - The sum is sealed and synced.
+//   - The next model is hashed and synced.
 func BenchmarkFloor(b *testing.B) {
 	for _, c := range []struct {
 		name        string
@@ -153,7 +159,7 @@ func BenchmarkFloor(b *testing.B) {
 		vector      func(i int) []int32
 	}{
 		{"10x1M", benchNodes, benchSize, benchVector},
-		{"50x2nn", 50, size2NN, narrowVector}, // BenchmarkFidelity of package simulate
+		{"50x2nn", 50, size2NN, narrowVector}, // as in BenchmarkFidelity of package simulate
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			fl := newFloor(b, c.nodes, c.size, c.vector)
@@ -171,7 +177,8 @@ func BenchmarkFloor(b *testing.B) {
 // size2NN is the number of parameters of the perceptron 784-200-200-10.
 const size2NN = 785*200 + 201*200 + 201*10
 
-// narrowVector is an update of that perceptron, as wide as one of a few steps: three bytes.
+// narrowVector returns an update for that perceptron that needs three bytes per coordinate, as is
+// typical after a few training steps.
 func narrowVector(i int) []int32 {
 	v := make([]int32, size2NN)
 	for k := range v {
@@ -228,7 +235,7 @@ func newFloor(b *testing.B, nodes, size int, vector func(i int) []int32) *floor 
 	return fl
 }
 
-// floorTLS is the configuration of the two ends, as in a federation.
+// floorTLS returns server and client TLS configurations like those of a federation.
 func floorTLS(b *testing.B) (server, client *tls.Config) {
 	b.Helper()
 	root, err := seal.NewRoot("floor", time.Now(), rand.Reader)
@@ -245,7 +252,7 @@ func floorTLS(b *testing.B) (server, client *tls.Config) {
 			cluster.ProtoGRPC, nil)
 }
 
-// round is one round of the floor; clients and server run side by side.
+// round runs one round of BenchmarkFloor. The clients and the server run concurrently.
 func (f *floor) round() error {
 	var g errgroup.Group
 	partial := make([]*fedavg.Sum, f.nodes)
@@ -290,7 +297,7 @@ func (f *floor) client(i int) error {
 		writeAll(f.clients[i], sealed))
 }
 
-// serve sends the model to a client and takes its update.
+// serve sends the model to a client and receives its update.
 func (f *floor) serve(i int) (*fedavg.Sum, error) {
 	if err := writeAll(f.servers[i], f.model); err != nil {
 		return nil, err

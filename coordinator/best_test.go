@@ -12,7 +12,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// graded is an evaluation of four examples, of AUC 1 if it is good and 3/4 if not.
+// graded returns an evaluation of four examples. Its AUC is 1 if good is true, and 0.75 otherwise.
 func graded(good bool) model.Evaluation {
 	e := model.Evaluation{Examples: 4, Correct: 4, Loss: 4 << 20, Positives: make([]int64, model.Bins),
 		Negatives: make([]int64, model.Bins)}
@@ -24,9 +24,8 @@ func graded(good bool) model.Evaluation {
 	return e
 }
 
-// The first round's model is better than the second's, in its own evaluation and in the one of
-// both. It is released, on the word of the nodes or of a public set, and the records are a lawful
-// history.
+// The first round's model outperforms the second round's, both when it is first evaluated and in
+// the final comparison. It is released, and the resulting audit log verifies.
 func TestTheBestRoundIsReleased(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

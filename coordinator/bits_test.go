@@ -10,8 +10,9 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// A node may have stored its payload in whole bytes before an upgrade. That counts beside a packed
-// one. A coordinate beyond the job's bits is refused in both formats.
+// A node may have stored its payload in the byte-aligned format before an upgrade. That payload can
+// be summed with a bit-packed one. In both formats, a coordinate that exceeds the job's bit width
+// is rejected.
 func TestPackedAndWholeBytesAddUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

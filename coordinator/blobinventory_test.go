@@ -18,8 +18,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// released trains a job to its release with one node, and returns what the last evaluation let
-// through.
+// released trains a job with one node and returns the release that results from the final
+// evaluation.
 func (f *testFederation) released() state.Release {
 	f.t.Helper()
 	node := f.enrol("a")[0]
@@ -48,10 +48,11 @@ func (f *testFederation) released() state.Release {
 	return rel
 }
 
-// readyz is whether a coordinator says that it is ready, and why not.
+// readyz returns a coordinator's /readyz page, which reports whether it is ready and, if not, why.
 func readyz(m *testMember) string { return healthPage(m, "/readyz") }
 
-// healthPage is a page that a coordinator serves on its health listener, here one in memory.
+// healthPage fetches a page from a coordinator's health listener, which is in memory in these
+// tests.
 func healthPage(m *testMember, path string) string {
 	var memory fixture.Network
 	address := memory.NewAddress()
@@ -73,12 +74,12 @@ func healthPage(m *testMember, path string) string {
 		return err.Error()
 	}
 	defer reply.Body.Close()
-	b, _ := io.ReadAll(reply.Body) // what is cut is not ready
+	b, _ := io.ReadAll(reply.Body) // a truncated body does not read as ready
 	return string(b)
 }
 
-// Coordinators lose their models one after the other, each as soon as the one before says that it
-// is ready. No release is lost with them.
+// The coordinators lose their models one after another, each as soon as the previous one reports
+// that it is ready again. No release is lost.
 func TestReleaseOutlivesEveryDisk(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -103,8 +104,8 @@ func TestReleaseOutlivesEveryDisk(t *testing.T) {
 	})
 }
 
-// A blob that is deleted under a running coordinator is missed at once and fetched again. One that
-// nobody has is named for as long as that is so.
+// A running coordinator notices a deleted blob immediately and fetches it again. If no coordinator
+// has the blob, the readiness check names it until it is restored.
 func TestReadinessNamesWhatIsLost(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -131,7 +132,8 @@ func TestReadinessNamesWhatIsLost(t *testing.T) {
 		f.eventually("c1 has fetched it again",
 			func() bool { return c1.ready() == nil && c1.blobs.Has(gone) })
 
-		done, err := c1.blobs.Acquire(t.Context(), gone) // c1 is kept from fetching while both lose it
+		// keep c1 from fetching the blob while both copies are deleted
+		done, err := c1.blobs.Acquire(t.Context(), gone)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -148,7 +150,7 @@ func TestReadinessNamesWhatIsLost(t *testing.T) {
 					strings.Contains(err.Error(), "no coordinator that answers has it")
 			})
 		}
-		if _, err := c2.blobs.Put(body); err != nil { // from a backup of the directory
+		if _, err := c2.blobs.Put(body); err != nil { // as if restored from a backup of the directory
 			t.Fatal(err)
 		}
 		f.eventually("both have it again", func() bool { return c1.ready() == nil && c2.ready() == nil })

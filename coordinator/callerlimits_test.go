@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// begin opens an upload, announces its size and leaves it at that. It waits until the coordinator
-// is receiving it or has refused it.
+// begin opens an upload, announces its size and leaves it unfinished. It waits until the
+// coordinator has started to receive the upload or has rejected it.
 func (n *testNode) begin(
 	coordinator string, t *choirv1.Task, size uint64,
 ) (choirv1.Nodes_UploadClient, error) {
@@ -35,16 +35,16 @@ func (n *testNode) begin(
 		{Body: &choirv1.UploadRequest_Chunk{Chunk: []byte{1}}},
 	} {
 		if err := stream.Send(r); err != nil && !errors.Is(err, io.EOF) {
-			// EOF: it was refused; Recv says why
+			// EOF means that the upload was rejected; Recv returns the reason.
 			return nil, err
 		}
 	}
-	_, err = stream.Recv() // the chunk is acknowledged, or the header was refused already
+	_, err = stream.Recv() // returns the chunk's acknowledgement or the header's rejection
 	return stream, err
 }
 
-// A node may have two uploads under way, and no more bytes in them than the largest update has;
-// others do not pay for it.
+// A node may have two uploads in progress, whose total size must not exceed the maximum update
+// size. A node that reaches these limits does not affect other nodes.
 func TestLimitsOfUploads(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -77,7 +77,7 @@ func TestLimitsOfUploads(t *testing.T) {
 	})
 }
 
-// The other calls of one identity are counted, too.
+// The number of other concurrent calls per identity is limited too.
 func TestLimitOfCalls(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -86,7 +86,7 @@ func TestLimitOfCalls(t *testing.T) {
 		answers := make(chan error, maxCallsPerCaller+8)
 		var asking sync.WaitGroup
 		for range cap(answers) {
-			asking.Go(func() { // each is held until the round is known, or for two seconds
+			asking.Go(func() { // each call blocks until the round is known, or for two seconds
 				_, err := client.GetOutcome(f.ctx(),
 					&choirv1.OutcomeRequest{Key: &choirv1.RoundKey{Job: "none"}, Update: make([]byte, 32)})
 				answers <- err
@@ -104,9 +104,9 @@ func TestLimitOfCalls(t *testing.T) {
 	})
 }
 
-// An enrolment waits while another from its address is under way, and is refused if its caller does
-// not wait for that. A caller without a certificate has so many calls and no more, whatever the
-// calls are.
+// An enrolment waits while another one from the same address is in progress, and is abandoned if
+// its caller cancels it. A caller without a certificate may make only a limited number of
+// concurrent calls of any kind.
 func TestEnrolmentWaitsItsTurn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

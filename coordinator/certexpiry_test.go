@@ -12,15 +12,15 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Within 60 days of their end the certificates and the root are warned of, with the cure, and not
-// before.
+// The coordinator warns about certificates, including the root, only within 60 days of their
+// expiry. The warning includes the fix.
 func TestExpiryIsWarnedOf(t *testing.T) {
 	root, err := seal.NewRoot("test", time.Now(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
 	f := &testFederation{t: t, root: root, dir: t.TempDir()}
-	credential := f.certify(seal.RoleCoordinator, "c1") // for an hour
+	credential := f.certify(seal.RoleCoordinator, "c1") // valid for an hour
 	issuer, err := root.CertifyIssuer("c1", credential.Key.Public().(ed25519.PublicKey), time.Now(),
 		time.Hour)
 	if err != nil {

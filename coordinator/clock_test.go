@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// A model is stored before a command names it. Its file has the machine's time, whatever Now says.
+// A model is stored before a command refers to it. The file's modification time comes from the
+// system clock, regardless of what Now returns.
 func TestANewBlobOutlastsAClockThatIsAhead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, newBlobOutlastsAClockThatIsAhead)
@@ -21,7 +22,8 @@ func newBlobOutlastsAClockThatIsAhead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Chtimes(m.blobs.Path(id), time.Now(), time.Now()); err != nil { // of the bubble
+	// use the synctest bubble's time
+	if err := os.Chtimes(m.blobs.Path(id), time.Now(), time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(obsoleteBlobGrace)

@@ -21,7 +21,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// browser is a client of a coordinator's pages, over TLS on its one port.
+// browser returns an HTTP client for a coordinator's console, which is served over TLS on the
+// coordinator's only port.
 func (f *testFederation) browser(name string, cred *seal.Credential) *http.Client {
 	f.t.Helper()
 	transport := &http.Transport{DialTLSContext: func(ctx context.Context, network,
@@ -33,13 +34,13 @@ func (f *testFederation) browser(name string, cred *seal.Credential) *http.Clien
 		return tls.Client(raw, seal.ClientTLS(cred, f.root.Certificate(), time.Now, cluster.ProtoHTTP,
 			nil)), nil
 	}}
-	// A server ends each request with a read deadline in the past. In bufconn that may fire after it
-	// was lifted, and cancel the next request on the connection.
+	// The HTTP server ends each request by setting a read deadline in the past. With bufconn, that
+	// deadline may fire after it has been cleared and cancel the next request on the connection.
 	transport.DisableKeepAlives = true
 	return &http.Client{Transport: transport, Timeout: 20 * time.Second}
 }
 
-// ask makes one request and reads all of the answer.
+// ask makes one request and reads the whole response.
 func (f *testFederation) ask(c *http.Client, method, path string) (*http.Response, string) {
 	f.t.Helper()
 	req, err := http.NewRequestWithContext(f.ctx(), method, "https://console"+path, nil)
@@ -58,8 +59,8 @@ func (f *testFederation) ask(c *http.Client, method, path string) (*http.Respons
 	return reply, string(body)
 }
 
-// People read every page; nothing can be done there, and nothing that others chose to write becomes
-// markup.
+// People can read every console page. The console is read-only, and text supplied by others is
+// escaped so that it cannot become markup.
 func TestConsolePages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -102,7 +103,7 @@ func TestConsolePages(t *testing.T) {
 	})
 }
 
-// hostileNode enrols a node whose label is not what a label should be.
+// hostileNode enrols a node with a malicious label.
 func (f *testFederation) hostileNode(coordinator, name, label string) {
 	f.t.Helper()
 	reply, err := f.operators().CreateToken(f.ctx(),
@@ -125,13 +126,13 @@ func (f *testFederation) hostileNode(coordinator, name, label string) {
 		func(s *state.State) bool { _, ok := s.Nodes[name]; return ok })
 }
 
-// A certificate that expires while the browser keeps its connection is worth nothing from then on.
+// A certificate is rejected as soon as it expires, even if the browser keeps its connection open.
 func TestConsoleLooksAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 1)
 		c := f.browser("c1", f.certifyFor(seal.RoleAuditor, "brief", time.Now(), 2*time.Second))
-		c.Transport.(*http.Transport).DisableKeepAlives = false // the connection outlives it
+		c.Transport.(*http.Transport).DisableKeepAlives = false // the connection outlives the certificate
 		if reply, _ := f.ask(c, http.MethodGet, "/records"); reply.StatusCode != http.StatusOK {
 			t.Fatal(reply.Status)
 		}
@@ -143,7 +144,7 @@ func TestConsoleLooksAgain(t *testing.T) {
 	})
 }
 
-// visit asks for a page past the handshake.
+// visit requests a page, bypassing the checks of the TLS handshake, and returns the status code.
 func (f *testFederation) visit(name string, cred *seal.Credential) int {
 	f.t.Helper()
 	r := httptest.NewRequest(http.MethodGet, "/", nil)
@@ -162,7 +163,7 @@ func (f *testFederation) visit(name string, cred *seal.Credential) int {
 	return w.Code
 }
 
-// Who is revoked sees no page more, with the connection that was open or a new one.
+// A revoked person cannot load any more pages, on either an existing connection or a new one.
 func TestConsoleIsClosedToTheRevoked(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -193,7 +194,7 @@ func TestConsoleIsClosedToTheRevoked(t *testing.T) {
 	})
 }
 
-// The pages look at who comes by themselves, too, whatever the handshake let through.
+// The console checks the caller itself and does not rely on the handshake alone.
 func TestConsoleRefusesOtherRoles(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -207,7 +208,7 @@ func TestConsoleRefusesOtherRoles(t *testing.T) {
 		}
 		for _, p := range strangers {
 			if p.who == "operator whose key is another" {
-				continue // which only a handshake can tell
+				continue // only a handshake can detect a wrong key
 			}
 			if code := f.visit("c1", p.cred); code == http.StatusOK {
 				t.Errorf("%s: %d", p.who, code)

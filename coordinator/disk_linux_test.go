@@ -16,9 +16,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A full disk is said in the log; what was asked for meanwhile fails; when there is space again the
-// coordinator goes on by itself, and its directory opens again afterwards. The disk is real, and
-// stopping has a limit of real time.
+// When the disk is full, the coordinator logs the error and requests fail. Once space is available,
+// it recovers automatically, and its directory can be opened again afterwards. The test uses a real
+// disk, and stopping has a real-time timeout.
 func TestFullDisk(t *testing.T) {
 	tier.Disks.Require(t)
 	t.Parallel()
@@ -91,7 +91,8 @@ func TestFullDisk(t *testing.T) {
 	fixture.FillDisk(t, small)
 	try, cancelled := context.WithTimeout(within, time.Second)
 	defer cancelled()
-	_ = c.proposer.Commit(try, token(2_000_000), nil) // it may be in the middle of a write that fails
+	// a write that is about to fail may still be in progress
+	_ = c.proposer.Commit(try, token(2_000_000), nil)
 	begun := time.Now()
 	stop()
 	tier.Limits.Within(t, "stopping", time.Since(begun), 3*time.Second)

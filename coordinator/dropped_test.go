@@ -11,7 +11,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// withRounds returns a job with the closed rounds from one number to before another.
+// withRounds returns a job with closed rounds numbered in [from, to).
 func withRounds(from, to int) *state.Job {
 	j := &state.Job{Name: "job", Dropped: from}
 	for n := from; n < to; n++ {

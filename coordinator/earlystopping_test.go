@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// busy has a node answer every task until it is told to stop.
+// busy makes a node complete every task until stop is called.
 func (n *testNode) busy() (stop func()) {
 	ctx, cancel := context.WithCancel(n.f.t.Context())
 	worked := make(chan struct{})
@@ -21,8 +21,9 @@ func (n *testNode) busy() (stop func()) {
 	return func() { cancel(); <-worked }
 }
 
-// The nodes measure the same of every model, so no round is better than the first. The second is
-// measured by the third, which is the last one; the release is its model.
+// The nodes report the same metrics for every model, so no round improves on the first. The second
+// round's model is evaluated in the third round, so training stops there and releases the third
+// round's model.
 func TestTrainingEndsEarly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -49,8 +50,8 @@ func TestTrainingEndsEarly(t *testing.T) {
 	})
 }
 
-// With min_gain a job trains at least twice its patience, also when it is continued. It ends with a
-// release when budget_rounds runs out.
+// With min_gain, a job trains for at least twice its patience, also after it is continued. It ends
+// with a release when budget_rounds is exhausted.
 func TestTrainingEndsWithoutGain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -39,7 +39,8 @@ func (f *testFederation) enrolAt(
 	return choirv1.NewEnrolmentClient(f.connect(coordinator, nil)).Enrol(f.ctx(), req)
 }
 
-// admitted checks that an enrolment's reply is a certificate that lets the node in as that node.
+// admitted checks that an enrolment reply contains a certificate that authenticates the expected
+// node.
 func (f *testFederation) admitted(
 	coordinator, name string, key ed25519.PrivateKey, reply *choirv1.EnrolReply,
 ) {
@@ -58,7 +59,7 @@ func (f *testFederation) admitted(
 	}
 }
 
-// reused lists the incidents of tokens that came back with another key.
+// reused returns the incidents about tokens that were reused with a different key.
 func reused(t *testing.T, s *state.State) (out []*audit.Incident) {
 	t.Helper()
 	for i := range s.Log.Size() {
@@ -73,8 +74,9 @@ func reused(t *testing.T, s *state.State) (out []*audit.Incident) {
 	return out
 }
 
-// Each way to enrol wrongly is refused with its reason, enrols nobody, spends no token, and takes
-// no place in the log: the caller has no certificate. The token admits its node afterwards.
+// Each kind of invalid enrolment is rejected with its reason. It enrols no node and does not use up
+// the token. It writes nothing to the log, because the caller has no certificate. The token still
+// admits its node afterwards.
 func TestBadEnrolments(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -170,7 +172,8 @@ func TestBadEnrolments(t *testing.T) {
 	})
 }
 
-// The same key may fetch its certificate again, with and without the old one, under its name only.
+// A node can fetch its certificate again with the same key, with or without the old certificate,
+// but only under its own name.
 func TestEnrolAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -200,8 +203,8 @@ func TestEnrolAgain(t *testing.T) {
 	})
 }
 
-// A used token that comes back with another key is refused and is an incident with both keys,
-// recorded once. The node that used it stays.
+// Reusing a token with a different key is rejected, and one incident with both keys is recorded.
+// The node that first used the token stays enrolled.
 func TestUsedTokenIsAnIncident(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -231,8 +234,8 @@ func TestUsedTokenIsAnIncident(t *testing.T) {
 	})
 }
 
-// A follower enrols as the leader does, a token made elsewhere a moment ago included, also when the
-// leader dies. Every coordinator lets the node in.
+// A follower can enrol nodes just as the leader can, even with a token that another coordinator has
+// just created, and even if the leader dies. Every coordinator then accepts the node.
 func TestEnrolAtAFollower(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -262,7 +265,7 @@ func TestEnrolAtAFollower(t *testing.T) {
 	})
 }
 
-// One token, many keys at once, at all coordinators: one key gets in.
+// If many keys use one token concurrently at all coordinators, exactly one key is enrolled.
 func TestOneTokenOneKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -298,7 +301,7 @@ func TestOneTokenOneKey(t *testing.T) {
 	})
 }
 
-// A fleet that is switched on at once, behind one address, joins with one token.
+// A fleet of nodes behind one address can join simultaneously with one token.
 func TestFleetJoinsAtOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -321,7 +324,7 @@ func TestFleetJoinsAtOnce(t *testing.T) {
 			all.Go(func() {
 				_, err := client.Enrol(f.ctx(), request)
 				for status.Code(err) == codes.ResourceExhausted {
-					time.Sleep(pollPause) // as nodes do; without it virtual time would stand still
+					time.Sleep(pollPause) // as real nodes do; otherwise virtual time would not advance
 					_, err = client.Enrol(f.ctx(), request)
 				}
 				if err != nil && status.Code(err) != codes.PermissionDenied {

@@ -23,8 +23,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// trained starts a federation whose nodes are through the statistics round and returns their tasks
-// of round 1.
+// trained starts a federation, completes the statistics round and returns the nodes' tasks for
+// round 1.
 func trained(
 	t *testing.T, coordinators int, observe Observer, names ...string,
 ) (*testFederation, []*testNode, []*choirv1.Task) {
@@ -36,15 +36,16 @@ func trained(
 	return f, nodes, f.tasks(nodes)
 }
 
-// The identity of an update does not depend on its recipients: sealed anew, it is the same update
-// and counts once.
+// The identity of an update does not depend on its recipients. An update that is sealed again is
+// still the same update and counts once.
 func TestResealedUpdateCountsOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f, nodes, tasks := trained(t, 1, Observer{}, "a", "b")
 		n, task := nodes[0], tasks[0]
 		first := n.answer("c1", task, 5)
-		again := n.answer("c1", task, 5) // age draws a new key: other bytes, same update
+		// age uses a new key, so the bytes differ but the update is the same
+		again := n.answer("c1", task, 5)
 		if first != again {
 			t.Fatalf("receipts differ: %+v and %+v", first, again)
 		}
@@ -55,8 +56,9 @@ func TestResealedUpdateCountsOnce(t *testing.T) {
 	})
 }
 
-// A node may send to several coordinators at once: whatever batches its update lands in, it counts
-// once, and the other updates of a batch that must be cut anew are not lost.
+// A node may send its update to several coordinators at once. The update counts once, whichever
+// batches it ends up in. If a batch must be rebuilt without it, the batch's other updates are not
+// lost.
 func TestDuplicateIsLeftOut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -74,7 +76,7 @@ func TestDuplicateIsLeftOut(t *testing.T) {
 			t.Fatal(err)
 		}
 		k := second.rounds.Collector(key, updatecodec.Plain(shape), false)
-		k.BeginUpload() // another upload is under way here, so this batch waits
+		k.BeginUpload() // another upload is in progress here, so this batch waits
 		sealedA, digestA := nodes[0].sealed(tasks[0], nodes[0].payload(tasks[0], 1))
 		sealedB, digestB := nodes[1].sealed(tasks[1], nodes[1].payload(tasks[1], 2))
 		var wg sync.WaitGroup
@@ -93,7 +95,8 @@ func TestDuplicateIsLeftOut(t *testing.T) {
 			})
 		}
 		f.eventually("both updates wait in one batch", func() bool { return k.Pending() == 2 })
-		direct := nodes[0].answer(leader, tasks[0], 1) // the same update by another way, committed first
+		// the same update, sent to the leader, is committed first
+		direct := nodes[0].answer(leader, tasks[0], 1)
 		k.EndUpload()
 		wg.Wait()
 		if t.Failed() {
@@ -119,8 +122,8 @@ func TestDuplicateIsLeftOut(t *testing.T) {
 	})
 }
 
-// A node that signs two different updates for one attempt: the first counts, the second is refused,
-// and the incident is recorded once with both digests.
+// If a node signs two different updates for one attempt, the first counts and the second is
+// rejected. One incident with both digests is recorded.
 func TestEquivocationIsAnIncident(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -159,8 +162,8 @@ func TestEquivocationIsAnIncident(t *testing.T) {
 	})
 }
 
-// A coordinator that dies after the commit costs no receipt: another gives it, with the same log
-// index.
+// If a coordinator dies after the commit, the receipt is not lost: another coordinator issues it
+// with the same log index.
 func TestReceiptSurvivesTheCoordinator(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -189,9 +192,9 @@ func TestReceiptSurvivesTheCoordinator(t *testing.T) {
 	})
 }
 
-// The leader dies with one update committed and another spooled: the round goes on under its
-// successor, and the update that had no receipt is sent again and counts once. A replica that was
-// away catches up and agrees.
+// The leader dies with one update committed and another spooled. The round continues under the new
+// leader, and the update without a receipt is sent again and counts once. A replica that was down
+// catches up and reaches the same state.
 func TestLeaderDiesMidRound(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -200,7 +203,8 @@ func TestLeaderDiesMidRound(t *testing.T) {
 		f, nodes, tasks := trained(t, 3,
 			Observer{Spooled: func(coordinator string, e RoundEvent, node string) {
 				if node == "b" && e.Round == 1 {
-					once.Do(func() { spooled <- coordinator; <-hold }) // hold it before it can reach a batch
+					// hold the update before it can reach a batch
+					once.Do(func() { spooled <- coordinator; <-hold })
 				}
 			}}, "a", "b")
 		leader := f.leader()
@@ -235,7 +239,7 @@ func TestLeaderDiesMidRound(t *testing.T) {
 	})
 }
 
-// An update that comes too late gets a signed refusal naming the log index, from any coordinator.
+// A late update gets a signed refusal that names the log index, from any coordinator.
 func TestLateUpdateIsRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -247,7 +251,7 @@ func TestLateUpdateIsRefused(t *testing.T) {
 		f.statistics(nodes)
 		tasks := f.tasks(nodes)
 		nodes[0].answer(f.leader(), tasks[0], 1)
-		r := f.round(f.leader(), 1, state.PhaseClosed) // the duration is over with one of two
+		r := f.round(f.leader(), 1, state.PhaseClosed) // the round times out with one of two updates
 		envelope, digest := nodes[1].sealed(tasks[1], nodes[1].payload(tasks[1], 1))
 		for _, v := range f.voters {
 			f.round(v.Name, 1, state.PhaseClosed)
@@ -269,8 +273,8 @@ func TestLateUpdateIsRefused(t *testing.T) {
 	})
 }
 
-// A round with too few updates ends recorded. It is tried again when enough nodes are there; after
-// the last attempt the job has failed.
+// A round with too few updates is recorded as abandoned. It is retried when enough nodes are
+// available, and the job fails after the last attempt.
 func TestTooFewUpdatesAbandon(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -306,13 +310,14 @@ func TestTooFewUpdatesAbandon(t *testing.T) {
 	})
 }
 
-// A blob that an entry names and nobody has any more ends its round as abandoned, not in a hang.
+// If a log entry refers to a blob that no coordinator has any more, the round is abandoned instead
+// of hanging.
 func TestLostBatchAbandonsTheRound(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f, nodes, tasks := trained(t, 1, Observer{}, "a", "b")
 		nodes[0].answer("c1", tasks[0], 1)
-		m := f.kill("c1") // what it held in memory is gone
+		m := f.kill("c1") // this discards the coordinator's in-memory copy
 		for _, b := range m.replica.State().Jobs["job"].Find(1, 1).Batches {
 			if err := os.Remove(m.blobs.Path(b.ID)); err != nil {
 				t.Fatal(err)
@@ -325,7 +330,7 @@ func TestLostBatchAbandonsTheRound(t *testing.T) {
 		if r.Attempt != 1 || r.Reason == "" {
 			t.Fatalf("round %+v", r)
 		}
-		for i, n := range nodes { // the next attempt goes through
+		for i, n := range nodes { // the next attempt succeeds
 			tasks[i] = n.poll("c1")
 			if tasks[i].Key.Attempt != 2 {
 				t.Fatalf("attempt %d, want 2", tasks[i].Key.Attempt)
@@ -365,13 +370,13 @@ func TestSameUpdatesSameModel(t *testing.T) {
 	})
 }
 
-// Nodes that have not heard of the latest coordinators seal to the others. What one of those folds
-// any leader can combine.
+// Nodes that do not know the newest coordinators seal their updates to the older ones. Any leader
+// can still combine the batches that those coordinators create.
 func TestUpdatesSealedToSomeAreCombined(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f, nodes, tasks := trained(t, 3, Observer{}, "a", "b")
-		at := f.voters[0].Name // one that does not lead, and the only one that the nodes know
+		at := f.voters[0].Name // a follower, and the only coordinator that the nodes know
 		if at == f.leader() {
 			at = f.voters[1].Name
 		}

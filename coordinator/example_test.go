@@ -14,7 +14,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Found a federation, and run its first coordinator until the context ends.
+// This example creates a federation and runs its first coordinator until the context is done.
 func Example() {
 	dir, err := os.MkdirTemp("", "choir")
 	if err != nil {
@@ -41,7 +41,7 @@ func Example() {
 	}
 	fmt.Println("founded:", coordinator.Furnished(dir))
 
-	// Every later start begins here.
+	// Later starts need only the code from here on.
 	c, err := coordinator.New(config, deps)
 	if err != nil {
 		log.Fatal(err)

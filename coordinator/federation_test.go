@@ -32,8 +32,8 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// testFederation is real coordinators, with TLS, raft and directories, and nodes that send what a
-// test hands them, right or wrong.
+// testFederation consists of real coordinators, with TLS, Raft and data directories, and fake nodes
+// that send whatever the test gives them, valid or not.
 type testFederation struct {
 	t        testing.TB
 	place    place
@@ -47,7 +47,7 @@ type testFederation struct {
 	running map[string]*testMember
 }
 
-// place is where a federation's coordinators keep their files, listen and are called.
+// place provides the file system and the network for a federation's coordinators.
 type place interface {
 	NewDir() string
 	NewAddress() string
@@ -55,7 +55,7 @@ type place interface {
 	Dial(ctx context.Context, address string) (net.Conn, error)
 }
 
-// virtual is the place of a test in virtual time.
+// virtual implements place for tests that run in virtual time.
 type virtual struct {
 	fixture.Network
 	t testing.TB
@@ -64,19 +64,19 @@ type virtual struct {
 // inMemory must be called inside synctest.Test. Outside, it panics.
 func inMemory(t testing.TB) *virtual {
 	synctest.Wait()
-	t.Cleanup(func() { time.Sleep(time.Minute) }) // the timers of raft and gossip run out
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // let the Raft and gossip timers expire
 	return &virtual{t: t}
 }
 
 func (v *virtual) NewDir() string { return memdir.New(v.t) }
 
-// loopback is the place of the few tests that need real sockets, a real disk or real time. Each
-// says why.
+// loopback implements place for the few tests that need real sockets, a real disk or real time.
+// Each such test explains why.
 type loopback struct{ t testing.TB }
 
 func (l loopback) NewDir() string { return l.t.TempDir() }
 
-// NewAddress avoids the kernel's own ports, which it could give away during a restart.
+// NewAddress avoids ephemeral ports, which the kernel could reassign while a coordinator restarts.
 func (l loopback) NewAddress() string { return freeport.Address(l.t) }
 
 func (loopback) Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
@@ -93,7 +93,8 @@ type testMember struct {
 	cfg    Config
 }
 
-// testSchema has one feature, so that a model of it is as small or large as its hidden layers.
+// testSchema returns a schema with one feature, so the hidden layers alone determine a model's
+// size.
 func testSchema(t testing.TB) *schemas.Schema {
 	t.Helper()
 	s, err := schemas.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
@@ -104,7 +105,8 @@ func testSchema(t testing.TB) *schemas.Schema {
 	return s
 }
 
-// testJob is a job of the toy schema; rounds last as long as it takes unless a test says otherwise.
+// testJob returns a job for the toy schema. Its rounds may last a minute, which is long enough
+// not to time out in most tests.
 func testJob(t testing.TB, rounds uint64, hidden ...int) *choirv1.JobSpec {
 	t.Helper()
 	if len(hidden) == 0 {
@@ -116,7 +118,8 @@ func testJob(t testing.TB, rounds uint64, hidden ...int) *choirv1.JobSpec {
 	})
 }
 
-// algorithmJob is such a job with settings of its own; what they leave out is small.
+// algorithmJob is like testJob but with custom algorithm settings. Omitted settings get small
+// values.
 func algorithmJob(t testing.TB, rounds uint64, s fedavg.Settings) *choirv1.JobSpec {
 	t.Helper()
 	if s.Architecture.Name == "" {
@@ -134,19 +137,21 @@ func algorithmJob(t testing.TB, rounds uint64, s fedavg.Settings) *choirv1.JobSp
 	}
 }
 
-// startFederation starts n coordinators in virtual time, and waits until they have founded the
-// federation. Call it inside synctest.Test. Each tune may change a coordinator before it starts.
+// startFederation starts n coordinators in virtual time and waits until they have bootstrapped the
+// federation. Call it inside synctest.Test. Each tune function may modify a coordinator's
+// configuration before it starts.
 func startFederation(t testing.TB, n int, tune ...func(*Config, *Deps)) *testFederation {
 	t.Helper()
 	return newFederation(t, inMemory(t)).found(n, tune...)
 }
 
-// observed has the coordinators tell an observer.
+// observed returns an option that makes the coordinators report to an observer.
 func observed(o Observer) func(*Config, *Deps) {
 	return func(_ *Config, deps *Deps) { deps.Observe = o }
 }
 
-// newFederation makes a root and an operator. The coordinators that run later stop with the test.
+// newFederation creates a root key and an operator. Coordinators that are started later stop when
+// the test ends.
 func newFederation(t testing.TB, on place) *testFederation {
 	t.Helper()
 	root, err := seal.NewRoot("test", time.Now(), testseed.Reader(t, "root"))
@@ -160,7 +165,7 @@ func newFederation(t testing.TB, on place) *testFederation {
 	return f
 }
 
-// found runs n founding voters, and waits until each knows the epoch keys of all.
+// found starts n initial voters and waits until each has the epoch keys of all.
 func (f *testFederation) found(n int, tune ...func(*Config, *Deps)) *testFederation {
 	f.t.Helper()
 	for _, m := range f.founders(n) {
@@ -178,7 +183,7 @@ func (f *testFederation) found(n int, tune ...func(*Config, *Deps)) *testFederat
 	return f
 }
 
-// founders prepares the voters c1, c2, …, which listen but do not run yet.
+// founders prepares the initial voters c1, c2, …, which have listeners but are not running yet.
 func (f *testFederation) founders(n int) []*testMember {
 	f.t.Helper()
 	var members []*testMember
@@ -210,8 +215,8 @@ func (f *testFederation) certify(role seal.Role, name string) *seal.Credential {
 	return &seal.Credential{Chain: chain, Key: key}
 }
 
-// admit has the root say that an officer's key counts, and waits until every coordinator has heard
-// of it.
+// admit signs the admission of an officer's key with the root key, and waits until every
+// coordinator has applied it.
 func (f *testFederation) admit(name string, key ed25519.PublicKey, replaces [32]byte) {
 	f.t.Helper()
 	if err := f.admission(name, key, replaces); err != nil {
@@ -289,11 +294,11 @@ func (f *testFederation) run(m *testMember) {
 	f.mu.Unlock()
 	go func() { m.done <- c.Run(ctx) }()
 	if _, ok := f.place.(*virtual); ok {
-		synctest.Wait() // its replica is open before the test reads it
+		synctest.Wait() // wait until the replica is open before the test reads it
 	}
 }
 
-// kill makes a coordinator vanish. The member it returns can be run again.
+// kill stops a coordinator abruptly. The returned member can be restarted.
 func (f *testFederation) kill(name string) *testMember {
 	f.mu.Lock()
 	m := f.running[name]
@@ -332,7 +337,7 @@ func (f *testFederation) member(name string) *testMember {
 	return f.running[name]
 }
 
-// leader is the running member that leads.
+// leader returns the name of the running member that is the leader.
 func (f *testFederation) leader() string {
 	f.t.Helper()
 	var name string
@@ -340,7 +345,7 @@ func (f *testFederation) leader() string {
 		for _, v := range f.voters {
 			if m := f.member(v.Name); m != nil {
 				if l, _ := m.replica.Leader(); l != "" && f.member(l) != nil {
-					// it refuses calls until it has seen that the election is over
+					// The leader rejects calls until it has seen the election finish.
 					_, staleErr := f.member(l).freshness.status()
 					name = l
 					return !errors.Is(staleErr, errNoLeader)
@@ -352,7 +357,8 @@ func (f *testFederation) leader() string {
 	return name
 }
 
-// eventually checks cond until it holds, ever less often: virtual time is free, but looking is not.
+// eventually polls cond with backoff until it is true. Virtual time is free, but each check costs
+// CPU time.
 func (f *testFederation) eventually(what string, cond func() bool) {
 	f.t.Helper()
 	end := time.Now().Add(30 * time.Second)
@@ -364,7 +370,7 @@ func (f *testFederation) eventually(what string, cond func() bool) {
 	}
 }
 
-// wait waits for a state on one member.
+// wait waits until a member's state satisfies cond.
 func (f *testFederation) wait(name, what string, cond func(*state.State) bool) *state.State {
 	f.t.Helper()
 	var s *state.State
@@ -379,7 +385,7 @@ func (f *testFederation) wait(name, what string, cond func(*state.State) bool) *
 	return s
 }
 
-// round waits until a coordinator has heard of a round in a phase.
+// round waits until a coordinator sees the given round in the given phase.
 func (f *testFederation) round(name string, number uint64, phase string) *state.Round {
 	f.t.Helper()
 	var r *state.Round
@@ -399,7 +405,7 @@ func (f *testFederation) round(name string, number uint64, phase string) *state.
 	return r
 }
 
-// connect opens a gRPC connection to a coordinator with a credential, or none.
+// connect opens a gRPC connection to a coordinator. The credential may be nil.
 func (f *testFederation) connect(name string, cred *seal.Credential) *grpc.ClientConn {
 	f.t.Helper()
 	address := ""
@@ -445,7 +451,7 @@ func (f *testFederation) ctx() context.Context {
 	return ctx
 }
 
-// token makes a token as operator.
+// token creates a token as the operator.
 func (f *testFederation) token(life time.Duration) *seal.Token {
 	f.t.Helper()
 	reply, err := f.operators().CreateToken(f.ctx(),

@@ -12,8 +12,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Three of a set of four move to new machines. A sum of the successors, subtracted from one of the
-// set, would leave the fourth node's histograms.
+// Three nodes of a fixed set of four move to new machines. Subtracting the sum of their successors
+// from a sum of the original set would reveal the fourth node's histograms.
 func TestGuardMovedNodesWaitForARegrouping(t *testing.T) {
 	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 7, func(t *testing.T, f *maskedFleet) {

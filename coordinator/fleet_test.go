@@ -33,45 +33,47 @@ import (
 // fleetSeeds is the number of fleets in TestFleets.
 func fleetSeeds() int { return tier.Size(4) }
 
-// fleetRounds is how long each fleet trains. A larger test also has longer jobs.
+// fleetRounds is the number of rounds that each fleet trains. Larger test sizes also use longer
+// jobs.
 func fleetRounds() int { return max(50, 10*fleetSeeds()) }
 
 const (
 	fleetJob = "job"
-	// without a round: most nodes are there, so nobody is worth so long a wait
+	// fleetStalls is the time without a round after which a job counts as stalled. Most nodes are
+	// available, so no node justifies such a long wait.
 	fleetStalls = 6 * time.Hour
-	// how long a round may wait for those who cannot send an update any more
+	// fleetGrace is how long a round may wait for nodes that can no longer send an update.
 	fleetGrace  = 5 * time.Second
-	fleetEnough = 50 // updates expected of a node before its share is judged
+	fleetEnough = 50 // minimum expected updates for a node's participation to be checked
 )
 
-// fleet is a leader that drives rounds in virtual time, and its nodes. The leader's part is the
-// deployed code, from the poll of a node to the close of a round, but for what lies on the wire;
-// its log lies in memory.
+// fleet is a leader that drives rounds in virtual time, together with its nodes. The leader runs
+// production code from a node's poll to the close of a round, except for the network layer. Its log
+// is in memory.
 type fleet struct {
 	t      testing.TB
 	c      *Coordinator
 	spec   *choirv1.JobSpec
-	update fedavg.Update // which every node sends
+	update fedavg.Update // the update that every node sends
 	nodes  map[string]*fleetNode
 	began  time.Time
 
-	attempts []*fleetAttempt // in order; of watch, until it has ended
+	attempts []*fleetAttempt // in order; owned by watch until it returns
 }
 
-// fleetAttempt is what became of one attempt at a round.
+// fleetAttempt records the outcome of one attempt at a round.
 type fleetAttempt struct {
-	*state.Round                        // as it was when it took no more updates
-	phase                 string        // in the end
-	paused                time.Duration // before it opened, since the attempt before
-	opened, counted, over time.Time     // counted: the latest update
-	// who could do a task all the while, and in which of its lives
+	*state.Round                        // the round when it stopped accepting updates
+	phase                 string        // final phase
+	paused                time.Duration // gap between the previous attempt and this one
+	opened, counted, over time.Time     // counted is the time of the last counted update
+	// free holds the nodes that were available throughout the attempt, with their lives counters.
 	free   map[string]int
-	waited time.Duration // after nobody could send an update any more
+	waited time.Duration // time spent waiting after no node could still send an update
 }
 
-// Rounds go on with those who can. In each fleet some nodes vanish, some are late, some have no
-// data, some sleep.
+// Rounds continue with the nodes that are available. In each fleet some nodes disappear, some are
+// late, some have no data and some are outside their training hours.
 func TestFleets(t *testing.T) {
 	tier.Long.Require(t)
 	for i := range fleetSeeds() {
@@ -83,7 +85,7 @@ func TestFleets(t *testing.T) {
 	}
 }
 
-// runFleet trains a job with the fleet of a seed.
+// runFleet trains a job with the fleet generated from seed.
 func runFleet(t *testing.T, seed uint64) (f *fleet) {
 	dir := memdir.New(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -92,7 +94,7 @@ func runFleet(t *testing.T, seed uint64) (f *fleet) {
 		f = newFleet(t, dir, mathrand.New(mathrand.NewPCG(seed, 0)))
 		stop := f.lead()
 		defer stop()
-		// an election takes as long as chance wants
+		// An election takes a random time, so start at the next full hour.
 		f.began = time.Now().Truncate(time.Hour).Add(time.Hour)
 		time.Sleep(time.Until(f.began))
 		var all sync.WaitGroup
@@ -100,9 +102,9 @@ func runFleet(t *testing.T, seed uint64) (f *fleet) {
 			all.Go(func() { n.live(ctx) })
 		}
 		all.Go(func() { f.watch(ctx, cancel) })
-		synctest.Wait() // until all have called: who is first is chance
+		synctest.Wait() // wait until all nodes have polled, since their order is random
 		f.c.rounds.RunJob(ctx, f.c.replica.Term(), fleetJob)
-		synctest.Wait() // until watch has seen the end
+		synctest.Wait() // wait until watch has seen the job end
 		cancel()
 		all.Wait()
 	})
@@ -110,7 +112,7 @@ func runFleet(t *testing.T, seed uint64) (f *fleet) {
 	return f
 }
 
-// newFleet draws a fleet and its job.
+// newFleet generates a random fleet and its job.
 func newFleet(t *testing.T, dir string, rng *mathrand.Rand) *fleet {
 	f := &fleet{t: t, c: fleetLeader(t, dir), nodes: map[string]*fleetNode{}}
 	n, pace := 10+rng.IntN(11), between(rng, 2*time.Second, 20*time.Second)
@@ -142,9 +144,9 @@ func newFleet(t *testing.T, dir string, rng *mathrand.Rand) *fleet {
 		&choirv1.Examples{Input: []uint32{32}, Outputs: 2}, "none"
 	f.spec.StudentRows, f.spec.StudentTemperature, f.spec.StudentEpochs, f.spec.GateInt8Ppm,
 		f.spec.GateStudentPpm = 0, 0, 0, 0, 0
-	// as in a job file that says neither
+	// These are the defaults for a job file that sets neither value.
 	f.spec.DurationMs, f.spec.MaxAttempts = uint64(max(30*time.Second, 12*pace)/time.Millisecond), 5
-	// fewer than are always there
+	// The minimum cohort is below the number of nodes that are always available.
 	f.spec.MinimumCohort = uint32(2 + rng.IntN(2)*rng.IntN(n/3))
 	if rng.IntN(2) == 0 {
 		f.spec.Goal = f.spec.MinimumCohort + uint32(rng.IntN(3)*rng.IntN(n/4))
@@ -160,10 +162,11 @@ func newFleet(t *testing.T, dir string, rng *mathrand.Rand) *fleet {
 	return f
 }
 
-// between01 is how fast a node is: nine in ten lie within a factor of 10.
+// between01 returns a random speed factor for a node. About 90% of the factors lie within a factor
+// of 10 of each other.
 func between01(rng *mathrand.Rand) float64 { return math.Exp(.7 * rng.NormFloat64()) }
 
-// fleetLeader is a coordinator that neither listens nor dials.
+// fleetLeader returns a coordinator without any network connections.
 func fleetLeader(t *testing.T, dir string) *Coordinator {
 	root, err := seal.NewRoot("test", time.Now(), testseed.Reader(t, "root"))
 	if err != nil {
@@ -198,13 +201,13 @@ func fleetLeader(t *testing.T, dir string) *Coordinator {
 	return c
 }
 
-// lead has the coordinator lead, with the fleet enrolled and its job submitted, until stop is
+// lead runs the coordinator as leader, with the fleet enrolled and its job submitted, until stop is
 // called.
 func (f *fleet) lead() (stop func()) {
 	c, conf, store := f.c, raft.DefaultConfig(), raft.NewInmemStore()
 	address, trans := raft.NewInmemTransport("")
 	conf.LocalID, conf.Logger = "c1", cluster.NewRaftLogger(c.deps.Log)
-	// it is alone
+	// There are no peers, so long timeouts are harmless.
 	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = time.Minute, time.Minute,
 		time.Minute
 	snaps := raft.NewDiscardSnapshotStore()
@@ -251,7 +254,7 @@ func (f *fleet) lead() (stop func()) {
 	}
 }
 
-// watch notes what becomes of each attempt. It gives up a fleet whose job stands still.
+// watch records the outcome of each attempt. It calls giveUp if the job stalls.
 func (f *fleet) watch(ctx context.Context, giveUp func()) {
 	known := map[attempt.ID]*fleetAttempt{}
 	still := time.AfterFunc(fleetStalls, giveUp)
@@ -288,7 +291,8 @@ func (f *fleet) watch(ctx context.Context, giveUp func()) {
 	}
 }
 
-// free are the nodes that could do a task of an attempt that has just opened, each with its life.
+// free returns the nodes that are available for an attempt that has just opened, with their lives
+// counters.
 func (f *fleet) free(key attempt.ID) map[string]int {
 	free := map[string]int{}
 	for name, n := range f.nodes {
@@ -299,7 +303,8 @@ func (f *fleet) free(key attempt.ID) map[string]int {
 	return free
 }
 
-// last is when the last node of a cohort sent its update, or could not any more.
+// last returns the time at which the last node of a cohort sent its update or became unable to send
+// one.
 func (f *fleet) last(a *fleetAttempt) time.Time {
 	last := a.counted
 	for _, name := range a.Cohort {
@@ -312,7 +317,8 @@ func (f *fleet) last(a *fleetAttempt) time.Time {
 	return last
 }
 
-// elapsed is the time since the last attempt took no more updates, or since the fleet began.
+// elapsed returns the time since the last attempt stopped accepting updates, or since the fleet
+// started.
 func (f *fleet) elapsed(now time.Time) time.Duration {
 	if len(f.attempts) == 0 {
 		return now.Sub(f.began)
@@ -320,10 +326,10 @@ func (f *fleet) elapsed(now time.Time) time.Duration {
 	return now.Sub(f.attempts[len(f.attempts)-1].over)
 }
 
-// check holds a fleet to what is promised of it.
+// check verifies the scheduling guarantees against the fleet's history.
 func (f *fleet) check(seed uint64) {
 	closed, paused, waited := 0, time.Duration(0), time.Duration(0)
-	seeds := map[uint64]uint64{} // of each round's first attempt
+	seeds := map[uint64]uint64{} // seed of each round's first attempt
 	for _, a := range f.attempts {
 		if first, again := seeds[a.Number]; again && a.Seed != first {
 			f.t.Errorf("round %d attempt %d has another seed than the attempt before", a.Number, a.Attempt)
@@ -338,7 +344,7 @@ func (f *fleet) check(seed uint64) {
 				a.waited)
 		}
 		if a.Attempt > 1 || 2*len(a.free) <= len(f.nodes)+1 {
-			continue // it may have waited for others to come
+			continue // the round may have had to wait for more nodes
 		}
 		paused = max(paused, a.paused)
 		if a.paused > fleetGrace {
@@ -361,8 +367,9 @@ func (f *fleet) check(seed uint64) {
 	}
 }
 
-// shares compares how often each node took part with how often it could have, and returns the least
-// share. With over-selection it took part if it was invited: the slowest are cut.
+// shares compares how often each node participated with how often it was expected to, and returns
+// the lowest ratio. With over-selection an invitation counts as participation, because the slowest
+// nodes are cut off.
 func (f *fleet) shares() (minimum float64) {
 	took, expected := map[string]float64{}, map[string]float64{}
 	for _, a := range f.attempts {
@@ -391,7 +398,7 @@ func (f *fleet) shares() (minimum float64) {
 	return minimum
 }
 
-// A seed gives the same history each time, or nobody could look into one that fails.
+// The same seed gives the same history, so that a failure can be reproduced.
 func TestFleetReplays(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

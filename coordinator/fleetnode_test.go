@@ -23,23 +23,23 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// habits is how a node of a fleet behaves.
+// habits describes how a node of a fleet behaves.
 type habits struct {
 	pace   time.Duration // median time for a task
-	tires  time.Duration // after that it needs up to eight times as long, for good; 0: never
+	tires  time.Duration // after this time the node is permanently up to 8 times slower; 0 means never
 	late   float64       // share of its tasks that take 10 to 100 times as long
-	alive  time.Duration // mean time until it is killed; 0: it is not
-	away   time.Duration // for about so long it is then off; 0: for good
-	empty  time.Duration // it has no data until then
-	from   time.Duration // time of day from which it takes tasks
-	awake  time.Duration // for so long; 0: always
-	leaves bool          // outside those hours it is switched off, instead of resting
+	alive  time.Duration // mean time until the node is killed; 0 means never
+	away   time.Duration // approximate downtime after a kill; 0 means permanent
+	empty  time.Duration // the node has no data until this time
+	from   time.Duration // time of day at which its training hours start
+	awake  time.Duration // length of its training hours; 0 means all day
+	leaves bool          // outside those hours the node is switched off rather than idle
 }
 
 const day = 24 * time.Hour
 
-// fleetNode is a node as coordinators see it: it polls, takes its time for a task, and sends an
-// update. What lies between, TLS, sealing and training, it leaves out.
+// fleetNode simulates a node as coordinators see it: it polls, spends some time on a task and sends
+// an update. It skips TLS, sealing and training.
 type fleetNode struct {
 	habits
 	name string
@@ -48,13 +48,13 @@ type fleetNode struct {
 
 	mu      sync.Mutex // guards the fields below
 	on      bool
-	lives   int        // counts its starts and its ends
-	open    bool       // it would do a task
+	lives   int        // incremented on each start and each stop
+	open    bool       // the node is willing to accept a task
 	working attempt.ID // the zero value between tasks
-	idle    time.Time  // since when it does nothing for an attempt, or is off
+	idle    time.Time  // when the node last stopped working on an attempt or went offline
 }
 
-// live runs the node, from one start to the next, until ctx ends.
+// live runs and restarts the node until ctx is done.
 func (n *fleetNode) live(ctx context.Context) {
 	connection := n.f.c.presence.NoteConnection
 	for ctx.Err() == nil {
@@ -124,7 +124,7 @@ func (n *fleetNode) run(ctx context.Context) (away time.Duration) {
 	return 0
 }
 
-// do takes its time for a task, and sends the update.
+// do waits for the simulated duration of a task and then sends the update.
 func (n *fleetNode) do(ctx context.Context, task *choirv1.Task) {
 	needed := float64(n.pace) * math.Exp(.15*n.rng.NormFloat64())
 	if n.tires > 0 && time.Since(n.f.began) > n.tires {
@@ -141,7 +141,7 @@ func (n *fleetNode) do(ctx context.Context, task *choirv1.Task) {
 	}
 }
 
-// send sends an update until it has an outcome, as nodes do.
+// send retries an update until it has an outcome, as real nodes do.
 func (n *fleetNode) send(ctx context.Context, task *choirv1.Task) {
 	err := n.upload(ctx, task)
 	for tries := 1; status.Code(err) == codes.Unavailable && tries < 10; tries++ {
@@ -153,8 +153,7 @@ func (n *fleetNode) send(ctx context.Context, task *choirv1.Task) {
 	}
 }
 
-// upload is Upload behind the door: what it makes of an envelope that was received, opened and
-// verified.
+// upload runs the part of Upload that follows receiving, decrypting and verifying an envelope.
 func (n *fleetNode) upload(ctx context.Context, task *choirv1.Task) error {
 	c, key := n.f.c, attempt.Of(task.Key)
 	service := nodesService{Coordinator: c}
@@ -167,7 +166,7 @@ func (n *fleetNode) upload(ctx context.Context, task *choirv1.Task) error {
 		Digest: sha256.Sum256(fmt.Append(nil, n.name, key)), Dropped: make(chan struct{}),
 		Node: n.name, Weight: n.f.update.Weight,
 		Plain: (&fedavg.Payload{Header: fedavg.Header{Node: n.name}, Update: n.f.update}).Encode(),
-		// there is no envelope: a batch is kept as its sum
+		// There is no envelope, so the batch is stored as a sum.
 		SealedTo: func([]string) bool { return false },
 	}
 	if !service.outcome(s, key, n.name, u.Digest).GetPending() {
@@ -191,7 +190,7 @@ func (n *fleetNode) set(change func()) {
 	change()
 }
 
-// sleeps is for how long the node takes no task, by its hours.
+// sleeps returns the time until the node's training hours start, or 0 during those hours.
 func (n *fleetNode) sleeps() time.Duration {
 	since := (time.Duration(time.Now().UnixNano())%day - n.from + day) % day
 	if n.awake == 0 || since < n.awake {
@@ -200,8 +199,8 @@ func (n *fleetNode) sleeps() time.Duration {
 	return day - since
 }
 
-// free reports whether the node could do a task of an attempt that has just opened. One that works
-// for another is late.
+// free reports whether the node is available for an attempt that has just opened. A node that is
+// still working on another attempt is late, and is not available.
 func (n *fleetNode) free(key attempt.ID) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -214,7 +213,8 @@ func (n *fleetNode) life() int {
 	return n.lives
 }
 
-// until is since when an attempt cannot have an update of the node, and now if it still can.
+// until returns the time at which the node stopped working on an attempt, or the current time if it
+// is still working on it.
 func (n *fleetNode) until(key attempt.ID) time.Time {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -224,7 +224,7 @@ func (n *fleetNode) until(key attempt.ID) time.Time {
 	return n.idle
 }
 
-// between draws a time, short ones as often as long ones.
+// between returns a random duration from a log-uniform distribution.
 func between(rng *rand.Rand, low, high time.Duration) time.Duration {
 	return time.Duration(float64(low) * math.Pow(float64(high)/float64(low), rng.Float64()))
 }

@@ -20,7 +20,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// toyReleases has releases 1 and 2, a deleted third, and a canary for other nodes.
+// toyReleases returns a state with releases 1 and 2, a deleted release 3, and a canary release for
+// other nodes.
 func toyReleases() *state.State {
 	s, v := state.New(), []state.Variant{{Name: state.VariantFloat32, Published: true}}
 	s.Releases["toy"] = []state.Release{{Model: "toy", Version: 1, Variants: v},
@@ -67,7 +68,7 @@ func TestUptakeOfANode(t *testing.T) {
 	}
 }
 
-// An older coordinator relays a node's report without its cause.
+// An older coordinator drops the cause field when it relays a node's report.
 func TestABlockedUptakeHasTheCodeOfAnOlderSentence(t *testing.T) {
 	report := toyReport(1, 2, reasons.New(reasons.DoesWorse).Sentence())
 	u := rolloutStatus(toyReleases(), "toy", &choirv1.NodeStatus{Name: "a", Report: report})
@@ -76,12 +77,12 @@ func TestABlockedUptakeHasTheCodeOfAnOlderSentence(t *testing.T) {
 	}
 }
 
-// reportOfOnly is the report of a node that fetches only some models.
+// reportOfOnly returns the report of a node that fetches only the given models.
 func reportOfOnly(models ...string) *choirv1.NodeReport {
 	return &choirv1.NodeReport{Predicts: true, OnlyModels: models}
 }
 
-// What a node tells one coordinator, operators read at another.
+// Operators can read at one coordinator what a node reported to another.
 func TestReportsReachOperators(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -112,8 +113,8 @@ func TestReportsReachOperators(t *testing.T) {
 	})
 }
 
-// motleyFleet has 5,000 nodes that all report something else. Node i was heard i minutes ago, and
-// its certificate ends in i hours. Every second one is blocked.
+// motleyFleet returns 5,000 nodes with different reports. Node i was last seen i minutes ago, and
+// its certificate expires in i hours. Every second node is blocked.
 func motleyFleet(s *state.State, now time.Time) (nodes []*choirv1.NodeStatus) {
 	for i := range 5000 {
 		n := &choirv1.NodeStatus{Name: fmt.Sprintf("n%04d", i),
@@ -212,7 +213,8 @@ func TestRestingJobNamesItsCanary(t *testing.T) {
 	}
 }
 
-// A node outside its hours is resting, at every coordinator. One that is off is not.
+// Every coordinator shows a node outside its training hours as resting. A node that is switched off
+// is not shown as resting.
 func TestRestingNodeIsNotAway(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Every row of the table of calls says how fresh the answer must be.
+// Every entry in the table of calls specifies how fresh the response must be.
 func TestFreshnessTableIsComplete(t *testing.T) {
 	for method, rule := range calls {
 		if rule.fresh < anyFreshness || rule.fresh > command {
@@ -50,7 +50,7 @@ func (f *testFederation) operatorsAt(name string) choirv1.OperatorsClient {
 	return choirv1.NewOperatorsClient(f.connect(name, f.operator))
 }
 
-// newToken makes a token at a coordinator and returns its id.
+// newToken creates a token at a coordinator and returns its id.
 func (f *testFederation) newToken(at choirv1.OperatorsClient) string {
 	f.t.Helper()
 	reply := heard(f.t, "a token is made", func() (*choirv1.CreateTokenReply, error) {
@@ -63,13 +63,13 @@ func (f *testFederation) newToken(at choirv1.OperatorsClient) string {
 	return token.ID
 }
 
-// knows reports whether an answer tells of a token.
+// knows reports whether a reply lists the token with the given id.
 func knows(reply *choirv1.ListTokensReply, id string) bool {
 	return slices.ContainsFunc(reply.GetTokens(),
 		func(t *choirv1.TokenStatus) bool { return t.Id == id })
 }
 
-// What one coordinator has acknowledged every other one tells, at once.
+// A write that one coordinator has acknowledged is immediately visible at all the others.
 func TestEveryCoordinatorTellsWhatWasAcknowledged(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -93,8 +93,8 @@ func TestEveryCoordinatorTellsWhatWasAcknowledged(t *testing.T) {
 	})
 }
 
-// A coordinator whose disk takes nothing never answers with what it knew before; it sends everybody
-// to the others, says so, and answers again when the disk does.
+// A coordinator whose disk rejects writes never serves stale data. It reports the problem, sends
+// all callers to the other coordinators, and serves requests again when the disk recovers.
 func TestCoordinatorThatIsBehindAnswersNobody(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -114,7 +114,7 @@ func TestCoordinatorThatIsBehindAnswersNobody(t *testing.T) {
 			t.Fatal(err)
 		}
 		client, polled := node.at(behind), make(chan error, 1)
-		done := &choirv1.RoundKey{Job: "job", Round: 9} // it takes no task
+		done := &choirv1.RoundKey{Job: "job", Round: 9} // so that the poll returns no task
 		go func() {
 			_, err := client.Poll(f.ctx(), &choirv1.PollRequest{Roster: 1, Done: done, WaitMs: 30_000})
 			polled <- err
@@ -140,7 +140,7 @@ func TestCoordinatorThatIsBehindAnswersNobody(t *testing.T) {
 		if err := <-polled; status.Code(err) != codes.Unavailable {
 			t.Errorf("the poll that waited there ended with %v", err)
 		}
-		for { // the round that opened before may still come
+		for { // the stream may still deliver the round that opened earlier
 			if _, err = watch.Recv(); err != nil {
 				break
 			}
@@ -210,14 +210,14 @@ func TestCoordinatorThatIsBehindAnswersNobody(t *testing.T) {
 	})
 }
 
-// Without a majority nobody is told what may be old, but the status for those who ask for it, which
-// names no leader.
+// Without a majority, calls fail rather than return possibly stale data. The exception is an
+// explicit request for the unconfirmed status, which names no leader.
 func TestWithoutMajority(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 3)
 		node := f.enrol("a")[0]
-		leader := f.leader() // what it knew before counts for nothing
+		leader := f.leader() // having been the leader must make no difference
 		f.kill(f.other(leader))
 		f.kill(f.other(leader))
 		operators := f.operatorsAt(leader)
@@ -250,7 +250,7 @@ func TestWithoutMajority(t *testing.T) {
 	})
 }
 
-// When no disk takes a write, nobody leads. The status names the disks as the cause.
+// If all disks reject writes, there is no leader. The status names the disks as the cause.
 func TestStatusNamesDisksWithoutALeader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -274,8 +274,8 @@ func TestStatusNamesDisksWithoutALeader(t *testing.T) {
 	})
 }
 
-// A coordinator that has just started knows neither members nor tokens. It must not say that they
-// do not exist, and it answers as soon as it has applied its log.
+// A coordinator that has just started has not loaded its members or tokens yet. It must not report
+// that they do not exist, and it responds as soon as it has applied its log.
 func TestStartingCoordinatorDeniesNobody(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -306,7 +306,7 @@ func TestStartingCoordinatorDeniesNobody(t *testing.T) {
 	})
 }
 
-// A call that waits for the log to be applied is judged by that log.
+// A call that waits for the log to be applied is authorised against the resulting state.
 func TestStartingCoordinatorHeedsRevocations(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// takeNothing makes the disk of a coordinator refuse blobs, and blobs only: a file is where their
-// directory was. The function it returns makes room again.
+// takeNothing makes a coordinator's blob writes fail, without affecting other writes, by replacing
+// the blob directory with a file. The returned function restores the directory.
 func (f *testFederation) takeNothing(name string) (again func()) {
 	f.t.Helper()
 	dir := filepath.Join(f.member(name).cfg.Dir, "blobs")
@@ -32,9 +32,9 @@ func (f *testFederation) takeNothing(name string) (again func()) {
 	}
 }
 
-// A leader whose disk takes no models hands leadership on in the midst of a round, and another one
-// ends that round: the same attempt, with all updates. It says that it is not ready until there is
-// room again, and then has the model, too.
+// A leader that cannot store a model transfers leadership in the middle of a round. The new leader
+// finishes the same attempt with all updates. The old leader reports that it is not ready until it
+// has disk space again, and then fetches the model.
 func TestLeaderWithoutRoomHandsOn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

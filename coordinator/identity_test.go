@@ -16,8 +16,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// founded returns a founder's directory. It has no listener and no dialer, so a coordinator that
-// runs on it uses real sockets, as a deployed one does.
+// founded returns the setup of an initial coordinator. It has no listener and no dialer, so the
+// coordinator uses real sockets, as in production.
 func founded(t testing.TB) (*seal.Root, Config, Deps) {
 	t.Helper()
 	f := newFederation(t, loopback{t})
@@ -26,8 +26,8 @@ func founded(t testing.TB) (*seal.Root, Config, Deps) {
 	return f.root, cfg, deps
 }
 
-// A directory that Found has furnished is a coordinator: run twice in a row it stays the same one.
-// It runs in real time, as the coordinator opens and frees a real port by itself.
+// A coordinator can run from a directory that Found initialised, and keeps its identity across
+// restarts. The test runs in real time because the coordinator opens and closes a real port.
 func TestFoundedCoordinatorRuns(t *testing.T) {
 	t.Parallel()
 	_, cfg, deps := founded(t)
@@ -100,7 +100,7 @@ func TestSecondProcessIsRefused(t *testing.T) {
 	}
 }
 
-// The private keys are sealed: the file names nothing in clear.
+// The private keys are sealed: the identity file contains no plaintext.
 func TestIdentityIsSealed(t *testing.T) {
 	t.Parallel()
 	_, cfg, deps := founded(t)
@@ -123,9 +123,9 @@ func TestIdentityIsSealed(t *testing.T) {
 	}
 }
 
-// Without its log a coordinator does not start: it would have forgotten its votes. An interrupted
-// founding, which left an empty log and no identity, is done again; a log that was used is not
-// taken over.
+// A coordinator does not start without its Raft log, because it would have lost its votes. An
+// interrupted bootstrap, which left an empty log and no identity, can be repeated. A log that has
+// been used is never adopted by a new bootstrap.
 func TestLostRaftLogIsRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -158,8 +158,8 @@ func TestLostRaftLogIsRefused(t *testing.T) {
 	})
 }
 
-// A coordinator whose data key is gone makes no other beside what the lost one sealed, and says
-// what is left to do.
+// If the data key is missing but files sealed with it exist, the coordinator does not create a new
+// key. The error explains how to recover.
 func TestLostDataKeyIsNotReplaced(t *testing.T) {
 	t.Parallel()
 	root, cfg, deps := founded(t)
@@ -167,7 +167,7 @@ func TestLostDataKeyIsNotReplaced(t *testing.T) {
 	if err := os.Remove(key); err != nil {
 		t.Fatal(err)
 	}
-	for _, file := range []string{"identity", "raft.db"} { // each alone is enough
+	for _, file := range []string{"identity", "raft.db"} { // either file is enough to cause the error
 		path := filepath.Join(cfg.Dir, file)
 		_, err := New(cfg, deps)
 		if file != "identity" {

@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Counters are there before what they count happens: Prometheus sees no increase in one that begins
-// with 1.
+// Counters are exported before their first event, because Prometheus sees no increase in a counter
+// whose first sample is 1.
 func TestCountersBeginAtZero(t *testing.T) {
 	w := httptest.NewRecorder()
 	promhttp.HandlerFor(newMetrics().registry, promhttp.HandlerOpts{}).ServeHTTP(w,

@@ -9,7 +9,8 @@ import (
 	"choir.example/coordinator/internal/rounds"
 )
 
-// When nodes were heard survives a full stop: they are known to be away until they call.
+// The times at which nodes were last seen survive a full shutdown. After a restart the nodes are
+// listed as absent until they call.
 func TestCoordinatorRemembersNodes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// control does with a job what an operator asks.
+// control applies an operator's action to a job.
 func (f *testFederation) control(job, action string, rounds uint64) error {
 	f.t.Helper()
 	_, err := f.operators().ControlJob(f.ctx(),
@@ -23,12 +23,12 @@ func (f *testFederation) control(job, action string, rounds uint64) error {
 	return err
 }
 
-// work answers every task of a node, honestly, until done says so.
+// work completes every task of a node correctly until done returns true.
 func (n *testNode) work(coordinator string, done func() bool) {
 	n.f.t.Helper()
 	finished := map[string]*choirv1.RoundKey{}
 	client := n.at(coordinator)
-	for ; !done(); time.Sleep(pollPause) { // without it a whole job would take no time
+	for ; !done(); time.Sleep(pollPause) { // without the pause a whole job would take no virtual time
 		req := &choirv1.PollRequest{Roster: 1, WaitMs: 100, Protocol: n.speaks}
 		for _, k := range finished {
 			req.Finished = append(req.Finished, k)
@@ -53,7 +53,7 @@ func (n *testNode) work(coordinator string, done func() bool) {
 	}
 }
 
-// Two jobs over one fleet run at the same time; one is paused at a clean point, goes on, is stopped
+// Two jobs run concurrently on one fleet. One of them is paused at a safe point, resumed, stopped
 // and continued.
 func TestJobsAreControlled(t *testing.T) {
 	t.Parallel()
@@ -116,8 +116,8 @@ func TestJobsAreControlled(t *testing.T) {
 	})
 }
 
-// With more nodes invited than wanted, the round goes on without the last; it gets a signed no, and
-// no incident.
+// If more nodes are invited than the goal, the round continues without the last one. That node gets
+// a signed refusal, and no incident is recorded.
 func TestLateNodeOfAnOverselectedRound(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -126,7 +126,8 @@ func TestLateNodeOfAnOverselectedRound(t *testing.T) {
 		spec := testJob(t, 2)
 		spec.Goal, spec.OverSelectionPercent = 2, 50
 		for _, n := range nodes {
-			// a round opens with as many as it wants, and invites more of those who are there
+			// Poll first: a round opens as soon as it has enough nodes for its goal, and
+			// over-selects only among the nodes that are present.
 			n.look("c1")
 		}
 		f.submit(spec)
@@ -147,7 +148,7 @@ func TestLateNodeOfAnOverselectedRound(t *testing.T) {
 	})
 }
 
-// A job waits for nodes with the right labels, without a word in the log.
+// A job waits for nodes with the required labels, and writes nothing to the log while it waits.
 func TestJobWaitsForEligibleNodes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -157,7 +158,7 @@ func TestJobWaitsForEligibleNodes(t *testing.T) {
 		spec.Where = []*choirv1.LabelMatch{{Label: "region", Values: []string{"north", "west"}}}
 		spec.WaitMs = 50
 		f.submit(spec)
-		for range 5 { // the leader looks again with every poll
+		for range 5 { // the leader checks again on every poll
 			if reply, err := plain[0].at("c1").Poll(f.ctx(),
 				&choirv1.PollRequest{Roster: 1, Done: plain[0].done, WaitMs: 100}); err != nil ||
 				reply.Task != nil {
@@ -185,7 +186,7 @@ func TestJobWaitsForEligibleNodes(t *testing.T) {
 	})
 }
 
-// Jobs take turns: whoever a node has worked for least lately comes first.
+// Jobs take turns: a node first gets the job that it has recently worked for the least.
 func TestJobsComeByTurn(t *testing.T) {
 	jobs := map[string]*state.Job{"a": nil, "b": nil, "c": nil, "d": nil}
 	finished := []*choirv1.RoundKey{{Job: "c", Round: 1}, {Job: "a", Round: 4}, {Job: "a", Round: 4},

@@ -14,8 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Only a job that no log entry holds has its schema in a blob. That blob is live, also after the
-// job's end, so it is kept, repaired and backed up.
+// A job's schema is stored in a blob only if the job does not fit in a log entry. That blob stays
+// live even after the job ends, so it is kept, repaired and backed up.
 func TestLargeSchemaIsALiveBlob(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -27,16 +27,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// thousandRounds is the age of the coordinator in TestYears. The documented test has 100.
+// thousandRounds is the number of rounds, in thousands, that the coordinator in TestYears has run.
+// The documented test uses 100.
 func thousandRounds() int { return tier.Size(5) }
 
-// inYears names the directory and address of the coordinator that a child process of TestYears
-// starts.
+// inYears is the environment variable that passes the coordinator's directory and address to a
+// child process of TestYears.
 const inYears = "CHOIR_TEST_YEARS"
 
-// A coordinator that has seen 100,000 rounds of 1,000 jobs with 10,000 nodes is ready within 10
-// seconds of its start, writes snapshots of less than 100 MB, and never takes more than 700 MB of
-// memory. With fewer rounds it takes less: 100 MB, and 6 for each thousand. The time is real.
+// A coordinator that has run 100,000 rounds of 1,000 jobs with 10,000 nodes is ready within 10
+// seconds of starting, writes snapshots of less than 100 MB, and never uses more than 700 MB of
+// memory. With fewer rounds the memory limit is 100 MB plus 6 MB per thousand rounds. The test runs
+// in real time.
 func TestYears(t *testing.T) {
 	tier.Limits.Require(t)
 	if at := os.Getenv(inYears); at != "" {
@@ -59,7 +61,7 @@ func TestYears(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// without it the coordinator is not ready
+	// The coordinator is not ready without this blob.
 	model, err := c.blobs.Put([]byte("the last model of every job"))
 	if err != nil {
 		t.Fatal(err)
@@ -85,8 +87,8 @@ func TestYears(t *testing.T) {
 	}
 }
 
-// aged is a state after so many thousands of rounds: for each thousand ten jobs of 100 rounds that
-// have finished, and 100 nodes.
+// aged returns the state after the given number of thousands of rounds. Each thousand adds ten
+// finished jobs of 100 rounds, and 100 nodes.
 func aged(young *state.State, thousands int) *state.State {
 	s := *young
 	s.Protocol, s.Nodes, s.Jobs = protocol.Current, map[string]state.Node{}, maps.Clone(young.Jobs)
@@ -117,7 +119,7 @@ func aged(young *state.State, thousands int) *state.State {
 
 func digestOf(parts ...any) state.Digest { return sha256.Sum256([]byte(fmt.Sprint(parts...))) }
 
-// roundOf is a closed training round with four updates in one batch.
+// roundOf returns a closed training round with four updates in one batch.
 func roundOf(job string, number uint64, cohort [4]string) *state.Round {
 	batch := state.Batch{ID: digestOf(job, number, "batch"), Sum: digestOf(job, number, "sum"),
 		Coordinator: "c1", Nodes: cohort[:], Weight: 4000, Index: 5 * number, Term: 2}
@@ -139,7 +141,7 @@ func roundOf(job string, number uint64, cohort [4]string) *state.Round {
 	return r
 }
 
-// recordsOf is what the audit log says of a round.
+// recordsOf returns the audit records of a round.
 func recordsOf(job string, r *state.Round) []audit.Record {
 	accepted := &audit.BatchAccepted{Job: job, Round: r.Number, Attempt: 1, Batch: r.Batches[0].ID,
 		Sum: r.Sum, Coordinator: "c1"}
@@ -158,8 +160,8 @@ func recordsOf(job string, r *state.Round) []audit.Record {
 	}
 }
 
-// liveOn starts the coordinator that has seen years in a process of its own, has it write a
-// snapshot, and measures.
+// liveOn runs in a child process. It starts the coordinator with the long history, makes it write a
+// snapshot, and takes the measurements.
 func liveOn(t *testing.T, at string) {
 	dir, address, _ := strings.Cut(at, " ")
 	cfg, deps := newFederation(t, loopback{t}).configure(filepath.Base(dir))
@@ -207,7 +209,7 @@ func liveOn(t *testing.T, at string) {
 	t.Logf("%d thousand rounds: started in %v, snapshot %d MB, memory %d MB at the start, %d MB at most", thousandRounds(), took, metas[0].Size>>20, begun>>20, peak>>20)
 }
 
-// peakMemory is the most that this process has had in memory, in bytes.
+// peakMemory returns the peak memory usage of this process, in bytes.
 func peakMemory(t *testing.T) int64 {
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {

@@ -6,6 +6,6 @@ import (
 	"choir.example/internal/testutil/leak"
 )
 
-// A federation in virtual time seldom fills a processor, so more tests run at once than there are
-// processors. What a coordinator starts ends with it: after all tests no goroutine is left.
+// A federation in virtual time rarely saturates a processor, so TestMain runs more tests in
+// parallel than there are processors. It also checks that no goroutine has leaked after all tests.
 func TestMain(m *testing.M) { leak.Main(m, 8) }

@@ -32,7 +32,7 @@ import (
 
 var errBroken = errors.New("it is broken")
 
-// at waits until the job's open round has a number and a step.
+// at waits until the job's open round has the given number and is at the given step.
 func (f *maskedFleet) at(number uint64, step choirv1.Step) *state.Round {
 	f.t.Helper()
 	return f.until(step.String(), func(j *state.Job) bool {
@@ -41,7 +41,7 @@ func (f *maskedFleet) at(number uint64, step choirv1.Step) *state.Round {
 	}).Active()
 }
 
-// says fails the test unless a text has all the words.
+// says fails the test unless text contains all the given words.
 func says(t *testing.T, text string, words ...string) {
 	t.Helper()
 	for _, w := range words {
@@ -61,8 +61,8 @@ func (f *maskedFleet) counts(line string) {
 	}
 }
 
-// With a node lost, the others reveal its mask key. If its update counted as well, they would
-// reveal its own mask too, and the update could be read.
+// When a node drops out, the others reveal its mask key. If its update were counted as well, they
+// would also reveal its self mask, and the update could be read.
 func TestGuardInputAfterTheCut(t *testing.T) {
 	withMaskedFleet(t, 1, 5, func(t *testing.T, f *maskedFleet) {
 		late := f.nodes[4]
@@ -83,7 +83,7 @@ func TestGuardInputAfterTheCut(t *testing.T) {
 		f.nodes[0].before = func(s *maskedSession, step choirv1.Step, _ []byte) error {
 			if s.task.Key.Round == 2 && step == confirmStep {
 				told = s.prepared.Set()
-				time.Sleep(time.Second) // the late update arrives meanwhile
+				time.Sleep(time.Second) // the late update arrives during this time
 			}
 			return nil
 		}
@@ -98,8 +98,8 @@ func TestGuardInputAfterTheCut(t *testing.T) {
 	})
 }
 
-// A receipt does not mean counted. Nodes of a group that was left out must drop what they keep for
-// the next round, as SCAFFOLD's control variates would drift otherwise.
+// A receipt does not guarantee that an update was counted. Nodes in an excluded group must discard
+// the state that they keep for the next round; otherwise SCAFFOLD's control variates would drift.
 func TestGuardRoundEndIsPerNode(t *testing.T) {
 	withMaskedFleet(t, 1, 6, func(t *testing.T, f *maskedFleet) {
 		pin(f.nodes[:3]...)
@@ -125,7 +125,7 @@ func TestGuardRoundEndIsPerNode(t *testing.T) {
 	})
 }
 
-// spoil changes a share in an answer, and signs that as the node would.
+// spoil corrupts a share in a response and signs the result as the node would.
 func (s *maskedSession) spoil(answer []byte) {
 	const domain = "choir secagg 1 "
 	view, shares := s.prepared.Encode()[1:33], answer[:len(answer)-ed25519.SignatureSize]
@@ -136,7 +136,8 @@ func (s *maskedSession) spoil(answer []byte) {
 		ed25519.Sign(s.cred.Key, slices.Concat([]byte(domain+"answer\x00"), outcome[:], shares)))
 }
 
-// A wrong share is named, and replaced by one that comes later. A wrong mask costs its group only.
+// A wrong share is attributed to its sender and replaced by a share that arrives later. A wrong
+// mask makes only its own group fail.
 func TestGuardBrokenNodes(t *testing.T) {
 	withMaskedFleet(t, 1, 7, func(t *testing.T, f *maskedFleet) {
 		pin(f.nodes[:4]...)
@@ -177,9 +178,10 @@ func TestGuardBrokenNodes(t *testing.T) {
 	})
 }
 
-// Three nodes that pin each other would all decline a group with a stranger under the job's
-// threshold. Status names a node that demands too much and an older one, and says why the only node
-// with validation rows reports nothing.
+// Three nodes that pin each other would all decline a group that includes an unpinned node if it
+// used the job's threshold, so the group gets a higher one. The status names a node whose
+// requirements are too strict and a node that is too old. It also explains why the only node with
+// validation rows reports no metrics.
 func TestGuardPinsSurviveANewcomer(t *testing.T) {
 	withMaskedFleet(t, 1, 6, func(t *testing.T, f *maskedFleet) {
 		pin(f.nodes[:3]...)
@@ -201,8 +203,8 @@ func TestGuardPinsSurviveANewcomer(t *testing.T) {
 	})
 }
 
-// The others could do the round again without a node that has unmasked it, and the difference of
-// the two sums would be its update.
+// After a restore, the other nodes could repeat a round without a node that has already unmasked
+// it. The difference of the two sums would reveal that node's update.
 func TestGuardRestoreSkipsUsedRounds(t *testing.T) {
 	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 4, func(t *testing.T, f *maskedFleet) {
@@ -235,8 +237,9 @@ func TestGuardRestoreSkipsUsedRounds(t *testing.T) {
 	})
 }
 
-// Statistics would repeat, so their round waits for the missing share; a training round is void.
-// While a round is open its blobs are live and hidden from nodes; afterwards they are deleted.
+// If a share is missing, a statistics round waits for it, because a retry would sum the same values
+// again. A training round becomes void instead. While a round is open, its blobs are live and
+// hidden from nodes; afterwards they are deleted.
 func TestMaskedRoundWaitsOrIsVoid(t *testing.T) {
 	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
@@ -286,7 +289,7 @@ func TestStopEndsAWaitingRound(t *testing.T) {
 		fails(0, unmaskStep, errVanish, f.nodes[2])
 		f.begin(maskedJob(t, 1, logistic))
 		f.at(0, unmaskStep)
-		time.Sleep(time.Minute) // until then the node may come back
+		time.Sleep(time.Minute) // the node may still come back during this time
 		if err := f.control("job", state.ActionStop, 0); err != nil {
 			t.Fatal(err)
 		}
@@ -298,8 +301,8 @@ func TestStopEndsAWaitingRound(t *testing.T) {
 	})
 }
 
-// A member of a fixed group that fails costs the job no attempts, and while it is away none is
-// made.
+// The failure of a fixed group's member does not use up the job's attempts, and no attempt starts
+// while the member is absent.
 func TestFixedGroupIsAwaited(t *testing.T) {
 	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 5, func(t *testing.T, f *maskedFleet) {
@@ -329,7 +332,8 @@ func TestFixedGroupIsAwaited(t *testing.T) {
 	})
 }
 
-// A member that never confirms costs no attempts either, so only pauses bound the log.
+// A member that never confirms does not use up attempts either, so only the backoff between
+// attempts limits the growth of the log.
 func TestAttemptsOfAFixedGroupSlowDown(t *testing.T) {
 	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
@@ -343,7 +347,7 @@ func TestAttemptsOfAFixedGroupSlowDown(t *testing.T) {
 	})
 }
 
-// When all survivors have answered, no share can replace a wrong one.
+// Once all survivors have responded, there is no spare share to replace a wrong one.
 func TestWrongShareWithoutASpareEndsTheWait(t *testing.T) {
 	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
 		f.nodes[0].before = func(s *maskedSession, step choirv1.Step, msg []byte) error {
@@ -360,7 +364,7 @@ func TestWrongShareWithoutASpareEndsTheWait(t *testing.T) {
 	})
 }
 
-// Each round loses its leader in another step, while that waits for one more answer.
+// In each round the leader is killed during a different step, while it waits for one more response.
 func TestMaskedRoundsOutliveTheirLeaders(t *testing.T) {
 	tier.Long.Require(t)
 	withMaskedFleet(t, 3, 3, func(t *testing.T, f *maskedFleet) {
@@ -375,7 +379,7 @@ func TestMaskedRoundsOutliveTheirLeaders(t *testing.T) {
 		for step := keysStep; step <= unmaskStep; step++ {
 			round := uint64(step)
 			f.at(round, step)
-			time.Sleep(20 * time.Second) // the coordinator that was killed last is back
+			time.Sleep(20 * time.Second) // let the last killed coordinator come back
 			old, began := f.kill(f.leader()), time.Now()
 			killed.Store(round)
 			f.until("the close", func(j *state.Job) bool { return j.Closed(round) != nil })
@@ -392,7 +396,8 @@ func TestMaskedRoundsOutliveTheirLeaders(t *testing.T) {
 	})
 }
 
-// No step waits for a timer on fast lines. A node whose line becomes slow stays in all rounds.
+// On fast connections no step waits for a timeout. A node whose connection becomes slow still
+// participates in all rounds.
 func TestMaskedRoundsFollowTheLines(t *testing.T) {
 	tier.Long.Require(t)
 	withMaskedFleet(t, 3, tier.Size(10), func(t *testing.T, f *maskedFleet) {
@@ -419,7 +424,7 @@ func TestMaskedRoundsFollowTheLines(t *testing.T) {
 	})
 }
 
-// In each round a tenth of the nodes is switched off, each before another step.
+// In each round a tenth of the nodes are switched off, each before a different step.
 func TestMaskedFleetVanishes(t *testing.T) {
 	tier.Long.Require(t)
 	const rounds = 4
@@ -450,8 +455,8 @@ func TestMaskedFleetVanishes(t *testing.T) {
 	})
 }
 
-// Neither a node nor a coordinator gets anything into a round but a member's own signed message. A
-// node that restarts before the groups are fixed takes part with its new keys.
+// A round accepts only a member's own signed messages, whether a node or a coordinator delivers
+// them. A node that restarts before the groups are fixed participates with its new keys.
 func TestExchangeRefusesGarbage(t *testing.T) {
 	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
 		c, sender := f.member("c1").Coordinator, f.nodes[0]
@@ -491,7 +496,8 @@ func TestExchangeRefusesGarbage(t *testing.T) {
 				{Node: "n00", Request: &choirv1.ExchangeRequest{Key: key, Step: unmaskStep, Message: msg}},
 				{Request: &choirv1.ExchangeRequest{Key: &choirv1.RoundKey{}, Step: step, Message: msg}},
 			} {
-				_, _ = relaysService{Coordinator: c}.Relay(f.ctx(), req) // the sum shows that none counts
+				// the final sum shows that none of these was counted
+				_, _ = relaysService{Coordinator: c}.Relay(f.ctx(), req)
 			}
 			_, err := own.Exchange(f.ctx(), &choirv1.ExchangeRequest{Key: key, Step: step,
 				Message: s.otherKeys(t, 2)})
@@ -504,7 +510,7 @@ func TestExchangeRefusesGarbage(t *testing.T) {
 			return nil
 		}
 		spec := maskedJob(t, 1, logistic)
-		spec.Protocol = protocol.V2 // coordinators that speak only this would take it for a plain job
+		spec.Protocol = protocol.V2 // coordinators limited to V2 would treat the job as unmasked
 		_, err := f.operators().SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Spec: spec})
 		if err == nil {
 			t.Fatal("a masked job was accepted under protocol 2")
@@ -518,7 +524,8 @@ func TestExchangeRefusesGarbage(t *testing.T) {
 	})
 }
 
-// wantSentElsewhere sends shares that are sealed only to another coordinator. That is no offence.
+// wantSentElsewhere sends shares that are sealed only to another coordinator. It checks that they
+// are redirected rather than treated as misbehaviour.
 func (f *maskedFleet) wantSentElsewhere(client choirv1.MaskingClient, key *choirv1.RoundKey) {
 	other, err := seal.NewEpochKey(1)
 	var sealed []byte
@@ -534,7 +541,8 @@ func (f *maskedFleet) wantSentElsewhere(client choirv1.MaskingClient, key *choir
 	}
 }
 
-// otherKeys returns valid keys of the node for its attempt, which announce a weight.
+// otherKeys returns a different, valid keys message for the node's attempt, which announces the
+// given weight.
 func (s *maskedSession) otherKeys(t *testing.T, weight uint64) []byte {
 	node, err := secagg.NewNode(secagg.Config{Key: s.cred.Key, Work: jobspec.WorkDigest(s.task),
 		Weight: weight, Job: secagg.Terms{HideAmong: 2, Colluders: 1}}, s.f.member("c1").deps.Rand)

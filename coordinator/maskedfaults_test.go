@@ -36,7 +36,7 @@ func (n *maskedNode) holdAt(round uint64, at choirv1.Step) (release func()) {
 	return func() { released.Store(true) }
 }
 
-// spoils makes a node's masked update of a round wrong, and its probes.
+// spoils corrupts a node's masked update in the given round, and also its probes.
 func (n *maskedNode) spoils(round uint64) {
 	n.miscomputes = true
 	n.before = func(s *maskedSession, step choirv1.Step, msg []byte) error {
@@ -47,7 +47,7 @@ func (n *maskedNode) spoils(round uint64) {
 	}
 }
 
-// The next leader gets the probes again. Statistics cannot be summed twice, so the job fails.
+// The next leader receives the probes again. Statistics cannot be summed twice, so the job fails.
 func TestProbesOutliveTheirLeader(t *testing.T) {
 	tier.Long.Require(t)
 	withMaskedFleet(t, 3, 3, func(t *testing.T, f *maskedFleet) {
@@ -77,7 +77,8 @@ func TestProbesOutliveTheirLeader(t *testing.T) {
 	})
 }
 
-// misdeal makes member 0 deal itself a share that is not on its polynomial, and answer with it.
+// misdeal makes member 0 deal itself a share that is not on its polynomial, and return that share
+// in the unmask step.
 func (s *maskedSession) misdeal(step choirv1.Step, msg []byte) error {
 	const domain = "choir secagg 1 "
 	share := make([]byte, 32)
@@ -100,12 +101,13 @@ func (s *maskedSession) misdeal(step choirv1.Step, msg []byte) error {
 			ed25519.Sign(s.cred.Key, slices.Concat([]byte(domain+"shares\x00"), setup[:], entries)))
 	case unmaskStep:
 		copy(msg, share)
-		s.spoil(msg) // which makes it 1
+		s.spoil(msg) // this changes the share to 1
 	}
 	return nil
 }
 
-// A wrong dealer costs its group one round. It is named, and invited no more.
+// A node that deals wrong shares makes its group fail for one round. It is identified and not
+// invited again.
 func TestWrongDealerIsNamedAndLeftOut(t *testing.T) {
 	withMaskedFleet(t, 1, 4, func(t *testing.T, f *maskedFleet) {
 		f.nodes[0].before = func(s *maskedSession, step choirv1.Step, msg []byte) error {
@@ -133,7 +135,8 @@ func TestWrongDealerIsNamedAndLeftOut(t *testing.T) {
 	})
 }
 
-// An officer need not wait for the missing node, and its late answer unmasks nothing.
+// An officer can halt a round that is waiting for a missing node. The node's late response then
+// unmasks nothing.
 func TestHaltEndsAWaitingRound(t *testing.T) {
 	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
@@ -167,7 +170,8 @@ func TestHaltEndsAWaitingRound(t *testing.T) {
 	})
 }
 
-// expect tells the nodes, before they start, of a coordinator that the result lets join.
+// expect gives the nodes the address of a future coordinator, and must be called before they start.
+// The returned function makes that coordinator join.
 func (f *maskedFleet) expect(name string) (join func()) {
 	cfg, deps := f.configure(name)
 	f.voters = append(f.voters, cluster.Voter{Name: name, Address: cfg.Address})
@@ -194,8 +198,9 @@ func (f *maskedFleet) retire(name string) {
 	<-f.kill(name).done
 }
 
-// The leader is replaced while it waits for one more answer. The newcomer cannot open what nodes
-// seal in that round, so it may cost an attempt, but never after the charge.
+// The leader is replaced while it waits for one more response. The new coordinator cannot decrypt
+// what nodes seal in that round, so an attempt may be lost, but never after the budget has been
+// charged.
 func TestLeaderReplacedInEachStep(t *testing.T) {
 	tier.Long.Require(t)
 	for step := keysStep; step <= unmaskStep; step++ {
@@ -220,8 +225,8 @@ func TestLeaderReplacedInEachStep(t *testing.T) {
 	}
 }
 
-// Shares are sealed to the coordinators of the round's beginning. Without the last of them a round
-// would wait for ever, so that one stays until the round is over.
+// Shares are sealed to the coordinators that existed when the round started. Without any of them
+// the round would wait forever, so the last one cannot be removed until the round is over.
 func TestLastOpenerOfARoundStays(t *testing.T) {
 	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
@@ -230,7 +235,8 @@ func TestLastOpenerOfARoundStays(t *testing.T) {
 		f.at(0, unmaskStep)
 		join()
 		err := f.remove("c1")
-		raced := f.member("c1").proposer.Commit(f.ctx(), &choirv1.Command{ // checked before the charge
+		// as if the removal had been checked before the charge
+		raced := f.member("c1").proposer.Commit(f.ctx(), &choirv1.Command{
 			Body: &choirv1.Command_RemoveCoordinator{
 				RemoveCoordinator: &choirv1.RemoveCoordinator{Name: "c1"}}}, nil)
 		release()

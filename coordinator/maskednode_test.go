@@ -43,17 +43,18 @@ const (
 	probeStep   = choirv1.Step_STEP_PROBE
 )
 
-// maskedFleet is a federation in virtual time, and nodes that speak the masked protocol over its
-// wire. They train nothing and remember nothing, and a test may change whatever they send.
+// maskedFleet is a federation in virtual time, with nodes that run the secure aggregation protocol
+// over its network. The nodes do not train and store no state, and a test may change any message
+// that they send.
 type maskedFleet struct {
 	*testFederation
 	nodes []*maskedNode
-	end   context.Context // of the nodes
+	end   context.Context // the nodes stop when this context is done
 	all   sync.WaitGroup
 
 	mu    sync.Mutex // guards the fields below
 	held  map[sentBy]*updatecodec.PendingUpdate
-	ended map[sentBy]string // reason with which a session was over
+	ended map[sentBy]string // the reason why each session ended
 }
 
 type sentBy struct {
@@ -66,17 +67,18 @@ type maskedNode struct {
 	fleet  *maskedFleet
 	demand secagg.Demand
 	line   slowline.Link
-	// it says that it has validation rows
+	// validates makes the node claim to have validation rows.
 	validates bool
-	// it announces an evaluation for its set, and sends none
+	// withholds makes the node announce an evaluation for its set but not send one.
 	withholds bool
-	// its probes are wrong
+	// miscomputes makes the node send wrong probes.
 	miscomputes bool
-	// before gets each message, which it may change. If it returns an error, the node gives up the
-	// attempt: it declines, unless the error is errSilent or errVanish.
+	// before is called with each message and may change it. If it returns an error, the node
+	// abandons the attempt. The node then declines the task, unless the error is errSilent or
+	// errVanish.
 	before func(s *maskedSession, step choirv1.Step, msg []byte) error
 	conns  []*grpc.ClientConn
-	at     int // index of the coordinator that it calls
+	at     int // index of the coordinator that the node calls
 }
 
 var (
@@ -86,7 +88,8 @@ var (
 	errOver   = errors.New("the attempt is over")
 )
 
-// withMaskedFleet runs a test in a bubble, with nodes named n00, n01, … that wait for start.
+// withMaskedFleet runs a test in a synctest bubble, with nodes n00, n01, … that have not been
+// started yet.
 func withMaskedFleet(t *testing.T, coordinators, nodes int, test func(*testing.T, *maskedFleet)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -109,7 +112,7 @@ func withMaskedFleet(t *testing.T, coordinators, nodes int, test func(*testing.T
 	})
 }
 
-// maskedJob is a job of the toy schema with masks, which publishes nothing.
+// maskedJob returns a masked job for the toy schema that publishes nothing.
 func maskedJob(t testing.TB, rounds uint64, a model.Architecture) *choirv1.JobSpec {
 	spec := testJob(t, rounds)
 	var err error
@@ -134,7 +137,7 @@ func pin(nodes ...*maskedNode) {
 	}
 }
 
-// fails makes nodes give up at a step of a round.
+// fails makes the given nodes abandon a round at the given step.
 func fails(round uint64, at choirv1.Step, how error, nodes ...*maskedNode) {
 	for _, n := range nodes {
 		n.before = func(s *maskedSession, step choirv1.Step, _ []byte) error {
@@ -155,7 +158,7 @@ func (f *maskedFleet) begin(spec *choirv1.JobSpec) {
 	f.submit(spec)
 }
 
-// until waits for a state of the job.
+// until waits until the job satisfies a condition.
 func (f *maskedFleet) until(what string, holds func(*state.Job) bool) *state.Job {
 	f.t.Helper()
 	for end := time.Now().Add(20 * time.Minute); time.Now().Before(end); {
@@ -168,7 +171,8 @@ func (f *maskedFleet) until(what string, holds func(*state.Job) bool) *state.Job
 	return nil
 }
 
-// finished waits until the job has finished, and the nodes have heard how its last round ended.
+// finished waits until the job has finished and the nodes have received the outcome of its last
+// round.
 func (f *maskedFleet) finished() *state.Job {
 	f.t.Helper()
 	j := f.until("the job's end", (*state.Job).Ended)
@@ -179,8 +183,8 @@ func (f *maskedFleet) finished() *state.Job {
 	return j
 }
 
-// sums checks that a round closed at its first attempt, with the sum that some groups of nodes give
-// without masks.
+// sums checks that a round closed at its first attempt, and that its sum equals the sum of the
+// given groups' unmasked updates.
 func (f *maskedFleet) sums(j *state.Job, number uint64, groups ...[]*maskedNode) {
 	f.t.Helper()
 	r := j.Closed(number)
@@ -211,7 +215,7 @@ func (f *maskedFleet) sums(j *state.Job, number uint64, groups ...[]*maskedNode)
 	}
 }
 
-// reason returns why a node's session of a round was over.
+// reason returns the reason why a node's session in a round ended.
 func (f *maskedFleet) reason(n *maskedNode, round uint64) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -225,7 +229,7 @@ func (n *maskedNode) hangUp() {
 	n.conns = nil
 }
 
-// call tries the coordinators in turn until one answers.
+// call tries the coordinators in turn until one responds.
 func (n *maskedNode) call(ctx context.Context, do func(*grpc.ClientConn) error) error {
 	for _, v := range n.f.voters[len(n.conns):] {
 		conn, err := grpc.NewClient("passthrough:///"+v.Address, append(rpc.ClientOptions(),
@@ -280,12 +284,12 @@ func (n *maskedNode) live(ctx context.Context) {
 	}
 }
 
-// maskedSession is a node's part in one attempt.
+// maskedSession holds a node's state in one attempt.
 type maskedSession struct {
 	*maskedNode
 	task     *choirv1.Task
 	prepared *secagg.Prepared
-	outcome  *choirv1.Outcome // of its upload
+	outcome  *choirv1.Outcome // outcome of the node's upload
 }
 
 func (s *maskedSession) run(ctx context.Context) error {
@@ -339,7 +343,7 @@ func (s *maskedSession) header() fedavg.Header {
 	return h
 }
 
-// work makes an update whose deltas differ from node to node.
+// work creates an update whose deltas differ from node to node.
 func (s *maskedSession) work() (*updatecodec.PendingUpdate, jobspec.Job, error) {
 	job, err := jobspec.Parse(s.task.Job, nil)
 	if err != nil {
@@ -362,7 +366,7 @@ func (s *maskedSession) work() (*updatecodec.PendingUpdate, jobspec.Job, error) 
 	return held, job, err
 }
 
-// send sends the message of a step, and returns the next question.
+// send sends the message of a step and returns the leader's request for the next step.
 func (s *maskedSession) send(
 	ctx context.Context, step choirv1.Step, msg []byte,
 ) (_ []byte, err error) {

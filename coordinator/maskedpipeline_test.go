@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// keysAhead returns keys for an attempt, made during the session's.
+// keysAhead returns a keys message for a future attempt, prepared during this session's attempt.
 func (s *maskedSession) keysAhead(attempt *choirv1.RoundKey) []byte {
 	node, err := secagg.NewNode(secagg.Config{Key: s.cred.Key, Ahead: true, Weight: 2,
 		Work: jobspec.PreparedKeysDigest(s.task, attempt), Job: secagg.Terms{HideAmong: 2, Colluders: 1}},
@@ -30,7 +30,7 @@ func (s *maskedSession) keysAhead(attempt *choirv1.RoundKey) []byte {
 	return node.Keys()
 }
 
-// sendAhead does not wait for a question.
+// sendAhead sends a message for the next attempt without waiting for the leader's next request.
 func (s *maskedSession) sendAhead(
 	ctx context.Context, step choirv1.Step, msg []byte,
 ) (reply *choirv1.ExchangeReply, err error) {
@@ -42,8 +42,8 @@ func (s *maskedSession) sendAhead(
 	return reply, err
 }
 
-// Only keys that are signed for the next attempt are taken ahead, and only if there is one. Groups
-// that have waited through a long pause are not adopted.
+// Keys are accepted in advance only if there is a next attempt and they are signed for it. Prepared
+// groups expire after a long pause.
 func TestMaskedKeysAheadAreCheckedAndExpire(t *testing.T) {
 	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
@@ -55,7 +55,7 @@ func TestMaskedKeysAheadAreCheckedAndExpire(t *testing.T) {
 					return nil
 				}
 				good := s.keysAhead(&choirv1.RoundKey{Job: "job", Round: key.Round + 1, Attempt: 1})
-				if key.Round != 1 { // the statistics, and the last round
+				if key.Round != 1 { // the statistics round and the last round prepare nothing
 					if reply, err := s.sendAhead(f.end, keysStep, good); !reply.GetOver() ||
 						s.task.Next != nil {
 						t.Errorf("round %d prepares %v: %v, %v", key.Round, s.task.Next, reply, err)

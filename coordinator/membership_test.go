@@ -23,7 +23,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// startOnDisk founds a federation as --bootstrap does: its coordinators are directories.
+// startOnDisk creates a federation as --bootstrap does, so its coordinators load their identities
+// from their directories.
 func startOnDisk(t testing.TB) *testFederation {
 	t.Helper()
 	f := newFederation(t, inMemory(t))
@@ -32,7 +33,7 @@ func startOnDisk(t testing.TB) *testFederation {
 	return f
 }
 
-// bootstrap writes the identity of the founder c1 to its directory.
+// bootstrap writes the identity of the initial coordinator c1 to its directory.
 func (f *testFederation) bootstrap() (Config, Deps) {
 	f.t.Helper()
 	cfg, deps := f.configure("c1")
@@ -52,7 +53,7 @@ func (f *testFederation) start(cfg Config, deps Deps) {
 	f.run(&testMember{cfg: cfg, deps: deps})
 }
 
-// again starts a killed or stopped coordinator with the same command.
+// again restarts a killed or stopped coordinator with the same configuration.
 func (f *testFederation) again(m *testMember) {
 	f.t.Helper()
 	if err := <-m.done; err != nil {
@@ -113,7 +114,7 @@ func (f *testFederation) approval(name string) error {
 	return err
 }
 
-// join lets a coordinator in and waits until it has a vote and a key.
+// join adds a coordinator and waits until it is a voter and has an epoch key.
 func (f *testFederation) join(name string) (Config, Deps) {
 	f.t.Helper()
 	cfg, deps := f.configure(name)
@@ -128,7 +129,7 @@ func (f *testFederation) join(name string) (Config, Deps) {
 	return cfg, deps
 }
 
-// voting waits until a coordinator has a vote, and all know its epoch key.
+// voting waits until a coordinator is a voter and all coordinators have its epoch key.
 func (f *testFederation) voting(name string) {
 	f.t.Helper()
 	for _, v := range f.voters {
@@ -157,8 +158,8 @@ func (f *testFederation) remove(name string) error {
 	return errors.New("nobody to ask")
 }
 
-// From one founder to three voters: a round commits, any of the three may die, and it comes back by
-// the same command although its directory knows an older voter list.
+// A federation grows from one coordinator to three voters, and a round commits. Any of the three
+// may then die and restart with the same command, although its directory holds an older voter list.
 func TestCoordinatorsJoin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -168,7 +169,7 @@ func TestCoordinatorsJoin(t *testing.T) {
 		f.submit(testJob(t, 3))
 		nodes := f.enrol("a", "b")
 		f.statistics(nodes)
-		first := f.kill("c1") // the founder; it knew of nobody else when it began
+		first := f.kill("c1") // the initial coordinator, which started without peers
 		rest := f.leader()
 		f.wait(rest, "statistics", func(s *state.State) bool { return s.Jobs["job"].Closed(0) != nil })
 		for i, task := range f.tasks(nodes) {
@@ -197,8 +198,8 @@ func TestCoordinatorsJoin(t *testing.T) {
 	})
 }
 
-// A removed coordinator is cut off, learns it, and its certificate opens nothing any more. A new
-// one, with an empty disk, takes the same name.
+// A removed coordinator is disconnected and detects its removal, and its certificate is no longer
+// accepted. A new coordinator with an empty disk can reuse its name.
 func TestRemovedCoordinatorIsReplaced(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -269,7 +270,7 @@ func TestLeaderIsRemoved(t *testing.T) {
 	})
 }
 
-// Nobody is removed while a live blob would be lost with him.
+// A coordinator cannot be removed while it holds the only copy of a live blob.
 func TestRemovalIsRefusedWhileABlobWouldBeLost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -304,7 +305,7 @@ func TestRemovalIsRefusedWhileABlobWouldBeLost(t *testing.T) {
 	})
 }
 
-// Join says what is wrong.
+// Join returns an error that explains each kind of failure.
 func TestJoinRefuses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -338,7 +339,8 @@ func TestJoinRefuses(t *testing.T) {
 			!strings.Contains(err.Error(), "another key") {
 			t.Errorf("a used token with another key: %v", err)
 		}
-		go func() { joined <- Join(t.Context(), cfg, deps, token) }() // goes on with the keys it has
+		// resumes with the keys that it already created
+		go func() { joined <- Join(t.Context(), cfg, deps, token) }()
 		f.approve("c2")
 		if err := <-joined; err != nil {
 			t.Error(err)
@@ -346,8 +348,8 @@ func TestJoinRefuses(t *testing.T) {
 	})
 }
 
-// Revoking a token withdraws a request that was not approved. Once it has let somebody in, it is
-// refused: it would end nothing.
+// Revoking a token withdraws a join request that has not been approved. Revoking a token that has
+// already admitted someone is rejected, because it would have no effect.
 func TestRevokeUsedToken(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -388,7 +390,7 @@ func TestRevokeUsedToken(t *testing.T) {
 	})
 }
 
-// A newcomer fetches what is live, so that the founder may be lost.
+// A new coordinator fetches all live blobs, so losing the initial coordinator loses no data.
 func TestNewcomerFetchesLiveBlobs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -406,7 +408,7 @@ func TestNewcomerFetchesLiveBlobs(t *testing.T) {
 	})
 }
 
-// Nobody is removed when those that stay could decide nothing any more.
+// A coordinator cannot be removed if the remaining ones that respond would not form a majority.
 func TestRemovalNeedsAMajorityThatAnswers(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -423,8 +425,8 @@ func TestRemovalNeedsAMajorityThatAnswers(t *testing.T) {
 	})
 }
 
-// Of two one may go: the other decides alone at once, whichever led, and still does after a
-// restart.
+// One of two coordinators can be removed, whether it is the leader or not. The other can
+// immediately commit on its own, and still can after a restart.
 func TestOneOfTwoIsRemoved(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -449,7 +451,7 @@ func TestOneOfTwoIsRemoved(t *testing.T) {
 				delete(f.running, gone)
 				f.mu.Unlock()
 				f.voters = slices.DeleteFunc(f.voters, func(v cluster.Voter) bool { return v.Name == gone })
-				f.joinToken() // something is decided
+				f.joinToken() // proves that a command can be committed
 				f.again(f.kill(stays))
 				f.wait(stays, "its log, which it commits alone",
 					func(s *state.State) bool { return len(s.Coordinators) == 1 })

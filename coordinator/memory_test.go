@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// withMemory restarts a coordinator with another setting.
+// withMemory restarts a coordinator with a different memory limit.
 func (f *testFederation) withMemory(name, size string) {
 	m := f.kill(name)
 	m.cfg.Memory = size
@@ -45,7 +45,7 @@ func TestJobTooLargeIsRefused(t *testing.T) {
 		median.Goal = 10
 		f.submit(median)
 
-		// The file of a pushed model counts from its first part on.
+		// A pushed model's file counts towards the memory limit from its first chunk onwards.
 		push, err := choirv1.NewRolloutsClient(f.connect("c1", f.operator)).Push(f.ctx())
 		if err != nil {
 			t.Fatal(err)
@@ -60,8 +60,8 @@ func TestJobTooLargeIsRefused(t *testing.T) {
 	})
 }
 
-// A coordinator that comes back with too little memory ends the job with the figures, also in an
-// open round. With more memory the job continues.
+// A coordinator that restarts with too little memory ends the job, even during an open round, and
+// reports the sizes involved. With more memory the job can continue.
 func TestJobTooLargeAfterARestart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -87,7 +87,7 @@ func TestJobTooLargeAfterARestart(t *testing.T) {
 	})
 }
 
-// A follower that is too small for a job sends its updates elsewhere.
+// A follower with too little memory for a job redirects that job's updates to other coordinators.
 func TestSmallFollowerTakesNoUpdates(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -25,8 +25,8 @@ func (f *testFederation) agreed() {
 	}
 }
 
-// A node whose program is too old for a job gets neither its tasks nor its release, and holds
-// nobody up. Whoever looks at the job reads its name and the reason.
+// A node whose version is too old for a job gets neither the job's tasks nor its release, and does
+// not delay other nodes. The job's status shows the node's name and the reason.
 func TestOldNodeIsLeftOutOfAJob(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -46,7 +46,7 @@ func TestOldNodeIsLeftOutOfAJob(t *testing.T) {
 			}
 			return reply
 		}
-		ask(old) // it is there
+		ask(old) // the old node is present
 		spec := testJob(t, 1)
 		spec.Protocol, spec.MinimumCohort = protocol.V2, 2
 		f.submit(spec)
@@ -56,7 +56,7 @@ func TestOldNodeIsLeftOutOfAJob(t *testing.T) {
 				t.Errorf("the task wants an update of protocol %d", task.Protocol)
 			}
 			p := young[i].payload(task, 1)
-			if i == 0 { // all of its coordinates were cut, none of the other's
+			if i == 0 { // all of this node's coordinates were clipped, and none of the other's
 				p.Cut.Coordinates = int64(len(p.Vectors[0]))
 			}
 			p.Cut.Updates = 1
@@ -74,7 +74,7 @@ func TestOldNodeIsLeftOutOfAJob(t *testing.T) {
 		if len(job.LeftOut) != 1 || job.LeftOut[0].Node != "old" || job.LeftOut[0].Reason != want {
 			t.Errorf("left out: %v", job.LeftOut)
 		}
-		for i, task := range f.tasks(young) { // the evaluation
+		for i, task := range f.tasks(young) { // the evaluation round
 			young[i].answer(f.leader(), task, 0)
 		}
 		f.wait(f.leader(), "released", func(s *state.State) bool { return len(s.Releases["toy"]) == 1 })
@@ -87,7 +87,7 @@ func TestOldNodeIsLeftOutOfAJob(t *testing.T) {
 	})
 }
 
-// A node that was drawn and then went back to an older program is not waited for.
+// A round does not wait for a node that was selected and then downgraded to an older version.
 func TestNodeThatBecameTooOldDeclines(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -107,11 +107,11 @@ func TestNodeThatBecameTooOldDeclines(t *testing.T) {
 		if err != nil || reply.Task != nil {
 			t.Fatalf("got %v, %v", reply, err)
 		}
-		f.round("c1", 1, state.PhaseClosed) // long before its duration is over
+		f.round("c1", 1, state.PhaseClosed) // long before the round would time out
 	})
 }
 
-// Until all coordinators speak a version, nobody may ask for what it brought.
+// A feature of a protocol version cannot be used until all coordinators support that version.
 func TestJobWaitsForTheUpgrade(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -128,8 +128,8 @@ func TestJobWaitsForTheUpgrade(t *testing.T) {
 	})
 }
 
-// A joiner whose program is older than what the coordinators have agreed on could not read their
-// log.
+// A coordinator that is older than the protocol in force may not join, because it could not read
+// the log.
 func TestOldCoordinatorMayNotJoin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

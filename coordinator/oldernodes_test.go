@@ -10,7 +10,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A node counts as older by its last poll, also after a restart. One that never polled does not.
+// A node counts as outdated based on its last poll, even after the coordinator restarts. A node
+// that has never polled does not count as outdated.
 func TestStatusNamesOlderNodes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// A task says how much of its round's time is left, so that a node that comes late trains no longer
-// than the round waits. A new leader starts the time anew.
+// A task includes the time remaining in its round, so that a late node does not train beyond the
+// round's deadline. A new leader restarts the timer.
 func TestTaskSaysWhatTimeIsLeft(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f, nodes, tasks := trained(t, 1, Observer{}, "n1", "n2")
 		late, first, m := nodes[1], tasks[0], f.member("c1")
-		late.done = nil // it has not been given its task yet
+		late.done = nil // as if the node had not received its task yet
 		spec := first.Job
 		f.eventually("the opening is seen",
 			func() bool { return !m.rounds.Openings.Of(first.Key).At.IsZero() })

@@ -36,8 +36,8 @@ func (f *testFederation) checkBundle() {
 	}
 }
 
-// Every coordinator proves an order. Confirmations enter the log in batches, and a coordinator that
-// proposes commands of its own gets neither an order nor a confirmation past the others.
+// Every coordinator can prove an order. Confirmations enter the log in batches. A malicious
+// coordinator cannot get a forged order or confirmation accepted by the others.
 func TestOrdersWithALyingCoordinator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 3)
@@ -96,7 +96,7 @@ func TestOrdersWithALyingCoordinator(t *testing.T) {
 	})
 }
 
-// A job that arrives at a recalled model again ends there.
+// A job ends if its training reproduces a recalled model.
 func TestRecalledModelIsNotTrainedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 1)
@@ -126,15 +126,16 @@ func TestRecalledModelIsNotTrainedAgain(t *testing.T) {
 	})
 }
 
-// Nodes of protocols 1 and 2 know no orders. They stay outstanding, and get a release that they can
-// read. The other nodes end with the newest model that they may have.
+// Nodes of protocols 1 and 2 do not support orders. Their confirmations stay outstanding, and they
+// get a release that they can read. The other nodes end up with the newest model that they are
+// allowed to have.
 func TestRecallMovesOlderNodes(t *testing.T) {
 	for _, c := range []struct {
 		name      string
-		protocols []uint32 // of releases 1, 2, ...
+		protocols []uint32 // protocols of releases 1, 2, ...
 		recall    uint64
-		speaks    []uint32 // of the nodes
-		want      string   // for each node, the release whose model it is offered; 0: none
+		speaks    []uint32 // protocols of the nodes
+		want      string   // for each node, the release whose model it is offered, or 0 for none
 	}{
 		{"all read the replacement", []uint32{1, 1}, 2, []uint32{1, 2, 3}, "[1 1 1] 3 releases"},
 		{"the replacement is too new", []uint32{1, 3, 1}, 3, []uint32{1, 2, 3}, "[1 1 2] 5 releases"},
@@ -177,7 +178,8 @@ func TestRecallMovesOlderNodes(t *testing.T) {
 	}
 }
 
-// releaseFor makes a release of toy for each protocol, each with another model.
+// releaseFor creates one release of the model "toy" for each protocol, each with different
+// parameters.
 func (f *testFederation) releaseFor(protocols []uint32) {
 	f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 	node := f.enrol("a")[0]

@@ -19,7 +19,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// What a node tells one coordinator shows at another, also after a restart, until it is revoked.
+// What a node reports to one coordinator is visible at another, even after a restart, until the
+// node is revoked.
 func TestConditionsReachTheOverview(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -39,7 +40,7 @@ func TestConditionsReachTheOverview(t *testing.T) {
 				o, err := client.GetOverview(f.ctx(), &choirv1.OverviewRequest{})
 				var kinds []string
 				for _, c := range o.GetConcerns() {
-					if c.Kind != overview.Certificate { // those of tests are short-lived
+					if c.Kind != overview.Certificate { // test certificates are always about to expire
 						kinds = append(kinds, c.Kind)
 					}
 				}
@@ -47,7 +48,7 @@ func TestConditionsReachTheOverview(t *testing.T) {
 			})
 		}
 		shows("c2", "disk")
-		time.Sleep(time.Minute) // c1 saves
+		time.Sleep(time.Minute) // give c1 time to save the conditions
 		c1 := f.kill("c1")
 		shows("c3", "coordinator")
 		f.restart(c1)
@@ -60,7 +61,7 @@ func TestConditionsReachTheOverview(t *testing.T) {
 	})
 }
 
-// Node b enrols and never polls, while a trains alone.
+// Node b enrols and never polls, so node a is the only one that trains.
 func TestANodeThatNeverStartsIsExcluded(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -93,8 +94,8 @@ func TestANodeThatNeverStartsIsExcluded(t *testing.T) {
 	})
 }
 
-// BenchmarkOverview has 5,000 nodes with 56 figures of each model, on three coordinators with real
-// connections. Before each overview all conditions have changed, or none.
+// BenchmarkOverview uses 5,000 nodes with 56 metrics per model, and three coordinators with real
+// connections. Between overviews, either all conditions change or none does.
 func BenchmarkOverview(b *testing.B) {
 	for _, models := range []int{1, 5, 30} {
 		f := newFederation(b, loopback{b}).found(3)

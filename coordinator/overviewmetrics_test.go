@@ -16,9 +16,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// troubledFleetMetrics returns the lines of a scrape. A recurring job has made a release. Node a
-// tells figures, b is in every trouble, c rests and withholds, d has never called, and e is
-// revoked. They poll one coordinator, and the other is scraped.
+// troubledFleetMetrics returns the lines of a Prometheus scrape after a recurring job has published
+// a release. Node a reports live metrics, b has every kind of problem, c is outside its training
+// hours and withholds its metrics, d has never called, and e is revoked. The nodes poll one
+// coordinator, and the other is scraped.
 func troubledFleetMetrics(t *testing.T) (lines []string) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 2)
@@ -61,7 +62,7 @@ func troubledFleetMetrics(t *testing.T) (lines []string) {
 		tell(others[1], &choirv1.PollRequest{Resting: true, Report: &choirv1.NodeReport{},
 			Condition: &choirv1.Condition{Withheld: "its rows are protected"}})
 		c2 := f.member("c2")
-		c2.metrics.observe(c2.Coordinator) // as if it had a listener
+		c2.metrics.observe(c2.Coordinator) // as if it had a metrics listener
 		lines = strings.Split(healthPage(c2, "/metrics"), "\n")
 	})
 	return lines
@@ -96,7 +97,8 @@ func TestMetricsOfTheOverview(t *testing.T) {
 	}
 }
 
-// Each metric in the main alerts and dashboard is one of a coordinator, with the labels asked for.
+// Coordinators export every metric that the main alerts and dashboard use, with the labels that
+// they query.
 func TestAlertsAndDashboardNeedOnlyCoordinators(t *testing.T) {
 	t.Parallel()
 	lines := troubledFleetMetrics(t)

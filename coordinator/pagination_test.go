@@ -18,8 +18,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Whoever asks for pages gets a long list in messages of any size, and each entry once, though the
-// list changes meanwhile.
+// A client that requests pages can read a long list with any page size. It gets each entry once,
+// even if the list changes between pages.
 func TestListsHavePages(t *testing.T) {
 	t.Parallel()
 	c := &Coordinator{replica: cluster.NewReplica(),
@@ -77,8 +77,7 @@ func TestListsHavePages(t *testing.T) {
 	}
 }
 
-// Who watches a job for changes gets each attempt when it begins and when it changes, and no
-// others.
+// A client that watches a job receives an attempt only when the attempt starts or changes.
 func TestWatchersGetWhatIsNew(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -134,7 +133,7 @@ func TestWatchersGetWhatIsNew(t *testing.T) {
 		if len(want.Rounds) < 13 || len(over) != len(want.Rounds) || sent > 5*len(want.Rounds) {
 			t.Errorf("%d attempts of %d, sent %d times", len(over), len(want.Rounds), sent)
 		}
-		same := func(a, b *choirv1.RoundStatus) bool { // but for models deleted meanwhile
+		same := func(a, b *choirv1.RoundStatus) bool { // ignores whether a model has since been deleted
 			return a.Round == b.Round && a.Attempt == b.Attempt && a.State == b.State &&
 				proto.Equal(a.Evaluation, b.Evaluation)
 		}

@@ -8,8 +8,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Operators read in how many of the rounds that there were for it a node took part. Rounds before
-// its enrolment are none of its.
+// Operators can see in how many of its possible rounds a node participated. Rounds before the
+// node's enrolment are not counted.
 func TestRoundsOfEachNodeAreCounted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// params are the parameters of a model on a coordinator.
+// params returns the parameters of a model stored on a coordinator.
 func (f *testFederation) params(name string, id state.Digest) []float32 {
 	f.t.Helper()
 	m, err := f.member(name).rounds.LoadModel(f.ctx(), id)
@@ -30,8 +30,8 @@ func (f *testFederation) params(name string, id state.Digest) []float32 {
 	return m.Params
 }
 
-// A round with enough updates is cut when everybody else has declined, to whichever coordinator,
-// long before its time is over; one with too few waits.
+// A round with enough updates is cut long before its timeout once all other nodes have declined, at
+// any coordinator. A round with too few updates keeps waiting.
 func TestRoundEndsWithoutThoseWhoDecline(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -66,7 +66,7 @@ func TestRoundEndsWithoutThoseWhoDecline(t *testing.T) {
 	})
 }
 
-// largest is a rule that takes the largest of each coordinate.
+// largest is an aggregation rule that takes the maximum of each coordinate.
 type largest struct{}
 
 func (largest) Check(int) error         { return nil }
@@ -82,8 +82,9 @@ func (largest) Combine(c *fedavg.Combination) error {
 	return nil
 }
 
-// Updates that are combined one by one are: where nodes seal to all coordinators, and where they
-// seal to one that does not lead, whose batch the leader must be able to open.
+// A rule that needs individual updates receives them in both cases: when nodes seal to all
+// coordinators, and when they seal only to a follower, whose batch the leader must then be able to
+// decrypt.
 func TestUpdatesAreCombinedOneByOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -127,8 +128,8 @@ func TestUpdatesAreCombinedOneByOne(t *testing.T) {
 	})
 }
 
-// A round of whose updates no model can be made is abandoned with the reason, and the observer is
-// told why: as an error, and before.
+// If no model can be computed from a round's updates, the round is abandoned with the reason. The
+// observer first receives the cause as an error.
 func TestStepThatDivergesIsReported(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -160,8 +161,8 @@ func TestStepThatDivergesIsReported(t *testing.T) {
 	})
 }
 
-// What a strategy keeps is a blob that the close names, goes to the nodes with the next round's
-// model, and survives the leader.
+// A strategy's state is stored in a blob that CloseRound refers to. It is sent to the nodes with
+// the next round's model, and survives a change of leader.
 func TestStrategyStateSurvivesTheLeader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -200,7 +201,7 @@ func TestStrategyStateSurvivesTheLeader(t *testing.T) {
 	})
 }
 
-// A job that wants what coordinators do not have is refused at the door.
+// A job that needs an algorithm that the coordinators do not support is rejected on submission.
 func TestAlgorithmsThatAreRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -224,7 +225,7 @@ func TestAlgorithmsThatAreRefused(t *testing.T) {
 	})
 }
 
-// Evaluations of several classes have no histograms, and those of one have.
+// Multiclass evaluations have no score histograms, whereas binary evaluations do.
 func TestEvaluationsOfSeveralClasses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -240,11 +241,11 @@ func TestEvaluationsOfSeveralClasses(t *testing.T) {
 		tasks := f.tasks(nodes)
 		for i, n := range nodes {
 			p := n.payload(tasks[i], 0)
-			p.Scalars = []int64{2, 0, 1 << 21, 1 << 20, 2} // two rows by the schema
+			p.Scalars = []int64{2, 0, 1 << 21, 1 << 20, 2} // the statistics of two rows of this schema
 			n.deliver("c1", tasks[i], p)
 		}
 		tasks = f.tasks(nodes)
-		bad := nodes[0].payload(tasks[0], 1) // with histograms
+		bad := nodes[0].payload(tasks[0], 1) // invalid because it has histograms
 		envelope, digest := nodes[0].sealed(tasks[0], bad)
 		if _, err := nodes[0].upload(f.ctx(), "c1", tasks[0].Key, envelope,
 			digest); status.Code(err) != codes.InvalidArgument ||

@@ -34,7 +34,7 @@ func (n *testNode) look(coordinator string) *choirv1.PollReply {
 	return reply
 }
 
-// order waits until every coordinator tells a node to upload in this order.
+// order waits until every coordinator gives the node its upload addresses in this order.
 func (n *testNode) order(want ...string) {
 	n.f.t.Helper()
 	for _, v := range n.f.voters {
@@ -49,8 +49,8 @@ func (n *testNode) order(want ...string) {
 	}
 }
 
-// Upload addresses come ordered by load, the least loaded first, at every coordinator: the load is
-// the updates that a coordinator has and the log has not.
+// Every coordinator lists the upload addresses by load, least loaded first. A coordinator's load is
+// the number of updates that it has received but not yet committed.
 func TestUploadAddressesFollowLoad(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -85,7 +85,7 @@ func TestUploadAddressesFollowLoad(t *testing.T) {
 	})
 }
 
-// A poll without work comes back after its wait, with what else there is to know.
+// If there is no task, a poll returns after its wait time with the other information for the node.
 func TestPollWithoutWork(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -113,7 +113,7 @@ func TestPollWithoutWork(t *testing.T) {
 	})
 }
 
-// A wait longer than any is a long wait, not none.
+// The largest possible wait time means a long wait; it must not overflow to no wait.
 func TestPollWaitsForWork(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -140,7 +140,7 @@ func TestPollWaitsForWork(t *testing.T) {
 	})
 }
 
-// A poll names the releases that the node does not have.
+// A poll's reply lists the releases that the node does not have.
 func TestPollNamesTheRelease(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -164,8 +164,8 @@ func TestPollNamesTheRelease(t *testing.T) {
 	})
 }
 
-// A replica that was away while rounds passed catches up, and answers for updates of the time when
-// it was away.
+// A replica that was down for several rounds catches up, and can report the outcomes of updates
+// from those rounds.
 func TestReplicaThatWasAwayAnswersForOldRounds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -206,7 +206,7 @@ func TestReplicaThatWasAwayAnswersForOldRounds(t *testing.T) {
 	})
 }
 
-// other is a running coordinator that is none of these.
+// other returns a running coordinator other than the given ones.
 func (f *testFederation) other(not ...string) string {
 	f.t.Helper()
 	for _, v := range f.voters {
@@ -218,8 +218,8 @@ func (f *testFederation) other(not ...string) string {
 	return ""
 }
 
-// A job handed to a follower at the moment in which the leader dies waits for the next leader, and
-// is there once.
+// A job that is submitted to a follower just as the leader dies waits for the next leader, and is
+// created exactly once.
 func TestSubmitWhileTheLeaderDies(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -227,7 +227,8 @@ func TestSubmitWhileTheLeaderDies(t *testing.T) {
 		leader := f.leader()
 		follower := f.other(leader)
 		operators := choirv1.NewOperatorsClient(f.connect(follower, f.operator))
-		if _, err := operators.GetStatus(f.ctx(), &choirv1.StatusRequest{}); err != nil { // connected
+		// establish the connection
+		if _, err := operators.GetStatus(f.ctx(), &choirv1.StatusRequest{}); err != nil {
 			t.Fatal(err)
 		}
 		f.kill(leader)
@@ -245,7 +246,7 @@ func TestSubmitWhileTheLeaderDies(t *testing.T) {
 	})
 }
 
-// Without a majority a command ends with the caller's patience, and the answer says why.
+// Without a majority a command fails at the caller's deadline, and the error explains why.
 func TestSubmitWithoutMajority(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -267,8 +268,7 @@ func TestSubmitWithoutMajority(t *testing.T) {
 	})
 }
 
-// deafness makes a coordinator deaf, on command, to the answers on connections that it has opened
-// until then.
+// deafness lets a test drop the responses on all connections that a coordinator has opened so far.
 type deafness struct {
 	place place
 	on    atomic.Bool
@@ -297,8 +297,8 @@ func (c *deafConn) Read(b []byte) (int, error) {
 	return 0, errors.Join(net.ErrClosed, c.Close())
 }
 
-// A leader commits a command and its answer is lost: the command is tried again, is refused because
-// it is there already, and that is success.
+// The leader commits a command, but its response is lost. The retry is rejected because the command
+// has already been applied, and the caller treats that as success.
 func TestLostAnswerOfTheLeader(t *testing.T) {
 	t.Parallel()
 	for _, command := range []struct {
@@ -327,16 +327,17 @@ func TestLostAnswerOfTheLeader(t *testing.T) {
 				operators := choirv1.NewOperatorsClient(f.connect(follower, f.operator))
 				if _, err := operators.CreateToken(f.ctx(),
 					&choirv1.CreateTokenRequest{LifetimeMs: 1000}); err != nil {
-					t.Fatal(err) // now it is connected to the leader
+					t.Fatal(err) // the follower is now connected to the leader
 				}
 				person, err := seal.VerifyChain(f.operator.Chain, f.root.Certificate(), time.Now())
 				if err != nil {
 					t.Fatal(err)
 				}
 				cut := sync.OnceFunc(func() { close(d.cut) })
-				defer cut() // a deaf coordinator cannot stop
+				defer cut() // a coordinator cannot stop while its responses are dropped
 				d.on.Store(true)
-				// Past the door, where it would ask the leader first and be sent elsewhere.
+				// Call the service directly. A gRPC call would first check with the leader and be
+				// sent to another coordinator.
 				sent, ctx, service := make(chan error, 1), cluster.WithPerson(f.ctx(), person),
 					operatorsService{Coordinator: f.member(follower).Coordinator}
 				go func() { sent <- command.send(ctx, service) }()
@@ -351,8 +352,8 @@ func TestLostAnswerOfTheLeader(t *testing.T) {
 	}
 }
 
-// A node that rests gets no task and does not count as available, until it polls again without
-// resting.
+// A node that reports itself as resting gets no task and does not count as available, until it
+// polls again without that flag.
 func TestRestingNodeGetsNoTask(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -19,11 +19,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// publicCSV are five rows that the coordinators of a test may see.
+// publicCSV holds five public rows, which the coordinators of a test may read.
 const publicCSV = "x,y\n0.1,false\n0.9,true\n0.2,false\n0.8,true\n0.7,true\n"
 
-// by makes the next model of a round by the strategy and the rule alone, of rows that the
-// coordinators were given; a rule trusts an update made of the first root of them.
+// by computes the expected next model of a round directly from the strategy and the aggregation
+// rule, given the coordinators' public rows. If the rule needs a trusted update, that update is
+// trained on rows[:root].
 func (f *testFederation) by(
 	s fedavg.Settings, spec *choirv1.JobSpec, r *state.Round, rows []schemas.Row, root int,
 	sent []fedavg.Named,
@@ -66,8 +67,8 @@ func (f *testFederation) by(
 	return next
 }
 
-// A strategy distils on the public rows of its job, and a rule trusts an update made of the first
-// of them: on whichever coordinator leads, to the last bit.
+// A strategy distils on its job's public rows, and an aggregation rule trains its trusted update on
+// the first few of them. The result is bit-identical whichever coordinator is the leader.
 func TestPublicRows(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -107,7 +108,8 @@ func TestPublicRows(t *testing.T) {
 					leader := f.leader()
 					var sent []fedavg.Named
 					for i, n := range nodes {
-						p := n.payload(tasks[i], int32(100_000*(i-1)-50_000)) // one of them points elsewhere
+						// one update points in the opposite direction
+						p := n.payload(tasks[i], int32(100_000*(i-1)-50_000))
 						sent = append(sent,
 							fedavg.Named{Node: n.name, Update: &fedavg.Update{Vectors: p.Vectors, Weight: p.Weight}})
 						n.deliver(leader, tasks[i], p)
@@ -130,7 +132,7 @@ func TestPublicRows(t *testing.T) {
 	}
 }
 
-// Public rows that cannot be, or that nothing looks at, are refused before the job begins.
+// Public rows that are invalid, or that the job would not use, are rejected before the job starts.
 func TestPublicRowsThatAreRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

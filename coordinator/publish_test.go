@@ -9,15 +9,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A student that cannot be distilled ends its job with the reason: it would fail again, so waiting
-// helps nobody.
+// If a student cannot be distilled, its job ends with the reason, because a retry would fail too.
 func TestDistillationThatFailsEndsTheJob(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 1)
 		nodes := f.enrol("n1")
 		spec := testJob(t, 1)
-		// no operator may submit this any more; logs of an earlier version hold such jobs
+		// Operators can no longer submit such a job, but logs of earlier versions may contain one.
 		spec.StudentRows = 0
 		cmd := &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: &choirv1.SubmitJob{Spec: spec,
 			TimeMs: 1}}}
@@ -35,9 +34,9 @@ func TestDistillationThatFailsEndsTheJob(t *testing.T) {
 	})
 }
 
-// The coordinators publish an evaluation only as a sum over the minimum cohort of nodes that had
-// examples. Here that is two of three: with two of them the sum is published, what one alone
-// measured is nowhere, and no variant is released on its word.
+// Coordinators publish an evaluation only if it sums over at least the minimum cohort of nodes with
+// examples, here two of three nodes. The sum over two nodes is published. The evaluation of a
+// single node is not stored anywhere, and no variant is released based on it.
 func TestEvaluationOfOneNodeIsNotPublished(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A job trains again each day. Days have five minutes here, as certificates of tests last an hour.
-// On even days the new model is worse than the served one, or just as good: it is not released, and
-// the next day starts from the served one.
+// A job retrains every day. A day lasts five minutes here, because test certificates expire after
+// an hour. On even days the new model is no better than the served one, so it is not released, and
+// the next day starts from the served model.
 func TestServedModelStays(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -55,7 +55,7 @@ func TestServedModelStays(t *testing.T) {
 				t.Errorf("day %d: %s", today, reason)
 			}
 			f.ahead.Add(int64(day))
-			f.token(time.Hour) // an entry has the leader look at its clock at once
+			f.token(time.Hour) // a new log entry makes the leader check its clock immediately
 		}
 		if r := audit.Verify(f.bundle(), f.root.Fingerprint(), time.Now().Add(7*day)); !r.OK {
 			t.Errorf("audit: %+v", r.Checks)
@@ -63,8 +63,8 @@ func TestServedModelStays(t *testing.T) {
 	})
 }
 
-// With a public set the leader measures all: the last round's model, the best one's and the served
-// one.
+// With a public set the leader itself evaluates all three models: the last round's, the best
+// round's and the served one.
 func TestRestWithAPublicSet(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -94,7 +94,7 @@ func TestRestWithAPublicSet(t *testing.T) {
 	})
 }
 
-// A job that rests is paused, resumed and stopped like one that runs.
+// A job that is waiting for its next run can be paused, resumed and stopped like a running job.
 func TestRestingJobIsControlled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

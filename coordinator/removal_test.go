@@ -20,7 +20,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A coordinator that was removed while it was down learns it from those that shut it out.
+// A coordinator that was removed while it was down finds out from the peers that reject its
+// connections.
 func TestRemovedWhileDown(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -47,7 +48,7 @@ func TestRemovedWhileDown(t *testing.T) {
 	})
 }
 
-// Whoever holds a certificate may ask whether it is still worth something, and nobody else.
+// Only the holder of a certificate may ask whether that certificate is still accepted.
 func TestMembership(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -103,8 +104,8 @@ func TestMembership(t *testing.T) {
 	})
 }
 
-// A coordinator that hears the leader and is not heard by it is not ready: it can take no update to
-// the log.
+// A coordinator that receives the leader's messages but cannot reach the leader is not ready,
+// because it cannot commit updates.
 func TestReadyReachesTheLeader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// backup is what an operator gets, before it is sealed.
+// backup returns the backup that an operator receives, before it is encrypted.
 func (f *testFederation) backup() []byte {
 	f.t.Helper()
 	stream, err := choirv1.NewUpkeepClient(f.connect(f.leader(), f.operator)).Backup(f.ctx(),
@@ -38,7 +38,7 @@ func (f *testFederation) backup() []byte {
 	return out
 }
 
-// outcome asks what became of an update that a node has a receipt for.
+// outcome requests the outcome of an update for which the node has a receipt.
 func (n *testNode) outcome(coordinator string, r audit.Receipt) *choirv1.Outcome {
 	n.f.t.Helper()
 	out, err := n.at(coordinator).GetOutcome(n.f.ctx(), &choirv1.OutcomeRequest{
@@ -50,9 +50,9 @@ func (n *testNode) outcome(coordinator string, r audit.Receipt) *choirv1.Outcome
 	return out
 }
 
-// What was agreed before the backup holds, what came later is refused by a signature, the round
-// that was open is tried again, and coordinators that were not lost after all find out and end,
-// even a majority of them.
+// After a restore, everything committed before the backup is kept, later updates get a signed
+// refusal, and the round that was open is retried. Old coordinators that turn out to have survived
+// detect the restore and stop, even if they form a majority.
 func TestFederationIsRestored(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -155,14 +155,14 @@ func TestFederationIsRestored(t *testing.T) {
 		if err := os.RemoveAll(gone[0].cfg.Dir); err != nil {
 			t.Fatal(err)
 		}
-		f.join("c1") // the name of a lost one is free
+		f.join("c1") // a lost coordinator's name can be reused
 		if r := audit.Verify(f.bundle(), f.root.Fingerprint(), time.Now()); !r.OK {
 			t.Errorf("%+v", r)
 		}
 	})
 }
 
-// A directory is a coordinator's after a restore, or as it was.
+// A restore either sets up a complete coordinator directory or leaves the directory unchanged.
 func TestRestoreIsAllOrNothing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -174,7 +174,7 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 		f.round("c1", 0, state.PhaseClosed)
 		file := f.backup()
 		changed := bytes.Clone(file)
-		changed[len(changed)-1] ^= 1 // of a model
+		changed[len(changed)-1] ^= 1 // the last byte belongs to a model
 		stranger := newFederation(t, f.place).root
 		cfg, deps := f.configure("new")
 		for name, c := range map[string]struct {
@@ -215,7 +215,8 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 	})
 }
 
-// A model stays as long as a backup that holds it is written, however many rounds close meanwhile.
+// A model is not deleted while a backup that includes it is being written, however many rounds
+// close in the meantime.
 func TestBackupHoldsItsModels(t *testing.T) {
 	var p obsoleteBlobs
 	a, b := state.Digest{1}, state.Digest{2}

@@ -12,8 +12,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Models and batches of past rounds are deleted, what somebody may still ask for is not, and the
-// job goes on.
+// Models and batches of past rounds are deleted, blobs that may still be requested are kept, and
+// the job continues.
 func TestPastBlobsAreDeleted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -78,16 +78,16 @@ func TestPastBlobsAreDeleted(t *testing.T) {
 		}
 		deleted := slices.IndexFunc(f.jobStatus("job").Rounds,
 			func(r *choirv1.RoundStatus) bool { return r.Deleted })
-		if deleted != 1 { // after the statistics round
+		if deleted != 1 { // the first round after the statistics round
 			t.Errorf("round %d is said to be the first without a model", deleted)
 		}
-		train(2) // the last one, and the evaluation
+		train(2) // the last training round and the evaluation
 		f.wait("c1", "finished",
 			func(s *state.State) bool { return s.Jobs["job"].State == state.JobFinished })
 	})
 }
 
-// A job from before there was a retention keeps everything, until it is told otherwise.
+// A job that predates retention settings keeps all its models until a retention is set.
 func TestOldJobsKeepTheirModels(t *testing.T) {
 	s := state.New()
 	s.Jobs["old"] = &state.Job{Name: "old", State: state.JobFinished}
@@ -100,8 +100,8 @@ func TestOldJobsKeepTheirModels(t *testing.T) {
 	}
 }
 
-// A release that was taken back shares its files with the earlier one. They stay when the earlier
-// release is deleted.
+// A release created by a rollback shares its files with the earlier release. The files are kept
+// when the earlier release is deleted.
 func TestFilesOfARolledBackReleaseStay(t *testing.T) {
 	s, id := state.New(), state.Digest{1}
 	variants := []state.Variant{{Name: state.VariantFloat32, Blob: id, Published: true}}
@@ -118,7 +118,8 @@ func TestFilesOfARolledBackReleaseStay(t *testing.T) {
 	}
 }
 
-// What a job needs to go on stays, and goes into backups. But a backup does not fail without it.
+// The blobs that an idle job needs to continue are kept and included in backups, but a backup does
+// not fail if they are missing.
 func TestIdleJobKeepsItsBlobs(t *testing.T) {
 	set, variant := state.Digest{1}, state.Digest{2}
 	spec, _ := proto.Marshal(&choirv1.JobSpec{Validation: set[:]})

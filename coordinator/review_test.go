@@ -26,7 +26,8 @@ func reviewOfOne(t *testing.T) []int64 {
 	return own.Scalars(false)
 }
 
-// Of three nodes the older ones send no review. Their updates count, but hide nobody's review.
+// Some of the three nodes are older and send no review. Their updates are counted, but they do not
+// count towards the minimum cohort that hides each node's review.
 func TestOlderNodesCountAsZerosInAReview(t *testing.T) {
 	t.Parallel()
 	for _, newer := range []int{2, 1} {
@@ -91,7 +92,7 @@ func TestAnImpossibleReviewIsRefused(t *testing.T) {
 	})
 }
 
-// An older node would mask an update of another length than its peers.
+// With a review, an older node's masked update would differ in length from those of its peers.
 func TestAMaskedRoundWithAnOlderNodeHasNoReview(t *testing.T) {
 	for speaks, want := range map[uint32][]uint32{protocol.V3: nil, protocol.V4: {0}} {
 		t.Run("", func(t *testing.T) {
@@ -99,7 +100,7 @@ func TestAMaskedRoundWithAnOlderNodeHasNoReview(t *testing.T) {
 				spec := maskedJob(t, 1, model.Architecture{Name: "mlp", Hidden: []int{2}})
 				spec.Publish = ""
 				f.nodes[0].before = func(s *maskedSession, _ choirv1.Step, _ []byte) error {
-					s.speaks = speaks // after the sets have formed
+					s.speaks = speaks // change the version after the fixed sets have formed
 					return nil
 				}
 				f.begin(spec)

@@ -22,8 +22,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A poll of a revoked node ends within seconds, and so does an operator's stream; neither gets in
-// again.
+// After a revocation, a node's open poll and an operator's open stream end within seconds, and
+// neither can reconnect.
 func TestRevocationClosesOpenConnections(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -79,7 +79,7 @@ func TestRevocationClosesOpenConnections(t *testing.T) {
 	})
 }
 
-// A node renews by its key, for as long as its last certificate ended no more than 30 days ago.
+// A node can renew its certificate with its key up to 30 days after its last certificate expired.
 func TestRenew(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -131,7 +131,7 @@ func TestRenew(t *testing.T) {
 			}
 		}
 		for days, want := range map[int]string{7: "", 31: "more than 30 days ago"} {
-			// after the short one ended
+			// Check at these numbers of days after the short-lived certificate expired.
 			err := enrolmentService{Coordinator: m.Coordinator}.checkRenewable(&choirv1.RenewRequest{Name: "a",
 				Chain: short},
 				time.Now().Add(time.Duration(days)*24*time.Hour))
@@ -150,8 +150,8 @@ func TestRenew(t *testing.T) {
 	})
 }
 
-// What was captured on the way to the coordinators cannot be opened later, with all that is on
-// every disk.
+// An envelope that was captured in transit cannot be decrypted later, even with the contents of
+// every coordinator's disk.
 func TestCapturedEnvelopeCannotBeOpenedLater(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -162,7 +162,7 @@ func TestCapturedEnvelopeCannotBeOpenedLater(t *testing.T) {
 		leader := f.leader()
 		task := nodes[0].poll(leader)
 		captured, digest := nodes[0].sealed(task, nodes[0].payload(task, 1))
-		opens := func() (n int) { // with what lies on the disks
+		opens := func() (n int) { // try all keys on the disks
 			for _, v := range f.voters {
 				m := f.member(v.Name)
 				box, err := seal.OpenKeys(filepath.Join(m.cfg.Dir, "keys"), m.deps.Rand)
@@ -190,7 +190,8 @@ func TestCapturedEnvelopeCannotBeOpenedLater(t *testing.T) {
 			t.Fatal(err)
 		}
 		nodes[0].receipt(out)
-		for f.member(leader).replica.State().Jobs["job"].State == state.JobRunning { // the evaluation
+		// the evaluation round
+		for f.member(leader).replica.State().Jobs["job"].State == state.JobRunning {
 			reply, err := nodes[0].at(leader).Poll(f.ctx(),
 				&choirv1.PollRequest{Roster: 1, Done: nodes[0].done, WaitMs: 1000})
 			if err != nil {
@@ -202,7 +203,7 @@ func TestCapturedEnvelopeCannotBeOpenedLater(t *testing.T) {
 			}
 		}
 		f.eventually("new epochs, and the old keys destroyed", func() bool { return opens() == 0 })
-		for _, v := range f.voters { // a coordinator forgets it, too
+		for _, v := range f.voters { // the key is gone from memory too
 			for _, k := range f.member(v.Name).epochs.All() {
 				if _, err := seal.DecryptUpdate(captured, k); err == nil {
 					t.Errorf("%s still holds the key", v.Name)
@@ -258,7 +259,8 @@ func TestLimitsOfOneIdentity(t *testing.T) {
 			t.Errorf("bytes in flight: %v", err)
 		}
 		done()
-		if done, err = l.acquireBytes("a", 130, 100); err != nil { // alone it is held to the round's own limit
+		// a single upload is subject only to the round's own limit
+		if done, err = l.acquireBytes("a", 130, 100); err != nil {
 			t.Error(err)
 		} else {
 			done()
@@ -266,7 +268,8 @@ func TestLimitsOfOneIdentity(t *testing.T) {
 	})
 }
 
-// One address enrols one at a time; the next waits for it, and those of other addresses do not.
+// Enrolments from one address run one at a time. Enrolments from other addresses do not wait for
+// them.
 func TestEnrolmentsOfOneAddressTakeTurns(t *testing.T) {
 	t.Parallel()
 	l := newCallerLimits()

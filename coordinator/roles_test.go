@@ -24,7 +24,8 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-// mayCall is written down apart from the role table: who may call a service's methods.
+// mayCall lists the roles that may call each service's methods. It is deliberately independent of
+// the role table.
 var mayCall = map[string][]seal.Role{
 	"choir.v1.Enrolment": {seal.RoleNone, seal.RoleNode},
 	"choir.v1.Nodes":     {seal.RoleNode},
@@ -43,20 +44,21 @@ var mayCall = map[string][]seal.Role{
 
 	"choir.v1.Successions":  {seal.RoleNode},
 	"choir.v1.Rosters":      {seal.RoleNone},
-	"choir.v1.Restorations": {seal.RoleNone}, // whoever gets in by a certificate need not ask
+	"choir.v1.Restorations": {seal.RoleNone}, // callers with an accepted certificate do not need this
 	"choir.v1.Withdrawals":  {seal.RoleNone},
 	"choir.v1.Monitoring":   {seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor},
 }
 
 // mayCallAlone holds the methods that differ from the rest of their service.
 var mayCallAlone = map[string][]seal.Role{
-	// whoever has a certificate is somebody else already
-	"/choir.v1.Enrolment/Join":       {seal.RoleNone},
-	"/choir.v1.Enrolment/Membership": {seal.RoleNone}, // whoever gets in by a certificate need not ask
+	// A caller with a certificate already has an identity.
+	"/choir.v1.Enrolment/Join": {seal.RoleNone},
+	// callers with an accepted certificate do not need this
+	"/choir.v1.Enrolment/Membership": {seal.RoleNone},
 
 	"/choir.v1.Queries/GetAnswer": {seal.RoleOperator, seal.RoleOfficer},
 
-	// what people who only watch may read
+	// Methods that read-only roles may call.
 	"/choir.v1.Orders/List":            {seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor},
 	"/choir.v1.Orders/Sync":            {seal.RoleNone, seal.RoleNode},
 	"/choir.v1.Officers/GetPolicy":     {seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor},
@@ -70,7 +72,7 @@ var mayCallAlone = map[string][]seal.Role{
 	"/choir.v1.Operators/GetRelease":   {seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor},
 }
 
-// may is who may call a method.
+// may returns the roles that may call the method.
 func (r servedRPC) may() []seal.Role {
 	if alone, ok := mayCallAlone[r.full()]; ok {
 		return alone
@@ -78,7 +80,7 @@ func (r servedRPC) may() []seal.Role {
 	return mayCall[r.service]
 }
 
-// servedRPC is a method as the running server knows it.
+// servedRPC is a method that is registered with the running server.
 type servedRPC struct {
 	service, method string
 	stream          grpc.StreamDesc
@@ -86,7 +88,7 @@ type servedRPC struct {
 
 func (r servedRPC) full() string { return "/" + r.service + "/" + r.method }
 
-// served lists what a coordinator's server serves.
+// served lists the methods that a coordinator's server provides.
 func served(c *Coordinator) (out []servedRPC) {
 	info := c.server().GetServiceInfo()
 	for _, service := range slices.Sorted(maps.Keys(info)) {
@@ -99,7 +101,8 @@ func served(c *Coordinator) (out []servedRPC) {
 	return out
 }
 
-// call calls a method with an empty message. What the handler makes of that does not matter here.
+// call calls the method with an empty message. Only authorisation matters here, not the handler's
+// result.
 func (r servedRPC) call(ctx context.Context, conn *grpc.ClientConn) error {
 	if !r.stream.ClientStreams && !r.stream.ServerStreams {
 		return conn.Invoke(ctx, r.full(), &emptypb.Empty{}, &emptypb.Empty{})
@@ -120,16 +123,15 @@ func (r servedRPC) call(ctx context.Context, conn *grpc.ClientConn) error {
 	return nil
 }
 
-// mayConnect is the same for the protocols beside gRPC.
+// mayConnect is like mayCall, for the protocols other than gRPC.
 var mayConnect = map[string][]seal.Role{
 	cluster.ProtoRaft:   {seal.RoleCoordinator},
 	cluster.ProtoGossip: {seal.RoleCoordinator},
 	cluster.ProtoHTTP:   {seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor},
 }
 
-// greetings are, by protocol, the first bytes of a caller that make the handler behind it answer:
-// an HTTP/2 preface, an empty AppendEntries, a ping of memberlist's on a stream, a request for a
-// page.
+// greetings holds, for each protocol, initial bytes that make its handler respond: an HTTP/2
+// preface, an empty AppendEntries, a memberlist stream ping and an HTTP request.
 var greetings = map[string]string{
 	cluster.ProtoGRPC:   "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00",
 	cluster.ProtoRaft:   "\x00\x80",
@@ -137,13 +139,14 @@ var greetings = map[string]string{
 	cluster.ProtoHTTP:   "GET /style.css HTTP/1.1\r\nHost: console\r\n\r\n",
 }
 
-// knock opens a connection and greets. It is nil if whoever serves the protocol answered.
+// knock opens a connection and sends the protocol's greeting. It returns nil if the handler
+// responded.
 func (f *testFederation) knock(name, proto string, cred *seal.Credential) error {
 	f.t.Helper()
 	return f.shake(name, proto, cred, greetings[proto])
 }
 
-// listen opens a connection and waits for what comes, an alert if the caller is not welcome.
+// listen opens a connection and reads from it. A rejected caller receives a TLS alert.
 func (f *testFederation) listen(name string, cred *seal.Credential) error {
 	f.t.Helper()
 	return f.shake(name, cluster.ProtoGRPC, cred, "")
@@ -170,15 +173,15 @@ func (f *testFederation) shake(name, proto string, cred *seal.Credential, greeti
 	return err
 }
 
-// person is somebody who knocks.
+// person is an identity that tries to connect.
 type person struct {
 	who  string
 	cred *seal.Credential
 	role seal.Role
 }
 
-// people returns those whom a coordinator lets in, each with the role, and those whom it turns away
-// at the door.
+// people returns the identities that a coordinator accepts, with their roles, and those that it
+// rejects during the handshake.
 func (f *testFederation) people() (welcome, strangers []person) {
 	f.t.Helper()
 	node := f.enrol("a")[0].cred
@@ -218,7 +221,7 @@ func (f *testFederation) people() (welcome, strangers []person) {
 	return welcome, strangers
 }
 
-// certifyFor is certify for a span of time.
+// certifyFor is like certify but with the given validity period.
 func (f *testFederation) certifyFor(
 	role seal.Role, name string, from time.Time, life time.Duration,
 ) *seal.Credential {
@@ -231,7 +234,7 @@ func (f *testFederation) certifyFor(
 	return &seal.Credential{Chain: chain, Key: cred.Key}
 }
 
-// certifyNode is a node's certificate by c1's issuer for a key that nobody enrolled.
+// certifyNode returns a node certificate from c1's issuer for a key that was never enrolled.
 func (f *testFederation) certifyNode(
 	name string, from time.Time, life time.Duration,
 ) *seal.Credential {
@@ -248,7 +251,8 @@ func (f *testFederation) certifyNode(
 	return &seal.Credential{Chain: chain, Key: key}
 }
 
-// recertify is an enrolled node's certificate of another hour.
+// recertify returns a new certificate for an enrolled node's key, valid for one hour from the given
+// time.
 func (f *testFederation) recertify(
 	cred *seal.Credential, name string, from time.Time,
 ) *seal.Credential {
@@ -261,8 +265,7 @@ func (f *testFederation) recertify(
 	return &seal.Credential{Chain: chain, Key: cred.Key}
 }
 
-// Every RPC has a row in the role table, and the table has no other rows but the protocols beside
-// gRPC.
+// Every RPC has a row in the role table. The only other rows are for the protocols other than gRPC.
 func TestRoleTableIsComplete(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -292,7 +295,8 @@ func TestRoleTableIsComplete(t *testing.T) {
 	})
 }
 
-// Every row of the role table × every identity, over TLS, to a running coordinator.
+// The test tries every row of the role table with every identity, over TLS, against a running
+// coordinator.
 func TestRoles(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -339,7 +343,7 @@ func TestRoles(t *testing.T) {
 	})
 }
 
-// A method or protocol that the table does not name is nobody's.
+// No role may use a method or protocol that is missing from the table.
 func TestNoRowNoRole(t *testing.T) {
 	for _, what := range []string{"/choir.v1.Nodes/Dance", "choir-dance", ""} {
 		for _, role := range seal.Roles() {
@@ -350,7 +354,7 @@ func TestNoRowNoRole(t *testing.T) {
 	}
 }
 
-// A certificate that expires while its connection is open is worth nothing from then on.
+// A certificate is rejected as soon as it expires, even on a connection that is already open.
 func TestExpiryOnAnOpenConnection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

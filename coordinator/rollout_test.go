@@ -8,8 +8,8 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// A node hears of the newest release that it can serve: not of one that was withheld or deleted,
-// that is for other nodes, or that its program cannot read.
+// A node is offered the newest release that it can serve. This excludes releases that were withheld
+// or deleted, that are meant for other nodes, or that its version cannot read.
 func TestReleaseForANode(t *testing.T) {
 	published := []state.Variant{{Name: state.VariantFloat32, Published: true}}
 	usual := state.Release{Model: "toy", Version: 1, Variants: published}

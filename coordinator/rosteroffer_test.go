@@ -10,7 +10,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A node of protocol 2 polls again at once for a roster or release that it has refused.
+// A node of protocol 2 polls again immediately after it rejects a roster or release.
 func TestRefusedRosterIsOfferedRarely(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	c := nodesService{Coordinator: &Coordinator{replica: cluster.NewReplica(),

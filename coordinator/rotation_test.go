@@ -21,7 +21,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// succession makes the next root and what it takes to rotate to it, as `choir cluster rotate-root`
+// succession creates the next root and the request to rotate to it, as `choir cluster rotate-root`
 // does.
 func (f *testFederation) succession(retire bool) (*seal.Root, *choirv1.RotateRootRequest) {
 	f.t.Helper()
@@ -45,7 +45,7 @@ func (f *testFederation) succession(retire bool) (*seal.Root, *choirv1.RotateRoo
 	return next, req
 }
 
-// certifiedAnew certifies a coordinator's keys by a root.
+// certifiedAnew certifies a coordinator's keys with the given root.
 func (f *testFederation) certifiedAnew(
 	by *seal.Root, c *choirv1.CertifiedCoordinator,
 ) *choirv1.CertifiedCoordinator {
@@ -66,8 +66,8 @@ func (f *testFederation) certifiedAnew(
 	return out
 }
 
-// rotate puts another root in the present one's place; the test goes on with it. Its operator keeps
-// the old certificate.
+// rotate replaces the current root with a new one for the rest of the test. The test's operator
+// keeps the old certificate.
 func (f *testFederation) rotate(retire bool) {
 	f.t.Helper()
 	next, req := f.succession(retire)
@@ -77,7 +77,7 @@ func (f *testFederation) rotate(retire bool) {
 	f.root = next
 }
 
-// takenOver waits until coordinators show certificates of the present root.
+// takenOver waits until the coordinators present certificates of the current root.
 func (f *testFederation) takenOver(names ...string) {
 	f.t.Helper()
 	for _, name := range names {
@@ -87,10 +87,14 @@ func (f *testFederation) takenOver(names ...string) {
 	}
 }
 
-// One founder, then three voters, of which one is down while the root is rotated, twice. All take
-// over what the new roots certified, also the one that was away, and after a restart from disk;
-// what the old ones certified still counts; a newcomer is approved by the newest, and not by an old
-// one; the whole verifies from the first root and from the last.
+// A federation grows from one coordinator to three voters. The root is then rotated twice while one
+// voter is down. The test checks that:
+//
+//   - all coordinators adopt their new certificates, including the one that was down, and keep them
+//     after a restart;
+//   - certificates of the old roots are still accepted;
+//   - a new coordinator can be approved only by the newest root;
+//   - the audit log verifies from both the first and the last root.
 func TestRootIsRotated(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -111,8 +115,8 @@ func TestRootIsRotated(t *testing.T) {
 		f.takenOver("c3")
 		f.voting("c3")
 
-		// Nodes and people of the first root work on, and who knows only that verifies what the newest
-		// certified.
+		// Nodes and people certified by the first root keep working. A client that trusts only the
+		// first root can verify certificates of the newest one.
 		leader := f.leader()
 		f.wait(leader, "statistics", func(s *state.State) bool { return s.Jobs["job"].Closed(0) != nil })
 		for i, task := range f.tasks(nodes) {
@@ -133,8 +137,8 @@ func TestRootIsRotated(t *testing.T) {
 				r.Verify(f.root.Certificate(), time.Now()) == nil
 		})
 
-		// A token from before admits; one from now names the newest root; a newcomer is the newest
-		// root's.
+		// An old token still works, a new token names the newest root, and a new coordinator is
+		// certified by the newest root.
 		if reply, err := f.enrolAt("c2", enrolment(old, "late", newKey(t))); err != nil ||
 			seal.Fingerprint(reply.Root) != f.root.Fingerprint() {
 			t.Errorf("an older token: %v", err)
@@ -159,7 +163,7 @@ func TestRootIsRotated(t *testing.T) {
 		f.start(cfg, deps)
 		f.voting("c4")
 
-		// From disk again, and the proof.
+		// Restart from disk, then verify the audit log.
 		m := f.kill("c1")
 		f.again(m)
 		f.voting("c1")
@@ -172,9 +176,9 @@ func TestRootIsRotated(t *testing.T) {
 	})
 }
 
-// A retired root's people and nodes are cut off, nodes get another certificate with their key
-// alone, tokens that nobody used are void. A coordinator that was away comes back all the same, by
-// its key.
+// When a root is retired, its people and nodes lose access, and its unused tokens become invalid.
+// Nodes can get a new certificate with just their key. A coordinator that was down can also rejoin
+// with its key.
 func TestRootIsRetired(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -210,7 +214,7 @@ func TestRootIsRetired(t *testing.T) {
 		f.takenOver("c3")
 		f.voting("c3")
 
-		// The thief of the old key makes a coordinator, and gets nowhere.
+		// An attacker who stole the old root key creates a coordinator, which is rejected.
 		f.root, thief = thief, f.root
 		forged := f.certify(seal.RoleCoordinator, "c2")
 		f.root = thief
@@ -220,7 +224,7 @@ func TestRootIsRetired(t *testing.T) {
 	})
 }
 
-// A rotation is what both roots signed, and for exactly the coordinators that there are.
+// A rotation must be signed by both roots, and must cover exactly the existing coordinators.
 func TestRotationRefuses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -267,7 +271,7 @@ func TestRotationRefuses(t *testing.T) {
 		if _, err := f.operators().RotateRoot(f.ctx(), good); err != nil {
 			t.Errorf("the same again: %v", err)
 		}
-		_, late := f.succession(false) // f.root is the old one still
+		_, late := f.succession(false) // f.root is still the old root
 		if _, err := f.operators().RotateRoot(f.ctx(), late); err == nil ||
 			!strings.Contains(err.Error(), "the present root is") {
 			t.Errorf("a second rotation of the same root: %v", err)
@@ -308,13 +312,13 @@ func TestCoordinatorIsRenewed(t *testing.T) {
 	})
 }
 
-// Officers count by their keys: who is neither pinned nor admitted is refused, whatever the root
-// certified, and so is one who was replaced.
+// Officers are identified by their keys. A key that is neither pinned nor admitted is rejected even
+// if the root certified it, and so is a key that was replaced.
 func TestOfficersArePinned(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startOnDisk(t)
-		olga := f.certify(seal.RoleOfficer, "olga") // and admitted
+		olga := f.certify(seal.RoleOfficer, "olga") // certify also admits the officer
 		if err := f.knock("c1", cluster.ProtoHTTP, olga); err != nil {
 			t.Errorf("an admitted officer: %v", err)
 		}
@@ -356,7 +360,7 @@ func TestOfficersArePinned(t *testing.T) {
 	})
 }
 
-// renewed asks for another certificate, as a node does with its key alone.
+// renewed requests a new certificate using only the node's key, as a real node does.
 func (n *testNode) renewed(coordinator string) (*choirv1.EnrolReply, error) {
 	now := time.Now().UnixMilli()
 	return choirv1.NewEnrolmentClient(n.f.connect(coordinator, nil)).Renew(n.f.ctx(),

@@ -13,7 +13,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// plannedJob is a recurring job with one node, whose plans a test may choose.
+// plannedJob is a recurring job with one node, for which a test can choose the plan of each run.
 type plannedJob struct {
 	*testFederation
 	node *testNode
@@ -40,8 +40,8 @@ func (j plannedJob) submitDaily(spec *choirv1.JobSpec) {
 
 func (j plannedJob) state() *state.State { return j.member("c1").replica.State() }
 
-// run answers the rounds of a run, and returns their tasks. Its training gains nothing, and its
-// last model wins or loses.
+// run completes the rounds of a run and returns their tasks. The metrics do not improve during
+// training. The final model outperforms the served one if wins is true.
 func (j plannedJob) run(wins bool) (tasks []*choirv1.Task) {
 	j.t.Helper()
 	for evaluated := false; !evaluated; {
@@ -63,10 +63,10 @@ func (j plannedJob) run(wins bool) (tasks []*choirv1.Task) {
 
 func (j plannedJob) tomorrow() {
 	j.ahead.Add(int64(plannedDay))
-	j.token(time.Hour) // an entry has the leader look at its clock at once
+	j.token(time.Hour) // a new log entry makes the leader check its clock immediately
 }
 
-// try begins a trial anew, as the leader would after a review that calls for one.
+// try starts a trial from scratch, as the leader would after a review that calls for one.
 func (j plannedJob) try(train review.Window) error {
 	served, _ := j.state().Newest("toy")
 	c := j.member("c1")
@@ -92,8 +92,9 @@ func (j plannedJob) params(id []byte) []float32 {
 	return m.Params
 }
 
-// A trial anew trains like the first run. After it has lost, the job goes on from the served model
-// and its statistics. Without a gain that run ends after its patience.
+// A trial from scratch trains like the first run. After the trial loses, the job continues from the
+// served model and its statistics. If that run does not improve, it ends when its patience is
+// exhausted.
 func TestRunFromScratchAndQuietDay(t *testing.T) {
 	withPlannedJob(t, func(t *testing.T, j plannedJob) {
 		spec := testJob(t, 30)
@@ -166,7 +167,8 @@ func TestTrialAfterACanary(t *testing.T) {
 	})
 }
 
-// An older node keeps a job at the zero plan. It gets no task of a run that has another.
+// While an older node participates, the job keeps the default (zero) plan. The older node gets no
+// task of a run with any other plan.
 func TestPlansWaitForOlderNodes(t *testing.T) {
 	withPlannedJob(t, func(t *testing.T, j plannedJob) {
 		j.node.speaks = protocol.V3

@@ -12,7 +12,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// All is read after a start, once a day from then on, and what is new a day after it has come.
+// All blobs are read at startup and once a day after that. A new blob is first read a day after it
+// arrives.
 func TestRotaReadsEachBlobOnceADay(t *testing.T) {
 	a, b := state.Digest{1}, state.Digest{2}
 	start := time.Date(2026, 12, 19, 0, 0, 0, 0, time.UTC)
@@ -36,8 +37,7 @@ func TestRotaReadsEachBlobOnceADay(t *testing.T) {
 	}
 }
 
-// A release that the disk has damaged is found without anybody asking for it, fetched again, and
-// told of.
+// A release that is corrupted on disk is detected in the background, reported and fetched again.
 func TestDamagedReleaseIsFoundAndRepaired(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -61,7 +61,7 @@ func TestDamagedReleaseIsFoundAndRepaired(t *testing.T) {
 			return strings.HasPrefix(body, "ok\n") && strings.Contains(body,
 				"has damaged since it started: 1,") && strings.Contains(body, "release 1 of toy (float32, ")
 		})
-		f.eventually("it is repaired", func() bool { // it is told of when it is found
+		f.eventually("it is repaired", func() bool { // the damage is reported before it is repaired
 			_, err := f.member("c1").blobs.ReadLocal(id)
 			return err == nil
 		})

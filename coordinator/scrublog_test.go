@@ -14,8 +14,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Entries and snapshots that the disk has damaged are found while the coordinator runs, and
-// replaced: it starts again, with the same state. Untouched, nothing is found.
+// Log entries and snapshots that are corrupted on disk are detected and replaced while the
+// coordinator runs, so it can restart with the same state. Intact files cause no report.
 func TestDamagedLogIsRepaired(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -48,7 +48,7 @@ func TestDamagedLogIsRepaired(t *testing.T) {
 		if err := os.WriteFile(file, sealed, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Millisecond) // a snapshot's name has the millisecond in which it was taken
+		time.Sleep(time.Millisecond) // snapshot names contain the time in milliseconds
 		if err := m.replica.Scrub(t.Context(), m.logDamaged); err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +62,7 @@ func TestDamagedLogIsRepaired(t *testing.T) {
 		f.wait("c2", "it knows the job",
 			func(s *state.State) bool { return s.Jobs["job"] != nil && s.Index >= index })
 		f.eventually("c2 is ready", func() bool { return readyz(f.member("c2")) == "ok\n" })
-		f.kill(f.other("c2")) // and votes, and has what the third lacks
+		f.kill(f.other("c2")) // c2 is now needed for a majority, so it must be able to vote and commit
 		f.newToken(f.operatorsAt("c2"))
 	})
 }

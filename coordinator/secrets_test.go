@@ -18,14 +18,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// forms are the ways in which a value may stand in bytes: as it is, in hex, in base64 of each
-// alignment, as in JSON.
+// forms returns the encodings in which a value may appear: raw, hex, and base64 (as in JSON) at
+// each alignment.
 func forms(value []byte) (out [][]byte) {
 	out = append(out, value, []byte(hex.EncodeToString(value)),
 		[]byte(strings.ToUpper(hex.EncodeToString(value))))
 	for shift := range 3 {
 		text := base64.StdEncoding.EncodeToString(append(make([]byte, shift), value...))
-		whole := text[4*((shift+2)/3) : len(text)-4] // groups that hold nothing but the value
+		whole := text[4*((shift+2)/3) : len(text)-4] // the base64 groups that depend only on the value
 		out = append(out, []byte(whole), []byte(strings.NewReplacer("+", "-", "/", "_").Replace(whole)))
 	}
 	return out
@@ -58,8 +58,8 @@ func TestFormsAreFound(t *testing.T) {
 	}
 }
 
-// What coordinators replicate, decrypted, holds no private key: not in an entry of the log, nor in
-// the state as a snapshot carries it, nor in a blob. Public keys are there.
+// The decrypted data that coordinators replicate contains no private key, whether in a log entry, a
+// snapshot of the state or a blob. It does contain the public keys.
 func TestNoPrivateKeyIsReplicated(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -106,7 +106,7 @@ func TestNoPrivateKeyIsReplicated(t *testing.T) {
 	})
 }
 
-// ageSecret is the secret key in a text that ends with it.
+// ageSecret returns the secret age key at the end of a text.
 func ageSecret(t *testing.T, b []byte) []byte {
 	t.Helper()
 	i := bytes.LastIndex(b, []byte("AGE-SECRET-KEY-"))
@@ -116,7 +116,7 @@ func ageSecret(t *testing.T, b []byte) []byte {
 	return bytes.TrimSpace(b[i:])
 }
 
-// replicated is the plaintext of all that a coordinator shares with the others.
+// replicated returns the plaintext of everything that a coordinator replicates to the others.
 func replicated(t *testing.T, m *testMember) map[string][]byte {
 	t.Helper()
 	s, out := m.replica.State(), map[string][]byte{}
@@ -144,7 +144,8 @@ func replicated(t *testing.T, m *testMember) map[string][]byte {
 	}
 	kept, err := state.Read(rc)
 	if err == nil {
-		out["the snapshot"], err = kept.Encode() // a packed one is compressed
+		// encode it again, because a packed snapshot is compressed
+		out["the snapshot"], err = kept.Encode()
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Each coordinator proves that its head extends the one that a node got from another.
+// Each coordinator can prove that its log head extends a head that a node got from another
+// coordinator.
 func TestCoordinatorsProveEachOthersHeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 3)

@@ -12,8 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A coordinator speaks for itself only: the log takes neither another's epoch key nor another's
-// batch from it.
+// A coordinator cannot propose an epoch key or a batch on behalf of another coordinator.
 func TestPeersSpeakForThemselves(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

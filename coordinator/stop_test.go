@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A leader that is told to stop sends its callers elsewhere, hands leadership on, and ends without
-// an error.
+// A leader that is asked to stop redirects its callers, transfers leadership and exits without an
+// error.
 func TestLeaderStopsInGoodOrder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -62,8 +62,9 @@ func TestLeaderStopsInGoodOrder(t *testing.T) {
 	})
 }
 
-// A coordinator that is told to stop while an update is on its way to it, or waits there for its
-// batch, sends the node elsewhere. The same bytes go to another coordinator, and count once.
+// A coordinator that is asked to stop while an update is being uploaded, or is waiting for its
+// batch, redirects the node. The node sends the same bytes to another coordinator, and they count
+// once.
 func TestStopWithUploadsUnderWay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -75,7 +76,7 @@ func TestStopWithUploadsUnderWay(t *testing.T) {
 			}
 		})
 		nodes := f.enrol("a", "b")
-		f.submit(testJob(t, 1, 16_000)) // an update that does not come in one piece
+		f.submit(testJob(t, 1, 16_000)) // large enough for an update of several chunks
 		f.statistics(nodes)
 		tasks := f.tasks(nodes)
 		for len(spooled) > 0 {
@@ -87,7 +88,8 @@ func TestStopWithUploadsUnderWay(t *testing.T) {
 		for i, n := range nodes {
 			envelopes[i], digests[i] = n.sealed(tasks[i], n.payload(tasks[i], int32(i+1)))
 		}
-		// The first sends a part of it, so that the second, which has sent all, waits for it.
+		// The first node sends only part of its update, so the second node's complete update waits
+		// for it.
 		stream, err := nodes[0].at(victim).Upload(f.ctx())
 		if err != nil {
 			t.Fatal(err)
@@ -141,8 +143,8 @@ func TestStopWithUploadsUnderWay(t *testing.T) {
 	})
 }
 
-// A crash between overwriting a key and removing its file leaves zeros: the key is gone, and the
-// coordinator starts.
+// A crash between overwriting a key and removing its file leaves a file of zeros. The coordinator
+// treats the key as destroyed and starts normally.
 func TestKeyThatWasBeingDestroyed(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

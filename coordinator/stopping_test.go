@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// A coordinator stops at once, whether it leads or follows, while it is in the middle of messages
-// to one whose machine is gone.
+// A leader or follower stops promptly even while it is sending messages to a coordinator whose
+// machine is gone.
 func TestStopWhileAMachineIsGone(t *testing.T) {
 	t.Parallel()
 	for _, role := range []string{"leader", "follower"} {
@@ -47,7 +47,7 @@ func stopWhileAMachineIsGone(t *testing.T, role string) {
 			return m.replica.Raft.State() == raft.Leader
 		})
 	}
-	hole.Drop() // it reaches nobody any more
+	hole.Drop() // from now on all its packets are dropped
 	pause.For(t.Context(), time.Second)
 	f.mu.Lock()
 	delete(f.running, name)
@@ -62,7 +62,8 @@ func stopWhileAMachineIsGone(t *testing.T, role string) {
 	}
 }
 
-// A coordinator that meets an entry of a newer version ends, and says so.
+// A coordinator that encounters an entry from a newer version exits with an error that explains
+// this.
 func TestNewerCommandEndsTheCoordinator(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -30,16 +30,16 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// streamed is round 1 at a coordinator without room for a payload or a second sum, as with a large
-// model.
+// streamed is round 1 at a coordinator that lacks the memory for a whole payload or a second sum,
+// as with a large model.
 type streamed struct {
 	*testFederation
 	nodes     []*testNode
-	clients   map[*testNode]choirv1.NodesClient // connected
+	clients   map[*testNode]choirv1.NodesClient // already connected
 	tasks     []*choirv1.Task
 	shape     fedavg.Shape
 	collector *rounds.Collector
-	verified  atomic.Pointer[func(node string)] // is called before an update is added up
+	verified  atomic.Pointer[func(node string)] // called before an update is added to the sum
 }
 
 func startStreamed(t *testing.T, nodes int, s fedavg.Settings) *streamed {
@@ -99,7 +99,8 @@ func (f *streamed) update(i int, top int32) *attack {
 	return a
 }
 
-// together sends updates so that they wait in one batch, calls meanwhile, and returns the errors.
+// together sends updates so that they wait in one batch, calls the meanwhile function, and returns
+// the uploads' errors.
 func (f *streamed) together(meanwhile func(), updates ...*attack) []error {
 	f.collector.BeginUpload()
 	errs := make([]error, len(updates))
@@ -114,7 +115,7 @@ func (f *streamed) together(meanwhile func(), updates ...*attack) []error {
 	return errs
 }
 
-// closesWith wants the round's sum to be that of the updates.
+// closesWith checks that the round closes with the sum of the given updates.
 func (f *streamed) closesWith(updates []*attack) {
 	f.t.Helper()
 	want := fedavg.NewSum(f.shape)
@@ -130,7 +131,7 @@ func (f *streamed) closesWith(updates []*attack) {
 	f.spoolEmpty("c1")
 }
 
-// lastByteFaults spoil an update where only its very end shows it.
+// lastByteFaults corrupt an update in ways that are detectable only at its very end.
 var lastByteFaults = map[string]func(*testing.T, *attack){
 	"is outside ±": func(t *testing.T, a *attack) {
 		v := a.payload.Vectors[0]
@@ -160,9 +161,9 @@ var lastByteFaults = map[string]func(*testing.T, *attack){
 	},
 }
 
-// Updates fail at their last byte while another waits for its batch, and on the disk while that
-// batch is added up. The round's sum is that of the good updates, in whichever form their batches
-// were stored.
+// Some updates fail at their last byte while another waits for its batch, and some are corrupted on
+// disk while that batch is summed. The round's sum contains exactly the valid updates, in whichever
+// format their batches were stored.
 func TestFailureAtTheLastByte(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -173,7 +174,7 @@ func TestFailureAtTheLastByte(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := fedavg.Settings{Architecture: model.Architecture{Name: "mlp", Hidden: []int{256, 300}},
 					Compression: c}
-				if c.Bits == 0 { // on a coarse grid one coordinate cannot pass a norm that the others keep
+				if c.Bits == 0 { // on a coarse grid, one coordinate alone cannot exceed the clip norm
 					s.Privacy.Clip = 3
 				}
 				f := startStreamed(t, 6, s)
@@ -220,7 +221,7 @@ func TestFailureAtTheLastByte(t *testing.T) {
 	}
 }
 
-// damage changes the last byte of an envelope in the spool, or cuts it off.
+// damage changes or removes the last byte of an envelope in the spool.
 func (f *streamed) damage(envelope []byte, cut bool) {
 	files, _ := filepath.Glob(filepath.Join(f.member("c1").cfg.Dir, "spool", "*"))
 	for _, path := range files {
@@ -238,8 +239,8 @@ func (f *streamed) damage(envelope []byte, cut bool) {
 	f.t.Error("the envelope is not in the spool")
 }
 
-// Updates that wait for their batch hold no memory. The test measures the heap of the process, so
-// it runs alone.
+// Updates that are waiting for their batch hold no memory. The test measures the heap of the whole
+// process, so it does not run in parallel.
 func TestMemoryDoesNotFollowUploaders(t *testing.T) {
 	tier.Long.Require(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -254,7 +255,7 @@ func TestMemoryDoesNotFollowUploaders(t *testing.T) {
 			for _, err := range f.together(func() {
 				var m runtime.MemStats
 				runtime.GC()
-				runtime.GC() // the second empties the pools
+				runtime.GC() // the second collection empties the pools
 				runtime.ReadMemStats(&m)
 				bytes = int64(m.HeapAlloc)
 			}, updates...) {
@@ -264,7 +265,7 @@ func TestMemoryDoesNotFollowUploaders(t *testing.T) {
 			}
 			return bytes
 		}
-		live(all[:1]) // from now on there is a sum
+		live(all[:1]) // the first update allocates the sum
 		few, many, one := live(all[1:3]), live(all[3:]), int64(len(all[0].envelope))
 		t.Logf("heap with 2 updates of %d bytes: %d; with 16: %d", one, few, many)
 		if many-few > 2*one {
@@ -274,8 +275,8 @@ func TestMemoryDoesNotFollowUploaders(t *testing.T) {
 	})
 }
 
-// Masked updates take the same way. One is damaged in the spool after it was verified, and its node
-// sends it again.
+// Masked updates are streamed too. One is corrupted in the spool after it was verified, and its
+// node sends it again.
 func TestMaskedUpdatesStream(t *testing.T) {
 	withMaskedFleet(t, 1, 4, func(t *testing.T, f *maskedFleet) {
 		m := f.member("c1")
@@ -286,13 +287,13 @@ func TestMaskedUpdatesStream(t *testing.T) {
 			if r.Number == 1 {
 				once.Do(func() {
 					for _, path := range files {
-						_ = os.Truncate(path, 500) // others may be gone
+						_ = os.Truncate(path, 500) // some files may already have been removed
 					}
 				})
 			}
 		}
 		f.nodes[3].before = func(_ *maskedSession, step choirv1.Step, _ []byte) error {
-			if step == inputStep { // a batch of its own
+			if step == inputStep { // delay this update so that it gets its own batch
 				time.Sleep(time.Second)
 			}
 			return nil

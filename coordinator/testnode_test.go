@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// testNode is an enrolled node without a mind of its own.
+// testNode is an enrolled node that only does what the test tells it to.
 type testNode struct {
 	f    *testFederation
 	name string
@@ -30,8 +30,8 @@ type testNode struct {
 	rows []schemas.Row
 	done *choirv1.RoundKey
 
-	blind  bool   // it has no validation examples
-	speaks uint32 // protocol version; 0: it names none, as older ones do
+	blind  bool   // the node has no validation examples
+	speaks uint32 // protocol version; 0 means that it sends none, like older nodes
 }
 
 func enrolment(token *seal.Token, name string, key ed25519.PrivateKey) *choirv1.EnrolRequest {
@@ -42,7 +42,7 @@ func enrolment(token *seal.Token, name string, key ed25519.PrivateKey) *choirv1.
 	}
 }
 
-// enrol makes nodes with two rows each.
+// enrol enrols nodes with two rows each.
 func (f *testFederation) enrol(names ...string) []*testNode {
 	f.t.Helper()
 	var out []*testNode
@@ -68,7 +68,7 @@ func (f *testFederation) enrol(names ...string) []*testNode {
 	return out
 }
 
-// enrolWith makes one node by a token.
+// enrolWith enrols one node with the given token.
 func (f *testFederation) enrolWith(text, name string) *testNode {
 	f.t.Helper()
 	token, err := seal.ParseToken(text)
@@ -92,8 +92,9 @@ func (n *testNode) at(coordinator string) choirv1.NodesClient {
 	return choirv1.NewNodesClient(n.f.connect(coordinator, n.cred))
 }
 
-// pollPause follows a poll without a task. A coordinator answers at once while the node lacks a
-// release, and virtual time stands still as long as anybody works.
+// pollPause is the pause after a poll without a task. It is needed because a coordinator responds
+// immediately while the node lacks a release, and virtual time does not advance while any goroutine
+// is busy.
 const pollPause = 50 * time.Millisecond
 
 // poll waits for the node's next task.
@@ -104,7 +105,7 @@ func (n *testNode) poll(coordinator string) *choirv1.Task {
 		reply, err := client.Poll(n.f.ctx(),
 			&choirv1.PollRequest{Roster: 1, Done: n.done, WaitMs: 20_000, Protocol: n.speaks})
 		if status.Code(err) == codes.Unavailable && time.Now().Before(patience) {
-			client = n.at(coordinator) // an election is under way, or a restart
+			client = n.at(coordinator) // an election or a restart is in progress
 			continue
 		}
 		if err != nil {
@@ -117,7 +118,7 @@ func (n *testNode) poll(coordinator string) *choirv1.Task {
 	}
 }
 
-// payload is an honest update for a task: the delta is q everywhere.
+// payload returns a valid update for a task, with a delta of q in every coordinate.
 func (n *testNode) payload(t *choirv1.Task, q int32) *fedavg.Payload {
 	n.f.t.Helper()
 	p := &fedavg.Payload{Header: fedavg.Header{Cluster: t.Cluster, Job: t.Key.Job, Round: t.Key.Round,
@@ -175,14 +176,14 @@ func (n *testNode) upload(
 		&choirv1.UploadHeader{Key: key, Update: digest[:], Size: uint64(len(envelope))}, envelope)
 }
 
-// answer does a task honestly.
+// answer completes a task with a valid update and returns the receipt.
 func (n *testNode) answer(coordinator string, t *choirv1.Task, q int32) audit.Receipt {
 	n.f.t.Helper()
 	return n.deliver(coordinator, t, n.payload(t, q))
 }
 
-// heard repeats a call while it is unavailable: a coordinator that knows of no leader says "send to
-// another", and an election may be under way.
+// heard retries a call while it fails with Unavailable. A coordinator returns that code while it
+// has no leader, for example during an election.
 func heard[T any](t testing.TB, what string, call func() (T, error)) (out T) {
 	t.Helper()
 	var err error
@@ -196,7 +197,7 @@ func heard[T any](t testing.TB, what string, call func() (T, error)) (out T) {
 	return out
 }
 
-// deliver sends a payload until it is heard, the same bytes each time.
+// deliver retries sending a payload, with the same bytes each time, until a coordinator responds.
 func (n *testNode) deliver(coordinator string, t *choirv1.Task, p *fedavg.Payload) audit.Receipt {
 	n.f.t.Helper()
 	envelope, digest := n.sealed(t, p)
@@ -217,7 +218,8 @@ func (n *testNode) receipt(out *choirv1.Outcome) audit.Receipt {
 	return r
 }
 
-// tasks polls for all nodes at once: a round opens when enough of them have been heard.
+// tasks polls for all nodes concurrently, because a round opens only when enough of them have
+// polled.
 func (f *testFederation) tasks(nodes []*testNode) []*choirv1.Task {
 	f.t.Helper()
 	leader := f.leader()
@@ -230,7 +232,7 @@ func (f *testFederation) tasks(nodes []*testNode) []*choirv1.Task {
 	return out
 }
 
-// statistics takes all nodes through round 0.
+// statistics completes round 0 with all the given nodes.
 func (f *testFederation) statistics(nodes []*testNode) {
 	f.t.Helper()
 	var wg sync.WaitGroup

@@ -39,14 +39,14 @@ func (n *testNode) download(coordinator string, id []byte) (size uint64) {
 	return size
 }
 
-// largeTraffic is a job whose models and updates outweigh all other messages.
+// largeTraffic returns a job whose models and updates are much larger than all other messages.
 func largeTraffic(t *testing.T, rounds uint64) *choirv1.JobSpec {
 	spec := testJob(t, rounds, 10_000)
 	spec.Publish = jobspec.PublishNone
 	return spec
 }
 
-// train answers a training task, and returns the bytes of the update and of the model.
+// train completes a training task, and returns the sizes of the update and the model in bytes.
 func (n *testNode) train(from, to string, task *choirv1.Task) (up, down uint64) {
 	down = n.download(from, task.Model)
 	payload := n.payload(task, 1<<20)
@@ -60,7 +60,7 @@ func (f *testFederation) usageWhenEnded() *choirv1.JobStatus {
 	return f.jobStatus("job")
 }
 
-// wantBytes allows a tenth for tasks, receipts and statistics.
+// wantBytes checks the byte counts, allowing 10% extra for tasks, receipts and statistics.
 func wantBytes(t *testing.T, u *choirv1.Usage, up, down uint64) {
 	t.Helper()
 	if u.GetUp() < up || u.Up > up+up/10 || u.Down < down || u.Down > down+down/10 {
@@ -68,7 +68,8 @@ func wantBytes(t *testing.T, u *choirv1.Usage, up, down uint64) {
 	}
 }
 
-// One follower only serves models, and so never proposes anything. The other takes the updates.
+// One follower only serves models, so it never proposes anything. The other follower receives the
+// updates.
 func TestBytesOfAllCoordinatorsOutlastTheirProcesses(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -119,7 +120,7 @@ func TestALostLeaderLeavesALowerBound(t *testing.T) {
 		first := f.leader()
 		up, down := nodes[0].train(first, first, nodes[0].poll(first))
 		task := nodes[0].poll(first)
-		nodes[0].download(first, task.Model) // this count is lost
+		nodes[0].download(first, task.Model) // these bytes are lost from the count
 		f.kill(first)
 		u, d := nodes[0].train(f.leader(), f.leader(), task)
 		s := f.usageWhenEnded()
@@ -144,7 +145,7 @@ func TestARecurringJobShowsItsLastRun(t *testing.T) {
 		var ms, up uint64
 		for run := uint64(1); run <= 3; run++ {
 			if run > 1 {
-				time.Sleep(50 * time.Second) // a poll lasts less than the rest
+				time.Sleep(50 * time.Second) // the wait for the next run is longer than one poll
 			}
 			task, began := node.poll("c1"), time.Now()
 			time.Sleep(time.Duration(run) * time.Second)
@@ -202,6 +203,6 @@ func TestAMaskedRoundNamesItsSlowStepAndNode(t *testing.T) {
 		f.finished()
 		says(t, timing.Lines(f.jobStatus("job"))[1], "round 1 took", "(keys ",
 			"input 1.00 s, confirm ",
-			"it waited 980 ms for n02 alone") // the others' batch took 20 ms
+			"it waited 980 ms for n02 alone") // the other nodes' batch took 20 ms
 	})
 }

@@ -15,18 +15,18 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// callFault is what happens to the connections that one coordinator opens to another.
+// callFault is a failure injected into the connections that one coordinator opens to another.
 type callFault int
 
 const (
 	callsLost   callFault = iota + 1 // nothing arrives
-	answersLate                      // calls arrive, but the caller gives up before the answer
+	answersLate                      // calls arrive, but the caller times out before the response
 )
 
 type faultyConn struct {
 	net.Conn
 	fault func() any
-	in    *bufio.Reader // what arrives together is late together
+	in    *bufio.Reader // data that arrives together is delayed together
 }
 
 func (c faultyConn) Write(b []byte) (int, error) {
@@ -45,7 +45,8 @@ func (c faultyConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// startFaulty starts an idle federation. faults has a callFault by the names of caller and callee.
+// startFaulty starts an idle federation. The faults map holds a callFault for each pair of caller
+// and callee names.
 func startFaulty(t *testing.T, n int, faults *sync.Map) *testFederation {
 	f := newFederation(t, inMemory(t))
 	f.found(n, func(cfg *Config, deps *Deps) {
@@ -62,8 +63,8 @@ func startFaulty(t *testing.T, n int, faults *sync.Map) *testFederation {
 	return f
 }
 
-// A leader hands over, once, if a majority cannot call it, and in no other case. An idle cluster
-// writes nothing to find that out.
+// A leader transfers leadership, once, if and only if a majority cannot call it. An idle cluster
+// writes no log entries to detect this.
 func TestLeaderThatCannotBeCalled(t *testing.T) {
 	tier.Long.Require(t)
 	for name, c := range map[string]struct {
@@ -111,8 +112,8 @@ func TestLeaderThatCannotBeCalled(t *testing.T) {
 	}
 }
 
-// Confirming a read needs no room on any disk. Once a write has cost the leader its place, the
-// refusal names the disk.
+// Confirming a read needs no disk space. Once a failed write has made the leader step down, the
+// error names the disk.
 func TestReadsAreConfirmedOnFullDisks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A job's file does not show that the statistics which it started with need a newer protocol.
+// The job file alone does not show that the job's starting statistics need a newer protocol.
 func TestUpdateKeepsTheProtocolOfItsStatistics(t *testing.T) {
 	for statistics, want := range map[string]uint32{"": protocol.V3, "digest": protocol.V4} {
 		req := &choirv1.SubmitJobRequest{Spec: &choirv1.JobSpec{Protocol: protocol.V3}}

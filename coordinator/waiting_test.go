@@ -10,8 +10,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A job that has too few nodes waits and says so, to whomever asks, and to those who watch when it
-// changes.
+// A job with too few nodes waits and reports why, both in its status and, when the reason changes,
+// to watchers.
 func TestQueuedJobSaysWhatItWaitsFor(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -50,8 +50,8 @@ func TestQueuedJobSaysWhatItWaitsFor(t *testing.T) {
 	})
 }
 
-// A job whose nodes' budget another one has reserved says so to whoever asks, and goes on, or
-// fails, when that is over.
+// A job reports in its status that another job has reserved its nodes' budget. When the reservation
+// ends, the job continues or fails.
 func TestJobWaitsForReservedBudget(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -64,7 +64,7 @@ func TestJobWaitsForReservedBudget(t *testing.T) {
 		f.statistics(nodes)
 		tasks := f.tasks(nodes)
 		f.submit(second)
-		f.statistics(nodes) // of the second: the first one's training is under way
+		f.statistics(nodes) // for the second job, while the first one is training
 		shown := func() *choirv1.JobStatus {
 			j, err := f.operators().GetJob(f.ctx(), &choirv1.GetJobRequest{Name: "second"})
 			if err != nil {
@@ -82,8 +82,8 @@ func TestJobWaitsForReservedBudget(t *testing.T) {
 	})
 }
 
-// What nodes say of a task that they did not do, to whichever coordinator, stands in the reason of
-// the abandoned round and of the job that fails: once a reason, and in words that can be printed.
+// The reasons for which nodes declined a task, at any coordinator, appear in the reasons of the
+// abandoned round and the failed job. Each reason appears once, with only printable characters.
 func TestAbandonedRoundTellsWhyNodesDeclined(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// syncBuffer is a log that is written while it is read.
+// syncBuffer is a log buffer that is safe for concurrent reads and writes.
 type syncBuffer struct {
 	mu  sync.Mutex // guards buf
 	buf bytes.Buffer
@@ -29,8 +29,8 @@ func (b *syncBuffer) String() string {
 	return b.buf.String()
 }
 
-// Rounds are logged and counted when they end, and not again when a coordinator reads its log after
-// a restart.
+// Rounds are logged and counted when they end, and not again when a coordinator replays its Raft
+// log after a restart.
 func TestOldRoundsAreNotAnnounced(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -50,7 +50,7 @@ func TestOldRoundsAreNotAnnounced(t *testing.T) {
 		f.eventually("c1 is up to date",
 			func() bool { return f.member("c1").freshness.firstFreshState() != nil })
 		spec := testJob(t, 1)
-		spec.Name, spec.WaitMs = "again", 1000 // node a does not come
+		spec.Name, spec.WaitMs = "again", 1000 // node a does not poll again
 		f.submit(spec)
 		node := f.enrol("b")[0]
 		task := node.poll("c1")

@@ -17,11 +17,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// withLiveFigure runs a test on a node that has measured its release on 90 new rows.
+// withLiveFigure runs a test on a node that has evaluated its release on 90 new rows.
 func withLiveFigure(t *testing.T, change func(*Config), test func(*testing.T, *Node)) {
 	good, _ := fedtest.GoodAndBadModel(t)
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(27 * 366 * 24 * time.Hour) // to noon of a plausible day
+		time.Sleep(27 * 366 * 24 * time.Hour) // advance the clock to noon on a plausible date
 		time.Sleep(12 * time.Hour)
 		n := newTestFederation(t, "test").node(t.TempDir(), func(c *Config, _ *Deps) {
 			c.InProcess = true
@@ -99,7 +99,7 @@ func TestMetricsShowLiveQuality(t *testing.T) {
 	})
 }
 
-// Canary counts leave under the same conditions as live quality.
+// A node reports canary counts under the same conditions as live metrics.
 func TestCanaryCountsNeedPermission(t *testing.T) {
 	allowed := &choirv1.PollReply{Figures: true}
 	for name, c := range map[string]struct {
@@ -141,7 +141,7 @@ func TestCanaryCountsNeedPermission(t *testing.T) {
 	}
 }
 
-// A node that did not take a release because of its rows says so only with permission.
+// A node that rejected a release because of its rows reports this only with permission.
 func TestKeepingAnOlderReleaseNeedsPermission(t *testing.T) {
 	good, bad := fedtest.GoodAndBadModel(t)
 	synctest.Test(t, func(t *testing.T) {

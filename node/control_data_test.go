@@ -26,7 +26,7 @@ func heldNode(t *testing.T) (*Node, *Controller) {
 	return n, running(t, n)
 }
 
-// All commands on data work on a running node, too.
+// All data commands also work on a running node.
 func TestDataOfARunningNode(t *testing.T) {
 	t.Parallel()
 	n, c := heldNode(t)
@@ -90,7 +90,7 @@ func TestImagesOfARunningNode(t *testing.T) {
 	if err := c.SetSchema(t.Context(), schema); err != nil {
 		t.Fatal(err)
 	}
-	const count = 300 // more bytes than are read ahead
+	const count = 300 // more bytes than the read-ahead buffer holds
 	images := []byte("\x00\x00\x08\x03\x00\x00\x01\x2c\x00\x00\x00\x1c\x00\x00\x00\x1c")
 	labels := []byte("\x00\x00\x08\x01\x00\x00\x01\x2c")
 	for i := range count {

@@ -51,8 +51,8 @@ func reach(t *testing.T, dir string) *Controller {
 
 func withControl(c *Config, _ *Deps) { c.Control = true }
 
-// The status lists each update that left the machine, with time, size, policy and outcome. It does
-// so before the first byte is sent, and after a restart.
+// The status lists each update that left the machine, with its time, size, policy and outcome. An
+// update is listed before its first byte is sent, and stays listed after a restart.
 func TestOwnerSeesWhatLeft(t *testing.T) {
 	t.Parallel()
 	p, dir := newTestFederation(t, "test"), t.TempDir()
@@ -94,7 +94,7 @@ func TestOwnerSeesWhatLeft(t *testing.T) {
 	}
 	<-answered
 	var status *Status
-	for range 1000 { // the journal is written after the observer was told
+	for range 1000 { // the journal is written after the observer is notified
 		var err error
 		if status, err = c.Status(t.Context()); err != nil {
 			t.Fatal(err)
@@ -126,8 +126,8 @@ func TestOwnerSeesWhatLeft(t *testing.T) {
 	}
 }
 
-// Only the owner can open the socket. It disappears when the node stops, and one from a killed node
-// does not disturb the next.
+// Only the node owner can open the socket. It is removed when the node stops, and a socket left by
+// a killed node does not prevent the next start.
 func TestControlSocketIsTheOwners(t *testing.T) {
 	t.Parallel()
 	p, dir := newTestFederation(t, "test"), t.TempDir()
@@ -140,7 +140,7 @@ func TestControlSocketIsTheOwners(t *testing.T) {
 	s.OnPoll = fedtest.Hold
 	p.Coordinator("c1", s)
 	n := p.node(dir, withControl, "c1")
-	killed, err := n.startControl() // and never removed, as after kill -9
+	killed, err := n.startControl() // this socket is never removed, as after kill -9
 	if err != nil {
 		t.Fatal(err)
 	}

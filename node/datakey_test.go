@@ -11,8 +11,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// If the data key is missing beside files that it sealed, the node makes no new one. In an empty
-// directory it does.
+// If the data key is missing but files sealed with it exist, the node does not create a new key. In
+// an empty directory it creates one.
 func TestLostDataKeyIsNotReplaced(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{"identity", "store.db", "store.keys", "roots", "officers", "roster",

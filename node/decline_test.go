@@ -21,7 +21,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// If a node declines a task, its next poll says why, once, and reveals nothing about its data.
+// If a node declines a task, its next poll reports the reason, once, without revealing anything
+// about its data.
 func TestDeclineIsReported(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -33,16 +34,17 @@ func TestDeclineIsReported(t *testing.T) {
 		broken.Key.Round, broken.Kind, broken.Model = 5, choirv1.RoundKind_ROUND_KIND_TRAIN,
 			make([]byte, 32)
 		tasks := []*choirv1.Task{empty, few, broken}
-		var mu sync.Mutex // guards what follows
+		var mu sync.Mutex // guards the variables below
 		var n *Node
-		// by round: a poll that the change of data ends says what the next one repeats
+		// Reasons are stored by round, because the next poll repeats the declines of a poll that a
+		// data change interrupted.
 		told := map[uint64]string{}
 		changed := false
 		s := &fedtest.Service{OnPoll: func(ctx context.Context,
 			r *choirv1.PollRequest) (*choirv1.PollReply,
 			error) {
 			mu.Lock()
-			defer mu.Unlock() // one node polls once at a time
+			defer mu.Unlock() // a node has only one poll in progress at a time
 			for _, d := range r.Declined {
 				told[d.Key.Round] = d.Reason
 			}
@@ -92,8 +94,8 @@ func TestDeclineIsReported(t *testing.T) {
 	})
 }
 
-// A node declines a model that is too large before it fetches it. Its owner and the coordinators
-// both get the figures.
+// A node declines a model that is too large without fetching it. The sizes are reported to both the
+// node owner and the coordinators.
 func TestLargeModelIsDeclined(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -111,7 +113,7 @@ func TestLargeModelIsDeclined(t *testing.T) {
 					return &choirv1.PollReply{Task: task}, nil
 				}
 				if len(r.Declined) > 0 && len(r.Unfit) > 0 && len(told) == 0 {
-					told <- r.Unfit[0].Reason // the job's status lists the node with it
+					told <- r.Unfit[0].Reason // the job's status shows this reason for the node
 				}
 				return fedtest.Hold(ctx, r)
 			},
@@ -137,7 +139,8 @@ func TestLargeModelIsDeclined(t *testing.T) {
 	})
 }
 
-// A file may be much larger than the job says, if it has frozen tensors. Its first chunk tells.
+// A model file with frozen tensors may be much larger than the job suggests. The first chunk
+// reveals its size.
 func TestLargeFileIsDeclined(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -19,7 +19,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Outside its hours a node says so in its polls and declines tasks. Within them it works.
+// Outside its training hours a node reports this in its polls and declines tasks. Within those
+// hours it accepts tasks.
 func TestNodeKeepsItsHours(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -65,7 +66,7 @@ func TestNodeKeepsItsHours(t *testing.T) {
 	})
 }
 
-// A node declines a job that its data do not suit, and its status says why.
+// A node declines a job that does not match its data, and its status shows why.
 func TestDeclinesAreVisible(t *testing.T) {
 	t.Parallel()
 	p := newTestFederation(t, "test")
@@ -100,8 +101,8 @@ func TestDeclinesAreVisible(t *testing.T) {
 	}
 }
 
-// With several jobs, the node does one task at a time. It tells each coordinator its last finished
-// round of every job, so that no task comes twice.
+// With several jobs, the node does one task at a time. It reports its last finished round of every
+// job to each coordinator, so that it gets no task twice.
 func TestJobsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -48,7 +48,7 @@ func TestEnrolMakesAMember(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
 		p.Registrar("c2")
 		if err := Enrol(t.Context(), configIn(dir), p.deps(), p.Token("c1", "c2")); err != nil {
-			// c1 is away
+			// Enrolment must succeed although c1 is down.
 			t.Fatal(err)
 		}
 		id := loadTestIdentity(t, dir)
@@ -79,8 +79,8 @@ func TestEnrolMakesAMember(t *testing.T) {
 	})
 }
 
-// While coordinators are busy with a whole fleet, a node waits. It does not wait if its token is
-// used up.
+// A node waits while the coordinators are busy enrolling a whole fleet. It does not wait if its
+// token is used up.
 func TestEnrolWaitsItsTurn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -103,8 +103,8 @@ func TestEnrolWaitsItsTurn(t *testing.T) {
 	})
 }
 
-// After a crash between making the key and receiving the certificate, the node enrols with the same
-// key.
+// After a crash between creating the key and receiving the certificate, the node enrols with the
+// same key.
 func TestEnrolGoesOnAfterACrash(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -134,7 +134,7 @@ func TestEnrolGoesOnAfterACrash(t *testing.T) {
 	})
 }
 
-// After a failure, enrolment works with another token, other addresses and another name.
+// After a failure, enrolment can be retried with a different token, addresses and name.
 func TestEnrolMayBeCorrected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -296,7 +296,7 @@ func TestEnrolTrustsTheTokenOnly(t *testing.T) {
 				if id := loadTestIdentity(t, dir); len(id.Chain) != 0 {
 					t.Error("it is enrolled all the same")
 				}
-				p.Registrar("c2") // the next address helps
+				p.Registrar("c2") // the next address works
 				if err := Enrol(t.Context(), configIn(dir), p.deps(), p.Token("c1", "c2")); err != nil {
 					t.Error(err)
 				}
@@ -305,7 +305,8 @@ func TestEnrolTrustsTheTokenOnly(t *testing.T) {
 	}
 }
 
-// Every flipped bit in the identity is noticed. With other keys beside it, the error says so.
+// Any flipped bit in the identity file is detected. If the key files next to it do not match, the
+// error reports that.
 func TestDamagedIdentityIsRefused(t *testing.T) {
 	t.Parallel()
 	p, dir := newTestFederation(t, "test"), t.TempDir()
@@ -388,8 +389,8 @@ func TestConfigNamesTheField(t *testing.T) {
 	}
 }
 
-// Opening a node that is not enrolled makes no keys. They could conflict with those of an enrolment
-// under way.
+// Opening a node that is not enrolled creates no keys, because they could conflict with those of an
+// enrolment in progress.
 func TestUnenrolledNodeMakesNoKeys(t *testing.T) {
 	t.Parallel()
 	cfg := DefaultConfig()

@@ -33,7 +33,7 @@ func TestFirstStartWaitsForCoordinators(t *testing.T) {
 		if len(done) > 0 || p.Log.Count("waiting for a coordinator", "c1", "c2") != 1 {
 			t.Fatalf("it does not wait, or does not say so once:\n%s", p.Log)
 		}
-		p.LosingRegistrar("c2", 1) // it has no leader yet
+		p.LosingRegistrar("c2", 1) // c2 has no leader yet
 		began := time.Now()
 		if err := <-done; err != nil || time.Since(began) > 2*time.Minute {
 			t.Errorf("after %v: %v", time.Since(began), err)
@@ -41,7 +41,7 @@ func TestFirstStartWaitsForCoordinators(t *testing.T) {
 	})
 }
 
-// In each case another coordinator is absent, which is no reason to wait.
+// In each case another coordinator is also down, which must not make the node wait.
 func TestFirstStartFailsWhereWaitingCannotHelp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -92,7 +92,7 @@ func TestWaitingNodeIsAliveButNotReady(t *testing.T) {
 		select {
 		case err := <-done:
 			t.Fatal(err)
-		case <-time.After(time.Millisecond): // until the port is open
+		case <-time.After(time.Millisecond): // retry until the port is open
 		}
 	}
 	if errReply := get("/readyz"); !strings.HasPrefix(errReply, "503") ||

@@ -82,7 +82,7 @@ func TestALyingCoordinatorErasesNothing(t *testing.T) {
 	}
 }
 
-// lineageDesk counts the questions about releases.
+// lineageDesk counts the requests for the lineage of releases.
 type lineageDesk struct {
 	choirv1.UnimplementedLineageServer
 	asked atomic.Int32

@@ -18,7 +18,8 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// A node enrols with a token, and imports its private rows. Run would then take part in rounds.
+// This example enrols a node with a token and imports its private rows. Calling Run would then make
+// the node participate in rounds.
 func Example() {
 	dir, err := os.MkdirTemp("", "choir")
 	if err != nil {
@@ -27,7 +28,7 @@ func Example() {
 	defer os.RemoveAll(dir)
 	ctx, quiet := context.Background(), slog.New(slog.DiscardHandler)
 
-	// In a deployment the coordinators run elsewhere, and `choir token create` makes the token.
+	// In a deployment the coordinators run elsewhere, and `choir token create` creates the token.
 	network := federation.NewMemoryNetwork()
 	site := federation.FederationConfig{Dir: filepath.Join(dir, "site"), Cluster: "shop",
 		Coordinators: 1, Heartbeat: 50 * time.Millisecond, Network: network, Log: quiet}

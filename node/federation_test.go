@@ -28,7 +28,7 @@ import (
 	"choir.example/simulate"
 )
 
-// journal records what a node sent and received, over restarts.
+// journal records what a node sent and received, across restarts.
 type journal struct {
 	mu       sync.Mutex // guards the fields below
 	sent     map[uint64][][]byte
@@ -49,11 +49,11 @@ func (j *journal) observer(sending func()) node.Observer {
 	}
 }
 
-// The coordinators are real ones. The node enrols, then loses its connection and stops while it
-// sends an update. After a restart it sends the same bytes, is counted once in each round, and
+// The test uses real coordinators. The node enrols, then loses its connection and stops while it is
+// sending an update. After a restart it sends the same bytes, is counted once in each round, and
 // serves the release.
 func TestNodeComesBackAmongRealCoordinators(t *testing.T) {
-	// Not parallel: it closes the connections of http.DefaultClient.
+	// This test is not parallel, because it closes the connections of http.DefaultClient.
 	schema, rows, regions, err := samples.Shoppers()
 	if err != nil {
 		t.Fatal(err)
@@ -109,7 +109,7 @@ func TestNodeComesBackAmongRealCoordinators(t *testing.T) {
 	network.Heal("edge", "c1")
 	deps.Observe = j.observer(func() {})
 	n = open(t, cfg, deps)
-	// what was signed before must not change with it
+	// New rows must not change the update that was already signed.
 	importRows(t, n.Store(), node.Train, schema, parts[1].Held)
 	running, end := context.WithCancel(t.Context())
 	second := make(chan error, 1)
@@ -217,9 +217,9 @@ func importRows(
 	}
 }
 
-// Two jobs release a model: one learns, the other hardly does. The node serves the first release
-// and refuses the second, which does worse on its rows, until its owner wants it. It says what a
-// model is worth that it trains alone.
+// Two jobs release the same model: the first learns well, and the second barely learns. The node
+// serves the first release and rejects the second, which performs worse on its rows, until its
+// owner overrides that. The node also reports the metric of a local model.
 func TestNodeEvaluatesReleasesOfRealCoordinators(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -277,7 +277,7 @@ func TestNodeEvaluatesReleasesOfRealCoordinators(t *testing.T) {
 			t.Fatalf("job: %v, %v", s, err)
 		}
 	}
-	// until waits for a status.
+	// until waits until the node's status satisfies ok.
 	until := func(what string, ok func(*node.Status) bool) *node.Status {
 		t.Helper()
 		for {
@@ -288,7 +288,7 @@ func TestNodeEvaluatesReleasesOfRealCoordinators(t *testing.T) {
 			if ok(s) {
 				return s
 			}
-			_ = pause.For(ctx, 20*time.Millisecond) // the next check notices ctx
+			_ = pause.For(ctx, 20*time.Millisecond) // the next check detects a cancelled ctx
 		}
 	}
 	serves := func(version uint64) func(*node.Status) bool {

@@ -24,7 +24,7 @@ func (p *testFederation) deps() Deps {
 		Chance: protect.FromStream(testseed.Reader(p.T, "noise"))}
 }
 
-// node returns an enrolled node that does not run. It tries the addresses in this order.
+// node returns an enrolled node that is not running. It tries the addresses in the given order.
 func (p *testFederation) node(dir string, tune func(*Config, *Deps), addresses ...string) *Node {
 	p.T.Helper()
 	box, err := seal.OpenKeys(dir+"/keys", testseed.Reader(p.T, "keys"))
@@ -39,7 +39,8 @@ func (p *testFederation) node(dir string, tune func(*Config, *Deps), addresses .
 		p.T.Fatal(err)
 	}
 	cfg, deps := DefaultConfig(), p.deps()
-	cfg.Name, cfg.Dir, cfg.Control = "node-01", dir, false // a real socket holds up time in a bubble
+	// a real socket would stop time in a synctest bubble
+	cfg.Name, cfg.Dir, cfg.Control = "node-01", dir, false
 	if tune != nil {
 		tune(&cfg, &deps)
 	}

@@ -38,8 +38,8 @@ func fill(t *testing.T, dir string) (empty func()) {
 	}
 }
 
-// On a full disk a node starts, serves predictions, and reports why it takes no part in rounds.
-// When there is space again, it takes part.
+// With a full disk a node still starts and serves predictions, and reports why it does not
+// participate in rounds. It participates again once there is space.
 func TestNodeStartsOnAFullDisk(t *testing.T) {
 	tier.Disks.Require(t)
 	p, dir := newTestFederation(t, "test"), nodetest.SmallDisk(t, 24<<20)

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// forker is a coordinator that signs and proves whichever log it has at the moment.
+// forker is a malicious coordinator that signs and proves whichever log it currently has.
 type forker struct {
 	choirv1.UnimplementedHeadsServer
 	*fedtest.Publisher
@@ -30,7 +30,7 @@ func (f *forker) head() audit.Head {
 	return h
 }
 
-// proof proves the last record.
+// proof returns a proof of the last record.
 func (f *forker) proof() []byte {
 	p, _ := f.log.Prove(f.log.Size()-1, f.head())
 	return p.Encode()

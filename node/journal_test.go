@@ -13,7 +13,7 @@ import (
 )
 
 // After a restart a node reports the rounds that it has finished, because coordinators that restart
-// at the same time offer old ones. It does not report rounds without an answer.
+// at the same time may offer old ones. It does not report rounds whose outcome it has not received.
 func TestFinishedRoundsAreNotDoneAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -21,7 +21,7 @@ func TestFinishedRoundsAreNotDoneAgain(t *testing.T) {
 		p.Coordinator("c1", heard.Service())
 		now := time.Now().Add(time.Hour)
 		writeJournal(t, dir, []Sent{
-			// of a federation before
+			// This entry is from a previous federation.
 			{Job: "old", Round: 9, Outcome: OutcomeCounted, Time: now.Add(-30 * 24 * time.Hour)},
 			{Job: "a", Round: 6, Attempt: 1, Outcome: OutcomeCounted, Time: now},
 			{Job: "b", Round: 1, Attempt: 2, Outcome: OutcomeRefused, Time: now},
@@ -39,7 +39,7 @@ func TestFinishedRoundsAreNotDoneAgain(t *testing.T) {
 	})
 }
 
-// writeJournal gives a node that is not open a journal of some updates.
+// writeJournal writes a journal with the given updates into the directory of a closed node.
 func writeJournal(t *testing.T, dir string, all ...Sent) {
 	t.Helper()
 	var lines []byte

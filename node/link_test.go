@@ -11,8 +11,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// After a task, a node checks every second whether the polled coordinator is alive, and leaves it
-// within two seconds if not. Later it sends nothing.
+// After a task, a node checks every second whether the coordinator that it polls is alive, and
+// switches within two seconds if it is not. After a while the node stops these checks.
 func TestEagerNodeLeavesASilentCoordinator(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -45,7 +45,8 @@ func TestEagerNodeLeavesASilentCoordinator(t *testing.T) {
 		if len(two.All()) == 0 {
 			t.Error("after two seconds it is still with the coordinator that says nothing")
 		}
-		// Half a minute later it looks whether the first is back, without waiting for work there.
+		// After 30 seconds the node checks whether the first coordinator is back, with a poll that
+		// does not wait.
 		before, heard := len(two.All()), len(one.All())
 		halt.Stopped.Store(false)
 		time.Sleep(transport.FailureCooldown + n.cfg.Poll + 2*time.Second)

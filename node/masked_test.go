@@ -32,7 +32,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// withPuppet runs a test with so many nodes in virtual time.
+// withPuppet runs a test in virtual time with a puppet coordinator and the given number of nodes.
 func withPuppet(t *testing.T, nodes int, test func(t *testing.T, c *puppet, all []*member)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newPuppet(t, nodes, nil)
@@ -40,7 +40,8 @@ func withPuppet(t *testing.T, nodes int, test func(t *testing.T, c *puppet, all 
 	})
 }
 
-// wantDecline checks that a node declined an attempt with a text, and sent nothing in a step.
+// wantDecline checks that a node declined an attempt with the given text, and sent nothing in the
+// step silent.
 func (c *puppet) wantDecline(m *member, t *choirv1.Task, silent choirv1.Step, text string) {
 	c.t.Helper()
 	if d := c.declined(m, t); d == nil || !strings.Contains(d.Reason, text) {
@@ -55,7 +56,8 @@ func (m *member) files(pattern string) []string {
 	return fedtest.Must(filepath.Glob(filepath.Join(m.dir, pattern)))
 }
 
-// Three nodes mask; the sum is exact. Owners see with whom, and whether the update counted.
+// Three nodes send masked updates, and the sum is exact. Each node owner can see the group's
+// members and whether the update was counted.
 func TestMaskedRound(t *testing.T) {
 	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
@@ -89,8 +91,8 @@ func TestMaskedRound(t *testing.T) {
 	})
 }
 
-// A node that is asked again, after a restart or by a new leader, has only its first answer. Once
-// it has uploaded in a later attempt, it has none.
+// A node that is asked again, after a restart or by a new leader, only repeats its first response.
+// Once it has uploaded in a later attempt, it no longer responds.
 func TestGuardOneAnswerOverRestarts(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -104,7 +106,7 @@ func TestGuardOneAnswerOverRestarts(t *testing.T) {
 		if again := c.message(victim, first.Task, stepConfirm); !bytes.Equal(again, confirmation) {
 			t.Errorf("after a restart it confirms %x, before %x", again, confirmation)
 		}
-		time.Sleep(victim.cfg.Poll) // the others repeat theirs
+		time.Sleep(victim.cfg.Poll) // the other nodes resend their confirmations
 		certificate := fedtest.Must(first.roster.Groups[0].Certificate(first.all(stepConfirm)))
 
 		second := c.open(c.task(1, 2, 1), stepInput, all[:3]...)
@@ -139,7 +141,7 @@ func TestGuardOtherModelUnderTheSamePlan(t *testing.T) {
 	})
 }
 
-// pin restarts a node with a file of peers, and returns its path.
+// pin restarts a node with a file of pinned peers, and returns the file's path.
 func (c *puppet) pin(m *member, peers ...*member) string {
 	path, text := filepath.Join(c.t.TempDir(), "peers"), ""
 	for _, p := range peers {
@@ -171,7 +173,8 @@ func TestGuardPinnedNodeAmongStrangers(t *testing.T) {
 		c.settle()
 		c.wantDecline(victim, task, stepShares, "it refuses its group")
 
-		c.open(c.task(1, 2, 1), stepUnmask, all...).unmask() // among its peers it takes part
+		// the node participates in a group of its pinned peers
+		c.open(c.task(1, 2, 1), stepUnmask, all...).unmask()
 
 		for peers, text := range []string{"file of peers cannot be used", "pins too few peers"} {
 			nodetest.WriteFile(t, path, []byte(strings.Repeat(masking.Fingerprint(all[1].key), peers)))
@@ -186,7 +189,8 @@ func TestGuardPinnedNodeAmongStrangers(t *testing.T) {
 	})
 }
 
-// The weight counts the rows that fit the job's schema, and leaves before the node knows its group.
+// A node's weight is the number of its rows that fit the job's schema, and it is sent before the
+// node learns its group.
 func TestGuardPinnedNodeAnswersNoCountingQuery(t *testing.T) {
 	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
@@ -206,7 +210,8 @@ func TestGuardPinnedNodeAnswersNoCountingQuery(t *testing.T) {
 			t.Errorf("a node without pins announces %d, want the weight of its few incomes below 20", w)
 		}
 		c.wantDecline(victim, few, stepKeys, "the job's is narrower")
-		c.wantDecline(victim, asking(2, .25), stepKeys, "the job's is narrower") // as with no such row
+		// the same response as when no row matches
+		c.wantDecline(victim, asking(2, .25), stepKeys, "the job's is narrower")
 
 		grown := nodetest.Schema(t)
 		grown.Columns[1].Max *= 2
@@ -246,7 +251,8 @@ func TestGuardPolicyDeclinesWeakerJobs(t *testing.T) {
 	})
 }
 
-// A plain payload from before the policy stays at home, whatever a task calls it.
+// An unmasked payload that was spooled before the policy took effect is never sent, whatever the
+// task claims.
 func TestPolicyHoldsBackAPlainSpool(t *testing.T) {
 	t.Parallel()
 	withPuppet(t, 1, func(t *testing.T, c *puppet, all []*member) {
@@ -278,7 +284,7 @@ func TestGuardUsedRoundAfterARestore(t *testing.T) {
 				t.Errorf("round %d is not declined as used", round)
 			}
 		}
-		// The next round may train the same model, but must not add up its evaluations again.
+		// The next round may train the same model, but must not sum its evaluations again.
 		next := c.open(c.task(6, 1, 1), stepUnmask, all[:3]...)
 		if e := next.unmask().Evaluations[0]; e.Examples != 0 {
 			t.Errorf("the model was evaluated again: %+v", e)
@@ -298,7 +304,7 @@ func TestGuardUsedRoundAfterARestore(t *testing.T) {
 	})
 }
 
-// Sums that would repeat are unmasked for one set of nodes, whatever number their round gets.
+// A sum that would repeat is unmasked for only one set of nodes, whatever its round number.
 func TestGuardRepeatingSumsKeepTheirNodes(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -312,7 +318,7 @@ func TestGuardRepeatingSumsKeepTheirNodes(t *testing.T) {
 					Privacy: fedavg.Privacy{Updates: fedavg.UpdatesMasked}}
 			})(t)
 			t.Kind, t.Model = choirv1.RoundKind_ROUND_KIND_STATISTICS, nil
-			t.Statistics = []byte{byte(t.Key.Round)} // so that only the fixed group binds the rounds
+			t.Statistics = []byte{byte(t.Key.Round)} // so that only the fixed group links the rounds
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -337,7 +343,8 @@ func TestGuardRepeatingSumsKeepTheirNodes(t *testing.T) {
 	}
 }
 
-// A recurring job may come to the same model again. It goes on although a node is away then.
+// A recurring job may return to the same model. It continues even if a node is absent at that
+// point.
 func TestRecurringSumsMayLoseANode(t *testing.T) {
 	t.Parallel()
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
@@ -354,8 +361,8 @@ func TestRecurringSumsMayLoseANode(t *testing.T) {
 	})
 }
 
-// The round after a void one has the same model. Nodes that helped to unmask do not measure it
-// again.
+// The round after a void round has the same model. Nodes that helped to unmask the void round do
+// not evaluate that model again.
 func TestNoSecondEvaluationAfterAVoidRound(t *testing.T) {
 	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
@@ -396,7 +403,8 @@ func TestGuardLostPayloadIsADropOut(t *testing.T) {
 			c.offer(task, damaged)
 			c.wantDecline(damaged, task, stepKeys, "no longer has its secrets")
 		}
-		// A payload that survived still counts, and nobody need wait for that node's answers.
+		// A payload that survived the restart still counts, and the round need not wait for that
+		// node's responses.
 		c.restart(intact)
 		c.offer(grouped, intact)
 		c.wantDecline(intact, grouped, stepConfirm, "no longer has its secrets")
@@ -406,8 +414,8 @@ func TestGuardLostPayloadIsADropOut(t *testing.T) {
 	})
 }
 
-// A node stops before its receipt. If the update was accepted, it gets no further task, and the
-// round would wait for its shares.
+// A node stops before it gets its receipt. It must decline after the restart: if its update was
+// accepted, it gets no further task, and the round would keep waiting for its shares.
 func TestRestartWithoutAReceiptDeclines(t *testing.T) {
 	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
@@ -424,7 +432,7 @@ func TestRestartWithoutAReceiptDeclines(t *testing.T) {
 	})
 }
 
-// One node is stuck in the task of another job, and all three begin to rest.
+// One node is stuck in a task of another job, and the training hours of all three end.
 func TestGuardAnswersDuringAnotherJob(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -481,7 +489,7 @@ func TestTwoMaskedJobsInAnyOrder(t *testing.T) {
 	})
 }
 
-// A node drops out when its rows go, and when it has nothing to add.
+// A node drops out of a round when its rows are deleted, and when it has nothing to contribute.
 func TestGuardErasedRowsDropTheUpdate(t *testing.T) {
 	t.Parallel()
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
@@ -507,7 +515,7 @@ func TestGuardErasedRowsDropTheUpdate(t *testing.T) {
 	})
 }
 
-// Whether an erased customer had rows must not show in a private job, so its update stays.
+// A private job must not reveal whether an erased customer had rows, so the node keeps its update.
 func TestNoisedUpdateOutlivesItsRows(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -530,7 +538,8 @@ func TestNoisedUpdateOutlivesItsRows(t *testing.T) {
 	})
 }
 
-// No shares leave before the round is on the disk as used, and the node waits until it can be.
+// A node sends no shares until it has recorded the round as used on disk, and waits until that
+// write succeeds.
 func TestSharesWaitForTheDisk(t *testing.T) {
 	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
@@ -546,7 +555,7 @@ func TestSharesWaitForTheDisk(t *testing.T) {
 	})
 }
 
-// SCAFFOLD's state counts only where the node's own update did.
+// A node commits its SCAFFOLD state only if its own update was counted.
 func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -556,7 +565,7 @@ func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
 			s.Strategy.Name, s.Privacy.Clip = "scaffold",
 				0
 		})(task)
-		c.offer(task, all[3]) // it is in no group
+		c.offer(task, all[3]) // this node is in no group
 		a := c.open(task, stepUnmask, all[:3]...)
 		a.unmask()
 		a.in = all
@@ -574,7 +583,8 @@ func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
 	})
 }
 
-// A node that stops says that its held update is lost. It does not take the step at which it stops.
+// A node that stops reports that the update it was holding is lost. It does not perform the step
+// during which it stops.
 func TestStopAtAStep(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -613,7 +623,7 @@ func TestSessionsAreBounded(t *testing.T) {
 	})
 }
 
-// Updates that wait for their masks leave less memory for the next job.
+// Updates that are waiting to be masked reduce the memory available for the next job.
 func TestHeldUpdatesCountAgainstMemory(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -650,7 +660,8 @@ func TestStartChecksPeers(t *testing.T) {
 	})
 }
 
-// Under a policy of masks, and after a masked job, nodes with different rows send the same poll.
+// Under a policy that requires secure aggregation, and after a masked job, nodes with different
+// rows send identical polls.
 func TestPollHidesRowsOfMaskedNodes(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

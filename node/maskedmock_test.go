@@ -42,8 +42,8 @@ const (
 	stepUnmask  = choirv1.Step_STEP_UNMASK
 )
 
-// puppet is a coordinator that says what a test makes it say, to real nodes a, b, c and so on. It
-// needs virtual time.
+// puppet is a mock coordinator, controlled by the test, for real nodes a, b, c and so on. It needs
+// virtual time.
 type puppet struct {
 	choirv1.UnimplementedMaskingServer
 	t       *testing.T
@@ -52,17 +52,17 @@ type puppet struct {
 	epoch   *seal.EpochKey
 	service *fedtest.Service
 	members []*member
-	spoil   func(answers slot, question []byte) []byte // changes questions; may be nil
+	spoil   func(answers slot, question []byte) []byte // modifies requests to nodes; may be nil
 
-	mu       sync.Mutex // guards the fields below, and those of members from offered on
+	mu       sync.Mutex // guards the fields below, and each member's fields from offered onwards
 	changed  chan struct{}
 	models   map[string][]byte
-	messages map[slot][]byte // the last of each; of the step input, the upload
+	messages map[slot][]byte // latest message in each slot; for the input step, the upload
 	replies  map[slot]*choirv1.ExchangeReply
-	closed   map[slot]bool // how attempts ended, without a step
+	closed   map[slot]bool // outcome of each attempt; the slots have no step
 }
 
-// slot is a node's message in a step of an attempt.
+// slot identifies a node's message in a step of an attempt.
 type slot struct {
 	node, job string
 	round     uint64
@@ -103,7 +103,7 @@ func newPuppet(t *testing.T, nodes int, tune func(*Config, *Deps)) *puppet {
 		c.ok(id.Save(m.dir, box.Sub("identity")))
 		m.key, c.members = id.Public(), append(c.members, m)
 	}
-	for i, m := range c.members { // their calls read the list
+	for i, m := range c.members { // start only now, because the nodes' calls read c.members
 		c.start(m)
 		storetest.Import(t, storetest.Fill(t, m.Store(), 8+i), store.Validation, nodetest.CSV(4))
 	}
@@ -147,7 +147,7 @@ func (c *puppet) restart(m *member) {
 	c.settle()
 }
 
-// settle lets nodes do what they can within a second.
+// settle lets the nodes run for one second of virtual time.
 func (c *puppet) settle() {
 	time.Sleep(time.Second)
 	synctest.Wait()
@@ -161,7 +161,8 @@ func (c *puppet) change(f func()) {
 	c.changed = make(chan struct{})
 }
 
-// await holds a call until ready, which runs under the lock, or its time is up.
+// await blocks a call until ready returns true or the timeout expires. It calls ready with the lock
+// held.
 func (c *puppet) await(ctx context.Context, ms uint64, ready func() bool) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(ms)*time.Millisecond)
 	defer cancel()
@@ -244,7 +245,7 @@ func (c *puppet) outcome(r *choirv1.OutcomeRequest) (*choirv1.Outcome, error) {
 	return &choirv1.Outcome{}, nil
 }
 
-// blob holds the call until the test has published the model.
+// blob blocks the call until the test has published the model.
 func (c *puppet) blob(r *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
 	var body []byte
 	c.await(stream.Context(), 3_600_000, func() bool {
@@ -257,7 +258,7 @@ func (c *puppet) blob(r *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer
 	return stream.Send(&choirv1.BlobChunk{Data: body, Total: uint64(len(body))})
 }
 
-// task returns a masked training task for the model of a seed.
+// task returns a masked training task for the model generated from seed.
 func (c *puppet) task(round uint64, attempt uint32, seed uint64) *choirv1.Task {
 	t := c.p.StatisticsTask(c.cred, "c1")
 	t.Keys[0].Recipient = c.epoch.Recipient()
@@ -280,21 +281,21 @@ func (c *puppet) offer(t *choirv1.Task, to ...*member) {
 	c.settle()
 }
 
-// message returns what a node sent in a step, nil if nothing.
+// message returns what a node sent in a step, or nil if it sent nothing.
 func (c *puppet) message(m *member, t *choirv1.Task, step choirv1.Step) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.messages[slotOf(m.name, t.Key, step)]
 }
 
-// forget loses the messages of a step, as a new leader has.
+// forget discards the messages of a step, as happens when the leader changes.
 func (c *puppet) forget(step choirv1.Step) {
 	c.change(func() {
 		maps.DeleteFunc(c.messages, func(s slot, _ []byte) bool { return s.step == step })
 	})
 }
 
-// ask puts a step's question to a node. The caller settles.
+// ask sends a step's request to a node. The caller must then call settle.
 func (c *puppet) ask(m *member, t *choirv1.Task, step choirv1.Step, question []byte) {
 	if c.spoil != nil {
 		question = c.spoil(slotOf(m.name, t.Key, step-1), question)
@@ -303,7 +304,7 @@ func (c *puppet) ask(m *member, t *choirv1.Task, step choirv1.Step, question []b
 	c.change(func() { c.replies[slotOf(m.name, t.Key, step-1)] = reply })
 }
 
-// declined returns a node's last decline of an attempt, nil if there is none.
+// declined returns a node's last decline of an attempt, or nil if there is none.
 func (c *puppet) declined(m *member, t *choirv1.Task) *choirv1.Decline {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -333,7 +334,7 @@ type attempt struct {
 	survivors secagg.Set
 }
 
-// open offers a task, and takes the attempt up to a step, in which all members have then answered.
+// open offers a task and runs the attempt until all members have responded in the given step.
 func (c *puppet) open(t *choirv1.Task, step choirv1.Step, in ...*member) *attempt {
 	c.t.Helper()
 	c.offer(t, in...)
@@ -351,7 +352,7 @@ func (a *attempt) all(step choirv1.Step) (all secagg.Messages) {
 	return all
 }
 
-// step asks all members for a step.
+// step sends a step's request to all members.
 func (a *attempt) step(step choirv1.Step) {
 	a.t.Helper()
 	if step == stepShares {
@@ -378,7 +379,8 @@ func (a *attempt) step(step choirv1.Step) {
 	a.settle()
 }
 
-// shares opens what a node returned in the last step; nil if it returned nothing.
+// shares decrypts the shares that a node returned in the last step. It returns nil if the node
+// returned none.
 func (a *attempt) shares(m *member) []byte {
 	if sealed := a.message(m, a.Task, stepUnmask); sealed != nil {
 		return fedtest.Must(seal.OpenFrom(sealed, a.epoch))
@@ -414,7 +416,7 @@ func (a *attempt) unmask() *fedavg.Sum {
 	return total
 }
 
-// end ends the attempt: it counts the nodes named, and no others.
+// end ends the attempt, counting only the given nodes.
 func (a *attempt) end(counted ...*member) {
 	a.change(func() {
 		for _, m := range a.in {

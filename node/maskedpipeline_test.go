@@ -18,7 +18,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// aheadOf is the key under which the puppet keeps what nodes send ahead during an attempt.
+// aheadOf returns the key under which the puppet stores the messages that nodes send in advance
+// during an attempt.
 func aheadOf(k *choirv1.RoundKey) *choirv1.RoundKey {
 	return &choirv1.RoundKey{Job: k.Job + " ahead", Round: k.Round, Attempt: k.Attempt}
 }
@@ -30,8 +31,8 @@ func (c *puppet) preparing(round uint64) *choirv1.Task {
 	return t
 }
 
-// prepare gives the members their group and boxes for the next round, whose task is t. The result
-// has yet to be offered.
+// prepare sends the members their group and encrypted shares for the next round, whose task is t.
+// The caller must still offer the returned attempt.
 func (a *attempt) prepare(t *choirv1.Task) *attempt {
 	a.t.Helper()
 	early := &attempt{puppet: a.puppet, Task: &choirv1.Task{Key: aheadOf(a.Key)}, in: a.in}
@@ -56,7 +57,7 @@ func (a *attempt) prepare(t *choirv1.Task) *attempt {
 		roster: early.roster.Adopt(jobspec.WorkDigest(t))}
 }
 
-// A prepared setup masks one input, of its own attempt. The next round's keys are new again.
+// A prepared setup masks only one input, for its own attempt. The next round uses fresh keys again.
 func TestGuardPreparedSetupServesOnce(t *testing.T) {
 	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
@@ -79,7 +80,8 @@ func TestGuardPreparedSetupServesOnce(t *testing.T) {
 			t.Errorf("%d different secrets in three rounds, want 9", len(seen))
 		}
 
-		// The old group is replayed for round 3: ahead to one node, and after fresh keys to another.
+		// Replay the old group for round 3: in advance to one node, and to another node after it
+		// has sent fresh keys.
 		old, third := second.roster.Groups[0].Message(), c.task(3, 1, 3)
 		early := &choirv1.Task{Key: aheadOf(second.Key)}
 		c.ask(all[0], early, stepShares, old)
@@ -97,7 +99,8 @@ func TestGuardPreparedSetupServesOnce(t *testing.T) {
 	})
 }
 
-// Whatever else comes first, the setup of round 2 is gone, and the node says so without training.
+// If any other task comes first, the node erases the prepared setup of round 2, and reports this
+// without training.
 func TestGuardPreparedSetupIsErased(t *testing.T) {
 	t.Parallel()
 	withPuppet(t, 6, func(t *testing.T, c *puppet, all []*member) {
@@ -121,7 +124,7 @@ func TestGuardPreparedSetupIsErased(t *testing.T) {
 	})
 }
 
-// In an adopted round one node gets another model, and one has new rows.
+// In a round that uses a prepared setup, one node gets a different model, and another has new rows.
 func TestGuardAdoptedRoundBindsModelAndWeight(t *testing.T) {
 	t.Parallel()
 	withPuppet(t, 6, func(t *testing.T, c *puppet, all []*member) {
@@ -154,7 +157,8 @@ func TestGuardAdoptedRoundBindsModelAndWeight(t *testing.T) {
 	})
 }
 
-// A box that was sent ahead and does not open is blamed before the task comes.
+// If shares that were sent in advance cannot be decrypted, the node reports their sender before the
+// task arrives.
 func TestMaskedBadBoxAheadIsNamed(t *testing.T) {
 	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {

@@ -7,7 +7,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A coordinator gets one probe for an update, after the last step, and chooses nothing in it.
+// A coordinator gets only one probe per update, only after the last step, and cannot influence its
+// contents.
 func TestGuardOneProbeForAnUpdate(t *testing.T) {
 	t.Parallel()
 	const stepProbe = choirv1.Step_STEP_PROBE

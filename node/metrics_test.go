@@ -32,7 +32,8 @@ func get(t *testing.T, url string) (int, string) {
 	return resp.StatusCode, string(b)
 }
 
-// secondPoll returns a channel that closes at the second poll, when the first one was answered.
+// secondPoll returns a channel that is closed at the second poll, which shows that the first one
+// got its response.
 func secondPoll(s *fedtest.Service) <-chan struct{} {
 	var polls atomic.Int64
 	again := make(chan struct{})
@@ -45,14 +46,14 @@ func secondPoll(s *fedtest.Service) <-chan struct{} {
 	return again
 }
 
-// The health server reports that the node runs, whether it can work, and its metrics.
+// The health server reports the node's liveness, readiness and metrics.
 func TestHealthAndMetrics(t *testing.T) {
 	t.Parallel()
 	p := newTestFederation(t, "test")
 	s := fedtest.NewPublisher().Service()
 	again := secondPoll(s)
 	p.Coordinator("c1", s)
-	var off atomic.Int64 // by which the clock is wrong
+	var off atomic.Int64 // offset of the node's clock
 	n := p.node(t.TempDir(), func(c *Config, d *Deps) {
 		c.HTTP, c.Health, c.Control, d.Now = "127.0.0.1:0", "127.0.0.1:0", true,
 			func() time.Time { return time.Now().Add(time.Duration(off.Load())) }
@@ -67,7 +68,7 @@ func TestHealthAndMetrics(t *testing.T) {
 	if code, body := get(t, base+"/healthz"); code != 200 {
 		t.Errorf("healthz: %d %s", code, body)
 	}
-	<-again // the first poll was answered
+	<-again // the first poll got its response
 	if code, body := get(t, base+"/readyz"); code != 200 {
 		t.Errorf("readyz: %d %s", code, body)
 	}
@@ -113,7 +114,7 @@ func TestNodeWithoutRoomIsNotReady(t *testing.T) {
 			true
 	}, "c1")
 	running(t, n)
-	<-again // the first poll was answered
+	<-again // the first poll got its response
 	ready := "http://" + n.health.listener.Addr().String() + "/readyz"
 	if code, body := get(t, ready); code != 200 {
 		t.Fatalf("with room: %d %s", code, body)

@@ -19,12 +19,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// orderDesk is a coordinator that hands out the proof of one order, and keeps confirmations.
+// orderDesk is a mock coordinator that serves the proof of one order and stores confirmations.
 type orderDesk struct {
 	choirv1.UnimplementedOrdersServer
 
 	mu        sync.Mutex // guards the fields below
-	proof     []byte     // nil: it holds the order back
+	proof     []byte     // if nil, the coordinator withholds the order
 	calls     int
 	confirmed []audit.Confirmation
 }
@@ -54,7 +54,8 @@ func (d *orderDesk) seen() (calls int, confirmed []audit.Confirmation) {
 	return d.calls, slices.Clone(d.confirmed)
 }
 
-// recallScene is a node that serves release 1 of toy, and its three coordinators.
+// recallScene is a node that serves release 1 of the model "toy", together with its three
+// coordinators.
 type recallScene struct {
 	*testFederation
 	*fedtest.Publisher
@@ -74,7 +75,7 @@ func newRecallScene(t *testing.T) *recallScene {
 	}
 	s.rel = s.Add(t, nodetest.Model(t, "toy", 1), 1)
 	s.n = s.follower(s.Publisher, t.TempDir(), "c1", "c2", "c3")
-	// It has the release from an earlier run, and has seen no head of the log.
+	// The node has the release from an earlier run, and has not seen any log head.
 	id := s.rel.Variants[0].Blob
 	nodetest.WriteFile(t, releaseFile(s.n),
 		slices.Concat(binary.BigEndian.AppendUint64(nil, 1), id[:], s.Blobs[string(id[:])]))
@@ -95,7 +96,7 @@ func (s *recallScene) recall() *audit.Order {
 	return s.recallBy("olga", s.Certify(seal.RoleOfficer, "olga"))
 }
 
-// hearFor lets the node follow orders for a while, with polls that tell of one.
+// hearFor lets the node follow orders for d, while poll replies announce an order.
 func (s *recallScene) hearFor(d time.Duration) {
 	defer s.n.releases.Start(s.T.Context())()
 	defer s.n.followOrders(s.T.Context())()
@@ -105,7 +106,7 @@ func (s *recallScene) hearFor(d time.Duration) {
 	}
 }
 
-// O1: neither a coordinator nor a majority of them can make an order.
+// Neither one coordinator nor a majority of them can forge an order.
 func TestForgedOrdersAreRefused(t *testing.T) {
 	t.Parallel()
 	for name, lie := range map[string]func(s *recallScene) audit.Proof{
@@ -153,8 +154,8 @@ func TestForgedOrdersAreRefused(t *testing.T) {
 	}
 }
 
-// A coordinator that holds an order back, or drops the confirmation, is passed by. Nothing brings
-// the model back: neither its old file, nor a release with another number.
+// The node bypasses a coordinator that withholds an order or drops the confirmation. The recalled
+// model cannot come back, either from its old file or as a release with a different number.
 func TestRecallPassesAByzantineNodeAndLasts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -12,7 +12,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The status names the rows that a job leaves out until a week after its end, and if it goes on.
+// The status lists the rows that a job excludes until a week after the job ends, and again if the
+// job continues.
 func TestAnEndedJobIsNotFollowedForEver(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

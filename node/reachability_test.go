@@ -18,9 +18,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A node is ready while coordinators answer its polls: not before the first answer, not while all
-// fail, and again when one is back. A revoked node learns this from the coordinators that refuse
-// it, reports it once, and then polls rarely.
+// A node is ready only while coordinators respond to its polls: it is not ready before the first
+// response or while all of them fail, and becomes ready when one recovers. A revoked node detects
+// its revocation from the coordinators' rejections, reports it once, and then polls rarely.
 func TestReadyWhileCoordinatorsAnswer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -23,7 +23,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// follower returns a node that serves float32 models and does not run. Its roster has the
+// follower returns a node that serves float32 models and is not running. Its roster has the
 // publisher's coordinators.
 func (p *testFederation) follower(s *fedtest.Publisher, dir string, addresses ...string) *Node {
 	n := p.node(dir, func(c *Config, _ *Deps) { c.Variant, c.HTTP = "float32", "127.0.0.1:0" },
@@ -33,7 +33,7 @@ func (p *testFederation) follower(s *fedtest.Publisher, dir string, addresses ..
 	return n
 }
 
-// serves fails unless the node serves a model in a version.
+// serves fails the test unless the node serves m as the given version.
 func serves(t testing.TB, n *Node, m *model.Model, version uint64) {
 	t.Helper()
 	_, id := nodetest.Encode(t, m)
@@ -45,12 +45,12 @@ func serves(t testing.TB, n *Node, m *model.Model, version uint64) {
 	}
 }
 
-// shop is a node with validation rows that has taken a release.
+// shop is a node with validation rows that has installed a release.
 type shop struct {
 	*fedtest.Publisher
 	p        *testFederation
 	dir      string
-	canaries []*choirv1.ReleaseRef // that offer names
+	canaries []*choirv1.ReleaseRef // canaries that the offer method announces
 }
 
 func newShop(t *testing.T, rows int, first *model.Model) *shop {
@@ -70,7 +70,7 @@ func newShop(t *testing.T, rows int, first *model.Model) *shop {
 	return s
 }
 
-// start starts the node, up to its first poll.
+// start starts the node and runs it up to its first poll.
 func (s *shop) start() *Node {
 	n := s.p.follower(s.Publisher, s.dir, "c1")
 
@@ -78,7 +78,7 @@ func (s *shop) start() *Node {
 	return n
 }
 
-// release releases a model and tells the node.
+// release publishes a model and notifies the node.
 func (s *shop) release(t *testing.T, n *Node, m *model.Model, version uint64) {
 	t.Helper()
 	s.Add(t, m, version)
@@ -87,7 +87,8 @@ func (s *shop) release(t *testing.T, n *Node, m *model.Model, version uint64) {
 	}
 }
 
-// offer lets a node hear of a release and try it. It needs virtual time.
+// offer notifies a node of a release and lets it try to install that release. It needs virtual
+// time.
 func (s *shop) offer(t *testing.T, n *Node, version uint64) {
 	n.releases.HandlePollReply(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy",
 		version)},
@@ -96,8 +97,8 @@ func (s *shop) offer(t *testing.T, n *Node, version uint64) {
 	synctest.Wait()
 }
 
-// A node that cannot take a release is not ready and serves the old one, until the offer is
-// withdrawn.
+// A node that cannot install a release keeps serving the old one, and is not ready until the offer
+// is withdrawn.
 func TestNotReadyWithoutReleases(t *testing.T) {
 	t.Parallel()
 	good, _ := fedtest.GoodAndBadModel(t)
@@ -109,9 +110,9 @@ func TestNotReadyWithoutReleases(t *testing.T) {
 			if err := n.ready(); err != nil {
 				t.Errorf("before a second failure: %v", err)
 			}
-			s.offer(t, n, 2) // which nobody can prove
+			s.offer(t, n, 2) // no coordinator can prove release 2
 			stop := n.releases.Start(t.Context())
-			time.Sleep(time.Minute) // polls then ask for it again
+			time.Sleep(time.Minute) // after this, polls request the release again
 			stop()
 		}
 		nodetest.WantError(t, n.ready(), "cannot take releases: release 2 of toy")
@@ -133,7 +134,7 @@ func afterPrivateJob(w *training.Trainer) {
 	}
 }
 
-// After a private job of another model, nodes with different rows send the same poll.
+// After a private job, even for another model, nodes with different rows send identical polls.
 func TestPollHidesRowsAfterAnyPrivateJob(t *testing.T) {
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)

@@ -27,7 +27,7 @@ func expires(t *testing.T, dir string) time.Time {
 	return leaf.NotAfter
 }
 
-// shorten gives the node a certificate with another lifetime.
+// shorten gives the node a certificate with the given lifetime.
 func (n *Node) shorten(t *testing.T, p *testFederation, life time.Duration) {
 	t.Helper()
 	chain, err := p.Issuer("c1").CertifyNode(n.id.Name, fedtest.Public(n.id.Key), time.Now(), life)
@@ -41,8 +41,8 @@ func (n *Node) shorten(t *testing.T, p *testFederation, life time.Duration) {
 	}
 }
 
-// Over months a node renews its certificate at half of its lifetime, keeps it over restarts, and
-// always has a valid one.
+// Over several months, a node renews its certificate halfway through each lifetime, keeps it across
+// restarts, and always has a valid one.
 func TestCertificatesRenewThemselves(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -77,8 +77,8 @@ func TestCertificatesRenewThemselves(t *testing.T) {
 	})
 }
 
-// A node whose certificate expired while it was off renews it: the request is signed and needs no
-// certificate.
+// A node whose certificate expired while it was off can renew it, because the request is signed and
+// needs no certificate.
 func TestExpiredCertificateIsRenewed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -93,7 +93,7 @@ func TestExpiredCertificateIsRenewed(t *testing.T) {
 			return fedtest.Hold(ctx, r)
 		}
 		n := p.node(dir, nil, "c1")
-		time.Sleep(45 * 24 * time.Hour) // its 30 days are over
+		time.Sleep(45 * 24 * time.Hour) // the 30-day certificate has expired
 		s.OnRenew = p.Renewer(fedtest.Public(n.id.Key), 7*24*time.Hour)
 		p.Coordinator("c1", s)
 		stop := started(t, n)
@@ -109,7 +109,8 @@ func TestExpiredCertificateIsRenewed(t *testing.T) {
 	})
 }
 
-// A machine without a correct clock can connect: it uses the time when its certificate was made.
+// A machine without a correct clock can still connect, by using the time at which its certificate
+// was issued.
 func TestClockAtBoot(t *testing.T) {
 	t.Parallel()
 	p, dir := newTestFederation(t, "test"), t.TempDir()
@@ -150,8 +151,8 @@ func TestWrongClockIsNamed(t *testing.T) {
 	}
 }
 
-// A node's directory belongs to one federation. The token of another is refused, and nothing
-// changes.
+// A node's directory belongs to one federation. A token of another federation is rejected, and
+// nothing changes.
 func TestTokenOfAnotherFederation(t *testing.T) {
 	t.Parallel()
 	p, other, dir := newTestFederation(t, "test"), newTestFederation(t, "other"), t.TempDir()

@@ -21,8 +21,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// The payload is saved before its first byte is sent. If the node restarts before the answer, it
-// sends the same bytes, even if its data have changed. It removes them only with the receipt.
+// The payload is saved before its first byte is sent. If the node restarts before the response, it
+// sends the same bytes, even if its data have changed. It removes the payload only when it has the
+// receipt.
 func TestSameBytesAfterARestart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -81,7 +82,7 @@ func TestSameBytesAfterARestart(t *testing.T) {
 					t.Errorf("sent before it was kept: %v", err)
 				}
 				sent = append(sent, payload)
-				time.AfterFunc(20*time.Second, cancel) // of the bubble
+				time.AfterFunc(20*time.Second, cancel) // in virtual time
 			}}
 		})
 		if _, err := os.Stat(spoolPath); err != nil || len(digests) < 5 {

@@ -27,8 +27,9 @@ func (n *Node) handshake(t *testing.T, p *testFederation, address string) error 
 	return tls.Client(conn, n.client.TLS(nil)).HandshakeContext(t.Context())
 }
 
-// A node that missed two rotations meets a coordinator certified by the newest root. It accepts it,
-// saves the root and renews its certificate at once. After that it rejects the older roots.
+// A node that missed two root rotations connects to a coordinator certified by the newest root. It
+// accepts the coordinator, saves the root and renews its own certificate immediately. After that it
+// rejects the older roots.
 func TestNodeLearnsTheRoots(t *testing.T) {
 	t.Parallel()
 	p, dir := newTestFederation(t, "test"), t.TempDir()
@@ -86,7 +87,7 @@ func TestNodeLearnsTheRoots(t *testing.T) {
 	nodetest.WantError(t, p.node(dir, nil, "c1").releaseError(), "roots is damaged", "new token")
 }
 
-// A node does not learn a foreign root, whatever certificates come with it.
+// A node never trusts a foreign root, whatever certificates accompany it.
 func TestForgedRootIsNotLearnt(t *testing.T) {
 	t.Parallel()
 	p, other := newTestFederation(t, "test"), newTestFederation(t, "test")
@@ -103,8 +104,9 @@ func TestForgedRootIsNotLearnt(t *testing.T) {
 	}
 }
 
-// A token from before a rotation enrols under the newest root. A node that was away for too long
-// can use a token with a root that it does not know yet, if its own root leads there.
+// A token from before a rotation enrols a node under the newest root. A node that was offline for
+// too long can use a token with an unknown root, if a certificate chain leads there from its own
+// root.
 func TestTokensOverRotations(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -24,8 +24,8 @@ func (p *testFederation) holding(l *choirv1.RosterLink, tune func(*Config, *Deps
 	return n
 }
 
-// A node that cannot follow five coordinators moves at most 3 MB a day, also on the first, when it
-// tries most often.
+// A node that rejects the roster of five coordinators transfers at most 3 MB a day, even on the
+// first day, when it retries most often.
 func TestNodeThatRefusesARosterIsQuiet(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -33,7 +33,7 @@ func TestNodeThatRefusesARosterIsQuiet(t *testing.T) {
 	for name, x := range map[string]struct {
 		known string // coordinators that are still in the node's roster
 		links uint64
-		age   time.Duration // of its certificate, which lasts 30 days
+		age   time.Duration // age of the node's certificate, which is valid for 30 days
 	}{
 		"a long chain":       {"c1 c2", 10, 0},
 		"only strangers":     {"", 1, 0},

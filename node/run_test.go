@@ -13,8 +13,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Whatever a coordinator replies at once, the node does not spin or stop, and still does good
-// tasks.
+// Whatever a coordinator replies, and however quickly, the node neither busy-loops nor stops, and
+// still completes valid tasks.
 func TestRunSurvivesBadReplies(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -86,8 +86,8 @@ func TestRunSurvivesBadReplies(t *testing.T) {
 	})
 }
 
-// A node without a prediction server receives each release once. Then its polls wait for work
-// again, so that rounds do not begin with a pause.
+// A node without a prediction server is offered each release once. After that its polls wait for
+// work again, so that rounds do not start with a delay.
 func TestReleasesArePassedWithoutAServer(t *testing.T) {
 	t.Parallel()
 	n := newTestFederation(t, "test").node(t.TempDir(), nil, "c1")

@@ -23,8 +23,8 @@ import (
 )
 
 // The scrub finds a damaged row before anything needs it. The node continues to serve predictions.
-// Its status, health page and metrics name the damage, and it tells the coordinators why it
-// declines tasks. A backup can skip the row, and a repair drops it.
+// Its status, health page and metrics report the damage, and it sends the coordinators its reason
+// for declining tasks. A backup can skip the row, and a repair drops it.
 func TestDamagedRowIsFound(t *testing.T) {
 	t.Parallel()
 	p := newTestFederation(t, "test")

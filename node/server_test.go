@@ -27,7 +27,7 @@ func TestPortInUse(t *testing.T) {
 	_, err = New(cfg, p.deps())
 	nodetest.WantError(t, err, "listen for predictions on "+cfg.HTTP, "is the port in use?")
 	cfg.HTTP = ""
-	n, err := New(cfg, p.deps()) // the store was given back
+	n, err := New(cfg, p.deps()) // the failed start has released the store
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,9 +36,9 @@ func TestPortInUse(t *testing.T) {
 	}
 }
 
-// A stopped node has closed its port, and closing it again is no error.
+// A stopped node has closed its port, and closing the node again is not an error.
 func TestServerEndsWithTheNode(t *testing.T) {
-	// Not parallel: it closes the connections of http.DefaultClient.
+	// This test is not parallel, because it closes the connections of http.DefaultClient.
 	p := newTestFederation(t, "test")
 	n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.HTTP = "127.0.0.1:0" }, "c1")
 	address := n.Address()
@@ -71,7 +71,7 @@ func TestServerEndsWithTheNode(t *testing.T) {
 	_ = l.Close()
 }
 
-// predict asks a running node for two predictions by the model "toy", and returns their id.
+// predict requests two predictions of the model "toy" from a running node, and returns their id.
 func predict(t *testing.T, n *Node) (id string) {
 	t.Helper()
 	resp, err := http.Post("http://"+n.Address()+"/v2/models/toy/infer", "application/json",

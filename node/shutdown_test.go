@@ -15,7 +15,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A stopping node says so, and declines its present task. The update stays in the spool.
+// A stopping node notifies the coordinators and declines its current task. The update stays in the
+// spool.
 func TestGoodbye(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -31,7 +32,7 @@ func TestGoodbye(t *testing.T) {
 		}
 		storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 		stop := started(t, n)
-		time.Sleep(time.Second) // of the bubble: the upload is under way
+		time.Sleep(time.Second) // virtual time; lets the upload start
 		stop()
 		if all := heard.All(); len(all) != 3 || all[0].Leaving || all[1].Working == nil {
 			t.Fatalf("polled %v", all)
@@ -47,11 +48,11 @@ func TestGoodbye(t *testing.T) {
 	})
 }
 
-// Coordinators that do not answer delay a stopping node by half a second at most.
+// Unresponsive coordinators delay a stopping node by at most half a second.
 func TestGoodbyeIsShort(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		second bool // answers
+		second bool // whether the second coordinator responds
 		want   time.Duration
 	}{"the second hears it": {true, transport.GoodbyeTimeout},
 		"nobody does": {false, 2 * transport.GoodbyeTimeout}} {
@@ -69,7 +70,7 @@ func TestGoodbyeIsShort(t *testing.T) {
 						heard.Add(1)
 						if !answers {
 							<-ctx.Done()
-							return nil, ctx.Err() // an answer could come before the node notices
+							return nil, ctx.Err() // a reply could reach the node before it notices the timeout
 						}
 						return &choirv1.PollReply{}, nil
 					}}

@@ -18,8 +18,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// oneSlot is a simulation with one slot, in which nodes drop out of masked rounds at the step
-// input.
+// oneSlot is a simulation with one slot, in which nodes drop out of masked rounds at the input
+// step.
 type oneSlot struct {
 	slot     Slot
 	taken    bool
@@ -43,7 +43,7 @@ func (s *oneSlot) Computed(
 }
 
 // A simulated node trains on the examples of its slot. It keeps no payload on disk, and does not
-// say goodbye.
+// notify the coordinators when it stops.
 func TestSimulatedNodeTrainsInItsSlot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -70,7 +70,7 @@ func TestSimulatedNodeTrainsInItsSlot(t *testing.T) {
 			}
 		}, "c1")
 		stop := started(t, n)
-		time.Sleep(10 * time.Second) // the coordinator takes no uploads
+		time.Sleep(10 * time.Second) // the coordinator accepts no uploads
 		stop()
 		if weight != 3 || simulation.taken || fmt.Sprint(simulation.computed) != "[node-01 3 <nil>]" {
 			t.Errorf("it sent %d examples; the simulation is %+v:\n%s", weight, simulation, p.Log)

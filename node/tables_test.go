@@ -15,8 +15,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A release of a model that the owner has left out is neither fetched nor asked for again, and is
-// no trouble. A saved one is not served.
+// A release of a model that the node owner has excluded is not fetched or requested again, and
+// raises no alert. A saved release of that model is not served.
 func TestModelsLimitReleases(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -50,8 +50,8 @@ func TestModelsLimitReleases(t *testing.T) {
 	})
 }
 
-// While rows arrive, the node looks again at a job that wants more a few times a second, not for
-// each.
+// While rows are arriving, the node rechecks a job that needs more rows a few times per second,
+// rather than for each row.
 func TestUnfitJobsAreCheckedAtAPace(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

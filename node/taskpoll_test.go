@@ -9,8 +9,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The poll that leaves with an update may reach an older coordinator, which offers tasks at any
-// time. Its task of another job must not end the upload.
+// The poll that is sent during an upload may reach an older coordinator, which offers tasks at any
+// time. A task of another job from that coordinator must not end the upload.
 func TestWhichTasksEndAnUpload(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -32,7 +32,8 @@ func TestWhichTasksEndAnUpload(t *testing.T) {
 					}})
 				l := &taskPoller{node: p.node(t.TempDir(), nil, "c1"),
 					key: &choirv1.RoundKey{Job: "job", Round: 1}}
-				uploading, done := context.WithTimeout(t.Context(), l.node.cfg.Poll*5/2) // between polls
+				// expires between two polls
+				uploading, done := context.WithTimeout(t.Context(), l.node.cfg.Poll*5/2)
 				defer done()
 				next, over := l.pollForNextTask(t.Context(), t.Context(), uploading, &choirv1.PollRequest{})
 				if over != c.over || (next != nil) != c.next {

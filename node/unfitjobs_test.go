@@ -16,7 +16,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// started runs a node until the function it returns is called.
+// started runs a node until the returned function is called.
 func started(t *testing.T, n *Node) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -30,7 +30,8 @@ func started(t *testing.T, n *Node) (stop func()) {
 	}
 }
 
-// A node reports that its data do not suit a job until they change. Then it polls again at once.
+// A node reports that its data do not suit a job until the data change. Then it polls again
+// immediately.
 func TestUnfitUntilTheDataChange(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -78,8 +79,8 @@ func TestUnfitUntilTheDataChange(t *testing.T) {
 	})
 }
 
-// A change of data that leaves the reasons the same ends no poll. The number of reported jobs is
-// limited.
+// A data change that leaves the reasons unchanged does not interrupt a poll. The number of reported
+// jobs is limited.
 func TestUnfitIsQuietAndBounded(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

@@ -9,7 +9,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// What two fields make impossible together is refused, and what is just possible is not.
+// Impossible combinations of two fields are rejected, and combinations right at the limit are
+// accepted.
 func TestCheckSpecHoldsFieldsTogether(t *testing.T) {
 	const hours = `{"name":"hours","unit":"row","label":"y","columns":[{"name":"y","kind":"boolean"},{"name":"at","kind":"time"},` +
 		`{"name":"day","kind":"category","categories":["monday","tuesday","wednesday","thursday","friday","saturday","sunday"],"part":"weekday","of":"at"}]}`
@@ -24,7 +25,7 @@ func TestCheckSpecHoldsFieldsTogether(t *testing.T) {
 	})
 }
 
-// An algorithm's settings have at most 16 KiB, and 40 KiB from protocol 3.
+// An algorithm's settings are limited to 16 KiB, or 40 KiB from protocol 3 onwards.
 func TestCheckSpecBoundsTheAlgorithm(t *testing.T) {
 	padded := func(size int, version uint32) func(*choirv1.JobSpec) {
 		return func(s *choirv1.JobSpec) {
@@ -32,7 +33,8 @@ func TestCheckSpecBoundsTheAlgorithm(t *testing.T) {
 			s.Protocol = version
 		}
 	}
-	const fits = "not in canonical form" // the check after the size minds the padding
+	// the size check passed, and the next check rejects the padding
+	const fits = "not in canonical form"
 	checkSpecs(t, usual, []checkedSpec{
 		{"16 KiB for older nodes", fits, padded(16<<10, 2)},
 		{"more for older nodes", "algorithm is not JSON of 1 to 16384 bytes", padded(16<<10+1, 2)},
@@ -48,7 +50,8 @@ func TestCheckSpecBoundsTheAlgorithm(t *testing.T) {
 	}
 }
 
-// Variants that nobody can make are refused, and a named student that does not fit the columns.
+// Variants that cannot be built are rejected, as is a named student that does not match the
+// columns.
 func TestCheckSpecOfVariants(t *testing.T) {
 	student := func(text string) func(*choirv1.JobSpec) {
 		return func(s *choirv1.JobSpec) { s.Student = []byte(text) }
@@ -73,7 +76,7 @@ func TestCheckSpecOfVariants(t *testing.T) {
 	})
 }
 
-// The gate of a variant is that of the job's key.
+// Each variant uses the quality gate from the corresponding job setting.
 func TestGates(t *testing.T) {
 	spec := &choirv1.JobSpec{GateInt8Ppm: 1, GatePrunedPpm: 2, GateStudentPpm: 3, PrunePercent: 50}
 	for i, want := range []int64{0, 1, 2, 3, 3} {
@@ -87,8 +90,8 @@ func TestGates(t *testing.T) {
 	}
 }
 
-// A schema that no task takes is refused with the column and what would do, and so is an
-// architecture that does not read the columns.
+// A schema that fits no task is rejected with an error that names the column and the supported
+// alternatives. So is an architecture that cannot read the columns.
 func TestCheckSpecNamesTheColumnThatDoesNotFit(t *testing.T) {
 	rows := func(columns, label string) func(*choirv1.JobSpec) {
 		return func(s *choirv1.JobSpec) {
@@ -122,7 +125,8 @@ func TestCheckSpecNamesTheColumnThatDoesNotFit(t *testing.T) {
 	})
 }
 
-// The limits of jobs in the old form stand: logs hold decisions by them.
+// The limits for jobs in the old format must not change, because existing logs contain decisions
+// based on them.
 func TestCheckSpecInTheOldForm(t *testing.T) {
 	const wide = `{"name":"wide","unit":"row","label":"y","columns":[{"name":"y","kind":"boolean"},{"name":"x","kind":"numeric","min":0,"max":1}]}`
 	old := func() *choirv1.JobSpec {
@@ -150,7 +154,8 @@ func TestCheckSpecInTheOldForm(t *testing.T) {
 	})
 }
 
-// checkedSpec is a change of a job, and what CheckSpec says of it; nothing if it is good.
+// checkedSpec is a change to a job and the error expected from CheckSpec, which is empty if the job
+// is valid.
 type checkedSpec struct {
 	name, want string
 	change     func(s *choirv1.JobSpec)

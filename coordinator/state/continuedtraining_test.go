@@ -15,7 +15,7 @@ func newDaily(t *testing.T) *fleet {
 	return f
 }
 
-// run trains a round from the job's model, and offers its result for release.
+// run trains a round from the job's model and proposes the result for release.
 func (f *fleet) run(round int, wins bool) {
 	f.Helper()
 	model := ""

@@ -25,7 +25,8 @@ func encoded(t testing.TB, text string) []byte {
 	return b
 }
 
-// stateAt is the state at the end of a stage of a transcript, and an entry that would come next.
+// stateAt returns the state at the end of a stage of a transcript, and an entry that could come
+// next.
 func stateAt(t testing.TB, name, stage string) (*state.State, entry) {
 	t.Helper()
 	if stages[name] == nil {
@@ -49,10 +50,11 @@ type staged struct {
 	next entry
 }
 
-// stages keeps what stateAt has replayed, by transcript and stage: states do not change.
+// stages caches the results of stateAt by transcript and stage. This is safe because states are
+// immutable.
 var stages = map[string]map[string]staged{}
 
-// refused applies a command that must be refused, and checks that nothing but the index moved.
+// refused applies a command that must be rejected, and checks that only the index changed.
 func refused(t *testing.T, s *state.State, e entry, want string) error {
 	t.Helper()
 	next, err := e.apply(s)
@@ -74,7 +76,7 @@ func TestCommandsHaveOneEncoding(t *testing.T) {
 	if n < 0 || token[0] != 0x08 || token[2] != 0x22 {
 		t.Fatalf("a token's command begins with % x", token[:3])
 	}
-	// build puts a body that replaces the token's into a command.
+	// build returns the token command with its body replaced.
 	build := func(body []byte) []byte { return protowire.AppendBytes(bytes.Clone(token[:3]), body) }
 	label := func(b []byte) []byte { return protowire.AppendBytes([]byte{0x2a}, b) }
 	for _, c := range []struct {
@@ -132,7 +134,7 @@ func TestEncodeRefusesALargeCommand(t *testing.T) {
 	}
 }
 
-// bodies are the commands that the schema knows.
+// bodies returns the kinds of commands in the protobuf schema.
 func bodies() protoreflect.FieldDescriptors {
 	return (&choirv1.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
 }
@@ -159,7 +161,7 @@ func TestNothingComesBeforeTheGenesis(t *testing.T) {
 		"the federation is not founded yet")
 }
 
-// Every command and every kind of record is part of a story.
+// Every command and every kind of record appears in a transcript.
 func TestTranscriptsTellOfEverything(t *testing.T) {
 	tier.Long.Require(t)
 	commands, kinds := map[protoreflect.Name]bool{}, map[audit.Kind]bool{}

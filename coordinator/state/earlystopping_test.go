@@ -6,8 +6,9 @@ import (
 	"choir.example/model/task"
 )
 
-// By hand: AUC decides where there is one; several classes have no histograms; of one class the
-// loss remains. The sums of losses are in units of 2^-20.
+// The expected results are computed by hand. AUC decides if it is available. Multiclass evaluations
+// have no histograms, and if the examples have only one class, the loss decides. Sums of losses are
+// in units of 2^-20.
 func TestBetter(t *testing.T) {
 	bins := []int64{1}
 	for _, c := range []struct {

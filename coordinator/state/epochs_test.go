@@ -8,7 +8,8 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// What updates of the story's rounds are sealed to, and which private halves ada must keep.
+// The test checks which epoch keys the updates of the transcript's rounds are sealed to, and which
+// private keys ada must keep.
 func TestRoundKeysAreFixedAtTheOpening(t *testing.T) {
 	for _, c := range []struct{ stage, one, two, keeps string }{
 		{"named", "ada2 bob1", "ada3 bob1", "2 3 5"},
@@ -44,7 +45,8 @@ func TestRoundKeysAreFixedAtTheOpening(t *testing.T) {
 	}
 }
 
-// A round that opened before anybody had a key has those that come later.
+// A round that opened before any coordinator had an epoch key uses the keys that are announced
+// later.
 func TestARoundWithoutKeysHasTheNewest(t *testing.T) {
 	w := newWorld(t, 3)
 	w.tell(`submit_job { spec { name: "purchase" model: "buyer" minimum_cohort: 2 hidden: 8 } time_ms: 1 }`)
@@ -60,7 +62,8 @@ func TestARoundWithoutKeysHasTheNewest(t *testing.T) {
 	}
 }
 
-// Shown is for people: what waits for its first round is queued.
+// Shown returns the state to display to people: a job that is waiting for its first round is shown
+// as queued.
 func TestShown(t *testing.T) {
 	for _, c := range []struct{ story, stage, want string }{
 		{"job", "submitted", state.JobQueued},

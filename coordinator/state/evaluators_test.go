@@ -25,7 +25,8 @@ func (d *recurring) tooFew(present string) string {
 		func(node string) bool { return strings.Contains(present, node) })
 }
 
-// wait lets hours pass as the leader does while a job is held, and returns the number of its runs.
+// wait simulates the leader for some hours while a job's release is held, and returns the number of
+// runs in that time.
 func (d *recurring) wait(hours int, present string) (runs int) {
 	d.Helper()
 	for range hours {
@@ -48,19 +49,20 @@ func TestGuardKiosksDoNotReplaceTheFleetsRelease(t *testing.T) {
 	}
 	d.run("efgh", state.RunReleased)
 	d.wantPause(day)
-	d.run(kiosks, state.RunHeld, "only 2 of the 8 nodes") // not 2 of those 4
+	// the baseline is still 8 nodes, not the last release's 4
+	d.run(kiosks, state.RunHeld, "only 2 of the 8 nodes")
 	d.tell(`roll_back { model: "m" version: 1 by: "otto" }`)
 	d.run(kiosks, state.RunHeld, "only 2 of the 8 nodes")
 }
 
 func TestGoneNodesStopCounting(t *testing.T) {
 	d := backedByAll(t, "")
-	for range 4 { // weekends do not add up
+	for range 4 { // separate short absences do not accumulate
 		d.run(kiosks, state.RunHeld)
 		d.after(6 * day)
 		d.run(everybody, state.RunReleased)
 	}
-	d.after(60 * day) // nobody misses a run that does not take place
+	d.after(60 * day) // time without runs does not count as absence
 	d.run(kiosks, state.RunHeld)
 	d.must(d.control("pause", 0))
 	d.after(60 * day)
@@ -78,7 +80,8 @@ func TestGoneNodesStopCounting(t *testing.T) {
 	d.run(kiosks, state.RunReleased)
 }
 
-// The shops may have been there all the time that the job lacked an approval or was on hold.
+// Nodes do not count as absent while a job lacks approval or is on hold, because they may have been
+// available all along.
 func TestGuardNodesDoNotGoWhileNoRunIsEvaluated(t *testing.T) {
 	for _, idle := range []string{"", "abcdef"} {
 		d, present := backedByAll(t, ""), kiosks+idle
@@ -101,7 +104,8 @@ func TestNewNodesBackAReleaseThatTheyHaveEvaluated(t *testing.T) {
 	d := newRecurring(t, 4, "")
 	d.run(kiosks, state.RunReleased)
 	d.run("abcdef", state.RunHeld, "only 0 of the 2 nodes")
-	d.run("abcdef", state.RunHeld, "only 0 of the 2 nodes") // they cannot outvote the others
+	// the new nodes cannot outvote the two original ones
+	d.run("abcdef", state.RunHeld, "only 0 of the 2 nodes")
 	d.good = 10
 	d.run(everybody, state.RunLost)
 	d.good = 30
@@ -179,7 +183,7 @@ func TestAHeldRunDoesNotPlanTheNext(t *testing.T) {
 	}
 }
 
-// Absences are noted when a run ends, so the job must not skip all runs.
+// Absences are recorded when a run ends, so the job must not skip every run.
 func TestNodesThatLeaveAfterAHeldRunStopCounting(t *testing.T) {
 	d := backedByAll(t, "")
 	d.run("fgh", state.RunHeld)

@@ -7,7 +7,8 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// Apply refuses a command that does not fit the state. Every replica gives the same reason.
+// Apply rejects a command that is invalid in the current state. Every replica gives the same
+// reason.
 func ExampleApply() {
 	command, err := state.Encode(state.Again("purchase", 0, 1))
 	if err != nil {

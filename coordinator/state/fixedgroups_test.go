@@ -9,7 +9,7 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// grove is a job of trees whose statistics round has fixed the groups abcd and efg.
+// grove returns a fleet with a tree job whose statistics round has fixed the groups abcd and efg.
 func grove(t *testing.T, settings string) *fleet {
 	f := newFleet(t, "trees", "rounds: 20 "+settings)
 	f.charge("abcd efg", "abcd efg")
@@ -17,7 +17,7 @@ func grove(t *testing.T, settings string) *fleet {
 	return f
 }
 
-// The sum of a group without d, taken from its sum with d, is the histogram of d.
+// Subtracting a group's sum without node d from its sum with d would reveal d's histogram.
 func TestGuardFixedGroupsTakePartWholeOrNotAtAll(t *testing.T) {
 	f := grove(t, "")
 	f.must(f.open("abcdefgh"))
@@ -27,7 +27,7 @@ func TestGuardFixedGroupsTakePartWholeOrNotAtAll(t *testing.T) {
 	f.must(f.group("abcd efg"))
 	f.refuses(f.share("abc efg"), "group 1 is a fixed group, and not whole")
 	f.must(f.share("abcd efg"))
-	f.must(f.send("abc")) // as many as its threshold
+	f.must(f.send("abc")) // enough for the threshold, but not the whole group
 	f.refuses(f.try(`cut_round { KEY }`), "0 updates in groups that can be unmasked")
 	f.must(f.send("efg"))
 	f.tell(`cut_round { KEY }`)
@@ -42,7 +42,7 @@ func TestSurvivorsBecomeAFixedGroupWhenTheyAreCharged(t *testing.T) {
 	f.tell(`cut_round { KEY }`)
 	f.must(f.confirm("10"))
 	f.must(f.close("10", 0))
-	f.charge("abc defh", "abc deh") // newcomers
+	f.charge("abc defh", "abc deh") // these groups include new nodes
 	f.must(f.close("10", 0))
 	if got := fmt.Sprint(f.job().Fixed); got != "[[a b c] [d e h]]" {
 		t.Errorf("fixed groups %s", got)

@@ -10,7 +10,7 @@ import (
 )
 
 // inSets opens the next round of a job with fixed sets, and puts all available nodes into one group
-// with such sets.
+// with the given sets.
 func (f *fleet) inSets(available, sets string) error {
 	f.Helper()
 	if f.job().Active() == nil {
@@ -30,7 +30,7 @@ func (f *fleet) inSets(available, sets string) error {
 		(len(available)+1)/2+1, sets)
 }
 
-// trainedBeforeSets is a masked job that has trained a round before protocol V4.
+// trainedBeforeSets returns a fleet with a masked job that trained a round before protocol V4.
 func trainedBeforeSets(t *testing.T) *fleet {
 	f := newFleet(t, "masked", given+"rounds: 20 max_attempts: 9")
 	f.round(5)
@@ -58,13 +58,13 @@ func TestGuardEvaluationsAreOfWholeFixedSets(t *testing.T) {
 		f.refuses(closeWith(fmt.Sprintf(set, bad...)), "of no whole set")
 	}
 	f.must(closeWith(fmt.Sprintf(set, 1, 7)))
-	f.refuses(f.inSets("abcdeg", "56"), "changes a fixed set") // deg
-	f.refuses(f.inSets("abcdeg", "39"), "changes a fixed set") // abcg
+	f.refuses(f.inSets("abcdeg", "56"), "changes a fixed set") // bitmap of the set d, e, g
+	f.refuses(f.inSets("abcdeg", "39"), "changes a fixed set") // bitmap of the set a, b, c, g
 	f.must(f.inSets("abcdeg", "7"))
 }
 
-// A set's sum opens when its updates arrive, so an abandoned attempt has fixed it all the same. A
-// regrouping waits for the end of the open round.
+// A set's sum can be read as soon as its updates arrive, so even an abandoned attempt fixes the
+// set. Regrouping takes effect only after the open round ends.
 func TestGuardOnlyARegroupingDissolvesSets(t *testing.T) {
 	f := trainedBeforeSets(t)
 	f.must(f.inSets("abcd", "15"))

@@ -50,7 +50,7 @@ func (d *recurring) trainPrivately() {
 	d.tell(`close_round { KEY sum: @sum model: @model-%d evaluations { updates: %d } }`, r.Number, r.Goal)
 }
 
-// An officer halts a job in mid-run, and approves it only with a higher minimum cohort.
+// An officer halts a job during a run, and approves it again only with a higher minimum cohort.
 func TestGuardOperatorsCannotUndoTheUpdateThatLiftedAHalt(t *testing.T) {
 	update := func(d *recurring, cohort int) error {
 		return d.try(`submit_job { update: true terms: %s spec { name: "j" model: "m" protocol: 3
@@ -59,7 +59,7 @@ func TestGuardOperatorsCannotUndoTheUpdateThatLiftedAHalt(t *testing.T) {
 	}
 	lifted := func() *recurring {
 		d := backedByAll(t, "")
-		d.plan = `plan { why: "due" }` // so added rounds belong to the halted run
+		d.plan = `plan { why: "due" }` // with a plan, added rounds belong to the halted run
 		d.wake()
 		d.train(everybody)
 		d.tell(`decide { record: $decide(olga 1 halt j) }`)
@@ -71,7 +71,8 @@ func TestGuardOperatorsCannotUndoTheUpdateThatLiftedAHalt(t *testing.T) {
 	d.refuses(update(d, 2), "choir job approve j --without-update")
 	d.refuses(update(d, 4), "choir job approve j --without-update")
 	d.must(d.control("continue", 5))
-	d.refuses(d.open(everybody), "narrows its terms") // however long the leader lets the update wait
+	// even if the leader delays the update indefinitely
+	d.refuses(d.open(everybody), "narrows its terms")
 	d.must(d.beginUpdate())
 	d.run(everybody, state.RunReleased)
 
@@ -84,7 +85,7 @@ func TestGuardOperatorsCannotUndoTheUpdateThatLiftedAHalt(t *testing.T) {
 	d.must(d.control("continue", 0))
 	d.run(everybody, state.RunReleased)
 
-	// Without a halt, too, the update must end the run, which could never finish.
+	// Even without a halt, the update must end the current run, which could otherwise never finish.
 	d = backedByAll(t, "")
 	d.wake()
 	d.train(everybody)

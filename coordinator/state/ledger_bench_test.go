@@ -10,8 +10,8 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// BenchmarkOpenPrivateRound opens a round of 100 nodes that have paid for many deleted jobs, under
-// a cap.
+// BenchmarkOpenPrivateRound opens a round under an epsilon cap, with 100 nodes that have spent
+// budget on many deleted jobs.
 func BenchmarkOpenPrivateRound(b *testing.B) {
 	story := load(b, "private")
 	story.lines = append(story.lines, `> decide { record: $decide(olga 1 cap 1000000) }`,

@@ -15,17 +15,25 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// privateAlgorithm is what the algorithm "private" stands for in transcripts.
+// privateAlgorithm holds the settings of the algorithm named "private" in transcripts.
 const privateAlgorithm = `{"privacy":{"protect":"example"}}`
 
 var privacyForm = regexp.MustCompile(`\$(price|officer|decide)\(([^)]*)\)`)
 
-// privacy replaces $price(10), which is 10 at every order; $officer(olga), the fingerprint of her
-// key; and $decide(olga 1 approve JOB), her decision 1. Others are "halt JOB", "cap 25", "officer
-// optional", "misread JOB", which approves other terms, and "forged JOB", a halt made an approval.
-// "masks 3+1" requires hide_among 3 and one colluder, until "masks optional".
-// "approve JOB +2..9" covers two added rounds, and ends with day 9. "update JOB" approves the
-// job's pending update.
+// privacy expands these macros:
+//
+//   - $price(10) is a privacy cost of 10 at every Rényi order.
+//   - $officer(olga) is the fingerprint of olga's key.
+//   - $decide(olga 1 approve JOB) is olga's decision number 1.
+//
+// Besides "approve JOB", a decision can be:
+//
+//   - "halt JOB", "cap 25" or "officer optional";
+//   - "misread JOB", which approves different job terms;
+//   - "forged JOB", a halt that was altered into an approval;
+//   - "masks 3+1", which requires hide_among 3 and one colluder, until "masks optional";
+//   - "approve JOB +2..9", which covers two added rounds and expires after day 9;
+//   - "update JOB", which approves the job's pending update.
 func (e *telling) privacy(text string) string {
 	price := func(text string) []int64 {
 		n, _ := strconv.ParseInt(text, 10, 64)

@@ -12,7 +12,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maskedAlgorithms are what the algorithms of these names stand for in transcripts.
+// maskedAlgorithms maps algorithm names in transcripts to their settings.
 var maskedAlgorithms = map[string]string{
 	"masked": `{"privacy":{"updates":"masked"}}`,
 	"trees":  `{"architecture":{"name":"trees"},"privacy":{"updates":"masked"}}`,
@@ -24,7 +24,7 @@ const (
 	usualGroup = `groups { threshold: 3 hide_among: 2 colluders: 1 }`
 )
 
-// goodMasked has a command that is accepted at each of maskedStages of the transcript "groups".
+// goodMasked holds a valid command for each stage in maskedStages of the transcript "groups".
 var (
 	maskedStages = []string{"keys", "shares", "input", "collected", "confirm", "unmask"}
 	goodMasked   = map[string]string{
@@ -118,15 +118,15 @@ func TestASnapshotOfImpossibleGroupsIsRefused(t *testing.T) {
 	}
 }
 
-// fleet runs the job j on the nodes a to h. In its arguments a letter is a node, and spaces divide
-// groups. At the end of the test the verifier reads its log.
+// fleet runs the job j on the nodes a to h. In the arguments of its methods, each letter is a node
+// and spaces separate groups. Its audit log is verified at the end of the test.
 type fleet struct {
 	*testing.T
 	telling
 	voter string
 }
 
-// given spares a job its statistics round.
+// given provides a starting model and statistics, so that a job skips its statistics round.
 const given = `start_model: @model-0 start_statistics: @statistics `
 
 func newFleet(t *testing.T, algorithm, settings string) *fleet {
@@ -151,8 +151,8 @@ func (f *fleet) apply(data []byte) (err error) {
 	return err
 }
 
-// try applies a command. KEY stands for the key and the term of the job's last round, ONLY for the
-// key alone.
+// try applies a command. KEY is replaced by the key and term of the job's last round, and ONLY by
+// just the key.
 func (f *fleet) try(format string, args ...any) error {
 	f.Helper()
 	text := fmt.Sprintf(format, args...)
@@ -179,7 +179,8 @@ func (f *fleet) refuses(err error, want string) {
 	}
 }
 
-// wantNext checks the number and attempt of the job's next round; "none" if it has none.
+// wantNext checks the number and attempt of the job's next round. Pass "none" to expect no further
+// round.
 func (f *fleet) wantNext(want string) {
 	f.Helper()
 	got := "none"
@@ -287,7 +288,8 @@ func (f *fleet) charge(groups, survivors string) {
 	f.must(f.confirm(strings.Repeat("1", len(strings.Fields(groups)))))
 }
 
-// close counts groups of three survivors. Their evaluation is better the more good examples it has.
+// close closes the round, counting the groups selected by bits, each with three survivors. A larger
+// value of good gives a better evaluation.
 func (f *fleet) close(bits string, good int) error {
 	f.Helper()
 	results := fmt.Sprintf("evaluations { updates: %d }", 3*strings.Count(bits, "1"))
@@ -303,7 +305,7 @@ func (f *fleet) close(bits string, good int) error {
 	return f.try(`close_round { KEY sum: @total counted: $bits(%s) %s }`, bits, results)
 }
 
-// round runs a whole round of a, b and c.
+// round runs a whole round with the nodes a, b and c.
 func (f *fleet) round(good int) { f.Helper(); f.charge("abc", "abc"); f.must(f.close("1", good)) }
 
 func (f *fleet) abandon(flags string) error {
@@ -324,7 +326,7 @@ func (f *fleet) restoreCluster() {
 	f.tell(`restore_cluster { record: $restored(1; dora) }`)
 }
 
-// publish releases the model of a round, measured on the public set.
+// publish releases the model of a round, evaluated on the public set.
 func (f *fleet) publish(round int) error {
 	f.Helper()
 	served := ""

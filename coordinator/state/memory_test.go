@@ -7,8 +7,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// BenchmarkMemory measures what past rounds keep in memory for ever: a job of four nodes and 10,000
-// rounds, and of that the audit log alone.
+// BenchmarkMemory measures the memory that past rounds occupy permanently, for a job with four
+// nodes and 10,000 rounds. It reports the total and the audit log's share.
 func BenchmarkMemory(b *testing.B) {
 	const rounds = 10_000
 	for b.Loop() {
@@ -36,7 +36,7 @@ func BenchmarkMemory(b *testing.B) {
 	}
 }
 
-// heap is what is in use, in bytes.
+// heap returns the heap memory in use, in bytes.
 func heap() uint64 {
 	runtime.GC()
 	runtime.GC()

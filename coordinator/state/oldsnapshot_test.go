@@ -12,9 +12,10 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// A snapshot that an earlier version took opens, as the state that its log gives, and is written
-// again to the byte: while a federation is upgraded, replicas of both versions send each other
-// snapshots. The files are never written again; CHOIR_TEST_REWRITE=1 makes those of new logs.
+// A snapshot from an earlier version decodes to the state that its log produces, and encodes again
+// to the same bytes. This matters because replicas of both versions exchange snapshots during an
+// upgrade. Existing files are never rewritten; CHOIR_TEST_REWRITE=1 only creates snapshots for new
+// logs.
 func TestAnOldSnapshotOpens(t *testing.T) {
 	for log := range recorded {
 		file := strings.TrimSuffix(log, ".log") + ".snapshot"
@@ -42,7 +43,7 @@ func TestAnOldSnapshotOpens(t *testing.T) {
 	}
 }
 
-// replayed is the state at the end of a recorded log.
+// replayed returns the state at the end of a recorded log.
 func replayed(t *testing.T, log string) *state.State {
 	t.Helper()
 	b, err := os.ReadFile(log)
@@ -54,12 +55,12 @@ func replayed(t *testing.T, log string) *state.State {
 		var e entry
 		var answer, data string
 		if _, err := fmt.Sscanf(line, "%d %d %s %s", &e.index, &e.term, &answer, &data); err != nil {
-			continue // of the summary
+			continue // skip summary lines
 		}
 		if e.data, err = base64.StdEncoding.DecodeString(data); err != nil {
 			t.Fatal(err)
 		}
-		s, _ = e.apply(s) // refused entries count, too
+		s, _ = e.apply(s) // rejected entries advance the index too
 	}
 	return s
 }

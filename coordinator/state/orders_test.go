@@ -14,8 +14,8 @@ import (
 
 var orderForm = regexp.MustCompile(`\$(recall|confirm)\((\w+) (\w+)\)`)
 
-// ordered expands $recall(ROLE VERSION), the next order, about the model buyer, and
-// $confirm(NODE SIGNER), an answer to the last order.
+// ordered expands two macros. $recall(ROLE VERSION) is the next order, which recalls a release of
+// the model "buyer". $confirm(NODE SIGNER) is a confirmation of the last order.
 func (e *telling) ordered(text string) string {
 	return orderForm.ReplaceAllStringFunc(text, func(m string) string {
 		p := orderForm.FindStringSubmatch(m)
@@ -30,7 +30,8 @@ func (e *telling) ordered(text string) string {
 	})
 }
 
-// recallOrder returns otto's signed order, and the time of the command that gives it.
+// recallOrder returns a recall order signed by otto, followed by the time field of the command that
+// issues it.
 func (e *telling) recallOrder(role seal.Role, model string, version uint64) string {
 	at := theRoot().Certificate().NotBefore.Add(24 * time.Hour)
 	r, _ := e.before.Release(model, version)
@@ -45,7 +46,8 @@ func (e *telling) recallOrder(role seal.Role, model string, version uint64) stri
 	return quoted(audit.Encode(o)) + " time_ms: " + strconv.FormatInt(o.TimeMS, 10)
 }
 
-// An older coordinator takes gaps for an unknown outcome, so all must refuse them alike.
+// An older coordinator treats a confirmation with gaps as an unknown outcome, so all coordinators
+// must reject it before protocol 4.
 func TestGapsNeedProtocol4(t *testing.T) {
 	key := ed25519.NewKeyFromSeed(digestOf("key of a"))
 	o := &audit.Order{Number: 1, Action: audit.OrderErase, Nodes: []string{"a"}}

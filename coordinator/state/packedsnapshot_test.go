@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// packed is the snapshot that replicas exchange.
+// packed returns the snapshot in the format that replicas exchange.
 func packed(t testing.TB, s *state.State) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -20,8 +20,8 @@ func packed(t testing.TB, s *state.State) []byte {
 	return b.Bytes()
 }
 
-// The states of every story come back whole from the snapshot that replicas exchange. Before all of
-// them read a packed one, it is as version 1 wrote it.
+// Every state of every transcript survives a round trip through the snapshot that replicas
+// exchange. Until all replicas can read packed snapshots, the format of version 1 is used.
 func TestReplicasExchangeWholeStates(t *testing.T) {
 	tier.Long.Require(t)
 	formats := map[string]int{}
@@ -50,7 +50,7 @@ func TestReplicasExchangeWholeStates(t *testing.T) {
 	}
 }
 
-// upgraded is a state after all coordinators have agreed on protocol 2.
+// upgraded returns a state in which all coordinators have agreed on protocol 2.
 func upgraded(t testing.TB) *state.State {
 	all := history(t, load(t, "protocol").entries(t))
 	return all[len(all)-1]
@@ -70,13 +70,13 @@ func TestADamagedPackedSnapshotIsRefused(t *testing.T) {
 		b := bytes.Clone(whole)
 		b[i] ^= 1 << (i % 8)
 		if got, err := state.Read(bytes.NewReader(b)); err == nil && snap(t, got) != snap(t, s) {
-			// a few bits mean nothing
+			// Some bits are insignificant, so success is an error only if the state differs.
 			t.Fatalf("another state with a bit of byte %d flipped", i)
 		}
 	}
 }
 
-// A program that does not know all that a snapshot says tells that it is too old.
+// A version that does not understand everything in a snapshot reports that it is too old.
 func TestANewerPackedSnapshotIsRefused(t *testing.T) {
 	s := upgraded(t)
 	next := *s

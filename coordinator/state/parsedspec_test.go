@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// A job is parsed when it is submitted or restored. Asking for it later allocates nothing, and
-// gives what its specification says then, although its rounds may have changed.
+// A job's specification is parsed when the job is submitted or restored. Later access allocates
+// nothing and returns the current specification, even if the number of rounds has changed.
 func TestJobsAreParsedOnce(t *testing.T) {
 	tier.Long.Require(t)
 	jobs := 0

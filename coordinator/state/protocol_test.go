@@ -28,9 +28,9 @@ func fieldsOf(m protoreflect.MessageDescriptor, seen map[protoreflect.FullName]b
 	}
 }
 
-// testdata/v1-fields.list lists the fields of commands that protocol V1 knows. An older coordinator
-// stops where it meets another one, so each of those must be held back until all coordinators speak
-// the protocol that it came with.
+// testdata/v1-fields.list lists the command fields of protocol V1. An older coordinator stops when
+// it encounters any other field, so each newer field must be withheld until all coordinators
+// support the protocol that introduced it.
 func TestNewFieldsHaveAVersion(t *testing.T) {
 	b, err := os.ReadFile("testdata/v1-fields.list")
 	if err != nil {
@@ -56,7 +56,8 @@ func TestNewFieldsHaveAVersion(t *testing.T) {
 	}
 }
 
-// Programs of protocol V1 refuse the setting, so this one does the same until V2 is in force.
+// Versions limited to protocol V1 reject the setting, so this version also rejects it until V2 is
+// in force.
 func TestNewSettingsOfAnAlgorithmNeedAProtocol(t *testing.T) {
 	for settings, want := range map[string]uint32{
 		`{"local":{"epochs":2}}`:              protocol.V1,
@@ -83,8 +84,8 @@ func TestNeedsLooksInsideMessagesAndLists(t *testing.T) {
 	}
 }
 
-// Programs of protocol V1 refuse a schema with such columns, so this one does the same until V2 is
-// in force.
+// Versions limited to protocol V1 reject a schema with such columns, so this version also rejects
+// it until V2 is in force.
 func TestNewKeysOfASchemaNeedAProtocol(t *testing.T) {
 	const schema = `{"name":"shop","columns":[{"name":"at","kind":"time"},{"name":"x",%s},{"name":"buys","kind":"boolean"}],"label":"buys","unit":"visit"}`
 	for column, want := range map[string]uint32{
@@ -113,8 +114,8 @@ func TestNewKeysOfASchemaNeedAProtocol(t *testing.T) {
 	}
 }
 
-// What a newer program wrote stops this one, wherever it stands: skipping it would make another
-// state of the log.
+// An unknown field from a newer version stops this version, wherever the field appears. Skipping it
+// would produce a different state from the same log.
 func TestWhatANewerVersionWroteIsRefused(t *testing.T) {
 	schema := `{"name":"shop","columns":[{"name":"age","kind":"numeric","max":100%s},{"name":"buys","kind":"boolean"}],"label":"buys","unit":"visit"}`
 	job := func(s *choirv1.JobSpec) *choirv1.Command {

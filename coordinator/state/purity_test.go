@@ -17,7 +17,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// snap is the state's snapshot: what two states are compared by.
+// snap returns a state's snapshot, which tests use to compare states.
 func snap(t testing.TB, s *state.State) string {
 	t.Helper()
 	b, err := s.Encode()
@@ -49,7 +49,7 @@ func (tr transcript) entries(t testing.TB) (es []entry) {
 	return es
 }
 
-// history is every state of a transcript: before its first entry, and after each.
+// history returns every state of a transcript: the initial state and the state after each entry.
 func history(t testing.TB, es []entry) (states []*state.State) {
 	t.Helper()
 	states = []*state.State{state.New()}
@@ -81,7 +81,7 @@ func TestApplyChangesNeitherItsStateNorItsCommand(t *testing.T) {
 				t.Fatalf("%s: entry %d: the command changed", tr.name, e.index)
 			}
 			want := snap(t, next)
-			clear(e.data) // raft may use the memory again
+			clear(e.data) // Raft may reuse the buffer
 			if snap(t, next) != want {
 				t.Fatalf("%s: entry %d: the state shares memory with the command", tr.name, e.index)
 			}
@@ -108,13 +108,13 @@ func TestTheSameLogGivesTheSameBytes(t *testing.T) {
 	}
 }
 
-// A replica may be restored from a snapshot at any point, and go on from there.
+// A replica can be restored from a snapshot at any point and continue from there.
 func TestARestoredStateGoesOnLikeTheLiveOne(t *testing.T) {
 	tier.Long.Require(t)
 	for _, tr := range transcripts(t) {
 		es := tr.entries(t)
 		live := history(t, es)
-		var snaps, texts []string // of the live states, and what applying the next entry to them gives
+		var snaps, texts []string // snapshots of the live states, and the results of the next entry
 		for i, s := range live {
 			snaps = append(snaps, snap(t, s))
 			if i < len(es) {
@@ -128,7 +128,8 @@ func TestARestoredStateGoesOnLikeTheLiveOne(t *testing.T) {
 				if snap(t, s) != snaps[k] {
 					t.Fatalf("%s: restored after entry %d, the state after entry %d differs", tr.name, i, k)
 				}
-				if k == len(es) || k == i+10 && i%16 > 0 { // every sixteenth goes on to the end
+				// every sixteenth restored state continues to the end
+				if k == len(es) || k == i+10 && i%16 > 0 {
 					break
 				}
 				next, got := es[k].apply(s)
@@ -142,8 +143,8 @@ func TestARestoredStateGoesOnLikeTheLiveOne(t *testing.T) {
 	}
 }
 
-// A reader may keep a state while the log goes on, and a state may have several futures: none
-// shares memory that another writes.
+// A reader may keep a state while later entries are applied, and different entries may be applied
+// to the same state. No state shares memory that another one modifies.
 func TestTwoFuturesOfOneStateAreApart(t *testing.T) {
 	w := newWorld(t, 16)
 	w.tell(`submit_job { spec { name: "purchase" model: "buyer" rounds: 3 minimum_cohort: 1 hidden: 8 } time_ms: 1 }`)
@@ -171,8 +172,8 @@ func TestTwoFuturesOfOneStateAreApart(t *testing.T) {
 	}
 }
 
-// Apply decides and signs nothing: its code names no private key, and of the packages that hold
-// them only what reads certificates.
+// Apply only makes decisions and never signs anything. Its code refers to no private key, and uses
+// only certificate parsing from the packages that handle private keys.
 func TestApplySignsNothing(t *testing.T) {
 	allowed := map[string][]string{
 		"seal":    {"ErrRevoked", "Fingerprint", "RoleCoordinator", "RoleNode"},

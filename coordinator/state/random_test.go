@@ -25,8 +25,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// founders are three coordinators with real certificates and keys, so that the records can be
-// audited. Others join.
+// founders holds three initial coordinators with real certificates and keys, so that the records
+// can be audited. Other coordinators join later.
 type founders struct {
 	root *seal.Root
 	keys map[string]ed25519.PrivateKey // by public key
@@ -62,7 +62,7 @@ func (f *founders) keep(key ed25519.PrivateKey) ed25519.PublicKey {
 	return public
 }
 
-// announce is the next epoch key of a voter.
+// announce returns a command that announces a voter's next epoch key.
 func (f *founders) announce(v state.Coordinator) *choirv1.Command {
 	leaf, err := x509.ParseCertificate(v.Chain[0])
 	if err != nil {
@@ -94,7 +94,7 @@ func (f *founders) approve(name string, j state.Join) *choirv1.Command {
 	}}}
 }
 
-// audit has the independent verifier read the records.
+// audit checks the records with the independent verifier.
 func (f *founders) audit(log audit.Log) error {
 	b := audit.Bundle{Root: f.root.Certificate().Raw,
 		Head: audit.Head{Cluster: "shop", Size: log.Size(), Root: log.Root()}}
@@ -102,30 +102,31 @@ func (f *founders) audit(log audit.Log) error {
 		b.Records = append(b.Records, log.Record(i))
 	}
 	for _, c := range audit.Verify(b.Encode(), "", time.Now()).Checks {
-		if !c.OK && c.Name != "signatures" { // nobody signed this head
+		if !c.OK && c.Name != "signatures" { // this log head is unsigned
 			return fmt.Errorf("%s: %s", c.Name, c.Detail)
 		}
 	}
 	return nil
 }
 
-// life draws commands that are mostly what a coordinator would propose in a state.
+// life generates random commands, most of which a coordinator could propose in the current state.
 type life struct {
 	*mathrand.Rand
 	*founders
 	s    *state.State
 	term uint64
 
-	modern bool   // its coordinators agree on a newer protocol some day
-	n      uint64 // draws made, for digests that are new
+	modern bool   // the coordinators eventually adopt a newer protocol
+	n      uint64 // counter used to generate unique digests
 }
 
 func (l *life) pick(names ...string) string { return names[l.IntN(len(names))] }
 
 func (l *life) fresh() []byte { l.n++; return digestOf(fmt.Sprint("fresh ", l.n)) }
 
-// next draws a command. What founders sign is never spoilt: nodes and auditors check signatures,
-// Apply does not. Job ends and abandonments are rare, so that some jobs get to their release.
+// next generates a random command. Commands that the founders sign are never corrupted, because
+// signatures are checked by nodes and auditors, not by Apply. Commands that end a job or abandon a
+// round are rare, so that some jobs reach their release.
 func (l *life) next() *choirv1.Command {
 	if l.s.Cluster == "" {
 		return &choirv1.Command{Body: &choirv1.Command_Genesis{Genesis: &choirv1.Genesis{
@@ -135,7 +136,7 @@ func (l *life) next() *choirv1.Command {
 	}
 	n := l.IntN(100)
 	if l.s.Speaks() >= protocol.V2 && len(l.s.Nodes) > 2 && l.IntN(4) > 0 {
-		n = max(n, 20) // then these lives are about jobs
+		n = max(n, 20) // from now on, favour commands about jobs
 	}
 	switch {
 	case n < 5 && l.s.Speaks() < protocol.V2 && l.modern:
@@ -204,7 +205,7 @@ func (l *life) next() *choirv1.Command {
 
 var tokens = []string{"t1", "t2", "t3", "t4", "t5", "t6", "t7", "t8", "t9"}
 
-// membership draws who comes and goes.
+// membership generates a command that adds or removes a member.
 func (l *life) membership() *choirv1.Command {
 	names := slices.Sorted(maps.Keys(l.s.Joins))
 	switch n := l.IntN(20); {
@@ -240,7 +241,8 @@ func (l *life) membership() *choirv1.Command {
 	}
 	fingerprint := digestOf(l.pick("operator", "officer", "auditor"))
 	if l.IntN(2) == 0 {
-		fingerprint = digestOf(string(l.s.Coordinators[0].Chain[0])) // that of a certificate
+		// the fingerprint of a real certificate
+		fingerprint = digestOf(string(l.s.Coordinators[0].Chain[0]))
 	}
 	return &choirv1.Command{Body: &choirv1.Command_RevokePerson{RevokePerson: &choirv1.RevokePerson{Fingerprint: fingerprint}}}
 }
@@ -252,8 +254,8 @@ func (l *life) voters() (names []string) {
 	return names
 }
 
-// control draws what an operator does with a job. Jobs are resumed and continued more often than
-// halted.
+// control generates an operator's action on a job. Jobs are resumed and continued more often than
+// they are halted.
 func (l *life) control() *choirv1.Command {
 	c := &choirv1.ControlJob{Job: l.pick(slices.Sorted(maps.Keys(l.s.Jobs))...)}
 	switch j := l.s.Jobs[c.Job]; {
@@ -269,7 +271,7 @@ func (l *life) control() *choirv1.Command {
 	return &choirv1.Command{Body: &choirv1.Command_ControlJob{ControlJob: c}}
 }
 
-// rollOut draws what an operator does with releases.
+// rollOut generates an operator's action on releases.
 func (l *life) rollOut() *choirv1.Command {
 	model := l.pick(slices.Sorted(maps.Keys(l.s.Releases))...)
 	newest := uint64(len(l.s.Releases[model]))
@@ -281,17 +283,18 @@ func (l *life) rollOut() *choirv1.Command {
 		Model: model, Version: 1 + l.Uint64N(newest), CanaryPercent: 10 * l.Uint32N(3), By: "olga"}}}
 }
 
-// tensors makes a job of one that has an algorithm and no schema.
+// tensors turns spec into a job with an algorithm and no schema.
 func (*life) tensors(spec *choirv1.JobSpec) {
 	spec.Schema, spec.Validation = nil, nil
 	spec.Algorithm, spec.Examples, spec.Publish = []byte("{}"),
 		&choirv1.Examples{Input: []uint32{2}, Outputs: 1}, "none"
 }
 
-// results draws what a job is to come to, in the words of protocol V2.
+// results randomises the settings of protocol V2 that control when a job stops and what it
+// releases.
 func (l *life) results(spec *choirv1.JobSpec) {
 	spec.Patience = l.Uint32N(3)
-	spec.BudgetRounds = 0 // they go on for long
+	spec.BudgetRounds = 0 // no limit, because these jobs run for a long time
 	if spec.Publish == "" {
 		spec.Release = l.pick("", jobspec.ReleaseBest)
 		spec.EveryMs = l.Uint64N(2) * 60e3
@@ -307,10 +310,10 @@ func (l *life) results(spec *choirv1.JobSpec) {
 	}
 }
 
-// budget is that of every job, so that the test can hold nodes to it.
+// budget is the privacy budget of every job, so that the test can check nodes against it.
 const budget = 20
 
-// begin opens the job's next round, or ends it.
+// begin opens the job's next round, or ends the job.
 func (l *life) begin(j *state.Job) *choirv1.Command {
 	spec, err := j.JobSpec()
 	if err != nil {
@@ -370,7 +373,7 @@ func (l *life) publish(j *state.Job, spec *choirv1.JobSpec) *choirv1.Command {
 		{Name: state.VariantInt8, Blob: l.fresh(), Bytes: 3}}
 	if w, _, ok := j.Winner(spec); ok {
 		c.Round, c.Evaluation = w.Round, j.Closed(spec.Rounds+1).Key(j.Name)
-		// an opening that was spoilt may have named one alone
+		// A corrupted OpenRound may have named only one variant.
 		c.Variants = c.Variants[:min(2, len(w.Variants))]
 		for i, v := range c.Variants {
 			v.Blob = w.Variants[i][:]
@@ -387,7 +390,7 @@ func (l *life) publish(j *state.Job, spec *choirv1.JobSpec) *choirv1.Command {
 	return &choirv1.Command{Body: &choirv1.Command_PublishRelease{PublishRelease: c}}
 }
 
-// step goes on with an open round.
+// step returns the next command for an open round.
 func (l *life) step(j *state.Job, r *state.Round) *choirv1.Command {
 	key := r.Key(j.Name)
 	switch n := l.IntN(20); {
@@ -421,7 +424,7 @@ func (l *life) step(j *state.Job, r *state.Round) *choirv1.Command {
 	return l.closing(key, r, r.Count, nil)
 }
 
-// closing closes a round that counts so many updates.
+// closing returns the command that closes a round with count updates.
 func (l *life) closing(
 	key *choirv1.RoundKey, r *state.Round, count uint32, groups []byte,
 ) *choirv1.Command {
@@ -437,10 +440,10 @@ func (l *life) closing(
 	}
 	for range map[choirv1.RoundKind]int{choirv1.RoundKind_ROUND_KIND_TRAIN: 1,
 		choirv1.RoundKind_ROUND_KIND_EVALUATE: len(r.Candidates)}[r.Kind] {
-		// of some nodes; refused below the minimum cohort
+		// Evaluate on a random number of nodes; fewer than the minimum cohort are rejected.
 		e := flat(1+l.Uint64N(uint64(count)), 1+l.Int64N(3))
 		if l.IntN(2) == 0 {
-			// a better model: no negative example has a high score
+			// Simulate a better model: no negative example has a high score.
 			clear(e.Negatives[model.Bins/2:])
 			e.Examples -= e.Examples / 4
 		}
@@ -450,7 +453,7 @@ func (l *life) closing(
 	return &choirv1.Command{Body: &choirv1.Command_CloseRound{CloseRound: c}}
 }
 
-// spoil changes one field somewhere in a message.
+// spoil changes one random field, at any depth, of a message.
 func (l *life) spoil(m protoreflect.Message) {
 	var set []protoreflect.FieldDescriptor
 	m.Range(func(f protoreflect.FieldDescriptor, _ protoreflect.Value) bool {
@@ -486,7 +489,7 @@ func (l *life) spoil(m protoreflect.Message) {
 	}
 }
 
-// other is another value of a scalar field.
+// other returns a different value for a scalar field.
 func (l *life) other(f protoreflect.FieldDescriptor, v protoreflect.Value) protoreflect.Value {
 	by := l.IntN(3) - 1
 	switch f.Kind() {
@@ -564,7 +567,7 @@ func TestRandomLives(t *testing.T) {
 			}
 			l.s = next
 			if l.IntN(int(length/30)) == 0 {
-				l.s = restore(t, snap(t, next)) // and go on as a replica that was away
+				l.s = restore(t, snap(t, next)) // continue like a replica that was restored from a snapshot
 			}
 		}
 		if err := f.audit(l.s.Log); err != nil {
@@ -581,7 +584,7 @@ func TestRandomLives(t *testing.T) {
 		}
 		for _, j := range l.s.Jobs {
 			if spec, err := j.JobSpec(); err == nil && spec.Rounds > 3 {
-				again++ // it was continued
+				again++ // the job was continued
 			}
 		}
 	}
@@ -596,7 +599,7 @@ func TestRandomLives(t *testing.T) {
 	}
 }
 
-// check holds the step from l.s to next against what is always true.
+// check verifies the invariants for the transition from l.s to next.
 func (l *life) check(next *state.State, refused error) error {
 	before := l.s.Log
 	if root, err := next.Log.RootAt(before.Size()); err != nil || root != before.Root() {
@@ -618,7 +621,7 @@ func (l *life) check(next *state.State, refused error) error {
 			if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN {
 				continue
 			}
-			switch r.Phase { // an abandoned round may have been charged or not
+			switch r.Phase { // an abandoned round may or may not have been charged
 			case state.PhaseOpen, state.PhaseCut:
 				for _, n := range r.Cohort {
 					reserved[n]++
@@ -642,8 +645,8 @@ func (l *life) check(next *state.State, refused error) error {
 	return nil
 }
 
-// checkEpochs: a round that is not over has the keys of all coordinators it names, and no others
-// are kept but the newest.
+// checkEpochs checks that every epoch key that an unfinished round uses is still available, and
+// that no other key is kept except the newest ones.
 func checkEpochs(s *state.State) error {
 	named := map[string]bool{}
 	for _, j := range s.Jobs {
@@ -679,7 +682,7 @@ func checkEpochs(s *state.State) error {
 	return nil
 }
 
-// checkRound: each node counts once, and what the batches hold adds up to the round.
+// checkRound checks that each node counts once, and that the batches add up to the round's totals.
 func checkRound(r *state.Round) error {
 	nodes, count, weight := map[string]bool{}, 0, int64(0)
 	for _, b := range r.Batches {

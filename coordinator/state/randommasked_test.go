@@ -15,7 +15,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// nextMasked draws a command for the one masked job that runs at a time.
+// nextMasked generates a command for the running masked job. Only one such job runs at a time.
 func (l *life) nextMasked() *choirv1.Command {
 	name := fmt.Sprint("job-", len(l.s.Jobs))
 	switch j := l.s.Jobs[name]; {
@@ -48,10 +48,10 @@ func (l *life) nextMasked() *choirv1.Command {
 	}
 }
 
-// maskedStep goes on with an open masked round.
+// maskedStep returns the next command for an open masked round.
 func (l *life) maskedStep(j *state.Job, r *state.Round) *choirv1.Command {
 	key, m := r.Key(j.Name), r.Masks
-	var some []bool // of the groups that came this far
+	var some []bool // a random subset of the groups that reached this step
 	count := 0
 	for _, g := range m.Groups {
 		in := g.Viable && (g.Confirmed || r.Phase == state.PhaseCut) && l.IntN(5) > 0
@@ -95,7 +95,7 @@ func (l *life) maskedStep(j *state.Job, r *state.Round) *choirv1.Command {
 	return l.closing(key, r, uint32(max(count, 1)), state.Bitmap(some))
 }
 
-// grouping mostly keeps fixed groups together, and cuts the other nodes into one group or two.
+// grouping usually keeps fixed groups together, and splits the other nodes into one or two groups.
 func (l *life) grouping(j *state.Job, r *state.Round) *choirv1.Command {
 	var groups [][]string
 	rest := slices.Clone(r.Cohort)
@@ -124,20 +124,21 @@ func (l *life) grouping(j *state.Job, r *state.Round) *choirv1.Command {
 	return &choirv1.Command{Body: &choirv1.Command_FixGroups{FixGroups: c}}
 }
 
-// unmasked remembers every sum that was charged, as a curious coordinator would.
+// unmasked records every sum that was charged, as a curious coordinator would.
 type unmasked struct {
-	rounds map[string]bool   // by job and number
-	models map[string]bool   // by job and models, of rounds that repeat
-	peers  map[string]string // by job and node: who was summed with it, in jobs with fixed groups
+	rounds map[string]bool   // by job and round number
+	models map[string]bool   // by job and models, for rounds whose sums would repeat
+	peers  map[string]string // by job and node, the nodes it was summed with (fixed groups only)
 }
 
-// add refuses a charged round that lets somebody subtract two sums of the same numbers.
+// add records a charged round. It returns an error if the round would let someone subtract two sums
+// over the same values.
 func (u unmasked) add(j *state.Job, r *state.Round) error {
 	round, models := fmt.Sprint(j.Name, " ", r.Number), fmt.Sprint(j.Name, r.Model, r.Candidates)
 	if u.rounds[round] || u.models[models] {
 		return fmt.Errorf("round %s is charged twice, or repeats a sum", round)
 	}
-	// a recurring job goes back to the served model, with the rows of another day
+	// A recurring job may return to the served model, because it then has another day's rows.
 	u.rounds[round], u.models[models] = true, r.Masks.Repeats && j.MustSpec().EveryMs == 0
 	for _, g := range r.Masks.Groups {
 		if !g.Confirmed {

@@ -7,7 +7,8 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// The state keeps the leader's sentence, and finds the code whatever that says.
+// The state stores the leader's message unchanged, and derives the reason from the code rather than
+// from that message.
 func TestAJobKeepsTheCauseOfItsFailure(t *testing.T) {
 	const end = `end_job { job: "j" state: "failed" reason: "reworded" term: 1 time_ms: %d
 		cause { code: %q } }`
@@ -26,7 +27,7 @@ func TestAJobKeepsTheCauseOfItsFailure(t *testing.T) {
 	}
 }
 
-// Older coordinators refuse a snapshot with unknown fields.
+// Older coordinators reject a snapshot with unknown fields.
 func TestNoCauseIsStoredBeforeProtocol5(t *testing.T) {
 	d := newRecurring(t, 4, "")
 	d.tell(`end_job { job: "j" state: "failed" reason: "its training diverged" term: 1

@@ -12,14 +12,14 @@ import (
 
 const day = 24 * time.Hour
 
-// recurring is a fleet whose job j trains one plain round each day.
+// recurring is a fleet whose job j trains one unmasked round each day.
 type recurring struct {
 	*fleet
 	now    int64  // the leader's clock
 	idle   string // nodes without validation rows
-	plan   string // of the next runs
-	review string // of the new model in the next runs; empty: they have none
-	good   int    // the new model has so many good examples, and the served one 20
+	plan   string // plan of the next runs
+	review string // review of the new model in the next runs; empty for none
+	good   int    // number of good examples of the new model; the served model has 20
 }
 
 func newRecurring(t *testing.T, protocol int, settings string) *recurring {
@@ -43,7 +43,7 @@ func (f *fleet) adopt(protocol int) {
 	}
 }
 
-// wake begins the next run when it is due, if the job rests.
+// wake starts the next run at its due time, if the job is waiting for one.
 func (d *recurring) wake() {
 	d.Helper()
 	if d.job().Wakes == 0 {
@@ -127,7 +127,8 @@ func (d *recurring) train(available string) {
 	d.tell(`close_round { KEY sum: @sum %s }`, results)
 }
 
-// run lets some nodes do a whole run, and checks its outcome and parts of its reason.
+// run performs a whole run with the available nodes. It checks the outcome, and that the reason
+// contains the given texts.
 func (d *recurring) run(available, outcome string, reasons ...string) {
 	d.Helper()
 	d.wake()

@@ -12,8 +12,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// good are commands that are accepted at a stage of the transcript "job". The tables below spoil
-// one field of them.
+// good holds commands that are accepted at a stage of the transcript "job". Each case in the tables
+// below corrupts one of their fields.
 var good = map[string]struct{ stage, command string }{
 	"token": {"submitted",
 		`create_token { id: "t9" secret_hash: @secret expires_ms: 9000 role: "node" labels { key: "site" value: "quay" } }`},
@@ -57,7 +57,7 @@ func TestGoodCommandsAreAccepted(t *testing.T) {
 	}
 }
 
-// goodState is the state of a stage, with a token that nobody has used.
+// goodState returns the state at a stage, with an unused token added.
 func goodState(t testing.TB, stage string) (*state.State, entry) {
 	s, e := stateAt(t, "job", stage)
 	e.data = encoded(t,
@@ -74,9 +74,9 @@ func TestBadCommandsAreRefusedWhole(t *testing.T) {
 	long := strings.Repeat("x", 5000)
 	key := `key { job: "purchase" round: 1 attempt: 1 }`
 	for _, c := range []struct {
-		good, old, spoilt string // in this command, this becomes that
+		good, old, spoilt string // in the command named good, replace old with spoilt
 		want              string
-		is                error // what callers branch on
+		is                error // the sentinel error that callers check for
 	}{
 		{"token", `id: "t9"`, ``, `token name ""`, nil},
 		{"token", `id: "t9"`, `id: "T 9"`, `token name "T 9"`, nil},
@@ -148,7 +148,7 @@ func TestBadCommandsAreRefusedWhole(t *testing.T) {
 		{"accept", `accepted { node: "east" update: @east weight: 10 } accepted { node: "west" update: @west weight: 20 }`, ``, `holds 0 updates`, state.ErrFormat},
 		{"accept", `"east"`, `""`, `node  is not in the cohort`, nil},
 		{"accept", `"west"`, `"zoe"`, `node zoe is not in the cohort`, nil},
-		// enrolled, not invited
+		// Node south is enrolled but was not invited.
 		{"accept", `accepted { node: "west"`, `accepted { node: "south"`,
 			`node south is not in the cohort`, nil},
 		{"accept", `"east"`, `"west"`, `does not list its nodes in order`, state.ErrFormat},
@@ -272,7 +272,7 @@ func TestBadCommandsAreRefusedWhole(t *testing.T) {
 		t.Run(fmt.Sprintf("%s %.40s", c.good, c.want), func(t *testing.T) {
 			g := good[c.good]
 			i := strings.LastIndex(g.command, c.old)
-			if c.good != "measure" { // which says the same several times
+			if c.good != "measure" { // "measure" repeats the text, so use its last occurrence
 				i = strings.Index(g.command, c.old)
 			}
 			if i < 0 {
@@ -352,7 +352,7 @@ func TestBadFoundations(t *testing.T) {
 	}
 }
 
-// Every field of a job's specification is held to its range, and the error names it.
+// Every field of a job specification is checked against its range, and the error names the field.
 func TestBadJobs(t *testing.T) {
 	refusedJobs(t, usual, []badJob{
 		{`job name ""`, func(s *spec) { s.Name = "" }},
@@ -413,7 +413,7 @@ func TestBadJobs(t *testing.T) {
 	refused(t, s, e, "time 0 ms")
 }
 
-// So is every field of a job in the old form.
+// Every field of a job in the old format is checked against its range too.
 func TestBadJobsInTheOldForm(t *testing.T) {
 	old := func() *spec {
 		s := usualOldForm()
@@ -442,13 +442,14 @@ func TestBadJobsInTheOldForm(t *testing.T) {
 
 type spec = choirv1.JobSpec
 
-// badJob is a job with one thing wrong, and the text that says so.
+// badJob is a job with one mistake, and the expected error text.
 type badJob struct {
 	want  string
 	spoil func(*spec)
 }
 
-// refusedJobs submits jobs that are good but for what spoil does.
+// refusedJobs submits jobs that are valid except for the change that spoil makes, and checks that
+// they are rejected.
 func refusedJobs(t *testing.T, good func() *spec, jobs []badJob) {
 	t.Helper()
 	for _, c := range jobs {

@@ -10,10 +10,10 @@ import (
 	"choir.example/internal/eval/review"
 )
 
-// reviewOf is a review of so many nodes and rows, in which the new model gains so many standard
-// errors over the served one.
+// reviewOf returns a review with the given numbers of nodes and rows, in which the new model beats
+// the served one by the given number of standard errors.
 func reviewOf(nodes, worse, rows int, errors float64) string {
-	// the gains have a deviation of about a half
+	// The gains have a standard deviation of about 0.5.
 	sum := int64(errors * .5 * 10 * float64(rows) / 100 * eval.Grid)
 	ages := fmt.Sprintf("ages { count: %d }", rows) + strings.Repeat(" ages {}", review.Bands-1)
 	return fmt.Sprintf(`review { nodes: %d rows: [%s0] models { %s nodes: %[1]d worse_nodes: %[4]d
@@ -21,7 +21,7 @@ func reviewOf(nodes, worse, rows int, errors float64) string {
 		strings.Repeat("0, ", review.Bands-1), ages, worse, rows, sum, rows*eval.Grid/4)
 }
 
-// withWorseRows says how many rows the nodes have that call the model worse.
+// withWorseRows sets the total number of rows of the nodes that find the model worse.
 func withWorseRows(review string, rows int) string {
 	return strings.Replace(review, "gain {", fmt.Sprintf("worse_rows: %d gain {", rows), 1)
 }
@@ -35,7 +35,7 @@ func TestTheReviewDecidesARelease(t *testing.T) {
 		review, outcome, reason string
 	}{
 		{20, 0, reviewOf(8, 0, 100, 1), released, ""}, // only better calibrated
-		{17, 0, reviewOf(8, 0, 100, 1), released, ""}, // 40 positives give an AUC to within 0.079
+		{17, 0, reviewOf(8, 0, 100, 1), released, ""}, // with 40 positives the AUC is uncertain by 0.079
 		{16, 0, reviewOf(8, 0, 100, 1), lost, "0.5000, the new model has 0.4000, which is clearly worse"},
 		{30, 0, reviewOf(8, 0, 100, -1), lost, "on the newest 100 validation rows its loss is not lower"},
 		{30, 15, reviewOf(8, 0, 100, 1), lost, "not lower by 1.5 standard errors"},
@@ -46,7 +46,7 @@ func TestTheReviewDecidesARelease(t *testing.T) {
 		{30, 0, reviewOf(8, 5, 100, 3), lost, "clearly worse for 5 of 8 nodes"},
 		{30, 0, withWorseRows(reviewOf(8, 2, 100, 3), 50), released, ""},
 		{30, 0, withWorseRows(reviewOf(8, 2, 100, 3), 51), lost, "2 of 8 nodes, which have most of"},
-		// a review of few nodes or rows decides nothing
+		// A review with too few nodes or rows is ignored.
 		{19, 0, reviewOf(2, 0, 100, 3), lost, "0.5000, the new model has 0.4750"},
 		{19, 0, reviewOf(8, 0, 50, 3), lost, "0.5000, the new model has 0.4750"},
 		{30, 0, reviewOf(2, 2, 25, -3), released, ""},

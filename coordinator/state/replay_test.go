@@ -14,11 +14,11 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// An old log replays in every later version: to the same answers, the same records, the same state.
-// What follows an entry's index and term is "ok" or "refused", and the command. The file is never
-// written again; a change of Apply that breaks it breaks every federation that runs. Only its last
-// line, the digest of the snapshot, may change, and only when the snapshot's format does. The files
-// are named for the story they were recorded from.
+// recorded lists old logs, which must replay in every later version with the same results, records
+// and state. Each line holds an entry's index and term, "ok" or "refused", and the command. Never
+// regenerate these files: a change to Apply that breaks them breaks every running federation. Only
+// the last line, the snapshot's digest, may change, and only when the snapshot format changes. Each
+// file is named after the transcript that it was recorded from.
 var recorded = map[string]string{
 	"testdata/v1.log":            "job",
 	"testdata/v1-algorithm.log":  "algorithm",

@@ -19,19 +19,19 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// world is a federation of one coordinator and any number of nodes, driven by commands made in
+// world is a federation of one coordinator and any number of nodes, driven by commands built in Go
 // code.
 type world struct {
 	t           testing.TB
 	s           *state.State
 	index, term uint64
-	largest     int // encoded command so far
+	largest     int // size of the largest encoded command so far
 }
 
 func newWorld(t testing.TB, nodes int) *world {
 	w := &world{t: t, s: state.New(), term: 1}
 	w.tell(`genesis { cluster: "shop" root: "root" time_ms: 1 coordinators { name: "ada" address: "a:1" chain: "ada's" } }`)
-	for i := range nodes { // directly: enrolment by entries copies the roster each time
+	for i := range nodes { // add nodes directly, since each enrolment entry would copy all nodes
 		name := fmt.Sprintf("node-%05d", i)
 		w.s.Nodes[name] = state.Node{Key: digestOf(name), Token: fmt.Sprint("t", i)}
 	}
@@ -110,8 +110,8 @@ func (w *world) collect(batch int, weight int64) {
 	}
 }
 
-// finish cuts, charges and closes the open round with an evaluation of so many examples in each
-// bin.
+// finish cuts, charges and closes the open round with an evaluation that has perBin examples in
+// each bin.
 func (w *world) finish(perBin int64) {
 	w.t.Helper()
 	r := w.job().Active()
@@ -133,7 +133,7 @@ func (w *world) finish(perBin int64) {
 	w.do(&choirv1.Command{Body: &choirv1.Command_CloseRound{CloseRound: c}})
 }
 
-// flat is an evaluation with the same number of examples in every bin.
+// flat returns an evaluation with the same number of examples in every bin.
 func flat(nodes uint64, perBin int64) *choirv1.EvaluationSum {
 	e := &choirv1.EvaluationSum{Nodes: nodes}
 	for range model.Bins {
@@ -143,7 +143,7 @@ func flat(nodes uint64, perBin int64) *choirv1.EvaluationSum {
 	return e
 }
 
-// checkRestored fails unless the state survives a snapshot.
+// checkRestored fails the test unless the state survives a round trip through a snapshot.
 func (w *world) checkRestored() {
 	w.t.Helper()
 	b := snap(w.t, w.s)
@@ -159,7 +159,7 @@ func TestReleasesRememberThatADeletedJobWasPlain(t *testing.T) {
 		plain     bool
 	}{
 		{"", protocol.V4, true},
-		{"", protocol.V3, false}, // older coordinators would not
+		{"", protocol.V3, false}, // older coordinators would not record this
 		{`{"privacy": {"updates": "masked"}}`, protocol.V4, false},
 		{`{"privacy": {"protect": "example"}}`, protocol.V4, false},
 	} {
@@ -249,7 +249,7 @@ func TestALargeRoster(t *testing.T) {
 		if err := w.open(); err != nil {
 			t.Fatal(err)
 		}
-		w.collect(64, fedavg.MaxWeight) // the most that a coordinator's configuration allows
+		w.collect(64, fedavg.MaxWeight) // the largest batch that a coordinator's configuration allows
 		w.finish(fedavg.MaxExamples)
 	}
 	if n := w.job().Rounds[1].Count; n != 5000 {
@@ -260,8 +260,8 @@ func TestALargeRoster(t *testing.T) {
 		w.index, w.largest, len(snap(t, w.s)), time.Since(start))
 }
 
-// What the largest federation commits fits an entry: batches of 64 with the longest names, four
-// variants' histograms of the most examples that a sum can hold, a bitmap of 2^16 nodes.
+// The largest possible commands fit in a log entry: batches of 64 updates with the longest names,
+// histograms of four variants with the maximum number of examples, and a bitmap of 2^16 nodes.
 func TestTheLargestEntriesFit(t *testing.T) {
 	key := &choirv1.RoundKey{Job: strings.Repeat("j", 63), Round: 1e6, Attempt: 1000}
 	batch := &choirv1.AcceptBatch{Key: key, Batch: digestOf("b"), Sum: digestOf("s"),
@@ -293,7 +293,7 @@ func TestTheLargestEntriesFit(t *testing.T) {
 	}
 }
 
-// A job that wants everybody gets as many as one sum can hold.
+// A job that asks for all nodes gets only as many as one sum can hold.
 func TestACohortFitsOneSum(t *testing.T) {
 	w := newWorld(t, fedavg.MaxUpdates+9)
 	w.tell(`submit_job { spec { name: "purchase" model: "buyer" minimum_cohort: 2 hidden: 8 } time_ms: 1 }`)

@@ -55,8 +55,8 @@ func TestAnOperatorStartsTheNextRunEarly(t *testing.T) {
 	d.refuses(d.control("continue", 0), "keeps its calendar")
 }
 
-// A run fails at each place, with and without plans, and the verifier reads the log. The proof lets
-// each failure follow each other.
+// The test makes a run fail at each possible point, with and without plans, and verifies the audit
+// log. It tries every sequence of two failures.
 func TestARunMayFailAnywhere(t *testing.T) {
 	tier.Long.Require(t)
 	const planned, fromScratch = `plan { why: "due" }`, `plan { anew: true }`
@@ -65,7 +65,7 @@ func TestARunMayFailAnywhere(t *testing.T) {
 		func(d *recurring) { d.wake(); d.failBetweenRounds() },
 		func(d *recurring) { d.wake(); d.train(everybody); d.failBetweenRounds() },
 		func(d *recurring) { d.wake(); d.train(everybody); d.failRound() },
-		(*recurring).failBetweenRounds, // while it rests
+		(*recurring).failBetweenRounds, // while the job waits for its next run
 	}
 	for _, plans := range [][2]string{{"", ""}, {planned, ""}, {fromScratch, ""},
 		{fromScratch, planned}} {
@@ -129,8 +129,8 @@ func TestGuardARepeatingSumEndsARecurringJob(t *testing.T) {
 	f.wantEnd(state.JobFailed, "submit a new job")
 }
 
-// Within its period a private job only finishes the failed run, so it has no more rounds than its
-// calendar.
+// Within one period a private job only finishes the failed run, so it never has more rounds than
+// its schedule allows.
 func TestGuardAPrivateJobBeginsOneRunInAPeriod(t *testing.T) {
 	s, e := stateAt(t, "groups", "enrolled")
 	d := &recurring{fleet: &fleet{t, telling{e, s}, "ada"}, now: noon.UnixMilli()}
@@ -186,7 +186,7 @@ func TestAnUpdateThatPutsARunOffOwesNoneMeanwhile(t *testing.T) {
 	}
 }
 
-// The figures cannot tell whether a model wins clearly.
+// The metrics alone cannot show whether a model wins by a clear margin.
 func TestATrialThatMustWinClearlyNeedsAReview(t *testing.T) {
 	d := backedByAll(t, "")
 	d.plan = `plan { why: "due" margin: 15 }`

@@ -10,7 +10,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// canaryNodes are the nodes that get the newest release of a model.
+// canaryNodes returns the nodes that get the newest release of a model.
 func canaryNodes(s *state.State, model string) (names []string) {
 	r, _ := s.Newest(model)
 	for _, name := range s.NodeNames() {
@@ -21,7 +21,7 @@ func canaryNodes(s *state.State, model string) (names []string) {
 	return names
 }
 
-// rollsBack brings a release of model m back, and returns the state after it.
+// rollsBack rolls the model "m" back to a release and returns the resulting state.
 func rollsBack(t *testing.T, s *state.State, version uint64, percent uint32) *state.State {
 	t.Helper()
 	data, err := state.Encode(&choirv1.Command{Body: &choirv1.Command_RollBack{RollBack: &choirv1.RollBack{
@@ -36,7 +36,7 @@ func rollsBack(t *testing.T, s *state.State, version uint64, percent uint32) *st
 	return next
 }
 
-// fleetOf is a federation of n nodes with two releases of model m.
+// fleetOf returns the state of a federation with n nodes and two releases of the model "m".
 func fleetOf(n int) *state.State {
 	s := state.New()
 	s.Cluster, s.Protocol = "shop", 2
@@ -67,8 +67,8 @@ func TestCanaryShare(t *testing.T) {
 	}
 }
 
-// Canaries that nobody promotes go to the same nodes, so that the others keep the last release that
-// was for all. After a release for all, other nodes are drawn.
+// Consecutive canaries that are not promoted go to the same nodes, so the other nodes keep the last
+// full release. After a full release, new canary nodes are selected.
 func TestCanariesInARow(t *testing.T) {
 	s := rollsBack(t, fleetOf(200), 1, 10)
 	first := canaryNodes(s, "m")
@@ -98,7 +98,8 @@ func TestCanaryOfAPushedModel(t *testing.T) {
 	}
 }
 
-// After a restore the newest release can be released again, once. Logs of protocol 2 refused that.
+// After a restore, the newest release can be released again, but only once. Under protocol 2 this
+// is rejected.
 func TestRollbackAfterARestore(t *testing.T) {
 	data, err := state.Encode(&choirv1.Command{Body: &choirv1.Command_RollBack{
 		RollBack: &choirv1.RollBack{Model: "m", Version: 2, By: "olga"}}})

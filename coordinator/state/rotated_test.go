@@ -5,14 +5,15 @@ import (
 	"testing"
 )
 
-// closeWith counts groups of three survivors, and proposes one step for the next round.
+// closeWith closes the round, counting the groups selected by bits, each with three survivors. It
+// proposes one grid step for the next round.
 func (f *fleet) closeWith(bits string, step int) error {
 	f.Helper()
 	return f.try(`close_round { KEY sum: @total counted: $bits(%s) model: @model-%d steps: %d
 		evaluations { updates: 3 } }`, bits, f.job().Current().Number, step)
 }
 
-// chargeAt runs a round until it is charged, and wants it to have these steps.
+// chargeAt runs a round until it is charged, and checks that it has the given grid steps.
 func (f *fleet) chargeAt(groups string, steps ...int32) {
 	f.Helper()
 	f.charge(groups, groups)
@@ -33,7 +34,7 @@ func TestGuardAWrapEndsNoJob(t *testing.T) {
 	f.chargeAt("abc", -20)
 	f.must(f.abandon(""))
 	f.wantNext("5.1")
-	f.void() // an exact round cannot have wrapped
+	f.void() // an exact round cannot have overflowed
 	f.wantEnd("failed", "void")
 }
 

@@ -11,7 +11,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// nextPlanned is next for recurring jobs with random plans, whose failed runs rest.
+// nextPlanned is like next, for recurring jobs with random plans that wait for their next run after
+// a failure.
 func (l *life) nextPlanned() *choirv1.Command {
 	c := l.next()
 	switch body := c.Body.(type) {
@@ -40,7 +41,7 @@ func (l *life) nextPlanned() *choirv1.Command {
 	return c
 }
 
-// Whatever befalls planned runs, the log verifies.
+// The audit log verifies after any random sequence of events in planned runs.
 func TestRandomPlans(t *testing.T) {
 	tier.Long.Require(t)
 	f, planned, fromScratch := newFounders(t), 0, 0
@@ -75,10 +76,10 @@ func TestRandomPlans(t *testing.T) {
 	}
 }
 
-// A recurring job goes on past the bound on a job's rounds.
+// A recurring job can exceed the limit on a job's number of rounds.
 func TestRunsOutlastAMillionRounds(t *testing.T) {
 	s, e := stateAt(t, "plans", "what cannot be")
-	s = restore(t, snap(t, s)) // a copy to change
+	s = restore(t, snap(t, s)) // make a copy that can be modified
 	s.Jobs["sale"].Current().Number = 1e6
 	e.data = encoded(t, `control_job { job: "sale" action: "again" time_ms: 86410000 term: 1
 		baseline { version: 1 comparable: true start: @m1 } plan { why: "due" } }`)

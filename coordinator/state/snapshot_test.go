@@ -13,7 +13,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// framed puts the line with the digest above a state's JSON, as Encode does.
+// framed prepends the digest line to a state's JSON, as Encode does.
 func framed(body string) []byte {
 	return append(fmt.Appendf(nil, "choir state 1 %x\n", sha256.Sum256([]byte(body))), body...)
 }
@@ -46,7 +46,8 @@ func TestADamagedSnapshotIsRefused(t *testing.T) {
 	refuse("another version", bytes.Replace(whole, []byte("state 1"), []byte("state 2"), 1))
 }
 
-// A snapshot may be whole and yet hold what no log leads to. Apply would trip over it much later.
+// A snapshot may be intact and still hold a state that no log can produce. It must be rejected, or
+// Apply would fail on it much later.
 func TestASnapshotOfAnImpossibleStateIsRefused(t *testing.T) {
 	s, _ := stateAt(t, "job", "released")
 	body := bodyOf(t, s)
@@ -95,8 +96,8 @@ func TestAJobsLastRoundHasItsDetails(t *testing.T) {
 	}
 }
 
-// Nothing in a snapshot claims a length: what a hostile one makes a replica allocate grows with its
-// own.
+// A snapshot contains no length fields, so the memory that a malicious snapshot makes a replica
+// allocate is proportional to the snapshot's size.
 func TestARestoreTakesMemoryInProportion(t *testing.T) {
 	tier.Long.Require(t)
 	for _, element := range []string{`{"Jobs":{"a":{"Rounds":[{}%s]}}}`, `{"Coordinators":[{}%s]}`,
@@ -145,7 +146,7 @@ func FuzzRestore(f *testing.F) {
 		if snap(t, restore(t, again)) != again {
 			t.Fatal("a snapshot of the restored state restores another")
 		}
-		for _, data := range next { // whatever it is, it must not panic
+		for _, data := range next { // Apply must not panic on any state that was accepted
 			_, _ = state.Apply(s, s.Index+1, 1, data)
 			_, _ = state.Apply(s, s.Index+1, 2, data)
 		}
@@ -181,7 +182,7 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for i, s := range states {
 			if i >= len(stages) && !strings.Contains(string(data), "\x01j") {
-				break // it does not name the masked job
+				break // the command does not refer to the masked job
 			}
 			next, err := state.Apply(s, s.Index+1, 2, data)
 			if err != nil && next.Log.Size() == s.Log.Size() {

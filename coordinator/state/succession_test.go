@@ -9,7 +9,8 @@ import (
 
 var successionForm = regexp.MustCompile(`\$succeed\((\w+) (\w+) (\w+)\)`)
 
-// expandSuccessions replaces $succeed(new old basis). A final ledger is signed by $key(old).
+// expandSuccessions expands the macro $succeed(new old basis). A final ledger is signed by
+// $key(old).
 func expandSuccessions(text string) string {
 	return successionForm.ReplaceAllStringFunc(text, func(m string) string {
 		p := successionForm.FindStringSubmatch(m)

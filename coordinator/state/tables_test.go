@@ -32,7 +32,8 @@ func TestGuardASwitchToMasksWaitsForARegrouping(t *testing.T) {
 		algorithm: "masked" minimum_cohort: 3 every_ms: 86400000 every_rounds: 1 } prices {} reads {}
 		by: "otto" time_ms: %d }`, quoted(d.job().Terms[:]), d.now)
 	d.refuses(d.beginUpdate(), state.ErrStale.Error())
-	d.refuses(d.open(everybody), "waits for a regrouping") // not even the rest of the plain run
+	// not even the remaining rounds of the unmasked run may open
+	d.refuses(d.open(everybody), "waits for a regrouping")
 	d.must(d.control("regroup", 0))
 	if d.job().Approved != "" {
 		t.Error("the approval outlasts the regrouping")
@@ -107,7 +108,8 @@ func TestGuardUnfitSetsWaitForARegrouping(t *testing.T) {
 	}
 }
 
-// The served release is a plain job's, as after a rollback. Stored private jobs lack PrivateOnly.
+// The served release comes from a non-private job, as after a rollback. Private jobs stored by
+// earlier versions lack PrivateOnly.
 func TestGuardANewPrivateJobFollowsNoPlainRelease(t *testing.T) {
 	for _, privateOnly := range []bool{true, false} {
 		d := newRecurring(t, 5, "")

@@ -32,16 +32,16 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A transcript is a story in testdata. Its lines are
+// A transcript is a scenario file in testdata. It consists of these lines:
 //
-//	# words to the reader
+//	# a comment
 //	== name of a stage ==
-//	include STORY             what that story did comes first
-//	term N                    the entries that follow are of this term
+//	include STORY             run the commands of that transcript first
+//	term N                    the following entries have this term
 //	index N                   the next entry has this index
-//	> command                 choirv1.Command as protobuf text, with the short forms of expand
+//	> command                 a choirv1.Command as protobuf text; see expand for macros
 //
-// and below each command what came of it: its index and "ok" or the refusal, each field of the
+// Each command is followed by its result: its index and "ok" or the rejection, each field of the
 // state that changed, and each record that was appended to the audit log.
 type transcript struct {
 	name  string
@@ -70,20 +70,20 @@ func load(t testing.TB, name string) transcript {
 	return transcript{name, strings.Split(strings.TrimSuffix(string(b), "\n"), "\n")}
 }
 
-// entry is one entry of the log as raft hands it to Apply.
+// entry is one log entry as Raft passes it to Apply.
 type entry struct {
 	index, term uint64
 	data        []byte
 }
 
-// telling is an entry in its story.
+// telling is an entry together with the state of its transcript before that entry.
 type telling struct {
 	entry
-	before *state.State // what the story has come to
+	before *state.State // the state before the entry
 }
 
-// play feeds the story's commands to f in order, those of included stories first, and returns its
-// lines with what f returns put below each command.
+// play passes the transcript's commands to f in order, starting with those of included transcripts.
+// It returns the transcript's lines, with the output of f below each command.
 func (tr transcript) play(t testing.TB, f func(stage string, e entry) []string) (told []string) {
 	t.Helper()
 	return tr.from(t, &telling{entry{term: 1}, state.New()}, f)
@@ -103,7 +103,7 @@ func (tr transcript) from(
 			e.index++
 			if e.data, err = command(e.privacy(e.restored(e.signed(e.ordered(rest))))); err == nil {
 				below = f(stage, e.entry)
-				e.before, _ = state.Apply(e.before, e.index, e.term, e.data) // f tells of refusals
+				e.before, _ = state.Apply(e.before, e.index, e.term, e.data) // f reports rejections
 			}
 		case "==":
 			stage = strings.Trim(rest, "= ")
@@ -117,7 +117,7 @@ func (tr transcript) from(
 		case "#":
 		default:
 			if line != "" {
-				continue // what came of a command when this was written
+				continue // skip the recorded results of commands
 			}
 		}
 		if err != nil {
@@ -130,7 +130,8 @@ func (tr transcript) from(
 
 var signedForm = regexp.MustCompile(`\$(signs|resigns)\(([a-z]+)\)`)
 
-// signed replaces $signs(bob) and $resigns(bob): bob's signatures over the present roster.
+// signed expands $signs(bob) and $resigns(bob) to bob's signature of the current roster and his
+// signed resignation from it.
 func (e *telling) signed(text string) string {
 	return signedForm.ReplaceAllStringFunc(text, func(m string) string {
 		p := signedForm.FindStringSubmatch(m)
@@ -144,8 +145,8 @@ func (e *telling) signed(text string) string {
 
 var restoredForm = regexp.MustCompile(`\$restored\(([0-9]+); ([a-z]+)\)`)
 
-// restored replaces $restored(2; dora): the root's word that restore 2 has dora go on with the log
-// as it is.
+// restored expands $restored(2; dora) to the root's signed statement that, in restore number 2,
+// dora continues from the current log.
 func (e *telling) restored(text string) string {
 	return restoredForm.ReplaceAllStringFunc(text, func(m string) string {
 		p := restoredForm.FindStringSubmatch(m)
@@ -197,7 +198,7 @@ func at(lines []string, i int) string {
 	return "(end)"
 }
 
-// digestOf is what @name stands for.
+// digestOf returns the digest that @name expands to.
 func digestOf(name string) []byte {
 	d := sha256.Sum256([]byte(name))
 	return d[:]
@@ -208,18 +209,24 @@ var (
 	bitsForm   = regexp.MustCompile(`\$bits\(([01]*)\)`)
 	keyForm    = regexp.MustCompile(`\$(root|key|chain|issuer|print|nextroot|rootprint|cross|nextchain|nextissuer|laterchain|laterissuer|admit|replace)\(([a-z]*)\)`)
 	evalForm   = regexp.MustCompile(`\$eval\(([^;)]*);([^;)]*);([^)]*)\)`)
-	named      = map[string]string{} // digest in hex → @name, for telling
+	named      = map[string]string{} // maps a hex digest to its @name, for output
 )
 
-// expand replaces the short forms: @name is the digest of the name; $bits(1101) is a bitmap, first
-// bit first; $eval(3; 700×30 500×2; 300×40) is an evaluation over 3 nodes, with 30 positive
-// examples in bin 700, and so on; $root() is a root certificate, $key(dora) the public key of that
-// name, $chain(dora) and $issuer(dora) the root's certificates of it for a coordinator and an
-// issuer of that name, $print(dora) the fingerprint of the former. $nextroot() is the root that
-// follows, $rootprint() the fingerprint of the first, $cross() the first one's certificate for the
-// other; $nextchain(dora) and $nextissuer(dora) are of the next root, $laterchain(dora) and
-// $laterissuer(dora) those of it that last longer. $admit(olga) is the first root's statement that
-// the key @olga is officer olga's, $replace(olga) the next one's that it is in the place of @oskar.
+// expand expands these macros:
+//
+//   - @name is the digest of the name.
+//   - $bits(1101) is a bitmap, first bit first.
+//   - $eval(3; 700×30 500×2; 300×40) is an evaluation over 3 nodes, with 30 positive examples in
+//     bin 700, and so on.
+//   - $root() is the first root certificate, and $rootprint() is its fingerprint.
+//   - $key(dora) is dora's public key.
+//   - $chain(dora) and $issuer(dora) are dora's coordinator and issuer certificates from the first
+//     root. $print(dora) is the fingerprint of the coordinator certificate.
+//   - $nextroot() is the next root, and $cross() is the first root's certificate for it.
+//   - $nextchain(dora) and $nextissuer(dora) are certificates from the next root. $laterchain(dora)
+//     and $laterissuer(dora) are the same but expire later.
+//   - $admit(olga) is the first root's statement that the key @olga belongs to the officer olga.
+//     $replace(olga) is the next root's statement that this key replaces @oskar.
 func expand(text string) string {
 	text = keyForm.ReplaceAllStringFunc(text, func(m string) string {
 		p := keyForm.FindStringSubmatch(m)
@@ -246,7 +253,7 @@ func expand(text string) string {
 	})
 }
 
-// theRoot is the root of stories with certificates. They are valid from noon.
+// theRoot is the root of transcripts with certificates, all of which are valid from noon.
 var (
 	noon    = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	theRoot = sync.OnceValue(func() *seal.Root {
@@ -258,7 +265,7 @@ var (
 	})
 )
 
-// nextRoot is the root that follows theRoot.
+// nextRoot is the root that succeeds theRoot.
 var nextRoot = sync.OnceValue(func() *seal.Root {
 	root, err := seal.NewRoot("shop", noon, rand.NewChaCha8([32]byte{13}))
 	if err != nil {
@@ -267,7 +274,8 @@ var nextRoot = sync.OnceValue(func() *seal.Root {
 	return root
 })
 
-// later is how long certificates of the next root last: those that are renewed longer.
+// later returns the lifetime of a certificate from the next root. The "later" macros get a longer
+// one.
 func later(what string) time.Duration {
 	if strings.HasPrefix(what, "later") {
 		return 2 * time.Hour
@@ -281,7 +289,7 @@ func keyOf(name string) ed25519.PublicKey {
 	return key
 }
 
-// certified is a certificate or key of a name.
+// certified returns the certificate or key that the macro what(name) expands to.
 func certified(what, name string) []byte {
 	var chain [][]byte
 	var der []byte
@@ -315,7 +323,7 @@ func certified(what, name string) []byte {
 		der, err = nextRoot().CertifyIssuer(name, keyOf(name+"issuer"), noon, later(what))
 	case "admit":
 		return theRoot().AdmitOfficer([32]byte(digestOf(name)), [32]byte{}, name)
-	case "replace": // oskar, by the next root
+	case "replace": // the next root replaces oskar
 		return nextRoot().AdmitOfficer([32]byte(digestOf(name)), [32]byte(digestOf("oskar")), name)
 	case "issuer":
 		der, err = theRoot().CertifyIssuer(name, keyOf(name+"issuer"), noon, time.Hour)
@@ -326,8 +334,8 @@ func certified(what, name string) []byte {
 	return der
 }
 
-// histogram reads "700×30 500×2" and returns it as a protobuf list, its sum, and the sum over the
-// bins that are right.
+// histogram parses a text such as "700×30 500×2". It returns the histogram as a protobuf list, its
+// total, and the total of the bins for which right is true.
 func histogram(text string, right func(bin int) bool) (list string, sum, correct int64) {
 	h := make([]int64, model.Bins)
 	for _, f := range strings.Fields(text) {
@@ -355,9 +363,9 @@ func quoted(b []byte) string {
 	return w.String()
 }
 
-// command reads a command's text and encodes it. What a job's specification leaves out is as in
-// usual. One that says hidden is in the old form; one with an algorithm of its own has the numbers
-// alone that every job has.
+// command parses a command's text and encodes it. Fields that a job specification omits default to
+// those of usual. A specification that sets hidden uses the old format. One with a custom algorithm
+// gets defaults only for the numeric settings that all jobs have.
 func command(text string) ([]byte, error) {
 	c := &choirv1.Command{}
 	if err := prototext.Unmarshal([]byte(expand(text)), c); err != nil {
@@ -382,7 +390,7 @@ func command(text string) ([]byte, error) {
 			spec = &choirv1.JobSpec{Rounds: spec.Rounds, WeightCap: spec.WeightCap,
 				DurationMs: spec.DurationMs, MaxAttempts: spec.MaxAttempts}
 		}
-		if len(s.Spec.StartModel) > 0 { // no rounds may be meant
+		if len(s.Spec.StartModel) > 0 { // such a job may have zero rounds
 			spec.Rounds = 0
 		}
 		proto.Merge(spec, s.Spec)
@@ -393,14 +401,14 @@ func command(text string) ([]byte, error) {
 
 const schema = `{"name":"shop","columns":[{"name":"age","kind":"numeric","max":100},{"name":"buys","kind":"boolean"}],"label":"buys","unit":"visit"}`
 
-// usual is a job of the schema, but for its names and its minimum cohort.
+// usual returns a default job for the schema, without names or a minimum cohort.
 func usual() *choirv1.JobSpec {
 	algorithm, err := jobspec.Encode(&fedavg.Settings{
 		Architecture: model.Architecture{Name: "mlp", Hidden: []int{8}},
 		Compression:  fedavg.Compression{Range: 1},
 	})
 	if err != nil {
-		panic(err) // plain numbers and names
+		panic(err) // cannot happen with plain numbers and names
 	}
 	return &choirv1.JobSpec{
 		Schema: []byte(schema), Rounds: 1, WeightCap: 1000, DurationMs: 1000, MaxAttempts: 2,
@@ -409,14 +417,14 @@ func usual() *choirv1.JobSpec {
 	}
 }
 
-// usualOldForm is usual as jobs were written before they had an algorithm.
+// usualOldForm is like usual, in the format from before jobs had an algorithm field.
 func usualOldForm() *choirv1.JobSpec {
 	s := usual()
 	s.Algorithm, s.LocalEpochs, s.Batch, s.LearningRate, s.Range = nil, 1, 32, .1, 1
 	return s
 }
 
-// outcome tells what a command did, one fact a line.
+// outcome describes the effects of a command, one per line.
 func outcome(t testing.TB, before, after *state.State, refused error) []string {
 	t.Helper()
 	first := fmt.Sprintf("%d: ok", after.Index)
@@ -449,7 +457,7 @@ func changes(path string, a, b reflect.Value) (lines []string) {
 		for i := range a.NumField() {
 			name := a.Type().Field(i).Name
 			if path == "" && (name == "Index" || name == "Log") || !a.Type().Field(i).IsExported() {
-				continue // told otherwise, or follows from the rest
+				continue // reported separately, or derived from other fields
 			}
 			lines = append(lines, changes(strings.TrimPrefix(path+"."+name, "."), a.Field(i), b.Field(i))...)
 		}
@@ -462,7 +470,7 @@ func changes(path string, a, b reflect.Value) (lines []string) {
 		return lines
 	case reflect.Slice:
 		if kind := a.Type().Elem().Kind(); kind == reflect.Uint8 || kind == reflect.Int64 {
-			// bytes and histograms are one value
+			// Treat byte slices and histograms as single values.
 			break
 		}
 		for i := range max(a.Len(), b.Len()) {
@@ -487,7 +495,7 @@ func names(m reflect.Value) (keys []string) {
 	return keys
 }
 
-// change is about an element that may be missing on either side.
+// change is like changes, for an element that may be missing on either side.
 func change(path string, a, b reflect.Value) []string {
 	switch {
 	case !a.IsValid():
@@ -498,8 +506,8 @@ func change(path string, a, b reflect.Value) []string {
 	return changes(path, a, b)
 }
 
-// show writes a value without its zero fields; digests by the names the story gives them,
-// histograms by their sum.
+// show formats a value without its zero fields. Digests appear under their names in the transcript,
+// and histograms as their totals.
 func show(v reflect.Value) string {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -538,7 +546,7 @@ func showList(v reflect.Value) string {
 		reflect.Copy(reflect.ValueOf(b), v)
 		return showBytes(b)
 	case reflect.Int64:
-		if v.Len() < 10 { // figures
+		if v.Len() < 10 { // short lists hold metrics
 			return fmt.Sprint(v.Interface())
 		}
 		if v.Len() == dp.Orders {
@@ -571,7 +579,7 @@ func showBytes(b []byte) string {
 
 var hexForm = regexp.MustCompile(`[0-9a-f]{64}`)
 
-// naming replaces digests by their names, or by their first digits.
+// naming replaces digests by their names or, if they have none, by their first digits.
 func naming(text string) string {
 	return hexForm.ReplaceAllStringFunc(text, func(d string) string {
 		if name, ok := named[d]; ok {

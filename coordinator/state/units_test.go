@@ -7,7 +7,7 @@ import (
 	"choir.example/model/task"
 )
 
-// New statistics give the label a unit of 1 in place of 16, so the better model has larger sums.
+// New statistics change the label's unit from 16 to 1, so the better model has larger error sums.
 func TestErrorsInAnotherUnitAreNoFall(t *testing.T) {
 	const examples, grid, noExponent = 100, 1 << 14, 1 << 10
 	of := func(squares, exponent int64) Evaluation {

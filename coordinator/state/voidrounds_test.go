@@ -8,7 +8,7 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// interruptions are the ways in which a charged round ends without a result.
+// interruptions lists the ways in which a charged round can end without a result.
 var interruptions = map[string]func(f *fleet){
 	"abandoned": func(f *fleet) { f.must(f.abandon("")) },
 	"stopped":   func(f *fleet) { f.must(f.control("stop", 0)); f.must(f.abandon("")) },
@@ -20,7 +20,8 @@ var interruptions = map[string]func(f *fleet){
 	},
 }
 
-// A second attempt with one node fewer would give that node's update as the difference of two sums.
+// A second attempt with one node fewer would reveal that node's update as the difference of the two
+// sums.
 func TestGuardNoSecondAttemptAfterTheCharge(t *testing.T) {
 	for name, interrupt := range interruptions {
 		t.Run(name, func(t *testing.T) {
@@ -41,7 +42,7 @@ func TestGuardNoSecondAttemptAfterTheCharge(t *testing.T) {
 	}
 }
 
-// These rounds would send the same numbers under any number.
+// These rounds would send the same values again, even under a new round number.
 func TestGuardARepeatingSumEndsTheJobForGood(t *testing.T) {
 	for _, c := range []struct{ round, algorithm, settings string }{
 		{"statistics", "masked", ""},
@@ -78,7 +79,7 @@ func TestVoidRoundsInARowFailTheJob(t *testing.T) {
 	f.void()
 	f.round(0)
 	f.must(f.open("abc"))
-	f.must(f.abandon("")) // an attempt, which is counted apart
+	f.must(f.abandon("")) // an abandoned attempt does not count as a void round
 	f.void()
 	f.wantNext("4.1")
 	f.void()
@@ -86,7 +87,7 @@ func TestVoidRoundsInARowFailTheJob(t *testing.T) {
 	f.must(f.control("continue", 0))
 	f.void()
 	f.charge("abc", "abc")
-	f.restoreCluster() // is nobody's failure
+	f.restoreCluster() // a restore does not count as a failure
 	f.wantNext("7.1000001")
 }
 
@@ -121,7 +122,8 @@ func TestTheEvaluationFollowsAVoidLastRound(t *testing.T) {
 func TestBestRoundAndEarlyStoppingPassOverVoidRounds(t *testing.T) {
 	f := newFleet(t, "masked", given+`rounds: 20 release: "best" patience: 2 validation: @set
 		keep_models: 2`)
-	for _, good := range []int{5, 90, 20} { // each evaluates the model of the closed round before it
+	// each round evaluates the model of the previous closed round
+	for _, good := range []int{5, 90, 20} {
 		f.round(good)
 		f.void()
 	}
@@ -179,7 +181,7 @@ func TestUsedNumbersAreSkippedOnlyAfterARestore(t *testing.T) {
 	f.charge("abc", "abc")
 	f.refuses(f.abandon("skip: true"), "before the charge")
 	f.must(f.close("1", 0))
-	f.must(f.open("abc")) // the evaluation
+	f.must(f.open("abc")) // the evaluation round
 	f.must(f.abandon("skip: true"))
 	f.wantEnd(state.JobFailed, "submit a new job")
 }

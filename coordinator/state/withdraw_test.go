@@ -22,7 +22,7 @@ func TestOnlyItsOwnKeyWithdrawsANode(t *testing.T) {
 		withdraw("test", "b", own) == nil || tr.Log.Size() > 0 || tr.Nodes["a"].Revoked {
 		t.Fatal("a forged withdrawal was taken")
 	}
-	for range 2 { // a date and the withdrawal
+	for range 2 { // repeating adds nothing to the two records: a date and the withdrawal
 		if err := withdraw("test", "a", own); err != nil || tr.Log.Size() != 2 ||
 			!tr.Nodes["a"].Revoked || tr.Nodes["a"].Withdrawn != 1 {
 			t.Errorf("%v; %d records, %+v", err, tr.Log.Size(), tr.Nodes["a"])

@@ -25,7 +25,8 @@ func (s timed) Now() time.Time { return s.now }
 
 var newYear = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
-// runDaily charges nodes for a job with a window of two days: on the i-th day, rounds(i) rounds.
+// runDaily charges nodes for a job with a window of two days. On day i the job runs rounds(i)
+// rounds.
 func runDaily(t *testing.T, s *state.State, nodes []string, days int, rounds func(i int) int) {
 	price, budget := dp.Gaussian(10, 1), dp.Budget(8, 1e-5)
 	p, err := json.Marshal(mechanism.Privacy{Protect: "example", Epsilon: 8, Window: 2})

@@ -10,12 +10,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// watched is a source with an overview, in which node n1 tells its condition and n2 rests.
+// watched is a source with an overview, in which node n1 reports its condition and n2 is outside
+// its training hours.
 type watched struct {
 	timed
 	overview *choirv1.Overview
 	told     map[string]*choirv1.Condition
-	off      time.Duration // since the last call of n1
+	off      time.Duration // time since n1's last call
 }
 
 func (w watched) Overview(context.Context, *state.State) *choirv1.Overview { return w.overview }
@@ -87,7 +88,7 @@ func TestNodePage(t *testing.T) {
 		"price</b>: new rows have higher values", "all nodes", "2025-12-27 12:00", "overdue",
 		"no import since", "has not fetched release 1", "4.1", "less than a tenth", "rows lost")
 	never(t, body, "<script", "AUC has fallen", "0.900")
-	s.off = 3 * 24 * time.Hour // it may have imported since
+	s.off = 3 * 24 * time.Hour // the node may have imported data while offline
 	never(t, page(t, s, "/nodes/n1"), "overdue")
 
 	body = page(t, s, "/nodes/n2")

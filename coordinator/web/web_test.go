@@ -22,7 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// hostile is what somebody might write wherever he may write anything.
+// hostile is a script injection that an attacker might put into any free text field.
 const hostile = `"><script>alert(1)</script>`
 
 // fixed is a source that does not change.
@@ -38,7 +38,7 @@ func (f fixed) State(context.Context) (*state.State, error) { return f.state, f.
 func (f fixed) Cluster(context.Context) (Cluster, error)    { return f.cluster, f.err }
 func (f fixed) Present(context.Context) map[string]bool     { return f.present }
 
-// get asks for a page.
+// get requests a page.
 func get(t *testing.T, source Source, method, target string) (*httptest.ResponseRecorder, string) {
 	t.Helper()
 	w := httptest.NewRecorder()
@@ -47,7 +47,7 @@ func get(t *testing.T, source Source, method, target string) (*httptest.Response
 	return w, w.Body.String()
 }
 
-// page asks for a page that must be there.
+// page requests a page that must exist.
 func page(t *testing.T, source Source, target string) string {
 	t.Helper()
 	w, body := get(t, source, http.MethodGet, target)
@@ -67,7 +67,7 @@ func want(t *testing.T, body string, texts ...string) {
 	}
 }
 
-// never fails the test if the page has one of the texts.
+// never fails the test if the page contains any of the texts.
 func never(t *testing.T, body string, texts ...string) {
 	t.Helper()
 	for _, text := range texts {
@@ -77,8 +77,8 @@ func never(t *testing.T, body string, texts ...string) {
 	}
 }
 
-// closed is a closed training round whose starting model had an AUC and a mean loss over eight
-// examples.
+// closed returns a closed training round whose starting model had the given AUC and mean loss over
+// eight examples.
 func closed(number uint64, auc int64, loss float64) *state.Round {
 	return &state.Round{
 		Number: number, Attempt: 1, Kind: choirv1.RoundKind_ROUND_KIND_TRAIN, Phase: state.PhaseClosed,
@@ -88,7 +88,7 @@ func closed(number uint64, auc int64, loss float64) *state.Round {
 	}
 }
 
-// site is a small federation: two coordinators, three nodes, a job, a release.
+// site returns a small federation with two coordinators, three nodes, a job and a release.
 func site(t *testing.T) fixed {
 	t.Helper()
 	algorithm, err := jobspec.Encode(&fedavg.Settings{
@@ -142,7 +142,7 @@ func site(t *testing.T) fixed {
 	}}, map[string]bool{"n1": true, "n3": true}, nil}
 }
 
-// It is also the first page of a source without an overview.
+// The cluster page is also the home page if the source has no overview.
 func TestClusterPage(t *testing.T) {
 	want(t, page(t, site(t), "/"), "shop.example", "2 coordinators, 1 in sight", "<dd>c2</dd>",
 		"<dd>7</dd>", "1\u202f234",
@@ -153,7 +153,7 @@ func TestClusterPage(t *testing.T) {
 	want(t, page(t, s, "/cluster"), "Waiting to join", "c3", "10.0.0.3:7100")
 }
 
-// A page says when what it shows may be old.
+// A page warns when its data may be stale.
 func TestUnconfirmed(t *testing.T) {
 	s := site(t)
 	never(t, page(t, s, "/jobs"), "may be old")
@@ -170,7 +170,7 @@ func TestNodesPage(t *testing.T) {
 	body := page(t, site(t), "/nodes")
 	want(t, body, "3 nodes enrolled, 1 present, 1 revoked", "region=1", "and 1 reserved")
 	for node, state := range map[string]string{"n1": "present", "n2": "away", "n3": "revoked"} {
-		// n3 is heard, but may do nothing
+		// Node n3 still polls, but is revoked.
 		row := regexp.MustCompile(`(?s)>` + node + `</a><small>.*?class="state (\w+)"`)
 		if found := row.FindStringSubmatch(body); found == nil || found[1] != state {
 			t.Errorf("%s: %q, want %s", node, found, state)
@@ -178,7 +178,7 @@ func TestNodesPage(t *testing.T) {
 	}
 }
 
-// charged is a source whose node has paid for private jobs.
+// charged is a source whose node has spent budget on private jobs.
 type charged struct{ fixed }
 
 func (charged) Nodes(context.Context, *state.State) []*choirv1.NodeStatus {
@@ -213,7 +213,7 @@ func TestAJobShowsTheMetricOfItsRelease(t *testing.T) {
 	want(t, page(t, s, "/jobs/purchase"), "AUC before round 2</dt><dd>0.912<")
 }
 
-// A release of which nothing was published is none, and says why.
+// A release without any published variant is shown as withheld, with the reason.
 func TestWithheldRelease(t *testing.T) {
 	s := site(t)
 	j := s.state.Jobs["purchase"]
@@ -228,8 +228,7 @@ func TestWithheldRelease(t *testing.T) {
 	want(t, page(t, s, "/releases/shop/1"), `<td class="n none" data-name="AUC"><span>–</span>`)
 }
 
-// A job that has not begun shows no empty chart.
-// attending is a source that also knows what jobs wait for.
+// attending is a source that also reports what jobs are waiting for.
 type attending struct{ fixed }
 
 func (attending) Waiting(context.Context, string) (string, map[string]string) {
@@ -243,7 +242,7 @@ func TestJobPageSaysWhoIsLeftOut(t *testing.T) {
 		"n4</a> is left out: it has no data")
 }
 
-// trying is a source whose release goes to some nodes first.
+// trying is a source with a canary release.
 type trying struct{ fixed }
 
 func (trying) Canary(context.Context, string, uint64) (*choirv1.Canary, error) {
@@ -252,7 +251,7 @@ func (trying) Canary(context.Context, string, uint64) (*choirv1.Canary, error) {
 		Before: &choirv1.ServingSum{Nodes: 18, Requests: 9, Examples: 4, Correct: 3}}, nil
 }
 
-// replaced is a source whose canary nobody tries any more.
+// replaced is a source with a canary release that no node uses any more.
 type replaced struct{ fixed }
 
 func (replaced) Canary(context.Context, string, uint64) (*choirv1.Canary, error) {
@@ -286,7 +285,7 @@ func TestReleasePages(t *testing.T) {
 		state.Digest{0xab}.String())
 }
 
-// What others wrote is text, on every page.
+// Text supplied by others is escaped on every page.
 func TestNothingBecomesMarkup(t *testing.T) {
 	s := site(t)
 	j := s.state.Jobs["purchase"]
@@ -323,7 +322,7 @@ func TestNothingThere(t *testing.T) {
 	want(t, page(t, empty, "/records"), "not founded yet")
 }
 
-// Every answer carries the headers, also a refusal; only reading is answered.
+// Every response, including an error, has the security headers. Only read requests are served.
 func TestReadingOnly(t *testing.T) {
 	for _, c := range []struct {
 		method, target string
@@ -352,7 +351,8 @@ func TestReadingOnly(t *testing.T) {
 	}
 }
 
-// The pages ask for nothing from elsewhere, and for nothing that the policy would refuse.
+// The pages load nothing from other origins, and nothing that the content security policy would
+// block.
 func TestPagesStayAtHome(t *testing.T) {
 	s := site(t)
 	elsewhere := regexp.MustCompile(`(?i)(https?:)?//[a-z0-9]|@import|url\(|<script|<iframe|style="|\son[a-z]+=`)
@@ -366,7 +366,7 @@ func TestPagesStayAtHome(t *testing.T) {
 	}
 }
 
-// What went wrong inside is for the log, not for the page.
+// Details of internal errors go to the log, not to the page.
 func TestSourceFails(t *testing.T) {
 	s := site(t)
 	s.err = errors.New("the inside of things")
@@ -380,7 +380,8 @@ func TestSourceFails(t *testing.T) {
 	}
 }
 
-// A page that is followed loads itself again, and offers to stop; where it stands in a list stays.
+// In follow mode a page reloads itself, keeps its position in a list, and has a link to stop
+// following.
 func TestFollow(t *testing.T) {
 	w, body := get(t, site(t), http.MethodGet, "/jobs")
 	if w.Header().Get("Refresh") != "" {
@@ -394,7 +395,7 @@ func TestFollow(t *testing.T) {
 	want(t, body, `href="/jobs/purchase?from=2"`, "stop following")
 }
 
-// Long lists come in pages that leave nothing out and show nothing twice, whatever is asked for.
+// Pagination of long lists neither skips nor repeats entries, for any request.
 func TestPaging(t *testing.T) {
 	s := site(t)
 	s.state.Nodes = map[string]state.Node{}
@@ -428,7 +429,7 @@ func TestPaging(t *testing.T) {
 	}
 }
 
-// full is a record with every field set, so that each is written.
+// full returns a record with every field set, so that all fields are rendered.
 func full(r audit.Record) audit.Record {
 	fill(reflect.ValueOf(r).Elem())
 	return r
@@ -460,8 +461,8 @@ func fill(v reflect.Value) {
 	}
 }
 
-// Each kind of record, the ones to come among them, has a page with all its fields, and a line in
-// the list.
+// Each kind of record, including kinds added in future, has a page with all its fields and a line
+// in the list.
 func TestEveryKindOfRecordIsReadable(t *testing.T) {
 	var records []audit.Record
 	for kind := range audit.Kind(128) {
@@ -480,11 +481,11 @@ func TestEveryKindOfRecordIsReadable(t *testing.T) {
 		body := page(t, s, fmt.Sprintf("/records/%d", i))
 		want(t, body, "Record "+formatNumber(i)+": "+r.Kind().String())
 		for _, f := range reflect.VisibleFields(reflect.TypeOf(r).Elem()) {
-			if f.Type.Kind() != reflect.Struct { // whose fields stand for it
+			if f.Type.Kind() != reflect.Struct { // a struct is shown as its individual fields
 				want(t, body, "<dt>"+title(f.Name)+"</dt>")
 			}
 		}
-		never(t, body, "[2 2", "{") // Go's own way to print what nobody thought of
+		never(t, body, "[2 2", "{") // signs of Go's default formatting of an unhandled type
 		line := regexp.MustCompile(fmt.Sprintf(`href="/records/%d">.*?</tr>`, i)).FindString(list)
 		if !strings.Contains(line, r.Kind().String()) || strings.Contains(line, "<span></span>") {
 			t.Errorf("%s in the list: %s", r.Kind(), line)
@@ -513,7 +514,7 @@ func TestWords(t *testing.T) {
 	}
 }
 
-// blank returns an empty record of a kind, whose encoding is some number of zeros.
+// blank returns an empty record of the given kind, by decoding a run of zeros.
 func blank(t *testing.T, kind audit.Kind) audit.Record {
 	for b := []byte{1, byte(kind)}; len(b) < 1000; b = append(b, 0) {
 		if r, err := audit.Decode(b); err == nil {

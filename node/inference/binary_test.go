@@ -53,8 +53,8 @@ func BenchmarkRows(b *testing.B) {
 	}
 }
 
-// requestOf returns a request for rows as JSON, and one with binary tensors after size bytes of
-// JSON.
+// requestOf returns two requests for the same rows: one in JSON, and one with binary tensors that
+// follow size bytes of JSON.
 func requestOf(
 	t testing.TB, s *schemas.Schema, rows []schemas.Row,
 ) (text, packed []byte, size int) {

@@ -10,15 +10,15 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// The size limit applies to the decompressed body. A body that does not match its encoding is
-// refused.
+// The size limit applies to the decompressed body. A body that does not match its declared encoding
+// is rejected.
 func TestBodiesAreBounded(t *testing.T) {
 	tier.Long.Require(t)
 	s, _ := toyServer(t)
 	packed := func(text string) string {
 		var b bytes.Buffer
 		z := gzip.NewWriter(&b)
-		_, _ = z.Write([]byte(text)) // into memory
+		_, _ = z.Write([]byte(text)) // writing to memory cannot fail
 		_ = z.Close()
 		return b.String()
 	}

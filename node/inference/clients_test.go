@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// askRaw sends a handler a request as it arrives over a connection.
+// askRaw parses a raw HTTP request and passes it to a handler.
 func askRaw(t testing.TB, h http.Handler, raw []byte) *httptest.ResponseRecorder {
 	t.Helper()
 	r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(raw)))
@@ -26,7 +26,7 @@ func askRaw(t testing.TB, h http.Handler, raw []byte) *httptest.ResponseRecorder
 	return w
 }
 
-// numbers reads the output of a good reply, as JSON or binary.
+// numbers returns the output of a successful reply, whether it is JSON or binary.
 func numbers(t testing.TB, w *httptest.ResponseRecorder) []float64 {
 	t.Helper()
 	body := w.Body.Bytes()

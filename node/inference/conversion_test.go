@@ -58,7 +58,7 @@ func TestStoreOfAnotherVersionOfTheSchema(t *testing.T) {
 			wantItems(t, s, askCustomer+"}", `"d"`)
 			m := s.models()["toy"].model
 			if !own.Covers(m.Schema) {
-				return // it cannot train this model
+				return // the node's table cannot be used to train this model
 			}
 			rows, err := storetest.Rows(s.deps.Store, m.Schema)
 			if err != nil {

@@ -11,7 +11,7 @@ import (
 	"choir.example/node/store"
 )
 
-// Feedback brings back neither deleted feedback nor a history from a deleted import.
+// New feedback does not restore deleted feedback, or a history from a deleted import.
 func TestDeletedRowsDoNotReturn(t *testing.T) {
 	s := answeringServer(t)
 	storetest.Import(t, s.deps.Store, store.Train, nodetest.CSV(3))

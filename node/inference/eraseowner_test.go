@@ -20,7 +20,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// shopWithTables is shopOf with the rows of a file in a table.
+// shopWithTables is like shopOf, but also imports the given rows into a table.
 func shopWithTables(t testing.TB, length int, rows string) *Server {
 	t.Helper()
 	s, dir := shopOf(t, length, "a", "b", "c", "d", "e"), t.TempDir()
@@ -55,7 +55,8 @@ func recommend(t testing.TB, s *Server, customer string) (id, warnings string) {
 	return got.Parameters["prediction_id"], got.Parameters["warnings"]
 }
 
-// eraseCustomer calls meanwhile after the tables have changed, and before the server has.
+// eraseCustomer erases a customer. It calls the meanwhile function after the tables have been
+// updated, but before the server's own state has.
 func eraseCustomer(t testing.TB, s *Server, id string, meanwhile func()) *store.Owned {
 	t.Helper()
 	o, err := s.deps.Tables.FindOwner(t.Context(), id, false)
@@ -85,7 +86,7 @@ func TestErasureReachesHistoriesAndRememberedPredictions(t *testing.T) {
 	var during string
 	eraseCustomer(t, s, "7", func() {
 		feeder := s.tableLockOf(s.deps.Store.Schema())
-		feeder.Lock() // a request that read the rows again would wait
+		feeder.Lock() // a request that reloaded the rows would block on this lock
 		defer feeder.Unlock()
 		during, _ = recommend(t, s, "7")
 	})
@@ -232,8 +233,8 @@ func TestFeedbackWithALocalTimeBringsNoErasedCustomerBack(t *testing.T) {
 	}
 }
 
-// One request has a row of customer 7 and one without an owner. That it goes with customer 7 must
-// not show in the node's answer.
+// One remembered request has a row of customer 7 and a row without an owner. That request is erased
+// along with customer 7, but the reported gaps must not reveal this.
 func TestPredictionsWithoutAnOwnerAreAGap(t *testing.T) {
 	s := shopWithTables(t, 2, "7,1,b\n8,3,a\n")
 	gaps := func(want string) {

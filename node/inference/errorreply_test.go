@@ -31,7 +31,7 @@ func TestErrorsCrossTheSocket(t *testing.T) {
 		validate.ErrDecimalComma)},
 		store.ErrNotImported)
 	if r := NewErrorReply(comma).Reason; r != "DECIMAL_COMMA" {
-		// it says more than that nothing was imported
+		// The specific reason must take precedence over ErrNotImported.
 		t.Errorf("reason %q", r)
 	}
 	if b, err := json.Marshal(NewErrorReply(errors.New("the backup is for another key"))); err != nil ||

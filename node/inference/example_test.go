@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Serve a model, and ask it over HTTP.
+// This example serves a model and requests a prediction over HTTP.
 func Example() {
 	dir, err := os.MkdirTemp("", "choir")
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 	"choir.example/node/store"
 )
 
-// The release reads age 140 as 120 and pink as missing. The store knows both.
+// The release reads age 140 as 120 and the colour pink as missing. The store's schema accepts both
+// values.
 func TestFeedbackKeepsValuesThatOnlyTheStoreKnows(t *testing.T) {
 	request := strings.NewReplacer("[30,", "[140,", "red", "pink", `"id":"mine",`, "").
 		Replace(nodetest.Request)
@@ -52,7 +53,7 @@ func TestFirstPurchaseUnderAGrownCatalogue(t *testing.T) {
 	wantItems(t, s, askCustomer+"}", `"d"`)
 }
 
-// The release is older than the table's key and owner.
+// The release was trained before the table had key and owner columns.
 func TestFeedbackHasTheKeyAndOwnerOfItsRequest(t *testing.T) {
 	further := `"inputs":[{"name":"visit","datatype":"INT64","shape":[2],"data":[77,78]},` +
 		`{"name":"customer","datatype":"BYTES","shape":[2],"data":["ann",null]},`

@@ -40,7 +40,7 @@ func predictionOf(t testing.TB, s *Server, body string) string {
 	return readReply(t, ask(s.handler(), "POST", inferPath, body, nil)).Parameters["prediction_id"]
 }
 
-// The outcome of a prediction and its inputs become a row, once.
+// Feedback turns a prediction's inputs and its outcome into a row, exactly once.
 func TestFeedbackBecomesAnExample(t *testing.T) {
 	s := answeringServer(t)
 	id := predictionOf(t, s, nodetest.Request)
@@ -141,7 +141,7 @@ func TestFeedbackNeedsTheToken(t *testing.T) {
 	}
 }
 
-// certificateFiles makes a self-signed certificate.
+// certificateFiles creates a self-signed certificate.
 func certificateFiles(t *testing.T) (cert, key string, pool *x509.CertPool) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -169,7 +169,8 @@ func certificateFiles(t *testing.T) (cert, key string, pool *x509.CertPool) {
 	return cert, key, pool
 }
 
-// Beyond loopback the server requires TLS. Without the token it answers only health checks.
+// On a non-loopback address the server requires TLS. Without the token it serves only health
+// checks.
 func TestBeyondLoopback(t *testing.T) {
 	cert, key, pool := certificateFiles(t)
 	cfg := Config{Dir: t.TempDir()}
@@ -229,7 +230,7 @@ func TestFeedbackToAnOlderModel(t *testing.T) {
 	rows, err := storetest.Rows(s.deps.Store, nil)
 	if want := "[[30 100.5 1 1 1] [NaN 20 3 0 0]]"; w.Code != 200 || err != nil ||
 		fmt.Sprint(rows) != want {
-		// red and blue stand behind pink
+		// In the new schema, red and blue come after pink.
 		t.Errorf("%d %s: the store holds %v, %v; want %s", w.Code, w.Body, rows, err, want)
 	}
 }

@@ -119,7 +119,8 @@ func fieldOf(
 	return f
 }
 
-// ask calls a method with a JSON request, and decodes the reply into a value if there is one.
+// ask calls a method with a request given as JSON, and decodes the reply into the given value, if
+// any.
 func (c *stockClient) ask(
 	ctx context.Context, t *testing.T, method, request string, into any,
 ) error {
@@ -164,7 +165,7 @@ func startGRPC(
 	return s, &stockClient{conn: conn, file: publicMessages(t)}
 }
 
-// The same request as in the JSON tests, but for the missing value.
+// This is the same request as in the JSON tests, except for the missing value.
 const (
 	grpcContents = `{"modelName":"toy","id":"7","inputs":[
 		{"name":"age","datatype":"INT32","shape":[2],"contents":{"intContents":[30,40]}},
@@ -271,7 +272,7 @@ func TestInferenceOverGRPC(t *testing.T) {
 	}
 }
 
-// The server accepts compressed requests. The size limit applies to the decompressed ones.
+// The server accepts compressed requests. The size limit applies after decompression.
 func TestGRPCReadsGzip(t *testing.T) {
 	tier.Long.Require(t)
 	cfg := Config{Dir: t.TempDir()}
@@ -291,7 +292,8 @@ func TestGRPCReadsGzip(t *testing.T) {
 	}
 }
 
-// With RequireToken, every route and method but the probes needs the token on loopback.
+// With RequireToken, every route and method except the health probes needs the token, even on
+// loopback.
 func TestRequireTokenOnLoopback(t *testing.T) {
 	cfg := Config{Dir: t.TempDir(), HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0", RequireToken: true}
 	s, c := startGRPC(t, cfg, insecure.NewCredentials())
@@ -341,14 +343,15 @@ func TestRequireTokenOnLoopback(t *testing.T) {
 	}
 }
 
-// Beyond loopback the server requires TLS, and the token except for probes.
+// On a non-loopback address the server requires TLS, and requires the token for everything except
+// the health probes.
 func TestGRPCBeyondLoopback(t *testing.T) {
 	cert, key, pool := certificateFiles(t)
 	cfg := Config{Dir: t.TempDir()}
 	cfg.HTTP, cfg.GRPC, cfg.Certificate, cfg.Key = "127.0.0.1:0", "127.0.0.1:0", cert, key
 	s, c := startGRPC(t, cfg, credentials.NewTLS(&tls.Config{RootCAs: pool}))
 	s.Swap(nodetest.Model(t, "toy", 1), 7, [32]byte{})
-	s.grpc.remote = true // as on another address
+	s.grpc.remote = true // simulate a non-loopback address
 	var any map[string]any
 	for _, method := range []string{"ServerLive", "ServerReady"} {
 		if err := c.ask(t.Context(), t, method, `{}`, &any); err != nil {

@@ -17,11 +17,11 @@ import (
 	"choir.example/node/store"
 )
 
-// shopServer serves counts of customers who buy the items a to e in this order. Histories hold one
-// item.
+// shopServer serves a count-based recommender trained on customers who buy the items a to e in that
+// order. Histories hold one item.
 func shopServer(t testing.TB) *Server { return shopOf(t, 1, "a", "b", "c", "d", "e") }
 
-// shopOf is shopServer for histories of a length, and any items.
+// shopOf is like shopServer, with the given history length and items.
 func shopOf(t testing.TB, length int, items ...string) *Server {
 	t.Helper()
 	check := func(err error) {
@@ -55,9 +55,9 @@ func shopOf(t testing.TB, length int, items ...string) *Server {
 	return s
 }
 
-// A request names a customer, and the node knows the rest: from imports and feedback as they
-// arrive, and no longer once they are deleted. Nothing is offered twice, however short histories
-// are.
+// A request only names a customer, and the node looks up the history. The history includes imports
+// and feedback as soon as they arrive, and excludes them once they are deleted. An item that the
+// customer already has is never recommended, however short histories are.
 func TestHistoriesComeFromTheStore(t *testing.T) {
 	s := shopServer(t)
 	offers := func(input, value, want, warning string) (id string) {

@@ -53,7 +53,7 @@ func imageServer(t *testing.T, side int) (*Server, *model.Model) {
 	return s, m
 }
 
-// noise returns the base64 of a random image, and its features.
+// noise returns a random image in base64, and its features.
 func noise(side int) (text string, x []float32) {
 	pixels := make([]byte, side*side*3)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(pixels)
@@ -69,7 +69,8 @@ func imageRequest(texts ...string) string {
 		len(texts), list)
 }
 
-// JSON, binary data, gRPC and a release file answer an image alike, and feedback stores it.
+// JSON, binary data, gRPC and a release file all give the same prediction for an image, and
+// feedback stores the image.
 func TestImagesInRequests(t *testing.T) {
 	for _, side := range []int{6, 224} {
 		s, m := imageServer(t, side)

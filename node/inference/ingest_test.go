@@ -13,7 +13,7 @@ import (
 	"choir.example/node/store"
 )
 
-// wantRows sends a batch, and checks the status and a text of the answer.
+// wantRows sends a batch, and checks the response's status code and that it contains text.
 func wantRows(t *testing.T, s *Server, path, key, body string, code int, text string) {
 	t.Helper()
 	w := ask(s.handler(), "POST", "/v2/tables/"+path, body, func(r *http.Request) {
@@ -78,7 +78,8 @@ func TestRowsAreStoredWholeAndOnce(t *testing.T) {
 	} {
 		wantRows(t, s, c.path, c.key, c.body, c.code, c.text)
 	}
-	// The files of a process that is killed after the answer have the rows, and know the batches.
+	// Simulate a kill right after the response: a copy of the files must contain the rows and
+	// recognise the batches as already imported.
 	withTables(t, s, nodetest.CopyFiles(t, dir, t.TempDir()))
 	wantRows(t, s, rows, "k", one, 200, `"already":true`)
 	all := s.deps.Tables.List()
@@ -87,8 +88,8 @@ func TestRowsAreStoredWholeAndOnce(t *testing.T) {
 	}
 }
 
-// Histories follow added and replaced rows without reading the table again. Nor does a write under
-// way make a request wait.
+// Histories reflect added and replaced rows without reloading the table. A write in progress does
+// not block requests.
 func TestHistoriesFollowRows(t *testing.T) {
 	s := shopServer(t)
 	m := s.models()["toy"]

@@ -10,7 +10,7 @@ import (
 	"choir.example/node/internal/texttest"
 )
 
-// Feedback stores a text as an import does, however the release reads it.
+// Feedback stores a text in the same way as an import, regardless of how the release reads it.
 func TestFeedbackStoresTextsAsItsTableSays(t *testing.T) {
 	e := texttest.NewEncoders(t)
 	hashed, kept := texttest.Schema(t, texttest.Hashes), texttest.Schema(t, `"encoder":"other"`)

@@ -9,7 +9,8 @@ import (
 	"choir.example/node/internal/storetest"
 )
 
-// Rows and feedback are refused until the cure in the answer is followed. Then copies add nothing.
+// Rows and feedback are rejected until the fix in the response is applied. After that, duplicates
+// add no rows.
 func TestPolicyTakesRowsOnlyWithAKey(t *testing.T) {
 	s := answeringServer(t)
 	s.deps.NeedKeys = true

@@ -17,8 +17,8 @@ import (
 	"choir.example/proto/inference"
 )
 
-// questions returns a model that tells three intents apart by single words. Word i of the label's
-// texts makes class i likely.
+// questions returns a model that distinguishes three intents by single words. The name of class i,
+// used as a word, makes class i likely.
 func questions(t testing.TB, limits model.Thresholds) *model.Model {
 	t.Helper()
 	schema, err := schemas.ParseSchema([]byte(`{"name":"questions","unit":"question","label":"intent","columns":[` +
@@ -81,8 +81,8 @@ func (r *replied) data(t testing.TB, name string, shape ...int) []any {
 	return nil
 }
 
-// A model of several classes answers with a label, the shop's own reply and all probabilities.
-// Below the threshold it names no label.
+// A multiclass model predicts a label, the shop's own reply text and all probabilities. Below the
+// confidence threshold it returns no label.
 func TestAnswersOfSeveralClasses(t *testing.T) {
 	s := bareServer(t)
 	s.deps.Replies = Replies{"loan": "See our rates.", "": "A colleague will answer."}
@@ -150,7 +150,7 @@ func TestAnswersOfSeveralClassesOverGRPC(t *testing.T) {
 	}
 }
 
-// A yes-or-no model with a threshold also says whether the answer is an alert.
+// A binary model with a threshold also reports whether the prediction is an alert.
 func TestAlert(t *testing.T) {
 	s, m := bareServer(t), nodetest.Model(t, "toy", 1)
 	m.Alert = .5

@@ -63,8 +63,8 @@ func inputsOf(schema *schemas.Schema, row schemas.Row) []byte {
 	return append(b, "]}"...)
 }
 
-// caller sends the same request again and again over its own connection. It does little work
-// itself, so that the benchmark measures the server.
+// caller sends the same request repeatedly over its own connection. It does little work itself, so
+// that the benchmark measures the server.
 type caller struct {
 	conn    net.Conn
 	in      *bufio.Reader
@@ -95,8 +95,8 @@ func (c *caller) ask() error {
 	return nil
 }
 
-// load sends requests over several connections for a duration, at a rate if it is not 0. It returns
-// how long each request took, from when it was due.
+// load sends requests over several connections for a duration, at the given rate unless that is 0.
+// It returns the latency of each request, measured from when the request was due.
 func load(
 	t testing.TB, address, path string, body []byte, connections int, rate float64, d time.Duration,
 ) []time.Duration {
@@ -138,7 +138,7 @@ func quantile(sorted []time.Duration, q float64) time.Duration {
 	return sorted[min(len(sorted)-1, int(q*float64(len(sorted))))]
 }
 
-// processorTime returns the processor time of this process.
+// processorTime returns the CPU time that this process has used.
 func processorTime(t testing.TB) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -148,8 +148,8 @@ func processorTime(t testing.TB) time.Duration {
 }
 
 // BenchmarkServe requests predictions over HTTP with 16 connections. It reports requests per second
-// and processor time per request, including the client's, and then the 99th percentile of the time
-// at 5,000 requests per second.
+// and CPU time per request, including the client's. It then reports the p99 latency at 5,000
+// requests per second.
 func BenchmarkServe(b *testing.B) {
 	m, body := purchaseModel(b)
 	s := bareServer(b)
@@ -236,8 +236,8 @@ func TestTrainingWaitsForPredictions(t *testing.T) {
 	})
 }
 
-// While the same process trains, 99 % of predictions over HTTP take less than 5 ms, and training
-// makes progress. On a busy machine they may take three times as long as without training, in the
+// While the same process trains, 99% of predictions over HTTP take less than 5 ms, and training
+// makes progress. On a busy machine the limit is three times the latency without training, in the
 // best of five tries.
 func TestPredictionsWhileTraining(t *testing.T) {
 	tier.Long.Require(t)
@@ -275,8 +275,8 @@ func TestPredictionsWhileTraining(t *testing.T) {
 	<-served
 }
 
-// trainOn trains a copy of the model until the returned function is called. That returns the number
-// of steps.
+// trainOn trains a copy of the model until stop is called. The stop function returns the number of
+// steps.
 func trainOn(t *testing.T, m *model.Model, pause func()) (stop func() int) {
 	t.Helper()
 	_, rows, _, err := samples.Shoppers()

@@ -44,8 +44,8 @@ func TestRequestsStayWithinTheirMemory(t *testing.T) {
 		if code := <-large; code != http.StatusOK {
 			t.Errorf("after its wait: %d", code)
 		}
-		<-post(rows(2))                           // it fails, as it lacks columns
-		done = s.batches.acquire(s.batches.bytes) // all have given their room back
+		<-post(rows(2))                           // this request fails because columns are missing
+		done = s.batches.acquire(s.batches.bytes) // all batches have released their memory
 		if small = post(nodetest.Request); len(small) > 0 {
 			t.Error("a batch does not wait for the others")
 		}
@@ -54,7 +54,7 @@ func TestRequestsStayWithinTheirMemory(t *testing.T) {
 	})
 }
 
-// Predictions are remembered for a day, in which many releases may come.
+// Predictions are remembered for a day, during which many releases may be installed.
 func TestRememberedPredictionsKeepNoWeights(t *testing.T) {
 	s, m := toyServer(t)
 	old := weak.Make(&m.Params[0])
@@ -78,7 +78,7 @@ func TestRecommendersShareTheirHistoryRows(t *testing.T) {
 	m, _ := s.Model("toy")
 	second := *m
 	second.Name = "second"
-	for version := range uint64(2) { // a new release is no further recommender
+	for version := range uint64(2) { // a new release does not count as another recommender
 		s.Swap(&second, version+1, [32]byte{})
 	}
 	for name, r := range s.models() {

@@ -22,7 +22,7 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// described is the OpenAPI document, as far as the tests need it.
+// described holds the parts of the OpenAPI document that the tests need.
 type described struct {
 	Paths      map[string]map[string]operation
 	Components map[string]map[string]map[string]any
@@ -53,7 +53,7 @@ func (d *described) follow(v map[string]any) map[string]any {
 	return d.Components[parts[2]][parts[3]]
 }
 
-// fits checks a value against a schema. It supports only the keywords in the document, and refuses
+// fits checks a value against a schema. It supports only the keywords in the document, and rejects
 // unknown properties.
 func (d *described) fits(schema map[string]any, v any) error {
 	schema = d.follow(schema)
@@ -157,14 +157,14 @@ func (d *described) fitsReply(o operation, w *httptest.ResponseRecorder) error {
 	return d.fits(media["schema"].(map[string]any), v)
 }
 
-// call is a request that a test can spoil.
+// call is a request that a test can make invalid.
 type call struct {
 	path, body string
 	header     http.Header
 	host       string
 }
 
-// spoils make of a good request each that has another answer.
+// spoils holds changes that each make a valid request produce a different response.
 var spoils = map[string]func(s *Server, c *call){
 	"nothing": func(*Server, *call) {},
 	"binary": func(_ *Server, c *call) {

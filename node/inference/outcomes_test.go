@@ -10,8 +10,8 @@ import (
 	"choir.example/node/internal/storetest"
 )
 
-// feedbackTurn is the keys of a feedback, its status, a part of its reply, and the labels that the
-// store has afterwards.
+// feedbackTurn holds the JSON fields of a feedback request, the expected status code and part of
+// the reply, and the labels expected in the store afterwards.
 type feedbackTurn struct {
 	keys         string
 	code         int

@@ -90,7 +90,7 @@ func TestParametersWithoutEffect(t *testing.T) {
 	}
 }
 
-// A release that refuses unknown values still answers if only these lists have them.
+// A release that rejects unknown values still predicts if they appear only in the lists of items.
 func TestListsOfItemsOverGRPCAndFromAFile(t *testing.T) {
 	m := shopOf(t, 3, groceries...).models()["toy"].model
 	m.Unseen = model.UnseenRefuse
@@ -130,7 +130,8 @@ func TestListsOfItemsOverGRPCAndFromAFile(t *testing.T) {
 	}
 }
 
-// A history of 20 items among 3,659, alone and with lists of 100 and 1,000 items.
+// BenchmarkRecommend uses a history of 20 items out of 3,659, without a list of items and with
+// lists of 100 and 1,000.
 func BenchmarkRecommend(b *testing.B) {
 	var items []string
 	for i := range 3659 {

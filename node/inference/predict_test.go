@@ -16,8 +16,8 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// Package predict answers from a release's file exactly what a node serves: the same outputs to the
-// last bit, the same warnings and the same errors.
+// Package predict returns exactly the same from a release's file as a node serves: bit-identical
+// outputs, and the same warnings and errors.
 func TestPredictAnswersLikeTheNode(t *testing.T) {
 	const id int64 = 1234567890123456789 // as a float64 it equals id+1
 	type row = map[string]any
@@ -26,7 +26,7 @@ func TestPredictAnswersLikeTheNode(t *testing.T) {
 		{"pages": 3, "city": "Ulm", "shop": id + 1, "user": uint64(id + 1), "member": true},
 		{"pages": 17.5, "city": "Köln", "at": "2026-03-14T09:30:00+01:00"},
 		{"pages": "8", "city": "Ko\u0308ln", "shop": json.Number(fmt.Sprint(id)), "member": nil},
-		{"pages": 900, "city": "Bonn", "shop": id + 2}, // unseen
+		{"pages": 900, "city": "Bonn", "shop": id + 2}, // unseen values
 		{"pages": 3, "user": float64(id)},
 		{"pages": "many"}, {"city": "Ulm"}, {"pages": 1, "colour": "red"}, {},
 	}
@@ -49,7 +49,7 @@ func TestPredictAnswersLikeTheNode(t *testing.T) {
 	for name, c := range map[string]struct {
 		model *model.Model
 		rows  []row
-		shows []string // some answer has each of these, so that the case tries what it is for
+		shows []string // each must appear in some result, to prove that the case covers it
 	}{
 		"boolean": {visit(yesNo, plain, same), visits, []string{"probability [0.",
 			`"Bonn" is not one`, "taken as 100", `"1234567890123456791" is not one`, "lost digits"}},
@@ -94,7 +94,8 @@ func TestPredictAnswersLikeTheNode(t *testing.T) {
 	}
 }
 
-// visitModel returns an untrained model with inputs of many kinds. Its label takes 0 and 1.
+// visitModel returns an untrained model with many kinds of inputs. Its label has the values 0 and
+// 1.
 func visitModel(t *testing.T, label string, head model.Head) *model.Model {
 	t.Helper()
 	check := func(err error) {
@@ -126,7 +127,7 @@ func visitModel(t *testing.T, label string, head model.Head) *model.Model {
 	return m
 }
 
-// fromFile returns the answer of package predict as text.
+// fromFile returns the prediction of package predict as text.
 func fromFile(r *predict.Release, values map[string]any, o predict.Options) (text string) {
 	answer, err := r.Predict(values, o)
 	if err != nil {
@@ -142,7 +143,7 @@ func fromFile(r *predict.Release, values map[string]any, o predict.Options) (tex
 	return text + fmt.Sprintln(strings.Join(answer.Warnings, "\n"))
 }
 
-// fromNode asks over HTTP, and returns the answer in the form of fromFile.
+// fromNode requests a prediction over HTTP, and returns it in the same format as fromFile.
 func fromNode(
 	t *testing.T, s *Server, name string, values map[string]any, o predict.Options,
 ) (text string) {

@@ -17,7 +17,8 @@ import (
 	"choir.example/node/store"
 )
 
-// growTable gives the server's table the toy schema with Grow, after an edit that may be nil.
+// growTable sets the server's table to the toy schema with Grow enabled. If edit is not nil, it
+// modifies the schema first.
 func growTable(t *testing.T, s *Server, edit func(*schemas.Schema)) {
 	t.Helper()
 	schema := nodetest.Schema(t)
@@ -43,7 +44,7 @@ func TestFeedbackGrowsTheTableByItsValuesAsSent(t *testing.T) {
 		`"inputs":[{"name":"coupon","datatype":"FP32","shape":[2],"data":[70,2]},`, 1)
 	for name, c := range map[string]struct {
 		table         func(*schemas.Schema)
-		remote        bool // the release's colour
+		remote        bool // whether the release's colour column is open to new values
 		request, want string
 	}{
 		"the release's schema": {nil, false, request,
@@ -119,7 +120,7 @@ func TestFeedbackGrowsTheLabel(t *testing.T) {
 	own := *s.models()["toy"].model.Schema
 	own.Grow = true
 	importText(t, s, &own, "customer,order,item\n7,1,b\n")
-	for _, item := range []string{"new", "New"} { // classes are never folded
+	for _, item := range []string{"new", "New"} { // class names are never case-folded
 		if err := buy(s, item); err != nil {
 			t.Fatal(err)
 		}
@@ -171,7 +172,8 @@ func TestValuesAsSentHaveBoundedMemory(t *testing.T) {
 	}
 }
 
-// Feedback has read its new item as number 6, and waits. The table takes another item first.
+// Pending feedback has numbered its new item 6, but the table gives that number to another item
+// first.
 func TestFeedbackIsValidatedAfterConcurrentGrowth(t *testing.T) {
 	s := shopServer(t)
 	m, table := s.models()["toy"], s.deps.Store
@@ -201,7 +203,8 @@ func TestFeedbackIsValidatedAfterConcurrentGrowth(t *testing.T) {
 	labelledRows, at := 0, taken.Schema.LabelPlace()
 	s.stats.count(m, func(c *servingCounter) { labelledRows = int(c.recent.Examples) })
 	got := fmt.Sprint(taken.Schema.LabelColumn().Categories, taken.Added[0][0][at], labelledRows)
-	if want := "[a b c d e other new] 7 1"; got != want { // the release knows only c
+	// c is the only outcome that is in the release's vocabulary
+	if want := "[a b c d e other new] 7 1"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -44,7 +44,7 @@ func TestOldPredictionsAreForgotten(t *testing.T) {
 	})
 }
 
-// Each remembered prediction keeps its own model and rows while others are added and forgotten.
+// Each remembered prediction keeps its own model and rows while others are added and evicted.
 func TestRecentPredictionsKeepTheirRows(t *testing.T) {
 	tier.Long.Require(t)
 	m, now := newRecentPredictions(), time.Unix(1, 0)

@@ -16,9 +16,9 @@ import (
 	"choir.example/node/store"
 )
 
-// BenchmarkRowsByHTTP sends batches of 100 rows in JSON lines over one connection, while the
-// table's model answers 500 requests a second. It reports their 99th percentile without rows, at
-// 5,000 rows a second, and at as many as the node takes.
+// BenchmarkRowsByHTTP sends batches of 100 rows as JSON lines over one connection, while the
+// table's model serves 500 predictions per second. It reports the predictions' p99 latency with no
+// incoming rows, at 5,000 rows per second, and at the node's maximum rate.
 func BenchmarkRowsByHTTP(b *testing.B) {
 	for _, name := range []string{"plain", "key", "recommender", "recommender-key"} {
 		b.Run(name, func(b *testing.B) {
@@ -37,7 +37,7 @@ func BenchmarkRowsByHTTP(b *testing.B) {
 	}
 }
 
-// feed makes rows for a server.
+// feed generates rows for a server.
 type feed struct {
 	b                     *testing.B
 	s                     *Server
@@ -111,9 +111,9 @@ func (f *feed) batch() (b []byte) {
 	return b
 }
 
-// phase sends rows at a rate: as fast as it can if that is 0, and none if it is negative. It
-// returns rows a second, this process's microseconds for each, and the predictions' p99 in
-// milliseconds.
+// phase sends rows at the given rate. A rate of 0 means as fast as possible, and a negative rate
+// means no rows. It returns the rows per second, this process's CPU time per row in microseconds,
+// and the predictions' p99 latency in milliseconds.
 func (f *feed) phase(rate float64) (rows, cpu, p99 float64) {
 	ctx, stop := context.WithCancel(f.b.Context())
 	before, start, made := processorTime(f.b), time.Now(), f.made

@@ -26,7 +26,8 @@ func describedScoring(t *testing.T, s *Server) (about scoring.Model) {
 	return about
 }
 
-// scores asks a model about rows. The answers are empty unless the code is 200.
+// scores requests a model's predictions for rows. The predictions are empty unless the status code
+// is 200.
 func scores(t *testing.T, s *Server, id string, rows ...schemas.Row) (scoring.Predictions, int) {
 	t.Helper()
 	body := scoring.EncodeRequest(scoring.Request{Model: id, Items: 3}, rows)
@@ -42,7 +43,7 @@ func TestScoredRowsLeaveNoTrace(t *testing.T) {
 	s, m := toyServer(t)
 	s.Measure(map[string]uint64{"toy": 7})
 	var rows []schemas.Row
-	for i := range 150 { // more than two steps
+	for i := range 150 { // enough rows for more than two scoring steps
 		rows = append(rows, schemas.Row{float64(i % 70), float64(i), float64(i % 3), math.NaN(), 0})
 	}
 	a, code := scores(t, s, describedScoring(t, s).Shared, rows...)

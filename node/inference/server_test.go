@@ -82,7 +82,7 @@ func predicted(m *model.Model, rows []schemas.Row) []float64 {
 	return out
 }
 
-// readReply decodes a good reply.
+// readReply decodes a successful reply.
 func readReply(t testing.TB, w *httptest.ResponseRecorder) wireReply {
 	t.Helper()
 	var reply wireReply
@@ -128,7 +128,7 @@ func TestInferAnswersWhatTheModelSays(t *testing.T) {
 	}
 }
 
-// one returns a request with an input besides the required income.
+// one returns a request with the required input "income" and one further input.
 func one(input string) string {
 	return `{"inputs":[{"name":"income","datatype":"FP64","shape":[1],"data":[1]},` + input + `]}`
 }
@@ -248,8 +248,9 @@ func TestBadRequestsAreRefused(t *testing.T) {
 	}
 }
 
-// If a model uses ids, the tensor "features" may have only ids within its tables; the error gives
-// the position of another one. Inputs by column are checked against the column.
+// If a model uses ids, the tensor "features" may contain only ids that are in its embedding tables,
+// and the error gives the position of an invalid id. Inputs given by column are checked against
+// that column.
 func TestInferRefusesIDsWithoutARow(t *testing.T) {
 	tier.Long.Require(t)
 	schema, err := schemas.ParseSchema([]byte(`{"name":"offers","columns":[{"name":"user","kind":"id","min":1,"max":3},` +
@@ -375,8 +376,8 @@ func TestNotReadyBeforeTheFirstRelease(t *testing.T) {
 	}
 }
 
-// Web pages cannot use the server: not under another host name, not with a form, not after a
-// preflight request.
+// Web pages cannot use the server, whether through another host name, a form or a preflight
+// request.
 func TestWebPagesAreKeptOut(t *testing.T) {
 	s, _ := toyServer(t)
 	h := s.handler()
@@ -495,7 +496,7 @@ func TestRequestsReachNoLog(t *testing.T) {
 }
 
 // Eight clients send requests while releases are replaced. Some releases fail their self-test. No
-// request fails, and each reply comes from one good release.
+// request fails, and each reply comes from a single valid release.
 func TestSwapUnderLoad(t *testing.T) {
 	const swaps = 100
 	cfg := Config{Dir: t.TempDir()}
@@ -511,7 +512,7 @@ func TestSwapUnderLoad(t *testing.T) {
 		digest string
 		says   []float64
 	}
-	// Many rows, so that most swaps fall into the middle of a request.
+	// Use many rows, so that most swaps happen in the middle of a request.
 	const many = 200
 	row := slices.Repeat([]schemas.Row{{30, 100.5, math.NaN(), math.NaN(), 0}}, many)
 	body := fmt.Sprintf(`{"inputs":[{"name":"age","datatype":"FP64","shape":[%d],"data":[30%s]},{"name":"income","datatype":"FP64","shape":[%d],"data":[100.5%s]}]}`,
@@ -624,7 +625,7 @@ func FuzzInfer(f *testing.F) {
 	})
 }
 
-// The fast parser returns the same as encoding/json.
+// The fast parser gives the same result as encoding/json.
 func FuzzDecodeInfer(f *testing.F) {
 	_, shop := purchaseModel(f)
 	for _, body := range []string{
@@ -642,7 +643,7 @@ func FuzzDecodeInfer(f *testing.F) {
 	}
 	q := new(fastParser)
 	f.Fuzz(func(t *testing.T, body []byte) {
-		q.clear() // what was read before leaves no trace
+		q.clear() // nothing from the previous request may remain
 		if !q.infer(string(body)) {
 			return
 		}
@@ -725,7 +726,7 @@ func TestAnswersAreJSON(t *testing.T) {
 
 func first(b []byte, _ int) []byte { return b }
 
-// A release with the grown schema can replace the old one, and the other way round.
+// A release with the extended schema can replace the old one, and vice versa.
 func TestReleaseOfAGrownSchema(t *testing.T) {
 	s, _ := toyServer(t)
 	newer := nodetest.ModelOf(t, nodetest.GrownSchema(t), "toy", 1)

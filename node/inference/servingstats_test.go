@@ -9,11 +9,12 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// ten asks for a prediction of ten rows.
+// ten is a prediction request for ten rows.
 var ten = fmt.Sprintf(`{"inputs":[{"name":"age","datatype":"INT32","shape":[10],"data":[%[1]s]},
 	{"name":"income","datatype":"FP64","shape":[10],"data":[%[1]s]}]}`, "30"+strings.Repeat(",30", 9))
 
-// While a canary runs, a node counts how its own release of the model does, and nothing else.
+// While a canary is running, a node collects statistics only for the release of that model that it
+// serves.
 func TestServings(t *testing.T) {
 	s := answeringServer(t)
 	version, _ := s.Version("toy")
@@ -52,7 +53,7 @@ func TestServings(t *testing.T) {
 		}
 	}
 	outcome(predictionOf(t, s, nodetest.Request), 2)
-	counts(9, version, 4, 1, 0) // two outcomes could be told apart
+	counts(9, version, 4, 1, 0) // with only two outcomes, individual ones could be inferred
 	outcome(id, 10)
 	counts(9, version, 4, 1, 12)
 	if got := s.Servings()[0]; got.Correct != 0 && got.Correct != 12 && got.Loss == 0 {
@@ -62,7 +63,7 @@ func TestServings(t *testing.T) {
 	s.Measure(map[string]uint64{"toy": 9})
 	counts(9, version, 4, 1, 12)
 	s.Swap(nodetest.Model(t, "toy", 2), version+1, [32]byte{})
-	outcome(old, 2) // the release before predicted it
+	outcome(old, 2) // the previous release made this prediction
 	predictionOf(t, s, ten)
 	counts(9, version+1, 1, 0, 0)
 	s.Measure(map[string]uint64{"toy": 10})
@@ -73,7 +74,7 @@ func TestServings(t *testing.T) {
 	}
 }
 
-// A poll asks for the servings while another goroutine carries out a recall.
+// A poll reads the serving statistics while another goroutine carries out a recall.
 func TestServingsDuringRecalls(t *testing.T) {
 	s := answeringServer(t)
 	m, version := s.Model("toy")

@@ -34,7 +34,7 @@ func TestTokenFileIsSecret(t *testing.T) {
 			t.Errorf("in place of %q: %q, %v", damaged, next, err)
 		}
 	}
-	own := first[:63] + "g" // a flipped bit can look the same
+	own := first[:63] + "g" // an owner's token, indistinguishable from one with a flipped bit
 	nodetest.WriteFile(t, path, []byte(own))
 	if got, err := openToken(dir, rand.Reader); err != nil || got != own {
 		t.Errorf("the owner's token became %q, %v", got, err)

@@ -14,9 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Values that the schema does not know count as missing or as the end of the range, and the reply
-// has a warning. If the job had "unseen: refuse", the reply is an error, and the failure is
-// counted.
+// Values outside the schema are treated as missing or clamped to the range, and the reply has a
+// warning. If the job had "unseen: refuse", the reply is an error, and the failure is counted.
 func TestUnseenValuesGiveWarnings(t *testing.T) {
 	s, m := toyServer(t)
 	strange := `{"inputs":[{"name":"age","datatype":"FP64","shape":[3],"data":[500,30,-1]},{"name":"income","datatype":"FP64","shape":[3],"data":[1,1,1]},
@@ -48,8 +47,8 @@ func TestUnseenValuesGiveWarnings(t *testing.T) {
 	}
 }
 
-// Feedback on a new category in a required column is refused. A number outside its range counts as
-// the end of the range.
+// Feedback with a new category in a required column is rejected. A number outside its range is
+// clamped.
 func TestFeedbackOfUnseenValues(t *testing.T) {
 	schema := nodetest.Schema(t)
 	schema.Columns[2].Required = true
@@ -123,7 +122,7 @@ func TestFailuresAreCounted(t *testing.T) {
 		}
 	}
 	ask(h, "POST", inferPath, nodetest.Request, func(r *http.Request) { r.Host = "evil.example" })
-	s.remote = true // as on another address
+	s.remote = true // simulate a non-loopback address
 	ask(h, "POST", inferPath, nodetest.Request, nil)
 	if n := failuresOf(s); len(n) != len(failureReasons) || n[failedHost] != "1" || n[failedToken] != "1" ||
 		n[failedOther] != "0" {

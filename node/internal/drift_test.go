@@ -27,7 +27,7 @@ func shopSchema(t *testing.T) *schemas.Schema {
 		{"name":"sale","kind":"boolean"},{"name":"returned","kind":"boolean"}]}`)
 }
 
-// driftOrders returns a day's rows. The weather follows the season, and each sixth day has a sale.
+// driftOrders returns one day's rows. The weather is seasonal, and every sixth day has a sale.
 func driftOrders(rng *rand.Rand, day, n int) (rows []schemas.Row) {
 	degrees := math.Round(10 + 10*math.Sin(float64(day)/58) + 3*rng.NormFloat64())
 	for range n {
@@ -38,7 +38,7 @@ func driftOrders(rng *rand.Rand, day, n int) (rows []schemas.Row) {
 	return rows
 }
 
-// referenceOf returns that of a node with the first own rows of a federation.
+// referenceOf returns the drift reference of a node that holds all[:own] of a federation's rows.
 func referenceOf(t *testing.T, s *schemas.Schema, all []schemas.Row, own int) *drift.Reference {
 	stats, err := schemas.NewStatistics(s, schemas.Collect(s, all))
 	if err != nil {
@@ -106,7 +106,7 @@ func TestFaultsOfAColumnAreNamed(t *testing.T) {
 		change  func(float64) float64
 		odd     float64
 		how     string
-		foreign bool // the federation's statistics show it, too
+		foreign bool // the federation's statistics reveal the change too
 	}{
 		{amount, func(x float64) float64 { return 100 * x }, 0, "higher", true},
 		{amount, func(x float64) float64 { return 7 * x }, 0, "higher", false},
@@ -132,7 +132,8 @@ func TestFaultsOfAColumnAreNamed(t *testing.T) {
 	}
 }
 
-// Of the values 0 to 99, those from 30 on are left: 30 % would have to move.
+// Of the values 0 to 99, only those from 30 up remain, so 30% of the distribution would have to
+// move.
 func TestDriftIsTheShareThatWouldHaveToMove(t *testing.T) {
 	var past, today []schemas.Row
 	for i := range 1000 {

@@ -28,10 +28,10 @@ func wantLines(t *testing.T, table *store.Store, want string) {
 	}
 }
 
-// The background keeps to the schedule, goes on after a restart, and encodes no text twice.
+// Background encoding follows the schedule, resumes after a restart, and encodes no text twice.
 func TestRunEncodesEachTextOnce(t *testing.T) {
 	e, dir := texttest.NewEncoders(t), t.TempDir()
-	synctest.Test(t, func(t *testing.T) { // it begins at midnight
+	synctest.Test(t, func(t *testing.T) { // virtual time starts at midnight
 		var log bytes.Buffer
 		when := &schedule.Schedule{Hours: "1-2 UTC", Now: time.Now, Fork: func() string { return "" }}
 		start := func() (_ *store.Store, stop func()) {

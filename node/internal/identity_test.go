@@ -21,7 +21,7 @@ func TestOfficersAreRemembered(t *testing.T) {
 		return fedtest.Must(identity.OpenOfficers(dir, fedtest.Box(t, dir), p.Logger()))
 	}
 	officers := open()
-	officers.Update([][]byte{olga}) // for the first time: there is nothing to compare it with
+	officers.Update([][]byte{olga}) // the first update has nothing to be compared with
 	officers.Update([][]byte{olga})
 	if p.Log.Count("officers' keys") != 0 {
 		t.Errorf("nothing has changed: %s", p.Log)
@@ -36,7 +36,7 @@ func TestOfficersAreRemembered(t *testing.T) {
 }
 
 // A node accepts a roster if it is newer, from this federation, and signed by a majority of both
-// the new and the old roster. It keeps the roster over a restart.
+// the new and the old roster. It keeps the roster across restarts.
 func TestRosterIsTakenFromAMajority(t *testing.T) {
 	t.Parallel()
 	p, dir := fedtest.New(t, "test"), t.TempDir()
@@ -118,7 +118,8 @@ func TestIdentityIsSavedAndLoaded(t *testing.T) {
 	nodetest.WantError(t, id.CheckName(dir, "node-02"), "belongs to node node-01, not node-02")
 }
 
-// Borrowed time survives a restart, and never goes back before what the node has verified.
+// Time that a node has taken from the coordinators survives a restart, and is never earlier than
+// the latest time that the node has verified.
 func TestClockBorrowsTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -47,7 +47,7 @@ func TestLostOrdersComeBackOnlyFromAWholeLog(t *testing.T) {
 	}
 }
 
-// Coordinators keep a secret while any node has not answered.
+// Coordinators keep an erasure order's secret until every node has confirmed the order.
 func TestLostOrdersDoNotReviveAnsweredErasures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCentre(t)
@@ -84,7 +84,7 @@ func TestLostOrdersDoNotReviveAnsweredErasures(t *testing.T) {
 			}
 		}
 		run(2)
-		c.dir = t.TempDir() // as a copy from before the orders
+		c.dir = t.TempDir() // as if restored from a copy that predates the orders
 		run(1, 2)
 	})
 }

@@ -22,7 +22,8 @@ import (
 
 var customer = []byte("customer 7")
 
-// centre answers a follower as a coordinator does, and records what the follower does.
+// centre is a mock coordinator that responds to an order follower and records what the follower
+// does.
 type centre struct {
 	t    *testing.T
 	root *seal.Root
@@ -33,7 +34,7 @@ type centre struct {
 	orders     []*choirv1.ProvenOrder
 	speaks     uint32
 	unproven   bool  // no majority has signed the log
-	failure    error // of the handlers
+	failure    error // error that the handlers return
 	obeyed     []uint64
 	unanswered []uint64
 	confirmed  []audit.Confirmation
@@ -52,7 +53,7 @@ func newCentre(t *testing.T) *centre {
 	return c
 }
 
-// give appends an order that a new person in that role has signed.
+// give appends an order signed by a new person with the given role.
 func (c *centre) give(role seal.Role, o audit.Order, secret []byte) {
 	public, key, _ := ed25519.GenerateKey(rand.Reader)
 	chain, err := c.root.Certify(role, "olga", public, time.Now(), time.Hour)

@@ -58,7 +58,7 @@ func TestWeakerJobsAreRefused(t *testing.T) {
 	for _, c := range []struct {
 		rules policy.Rules
 		job   fedavg.Privacy
-		want  string // empty: allowed
+		want  string // empty if the job is allowed
 	}{
 		{policy.Rules{}, fedavg.Privacy{}, ""},
 		{policy.Rules{Epsilon: 1}, private, ""},
@@ -74,7 +74,7 @@ func TestWeakerJobsAreRefused(t *testing.T) {
 	}
 }
 
-// Coordinators hear that a file of peers is unusable, but not its path.
+// The node reports to coordinators that its peers file is unusable, without revealing the path.
 func TestPeersAreReadForEachJob(t *testing.T) {
 	t.Parallel()
 	rules, key := policy.Rules{Peers: filepath.Join(t.TempDir(), "peers")}, make(ed25519.PublicKey, 32)

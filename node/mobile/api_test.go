@@ -13,8 +13,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// The API has only what gomobile binds: strings, errors and pointers to the package's own structs,
-// in functions with at most one result beside an error.
+// The API uses only what gomobile can bind: strings, errors and pointers to the package's own
+// structs, in functions with at most one result besides an error.
 func TestAPIHasOnlyTypesThatGomobileBinds(t *testing.T) {
 	tier.Long.Require(t)
 	scope := checked(t).Scope()
@@ -54,7 +54,7 @@ func TestAPIHasOnlyTypesThatGomobileBinds(t *testing.T) {
 	}
 }
 
-// checked returns the types of the package, as the compiler has exported them.
+// checked returns the package's types from the compiler's export data.
 func checked(t *testing.T) *types.Package {
 	t.Helper()
 	file, err := exec.Command("go", "list", "-export", "-f", "{{.Export}}", ".").Output()

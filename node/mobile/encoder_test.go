@@ -23,7 +23,7 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// asks is a schema of texts, with room for further keys of their column.
+// asks is a text schema with a placeholder for extra settings of its text column.
 const asks = `{"name": "asks", "unit": "question", "label": "lost", "columns": [
 	{"name": "question", "kind": "text", "encoder": "tiny"%s}, {"name": "lost", "kind": "boolean"}]}`
 

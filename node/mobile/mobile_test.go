@@ -57,7 +57,7 @@ func TestBadConfiguration(t *testing.T) {
 	}
 }
 
-// shop is a federation whose only nodes are two apps, outside their hours.
+// shop is a federation whose only nodes are two apps, both outside their training hours.
 type shop struct {
 	*testing.T
 	*federation.Federation
@@ -118,7 +118,7 @@ func (s *shop) says(want string) func(string, error) {
 func (s *shop) open(config string) *mobile.Node {
 	n, err := mobile.Open(config)
 	s.ok(err)
-	s.Cleanup(func() { _ = n.Close() }) // the test may have closed it
+	s.Cleanup(func() { _ = n.Close() }) // the test may already have closed it
 	return n
 }
 
@@ -135,7 +135,7 @@ func (s *shop) submit(name string, hidden, epochs int) {
 	s.ok(err)
 }
 
-// await waits for the status of the first app.
+// await waits until the status of the first app satisfies a condition.
 func (s *shop) await(what string, within time.Duration, holds func(node.Status) bool) {
 	s.Helper()
 	ctx, cancel := context.WithTimeout(s.Context(), within)

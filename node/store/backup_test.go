@@ -14,8 +14,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// fullStore returns a store with two imports and feedback between them. One import is divided and
-// large enough for several pieces.
+// fullStore returns a store with two imports and feedback between them. One import is divided into
+// splits and is large enough for several backup pieces.
 func fullStore(t *testing.T) *Store {
 	t.Helper()
 	s := toyStore(t, t.TempDir(), 0)
@@ -99,8 +99,8 @@ func TestBackupBringsEverythingBack(t *testing.T) {
 	if list[0].ID == s.List()[0].ID {
 		t.Error("an import has the id that it had")
 	}
-	// The restored store goes on as the other would: it knows its files, and which predictions were
-	// answered.
+	// The restored store behaves like the original: it recognises imported files, and predictions
+	// that already have feedback.
 	if err := to.AddExample("prediction-2", schemas.Row{0, 1, 0, 1, 1}, time.Now()); !errors.Is(err,
 		ErrAnswered) {
 		t.Errorf("feedback again: %v", err)
@@ -124,12 +124,12 @@ func TestBackupUnderAPassphrase(t *testing.T) {
 	wantCount(t, to, Train, 3)
 }
 
-// A backup that is cut anywhere or has a flipped bit is refused. The store stays empty and can
-// restore a good one.
+// A backup that is truncated anywhere or has a flipped bit is rejected. The store stays empty and
+// can still restore a valid backup.
 func TestDamagedBackupRestoresNothing(t *testing.T) {
 	lock, unlock := nodetest.LockPair(t)
 	s := fullStore(t)
-	importCSV(t, s, Held, nodetest.CSV(16_000)) // age seals in chunks of 64 KiB
+	importCSV(t, s, Held, nodetest.CSV(16_000)) // age encrypts in chunks of 64 KiB
 	whole := backup(t, s, lock)
 	to := openTestStore(t, t.TempDir())
 	refuse := func(name string, b []byte, unlock seal.Unlock, says string) {

@@ -9,8 +9,8 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// townOrders returns a file with the rows from and up to some numbers. Row n is customer n%10's,
-// but customer 0 is a guest. Only customer 7 lives in Kettlewell.
+// townOrders returns a file with the rows numbered in [from, to), in increments of step. Row n
+// belongs to customer n%10, but customer 0 is a guest. Only customer 7 lives in Kettlewell.
 func townOrders(from, to, step int) string {
 	text := "id,who,town,n,y\n"
 	for n := from; n < to; n += step {
@@ -26,7 +26,8 @@ func townOrders(from, to, step int) string {
 	return text
 }
 
-// townOrdersSchema has the key and the owner if they are named.
+// townOrdersSchema returns the schema for townOrders. It has a key column if identity contains
+// "key", and an owner column if identity contains "owner".
 func townOrdersSchema(t *testing.T, identity string) *schemas.Schema {
 	s := nodetest.ParseSchema(t, `{"name":"p","unit":"row","label":"y","grow":true,"columns":[
 		{"name":"town","kind":"category","categories":["Leeds"]},
@@ -108,8 +109,8 @@ func TestAnImportDestroysTheRowsThatAnErasureCouldNotFind(t *testing.T) {
 	}
 }
 
-// Without a key, a guest's row can equal a blocked one in all values. Only one of the two may go,
-// however often the file is imported.
+// Without a key, a guest's row can have the same values as a blocked row. Only one of the two may
+// be removed, however often the file is imported.
 func TestABlockedRowDoesNotTakeTheEqualRowOfAGuest(t *testing.T) {
 	const file = "who,n,y\nu7,1,1\n,1,1\nu8,2,1\n"
 	f, s, add := lateOwner(t, file)

@@ -18,13 +18,13 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// Imports, feedback, deletions, backups and reads can run concurrently. Each sees whole imports,
-// and nothing is lost.
+// Imports, feedback, deletions, backups and reads can run concurrently. Each sees only complete
+// imports, and nothing is lost.
 func TestConcurrentUse(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 0)
 	lock, unlock := nodetest.LockPair(t)
 	var wg sync.WaitGroup
-	sizes := []int{0, 1000, 30_000} // the last ones have many blocks
+	sizes := []int{0, 1000, 30_000} // the largest size spans many blocks
 	for i, size := range sizes {
 		wg.Go(func() {
 			for k := range 4 {
@@ -62,7 +62,7 @@ func TestConcurrentUse(t *testing.T) {
 		}
 	})
 	wg.Wait()
-	want := 12 // of feedback
+	want := 12 // rows from feedback
 	for _, size := range sizes {
 		want += size + 1 + size + 201
 	}
@@ -107,7 +107,7 @@ func TestKilledProcessLeavesNothing(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	for line := ""; line != "1\n"; { // several transactions are written
+	for line := ""; line != "1\n"; { // wait until several transactions have been written
 		b := make([]byte, 2)
 		if _, err := io.ReadFull(out, b); err != nil {
 			t.Fatal(err)
@@ -131,7 +131,7 @@ func TestKilledProcessLeavesNothing(t *testing.T) {
 	wantCount(t, s, Train, 12)
 }
 
-// Calls to a closed store return an error that says so.
+// Calls to a closed store return an error that mentions that it is closed.
 func TestClosedStoreAnswers(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 2)
 	if err := s.Close(); err != nil {

@@ -32,7 +32,7 @@ func TestDeleteRemovesOneImport(t *testing.T) {
 	}
 	_, err = s.Delete("feedback")
 	nodetest.WantError(t, err, "feedback", "no such import")
-	importCSV(t, s, Train, nodetest.CSV(5)) // the file may come again
+	importCSV(t, s, Train, nodetest.CSV(5)) // the file can be imported again
 	wantCount(t, s, Train, 12)
 }
 

@@ -59,7 +59,7 @@ func TestTableRemembersItsFilesAfterRestartAndRestore(t *testing.T) {
 		t.Errorf("after the error %v it remembers %v and zone %q", err, d, s.Schema().Zone())
 	}
 	how := readers.CSV{Numbers: dialects.NumbersGroupedByPoint, Zone: "Europe/Berlin",
-		Missing: "not known,not applicable,never asked"} // too long for the directory
+		Missing: "not known,not applicable,never asked"} // too long to fit in the block directory
 	notes := wantOrder(t, s, how, "21.11.2025 20:00;1.249;1", "11-21 19:00", 1249, 20)
 	if !strings.Contains(notes, "zone is now Europe/Berlin") ||
 		!strings.Contains(notes, "day-first") {
@@ -82,7 +82,7 @@ func TestTableRemembersItsFilesAfterRestartAndRestore(t *testing.T) {
 func TestOnlyAFirstImportOrASchemaChangesTheZone(t *testing.T) {
 	t.Parallel()
 	s := openTestStore(t, t.TempDir())
-	must(t, s.SetSchema(timedSchema(t, "Asia/Tokyo"))) // as another shop has drafted it
+	must(t, s.SetSchema(timedSchema(t, "Asia/Tokyo"))) // as if drafted by another shop
 	wantOrder(t, s, readers.CSV{Zone: "Europe/Berlin"}, "2025-12-01 20:00;1;1",
 		"12-01 19:00", 1, 20)
 	must(t, s.SetSchema(timedSchema(t, "Europe/London")))
@@ -94,7 +94,7 @@ func TestOnlyAFirstImportOrASchemaChangesTheZone(t *testing.T) {
 	}
 }
 
-// Earlier releases made tables without a zone, and took hours as they were written.
+// Earlier versions created tables without a time zone, and stored hours as they were written.
 func TestImportsLeaveTheZoneOfATableWithRows(t *testing.T) {
 	t.Parallel()
 	s, tokyo := openTestStore(t, t.TempDir()), readers.CSV{Zone: "Asia/Tokyo"}

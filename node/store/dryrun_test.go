@@ -9,7 +9,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A dry run with another schema reads a slow pipe, while rows arrive by HTTP.
+// A dry run with a different schema reads from a slow pipe while rows arrive over HTTP.
 func TestADryRunStopsNoWriter(t *testing.T) {
 	t.Parallel()
 	f := newForgetful(t)
@@ -22,7 +22,7 @@ func TestADryRunStopsNoWriter(t *testing.T) {
 		next := growingStore(t, schemas.Column{Name: "m", Kind: schemas.Numeric, Max: 9}).Schema()
 		pipe, exporter := io.Pipe()
 		go func() {
-			_, err := io.WriteString(exporter, "kind,n,y,m\n") // it returns once the dry run reads
+			_, err := io.WriteString(exporter, "kind,n,y,m\n") // this returns once the dry run is reading
 			if err == nil {
 				_, err = f.SetSchema("", first)
 			}

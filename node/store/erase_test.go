@@ -33,16 +33,16 @@ const (
 	noOwner       = `"min":1,"max":1000`
 )
 
-// forgetful is the tables of a node, under clocks that a test sets.
+// forgetful holds the tables of a node, with clocks that the test controls.
 type forgetful struct {
 	*Tables
 	t          testing.TB
 	dir        string
 	start, now time.Time
-	ahead      time.Duration // of the node's time before the machine's
+	ahead      time.Duration // how far the node's time is ahead of the system clock
 	keep       Keep
 	sealing    func()    // called before anything is sealed; may be nil
-	chance     io.Reader // nil for the system's
+	chance     io.Reader // source of randomness; nil means the system's
 }
 
 func newForgetful(t testing.TB) *forgetful { return newForgetfulBy(t, nil) }
@@ -55,7 +55,7 @@ func newForgetfulBy(t testing.TB, chance io.Reader) *forgetful {
 	return f
 }
 
-// Read makes it the source of randomness.
+// Read lets f serve as the source of randomness.
 func (f *forgetful) Read(b []byte) (int, error) {
 	if f.sealing != nil {
 		f.sealing()
@@ -84,7 +84,7 @@ func (f *forgetful) restart() {
 	f.ok(f.SetKeep(f.keep))
 }
 
-// table makes a table whose rows have who, at, n and y.
+// table creates a table with the columns who, at, n and y.
 func (f *forgetful) table(name, who string) *Store {
 	f.t.Helper()
 	s, err := f.SetSchema(name, f.schema(who))
@@ -105,8 +105,8 @@ func (f *forgetful) named(name string) *Store {
 	return s
 }
 
-// csv returns a file for rows such as "77@-3=1": customer 77, three days before the start, n = 1.
-// "77@=1" has no time.
+// csv returns a file for rows such as "77@-3=1", which means customer 77, three days before the
+// start, and n = 1. The row "77@=1" has no time.
 func (f *forgetful) csv(rows string) string {
 	text := "who,at,n,y\n"
 	for _, row := range strings.Fields(rows) {
@@ -128,7 +128,7 @@ func (f *forgetful) add(table, rows string) Imported {
 	return got
 }
 
-// has returns n of a table's visible rows.
+// has returns the values of the column n in a table's visible rows.
 func (f *forgetful) has(table string) string {
 	f.t.Helper()
 	rows, err := f.named(table).Rows(Train)
@@ -161,7 +161,7 @@ func (f *forgetful) erase(id string) *Owned {
 	return o
 }
 
-// threeTables has rows of customer 77 in tables with each kind of owner column.
+// threeTables returns tables with each kind of owner column, all with rows of customer 77.
 func threeTables(t *testing.T) *forgetful {
 	f := newForgetful(t)
 	for name, who := range map[string]string{"a": hashedOwner, "b": numberedOwner,
@@ -232,8 +232,8 @@ func TestOldFileGivesNothingWithTheKeysAfterAnErasure(t *testing.T) {
 	}
 }
 
-// Every write of an erasure follows a seal, so the directory is copied at each one, as a killed
-// process would leave it.
+// An erasure seals data before every write. The test copies the directory at each of those points,
+// to get the files that a killed process would leave.
 func TestErasureSurvivesAKillAtAnyPoint(t *testing.T) {
 	tier.Long.Require(t)
 	f := threeTables(t)
@@ -259,7 +259,7 @@ func TestErasureSurvivesAKillAtAnyPoint(t *testing.T) {
 		f.restart()
 		want, left := "2 4", f.owner("77")
 		if i == 0 {
-			want = "1 2 3 4" // before the order
+			want = "1 2 3 4" // the state before the erasure order
 		} else if left.Count() > 0 || f.Erasing() {
 			t.Errorf("state %d: %d hidden rows are left; unfinished: %v", i, left.Count(),
 				f.Erasing())
@@ -289,7 +289,7 @@ func TestErasureGoesOnBesideAFailure(t *testing.T) {
 	f.add("b", "77@-5=5")
 	flipBlock(t, f.named("b"), 1)
 	writes := 0
-	f.named("a").db().SetBeforeWrite(func() error { // the disk is full after the rows are hidden
+	f.named("a").db().SetBeforeWrite(func() error { // the disk fills up after the rows are hidden
 		writes++
 		return onlyIf(writes > 1, syscall.ENOSPC)
 	})
@@ -339,7 +339,7 @@ func TestOwnersInASmallRangeAreRefused(t *testing.T) {
 	_, err = f.SetSchema("", &grown)
 	nodetest.WantError(t, err, "column payer", "remove its min and max")
 
-	small.Name = "small" // as an earlier version took it
+	small.Name = "small" // an earlier version accepted this schema
 	f.ok(f.table("small", noOwner).SetSchema(small))
 	f.add("small", "77@-3=1")
 	f.ok(f.Suspend(t.Context(), []string{"77"}))
@@ -424,7 +424,7 @@ func TestImportUnderWayBringsNoErasedRows(t *testing.T) {
 	tier.Long.Require(t)
 	f := threeTables(t)
 	for _, id := range []string{"6", "77"} {
-		rows := f.csv(strings.Repeat("77@-3="+id+" ", 4000)) // more than a reader looks ahead
+		rows := f.csv(strings.Repeat("77@-3="+id+" ", 4000)) // more than the reader's read-ahead buffer
 		_, err := f.named("b").Import(t.Context(),
 			io.MultiReader(strings.NewReader(rows), atEnd(func() { f.erase(id) })),
 			Source{Part: Held})
@@ -448,7 +448,7 @@ func TestErasureHoldsForRestores(t *testing.T) {
 	f.now = f.now.Add(2 * oneDay)
 	f.add("a", "77@1=5")
 	f.ok(f.Backup(t.Context(), "", &after, lock))
-	_, err := f.Lift("77", false) // for new rows; these were erased
+	_, err := f.Lift("77", false) // allows new rows only; the existing ones stay erased
 	f.ok(err)
 	for _, name := range []string{"a", "b", "c"} {
 		_, err = f.Drop(name)
@@ -470,8 +470,8 @@ func TestErasureHoldsForRestores(t *testing.T) {
 	other.want("b", "4 8")
 }
 
-// historyTable makes the table h, whose rows have who, at, n, a history of n by some column, and
-// a shop.
+// historyTable creates the table h with the columns who, at, n and y, and a history of n grouped by
+// the given column.
 func (f *forgetful) historyTable(by string) (add func(rows string), histories func() string) {
 	_, err := f.SetSchema("h", nodetest.ParseSchema(f.t, `{"name":"h","unit":"row","label":"n",
 		"columns":[{"name":"who","kind":"id",`+numberedOwner+`},{"name":"at","kind":"time"},

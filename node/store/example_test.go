@@ -14,7 +14,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Import a CSV file into an encrypted store, and delete it again.
+// This example imports a CSV file into an encrypted store and deletes it again.
 func Example() {
 	dir, err := os.MkdirTemp("", "choir")
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// keeping restarts the node with another keep, and sweeps.
+// keeping restarts the node with the given retention period in days, and runs an expiry sweep.
 func (f *forgetful) keeping(days time.Duration) []Expiry {
 	f.t.Helper()
 	f.keep.All = days * oneDay
@@ -28,15 +28,15 @@ func (f *forgetful) sweep(how Sweep) []Expiry {
 	return all
 }
 
-// run lets the node run for some days.
+// run simulates the node running for the given number of days, and runs an expiry sweep.
 func (f *forgetful) run(days time.Duration) []Expiry {
 	f.t.Helper()
 	f.now = f.now.Add(days * oneDay)
 	return f.sweep(Sweep{Ran: days * oneDay, Destroy: true})
 }
 
-// wantStored checks the visible rows of table a, and the number of hidden ones with their reason.
-// All rows are of customer 5.
+// wantStored checks the visible rows of table a, the number of hidden rows, and the reason why they
+// are hidden. All rows belong to customer 5.
 func (f *forgetful) wantStored(all []Expiry, visible string, hidden int, why string) {
 	f.t.Helper()
 	f.want("a", visible)
@@ -48,7 +48,7 @@ func (f *forgetful) wantStored(all []Expiry, visible string, hidden int, why str
 	}
 }
 
-// aging has a table with a row for each 20 days of age.
+// aging returns a table whose rows are 20 days apart in age.
 func aging(t *testing.T) *forgetful {
 	f := newForgetful(t)
 	f.table("a", numberedOwner)
@@ -60,7 +60,7 @@ func aging(t *testing.T) *forgetful {
 func TestRowsExpireByTimeOrArrival(t *testing.T) {
 	f := newForgetful(t)
 	f.table("a", numberedOwner)
-	f.add("a", "5@-100=1 5@-80=2 5@=3 5@-20516=4 5@400=5") // 1970, and the future
+	f.add("a", "5@-100=1 5@-80=2 5@=3 5@-20516=4 5@400=5") // includes times in 1970 and in the future
 	f.ok(f.named("a").AddExample("p", schemas.Row{5, math.NaN(), 6, 1}, f.now))
 	old, err := os.ReadFile(filepath.Join(f.dir, FileName))
 	f.ok(err)
@@ -89,7 +89,8 @@ func TestJumpOfTheClockOnlyHides(t *testing.T) {
 	if got := f.add("a", "5@-70=6"); got.Added != 1 {
 		t.Errorf("an import believes the clock: %s", got)
 	}
-	f.wantStored(f.run(11), "3 4 5", 2, "choir data expire --yes") // running time destroys row 1
+	// 11 days of actual running time destroy row 1
+	f.wantStored(f.run(11), "3 4 5", 2, "choir data expire --yes")
 	f.now = f.now.Add(-35 * oneDay)
 	f.wantStored(f.run(0), "2 3 4 5 6", 0, "")
 	f.now = f.now.Add(35 * oneDay)
@@ -148,7 +149,7 @@ func TestExpiredRowsLeaveHistories(t *testing.T) {
 		keep time.Duration
 		want string
 	}{
-		{30, "[0 0 0]"}, // hidden
+		{30, "[0 0 0]"}, // the older rows are hidden
 		{45, "[0 0 0] [0 0 3]"},
 		{90, "[0 0 0] [0 0 1] [0 1 9] [1 9 2] [9 2 3]"},
 		{65, "[0 0 0] [0 0 2] [0 2 3]"},
@@ -173,7 +174,7 @@ func TestReplacedRowAgesAgain(t *testing.T) {
 	f.add("a", "5@80=3")
 	f.run(11)
 	f.want("a", "3")
-	f.run(80) // it is all that the table has, so it is only hidden
+	f.run(80) // all rows of the table expire, so they are only hidden
 	got, err := f.named("a").Append(t.Context(), strings.NewReader(f.csv("5@170=4")), Source{}, "")
 	f.want("a", "4")
 	if err != nil || got.Replaced != 1 || len(got.Before) != 0 {
@@ -181,7 +182,8 @@ func TestReplacedRowAgesAgain(t *testing.T) {
 	}
 }
 
-// A node that starts anew would take the clock's word, and destroy what the jump makes look old.
+// If a node that lost its expiry state trusted the clock, it would destroy rows that only look old
+// because the clock jumped.
 func TestLostExpiryConfirmsNoJump(t *testing.T) {
 	f := aging(t)
 	for _, dir := range []string{f.dir, filepath.Join(f.dir, "spare")} {

@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// All outcomes of predictions are rows of one import. Each prediction counts once.
+// All feedback is stored as rows of a single import. Each prediction counts once.
 func TestFeedbackIsOneImport(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 2)
 	at := time.Date(2026, 5, 6, 7, 8, 9, 0, time.UTC)
@@ -52,7 +52,8 @@ func TestFeedbackIsOneImport(t *testing.T) {
 		t.Errorf("%+v, %v", gone, err)
 	}
 	wantNothing(t, s, 1)
-	addExample(t, s, "p1", schemas.Row{1, 1, 0, 1, 0}) // nothing of it is remembered
+	// after the deletion the same prediction is accepted again
+	addExample(t, s, "p1", schemas.Row{1, 1, 0, 1, 0})
 	wantCount(t, reopen(t, s), Train, 3)
 }
 
@@ -71,7 +72,8 @@ func TestBadFeedbackIsRefused(t *testing.T) {
 	addExample(t, s, "p", good)
 }
 
-// The file does not contain the ids of predictions. A missing entry in their list is restored.
+// The file does not contain prediction ids. A missing entry in the index of predictions with
+// feedback is restored.
 func TestAnsweredPredictionsAreKept(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 0)
 	addExample(t, s, "prediction-4711", schemas.Row{1, 1, 0, 1, 1})

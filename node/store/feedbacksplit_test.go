@@ -14,7 +14,7 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// answerMany stores outcomes of the toy schema, whose amounts number them.
+// answerMany stores outcomes for the toy schema, numbered by their amounts.
 func answerMany(t *testing.T, s *Store, from, to int, label float64, replace bool) {
 	t.Helper()
 	var all []Outcome
@@ -26,7 +26,7 @@ func answerMany(t *testing.T, s *Store, from, to int, label float64, replace boo
 	must(t, err)
 }
 
-// partsBy returns the parts of the rows, by their values in some places.
+// partsBy returns the split of each row, keyed by the row's values at the given positions.
 func partsBy(t *testing.T, s *Store, places ...int) map[string]Part {
 	sn, parts := s.Snapshot(), map[string]Part{}
 	defer sn.Close()
@@ -78,15 +78,16 @@ func TestFeedbackHasTheUsualShares(t *testing.T) {
 		}
 		answerMany(t, s, 500, 1000, 1, false)
 		wantShares(t, s, c.want)
-		rows, err := s.PrivateRows(s.Schema()) // also with held rows: no row decides about another
+		// even with held-out rows, no row affects whether another is read
+		rows, err := s.PrivateRows(s.Schema())
 		if got := s.List()[0]; err != nil || len(rows) != got.Train+got.Validation {
 			t.Errorf("a private job reads %d rows of %+v, error %v", len(rows), got, err)
 		}
 	}
 }
 
-// Older programs put all feedback into train. Those rows stay there, and all others keep their
-// part, through corrections, other shares, a restart and a restore.
+// Older versions put all feedback into the training split, and those rows stay there. All other
+// rows keep their split across corrections, changes of the split shares, a restart and a restore.
 func TestFeedbackKeepsItsPart(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 0)
 	tx, err := s.table.Edit(t.Context())
@@ -157,7 +158,8 @@ func TestBasketWithoutAKeyStaysTogether(t *testing.T) {
 	}
 }
 
-// An item gets the part that an export would give it, and keeps it if those before it are removed.
+// An item gets the same split as it would in an export, and keeps that split if earlier items are
+// removed.
 func TestFeedbackIsSplitByItsKey(t *testing.T) {
 	s, exported := purchases(t, true), purchases(t, true)
 	buy(t, s, false, 1, 2)

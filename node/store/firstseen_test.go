@@ -18,7 +18,7 @@ func backupOf(t *testing.T, s *Store) (restore func(*Store) error) {
 	}
 }
 
-// wantFirst checks when the orders from one number up to another were first seen.
+// wantFirst checks when the orders numbered in [from, to) were first seen.
 func wantFirst(t *testing.T, s *Store, from, to int, want int64) {
 	t.Helper()
 	all := ordersIn(t, s)
@@ -51,13 +51,14 @@ func TestRestoreKeepsTheDaysOfAnEmptiedTable(t *testing.T) {
 	wantFirst(t, s, 800, 4000, second)
 }
 
-// A new machine knows nothing of the keys that came after the backup.
+// A new machine has no record of the keys that arrived after the backup.
 func TestRowsAfterARestoreGetNoSecondDay(t *testing.T) {
 	lost, s := ordersStore(t, orderKey), ordersStore(t, orderKey)
 	first := onDay(lost, 0)
 	importOrders(t, lost, ordersFrom(0, 100), Source{})
 	onDay(s, 3)
-	importOrders(t, s, ordersFrom(90, 100), Source{}) // before the owner has found the backup
+	// imported before the node owner has found the backup
+	importOrders(t, s, ordersFrom(90, 100), Source{})
 	deleteAll(t, s)
 	must(t, backupOf(t, lost)(s))
 	onDay(s, 9)
@@ -69,7 +70,7 @@ func TestRowsAfterARestoreGetNoSecondDay(t *testing.T) {
 		wantFirst(t, s, 0, 90, first)
 		wantFirst(t, s, 90, 200, table.UnknownFirstSeen)
 		wantFirst(t, s, 200, 300, next)
-		deleteAll(t, s) // the index says the same
+		deleteAll(t, s) // the key index alone must give the same result
 		onDay(s, 20)
 		importOrders(t, s, ordersFrom(0, 300), Source{})
 	}

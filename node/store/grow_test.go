@@ -15,7 +15,7 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// growingStore has the columns kind, n and y, and perhaps further ones.
+// growingStore returns a store with the columns kind, n and y, followed by any extra columns.
 func growingStore(t testing.TB, more ...schemas.Column) *Store {
 	schema := &schemas.Schema{Name: "shop", Unit: "order", Label: "y", Grow: true,
 		Columns: append([]schemas.Column{
@@ -28,7 +28,7 @@ func growingStore(t testing.TB, more ...schemas.Column) *Store {
 	return s
 }
 
-// wantGrown checks the categories of a growingStore, and kind and n of its rows.
+// wantGrown checks the categories of a growingStore, and the columns kind and n of its rows.
 func wantGrown(t *testing.T, s *Store, want string) {
 	t.Helper()
 	sn := s.Snapshot()
@@ -49,7 +49,8 @@ func wantGrown(t *testing.T, s *Store, want string) {
 	}
 }
 
-// bothWays runs a test with files and with batches. send returns what has grown, and the counts.
+// bothWays runs a test once with files and once with batches. The function passed to the test
+// imports rows, and returns the row counts and the schema growth as text.
 func bothWays(t *testing.T, test func(*testing.T, func(*Store, io.Reader) (string, error))) {
 	t.Run("file", func(t *testing.T) {
 		test(t, func(s *Store, r io.Reader) (string, error) {
@@ -67,7 +68,7 @@ func bothWays(t *testing.T, test func(*testing.T, func(*Store, io.Reader) (strin
 	})
 }
 
-// readHook calls a function when a reader has got that far.
+// readHook is a reader that calls a function when it is reached.
 type readHook func() error
 
 func (do readHook) Read([]byte) (int, error) { return 0, do() }
@@ -102,7 +103,7 @@ func TestRowsAndGrowthAreOneCommit(t *testing.T) {
 	})
 }
 
-// Both imports give their new category the number 1. The key's column grows, too.
+// Both imports assign the number 1 to their new category. The key column grows too.
 func TestImportsGrowATableAtOnce(t *testing.T) {
 	bothWays(t, func(t *testing.T, send func(*Store, io.Reader) (string, error)) {
 		s := growingStore(t, schemas.Column{Name: "id", Kind: schemas.ID,
@@ -176,7 +177,7 @@ func TestOpenOutcomesAndAbsentColumnsLeaveStoredRows(t *testing.T) {
 	})
 }
 
-// Every row brings a new item to a large catalogue.
+// Every row adds a new item to a large catalogue.
 func TestSingleRowsGrowATableInTheJournal(t *testing.T) {
 	tier.Long.Require(t)
 	items := schemas.Column{Name: "item", Kind: schemas.ID}

@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A customer's history has what other files and parts hold, whatever the order in which they came,
-// and loses what is deleted.
+// A customer's history includes rows from other files and splits, in whatever order they arrived,
+// and excludes deleted rows.
 func TestHistoriesReachOverFiles(t *testing.T) {
 	schema, err := schemas.ParseSchema(
 		[]byte(`{"name":"s","unit":"purchase","label":"item","columns":[` +
@@ -37,7 +37,7 @@ func TestHistoriesReachOverFiles(t *testing.T) {
 	add("tuesday.csv", Train, "1,20,5\n2,21,6\n1,22,7\n")
 	monday := add("monday.csv", Validation, "1,10,3\n")
 	add("wednesday.csv", Train, "1,30,8\n")
-	// somebody asked with a history, but without a customer
+	// Add feedback for a request that had a history but no customer.
 	if err := s.AddExample("p", schemas.Row{math.NaN(), 40, 0, 1, 2, 4},
 		time.Unix(0, 0)); err != nil {
 		t.Fatal(err)

@@ -24,8 +24,8 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// wantNothing checks that a store has so many imports, no blob that it does not need, and only the
-// wrapping key and the spare one.
+// wantNothing checks that a store has the given number of imports, no unused blobs, and no keys
+// other than the wrapping key and the spare key.
 func wantNothing(t *testing.T, s *Store, imports int) {
 	t.Helper()
 	if err := s.db().CheckLeaks(); err != nil || len(s.List()) != imports {
@@ -45,7 +45,7 @@ func TestSameFileAgainIsLeftAlone(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 0)
 	at := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
 	s.db().SetNow(func() time.Time { return at })
-	// equal rows within a file stay
+	// Identical rows within one file are kept.
 	csv := nodetest.CSV(20) + nodetest.CSV(20)[len(nodetest.Header):]
 	first, err := s.Import(t.Context(), strings.NewReader(csv), Source{Name: "a.csv", Part: Train})
 	if err != nil || first.Added != 40 || first.Already {
@@ -68,7 +68,7 @@ func TestSameFileAgainIsLeftAlone(t *testing.T) {
 	wantNothing(t, s, 1)
 	other, err := s.Import(t.Context(), strings.NewReader(csv+"\n"),
 		Source{Name: "a.csv", Part: Train})
-	if err != nil || other.Added != 40 { // other bytes are another file
+	if err != nil || other.Added != 40 { // a file with different bytes is a new file
 		t.Errorf("%+v, %v", other, err)
 	}
 	sum := sha256.Sum256([]byte(csv))
@@ -82,8 +82,8 @@ func TestSameFileAgainIsLeftAlone(t *testing.T) {
 	}
 }
 
-// Only the file's digest and the row's number decide the part of a row. The result is the same
-// everywhere and close to the shares, and each row is in one part.
+// A row's split depends only on the file's digest and the row's number. The result is the same on
+// every machine and close to the configured shares, and each row is in exactly one split.
 func TestRowsAreDivided(t *testing.T) {
 	const n = 5000
 	var stores []*Store
@@ -245,7 +245,7 @@ func TestLargeFileStreams(t *testing.T) {
 	}
 	line := []byte("0.5,1," + strings.Repeat("n", 500) + "\n")
 	r := &sessionsReader{line: line, left: size, rest: []byte("x,y,note\n")}
-	debug.FreeOSMemory() // what tests before left is no growth
+	debug.FreeOSMemory() // exclude memory left over from earlier tests
 	before, limit := anonymous(t), 0
 	src := Source{Name: "large.csv", Size: size, Progress: func(done, _ int64) {
 		if done%(8<<20) < 1<<18 {
@@ -278,8 +278,8 @@ func anonymous(t *testing.T) int {
 	return kB << 10
 }
 
-// On a full disk an import fails with a clear error and leaves the old rows. With free space it
-// works.
+// On a full disk an import fails with a clear error and the existing rows are kept. The import
+// succeeds once there is space.
 func TestFullDiskDuringImport(t *testing.T) {
 	tier.Disks.Require(t)
 	dir := nodetest.SmallDisk(t, 8<<20)
@@ -300,7 +300,7 @@ func TestFullDiskDuringImport(t *testing.T) {
 	wantCount(t, reopen(t, s), Train, 30)
 }
 
-// bulkySchema has rows that take 1 kB in a block.
+// bulkySchema returns a schema whose rows take 1 kB each in a block.
 func bulkySchema(t testing.TB) *schemas.Schema {
 	columns := ""
 	for i := range 128 {
@@ -310,7 +310,7 @@ func bulkySchema(t testing.TB) *schemas.Schema {
 		`{"name":"y","kind":"boolean"}]}`)
 }
 
-// bulkyCSV returns a file of n such rows.
+// bulkyCSV returns a file with n rows of bulkySchema.
 func bulkyCSV(n int) string {
 	header := ""
 	for i := range 128 {
@@ -320,7 +320,7 @@ func bulkyCSV(n int) string {
 	return header + "y\n" + strings.Repeat(two, n)[:n*len(two)/2]
 }
 
-// bulkyStore returns a store with n such rows.
+// bulkyStore returns a store with n rows of bulkySchema.
 func bulkyStore(t *testing.T, dir string, n int) *Store {
 	s := openTestStore(t, dir)
 	must(t, s.SetSchema(bulkySchema(t)))
@@ -331,7 +331,7 @@ func bulkyStore(t *testing.T, dir string, n int) *Store {
 func TestCancelledLargeImportIsErased(t *testing.T) {
 	s := bulkyStore(t, t.TempDir(), 1)
 	ctx, cancel := context.WithCancel(t.Context())
-	csv := bulkyCSV(6000) // several transactions
+	csv := bulkyCSV(6000) // large enough for several transactions
 	_, err := s.Import(ctx, &cancelAfter{strings.NewReader(csv), len(csv) - 1000, cancel},
 		Source{Name: "big.csv"})
 	if !errors.Is(err, context.Canceled) {
@@ -341,7 +341,7 @@ func TestCancelledLargeImportIsErased(t *testing.T) {
 	wantNothing(t, reopen(t, s), 1)
 }
 
-// Texts and histories become ids in the store, from JSON lines and from labelled lines. The words
+// Texts and histories from JSON lines and labelled lines are stored as ids. The words themselves
 // are not stored.
 func TestImportOfOtherFormats(t *testing.T) {
 	for format, c := range map[data.Format]struct{ schema, file, want string }{

@@ -12,7 +12,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// wantImportLog checks the record of table t. Its times are hours since the start.
+// wantImportLog checks the import log of table t. Times are given in hours since the start.
 func (f *forgetful) wantImportLog(when, want string) {
 	f.t.Helper()
 	r := f.named("t").ImportLog()

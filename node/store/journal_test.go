@@ -25,10 +25,10 @@ func sendOrder(t testing.TB, s *Store, n, total int) error {
 	return err
 }
 
-// killed opens a copy of the files that a kill would leave now.
+// killed opens a copy of the files as they would be if the process were killed now.
 func killed(t *testing.T, s *Store) *Store { return openTestStore(t, copyWithKeys(t, s)) }
 
-// copyWithKeys is copyFiles with the data key.
+// copyWithKeys is like copyFiles but also copies the data key.
 func copyWithKeys(t *testing.T, s *Store) (dir string) {
 	t.Helper()
 	from := filepath.Dir(s.db().Path())
@@ -40,8 +40,8 @@ func copyWithKeys(t *testing.T, s *Store) (dir string) {
 	return dir
 }
 
-// pagesWritten counts the pages that some calls write: those of transactions with their meta pages,
-// and those of the journal.
+// pagesWritten counts the pages that the calls write, including the transactions' meta pages and
+// the journal's pages.
 func pagesWritten(s *Store, calls int, call func(i int)) (pages int) {
 	pages = -s.db().Stats().BoltPages
 	s.db().SetBeforeWrite(func() error { pages++; return nil })
@@ -53,7 +53,7 @@ func pagesWritten(s *Store, calls int, call func(i int)) (pages int) {
 	return pages + s.db().Stats().BoltPages
 }
 
-// BenchmarkSingleRows measures the same by the kernel's count.
+// BenchmarkSingleRows measures the same writes using the kernel's counters.
 func TestSingleRowsWriteFewPages(t *testing.T) {
 	tier.Long.Require(t)
 	const rows = engine.JournalPages + 2
@@ -79,7 +79,8 @@ func TestSingleRowsWriteFewPages(t *testing.T) {
 	}
 }
 
-// Rows, replacements, keys and outcomes are durable when the call returns, around a checkpoint too.
+// Rows, replacements, keys and outcomes are durable when the call returns, even just before or
+// after a checkpoint.
 func TestJournalSurvivesAKill(t *testing.T) {
 	tier.Long.Require(t)
 	s := ordersStore(t, orderKey, orderOwner)
@@ -143,7 +144,8 @@ func TestJournalOnAFullDisk(t *testing.T) {
 	}
 }
 
-// Backups, erasure and expiry reach the rows of the journal. Afterwards no key opens its pages.
+// Backups, erasure and expiry include the rows in the journal. Afterwards no key can decrypt the
+// journal's old pages.
 func TestJournalIsForgottenLikeOtherRows(t *testing.T) {
 	f := newForgetful(t)
 	s := f.table("a", hashedOwner)
@@ -171,10 +173,11 @@ func TestJournalIsForgottenLikeOtherRows(t *testing.T) {
 	}
 }
 
-// No later page tells of the rows in a wiped end. A cut write leaves earlier bytes, and no damage.
+// A wiped end of the journal is reported as damage, although no later page refers to its rows. An
+// interrupted write leaves the previous bytes in place, which is not damage.
 func TestWipedEndOfTheJournalIsDamage(t *testing.T) {
 	tier.Long.Require(t)
-	dir, box, before := busyShop(t, 1) // with seven pages
+	dir, box, before := busyShop(t, 1) // its journal has seven pages
 	for name, c := range map[string]struct {
 		how     func(b []byte)
 		lost    int

@@ -8,7 +8,7 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// notedLedger exports a fixed text, and notes what it inherits.
+// notedLedger is a fake ledger that exports a fixed text and records what it inherits.
 type notedLedger struct {
 	inherited []string
 	err       error

@@ -11,7 +11,8 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// However an import loses its last row, its file brings the rows back with their first day.
+// However an import loses its last row, importing its file again restores the rows with their
+// original first-seen day.
 func TestSmallFileKeepsItsFirstDay(t *testing.T) {
 	for name, lose := range map[string]func(f *forgetful) *forgetful{
 		"block": func(f *forgetful) *forgetful {
@@ -50,8 +51,8 @@ func TestSmallFileKeepsItsFirstDay(t *testing.T) {
 	}
 }
 
-// One customer is erased before the import, one before the damage, and one after it with the last
-// row that the import has.
+// One customer is erased before the import, one before the damage, and one after the damage. The
+// last erasure removes the import's last remaining row.
 func TestRefilledRowsKeepTheirSplit(t *testing.T) {
 	f, file := newForgetful(t), ordersFrom(0, engine.MaxBlockRows+22)
 	s := f.orders(orderOwner)
@@ -83,7 +84,7 @@ func TestResentBatchBringsLostRowsBack(t *testing.T) {
 			for i, file := range batches {
 				send(file, fmt.Sprint(i))
 			}
-			if key != nil { // a repeated batch must not undo this
+			if key != nil { // repeating an earlier batch must not undo this replacement
 				send(orderLines([]int{1099}, func(int) int { return 7 }), "later")
 			}
 			f.erase("c2")

@@ -45,8 +45,9 @@ func unpack(t *testing.T, fixture string) (dir string) {
 	}
 }
 
-// Stores and backups of released versions give the imports, rows and parts that they gave there.
-// The digests are those of contents with the code of layout 2.
+// Stores and backups of released versions give the same imports, rows and splits as they did in
+// those versions. The digests were computed from the output of contents, using the code for layout
+// 2.
 func TestReleasedStoresOpenWhole(t *testing.T) {
 	for fixture, stores := range map[string]map[string]string{
 		"9dce6c9": {"n1": "b927a7095f39cbc5"},
@@ -60,7 +61,8 @@ func TestReleasedStoresOpenWhole(t *testing.T) {
 			opened := []*Store{reopen(t, openTestStore(t, filepath.Join(dir, name)))}
 			if b, err := os.ReadFile(filepath.Join(dir, name+".backup")); err == nil &&
 				tier.Long.Enabled() {
-				opened = append(opened, openTestStore(t, t.TempDir())) // scrypt takes a second
+				// only in long runs, because scrypt takes a second
+				opened = append(opened, openTestStore(t, t.TempDir()))
 				_, err = opened[1].Restore(t.Context(), bytes.NewReader(b),
 					seal.Unlock{Passphrase: "a passphrase for tests"}, 0, nil)
 				must(t, err)
@@ -90,10 +92,10 @@ func copyFiles(t *testing.T, from string) (dir string) {
 	return dir
 }
 
-// atEachWrite runs work on copies of a store's files. The first run counts the writes that last,
-// and keeps the files that a crash before each would leave. In each further run the disk is full
-// from one of the writes on. check gets every outcome, opened anew, and whether work was without
-// error.
+// atEachWrite injects a fault at each durable write of work, using copies of a store's files. The
+// first run counts the writes and saves the files that a crash before each write would leave. In
+// each further run, the disk is full from one of the writes onwards. Every resulting store is
+// reopened and passed to check, along with whether work succeeded.
 func atEachWrite(
 	t *testing.T, from string, work func(*Store) error, check func(s *Store, done bool),
 ) (writes int) {

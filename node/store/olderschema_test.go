@@ -10,8 +10,8 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// grow gives a store the grown schema and three rows with new values. The last one does not fit the
-// older schema, because its income, which is required, is out of range.
+// grow gives a store the extended schema and three rows with new values. The last row does not fit
+// the older schema, because its income, which is required, is out of range.
 func grow(t testing.TB, s *Store) {
 	t.Helper()
 	if err := s.SetSchema(nodetest.GrownSchema(t)); err != nil {

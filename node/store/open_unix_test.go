@@ -14,8 +14,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// A child process has its parent's files from its fork until its exec. In virtual time no wait for
-// a lock outlasts that.
+// A child process shares its parent's open files, and their locks, between fork and exec. In
+// virtual time, waiting for the lock would time out before the child releases it.
 func TestOpenBesideStartingPrograms(t *testing.T) {
 	var done atomic.Bool
 	var wg sync.WaitGroup

@@ -14,7 +14,8 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// Random baskets, corrections and restarts give the rows of a list that is changed likewise.
+// Random baskets, corrections and restarts must give the same rows as a simple list to which the
+// same changes are applied.
 func TestOutcomesAgainstAList(t *testing.T) {
 	schema := (&samples.Purchases{Items: make([]string, 5)}).Schema(1)
 	schema.LabelColumn().Categories = nil
@@ -31,7 +32,7 @@ func TestOutcomesAgainstAList(t *testing.T) {
 		}
 		for range 1 + rng.IntN(3) {
 			item := float64(1 + rng.IntN(5))
-			// later items have another time, which must not be stored
+			// Later items have a different time, which must not be stored.
 			at := float64(min(len(baskets[customer]), 1))
 			o.Rows = append(o.Rows, schemas.Row{float64(customer), at, item, 0})
 			if !slices.Contains(want, item) {
@@ -59,13 +60,14 @@ func TestOutcomesAgainstAList(t *testing.T) {
 	}
 }
 
-// A backup reads in pieces, between which a basket may shrink. It has the basket as it was.
+// A backup reads the store in pieces, and a basket may shrink between two of them. The backup must
+// contain the original basket.
 func TestBasketShrinksBetweenTwoPieces(t *testing.T) {
 	schema := (&samples.Purchases{Items: make([]string, 5)}).Schema(1)
 	schema.LabelColumn().Categories = nil
 	s := openTestStore(t, t.TempDir())
 	must(t, s.SetSchema(schema))
-	const feedbackBlock = 256 // rows
+	const feedbackBlock = 256 // rows per block
 	var baskets []Outcome
 	for i := range feedbackBlock {
 		baskets = append(baskets, Outcome{ID: fmt.Sprint(i),

@@ -12,8 +12,8 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// visits returns a file with the rows from and up to some numbers, which have so many different
-// values. Row n is customer n%50's.
+// visits returns a file with the rows numbered in [from, to), and at most the given number of
+// distinct values. Row n belongs to customer n%50.
 func visits(from, to, values int) string {
 	text := "who,n,y\n"
 	for n := from; n < to; n++ {
@@ -22,7 +22,7 @@ func visits(from, to, values int) string {
 	return text
 }
 
-// lateOwner imports a file into a table that then gains its owner column.
+// lateOwner imports a file into a table and then adds the table's owner column.
 func lateOwner(t *testing.T, file string) (*forgetful, *Store, func(file string) Imported) {
 	f := newForgetful(t)
 	schema := nodetest.ParseSchema(t, `{"name":"v","unit":"row","label":"y","ignore":["who"],
@@ -74,7 +74,8 @@ func TestALaterExportGivesRowsTheirOwners(t *testing.T) {
 	if got := add(visits(5000, 5100, 1e7)); got.Named != 0 || got.Added != 100 {
 		t.Errorf("other rows: %s", got)
 	}
-	got := add(strings.Replace(visits(100, 3000, 1e7), "u3,", ",", 1)) // one is a guest's
+	// one row now belongs to a guest
+	got := add(strings.Replace(visits(100, 3000, 1e7), "u3,", ",", 1))
 	if got.Named != 1900 || got.Added != 1000 || got.Import.Rows != 1000 || got.Overlap != "" {
 		t.Errorf("%s; %+v", got, got)
 	}
@@ -95,7 +96,8 @@ func TestRowsThatAreEqualByChanceGainNoOwners(t *testing.T) {
 	}
 }
 
-// The erasure could not find the customer's rows, so the import that names them destroys them.
+// The erasure could not find the customer's rows, so they are destroyed when a later import
+// identifies their owner.
 func TestOwnersComeAfterAnErasure(t *testing.T) {
 	for _, values := range []int{3, 1e7} {
 		file := visits(0, 400, values)
@@ -137,7 +139,7 @@ func TestGapsAreTheSameForEveryCustomer(t *testing.T) {
 	_, err := s.Delete(FeedbackID)
 	f.ok(err)
 	gaps("")
-	two := *s.Schema() // 77 may be the payer of an earlier row
+	two := *s.Schema() // customer 77 may be the payer of an earlier row
 	two.Columns = append(slices.Clip(two.Columns), schemas.Column{Name: "payer", Owner: true})
 	two.Complete()
 	f.ok(s.SetSchema(&two))

@@ -19,9 +19,9 @@ func imageSchema(side int, more ...schemas.Column) *schemas.Schema {
 	return s
 }
 
-// Images take a byte a value, and survive a schema that grows, and a backup.
+// Images take one byte per value, and survive schema growth and a backup.
 func TestImagesAreStoredAsBytes(t *testing.T) {
-	for _, side := range []int{41, 224} { // several rows in a block, and one
+	for _, side := range []int{41, 224} { // several rows per block, and one row per block
 		schema, s := imageSchema(side), openTestStore(t, t.TempDir())
 		must(t, s.SetSchema(schema))
 		size, text := imagefile.SizeOf(schema.Image), strings.Builder{}

@@ -26,14 +26,14 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// orders makes the table of orders.
+// orders creates the table of orders.
 func (f *forgetful) orders(more ...schemas.Column) *Store {
 	s, err := f.SetSchema("", ordersSchema(more...))
 	f.ok(err)
 	return s
 }
 
-// repaired repairs all tables, after a dry run that must say the same.
+// repaired repairs all tables, after a dry run that must report the same results.
 func (f *forgetful) repaired() []Repair {
 	f.t.Helper()
 	dry, err := f.Repair(f.t.Context(), "", true)
@@ -55,7 +55,8 @@ func lostRows(all []Repair) (n int) {
 	return n
 }
 
-// wantAmong checks that all stored orders are as they were, and that so many are gone.
+// wantAmong checks that the stored orders are unchanged, except that the given number of them are
+// gone.
 func wantAmong(t *testing.T, s *Store, before map[int]storedOrder, gone int) {
 	t.Helper()
 	now := ordersIn(t, s)
@@ -130,7 +131,7 @@ func TestRepairOfImagesAndTexts(t *testing.T) {
 		importCSV(t, s, Train, file)
 		before, err := s.Rows(Train)
 		f.ok(err)
-		flipBlock(t, s, len(s.db().State().Blocks)-1) // it has one row
+		flipBlock(t, s, len(s.db().State().Blocks)-1) // the last block has one row
 		if all := f.repaired(); lostRows(all) != 1 {
 			t.Errorf("%+v", all)
 		}
@@ -142,7 +143,7 @@ func TestRepairOfImagesAndTexts(t *testing.T) {
 	}
 }
 
-// Damage holds an erasure up. The repair finishes it, and the customer stays out.
+// Damage blocks an erasure. The repair finishes the erasure, and the customer's rows stay blocked.
 func TestRepairFinishesAnErasure(t *testing.T) {
 	f := newForgetful(t)
 	f.table("a", hashedOwner)
@@ -158,7 +159,7 @@ func TestRepairFinishesAnErasure(t *testing.T) {
 	f.want("a", "1 3")
 }
 
-// spoil changes the sealed bytes of the values whose names end alike.
+// spoil corrupts the sealed bytes of the values whose names end with suffix.
 func spoil(t *testing.T, s *Store, suffix string, how func([]byte)) {
 	t.Helper()
 	for _, name := range s.db().State().ValueNames("") {
@@ -168,8 +169,8 @@ func spoil(t *testing.T, s *Store, suffix string, how func([]byte)) {
 	}
 }
 
-// No key gets a second first day. Only where the index has forgotten keys without rows do new keys
-// get none.
+// A repair never gives a key a second first-seen day. New keys get no first-seen day only if the
+// index has lost keys whose rows were deleted.
 func TestRepairKeepsTheDaysOfKeys(t *testing.T) {
 	tier.Long.Require(t)
 	flip, wipe := func(b []byte) { b[30] ^= 8 }, func(b []byte) { clear(b) }
@@ -231,7 +232,7 @@ func busyShop(t *testing.T, imports int) (dir string, box *seal.Box, all map[int
 	return copyFiles(t, f.dir), box, ordersIn(t, s)
 }
 
-// damagedCopy opens a copy of a directory in which one file was changed.
+// damagedCopy opens a copy of a directory in which one file has been corrupted.
 func damagedCopy(
 	t *testing.T, dir string, box *seal.Box, file string, how func([]byte),
 ) *forgetful {
@@ -259,8 +260,8 @@ const (
 func pageKind(page []byte) uint16 { return binary.NativeEndian.Uint16(page[8:]) }
 func pageCount(page []byte) int   { return int(binary.NativeEndian.Uint16(page[10:])) }
 
-// usedPages returns a store's file, and where its pages in use start. They are in the order of the
-// tree, because bbolt numbers them at random. The last one lists the free pages.
+// usedPages returns a store's file and the offsets of its pages in use. The offsets are in tree
+// order, because bbolt's page numbers are not deterministic. The last page is the freelist.
 func usedPages(t *testing.T, dir string) (file []byte, starts []int) {
 	file, err := os.ReadFile(filepath.Join(dir, FileName))
 	must(t, err)
@@ -289,7 +290,8 @@ func usedPages(t *testing.T, dir string) (file []byte, starts []int) {
 	return file, append(starts, u64(meta+32)*size)
 }
 
-// usedByte draws a byte of a page that holds something. Every other one is among the elements.
+// usedByte returns the offset of a random used byte of a page. Half of the draws are limited to the
+// page's headers.
 func usedByte(rng *randv2.Rand, page []byte) int {
 	used := pageHeader + metaBytes
 	if kind := pageKind(page); kind == leafPage || kind == branchPage {
@@ -301,12 +303,12 @@ func usedByte(rng *randv2.Rand, page []byte) int {
 	return int(rng.Float64() * float64(used))
 }
 
-// Wherever a bit flips, the repair loses at most one block, counts it, and forgets no key.
+// Wherever a bit flips, the repair loses at most one block, reports that loss, and keeps all keys.
 func TestRepairOfAnyFlippedBit(t *testing.T) {
 	tier.Long.Require(t)
 	seed := 3 + testseed.Of(t)
 	rng := randv2.New(randv2.NewPCG(seed, 0))
-	// with buckets inside their parent, and with branch pages
+	// One import gives inline buckets, and twelve give branch pages.
 	for _, imports := range []int{1, 12} {
 		dir, box, before := busyShop(t, imports)
 		sound, starts := usedPages(t, dir)
@@ -347,8 +349,9 @@ func TestRepairOfAnyFlippedBit(t *testing.T) {
 	}
 }
 
-// A running node has the directory in memory, and loses nothing with it. A stopped one loses the
-// block of a lost entry, and only the name of a lost record.
+// A running node has the block directory in memory, so it loses nothing if the copy on disk is
+// damaged. A stopped node loses the block of each lost entry, but only the name of a lost import
+// record.
 func TestRepairOfALostDirectory(t *testing.T) {
 	for running, lost := range map[bool]int{true: 0, false: engine.MaxBlockRows} {
 		f := newForgetful(t)

@@ -20,7 +20,7 @@ func TestScrubFindsDamagedPages(t *testing.T) {
 	defer f.Close()
 	_, starts := usedPages(t, filepath.Dir(s.db().Path()))
 	if _, err := f.WriteAt([]byte{0x77}, int64(starts[len(starts)-1])+8); err != nil {
-		// the kind of the page that lists free pages
+		// The write corrupts the type field of the freelist page.
 		t.Fatal(err)
 	}
 	if err := s.Scrub(t.Context()); err != nil ||

@@ -20,7 +20,7 @@ func TestAFirstImportMovesAnswersOnlyIfAsked(t *testing.T) {
 		{release: tokyo, flag: tokyo, want: tokyo},
 		{release: tokyo, flag: berlin, want: berlin},
 		{release: tokyo, schema: berlin, want: berlin},
-		{}, // as releases were before there were zones
+		{}, // like releases from before time zones were supported
 		{flag: "UTC"},
 		{flag: berlin, want: berlin},
 		{schema: berlin, want: berlin},
@@ -78,7 +78,8 @@ func TestAZoneThatAFileHasNotedMovesNoAnswers(t *testing.T) {
 	}
 }
 
-// The file has 23:00 in UTC, and notes Tokyo. A request would write 08:00+09:00.
+// The file stores 23:00 UTC with the time zone Tokyo. A request would write that time as
+// 08:00+09:00.
 func TestATableWithoutAZoneTakesParquetHoursAsWritten(t *testing.T) {
 	t.Parallel()
 	file, err := os.ReadFile("../../internal/data/readers/testdata/typed/zone-order.parquet")
@@ -119,7 +120,7 @@ func TestTheFirstFileSaysThatAnswersMoveAlsoAfterOtherRows(t *testing.T) {
 	}
 }
 
-// A nightly command gives its schema file again, also after all rows have expired.
+// A nightly command passes the same schema file each time, even after all rows have expired.
 func TestASchemaWithoutAZoneKeepsThatOfAnEmptyTable(t *testing.T) {
 	t.Parallel()
 	s := openTestStore(t, t.TempDir())

@@ -11,7 +11,7 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// firstDraft returns the schema of a growing shop, after some edits of its text.
+// firstDraft returns a shop's growing schema, with the given edits applied to its text.
 func firstDraft(t *testing.T, edits ...string) *schemas.Schema {
 	t.Helper()
 	return nodetest.ParseSchema(t, strings.NewReplacer(edits...).Replace(
@@ -21,7 +21,7 @@ func firstDraft(t *testing.T, edits ...string) *schemas.Schema {
 			`{"name":"y","kind":"boolean"}]}`))
 }
 
-// Edits of firstDraft.
+// Edits for firstDraft.
 var (
 	withCoupon = []string{`{"name":"pay"`, `{"name":"coupon","kind":"boolean"},{"name":"pay"`}
 	withOwner  = []string{`"ignore":["who"],"columns":[`,
@@ -57,7 +57,7 @@ func TestFirstDraftNeverShrinksItsTable(t *testing.T) {
 	if got := string(s.Schema().Encode()); got != grown || s.Revision() != revision {
 		t.Errorf("the table had\n%s\nand has\n%s", grown, got)
 	}
-	for range 2 { // also once the table is strict
+	for range 2 { // the second time, the table is already strict
 		f.ok(s.SetSchema(firstDraft(t, strict...)))
 	}
 	if got := string(s.Schema().Encode()); got != strings.Replace(grown, `,"grow":true`, "", 1) {
@@ -69,7 +69,8 @@ func TestFirstDraftNeverShrinksItsTable(t *testing.T) {
 
 func TestJobsSchemaDecidesWhatAGrownRowMeans(t *testing.T) {
 	job := firstDraft(t, `["card","cash"]`, `["gift card","Gift Card","cash"]`, "1000", "100")
-	for _, first := range []string{"Gift Card", "gift card", "GIFT  CARD"} { // the table keeps it
+	// the table keeps the first spelling
+	for _, first := range []string{"Gift Card", "gift card", "GIFT  CARD"} {
 		s, _ := newForgetful(t).shop(firstDraft(t),
 			"n,pay,y\n5000,"+first+",1\n-1,Gift Card,0\n,card,0\n7,Cash,1\n")
 		wantRowsAs(t, s, job, "[[100 0 1] [0 0 0] [NaN NaN 0] [7 2 1]]")
@@ -131,7 +132,7 @@ func TestTableGainsAnOptionalColumn(t *testing.T) {
 			newer := firstDraft(t, slices.Concat(strict, c.after, withCoupon)...)
 			f.ok(s.SetSchema(newer))
 
-			lock, unlock := nodetest.LockPair(t) // a restore forgets the shapes of blocks
+			lock, unlock := nodetest.LockPair(t) // a restore does not preserve the blocks' original columns
 			var saved bytes.Buffer
 			f.ok(s.Backup(t.Context(), &saved, lock, nil))
 			f = newForgetful(t)
@@ -187,7 +188,7 @@ func TestSchemaToShareFollowsTheDraftsRules(t *testing.T) {
 		}
 	}
 	want("[card cash voucher kind 0 kind 1 kind 2 kind 3]")
-	// a person's choice
+	// A category that a person added to the schema is shared.
 	f.ok(s.SetSchema(firstDraft(t, append(withOwner, `"cash"`, `"Barter"`)...)))
 	want("[card cash barter voucher kind 0 kind 1 kind 2 kind 3]")
 }

@@ -21,7 +21,8 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// sheet has visits of these ids: on 05/04/2026, and from 50 on on 04/04/2026.
+// sheet holds visits with the given ids. They are dated 05/04/2026, or 04/04/2026 for ids of 50 and
+// above.
 type sheet struct {
 	name string
 	ids  []int
@@ -88,7 +89,7 @@ func (s *sheetTable) try(name string) (Imported, error) {
 	return s.Import(s.t.Context(), file, src)
 }
 
-// want imports a sheet, and checks the number of stored rows and what the import says.
+// want imports a sheet, and checks the number of stored rows and the import's message.
 func (s *sheetTable) want(name string, rows int, says string) Imported {
 	s.t.Helper()
 	done, err := s.try(name)
@@ -107,7 +108,8 @@ func (s *sheetTable) stored() int {
 	return len(rows)
 }
 
-// forgetSheets makes the imports those of a release that noted neither sheet nor settings.
+// forgetSheets makes the imports look like those of an earlier version, which recorded neither the
+// sheet nor the format options.
 func (s *sheetTable) forgetSheets() {
 	tx, err := s.table.Edit(s.t.Context())
 	must(s.t, err)
@@ -130,8 +132,8 @@ func (s *sheetTable) deleteAsTold(err error) {
 	must(s.t, err)
 }
 
-// After each import the table has the rows of the sheets so far, each once. Only the import of an
-// earlier release may cause a refusal, whose cure is then followed.
+// After each import the table has the rows of all sheets so far, each once. Only an import made by
+// an earlier version may cause a rejection, and the test then applies the suggested fix.
 func TestEachSheetOfAWorkbookIsImportedOnce(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -217,7 +219,7 @@ func TestAKnownWorkbookIsOpenedToFindItsSheet(t *testing.T) {
 	nodetest.WantError(t, err, `no sheet "d"`)
 
 	must(t, s.SetDialect(t.Context(), dialects.Dialect{}))
-	s.src.CSV = readers.CSV{} // now its dates cannot be read
+	s.src.CSV = readers.CSV{} // now the sheet's dates cannot be parsed
 	s.want("a", 4, "already")
 	if _, err := s.try("b"); !errors.Is(err, schemas.ErrDates) {
 		t.Errorf("a new sheet that cannot be read: %v", err)
@@ -304,7 +306,8 @@ func TestASheetThatIsCorrectedDoesNotCountTwice(t *testing.T) {
 	}
 }
 
-// Day and month of 4 April can be swapped, so two readings of a sheet have those rows in common.
+// 4 April reads the same with day and month swapped, so both interpretations of a sheet have those
+// rows in common.
 func TestASheetThatMatchesInPartDoesNotCountTwice(t *testing.T) {
 	t.Parallel()
 	month := []int{1, 2, 3}
@@ -328,7 +331,7 @@ func TestASheetThatMatchesInPartDoesNotCountTwice(t *testing.T) {
 	s.deleteAsTold(err)
 	s.want("a", 43, "43 rows added")
 
-	s = start(true) // the same command as then
+	s = start(true) // repeat the command of the original import
 	s.src.CSV = readers.CSV{}
 	if done := s.want("", 43, "already"); done.Skipped.Warnings != nil {
 		t.Errorf("no row differs: %q", done.Skipped.Warnings)
@@ -411,7 +414,7 @@ func TestSharedRowsGetTheirOwners(t *testing.T) {
 	s.want("all", 5, "already")
 }
 
-// visitTable returns a table that grows, with a time and these keys.
+// visitTable returns a table with a growing schema, a time column and the given key columns.
 func visitTable(t *testing.T, keys ...string) *Store {
 	t.Helper()
 	schema := &schemas.Schema{Name: "visits", Unit: "row", Label: "y", Grow: true,

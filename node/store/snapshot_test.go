@@ -47,7 +47,7 @@ func BenchmarkOpen(b *testing.B) {
 	heap := func() float64 {
 		var m runtime.MemStats
 		runtime.GC()
-		runtime.GC() // the second empties the pools
+		runtime.GC() // the second collection empties the pools
 		runtime.ReadMemStats(&m)
 		return float64(m.HeapAlloc)
 	}

@@ -27,7 +27,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// openIn opens the store in a directory with the data key there.
+// openIn opens the store in a directory, using that directory's data key.
 func openIn(dir string) (*Store, error) {
 	box, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
 	if err != nil {
@@ -66,7 +66,7 @@ func importCSV(t testing.TB, s *Store, part Part, csv string) {
 	}
 }
 
-// importAs imports into one part and returns the number of new rows.
+// importAs imports a file into one split and returns the number of new rows.
 func importAs(t testing.TB, s *Store, part Part, csv, name string) (int, error) {
 	t.Helper()
 	done, err := s.Import(t.Context(), strings.NewReader(csv), Source{Name: name, Part: part})
@@ -87,7 +87,7 @@ func TestStoreKeepsRows(t *testing.T) {
 	s := toyStore(t, dir, 0)
 	csv := "y,colour,age,note,income,member\ntrue,blue,,a note,12.25,0\nno,,99,,0,\n"
 	for _, part := range Parts() {
-		csv += "\n" // the same file again would be left alone
+		csv += "\n" // an identical file would be skipped
 		if n, err := importAs(t, s, part, csv, "a.csv"); n != 2 || err != nil {
 			t.Fatalf("import: %d, %v", n, err)
 		}
@@ -114,7 +114,7 @@ func TestStoreKeepsRows(t *testing.T) {
 	}
 }
 
-// A bad row anywhere leaves nothing behind. The error names file, line and column.
+// A bad row anywhere in a file aborts the whole import. The error names the file, line and column.
 func TestImportIsAllOrNothing(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 4)
 	many := nodetest.CSV(3000)
@@ -158,7 +158,7 @@ func TestImportIsAllOrNothing(t *testing.T) {
 			wantCount(t, s, Train, 4)
 		})
 	}
-	importCSV(t, s, Train, nodetest.CSV(2)) // what failed left no gap
+	importCSV(t, s, Train, nodetest.CSV(2)) // the failed imports left no gap
 	wantCount(t, s, Train, 6)
 }
 
@@ -236,7 +236,7 @@ func TestStoreTakesOneSchema(t *testing.T) {
 		t.Errorf("the same schema again: %v", err)
 	}
 	broken := nodetest.Schema(t)
-	broken.Columns[0].Min = math.NaN() // does not even encode
+	broken.Columns[0].Min = math.NaN() // this schema cannot even be encoded
 	nodetest.WantError(t, s.SetSchema(broken), "column age", "not finite")
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
@@ -256,7 +256,7 @@ func TestSchemaOfStoreIsItsOwn(t *testing.T) {
 	importCSV(t, s, Train, nodetest.Header+"77,1,red,1,1\n")
 }
 
-// If several goroutines set a schema, one wins, and the file has the same one.
+// If several goroutines set a schema, one of them wins, and the file stores that schema.
 func TestSchemaIsSetByOne(t *testing.T) {
 	dir := t.TempDir()
 	s := openTestStore(t, dir)
@@ -280,7 +280,7 @@ func TestSchemaIsSetByOne(t *testing.T) {
 	}
 }
 
-// The schema can change while there are no rows and no imports under way.
+// The schema can change while there are no rows and no imports in progress.
 func TestEmptyStoreTakesAnotherSchema(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 3)
 	other := nodetest.Schema(t)
@@ -322,7 +322,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// raw changes the file of a closed store.
+// raw modifies the bbolt file of a closed store directly.
 func raw(t *testing.T, dir string, f func(btx *bbolt.Tx) error) {
 	t.Helper()
 	db, err := bbolt.Open(filepath.Join(dir, "store.db"), 0o600, nil)
@@ -413,9 +413,9 @@ func TestStoreWhereNothingCanBeWritten(t *testing.T) {
 	nodetest.WantError(t, err, "store.db", "it is not a file")
 }
 
-// If any bits flip, the store returns an error, or the right rows and accepts new ones. It never
-// crashes, hangs or returns wrong rows. A flip in a meta page undoes the last import, as after an
-// incomplete write.
+// If any bits flip, the store either returns an error, or returns the right rows and accepts new
+// ones. It never crashes, hangs or returns wrong rows. A flip in a meta page undoes the last
+// import, as after an incomplete write.
 func TestFlippedBitsNeverPassSilently(t *testing.T) {
 	tier.Long.Require(t)
 	dir := t.TempDir()
@@ -455,7 +455,7 @@ func TestFlippedBitsNeverPassSilently(t *testing.T) {
 		}
 	}
 	for page := 0; page < len(whole); page += 4096 {
-		for at := range 96 { // headers, metas, first elements, the list of free pages
+		for at := range 96 { // covers page headers, meta pages, first elements and the freelist
 			if rng.IntN(24) == 0 || at < 16 && rng.IntN(4) == 0 {
 				try(page+at, 1<<rng.IntN(8))
 			}
@@ -516,7 +516,7 @@ func TestStoreWhoseFileShrinks(t *testing.T) {
 	}
 }
 
-// A second process in the same directory gets an error at once.
+// A second process in the same directory gets an error immediately.
 func TestSecondProcessIsTurnedAway(t *testing.T) {
 	tier.Long.Require(t)
 	dir := os.Getenv("CHOIR_TEST_STORE")

@@ -34,7 +34,7 @@ func (s *shop) restore(table string, b backup) error {
 	return err
 }
 
-// edited returns a backup with another plaintext.
+// edited returns a copy of a backup with its plaintext modified by edit.
 func (s *shop) edited(b backup, edit func(plain []byte) []byte) backup {
 	r, err := seal.OpenStream(bytes.NewReader(b.file), b.unlock)
 	s.ok(err)
@@ -75,7 +75,7 @@ func TestABackupHoldsAllTables(t *testing.T) {
 	s.want("b 2, c 3")
 }
 
-// A program that knows one store reads the backup of a node with one table.
+// A version that supports only one table can read the backup of a node with one table.
 func TestABackupOfOneTableIsThatOfItsStore(t *testing.T) {
 	b := newShop(t, "a").backup("")
 	imports, err := storetest.Open(t, t.TempDir()).Restore(t.Context(), bytes.NewReader(b.file),
@@ -107,7 +107,7 @@ func TestADamagedBackupRestoresNoTable(t *testing.T) {
 			if err := s.restore(table, s.edited(all, c.edit)); table == "" || err != nil {
 				nodetest.WantError(t, err, c.want)
 				s.want("a 0")
-			} else if c.want != "table x: the backup is damaged" { // a is whole there
+			} else if c.want != "table x: the backup is damaged" { // in that case table a is intact
 				t.Errorf("one table is restored, want %q", c.want)
 			} else {
 				_, err := s.Main().Delete(s.Main().List()[0].ID)
@@ -157,7 +157,7 @@ func TestAKilledRestoreLeavesAllTablesOrNone(t *testing.T) {
 	if staged != 2 {
 		t.Errorf("no crash came after the first table: %d", staged)
 	}
-	// killed before it removed the empty table
+	// Simulate a kill before the empty table was removed.
 	s.Tables = storetest.Tables(t, s.copyTo(before))
 	s.want("a 1, b 12000")
 }

@@ -24,7 +24,7 @@ type shop struct {
 	dir string
 }
 
-// newShop makes a table for each name, with one row more than the table before.
+// newShop creates a table for each name, each with one more row than the previous table.
 func newShop(t *testing.T, names ...string) *shop {
 	s := &shop{t: t, dir: t.TempDir()}
 	s.Tables = storetest.Tables(t, s.dir)
@@ -60,7 +60,7 @@ func (s *shop) restart(meanwhile func()) {
 	s.Tables = storetest.Tables(s.t, s.dir)
 }
 
-// want checks the tables, such as "a 1, b damaged".
+// want checks the tables against a summary such as "a 1, b damaged".
 func (s *shop) want(want string) {
 	s.t.Helper()
 	var got []string
@@ -83,7 +83,7 @@ func (s *shop) want(want string) {
 	}
 }
 
-// dirs returns the directories below tables that match a pattern.
+// dirs returns the subdirectories of the tables directory that match a pattern.
 func (s *shop) dirs(pattern string) []string {
 	found, err := filepath.Glob(filepath.Join(s.dir, store.TablesDir, pattern+".????????"))
 	s.ok(err)
@@ -121,7 +121,8 @@ func TestTablesAreFoundByName(t *testing.T) {
 	wantIs(t, err, store.ErrNoTable, `"trips"`, "loans, visits")
 }
 
-// Tomorrow's draft has the name of tomorrow's file, and may ignore other columns.
+// A schema drafted from the next day's file is named after that file, and may ignore different
+// columns.
 func TestADraftStartsNoSecondTable(t *testing.T) {
 	s := newShop(t, "monday")
 	draft := named(t, "tuesday")
@@ -140,7 +141,8 @@ func TestADraftStartsNoSecondTable(t *testing.T) {
 	s.want("monday 1, other 0, tuesday 0")
 }
 
-// Scripts for a store with one schema delete all imports, set another schema, and name no table.
+// Scripts written for a single-table store delete all imports and set a new schema without naming a
+// table.
 func TestALaterSchemaFollowsEmptyOnes(t *testing.T) {
 	s := newShop(t)
 	for _, name := range []string{"a", "c", "b"} {
@@ -200,7 +202,7 @@ func TestDropDestroysOneTable(t *testing.T) {
 	wantIs(t, err, store.ErrHoldsRows)
 }
 
-// The process may die after each step of making or dropping a table.
+// The process may die after any step of creating or dropping a table.
 func TestInterruptedWorkOnTables(t *testing.T) {
 	s := newShop(t, "a", "b", "c", "d", "e")
 	s.restart(func() {

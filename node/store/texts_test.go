@@ -22,7 +22,7 @@ const (
 	withEncoder = `"encoder":"tiny"`
 )
 
-// textSchema has the columns of forgetful.schema, with a text as n.
+// textSchema returns the columns of forgetful.schema, with n as a text column.
 func textSchema(t testing.TB, text, who string) *schemas.Schema {
 	return nodetest.ParseSchema(t, `{"name":"a","unit":"row","label":"y",
 		"columns":[{"name":"who","kind":"id",`+who+`},{"name":"at","kind":"time"},
@@ -169,7 +169,7 @@ func TestALongerExportGivesHashedRowsTheirTexts(t *testing.T) {
 var toyEncoding = vectorcache.Encoding{Column: "n", Encoder: "tiny",
 	Digest: strings.Repeat("ab", 32), Dim: 40}
 
-// toyVector spells its text.
+// toyVector returns a fake vector whose bytes contain its text.
 func toyVector(text string) vectorcache.Block {
 	rounded := make(textvalue.Rounded, textvalue.RoundedLen(toyEncoding.Dim))
 	copy(rounded, text+"\n")
@@ -191,7 +191,7 @@ func cache(t *testing.T, s *Store, texts string) {
 	}
 }
 
-// wantVectors checks all vectors that the directory leads to.
+// wantVectors checks all cached vectors that the block directory refers to.
 func wantVectors(t *testing.T, s *Store, texts string, want vectorcache.Progress) {
 	t.Helper()
 	var got []string
@@ -234,7 +234,7 @@ func TestVectorsGoWithTheirRows(t *testing.T) {
 	f.run(11)
 	wantVectors(t, s, "deleted long replaced stays", vectorcache.Progress{Rows: 4, Cut: 1})
 
-	f.add("a", "4@0=other") // any later destruction takes what this has replaced
+	f.add("a", "4@0=other") // the next deletion also removes the replaced row's vector
 	_, err := s.Delete(deleted)
 	must(t, err)
 	wantVectors(t, s, "long stays", vectorcache.Progress{Rows: 3, Left: 3})
@@ -274,8 +274,8 @@ func TestDamagedVectorsStopNothing(t *testing.T) {
 	}
 }
 
-// A new file has two rows that equal hashed ones by chance. Beside a small import that looks like
-// an overlap.
+// Two rows of a new file happen to equal stored rows with hashed texts. If the earlier import is
+// small, this looks like an overlap.
 func TestChanceDuplicatesOfHashedRowsAreNotLostInSilence(t *testing.T) {
 	rows := func(from, to int, word string) (all string) {
 		for i := from; i < to; i++ {

@@ -16,7 +16,7 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// commitEdit runs f in a change, and commits it.
+// commitEdit runs f in a transaction and commits it.
 func commitEdit(t testing.TB, s *Store, f func(tx *table.Tx) error) error {
 	t.Helper()
 	tx, err := s.table.Edit(t.Context())
@@ -28,7 +28,7 @@ func commitEdit(t testing.TB, s *Store, f func(tx *table.Tx) error) error {
 	return tx.Commit()
 }
 
-// editBlocks reads each block and stores it by store after edit.
+// editBlocks reads each block, and passes its rows to edit and then to store.
 func editBlocks(tx *table.Tx, edit func(*engine.Rows), store func(*engine.Rows) error) error {
 	var rows engine.Rows
 	for _, b := range tx.Blocks() {
@@ -50,7 +50,7 @@ func dropRows(tx *table.Tx, match func(schemas.Row, *Meta) bool) error {
 	}, tx.Rewrite)
 }
 
-// appendRows adds n rows of the toy schema to an open import. Their incomes count from first.
+// appendRows adds n rows of the toy schema to an open import. Their incomes count up from first.
 func appendRows(tx *table.Tx, name string, first, n int) error {
 	to, err := tx.OpenImport(name, DefaultShares())
 	for i := first; i < first+n && err == nil; i++ {
@@ -60,7 +60,7 @@ func appendRows(tx *table.Tx, name string, first, n int) error {
 	return err
 }
 
-// listed is a row of the toy schema in a list that stands for a store.
+// listed is a row of the toy schema in listModel.
 type listed struct {
 	income, age float64
 	meta        Meta
@@ -87,7 +87,7 @@ func listOf(t *testing.T, sn *Snapshot) (list []listed) {
 	return list
 }
 
-// listModel is what a store should hold after random changes.
+// listModel is a reference model of what a store should hold after random changes.
 type listModel struct {
 	imports [2][]listed
 	values  map[string][]byte
@@ -112,7 +112,7 @@ func (m *listModel) each(f func(*listed)) {
 	}
 }
 
-// step does one random thing to a change and to the model.
+// step applies one random operation to both a transaction and the reference model.
 func (m *listModel) step(tx *table.Tx, rng *rand.Rand) error {
 	from, every := rng.IntN(m.next+1), 1+rng.IntN(3)
 	hit := func(income float64) bool {
@@ -166,8 +166,9 @@ func (m *listModel) step(tx *table.Tx, rng *rand.Rand) error {
 	return appendRows(tx, fmt.Sprint(k), m.next-n, n)
 }
 
-// Random appends, rewrites, marks and values, with aborts, restarts and restores between them, give
-// the rows of a list that is changed likewise. A snapshot keeps its rows or says that it has ended.
+// Random appends, rewrites, marks and values, with aborts, restarts and restores between them, must
+// give the same rows as the reference model. A snapshot either keeps its rows or reports that it
+// has been invalidated.
 func TestChangesAgainstAList(t *testing.T) {
 	tier.Long.Require(t)
 	const seed = 3
@@ -222,8 +223,8 @@ func TestChangesAgainstAList(t *testing.T) {
 	}
 }
 
-// Rows that were stored before a schema gained a key and an owner lack them, also after a rewrite
-// and a restore.
+// Rows that were stored before a schema gained key and owner columns have no values for them, even
+// after a rewrite and a restore.
 func TestOlderBlocksAreWidened(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 2)
 	grown := nodetest.Schema(t)

@@ -9,7 +9,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// keyByN makes column n the key of a table of forgetful.
+// keyByN makes column n the key of the named table.
 func (f *forgetful) keyByN(table string) {
 	keyed := *f.named(table).Schema()
 	keyed.Columns = slices.Clone(keyed.Columns)
@@ -85,7 +85,7 @@ func TestNumberedOwnerIsFoundAsFilesSpellIt(t *testing.T) {
 	f.add("hashed", export)
 	f.add("numbered", export)
 	f.erase("0077")
-	f.want("hashed", "2 3") // there 77 is somebody else
+	f.want("hashed", "2 3") // with hashed ids, 77 and 0077 are different customers
 	f.want("numbered", "3")
 	if got := f.add("numbered", "0077@-3=1"); got.Blocked != 1 {
 		t.Errorf("the old export: %s", got)

@@ -31,7 +31,7 @@ func manyOrders(from, to int) io.Reader {
 	return r
 }
 
-// watchHeap returns a function that reports the largest live heap since then.
+// watchHeap starts sampling the heap, and returns a function that reports the peak live heap.
 func watchHeap(b *testing.B) (report func()) {
 	var limit atomic.Uint64
 	ticks, stop := time.NewTicker(20*time.Millisecond), make(chan struct{})

@@ -18,8 +18,8 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// ordersSchema has an order's number as a feature too, so that tests can tell rows. It ignores id
-// and customer, unless they are among the further columns.
+// ordersSchema returns a schema that includes an order's number as a feature, so that tests can
+// identify rows. It ignores id and customer, unless they are among the extra columns.
 func ordersSchema(more ...schemas.Column) *schemas.Schema {
 	s := &schemas.Schema{Name: "orders", Unit: "order", Label: "paid", Columns: append(more,
 		schemas.Column{Name: "n", Kind: schemas.Numeric, Max: 1e9},
@@ -45,7 +45,7 @@ func ordersStore(t testing.TB, more ...schemas.Column) *Store {
 	return s
 }
 
-// orderLines returns a file with the orders of these numbers and totals.
+// orderLines returns a file of orders with the given numbers and totals.
 func orderLines(numbers []int, total func(n int) int) string {
 	b := []byte("id,customer,n,total,paid\n")
 	for _, n := range numbers {
@@ -61,7 +61,7 @@ func numbersFrom(from, to int) (numbers []int) {
 	return numbers
 }
 
-// ordersFrom returns a file with the orders from one number up to another.
+// ordersFrom returns a file with the orders numbered in [from, to).
 func ordersFrom(from, to int) string {
 	return orderLines(numbersFrom(from, to), func(n int) int { return n % 900 })
 }
@@ -83,14 +83,14 @@ func wantImported(t *testing.T, got Imported, added, replaced, unchanged, recogn
 	}
 }
 
-// storedOrder is what the store has of an order.
+// storedOrder holds the stored fields of an order.
 type storedOrder struct {
 	total int
 	part  Part
 	first int64
 }
 
-// ordersIn returns the stored orders by number. None may be there twice.
+// ordersIn returns the stored orders by number. It fails the test if an order is stored twice.
 func ordersIn(t testing.TB, s *Store) map[int]storedOrder {
 	t.Helper()
 	sn, all := s.Snapshot(), map[int]storedOrder{}
@@ -106,19 +106,20 @@ func ordersIn(t testing.TB, s *Store) map[int]storedOrder {
 	return all
 }
 
-// onDay sets the store's clock, and returns its time.
+// onDay sets the store's clock to the given day and returns that time.
 func onDay(s *Store, day int) int64 {
 	now := time.Date(2026, 1, 1+day, 0, 0, 0, 0, time.UTC)
 	s.db().SetNow(func() time.Time { return now })
 	return now.Unix()
 }
 
-// TestKeyedTableIsAMap draws imports, batches, deletions, restarts and restores.
+// TestKeyedTableIsAMap compares a keyed table with a map under random imports, batches, deletions,
+// restarts and restores.
 func TestKeyedTableIsAMap(t *testing.T) {
 	tier.Long.Require(t)
 	chance, s := rand.New(rand.NewPCG(4, 2)), ordersStore(t, orderKey)
 	want, first, from := map[int]storedOrder{}, map[int]int64{}, map[int]string{}
-	behind := false // no new key has come since the last restore
+	behind := false // true if no new key has arrived since the last restore
 	for day := range 40 {
 		now := onDay(s, day)
 		switch draw := chance.IntN(10); {
@@ -173,7 +174,8 @@ func TestKeyedTableIsAMap(t *testing.T) {
 	}
 }
 
-// sendOrders imports a file or appends it, and returns the import of its new rows.
+// sendOrders imports a file or appends it as a batch, and returns the import that holds its new
+// rows.
 func sendOrders(t *testing.T, s *Store, file string, part Part, batch bool) (Imported, string) {
 	if !batch {
 		got := importOrders(t, s, file, Source{Part: part})
@@ -191,7 +193,7 @@ func sendOrders(t *testing.T, s *Store, file string, part Part, batch bool) (Imp
 	return Imported{Added: got.Added, Replaced: got.Replaced, Unchanged: got.Unchanged}, id
 }
 
-// orderRow returns the row of order n, as feedback has it.
+// orderRow returns the row of order n in the form that feedback uses.
 func orderRow(t *testing.T, s *Store, n int, paid bool) (row schemas.Row) {
 	err := readers.ReadCSV(strings.NewReader(ordersFrom(n, n+1)), "", s.Schema(),
 		func(_ int, r schemas.Row) (err error) {
@@ -209,7 +211,7 @@ func TestFeedbackAndExportAreOneRow(t *testing.T) {
 		return s.AddOutcomes([]Outcome{{ID: id, Rows: rows}}, replace, s.db().Now())
 	}
 	first := onDay(s, 0)
-	for n, paid := range []bool{true, true} { // the export knows better about order 1
+	for n, paid := range []bool{true, true} { // the export later corrects order 1
 		_, err := answer(fmt.Sprint(n), n, paid, false)
 		must(t, err)
 	}

@@ -24,7 +24,7 @@ func newKeyedTill(t *testing.T) *till {
 
 const orderHeader = "order,items,amount\n"
 
-// orders returns lines with rising keys.
+// orders returns lines with increasing keys.
 func (f *till) orders(first, n int, factor float64) (lines string) {
 	for i, line := range strings.Fields(f.file(n, "", "", factor))[1:] {
 		lines += fmt.Sprintf("o%d%s\n", first+i, line)
@@ -58,7 +58,7 @@ func TestFullExportsAreValidatedByTheirChanges(t *testing.T) {
 	f.refuses(orderHeader+f.orders(0, 10, 100)+rest,
 		"column amount: in the changed rows, its numbers are about 100 times larger")
 	night(100, true)
-	for range 8 { // the old rows, which each export repeats, are no jump back
+	for range 8 { // the old rows that each export repeats do not count as a jump back
 		night(100, false)
 	}
 }
@@ -136,10 +136,10 @@ func TestBrokenColumnsAreRefused(t *testing.T) {
 	f.refuses(all(100, 40, "1,0"), void)
 	f.refuses(all(100, 40, "1,"), void)
 	f.refuses(all(0, 40, "1,0"), void)
-	f.passes(all(100, 40, ","), false)   // outcomes are open
-	f.passes(all(100, 4, "1,0"), false)  // a few gifts
-	f.passes(all(200, 40, "1,0"), true)  // the owner knows
-	f.passes(all(300, 40, "1,0"), false) // and is not asked again
+	f.passes(all(100, 40, ","), false)   // the outcomes are not known yet
+	f.passes(all(100, 4, "1,0"), false)  // a few free orders are normal
+	f.passes(all(200, 40, "1,0"), true)  // the node owner confirms the change
+	f.passes(all(300, 40, "1,0"), false) // no second confirmation is needed
 
 	day := orderHeader + f.orders(400, 50, 1)
 	f.refuses(day+"x,1,4006381333931\n", "day.csv:52: column amount: this number is over a million")

@@ -14,7 +14,7 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// till is a table of amounts that takes a file each day.
+// till is a table of amounts that receives a file each day.
 type till struct {
 	*forgetful
 	r *rand.Rand
@@ -108,7 +108,7 @@ func TestErasedRowsAreNotComparedWith(t *testing.T) {
 func TestUnitsAndDigitsAreRemembered(t *testing.T) {
 	f := newTill(t, false)
 	f.passes(f.file(9, "4826300012345671", "$", 1), false)
-	f.passes(f.file(9, "4826300012345670", "", 1), false) // one id in ten ends so
+	f.passes(f.file(9, "4826300012345670", "", 1), false) // one id in ten ends in 0 by chance
 	f.restart()
 	f.refuses(f.file(9, "a", "¥", 1),
 		"column amount: this value is in ¥, and earlier imports are in $")
@@ -129,7 +129,7 @@ func TestTableWithoutGrowthShowsItsWarnings(t *testing.T) {
 	f := newTill(t, false)
 	f.passes(f.file(100, "a", "", 1), false)
 	var cents string
-	for range 2 { // a doubted file does not make the next one usual
+	for range 2 { // a file with a warning does not become the baseline for the next
 		cents = f.file(100, "a", "", 100)
 		done, err := f.take(cents, false)
 		if err != nil || done.Added != 100 ||

@@ -20,7 +20,7 @@ const (
 		"bob,5,voucher,1\n"
 )
 
-// dashed returns a list with a dash for each placeholder.
+// dashed returns a copy of words with each placeholder replaced by a dash.
 func dashed(words []string) []string {
 	words = slices.Clone(words)
 	for i, word := range words {
@@ -31,7 +31,8 @@ func dashed(words []string) []string {
 	return words
 }
 
-// wantWords checks the list of the column pay in a firstDraft with an owner, and n and pay of rows.
+// wantWords checks the vocabulary of the column pay, and the columns n and pay of the rows. The
+// schema must be a firstDraft with an owner.
 func wantWords(t *testing.T, s *Store, want string) {
 	t.Helper()
 	sn := s.Snapshot()
@@ -70,7 +71,8 @@ func TestErasureTakesGrownWordsAlong(t *testing.T) {
 	wantWords(t, f.named("shop"), left)
 }
 
-// A repair may find an older schema, and a full disk has no room for other blocks.
+// Blanking a word must not rewrite rows, because a repair may fall back to an older schema, and a
+// full disk has no space for new blocks.
 func TestBlankingRewritesNoRows(t *testing.T) {
 	f := newForgetful(t)
 	s, _ := f.shop(firstDraft(t, withOwner...), wordsHeader+"ann,1,Ann Lee,1\ncy,2,Cy Ng,1\n")
@@ -109,7 +111,7 @@ func TestDeletionTakesGrownWordsAlong(t *testing.T) {
 	_, err := s.Delete(first.Import.ID)
 	f.ok(err)
 	wantWords(t, s, "[card cash - - gift] [3=gift]")
-	f.shop(schema, wordsHeader+"bob,4,gift,1\nbob,5,tab,1\n") // a place is never used again
+	f.shop(schema, wordsHeader+"bob,4,gift,1\nbob,5,tab,1\n") // a blanked position is never reused
 	wantWords(t, s, "[card cash - - gift tab] [4=gift 5=tab]")
 	if shared, err := s.SchemaToShare(); err != nil ||
 		slices.ContainsFunc(shared.Columns[2].Categories, schemas.IsPlaceholder) {
@@ -141,7 +143,7 @@ func TestWordsStayBesideADamagedBlock(t *testing.T) {
 	}
 }
 
-// The rows bring no new word, and were read with the numbers from before the erasure.
+// The incoming rows add no new word, and were encoded with the vocabulary from before the erasure.
 func TestRowsUnderWayKeepABlankedWord(t *testing.T) {
 	const want = "[card cash - gift voucher Ann Lee] [4=gift 5=voucher 6=Ann Lee]"
 	bothWays(t, func(t *testing.T, send func(*Store, io.Reader) (string, error)) {

@@ -28,8 +28,10 @@ func TestCorrectedRowsEndTheirWarning(t *testing.T) {
 			if f.send(orderHeader+wrong(f), false) == "" {
 				t.Fatal("no doubt")
 			}
-			f.send(orderHeader+f.orders(0, 400, 1)+f.orders(600, 50, 1), false) // other rows
-			f.send(orderHeader+f.orders(500, 10, 1), false)                     // too few
+			// these are not the rows with the warning
+			f.send(orderHeader+f.orders(0, 400, 1)+f.orders(600, 50, 1), false)
+			// too few corrected rows to clear the warning
+			f.send(orderHeader+f.orders(500, 10, 1), false)
 			f.restart()
 			if f.shown() == "" {
 				t.Fatal("the doubt has ended, and most of its rows are still wrong")

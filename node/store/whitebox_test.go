@@ -14,12 +14,12 @@ import (
 
 const (
 	journalFile = FileName + ".journal"
-	pageBytes   = 4096 // of the journal
+	pageBytes   = 4096 // size of a journal page
 )
 
 func (s *Store) db() engine.TestHooks { return s.table.TestHooks() }
 
-// dataKey returns the data key in a directory, which it creates if there is none.
+// dataKey returns the data key in a directory, creating the key if it does not exist.
 func dataKey(t testing.TB, dir string) *seal.Box {
 	t.Helper()
 	key, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
@@ -27,7 +27,7 @@ func dataKey(t testing.TB, dir string) *seal.Box {
 	return key
 }
 
-// openFaulty is Open with a function that can make each durable write fail.
+// openFaulty is like Open, with a hook that can make each durable write fail.
 func openFaulty(dir string, key *seal.Box, beforeWrite func() error) (*Store, error) {
 	key = key.Sub("store")
 	return open(dir, engine.Config{Key: key, BeforeWrite: beforeWrite}, table.NewPolicy(dir, key),
@@ -47,7 +47,7 @@ func sealedSize(t *testing.T, s *Store, b *engine.Block) (size int) {
 	return size
 }
 
-// onlyIf returns err if yes, else nil.
+// onlyIf returns err if yes is true, and nil otherwise.
 func onlyIf(yes bool, err error) error {
 	if yes {
 		return err

@@ -55,7 +55,7 @@ func singleRowsInto(b *testing.B, more []schemas.Column, held int) {
 		_, err := s.AddOutcomes(all, false, time.Now())
 		must(b, err)
 	}
-	if held > 0 { // a tenth of them is feedback
+	if held > 0 { // a tenth of the existing rows are feedback
 		importOrders(b, s, file(held-held/10), Source{})
 		for range 10 {
 			outcomes(held / 100)

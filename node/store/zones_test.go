@@ -12,8 +12,8 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// Customer 77 is erased on 4 March at 12:00 UTC. At that moment no clock shows more than 02:00 of
-// the next day.
+// Customer 77 is erased on 4 March at 12:00 UTC. At that moment no time zone has a local time later
+// than 02:00 on the next day.
 func TestLocalTimesBringNoErasedCustomerBack(t *testing.T) {
 	f := newForgetful(t)
 	s := f.table("a", hashedOwner)
@@ -29,7 +29,7 @@ func TestLocalTimesBringNoErasedCustomerBack(t *testing.T) {
 		{"2026-03-05", "", false},
 		{"2026-03-06", "", true},
 		{"20260305", "", false},
-		{"202603041700", "+00:00", false}, // a zone does not apply to numbers
+		{"202603041700", "+00:00", false}, // a time zone does not apply to numeric times
 		{"20260305020001", "", true},
 		{"2026-03-04T12:00:01Z", "", true},
 		{"2026-03-04T20:00:00+08:00", "", false},

@@ -13,12 +13,12 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// A disk that did not take a blob is said until it takes as much again, whatever smaller ones fit
-// meanwhile and whether or not anybody comes with another.
+// After a blob write fails, the disk is reported as full until a write of the same size succeeds.
+// Smaller writes do not clear the report, and the store retries even if no new blob arrives.
 func TestRoomForBlobs(t *testing.T) {
 	tier.Disks.Require(t)
 	small := fixture.SmallDisk(t, 512)
-	synctest.Test(t, func(t *testing.T) { // its clock stands in for the waits between tries
+	synctest.Test(t, func(t *testing.T) { // virtual time skips the waits between retries
 		s := &Store{Gate: &disk.Gate{}, Dir: filepath.Join(small, "blobs"), Box: fixture.NewBox(t),
 			Log: fixture.DiscardLogger()}
 		put := func(n int) error { _, err := s.Put(body(1, n)); return err }

@@ -32,16 +32,16 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// holder is one voter's blob store behind its service.
+// holder is one voter's blob store and its gRPC service.
 type holder struct {
 	choirv1.UnimplementedPeersServer
 	*Store
 	client  choirv1.PeersClient
-	down    atomic.Bool   // refuses everything
-	frozen  chan struct{} // if not nil, answers only when it is closed
-	lie     []byte        // if not nil, what it sends instead of any blob
+	down    atomic.Bool   // if set, all calls fail
+	frozen  chan struct{} // if not nil, calls block until it is closed
+	lie     []byte        // if not nil, sent instead of any requested blob
 	fetches atomic.Int64
-	stored  chan struct{} // one for each blob that arrived
+	stored  chan struct{} // receives a value for each blob that arrives
 }
 
 func (h *holder) hold(ctx context.Context) error {
@@ -79,7 +79,7 @@ func (h *holder) FetchBlob(req *choirv1.BlobRequest, stream choirv1.Peers_FetchB
 	return h.ServeFetch(req, stream)
 }
 
-// holders makes voters whose blob stores reach each other by gRPC over memory.
+// holders creates voters whose blob stores are connected by in-memory gRPC.
 func holders(t *testing.T, names ...string) []*holder {
 	t.Helper()
 	var all []*holder
@@ -111,7 +111,8 @@ func holders(t *testing.T, names ...string) []*holder {
 func serveHolder(t *testing.T, h *holder) choirv1.PeersClient {
 	t.Helper()
 	l := bufconn.Listen(1 << 20)
-	server := grpc.NewServer(grpc.WaitForHandlers(true)) // they write to a directory that goes next
+	// handlers write to a directory that is removed next
+	server := grpc.NewServer(grpc.WaitForHandlers(true))
 	choirv1.RegisterPeersServer(server, h)
 	go func() { _ = server.Serve(l) }()
 	conn, err := grpc.NewClient("passthrough:///memory",
@@ -127,7 +128,7 @@ func serveHolder(t *testing.T, h *holder) choirv1.PeersClient {
 	return choirv1.NewPeersClient(conn)
 }
 
-// body is a blob of n bytes, different for each seed.
+// body returns a blob of n bytes that differs for each seed.
 func body(seed uint64, n int) []byte {
 	b := make([]byte, n)
 	rnd := rand.New(rand.NewPCG(seed, 2))
@@ -188,8 +189,8 @@ func TestPutQuorumReachesAMajority(t *testing.T) {
 	}
 }
 
-// The voter that stores a blob is always among its holders, also when its peers are faster: a batch
-// whose folder does not hold it is refused.
+// The voter that stores a blob is always among its holders, even if its peers are faster. This
+// matters because a batch is rejected if the coordinator that summed it does not hold it.
 func TestPutQuorumHasItsCallerAmongTheHolders(t *testing.T) {
 	t.Parallel()
 	hs := holders(t, "ada", "bob", "cyd")
@@ -221,7 +222,7 @@ func TestPutQuorumReachesTheRestLater(t *testing.T) {
 	if err != nil || !slices.Equal(by, []string{"ada", "bob"}) {
 		t.Fatalf("held by %v, %v; want ada and bob", by, err)
 	}
-	cancel() // the caller is gone
+	cancel() // the caller gives up
 	close(hs[2].frozen)
 	<-hs[2].stored
 	if got, err := hs[2].ReadLocal(id); err != nil || !bytes.Equal(got, want) {
@@ -277,7 +278,7 @@ func TestDamagedBlobIsFetchedAgain(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	want := body(1, 2*blob.LeafBytes+100)
-	part := blob.LeafBytes + 40 // a sealed leaf
+	part := blob.LeafBytes + 40 // size of a sealed leaf
 	for name, damage := range map[string]func([]byte) []byte{
 		"flipped bit in the first leaf": func(b []byte) []byte { b[99] ^= 1; return b },
 		"flipped bit in the last leaf":  func(b []byte) []byte { b[len(b)-1] ^= 1; return b },
@@ -428,7 +429,7 @@ func TestKilledBlobStoreWritesNothing(t *testing.T) {
 		t.Error("a damaged blob was read")
 	}
 	if got, err := h.Get(t.Context(), id); err == nil && !bytes.Equal(got, body(1, 1000)) {
-		// bob may have got it before the put failed
+		// Get may succeed, because bob may have received the blob before the put failed.
 		t.Error("a damaged blob was fetched")
 	}
 	if fixture.DirDigests(t, h.Dir) != before {
@@ -451,7 +452,7 @@ func TestHalfWrittenBlobsAreSwept(t *testing.T) {
 	}
 }
 
-// stalledPeer begins to answer and never goes on.
+// stalledPeer starts a response and then hangs.
 type stalledPeer struct{ choirv1.PeersClient }
 
 type stalledStream struct {
@@ -501,7 +502,7 @@ func TestMemoryKeepsWhatIsAskedForAgain(t *testing.T) {
 	}
 	for i := range 10 {
 		m.add(id(i), make([]byte, 100))
-		m.get(id(0)) // stays the most used
+		m.get(id(0)) // keep blob 0 the most recently used
 	}
 	if _, ok := m.get(id(0)); !ok || len(m.kept) != cacheBlobs {
 		t.Errorf("%d blobs kept, the first among them: %v", len(m.kept), ok)

@@ -16,7 +16,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// drafted stores a blob through a draft, in pieces that do not fit the leaves.
+// drafted stores a blob through a draft, in pieces that are not aligned with the leaves.
 func drafted(t *testing.T, h *holder, about int, b []byte) [32]byte {
 	t.Helper()
 	id, _, err := h.PutQuorumFrom(t.Context(), about, func(w io.Writer) error {
@@ -107,7 +107,8 @@ func TestOpenPassesOverALyingPeer(t *testing.T) {
 	}
 }
 
-// Sixteen nodes in the middle of their downloads hold less than a tenth of one more model than two.
+// Sixteen concurrent downloads use barely more memory than two: the difference is less than a tenth
+// of the model's size.
 func TestDownloadersShareMemory(t *testing.T) {
 	tier.Long.Require(t)
 	h := holders(t, "ada")[0]
@@ -143,7 +144,7 @@ func TestDownloadersShareMemory(t *testing.T) {
 		done.Wait()
 		return int64(m.HeapAlloc)
 	}
-	held(16) // fills the shared leaves
+	held(16) // fill the shared cache of leaves
 	if two, sixteen := held(2), held(16); sixteen-two > int64(len(want))/10 {
 		t.Errorf("2 downloads hold %d bytes, 16 hold %d", two, sixteen)
 	}

@@ -10,7 +10,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// served is a report of a node whose answers all took a millisecond.
+// served returns the report of a node whose predictions all took a millisecond.
 func served(version uint64, requests, failed, examples, correct int64) *choirv1.Serving {
 	times := make([]int64, latency.NumBuckets)
 	times[latency.Bucket(time.Millisecond)] = requests - failed
@@ -18,7 +18,8 @@ func served(version uint64, requests, failed, examples, correct int64) *choirv1.
 		Failed: failed, Latency: times, Examples: examples, Correct: correct}
 }
 
-// trying is a state in which release 3 goes to some nodes, and the others keep release 2.
+// trying returns a state in which release 3 is a canary on some nodes, and the others keep release
+// 2.
 func trying() *state.State {
 	s := state.New()
 	for v := range uint64(3) {
@@ -35,7 +36,7 @@ func TestReports(t *testing.T) {
 	if refs := Running(s); len(refs) != 1 || refs[0].Model != "toy" || refs[0].Version != 3 {
 		t.Fatalf("running: %v", refs)
 	}
-	// a has changed coordinators since its first report
+	// Node a has switched coordinators since its first report.
 	here.Record(s, "a", []*choirv1.Serving{served(3, 10, 0, 0, 0)}, now.Add(-time.Minute))
 	there.Record(s, "a", []*choirv1.Serving{served(3, 30, 1, 10, 9)}, now)
 	here.Record(s, "b", []*choirv1.Serving{served(3, 5, 0, 10, 1)}, now)

@@ -146,7 +146,7 @@ func TestRaftStoreDeletes(t *testing.T) {
 	}
 }
 
-// transactions is the number of the last write transaction.
+// transactions returns the id of the last write transaction.
 func transactions(t *testing.T, s *LogStore) (n int) {
 	t.Helper()
 	if err := s.DB.View(func(tx *bbolt.Tx) error { n = tx.ID(); return nil }); err != nil {
@@ -159,7 +159,7 @@ func TestRaftStoreKeepsStableValues(t *testing.T) {
 	path, box := filepath.Join(t.TempDir(), "raft.db"), fixture.NewBox(t)
 	s := openStore(t, path, box)
 	if _, err := s.Get([]byte("LastVoteCand")); err == nil || err.Error() != "not found" {
-		// raft compares the text
+		// Raft compares the error's text.
 		t.Fatalf("missing value: %v", err)
 	}
 	if _, err := s.GetUint64([]byte(keyTerm)); err == nil || err.Error() != "not found" {
@@ -188,7 +188,7 @@ func TestRaftStoreKeepsStableValues(t *testing.T) {
 	}
 }
 
-// TestRaftKeepsItsTermWhereWeThink holds keyTerm against raft itself.
+// TestRaftKeepsItsTermWhereWeThink checks that keyTerm is the key under which Raft stores its term.
 func TestRaftKeepsItsTermWhereWeThink(t *testing.T) {
 	s := openStore(t, filepath.Join(t.TempDir(), "raft.db"), fixture.NewBox(t))
 	_, trans := raft.NewInmemTransport("ada")
@@ -260,11 +260,11 @@ func TestMissingEntriesAreNoticed(t *testing.T) {
 	}{
 		{1, 9, 0, 0, ""},
 		{0, 0, 0, 0, ""},
-		{0, 0, 0, 40, ""},  // all in the snapshot
+		{0, 0, 0, 40, ""},  // the snapshot covers all entries
 		{1, 9, 0, 40, ""},  // raft leaves old entries behind
-		{1, 9, 0, 9, ""},   // nothing new since
-		{5, 9, 0, 4, ""},   // as much as there must be
-		{1, 20, 5, 10, ""}, // the gap lies before the snapshot's end
+		{1, 9, 0, 9, ""},   // no entries since the snapshot
+		{5, 9, 0, 4, ""},   // the log starts right after the snapshot
+		{1, 20, 5, 10, ""}, // the snapshot covers the gap
 		{5, 9, 0, 0, "entries 1 to 4 are missing"},
 		{5, 9, 0, 3, "entries 4 to 4 are missing"},
 		{1, 9, 5, 0, "entries 5 to 5 are missing"},
@@ -303,8 +303,8 @@ func TestAnotherKeyOpensNothing(t *testing.T) {
 	}
 }
 
-// TestDamagedFileNeverLies flips bytes of the file and cuts it short: it either refuses or holds
-// what was written.
+// TestDamagedFileNeverLies flips bytes in the log file and truncates it. The store must either
+// return an error or return exactly what was written.
 func TestDamagedFileNeverLies(t *testing.T) {
 	tier.Long.Require(t)
 	dir, box := t.TempDir(), fixture.NewBox(t)
@@ -453,7 +453,7 @@ func FuzzDecodeLog(f *testing.F) {
 	})
 }
 
-// A write that fails is told, and not in a flood.
+// A failed write is reported, but repeated failures do not flood the log.
 func TestFailedWriteIsReported(t *testing.T) {
 	s := openStore(t, filepath.Join(t.TempDir(), "raft.db"), fixture.NewBox(t))
 	var out bytes.Buffer

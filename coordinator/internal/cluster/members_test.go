@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// gossiper is one coordinator's gossip on a wire of its own.
+// gossiper is one coordinator's gossip member with its own Wire.
 type gossiper struct {
 	*Members
 	wire *Wire
@@ -48,7 +48,7 @@ func (s *site) gossip(t *testing.T, name string) *gossiper {
 	return g
 }
 
-// order is what a member answers when asked for all by load.
+// order returns the names of all members in the load order that this member sees.
 func (g *gossiper) order() (names []string) {
 	for _, m := range g.ByLoad() {
 		names = append(names, m.Name)
@@ -85,7 +85,7 @@ func TestMembersFindEachOther(t *testing.T) {
 	agree(t, all, "bob", "cyd", "ada")
 	all[1].SetLoad(7.5)
 	agree(t, all, "cyd", "ada", "bob")
-	for load := range 100 { // a burst is gossiped as its end
+	for load := range 100 { // after a burst of changes, the last value is gossiped
 		all[2].SetLoad(float64(100 - load))
 	}
 	all[2].SetLoad(7)

@@ -17,7 +17,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 )
 
-// again is a voter's wire on a machine that it moves to.
+// again returns a new Wire for a voter that has moved to another machine.
 func (s *site) again(t *testing.T, name string) *Wire {
 	t.Helper()
 	for i, v := range s.voters {
@@ -28,8 +28,8 @@ func (s *site) again(t *testing.T, name string) *Wire {
 	return s.wire(t, name)
 }
 
-// Gossip goes to where a coordinator is now, though the connection to where it was still takes
-// packets.
+// Gossip goes to a coordinator's new address, even if the connection to its old address still
+// accepts packets.
 func TestGossipFollowsACoordinator(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "ada", "bob")
@@ -57,8 +57,8 @@ func TestGossipFollowsACoordinator(t *testing.T) {
 	}
 }
 
-// A host name is looked up again whenever a connection is made, so a coordinator that has one may
-// change its address.
+// A host name is resolved again for each new connection, so a coordinator with a host name can
+// change its IP address.
 func TestHostNameIsLookedUpAgain(t *testing.T) {
 	t.Parallel()
 	const name = "ada.example:7101"
@@ -84,7 +84,7 @@ func TestHostNameIsLookedUpAgain(t *testing.T) {
 		ada.Start()
 		go func() { _ = server.Serve(ada.ListenerFor(ProtoGRPC)) }()
 		fixture.Eventually(t, "an answer", func() bool {
-			// the first call may still meet the end of the old connection
+			// The first call may still fail on the old connection.
 			_, err := healthpb.NewHealthClient(conn).Check(fixture.Context(t, tier.Timeout),
 				&healthpb.HealthCheckRequest{}, grpc.WaitForReady(true))
 			return err == nil

@@ -13,7 +13,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 )
 
-// behind has a wire's connections go through the hole.
+// behind routes a Wire's connections through a Blackhole and returns the Blackhole.
 func behind(w *Wire) *fixture.Blackhole {
 	h := &fixture.Blackhole{Dial: w.DialTCP}
 	h.Heal()
@@ -21,8 +21,7 @@ func behind(w *Wire) *fixture.Blackhole {
 	return h
 }
 
-// A connection on which nobody answers is given up, and the next call to that coordinator makes
-// another.
+// An unresponsive connection is closed, and the next call to that coordinator opens a new one.
 func TestDeadConnectionToAPeerIsLeft(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -54,7 +53,7 @@ func TestDeadConnectionToAPeerIsLeft(t *testing.T) {
 	if err := ask(maxIdleOnTimeout + 200*time.Millisecond); err == nil {
 		t.Fatal("answered over a dead connection")
 	}
-	// one may still begin on the dead connection
+	// One call may still start on the dead connection.
 	fixture.Eventually(t, "the next calls are answered",
 		func() bool { return ask(5*time.Second) == nil })
 }

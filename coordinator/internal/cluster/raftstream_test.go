@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A replica whose disk does not answer keeps nobody longer than the caller wants to wait.
+// Calls to a replica whose disk hangs still return when the caller's context expires.
 func TestCallsOfAStuckReplicaEnd(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -42,8 +42,8 @@ func TestCallsOfAStuckReplicaEnd(t *testing.T) {
 	}
 }
 
-// A snapshot that stops in the middle, as the machine of the leader is gone, keeps a follower from
-// votes for seconds only.
+// If a snapshot transfer stalls because the leader's machine is gone, the follower is unable to
+// vote for only a few seconds.
 func TestHalfASnapshot(t *testing.T) {
 	tier.Limits.Require(t)
 	t.Parallel()

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Many large entries travel in several messages, and the request says afterwards which ones this
-// one had.
+// Many large entries are split across several messages. After sending, the request contains only
+// the entries that were sent.
 func TestMessagesOfRaftAreBounded(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "ada", "bob")
@@ -56,7 +56,7 @@ func TestMessagesOfRaftAreBounded(t *testing.T) {
 	}
 }
 
-// A follower that lacks many megabytes gets all of them.
+// A follower that is many megabytes behind catches up completely.
 func TestCatchUpWithLargeEntries(t *testing.T) {
 	tier.Long.Require(t)
 	synctest.Test(t, testCatchUpWithLargeEntries)

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// lateAnswers delivers requests at once. While hold is set, each answer waits for a permit.
+// lateAnswers delivers requests immediately. While hold is set, each response waits for a permit.
 type lateAnswers struct {
 	*raft.InmemTransport
 	hold   atomic.Bool
@@ -32,7 +32,7 @@ func (*lateAnswers) AppendEntriesPipeline(
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// stamped stamps messages, as raftTransport does.
+// stamped is a transport that stamps messages as raftTransport does.
 type stamped struct {
 	*lateAnswers
 	acks *acks
@@ -43,7 +43,8 @@ func (s stamped) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	return s.acks.send(s.lateAnswers, id, to, req, resp)
 }
 
-// inMemory starts three voters and some non-voters. cut parts the leader from the other voters.
+// inMemory starts three voters and some non-voters. The cut function disconnects the leader from
+// the other voters.
 func inMemory(t *testing.T, nonvoters int) (lead *Replica, wire *lateAnswers, cut func()) {
 	var wires []*lateAnswers
 	var servers raft.Configuration
@@ -95,7 +96,7 @@ func TestStaleReadByOldAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lead, wire, cut := inMemory(t, 0)
 		wire.hold.Store(true)
-		time.Sleep(110 * time.Millisecond) // answers of both followers are now on their way
+		time.Sleep(110 * time.Millisecond) // responses from both followers are now in flight
 		cut()
 		done := make(chan error)
 		go func() { _, err := lead.ReadIndex(t.Context()); done <- err }()
@@ -113,7 +114,7 @@ func TestStaleReadByNonvoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lead, _, cut := inMemory(t, 1)
 		cut()
-		time.Sleep(20 * time.Millisecond) // nothing is on its way
+		time.Sleep(20 * time.Millisecond) // nothing is in flight
 		if _, err := lead.ReadIndex(t.Context()); err != ErrNotLeader {
 			t.Error("confirmed by a coordinator without a vote")
 		}

@@ -29,14 +29,14 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// seat is one replica on a wire of its own; it can be stopped, killed and opened again.
+// seat is one replica with its own Wire. It can be stopped, killed and reopened.
 type seat struct {
 	*Replica
 	name string
 	wire *Wire
 	gate *disk.Gate
 	dir  string
-	disk string // that dir is on, where it is a small one
+	disk string // the small disk that holds dir, if any
 	box  *seal.Box
 	log  *slog.Logger
 	stop func(handOn bool)
@@ -72,7 +72,7 @@ func (s *site) open(t *testing.T, x *seat, heartbeat time.Duration) {
 	t.Cleanup(func() { x.stop(false) })
 }
 
-// kill is what Coordinator.Kill does to a replica.
+// kill stops the replica abruptly, as Coordinator.Kill does.
 func (x *seat) kill() {
 	x.gate.Kill()
 	x.wire.Kill()
@@ -89,7 +89,7 @@ func (s *site) seats(t *testing.T, heartbeat time.Duration) []*seat {
 	return all
 }
 
-// leader waits for a leader among the replicas and puts it first.
+// leader waits until one of the replicas is the leader, and returns it and the others.
 func leader(t *testing.T, all []*seat) (first *seat, others []*seat) {
 	t.Helper()
 	fixture.Eventually(t, "a leader", func() bool {
@@ -156,8 +156,8 @@ func propose(t *testing.T, x *seat, cmd []byte) uint64 {
 	return index
 }
 
-// agreeAt waits until all have applied the entry and holds their states against each other, byte by
-// byte.
+// agreeAt waits until all replicas have applied the entry at index, and compares their states byte
+// by byte.
 func agreeAt(t *testing.T, index uint64, all ...*seat) {
 	t.Helper()
 	var want []byte
@@ -184,7 +184,8 @@ func TestReplicasApplyTheSame(t *testing.T) { synctest.Test(t, testReplicasApply
 
 func testReplicasApplyTheSame(t *testing.T) {
 	s := newSiteInMemory(t, "ada", "bob", "cyd")
-	all := s.seats(t, 3*fixture.SteadyHeartbeat) // the one who leads at first is told everything
+	// the first leader must stay leader, since it gets all proposals
+	all := s.seats(t, 3*fixture.SteadyHeartbeat)
 	first, others := leader(t, all)
 	propose(t, first, s.genesis(t))
 	agreeAt(t, epochs(t, first, 1, 20), all...)
@@ -240,7 +241,7 @@ func testLeaderKilled(t *testing.T) {
 	if took > 3*time.Second {
 		t.Errorf("a new leader after %v, want less than 3 s", took)
 	}
-	if got := next.State().Index; got > index { // the new leader has lost nothing and invented nothing
+	if got := next.State().Index; got > index { // the new leader has neither lost nor added entries
 		t.Errorf("the new leader is at %d, beyond %d", got, index)
 	}
 	index = epochs(t, next, 6, 10)
@@ -252,7 +253,7 @@ func testLeaderKilled(t *testing.T) {
 	if fixture.DirDigests(t, old.dir) != files {
 		t.Error("the dead leader wrote to its directory")
 	}
-	s.open(t, old, 500*time.Millisecond) // the machine comes back with what its disk held
+	s.open(t, old, 500*time.Millisecond) // the machine restarts with what was on its disk
 	agreeAt(t, index, append(others, old)...)
 }
 
@@ -284,22 +285,23 @@ func testReplicaCatchesUp(t *testing.T, way string) {
 	if err != nil || (len(snaps) > 0) != (way == "snapshot") {
 		t.Errorf("caught up by %d snapshots, %v", len(snaps), err)
 	}
-	away.stop(false) // and it is durable there
+	away.stop(false) // check that the state survives a restart
 	s.open(t, away, fixture.SteadyHeartbeat)
 	agreeAt(t, index, first, away)
 	for _, x := range []*seat{first, away} {
 		if files := ownersFiles(t, x.dir); way == "snapshot" && files < 3 {
-			// the log, a snapshot of two
+			// Expect the log file and the two files of a snapshot.
 			t.Errorf("%s has %d files", x.name, files)
 		}
 	}
 }
 
-// ownersFiles counts the files below a directory, and fails the test for what others may look into.
+// ownersFiles counts the files below a directory. It fails the test if anything there is accessible
+// to other users.
 func ownersFiles(t *testing.T, dir string) (n int) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || path == dir { // which is the caller's
+		if err != nil || path == dir { // the caller sets the permissions of dir itself
 			return err
 		}
 		if !d.IsDir() {
@@ -316,8 +318,8 @@ func ownersFiles(t *testing.T, dir string) (n int) {
 	return n
 }
 
-// Snapshots that an earlier version left readable for others are so no more once the replica is
-// open.
+// Opening a replica restricts the permissions of snapshots that an earlier version left readable by
+// other users.
 func TestOldSnapshotsBecomeTheOwners(t *testing.T) {
 	tier.Long.Require(t)
 	s := newSite(t, "ada")
@@ -383,7 +385,7 @@ func TestLeadershipIsHandedOn(t *testing.T) { synctest.Test(t, testLeadershipIsH
 
 func testLeadershipIsHandedOn(t *testing.T) {
 	s := newSiteInMemory(t, "ada", "bob", "cyd")
-	all := s.seats(t, 2*time.Second) // an election alone would take longer than the test allows
+	all := s.seats(t, 2*time.Second) // an election would take longer than the test allows
 	old, others := leader(t, all)
 	propose(t, old, s.genesis(t))
 	began := time.Now()
@@ -430,7 +432,7 @@ func testLeadRunsOneReignAtATime(t *testing.T) {
 	if b.name == a.name || b.term <= a.term {
 		t.Errorf("after %s in term %d came %s in term %d", a.name, a.term, b.name, b.term)
 	}
-	for _, x := range all { // what was committed before the reign is seen in it
+	for _, x := range all { // a new leader sees everything committed before its term
 		if x.name == b.name && x.State().Cluster != "shop" {
 			t.Error("the new leader has not applied what was committed before")
 		}
@@ -459,7 +461,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if file == "meta.json" { // the CRC in it is none against an attacker
+			if file == "meta.json" { // its CRC is no protection against an attacker
 				b = bytes.Replace(b, []byte(`"Term":`), []byte(`"Term":1`), 1)
 			} else {
 				if bytes.Contains(b, []byte("shop")) {
@@ -513,8 +515,8 @@ func TestKilledSnapshotsWriteNothing(t *testing.T) {
 	}
 }
 
-// TestSnapshotFromAfarIsAnchored repeats what a broken connection does: entries after the snapshot
-// were stored, the answer was lost, and the leader sends them again.
+// TestSnapshotFromAfarIsAnchored simulates a broken connection: the follower stored the entries
+// after the snapshot, its response was lost, and the leader sends the entries again.
 func TestSnapshotFromAfarIsAnchored(t *testing.T) {
 	s := openStore(t, filepath.Join(t.TempDir(), "raft.db"), fixture.NewBox(t))
 	snaps := &SnapshotStore{gate: s.Gate, logs: s}
@@ -558,9 +560,9 @@ func TestWaitEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// What a newer version wrote is kept out of the log by an older leader; where it is in the log
-// already, an older replica applies neither it nor anything after it, takes no snapshot, and says
-// so.
+// An older leader keeps commands of a newer version out of the log. If such a command is already in
+// the log, an older replica applies neither that command nor any later one, takes no snapshot, and
+// reports the problem.
 func TestNewerCommandStopsAnOlderReplica(t *testing.T) {
 	tier.Long.Require(t)
 	s := newSite(t, "ada")
@@ -603,7 +605,7 @@ func TestNewerCommandStopsAnOlderReplica(t *testing.T) {
 	}
 }
 
-// newerSnapshot is a state's snapshot with a field that this version does not know.
+// newerSnapshot returns a snapshot of s with an extra field that is unknown to this version.
 func newerSnapshot(t *testing.T, s *state.State) []byte {
 	t.Helper()
 	b, err := s.Encode()
@@ -615,7 +617,7 @@ func newerSnapshot(t *testing.T, s *state.State) []byte {
 	return append(fmt.Appendf(nil, "choir state 1 %x\n", sha256.Sum256(body)), body...)
 }
 
-// A snapshot of a newer version, sent by a leader, stops an older replica at once.
+// An older replica stops immediately when the leader sends it a snapshot of a newer version.
 func TestNewerSnapshotStopsAnOlderReplica(t *testing.T) {
 	r := NewReplica()
 	body := newerSnapshot(t, r.State())
@@ -632,8 +634,8 @@ func TestNewerSnapshotStopsAnOlderReplica(t *testing.T) {
 	}
 }
 
-// Where such a snapshot is on disk, the older version does not start, says why, and does not go
-// back to the snapshot before it, whose log is gone.
+// If a newer version's snapshot is on disk, the older version refuses to start and explains why. It
+// does not fall back to the previous snapshot, whose log entries are gone.
 func TestNewerSnapshotOnDisk(t *testing.T) {
 	tier.Long.Require(t)
 	s := newSite(t, "ada")
@@ -668,8 +670,8 @@ func TestNewerSnapshotOnDisk(t *testing.T) {
 	}
 }
 
-// A leader answers for the log up to its last command, past what raft itself writes there, and only
-// when it has applied what the leaders before it committed.
+// A leader's read index is that of its last command, ignoring Raft's internal entries. The leader
+// returns it only after it has applied everything that earlier leaders committed.
 func TestCommittedCountsCommands(t *testing.T) { synctest.Test(t, testCommittedCountsCommands) }
 
 func testCommittedCountsCommands(t *testing.T) {
@@ -705,7 +707,8 @@ func testCommittedCountsCommands(t *testing.T) {
 	}
 }
 
-// raft's bootstrap writes the term first, and then the voters.
+// Raft's bootstrap writes the term first and the voters second, so a crash can happen between the
+// two.
 func TestAFounderThatCrashedInItsBootstrapLeads(t *testing.T) {
 	s := newSite(t, "ada")
 	x := s.seat(t, "ada")

@@ -12,8 +12,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// site is a federation's certificates and the addresses of its coordinators, for tests of what lies
-// below the services.
+// site holds a federation's certificates and coordinator addresses, for tests of the layers below
+// the gRPC services.
 type site struct {
 	root    *seal.Root
 	voters  []Voter
@@ -41,7 +41,7 @@ func newSite(t *testing.T, names ...string) *site {
 // newSiteInMemory is newSite without sockets, for tests inside synctest.Test.
 func newSiteInMemory(t *testing.T, names ...string) *site {
 	t.Helper()
-	t.Cleanup(func() { time.Sleep(time.Minute) }) // virtual; raft's timers run out
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // let Raft's timers expire in virtual time
 	s, network := newSite(t, names...), &fixture.Network{}
 	s.listen, s.dial = network.Listen, network.Dial
 	return s
@@ -56,7 +56,7 @@ func (s *site) address(name string) string {
 	return ""
 }
 
-// wire makes a coordinator's wire, listening but not started.
+// wire creates a coordinator's Wire, which is listening but not started.
 func (s *site) wire(t *testing.T, name string) *Wire {
 	t.Helper()
 	l, err := s.listen(s.address(name))

@@ -25,7 +25,7 @@ func (x *seat) onSmallDisk(t *testing.T, kib int) *seat {
 	return x
 }
 
-// tokens proposes tokens with long labels: a state of many kilobytes.
+// tokens proposes tokens with long labels, to grow the state to many kilobytes.
 func tokens(t *testing.T, x *seat, lo, hi int) (index uint64) {
 	t.Helper()
 	for i := lo; i < hi; i++ {
@@ -39,7 +39,7 @@ func tokens(t *testing.T, x *seat, lo, hi int) (index uint64) {
 	return index
 }
 
-// snapshots lists what lies in a replica's directory of snapshots.
+// snapshots lists the complete and the incomplete snapshots in a replica's directory.
 func (x *seat) snapshots(t *testing.T) (whole, begun []string) {
 	t.Helper()
 	entries, err := os.ReadDir(filepath.Join(x.dir, "snapshots"))
@@ -56,8 +56,9 @@ func (x *seat) snapshots(t *testing.T) (whole, begun []string) {
 	return whole, begun
 }
 
-// A snapshot for which the disk has no room is said in the log and leaves nothing behind; the one
-// before and the log stay, the replica goes on, and with room the next one succeeds.
+// A snapshot that does not fit on the disk is logged as a failure and leaves no files behind. The
+// previous snapshot and the Raft log are kept, and the replica continues. The next snapshot
+// succeeds once there is space.
 func TestSnapshotOnAFullDisk(t *testing.T) {
 	tier.Disks.Require(t)
 	for _, room := range []struct {
@@ -95,12 +96,12 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 			if !log.Has("the disk takes no snapshot") {
 				t.Error("the log does not say so")
 			}
-			x.stop(false) // what is there opens, on the disk as it is
+			x.stop(false) // the replica must reopen while the disk is still full
 			s.open(t, x, fixture.SteadyHeartbeat)
 			if at := x.State().Index; at == 0 {
 				t.Error("the snapshot before is not used")
 			}
-			free() // it may vote for itself again
+			free() // with free space it can vote for itself again
 			leader(t, []*seat{x})
 			agreeAt(t, index, x)
 			if err := x.Raft.Snapshot().Error(); err != nil {
@@ -114,8 +115,8 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 	}
 }
 
-// A replica that needs a snapshot of another and has no room for it says so, is asked again, and
-// takes it when there is.
+// A replica that has no disk space for the leader's snapshot reports the problem. The leader
+// retries, and the replica installs the snapshot once there is space.
 func TestSnapshotFromAfarOnAFullDisk(t *testing.T) {
 	tier.Disks.Require(t)
 	s := newSite(t, "ada", "bob", "cyd")

@@ -21,7 +21,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 )
 
-// nodeCredential is a node's, certified by a coordinator's issuer.
+// nodeCredential returns a node credential certified by a coordinator's issuer.
 func (s *site) nodeCredential(t *testing.T) *seal.Credential {
 	t.Helper()
 	issuing, err := seal.NewKey(rand.Reader)
@@ -45,7 +45,7 @@ func (s *site) nodeCredential(t *testing.T) *seal.Credential {
 	return &seal.Credential{Chain: chain, Key: key}
 }
 
-// call dials a wire as the holder of a credential, or of none.
+// call dials a Wire with the given credential, which may be nil.
 func (s *site) call(t *testing.T, name, proto string, cred *seal.Credential) (*tls.Conn, error) {
 	t.Helper()
 	raw, err := net.Dial("tcp", s.address(name))
@@ -112,7 +112,7 @@ func TestWireRefuses(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			conn, err := s.call(t, "ada", c.proto, c.cred)
-			if err == nil { // in TLS 1.3 the caller learns of a refusal when it reads
+			if err == nil { // in TLS 1.3 the client sees a rejection only when it reads
 				_, err = conn.Read(make([]byte, 1))
 			}
 			if err == nil {
@@ -131,7 +131,7 @@ func TestWireRefuses(t *testing.T) {
 		default:
 		}
 	}
-	for _, cred := range []*seal.Credential{node, nil} { // gRPC looks at each call
+	for _, cred := range []*seal.Credential{node, nil} { // gRPC authorises each call separately
 		if _, err := s.call(t, "ada", ProtoGRPC, cred); err != nil {
 			t.Fatal(err)
 		}
@@ -245,7 +245,7 @@ func TestKillCutsAHandshake(t *testing.T) {
 	}
 }
 
-// Callers that open connections and say nothing do not keep others out, however many there are.
+// Any number of idle connections cannot block other callers.
 func TestIdleCallersDoNotBlockTheDoor(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "ada", "bob")
@@ -259,7 +259,7 @@ func TestIdleCallersDoNotBlockTheDoor(t *testing.T) {
 		}
 		defer raw.Close()
 	}
-	// before the idle ones time out
+	// Connect before the idle connections time out.
 	conn, err := bob.dialTLS(t.Context(), ProtoGossip, s.address("ada"), handshakeTimeout/2)
 	if err != nil {
 		t.Fatal(err)
@@ -272,7 +272,7 @@ func TestIdleCallersDoNotBlockTheDoor(t *testing.T) {
 	_ = in.Close()
 }
 
-// faultyListener fails a few times, as when there are too many open files.
+// faultyListener fails to accept a few times, as when there are too many open files.
 type faultyListener struct {
 	net.Listener
 	failures atomic.Int64

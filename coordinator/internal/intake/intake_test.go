@@ -37,7 +37,7 @@ type testIntake struct {
 	epoch    *seal.EpochKey
 	keys     map[string]ed25519.PrivateKey
 	queue    Slots
-	received []uint64 // as Progress heard it
+	received []uint64 // values passed to Progress
 	reserved int64
 }
 
@@ -84,7 +84,7 @@ func (in *testIntake) must(err error) {
 	}
 }
 
-// payload is a correct answer of a node to the round.
+// payload returns a valid payload of a node for the round.
 func (in *testIntake) payload(node string) *fedavg.Payload {
 	return &fedavg.Payload{
 		Header: fedavg.Header{Cluster: "test", Job: "job", Round: 2, Attempt: 1, Node: node,
@@ -93,7 +93,7 @@ func (in *testIntake) payload(node string) *fedavg.Payload {
 	}
 }
 
-// seal returns an envelope, and the header of an upload that can resume.
+// seal returns an envelope and the header of a resumable upload.
 func (in *testIntake) seal(signer string, payload []byte) ([]byte, *choirv1.UploadHeader) {
 	envelope, digest, err := seal.SealUpdate(payload, in.keys[signer], []string{in.epoch.Recipient()})
 	in.must(err)
@@ -114,7 +114,7 @@ func (in *testIntake) files() []string {
 	return paths
 }
 
-// holdsNothing wants all files, slots, memory and reservations to be given back.
+// holdsNothing checks that all files, slots, memory and reservations have been released.
 func (in *testIntake) holdsNothing() {
 	in.t.Helper()
 	slots := len(in.queue) + len(in.verifying)
@@ -132,7 +132,7 @@ func readAll(u *Update) (payload []byte, err error) {
 	return payload, err
 }
 
-// A payload is read again from memory or, if there is no room, from its envelope.
+// A payload can be read again from memory or, if it did not fit in memory, from its envelope.
 func TestUpdateCanBeReadUntilItIsReleased(t *testing.T) {
 	for _, memory := range []int64{maxPlaintextBytes, 0} {
 		withIntake(t, func(t *testing.T, in *testIntake) {
@@ -166,7 +166,7 @@ func TestWrongUpdatesAreRefused(t *testing.T) {
 	type header = choirv1.UploadHeader
 	for name, c := range map[string]struct {
 		reason   string
-		signer   string // a, if empty
+		signer   string // defaults to "a"
 		payload  func(*payload)
 		envelope func(*header, []byte)
 	}{
@@ -215,7 +215,7 @@ func TestWrongUpdatesAreRefused(t *testing.T) {
 	}
 }
 
-// Neither a cut nor parts that do not fit together are held against the node.
+// Neither an interrupted upload nor resumed parts that do not match count as the node's fault.
 func TestCutUploadResumes(t *testing.T) {
 	withIntake(t, func(t *testing.T, in *testIntake) {
 		envelope, h := in.seal("a", in.payload("a").Encode())
@@ -253,7 +253,8 @@ func TestUpdateWaitsForASlot(t *testing.T) {
 	})
 }
 
-// Even another valid envelope in the file must not pass for the update that was verified.
+// If the spool file is replaced, even by another valid envelope, it must not be accepted as the
+// update that was verified.
 func TestChangedSpoolIsTheDisksFault(t *testing.T) {
 	withIntake(t, func(t *testing.T, in *testIntake) {
 		in.SetMemory(0)

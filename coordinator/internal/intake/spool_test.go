@@ -13,7 +13,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// testSpool has room for four uploads of ten bytes.
+// testSpool is a spool with space for four uploads of ten bytes.
 type testSpool struct {
 	*spool
 	t       *testing.T
@@ -36,7 +36,7 @@ func (s testSpool) try(node, envelope string) (*spoolWriter, error) {
 		func(why error) { s.stopped[node] = why })
 }
 
-// send expects an upload to go on at an offset, and adds a chunk.
+// send checks that an upload resumes at offset, and writes a chunk.
 func (s testSpool) send(node, envelope string, offset int64, chunk string) *spoolWriter {
 	s.t.Helper()
 	w, err := s.try(node, envelope)
@@ -71,7 +71,7 @@ func TestOnlyTheSameEnvelopeResumes(t *testing.T) {
 	withSpool(t, func(t *testing.T, s testSpool) {
 		s.send("a", "old", 0, "xxx").end(true)
 		s.send("b", "old", 0, "yyy").end(false)
-		s.send("c", "", 0, "zzz").end(true) // of an older node
+		s.send("c", "", 0, "zzz").end(true) // an older node sends no envelope id
 		s.send("a", "new", 0, "012").end(true)
 		s.holds(1)
 		broken := s.send("a", "new", 3, "345")
@@ -86,8 +86,8 @@ func TestOnlyTheSameEnvelopeResumes(t *testing.T) {
 	})
 }
 
-// An envelope that waits for its batch is read again, so no stream may change it, and it outlasts
-// its upload.
+// An envelope that is waiting for its batch will be read again, so it must outlive its upload and
+// no stream may modify it.
 func TestHeldEnvelopeStaysAsItIs(t *testing.T) {
 	withSpool(t, func(t *testing.T, s testSpool) {
 		broken := s.send("a", "e", 0, "012")
@@ -141,7 +141,7 @@ func TestSlowUploadsCannotUseUpTheQuota(t *testing.T) {
 		waits("fast")
 		time.Sleep(slowAfter + time.Second)
 		fast, faster := s.send("fast", "e", 0, "0"), s.send("faster", "e", 0, "0")
-		waits("third") // slow ones keep their half
+		waits("third") // slow uploads keep half of the space
 		if len(s.stopped) != 2 || s.stopped["a"] != errQuotaFull || s.stopped["b"] != errQuotaFull {
 			t.Errorf("evicted %v, want the two least advanced", s.stopped)
 		}

@@ -8,7 +8,8 @@ import (
 	"choir.example/fedavg"
 )
 
-// However many updates wait, only small ones stay in memory, and only within the budget.
+// However many updates are waiting, only small ones stay in memory, and only within the memory
+// budget.
 func TestPayloadsInMemoryAreBounded(t *testing.T) {
 	budget := &plaintextBudget{limit: 80}
 	verify := func(size int) *Update {

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// An upload that stalls frees its place.
+// A stalled upload releases its slot.
 func TestStalledUploadFreesItsPlace(t *testing.T) {
 	t.Parallel()
 	messages := make(chan received)
@@ -28,7 +28,7 @@ func TestStalledUploadFreesItsPlace(t *testing.T) {
 	}
 }
 
-// replies is a stream that counts what it sends.
+// replies is a stream that counts the replies sent on it.
 type replies struct {
 	choirv1.Nodes_UploadServer
 	waits int
@@ -41,7 +41,8 @@ func (r *replies) Send(m *choirv1.UploadReply) error {
 	return nil
 }
 
-// An update in the queue hears "wait" while the queue moves, and not when it is stuck.
+// The sender of a queued update receives "wait" replies while the queue advances, but not while it
+// is stuck.
 func TestQueuedUpdateIsToldToWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := &Intake{cfg: Config{Progress: presence.New(presence.Config{Now: time.Now})}}

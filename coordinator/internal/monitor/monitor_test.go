@@ -28,8 +28,8 @@ const (
 	private = `{"privacy": {"protect": "example"}}`
 )
 
-// world is a steady federation. Job daily has released buy 60 and 30 days ago, and six nodes serve
-// release 2 with an AUC of .8.
+// world is a healthy federation. The job "daily" released the model "buy" 60 and 30 days ago, and
+// six nodes serve release 2 with an AUC of 0.8.
 type world struct {
 	Facts
 	job *state.Job
@@ -69,7 +69,7 @@ func (w *world) submit(name string, ago time.Duration, spec *choirv1.JobSpec) *s
 	return w.State.Jobs[name]
 }
 
-// protect gives a job other privacy settings.
+// protect changes a job's privacy settings.
 func protect(j *state.Job, algorithm string) {
 	spec := j.MustSpec()
 	spec.Algorithm = []byte(algorithm)
@@ -101,7 +101,7 @@ func (w *world) enrol(name string) {
 				{Table: "orders", ImportedMs: w.ago(7 * time.Hour), UsualGapHours: 24}}}})
 }
 
-// switchOff lets a node have been off for a time.
+// switchOff makes a node appear to have been offline for d.
 func (w *world) switchOff(n Node, d time.Duration) {
 	n.Present, n.LastContactMs, n.CertificateExpiresMs = false, w.ago(d), w.ago(d-weekend)
 	n.Condition.Tables[0].ImportedMs = w.ago(d + 16*time.Hour)
@@ -119,7 +119,7 @@ func (w *world) drift(n Node, column string, ago time.Duration) {
 		Day: livequality.DayOf(w.Now.Add(-ago))})
 }
 
-// block lets n0 refuse new releases of the given ages.
+// block adds releases of the given ages, which n0 rejects with the given reason.
 func (w *world) block(reason string, ages ...time.Duration) {
 	u := w.Nodes[0].Uptake[0]
 	for _, ago := range ages {
@@ -127,7 +127,8 @@ func (w *world) block(reason string, ages ...time.Duration) {
 	}
 }
 
-// refuse makes the first nodes find some releases worse than their own.
+// refuse adds releases of the given ages, which the first nodes reject as worse than their current
+// release.
 func (w *world) refuse(nodes int, ages ...time.Duration) {
 	w.block(reasons.New(reasons.DoesWorse).Sentence(), ages...)
 	for _, n := range w.Nodes[:nodes] {
@@ -141,7 +142,7 @@ func (w *world) failed(name string) *state.Job {
 	return j
 }
 
-// lack lets the job's run be under way with one of the three nodes that it needs.
+// lack starts a run of the job with only one of the three required nodes available.
 func (w *world) lack() {
 	w.job.Wakes = 0
 	w.Outlooks["daily"] = rounds.Outlook{Available: 1, Needed: 3, Missing: []string{"n0", "n1"}}
@@ -153,7 +154,8 @@ func (w *world) exclude() {
 		Excluded: []*choirv1.NodeDecline{{Node: "n2", Reason: "it has no data"}}}
 }
 
-// evaluate lets the last run have lost to the served release with an AUC, in millionths.
+// evaluate makes the last run perform worse than the served release, with the given AUC in
+// millionths.
 func (w *world) evaluate(auc int64) {
 	w.job.Served = state.Digest{2}
 	w.job.Rounds = []*state.Round{{Number: 1, Phase: state.PhaseClosed,
@@ -161,7 +163,7 @@ func (w *world) evaluate(auc int64) {
 		Evaluation: []state.Evaluation{{Values: []int64{auc}}, {Values: []int64{810_000}}}}}
 }
 
-// neverStart lets n0 have missed all rounds, and be off for a time.
+// neverStart makes n0 a node that has never trained and has been offline for d.
 func (w *world) neverStart(d time.Duration) {
 	w.Nodes[0].NeverTrained = true
 	w.switchOff(w.Nodes[0], d)
@@ -233,7 +235,8 @@ func TestOrdinaryLifeRaisesNoAlert(t *testing.T) {
 		},
 		"a long first run": func(w *world) {
 			w.submit("once", 9*day, &choirv1.JobSpec{Model: "churn"})
-			w.log(4*day, &audit.RoundClosed{Job: "once"}) // the day's date, and perhaps its last minute
+			// only the date is recorded, so the round may have closed late that day
+			w.log(4*day, &audit.RoundClosed{Job: "once"})
 		},
 		"a failed job has a successor": func(w *world) {
 			w.failed("once")
@@ -269,7 +272,7 @@ func TestOrdinaryLifeRaisesNoAlert(t *testing.T) {
 	}
 }
 
-// Each change raises one concern. A star stands for any text.
+// Each change raises one alert. In the expected text, * matches anything.
 func TestAlerts(t *testing.T) {
 	root, _ := fixture.Credentials(t)
 	for want, change := range map[string]func(*world){
@@ -414,7 +417,7 @@ func TestAlerts(t *testing.T) {
 		},
 	} {
 		w := newWorld()
-		w.assess() // what is cached must not hide the change
+		w.assess() // cached results must not hide the change
 		change(w)
 		if got := lines(w.assess().Overview.Concerns); len(got) != 1 || !matches(got[0], want) {
 			t.Errorf("%q, want %q", got, want)
@@ -422,7 +425,7 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-// A protected node is named, but not its reason, which may depend on its rows.
+// The alert names a protected node but omits its reason, which may depend on the node's rows.
 func TestAnExcludedNodesReasonIsProtected(t *testing.T) {
 	for name, change := range map[string]func(*world){
 		"a masked job":     func(w *world) { protect(w.job, masked) },
@@ -480,7 +483,7 @@ func TestOverviewOfAModel(t *testing.T) {
 		m.LastRunMs != w.ago(19*time.Hour) || m.NextRunMs != w.ago(-5*time.Hour) ||
 		m.Promised.Millionths != 810_000 || m.Live.Millionths != 800_000 || m.LiveNodes != 3 ||
 		m.Serving != 5 || m.Due != 6 || len(m.Curve) != 20 || len(m.Releases) != 2 ||
-		m.Releases[0].Version != 2 { // the newest when the curve begins
+		m.Releases[0].Version != 2 { // the newest release at the start of the curve
 		t.Error(m)
 	}
 	blind := "1 node (its owner has stopped them), 1 node (just started, or too old a version)"
@@ -493,12 +496,12 @@ func TestOverviewOfAModel(t *testing.T) {
 	}
 }
 
-// Figures that came before a rule applied are not shown, and the overview says why.
+// Metrics that were received before a rule forbade them are hidden, and the overview explains why.
 func TestForbiddenMetricsAreHidden(t *testing.T) {
 	for _, c := range []struct {
 		why             string
 		change          func(*world)
-		figures, listed bool // what a poll says
+		figures, listed bool // expected contents of a poll reply
 	}{
 		{"capped epsilon", func(w *world) { w.State.Policy.Epsilon = "3" }, false, false},
 		{"requires masks", func(w *world) { w.State.Policy.Masks.HideAmong = 3 }, false, false},
@@ -578,7 +581,7 @@ func TestUnidentifiedModelsAreProtected(t *testing.T) {
 	}
 }
 
-// Nodes word their troubles freely, but cannot make the overview long.
+// Nodes can report problems as free text, but cannot make the overview arbitrarily long.
 func TestAlertsAreBoundedAndSorted(t *testing.T) {
 	w := newWorld()
 	w.Nodes = nil
@@ -600,7 +603,7 @@ func TestAlertsAreBoundedAndSorted(t *testing.T) {
 	}
 }
 
-// A canary without counts raises an alert at once.
+// A canary release without counts raises an alert immediately.
 func TestCanaryWithoutCounts(t *testing.T) {
 	withhold := func(w *world, gets bool, spare int) {
 		r, _ := w.State.Newest("buy")

@@ -18,13 +18,14 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// trackers are coordinators c1 and c2 with one clock. c1 asks, and c2 answers.
+// trackers holds the trackers of coordinators c1 and c2, which share a clock. c1 sends requests and
+// c2 responds.
 type trackers struct {
 	c1, c2         *Tracker
 	cfg            Config
 	state          *state.State
 	now            time.Time
-	fetched, limit int // conditions, and the bytes of the largest answer
+	fetched, limit int // number of conditions fetched; size of the largest response in bytes
 }
 
 func newTrackers(t *testing.T) *trackers {
@@ -64,7 +65,7 @@ func (ts *trackers) merged() map[string]Condition {
 	return ts.c1.Conditions(ctx, ts.state, ts.c1.Fleet(ctx, ts.state))
 }
 
-// telling is a poll with a report, and with a condition unless its text is empty.
+// telling returns a poll with a report. It includes a condition unless withheld is empty.
 func telling(withheld string) *choirv1.PollRequest {
 	req := &choirv1.PollRequest{Protocol: protocol.Current, Report: &choirv1.NodeReport{Version: "2"}}
 	if withheld != "" {
@@ -73,7 +74,7 @@ func telling(withheld string) *choirv1.PollRequest {
 	return req
 }
 
-// An older coordinator hears the node's polls, but knows no conditions.
+// An older coordinator receives the node's polls but does not support conditions.
 func TestAConditionEndsWhenItsNodePollsAnOlderCoordinator(t *testing.T) {
 	ts := newTrackers(t)
 	ts.poll(t.Context(), ts.c1, "moves", telling("first"))
@@ -140,7 +141,7 @@ func TestTheNewestConditionWins(t *testing.T) {
 	step("a revocation", ctx, ts.c1, telling("fifth"), "")
 }
 
-// bulky is a poll whose condition has 4 kB.
+// bulky returns a poll with a condition of 4 kB.
 func bulky(text string) *choirv1.PollRequest {
 	req := telling("")
 	req.Condition = &choirv1.Condition{}

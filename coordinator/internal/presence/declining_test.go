@@ -12,7 +12,8 @@ func TestANodeThatDeclinesThreeTasksInARowTakesNoPart(t *testing.T) {
 		j := &state.Job{Name: "j", State: state.JobRunning}
 		s.Jobs = map[string]*state.Job{"j": j}
 		call(p, "a", &choirv1.PollRequest{})
-		// In each round the node declines, answers, is not invited, or has not answered yet.
+		// In each round the node declines (d), sends an update (a), is not invited (-), or has not
+		// responded yet (o).
 		const rounds, want = "ddad-ddoa", "000000110"
 		for i, does := range rounds {
 			if last := j.Current(); last != nil {

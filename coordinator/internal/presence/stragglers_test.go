@@ -18,7 +18,8 @@ func TestWhoIsWaitedFor(t *testing.T) {
 		job           string
 		stage         choirv1.Stage
 		open, stalled time.Duration
-		spare, needed bool // with the minimum cohort, there after 10 s; without it
+		// whether the node is awaited if the minimum cohort arrived after 10 s, and if not
+		spare, needed bool
 	}{
 		"it trains for an hour":          {"job", computing, 3600 * s, 5 * s, true, true},
 		"it died at once":                {"job", computing, 11 * s, 10 * s, false, true},
@@ -42,7 +43,8 @@ func TestWhoIsWaitedFor(t *testing.T) {
 	}
 }
 
-// For which member a later step of a masked round goes on, two seconds after it began.
+// The test checks which members a later step of a masked round still waits for, two seconds after
+// the step started.
 func TestPatienceWithMembers(t *testing.T) {
 	own, other := &choirv1.RoundKey{Job: "job"}, &choirv1.RoundKey{Job: "other"}
 	for _, tt := range []struct {
@@ -68,7 +70,7 @@ func TestPatienceWithMembers(t *testing.T) {
 	}
 }
 
-// A node that has become slower is cut off once, and waited for longer the next time.
+// A node that has become slower is cut off once, and gets more time in the next round.
 func TestPatienceGrows(t *testing.T) {
 	s := &state.State{Jobs: map[string]*state.Job{"job": {State: state.JobRunning}}}
 	train, p := timedStep{job: "job", kind: choirv1.RoundKind_ROUND_KIND_TRAIN}, &responseTimes{}
@@ -86,7 +88,7 @@ func TestPatienceGrows(t *testing.T) {
 	}
 }
 
-// How long a step waits for a silent node that needed a tenth of a second last time.
+// The test checks how long a step waits for an unresponsive node that took 0.1 seconds last time.
 func TestWhenAStepGivesUp(t *testing.T) {
 	const duration = 10 * time.Minute
 	for name, c := range map[string]struct {
@@ -115,7 +117,8 @@ func TestWhenAStepGivesUp(t *testing.T) {
 	}
 }
 
-// A query waits for a node that trains, and training waits for a node that answers a query.
+// A query waits for a node that is training, and a training round waits for a node that is running
+// a query.
 func TestPatienceAroundQueries(t *testing.T) {
 	jobs := map[string]*state.Job{"query": {Asked: 1}, "a": {}, "b": {}}
 	for _, tt := range []struct {

@@ -16,8 +16,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Who is gone while an attempt waits for it, and who only works. The attempt has been open for ten
-// minutes.
+// The test checks which nodes count as absent and which as merely busy, in an attempt that has been
+// open for ten minutes.
 func TestAbsent(t *testing.T) {
 	now := time.Now()
 	before := func(d time.Duration) time.Time { return now.Add(-d) }
@@ -62,7 +62,7 @@ func TestLatestReportCounts(t *testing.T) {
 	}
 }
 
-// peers are other coordinators, by name.
+// peers holds the trackers of the other coordinators, by name.
 type peers map[string]*Tracker
 
 func (all peers) AskResponsive(
@@ -76,7 +76,7 @@ func (all peers) AskResponsive(
 	return replies
 }
 
-// withTwo runs a test with a coordinator, the other one that it asks, and a running job.
+// withTwo runs a test with a coordinator, a peer that it queries, and a running job.
 func withTwo(t *testing.T, test func(t *testing.T, here, there *Tracker, s *state.State)) {
 	synctest.Test(t, func(t *testing.T) {
 		there := New(Config{Now: time.Now})
@@ -138,7 +138,8 @@ func TestAnUpdateOutdatesWhatNodesHoldAgainstAJob(t *testing.T) {
 	})
 }
 
-// Declines count for their own attempt, wherever they were heard. The commonest reason comes first.
+// Declines apply to their own attempt, whichever coordinator received them. The most common reason
+// is listed first.
 func TestDeclinesAreMerged(t *testing.T) {
 	withTwo(t, func(t *testing.T, here, there *Tracker, s *state.State) {
 		id := attempt.ID{Job: "job", Round: 1, Number: 2}
@@ -197,7 +198,7 @@ func TestASlowNodeThatRestsIsNotAway(t *testing.T) {
 	}
 }
 
-// A node's cause crosses coordinators, unless it is unsafe to show.
+// The cause that a node reports is relayed between coordinators, unless it is unsafe to display.
 func TestCausesOfNodesAreSanitized(t *testing.T) {
 	noTable := func(name string) *choirv1.Reason {
 		return &choirv1.Reason{Code: string(reasons.NoTable), Args: []*choirv1.Reason{{Text: name}}}

@@ -14,8 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A coordinator that joins within a masked round may know a node only by its exchanges. Status must
-// not say that such a node needs an upgrade.
+// A coordinator that joins during a masked round may have seen only a node's Exchange calls and
+// none of its polls. The status must not claim that such a node needs an upgrade.
 func TestExchangeShowsTheProtocol(t *testing.T) {
 	p := New(Config{Now: time.Now})
 	defer p.BeginExchange("a")()
@@ -36,7 +36,7 @@ func TestAPollThatWasGivenUpDoesNotReplaceANewerReport(t *testing.T) {
 	}
 }
 
-// An update that is refused again and again does not keep a round open.
+// An update that is repeatedly rejected does not keep a round open.
 func TestRepeatedBytesAreNoProgress(t *testing.T) {
 	began := time.Now()
 	now := began
@@ -52,7 +52,7 @@ func TestRepeatedBytesAreNoProgress(t *testing.T) {
 	}
 }
 
-// call is a short poll of a node over a connection that stays open.
+// call simulates a node's short poll over a connection that stays open.
 func call(p *Tracker, node string, req *choirv1.PollRequest) {
 	p.NoteConnection(node, true)
 	defer p.BeginCall(node)()
@@ -89,7 +89,8 @@ func TestHowLongANodeIsPresent(t *testing.T) {
 	}
 }
 
-// After a restart nodes are known with their reports, but they are absent until they call.
+// After a restart the tracker still has the nodes and their reports, but the nodes count as absent
+// until they call.
 func TestRestartRemembersNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := Config{Log: fixture.DiscardLogger(), Now: time.Now, Dir: t.TempDir(), Gate: &disk.Gate{},

@@ -62,7 +62,7 @@ func TestTrainerLinesAreBoundedAndPrintable(t *testing.T) {
 	})
 }
 
-// A node may have told two coordinators, in either order.
+// A node may have reported failures to two coordinators, in either order.
 func TestLatestTrainerFailureOfANodeCounts(t *testing.T) {
 	var all []*choirv1.TrainerFailure
 	for _, f := range []*choirv1.TrainerFailure{{Node: "a", Round: 3, HeardMs: 3},

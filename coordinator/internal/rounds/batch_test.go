@@ -12,8 +12,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// However much smaller they are, envelopes that one of the voters cannot open do not stand in a
-// batch: their sum does.
+// If any voter cannot decrypt the envelopes, the batch stores their sum instead, even if the
+// envelopes are much smaller.
 func TestBatchIsOpenToAllVoters(t *testing.T) {
 	key, err := seal.NewEpochKey(1)
 	if err != nil {
@@ -43,7 +43,7 @@ func TestBatchIsOpenToAllVoters(t *testing.T) {
 			if err := body.write(&b); err != nil || int64(b.Len()) > body.maxSize {
 				t.Fatalf("%+v: %d bytes of about %d: %v", c, b.Len(), body.maxSize, err)
 			}
-			// read as coordinators of versions 1 and 2 do
+			// Read the batch as coordinators of versions 1 and 2 do.
 			r, want := canon.NewReader(b.Bytes()), envelope
 			form, got := r.Uint(), []byte(nil)
 			if form == batchEnvelopes && r.Uint() == 1 {

@@ -21,7 +21,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// textJob has a column whose encoder has these further keys.
+// textJob returns a job with a text column that uses an encoder. The JSON in keys is added to that
+// column.
 func (l *testLeader) textJob(keys string) *choirv1.JobSpec {
 	spec := l.trainingJob(1, fedavg.Settings{})
 	s, err := schemas.ParseSchema([]byte(`{"name":"asks","unit":"question","label":"y","columns":[` +
@@ -84,7 +85,7 @@ func TestPublicTextsAreEncodedOnce(t *testing.T) {
 			if rows[0][0] != 0 || !slices.Equal(rows[1][:len(want)], want) {
 				t.Errorf("the rows begin with %v and %v", rows[0][:3], rows[1][:3])
 			}
-			_ = os.Remove(l.blobs.Path(id)) // the second time needs no encoder
+			_ = os.Remove(l.blobs.Path(id)) // the second call must not need the encoder
 		}
 		l.vectors.prune(l.Replica.State())
 		if _, err := l.publicRows(t.Context(), "public", schema, spec, set[:]); err == nil {
@@ -123,7 +124,7 @@ func TestRoundsWaitForNodesThatPrepare(t *testing.T) {
 	}
 }
 
-// A node may have its encoder before the attempt that it declined has ended.
+// A node that declined an attempt may finish fetching its encoder before that attempt ends.
 func TestAShortPreparationCostsNoAttempt(t *testing.T) {
 	for _, c := range []struct {
 		reason string

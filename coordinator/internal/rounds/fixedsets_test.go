@@ -16,12 +16,12 @@ func TestOlderNodesJoinNoSetOfNewerOnes(t *testing.T) {
 		spec := l.trainingJob(1, fedavg.Settings{Privacy: fedavg.Privacy{Updates: fedavg.UpdatesMasked}})
 		spec.MinimumCohort = 3
 		l.submit(spec)
-		spec.Schema = []byte("{}") // so that it begins with statistics
+		spec.Schema = []byte("{}") // so that the job starts with a statistics round
 		withStatistics, err := proto.Marshal(spec)
 		l.must(err)
 		for name, c := range map[string]struct {
 			free, older, set string
-			statistics       bool // is the next round
+			statistics       bool // the next round is the statistics round
 			begins           bool
 			want             string
 		}{
@@ -53,7 +53,7 @@ func TestOlderNodesJoinNoSetOfNewerOnes(t *testing.T) {
 	})
 }
 
-// A regrouping alone would give an older node no set.
+// Regrouping alone would not put an older node in a fixed set, so the note must ask for an upgrade.
 func TestAnOlderNodeWithoutASetNeedsAnUpgrade(t *testing.T) {
 	withLeader(t, "a b c d", func(t *testing.T, l *testLeader) {
 		l.submit(l.trainingJob(1, fedavg.Settings{}))

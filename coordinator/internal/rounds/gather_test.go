@@ -10,8 +10,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// closesAfter wants a round to stay open for some time, and to be closed a second later. It calls
-// eachSecond meanwhile, unless that is nil.
+// closesAfter checks that a round stays open for d and is closed one second later. It calls
+// eachSecond every second, unless eachSecond is nil.
 func (l *testLeader) closesAfter(r *state.Round, d time.Duration, eachSecond func()) {
 	l.t.Helper()
 	for range d / time.Second {

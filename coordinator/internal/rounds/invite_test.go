@@ -13,7 +13,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Who is asked: letters are nodes of one fleet. Each case says what the coordinators know of them.
+// The test checks which nodes are invited. Each letter is a node, and each case lists the statuses
+// that the coordinators have for the nodes.
 func TestSelection(t *testing.T) {
 	type fleet = presence.Statuses
 	here := presence.Status{Protocol: protocol.V2}
@@ -79,7 +80,8 @@ func TestSelection(t *testing.T) {
 	}
 }
 
-// A job sets how many of the nodes heard lately its rounds need, and how long ago lately is.
+// A job configures the percentage of recently seen nodes that its rounds need, and the period that
+// counts as recent.
 func TestShareOfNodesIsSet(t *testing.T) {
 	here, gone := presence.Status{Protocol: protocol.V2},
 		presence.Status{Protocol: protocol.V2, Ago: 2 * time.Hour, Left: true}
@@ -101,7 +103,8 @@ func TestShareOfNodesIsSet(t *testing.T) {
 	}
 }
 
-// Each query is a job of its own, so the leader must forget those that the state has dropped.
+// Each query is a separate job, so the leader must discard its records of jobs that the state has
+// deleted.
 func TestLeftOutForgetsDeletedJobs(t *testing.T) {
 	rs := &Rounds{leftOut: map[string]string{"deleted": "n1: old", "other": "n1: old"}}
 	rs.logExcluded(&state.State{Jobs: map[string]*state.Job{"other": {}, "new": {}}}, "new", nil)

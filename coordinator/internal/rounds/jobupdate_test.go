@@ -28,7 +28,7 @@ func TestGuardAJobStandsStillWhileANarrowingUpdateWaits(t *testing.T) {
 		if !strings.Contains(why, "opens no further round") || !strings.Contains(why, "upgrade a, b") {
 			t.Errorf("the reason is %q", why)
 		}
-		j.Wakes = 1 // its run is due, and the leader must only pause
+		j.Wakes = 1 // a run is due, but the leader must keep waiting
 		ctx, cancel := context.WithTimeout(t.Context(), scheduleCheckInterval/2)
 		defer cancel()
 		if err := l.awaitNextRun(ctx, 1, j); !errors.Is(err, context.DeadlineExceeded) {
@@ -41,7 +41,7 @@ func TestGuardAJobStandsStillWhileANarrowingUpdateWaits(t *testing.T) {
 	})
 }
 
-// Updates and job continue leave the same state in either order.
+// A job update and "job continue" give the same state in either order.
 func TestAnUpdateOfThePeriodMovesOnlyAPlannedRun(t *testing.T) {
 	withLeader(t, "a b", func(t *testing.T, l *testLeader) {
 		now := time.Now().UnixMilli()
@@ -54,7 +54,7 @@ func TestAnUpdateOfThePeriodMovesOnlyAPlannedRun(t *testing.T) {
 			if at := l.NextRun(t.Context(), s, j); at != j.Ending.Time+every {
 				t.Errorf("the next run is %d ms after the last, want %d", at-j.Ending.Time, every)
 			}
-			j.Wakes = j.Ending.Time // as job continue sets it
+			j.Wakes = j.Ending.Time // as "job continue" sets it
 			if at := l.NextRun(t.Context(), s, j); at != now {
 				t.Errorf("every %d ms: the continued run begins in %d ms, want now", every, at-now)
 			}

@@ -37,8 +37,9 @@ import (
 
 const testJob = "job"
 
-// testLeader is the only coordinator of a federation, in virtual time. Its log lies in memory and
-// feeds the real state machine; its blobs, keys and spool are real files. Tests play the nodes.
+// testLeader is the only coordinator of a federation, in virtual time. Its log is in memory and
+// feeds the real state machine. Its blobs, keys and spool are real files. The tests simulate the
+// nodes.
 type testLeader struct {
 	*Rounds
 	t     *testing.T
@@ -46,22 +47,22 @@ type testLeader struct {
 	box   *seal.Box
 	store *raft.InmemStore
 	nodes map[string]ed25519.PrivateKey
-	polls map[string]func() // by node: ends its held poll
-	reign context.Context   // of the present process
+	polls map[string]func() // cancels each node's long poll
+	reign context.Context   // context of the current leader process
 	stop  func()
 
 	mu       sync.Mutex // guards the fields below
 	applied  uint64
-	commands []string // of the log since the job was submitted
-	dieAfter string   // the process ends as soon as such a command is applied
+	commands []string // commands logged since the job was submitted
+	dieAfter string   // the process stops as soon as a command of this name is applied
 }
 
-// withLeader runs a test with a leader whose nodes are enrolled, and absent.
+// withLeader runs a test with a leader whose nodes are enrolled but not connected.
 func withLeader(t *testing.T, nodes string, test func(*testing.T, *testLeader)) {
 	withLeaderUnder(t, protocol.Current, nodes, test)
 }
 
-// withLeaderUnder is withLeader with a protocol version in force.
+// withLeaderUnder is like withLeader but with the given protocol version in force.
 func withLeaderUnder(
 	t *testing.T, version uint32, nodes string, test func(*testing.T, *testLeader),
 ) {
@@ -86,7 +87,8 @@ func (l *testLeader) must(err error) {
 	}
 }
 
-// start starts a process on the leader's log and directory, and waits until it leads.
+// start starts a simulated process on the leader's log and directory, and waits until it is the
+// leader.
 func (l *testLeader) start() {
 	ctx, cancel := context.WithCancel(l.t.Context())
 	log, gate, group := fixture.DiscardLogger(), &disk.Gate{}, &tasks.Group{}
@@ -119,7 +121,7 @@ func (l *testLeader) start() {
 	}
 }
 
-// openLog returns a replica that has replayed the log, and leads in a new term.
+// openLog returns a replica that has replayed the log and is the leader in a new term.
 func (l *testLeader) openLog(die func()) *cluster.Replica {
 	conf, snapshots := raft.DefaultConfig(), raft.NewDiscardSnapshotStore()
 	conf.LocalID, conf.Logger = "c1", cluster.NewRaftLogger(fixture.DiscardLogger())
@@ -138,7 +140,7 @@ func (l *testLeader) openLog(die func()) *cluster.Replica {
 	return replica
 }
 
-// recordingFSM notes the name of each new command, and whether the state refused it.
+// recordingFSM records the name of each new command, and whether the state rejected it.
 type recordingFSM struct {
 	raft.FSM
 	leader *testLeader
@@ -162,21 +164,21 @@ func (f recordingFSM) Apply(entry *raft.Log) any {
 		l.dieAfter = ""
 		f.die()
 	}
-	if len(l.commands) == 100 { // virtual time would stand still for ever
+	if len(l.commands) == 100 { // an endless loop of commands would keep virtual time from advancing
 		l.t.Errorf("the leader proposes %s again and again", name)
 		f.die()
 	}
 	return refusal
 }
 
-// diesAfter ends the process as soon as a command is committed.
+// diesAfter stops the process as soon as the given command is committed.
 func (l *testLeader) diesAfter(command string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.dieAfter = command
 }
 
-// replace ends the process. A new one, which has only the log and the files, leads the job.
+// replace stops the process and starts a new leader, which has only the log and the files.
 func (l *testLeader) replace() {
 	present := slices.Collect(maps.Keys(l.polls))
 	l.stop()
@@ -220,8 +222,8 @@ func (l *testLeader) enrol(name string) {
 		TokenId: name, SecretHash: secret[:], Name: name, PublicKey: public, TimeMs: now}}})
 }
 
-// trainingJob has only training rounds: it has no schema, and publishes nothing. Its attempts last
-// a minute and need two updates.
+// trainingJob returns a job with only training rounds: it has no schema and publishes nothing. Its
+// attempts last a minute and need two updates.
 func (l *testLeader) trainingJob(rounds uint64, s fedavg.Settings) *choirv1.JobSpec {
 	s.Architecture, s.Compression.Range = model.Architecture{Name: "mlp", Hidden: []int{2}}, 8
 	algorithm, err := jobspec.Encode(&s)
@@ -233,7 +235,7 @@ func (l *testLeader) trainingJob(rounds uint64, s fedavg.Settings) *choirv1.JobS
 	}
 }
 
-// submit commits a job and leads it.
+// submit commits a job, which the leader then starts to run.
 func (l *testLeader) submit(spec *choirv1.JobSpec) {
 	l.t.Helper()
 	cmd := &choirv1.SubmitJob{Spec: spec, TimeMs: time.Now().UnixMilli()}
@@ -253,7 +255,7 @@ func (l *testLeader) lead() {
 	synctest.Wait()
 }
 
-// pass lets time pass.
+// pass advances virtual time by d.
 func (l *testLeader) pass(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
@@ -267,7 +269,7 @@ func (l *testLeader) newCommands() string {
 	return names
 }
 
-// logged wants the commands since its last call to be these.
+// logged checks the commands that were logged since its last call.
 func (l *testLeader) logged(want string) {
 	l.t.Helper()
 	if got := l.newCommands(); got != want {
@@ -277,7 +279,7 @@ func (l *testLeader) logged(want string) {
 
 func (l *testLeader) job() *state.Job { return l.Replica.State().Jobs[testJob] }
 
-// invited wants the job's open attempt to have this cohort.
+// invited checks the cohort of the job's open attempt, and returns the attempt.
 func (l *testLeader) invited(nodes string) *state.Round {
 	l.t.Helper()
 	r := l.job().Active()

@@ -16,13 +16,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// member is a node's part in a masked attempt.
+// member holds a node's state in a masked attempt.
 type member struct {
 	name     string
 	node     *secagg.Node
 	held     *updatecodec.PendingUpdate
 	prepared *secagg.Prepared
-	message  []byte // for the present step
+	message  []byte // message for the current step
 }
 
 // maskedRound submits a masked job, and returns its open attempt and the cohort's members.
@@ -68,7 +68,7 @@ func (l *testLeader) deliver(r *state.Round, step choirv1.Step, members []*membe
 	l.pass(batchIdleDelay)
 }
 
-// reply returns the leader's reply to a member's message for a step that is over.
+// reply returns the leader's reply to a member's message for a step that has finished.
 func (l *testLeader) reply(r *state.Round, step choirv1.Step, m *member) *choirv1.ExchangeReply {
 	l.t.Helper()
 	reply, err := l.Reply(l.t.Context(), l.Replica.State(), l.Latest(testJob, r), m.name,
@@ -79,7 +79,7 @@ func (l *testLeader) reply(r *state.Round, step choirv1.Step, m *member) *choirv
 	return reply
 }
 
-// prepareNext has the members answer the question that follows a step.
+// prepareNext makes the members prepare their next messages from the leader's replies to a step.
 func (l *testLeader) prepareNext(r *state.Round, step choirv1.Step, members []*member) {
 	l.t.Helper()
 	for _, m := range members {
@@ -105,8 +105,8 @@ func (l *testLeader) prepareNext(r *state.Round, step choirv1.Step, members []*m
 	}
 }
 
-// Each step ends with one command, and has a new leader. One node vanishes after it has shared its
-// secrets; the sum is that of the others.
+// Each step ends with one command and runs under a new leader. One node drops out after sharing its
+// secrets, so the sum contains only the other nodes' updates.
 func TestMaskedRoundSurvivesLeadersAndADropout(t *testing.T) {
 	withLeader(t, "a b c d e", func(t *testing.T, l *testLeader) {
 		r, e, members := l.maskedRound("a b c d e")

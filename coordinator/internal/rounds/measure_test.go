@@ -11,7 +11,7 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// waitedFor wants a round's straggler, with its time cut to seconds.
+// waitedFor checks a round's straggler, with its time truncated to seconds.
 func (l *testLeader) waitedFor(r *state.Round, want tally.Straggler) {
 	l.t.Helper()
 	times := l.Latest(testJob, r).Time

@@ -18,9 +18,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The tests' nodes. They have no wire and no rows, but their updates are signed and sealed.
+// This file simulates the nodes of these tests. They have no network connection and no rows, but
+// their updates are signed and sealed.
 
-// arrive connects nodes, each of which then holds a poll.
+// arrive connects the given nodes, each of which then keeps a long poll open.
 func (l *testLeader) arrive(nodes string) {
 	for _, node := range strings.Fields(nodes) {
 		l.presence.NoteConnection(node, true)
@@ -29,7 +30,7 @@ func (l *testLeader) arrive(nodes string) {
 	}
 }
 
-// says is a poll of a node that has arrived.
+// says simulates a poll from a connected node.
 func (l *testLeader) says(node string, req *choirv1.PollRequest) {
 	req.Protocol = cmp.Or(req.Protocol, protocol.Current)
 	l.presence.NotePoll(node, req)
@@ -39,7 +40,7 @@ func (l *testLeader) says(node string, req *choirv1.PollRequest) {
 	synctest.Wait()
 }
 
-// vanish ends a node's connection without a goodbye.
+// vanish drops a node's connection abruptly.
 func (l *testLeader) vanish(node string) {
 	l.polls[node]()
 	delete(l.polls, node)
@@ -51,7 +52,8 @@ func (l *testLeader) header(r *state.Round, node string) fedavg.Header {
 		Node: node, Plan: r.Plan, Model: r.Start()}
 }
 
-// update returns an update for a round, with one delta in all coordinates and empty evaluations.
+// update returns an update for a round, with the same delta in every coordinate and empty
+// evaluations.
 func (l *testLeader) update(r *state.Round, weight int64, delta int32) *fedavg.Update {
 	shape, err := l.Shape(l.job(), r)
 	l.must(err)
@@ -67,7 +69,7 @@ func (l *testLeader) payload(r *state.Round, node string, u *fedavg.Update) []by
 	return (&fedavg.Payload{Header: l.header(r, node), Update: *u}).Encode()
 }
 
-// seal returns a node's upload of a payload.
+// seal signs and seals a payload, and returns it as a node's upload.
 func (l *testLeader) seal(
 	r *state.Round, node string, payload []byte,
 ) (*fixture.Upload, *choirv1.UploadHeader) {
@@ -90,7 +92,8 @@ func (l *testLeader) upload(r *state.Round, node string, payload []byte) (*intak
 	return u, err
 }
 
-// send uploads the same update for some nodes, and waits for their batch and for what follows.
+// send uploads the same update for each of the given nodes. It waits until their batch is committed
+// and the leader has reacted.
 func (l *testLeader) send(r *state.Round, nodes string, u *fedavg.Update) {
 	l.t.Helper()
 	for _, node := range strings.Fields(nodes) {
@@ -100,14 +103,14 @@ func (l *testLeader) send(r *state.Round, nodes string, u *fedavg.Update) {
 	l.pass(batchIdleDelay)
 }
 
-// answer is send for the open attempt, where the update does not matter.
+// answer is like send, with an arbitrary update for the open attempt.
 func (l *testLeader) answer(nodes string) {
 	l.t.Helper()
 	r := l.job().Active()
 	l.send(r, nodes, l.update(r, 1, 1000))
 }
 
-// closedWith wants an attempt to be closed with the sum of some updates.
+// closedWith checks that an attempt was closed with the sum of the given updates.
 func (l *testLeader) closedWith(r *state.Round, updates ...*fedavg.Update) *state.Round {
 	l.t.Helper()
 	shape, err := l.Shape(l.job(), r)

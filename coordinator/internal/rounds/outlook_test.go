@@ -21,7 +21,7 @@ func TestOutlookNamesExcludedNodes(t *testing.T) {
 			l.says(node, &choirv1.PollRequest{Protocol: protocol.Current, Unfit: []*choirv1.Unfit{why}})
 		}
 		s, j := l.resting(review.Window{})
-		// d misses both rounds, and e only the last.
+		// Node d misses both rounds, and node e only the last one.
 		for i, counted := range []map[string]state.Acceptance{{"e": {}, "f": {}}, {"f": {}}} {
 			j.Rounds = append(j.Rounds, &state.Round{Number: uint64(i + 1), Phase: state.PhaseClosed,
 				Kind: choirv1.RoundKind_ROUND_KIND_TRAIN, Cohort: []string{"d", "e", "f"},

@@ -10,10 +10,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Sums of one attempt are kept by batch, within bounds, and until they are taken or another attempt
-// begins.
+// The partial sums of an attempt are cached by batch, up to a size limit, until they are taken or
+// another attempt starts.
 func TestPartialsAreBounded(t *testing.T) {
-	const half = maxPartialSumBytes / 16 // coordinates that take half of the room
+	const half = maxPartialSumBytes / 16 // number of coordinates that fill half of the cache
 	p := PartialSums{byJob: map[string]*attemptPartials{}, limit: maxPartialSumBytes}
 	first, second := attempt.Of(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 1}),
 		attempt.Of(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 2})

@@ -8,8 +8,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// No node takes part in more rounds than there were for it: not after a second enrolment, a
-// revocation, or the deletion of a job.
+// A node's participation count never exceeds the number of rounds that were open to it, even after
+// a second enrolment, a revocation or the deletion of a job.
 func TestParticipationStaysWithinItsRounds(t *testing.T) {
 	s, p := state.New(), &Participation{}
 	s.Nodes = map[string]state.Node{"again": {}, "revoked": {Revoked: true}}

@@ -9,7 +9,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Before the first round, a node that was never heard may be starting.
+// The first round waits for nodes that have never polled, because they may still be starting.
 func TestFirstRoundWaitsForUnheardNodes(t *testing.T) {
 	withLeader(t, "a b c", func(t *testing.T, l *testLeader) {
 		l.arrive("a b")
@@ -50,7 +50,8 @@ func TestRoundWithoutAGoalNeedsHalfOfTheFleet(t *testing.T) {
 	})
 }
 
-// With over-selection a round invites more than its goal, and closes when it has the goal.
+// With over-selection a round invites more nodes than its goal, and closes when it reaches the
+// goal.
 func TestGoalClosesTheRound(t *testing.T) {
 	withLeader(t, "a b c d e", func(t *testing.T, l *testLeader) {
 		l.arrive("a b c d e")

@@ -14,8 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// trainForRelease takes a job with a schema through its statistics round and one training round.
-// It returns the open evaluation round.
+// trainForRelease runs the statistics round and one training round of a job with a schema. It
+// returns the open evaluation round.
 func (l *testLeader) trainForRelease(changes ...func(*choirv1.JobSpec)) *state.Round {
 	schema, err := schemas.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
 		{"name":"x","kind":"numeric","min":0,"max":1},{"name":"y","kind":"boolean","required":true}]}`))
@@ -43,7 +43,8 @@ func (l *testLeader) trainForRelease(changes ...func(*choirv1.JobSpec)) *state.R
 	return l.invited("a b")
 }
 
-// evaluation is that of a positive and a negative example. Its AUC is 1 or 0.
+// evaluation returns an evaluation of one positive and one negative example. Its AUC is 1 if right
+// is true, and 0 otherwise.
 func evaluation(right bool) model.Evaluation {
 	e := model.Evaluation{Examples: 2, Correct: 2, Loss: 1 << 20,
 		Positives: make([]int64, model.Bins), Negatives: make([]int64, model.Bins)}
@@ -70,7 +71,8 @@ func (l *testLeader) released() (names []string) {
 	return names
 }
 
-// The variant that nodes find worse is withheld. A new leader publishes from the log alone.
+// A variant that performs worse on the nodes is withheld. A new leader needs only the log to
+// publish the release.
 func TestEvaluationDecidesTheRelease(t *testing.T) {
 	withLeader(t, "a b", func(t *testing.T, l *testLeader) {
 		r := l.trainForRelease()
@@ -91,12 +93,13 @@ func TestEvaluationDecidesTheRelease(t *testing.T) {
 	})
 }
 
-// The figures of one node would be public, so they stay out of the log.
+// An evaluation by a single node would make that node's metrics public, so it is kept out of the
+// log.
 func TestEvaluationOfTooFewNodesIsWithheld(t *testing.T) {
 	withLeader(t, "a b", func(t *testing.T, l *testLeader) {
 		r := l.trainForRelease()
 		u := l.update(r, 2, 0)
-		l.send(r, "a", u) // has no validation rows
+		l.send(r, "a", u) // node a has no validation rows
 		for i := range u.Evaluations {
 			u.Evaluations[i] = evaluation(true)
 		}
@@ -113,16 +116,17 @@ type answers struct{}
 
 func (answers) Predict(x, outputs []float32) { copy(outputs, x) }
 
-// All variants order the rows alike. The answers of int8 have shrunk, and the student has four
-// times the cross entropy.
+// All variants rank the rows in the same order. However, the outputs of int8 have shrunk, and the
+// student has four times the cross entropy.
 func TestGatesEvaluateAnswersIfTheJobSaysSo(t *testing.T) {
 	for name, c := range map[string]struct {
 		judges bool
 		older  string // nodes that send no scalars
 		want   string
 	}{
-		"new job":       {true, "", "float32 student-int8"},
-		"an older node": {true, "b", "float32 int8 student-int8"}, // a's distances would be public
+		"new job": {true, "", "float32 student-int8"},
+		// using only a's distances would make them public
+		"an older node": {true, "b", "float32 int8 student-int8"},
 		"older nodes":   {true, "a b", "float32 int8 student-int8"},
 		"stored job":    {false, "", "float32 int8 student student-int8"},
 	} {

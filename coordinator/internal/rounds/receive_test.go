@@ -19,8 +19,8 @@ import (
 func TestRepeatedUpdateCountsOnce(t *testing.T) {
 	withOpenRound(t, func(t *testing.T, l *testLeader, r *state.Round) {
 		u := l.update(r, 1, 1000)
-		l.send(r, "a a", u) // while it waits for its batch
-		l.send(r, "a", u)   // when it is committed
+		l.send(r, "a a", u) // repeated while waiting for its batch
+		l.send(r, "a", u)   // repeated after the commit
 		l.logged("AcceptBatch")
 		l.send(r, "b c", u)
 		l.closedWith(r, u, u, u)
@@ -45,8 +45,8 @@ func TestSecondDifferentUpdateIsAnIncident(t *testing.T) {
 	})
 }
 
-// A collector does not know what other coordinators have committed. The log refuses its batch, and
-// it proposes the other updates again.
+// A collector cannot see what other coordinators have committed. If its batch contains a node that
+// is already counted, the batch is rejected and the collector proposes the remaining updates again.
 func TestBatchIsProposedAgainWithoutCountedNodes(t *testing.T) {
 	for name, c := range map[string]struct {
 		delta    int32

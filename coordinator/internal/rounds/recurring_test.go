@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// resting returns a state whose daily job has learnt from a window, and whose review calls for a
-// trial: there are far more rows like those.
+// resting returns a state with an idle daily job that was trained on the given window. The job's
+// review calls for a trial, because far more rows of that kind are now available.
 func (l *testLeader) resting(train review.Window) (*state.State, *state.Job) {
 	spec, err := proto.Marshal(&choirv1.JobSpec{Name: testJob, Model: "m", Schema: []byte("{}"),
 		EveryMs: 86400e3, MinimumCohort: 2})

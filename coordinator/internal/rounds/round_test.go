@@ -13,15 +13,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// closing are the commands that end a plain round after its last batch.
+// closing lists the commands that end an unmasked round after its last batch.
 const closing = "CutRound Charge CloseRound"
 
-// The eight steps: plan, open, invite, collect, cut, charge, store and close.
+// A round goes through eight steps: plan, open, invite, collect, cut, charge, store and close.
 func TestRoundFromPlanToClose(t *testing.T) {
 	withLeader(t, "a b", func(t *testing.T, l *testLeader) {
 		l.submit(l.trainingJob(2, fedavg.Settings{}))
 		l.pass(time.Minute)
-		l.logged("") // waiting for nodes writes nothing
+		l.logged("") // waiting for nodes writes nothing to the log
 
 		l.arrive("a b")
 		l.pass(time.Second)
@@ -34,7 +34,8 @@ func TestRoundFromPlanToClose(t *testing.T) {
 		l.logged("AcceptBatch " + closing + " OpenRound")
 		first := l.closedWith(r, light, heavy)
 
-		// The weighted mean was (1·1000 + 3·5000) / 4. Two updates of 4000 move the model as far.
+		// The weighted mean was (1·1000 + 3·5000) / 4, so two updates of 4000 move the model by the
+		// same amount.
 		r = l.invited("a b")
 		if r.Number != 2 || r.Model != first.Next || r.Seed == first.Seed {
 			t.Errorf("round %d starts from %v, want round 2 from %v with another seed", r.Number,
@@ -57,7 +58,7 @@ func TestRoundFromPlanToClose(t *testing.T) {
 	})
 }
 
-// A new leader has only the log and the blobs. It repeats no command, and makes the same model.
+// A new leader has only the log and the blobs. It repeats no command and computes the same model.
 func TestNewLeaderGoesOnFromTheLog(t *testing.T) {
 	for _, last := range []string{"OpenRound", "AcceptBatch", "CutRound", "Charge", "CloseRound"} {
 		t.Run(last, func(t *testing.T) {
@@ -119,13 +120,13 @@ func TestTooFewUpdatesAbandonTheAttempt(t *testing.T) {
 		l.pass(59 * time.Second)
 		l.logged("OpenRound AcceptBatch")
 		l.pass(time.Second)
-		l.logged("AbandonRound") // without a charge
+		l.logged("AbandonRound") // no budget is charged
 		const why = "1 of 2 updates in 1m0s, the minimum cohort is 2"
 		if r := l.Latest(testJob, first); r.Reason != why || !r.Next.IsZero() {
 			t.Errorf("abandoned with model %v: %s", r.Next, r.Reason)
 		}
 
-		l.pass(2 * time.Second) // before the silent node is invited again
+		l.pass(2 * time.Second) // delay before the unresponsive node is invited again
 		second := l.invited("a b")
 		if second.Attempt != 2 || second.Seed != first.Seed || second.Count != 0 {
 			t.Errorf("the next attempt is %+v", second)
@@ -161,7 +162,7 @@ func TestPauseLetsTheOpenRoundFinish(t *testing.T) {
 		l.submit(l.trainingJob(2, fedavg.Settings{}))
 		l.commit(&choirv1.Command{Body: &choirv1.Command_ControlJob{
 			ControlJob: &choirv1.ControlJob{Job: testJob, Action: "pause"}}})
-		l.replace() // even a leader that finds the job paused
+		l.replace() // the same must hold for a new leader that finds the job paused
 		l.answer("a b")
 		l.pass(time.Minute)
 		l.logged("OpenRound ControlJob AcceptBatch " + closing)

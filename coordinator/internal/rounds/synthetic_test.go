@@ -12,7 +12,7 @@ func TestSyntheticLabelsFollowTheAnswers(t *testing.T) {
 		counts[int(drawClass([]float32{0, math.Ln2, 2 * math.Ln2}, rng))]++
 	}
 	for class, want := range []float64{1000, 2000, 4000} {
-		if math.Abs(counts[class]-want) > 160 { // four deviations
+		if math.Abs(counts[class]-want) > 160 { // four standard deviations
 			t.Errorf("class %d: %v of 7000, want %v", class, counts[class], want)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"choir.example/fedavg"
 )
 
-// Two nodes of weight 10: one step of one node adds 10 to the sum.
+// There are two nodes of weight 10, so one grid step in one node's update adds 10 to the sum.
 func TestErasedMillionths(t *testing.T) {
 	for name, c := range map[string]struct {
 		delta []int64

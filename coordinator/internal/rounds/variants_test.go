@@ -29,7 +29,7 @@ const (
 		{"name":"buys","kind":"boolean"}]}`
 )
 
-// pictures is a schema of images.
+// pictures returns a schema for images.
 func pictures() string {
 	s := schemas.Schema{Name: "shop", Unit: "picture", Label: "kind", Image: []int{4, 4},
 		Columns: []schemas.Column{{Name: "kind", Kind: schemas.Category, Categories: []string{"shoe",
@@ -38,8 +38,8 @@ func pictures() string {
 	return string(s.Encode())
 }
 
-// Every variant of a job can be made and read again, whatever its rows are. Only a model of texts
-// or images needs public rows for a student.
+// Every variant of a job can be built and decoded again, for any kind of input. Only text and image
+// models need public rows to distil a student.
 func TestVariantsOfJobs(t *testing.T) {
 	for _, c := range []struct {
 		name, schema, architecture, student string
@@ -80,7 +80,7 @@ func TestVariantsOfJobs(t *testing.T) {
 			made := variants.Builder{Job: p.Job, Spec: p.spec,
 				Float: p.firstModel(statisticsOf(t, p.Schema), nil)}
 			if c.public {
-				made.Public = made.Float.Statistics.Synthetic(100, 1) // any ids do
+				made.Public = made.Float.Statistics.Synthetic(100, 1) // arbitrary ids are good enough
 			}
 			var got []string
 			for _, name := range jobspec.Variants(spec) {
@@ -104,7 +104,7 @@ func TestVariantsOfJobs(t *testing.T) {
 	}
 }
 
-// A student that has neither made-up nor public rows is refused with the cure.
+// A student with neither synthetic nor public rows is rejected, and the error includes the fix.
 func TestStudentWithoutRowsIsRefused(t *testing.T) {
 	spec := variantsJob(t, questions, "text", "text")
 	const want = "job job: student: it learns from rows, and nobody can make up texts, histories " +
@@ -132,8 +132,8 @@ func TestOnlyTextsAreToldOfAnEncoder(t *testing.T) {
 	}
 }
 
-// variantsJob is a job whose release has pruned variants, with a named student if student is not
-// empty.
+// variantsJob returns a job whose release has pruned variants. If student is not empty, the job
+// uses that student architecture.
 func variantsJob(t *testing.T, schema, architecture, student string) *choirv1.JobSpec {
 	t.Helper()
 	algorithm, err := jobspec.Encode(&fedavg.Settings{
@@ -152,7 +152,8 @@ func variantsJob(t *testing.T, schema, architecture, student string) *choirv1.Jo
 	return spec
 }
 
-// statisticsOf returns the statistics of two rows, whose values are all valid as 1.
+// statisticsOf returns the statistics of two rows whose values are all 1, which is valid for every
+// column.
 func statisticsOf(t *testing.T, schema *schemas.Schema) *schemas.Statistics {
 	t.Helper()
 	rows := []schemas.Row{make(schemas.Row, schema.Values()), make(schemas.Row, schema.Values())}
@@ -166,7 +167,7 @@ func statisticsOf(t *testing.T, schema *schemas.Schema) *schemas.Statistics {
 	return st
 }
 
-// Hundreds of one-hot inputs make the squared error steep, so that plain SGD explodes.
+// Hundreds of one-hot inputs make the squared error so steep that SGD diverges without clipping.
 func TestStudentOfManyInputsTakesClippedSteps(t *testing.T) {
 	s := schemas.Schema{Name: "shop", Unit: "order", Label: "price",
 		Columns: []schemas.Column{{Name: "price", Kind: schemas.Numeric, Max: 9, Required: true}}}

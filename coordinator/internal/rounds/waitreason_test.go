@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// What else a job may wait for: budget that rounds of other jobs have reserved, and nodes that work
-// for them.
+// A job may also wait for privacy budget that rounds of other jobs have reserved, and for nodes
+// that are busy with other jobs.
 func TestWhatAJobWaitsFor(t *testing.T) {
 	const train, statistics = choirv1.RoundKind_ROUND_KIND_TRAIN,
 		choirv1.RoundKind_ROUND_KIND_STATISTICS
@@ -91,7 +91,7 @@ func TestWhatAJobWaitsFor(t *testing.T) {
 	}
 }
 
-// Node a is away. The newcomers x, y and z are too few for a set of this job.
+// Node a is offline. The new nodes x, y and z are too few to form a fixed set for this job.
 func TestARunFromScratchThatLacksWholeSetsNamesTheRegrouping(t *testing.T) {
 	spec, err := proto.Marshal(&choirv1.JobSpec{Name: "mine", Rounds: 9, EveryRounds: 4,
 		EveryMs: 86400e3, MinimumCohort: 3, Schema: []byte("{}"),

@@ -17,7 +17,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A job that promises variants of a trainer's model is refused if choir cannot run that model.
+// A job that requests variants of an external trainer's model is rejected if choir cannot run that
+// model.
 func TestImportedJobNeedsAGraph(t *testing.T) {
 	const header = `{"w":{"dtype":"F32","shape":[2],"data_offsets":[0,8]}}`
 	file := append(binary.LittleEndian.AppendUint64(nil, uint64(len(header))), header...)
@@ -49,7 +50,8 @@ func TestImportedJobNeedsAGraph(t *testing.T) {
 	}
 }
 
-// Older programs cannot read a model's own values for gaps, so no job with them may reach one.
+// Older versions cannot read a model's own replacements for missing values, so jobs that use them
+// must not reach older versions.
 func TestValuesForGapsNeedProtocol4(t *testing.T) {
 	withOlderLeader(t, func(l *testLeader, spec *choirv1.JobSpec, _ *model.Model) {
 		spec.Algorithm = l.trainingJob(0, fedavg.Settings{Inputs: schemas.InputsRaw}).Algorithm
@@ -62,7 +64,7 @@ func TestValuesForGapsNeedProtocol4(t *testing.T) {
 			l.t.Errorf("without values for gaps: protocol %d", spec.Protocol)
 		}
 
-		blob := append(plain.Encode(), 1, 0, 0) // the first column takes 0
+		blob := append(plain.Encode(), 1, 0, 0) // missing values in the first column become 0
 		blob[0] = 3
 		gaps, err := schemas.DecodeStatistics(p.Schema, blob)
 		l.must(err)

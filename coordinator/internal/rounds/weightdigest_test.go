@@ -49,7 +49,8 @@ func TestWeightsDigest(t *testing.T) {
 	}
 }
 
-// withOlderLeader runs a test with a leader under protocol V3, and a job of no rounds for it.
+// withOlderLeader runs a test with a leader under protocol V3 and the specification of a job with
+// no rounds.
 func withOlderLeader(t *testing.T, test func(*testLeader, *choirv1.JobSpec, *model.Model)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -72,7 +73,7 @@ func withOlderLeader(t *testing.T, test func(*testLeader, *choirv1.JobSpec, *mod
 	})
 }
 
-// push submits a job that starts from a model, and returns the job's file of it.
+// push submits a job that starts from m, and returns the digest of the job's model file.
 func (l *testLeader) push(spec *choirv1.JobSpec, name string, m *model.Model) state.Digest {
 	l.t.Helper()
 	spec.Name, spec.Model, spec.StartModel, spec.StartStatistics = name, name, nil, nil
@@ -85,8 +86,9 @@ func (l *testLeader) push(spec *choirv1.JobSpec, name string, m *model.Model) st
 	return state.Digest(spec.StartModel)
 }
 
-// After an upgrade the log gets the weights of the files that are there. Those that are gone are
-// recognised in their copies, whether these were pushed before or after it.
+// After an upgrade, the weight digests of existing model files are added to the log. A deleted file
+// gets its digest from a copy of the model, whether the copy was pushed before or after the
+// upgrade.
 func TestWeightsOfOlderFiles(t *testing.T) {
 	withOlderLeader(t, func(l *testLeader, spec *choirv1.JobSpec, m *model.Model) {
 		files := map[string]state.Digest{}
@@ -119,7 +121,8 @@ func TestWeightsOfOlderFiles(t *testing.T) {
 	})
 }
 
-// Each model that a job makes has its weights in the log; the state keeps those of the release.
+// The log records the weight digest of each model that a job produces. The state keeps the digest
+// of the released model.
 func TestWeightsOfRoundsAndReleases(t *testing.T) {
 	withLeader(t, "a b", func(t *testing.T, l *testLeader) {
 		r := l.trainForRelease()

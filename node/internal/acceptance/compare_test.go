@@ -21,7 +21,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// answers is how a model does that answers each of n rows rightly with some probability.
+// answers returns the measurement of a model that predicts each of n rows correctly with
+// probability right.
 func answers(rng *rand.Rand, labelTask task.Task, outputs, n int, right float64) measurement {
 	r := measurement{metric: labelTask.Figures()[0]}
 	out, y := make([]float32, n*outputs), make([]float32, n)
@@ -50,14 +51,15 @@ func refuses(now, before measurement) bool {
 	return worse
 }
 
-// A loss counts if chance hardly explains it and a user would notice it.
+// A release counts as worse only if the difference is statistically significant and large enough
+// for a user to notice.
 func TestClearlyWorse(t *testing.T) {
 	tier.Long.Require(t)
 	const trials = 100
 	for name, c := range map[string]struct {
 		rows            int
 		before, now     float64
-		minimum, atMost int // refusals
+		minimum, atMost int // bounds on the number of rejections
 	}{
 		"equal":           {400, .8, .8, 0, trials / 50},
 		"better":          {400, .8, .9, 0, 0},
@@ -92,13 +94,14 @@ func TestClearlyWorse(t *testing.T) {
 	}
 }
 
-// Of a thousand nodes only a few refuse an equal release, and nearly all a grossly worse one,
-// however few rows they have. Both models miss a row's noise, and each has errors of its own.
+// Only a few nodes in a thousand reject an equally good release, and nearly all reject a much worse
+// one, however few rows they have. Both models share each row's noise, and each also has
+// independent errors.
 func TestRatesOfRefusal(t *testing.T) {
 	tier.Long.Require(t)
 	const nodes = 2000
 	for _, rows := range []int{5, 10, 20, 40, 67, 300} {
-		for _, tail := range []float64{0, 1} { // with 1, rows differ in scale like prices
+		for _, tail := range []float64{0, 1} { // with 1, rows vary in scale, as prices do
 			rng := rand.New(rand.NewPCG(uint64(rows), 1))
 			rate := func(off float64) (refused int) {
 				for range nodes {
@@ -125,7 +128,8 @@ func TestRatesOfRefusal(t *testing.T) {
 	}
 }
 
-// A shop with another base rate has a higher loss under a release that ranks its rows better.
+// A shop with a different base rate can have a higher loss under a release that ranks its rows
+// better.
 func TestABetterMetricIsNotRefused(t *testing.T) {
 	rng, labelTask := rand.New(rand.NewPCG(1, 2)), task.ForClasses(1)
 	before, now := answers(rng, labelTask, 1, 400, .9), answers(rng, labelTask, 1, 400, .5)
@@ -151,7 +155,7 @@ func TestAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	budget, _ := examples.NewBudget("64MiB", 0)
-	rows := func(train, validation int) *examples.Reader { // members buy
+	rows := func(train, validation int) *examples.Reader { // in these rows, members buy
 		s := storetest.New(t, t.TempDir(), 0)
 		for part, n := range map[store.Part]int{store.Train: train, store.Validation: validation} {
 			csv := nodetest.Header
@@ -204,7 +208,7 @@ func TestAlone(t *testing.T) {
 	}
 }
 
-// A recommender's figures are small, and so are their standard errors.
+// A recommender's metrics are small, and so are their standard errors.
 func TestASmallShareThatVanishesIsRefused(t *testing.T) {
 	const rows = 30
 	at := func(key string, loss float32, share float64) measurement {

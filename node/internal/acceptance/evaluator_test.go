@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// A model that is trained alone waits while the node works for a round.
+// Local training waits while the node works on a round.
 func TestRoundsGoFirst(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -32,7 +32,8 @@ func TestRoundsGoFirst(t *testing.T) {
 	})
 }
 
-// The file has the keys that all released versions wrote. A damaged one only loses the results.
+// The results file keeps the JSON keys that all released versions wrote. If it is damaged, only the
+// results are lost.
 func TestResultsFile(t *testing.T) {
 	t.Parallel()
 	dir, e := t.TempDir(), &Evaluator{Log: slog.New(slog.DiscardHandler)}

@@ -16,7 +16,7 @@ import (
 	"choir.example/node/store"
 )
 
-// A release in use has the same losses, whichever way the next one reads the texts.
+// The release in use gets the same losses, whichever encoder the next release uses for texts.
 func TestReleasesOfOtherEncodersAreCompared(t *testing.T) {
 	t.Parallel()
 	e, tables := texttest.NewEncoders(t), storetest.Tables(t, t.TempDir())
@@ -49,7 +49,8 @@ func TestReleasesOfOtherEncodersAreCompared(t *testing.T) {
 	}
 }
 
-// The check of a release leaves a large backlog to the background, which keeps to the hours.
+// Checking a release leaves a large backlog of texts to the background encoder, which runs only
+// during the training hours.
 func TestComparisonEncodesFewTexts(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

@@ -14,7 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// codedJob returns a fetcher, a coordinator whose job has the codec, and the task of its round 1.
+// codedJob returns a fetcher, a coordinator whose job uses the codec, and the job's task for round
+// 1.
 func codedJob(t *testing.T) (*Fetcher, *blobShelf, *choirv1.Task, *model.Model) {
 	f, s := withShelf(t, t.TempDir())
 	f.CheckSize = func(int64) error { return nil }
@@ -50,7 +51,7 @@ func TestANodeMakesTheFirstModelItself(t *testing.T) {
 		if base, _ := f.Cache.base("job"); [32]byte(base) != id {
 			t.Error("differences cannot follow the model")
 		}
-		first.Params[0]++ // as by a coordinator of another version
+		first.Params[0]++ // as if computed by a coordinator of another version
 		task.Model = s.putModel(t, first)
 		body, err := f.fetchCached(t.Context(), task, task.Model, s.job)
 		if err != nil || string(body) != string(s.blobs[[32]byte(task.Model)]) {

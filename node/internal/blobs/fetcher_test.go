@@ -21,7 +21,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// saved is a node's releases: one saved blob, and one that was recalled.
+// saved is a fake of a node's releases, with one saved blob and one recalled blob.
 type saved struct{ body, recalled []byte }
 
 func (s *saved) SavedBlob(_ string, id [32]byte) []byte {
@@ -54,11 +54,12 @@ func withShelf(t *testing.T, dir string) (*Fetcher, *blobShelf) {
 		Progress: unwatched{}, Log: p.Logger(), KeepAll: true}, s
 }
 
-// blobShelf is a coordinator that has some blobs, and answers every base with one chain.
+// blobShelf is a mock coordinator that holds some blobs, and returns the same chain of differences
+// for every base model.
 type blobShelf struct {
 	blobs map[[32]byte][]byte
 	chain []byte
-	job   *jobspec.Job // of the tasks; may be nil
+	job   *jobspec.Job // the job of the tasks; may be nil
 	asked []string     // for each request: "chain", "whole", or "OFFSET:-OMIT"
 }
 
@@ -81,7 +82,7 @@ func (s *blobShelf) serve(r *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobSe
 		Data: body[r.Offset : len(body)-int(r.Omit)]})
 }
 
-// want fetches a blob for a task, and wants that to take these requests.
+// want fetches a blob for a task, and checks which requests were made.
 func (s *blobShelf) want(t *testing.T, f *Fetcher, task *choirv1.Task, id []byte, requests string) {
 	t.Helper()
 	task.Key, s.asked = &choirv1.RoundKey{Job: "job"}, nil
@@ -92,7 +93,8 @@ func (s *blobShelf) want(t *testing.T, f *Fetcher, task *choirv1.Task, id []byte
 	}
 }
 
-// Whatever a coordinator sends as a chain, the node trains from the model that its task names.
+// Whatever chain of differences a coordinator sends, the node trains from the model that its task
+// names.
 func TestWrongChainMeansTheWholeModel(t *testing.T) {
 	t.Parallel()
 	first, _ := nodetest.Encode(t, nodetest.Model(t, "m", 1))
@@ -118,7 +120,7 @@ func TestWrongChainMeansTheWholeModel(t *testing.T) {
 	}
 }
 
-// Statistics last from round to round, and candidates until the next evaluation.
+// A node caches statistics from round to round, and candidates until the next evaluation.
 func TestWhatANodeKeeps(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -148,7 +150,7 @@ func TestWhatANodeKeeps(t *testing.T) {
 	})
 }
 
-// A disk of 4 MiB holds the model, but then has too little room for an update.
+// A disk of 4 MiB can hold the model, but would then have too little space for an update.
 func TestNodeKeepsNoModelOnATightDisk(t *testing.T) {
 	tier.Disks.Require(t)
 	f, s := withShelf(t, nodetest.SmallDisk(t, 4<<20))
@@ -159,7 +161,8 @@ func TestNodeKeepsNoModelOnATightDisk(t *testing.T) {
 	}
 }
 
-// Later models and candidates leave out what lies behind the parameters, unless that has changed.
+// Downloads of later models and candidates skip the frozen tensors that follow the parameters,
+// unless those have changed.
 func TestFrozenTensorsAreFetchedOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -21,8 +21,8 @@ func openTestLedger(t *testing.T, dir string) *Ledger {
 	return fedtest.Must(OpenLedger(dir, fedtest.Box(t, dir)))
 }
 
-// privateJob has an epsilon of 3 for a number of rounds, and a window of as many days if it is
-// daily.
+// privateJob returns a job with an epsilon of 3 over the given number of rounds. A daily job has a
+// window of three days.
 func privateJob(name string, rounds int, daily bool) Job {
 	spec := &choirv1.JobSpec{Name: name, Rounds: uint64(rounds)}
 	p := fedavg.Privacy{Protect: "example", Epsilon: 3, Clip: .1, SampleRate: .5, Steps: 1}

@@ -13,8 +13,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A lost machine has paid for two of a job's three rounds after its backup. Its successor has no
-// policy, and coordinators go on asking.
+// A machine was lost after it had spent budget on two of a job's three rounds since its backup. Its
+// successor has no policy, and the coordinators keep sending it tasks.
 func TestTrustedLogCountsTowardsAJobsOwnEpsilon(t *testing.T) {
 	t.Parallel()
 	const day = 20_000
@@ -34,7 +34,7 @@ func TestTrustedLogCountsTowardsAJobsOwnEpsilon(t *testing.T) {
 				t.Fatalf("daily %v: %v", daily, err)
 			}
 		}
-		if !daily { // the backup has the entry
+		if !daily { // the backup includes the job's entry charge
 			_, _, err := l.Enter(job, day, draw)
 			ok(err)
 		}

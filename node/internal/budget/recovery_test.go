@@ -16,7 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// The log of these coordinators knows node n2 alone, and shows no spending.
+// settleWithEmptyLog settles a succession against a log that has only node n2 and shows no
+// spending.
 func settleWithEmptyLog(t *testing.T, k *Succession) {
 	ask := func(_ context.Context, req *choirv1.SucceedRequest) (*choirv1.SucceedReply, error) {
 		if decodeClaim(req.Record).From != "n2" {

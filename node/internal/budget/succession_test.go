@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// successionOf returns a node with a new key that uses some ledger.
+// successionOf returns the Succession of a node with a new key and the given ledger.
 func successionOf(name string, b *Snapshot) *Succession {
 	_, key, _ := ed25519.GenerateKey(nil)
 	return &Succession{Node: name, Key: key, Now: func() time.Time { return time.Unix(1e9, 0) },

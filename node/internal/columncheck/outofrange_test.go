@@ -16,7 +16,7 @@ import (
 
 var allInputs = []string{schemas.InputsStandard, schemas.InputsPiecewise, schemas.InputsBins}
 
-// source draws the values of a column.
+// source generates random values for a column.
 type source struct {
 	schemas.Column
 	draw func(*rand.Rand) float64
@@ -47,7 +47,7 @@ func oneOf(values ...float64) func(*rand.Rand) float64 {
 	return func(r *rand.Rand) float64 { return values[r.IntN(len(values))] }
 }
 
-// sometimes draws a share of the values, and has another for the rest.
+// sometimes returns a generator that calls draw with probability share, and otherwise returns rest.
 func sometimes(share, rest float64, draw func(*rand.Rand) float64) func(*rand.Rand) float64 {
 	return func(r *rand.Rand) float64 {
 		if r.Float64() < share {
@@ -57,7 +57,7 @@ func sometimes(share, rest float64, draw func(*rand.Rand) float64) func(*rand.Ra
 	}
 }
 
-// world is some columns, of which the last is the label.
+// world is a list of columns, the last of which is the label.
 type world []source
 
 func (w world) schema(inputs string) *schemas.Schema {
@@ -84,7 +84,8 @@ func statisticsOf(s *schemas.Schema, rows []schemas.Row) *schemas.Statistics {
 	return fedtest.Must(schemas.DecodeStatistics(s, stats.Encode()))
 }
 
-// reviewOf deals rows to nodes, and returns what a coordinator reads from the sum of their counts.
+// reviewOf distributes rows among nodes, and returns the review that a coordinator derives from the
+// sum of their counts.
 func reviewOf(stats *schemas.Statistics, rows []schemas.Row, nodes int) *review.Review {
 	layout := review.Layout{Schema: stats.Schema(), Models: 1}
 	sum := make([]int64, layout.Len())
@@ -101,7 +102,7 @@ func reviewOf(stats *schemas.Statistics, rows []schemas.Row, nodes int) *review.
 	return fedtest.Must(layout.Read(sum, int64(nodes), 1))
 }
 
-// awkward has the shapes that could look like a change.
+// awkward returns columns whose distributions could be mistaken for drift.
 func awkward(copies int) (w world) {
 	zipf := func(r *rand.Rand) float64 { return math.Floor(math.Pow(300, r.Float64())) - 1 }
 	for i := range copies {
@@ -124,8 +125,8 @@ func awkward(copies int) (w world) {
 	return append(w, number("y", 0, 1e5, logNormal(40, 1.5)))
 }
 
-// Statistics last all year, so what matters is how many are drawn, and with how many rows they are
-// compared.
+// Statistics may be used for a whole year, so the test varies how many sets of statistics are drawn
+// and how many rows each is compared with.
 func TestASteadyWorldFits(t *testing.T) {
 	tier.Long.Require(t)
 	r := rand.New(rand.NewPCG(1, 1))

@@ -13,14 +13,14 @@ import (
 	"choir.example/node/internal/fedtest"
 )
 
-// chain is shops whose job gathers statistics of each day's rows alone.
+// chain is a group of shops whose job computes statistics from only the current day's rows.
 type chain struct {
 	r       *rand.Rand
 	world   world
 	schema  *schemas.Schema
 	watches []*Watch
 	rows    [][]schemas.Row
-	forgets bool // the shops restart between their sums and the statistics
+	forgets bool // the shops restart after sending their sums, before the statistics arrive
 }
 
 func newChain(t *testing.T, c source, inputs string) *chain {
@@ -36,7 +36,8 @@ func newChain(t *testing.T, c source, inputs string) *chain {
 	return ch
 }
 
-// day returns the shops that are named after it, once for the input and once for the label.
+// day simulates one day and returns the shops that are then flagged as outliers, once for the input
+// and once for the label.
 func (ch *chain) day(shops ...shop) (outlier []int) {
 	job := Job{Name: "daily", Model: "m", Schema: ch.schema}
 	var all []schemas.Row
@@ -102,7 +103,7 @@ func TestNewStatisticsKeepTheOddShopNamed(t *testing.T) {
 }
 
 func TestStoredBoundsKeepTheirKeys(t *testing.T) {
-	const stored = `{"Least":20,"Most":50,"Floor":30,"Ceiling":40}` // as version 4 wrote them
+	const stored = `{"Least":20,"Most":50,"Floor":30,"Ceiling":40}` // the format of version 4
 	var b typicalBounds
 	if err := json.Unmarshal([]byte(stored), &b); err != nil {
 		t.Fatal(err)

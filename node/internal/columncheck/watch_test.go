@@ -24,13 +24,14 @@ import (
 	"choir.example/node/store"
 )
 
-// shop has so many rows, whose numbers are a factor times the usual.
+// shop has a number of rows whose values are the usual ones multiplied by factor.
 type shop struct {
 	rows   int
 	factor float64
 }
 
-// named returns the shops that find their column odd, if all took part in the statistics.
+// named returns the shops that flag their own column as an outlier, when all shops contributed to
+// the statistics.
 func named(r *rand.Rand, c source, inputs string, shops []shop) (outlier []int) {
 	label := c
 	label.Name = "y"
@@ -99,7 +100,8 @@ func TestAwkwardColumnsNameNobody(t *testing.T) {
 		number("wide range", 0, 1e9, uniform(1, 9)))
 	for _, c := range w {
 		for _, inputs := range allInputs {
-			if c.Kind != schemas.Numeric || c.Name == "rare0" || c.Name == "gaps0" { // no labels
+			// these cannot be labels
+			if c.Kind != schemas.Numeric || c.Name == "rare0" || c.Name == "gaps0" {
 				continue
 			}
 			if got := named(r, c, inputs, []shop{{2000, 1}, {300, 1}, {40, 1}, {12, 1}}); got != nil {
@@ -186,7 +188,8 @@ func baskets(n int, unit float64) (csv string, rows []schemas.Row) {
 	return csv, rows
 }
 
-// The job's range cuts the cents, so that they look like large baskets to it.
+// One shop records amounts in cents. The job's range clamps them, so to the job they look like
+// large baskets.
 func TestAShopInCents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir, schema := t.TempDir(), nodetest.ParseSchema(t, basketsSchema)

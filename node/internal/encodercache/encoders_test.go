@@ -106,7 +106,8 @@ func (k *testKeeper) pass(d time.Duration) {
 	synctest.Wait()
 }
 
-// answers wants the right vector, after so many downloads in all.
+// answers checks that the keeper returns the right vector, and checks the total number of
+// downloads.
 func (k *testKeeper) answers(downloads int) {
 	k.t.Helper()
 	e, release, err := k.Acquire(k.t.Context(), k.digest)
@@ -134,7 +135,7 @@ func TestAnEncoderComesOnceAndGoes(t *testing.T) {
 			t.Fatalf("after %d bytes: %v", k.sent, err)
 		}
 		k.stop()
-		k.start() // it remembers the job, and resumes
+		k.start() // the keeper has saved the job and resumes the download
 		k.answers(1)
 		k.Want(Release("m"), k.digest)
 		k.Want(Job("a"))
@@ -169,11 +170,11 @@ func TestADamagedFileIsFetchedAgain(t *testing.T) {
 		k.start()
 		k.answers(2)
 
-		if runtime.GOOS != "linux" { // others may not let a mapped file change
+		if runtime.GOOS != "linux" { // other systems may not allow a mapped file to change
 			return
 		}
 		was := fedtest.Must(os.Stat(k.saved())).ModTime()
-		fedtest.FlipBit(t, k.saved()) // as the disk would: unnoticed until the daily reading
+		fedtest.FlipBit(t, k.saved()) // simulate disk corruption, which only the daily check finds
 		if err := os.Chtimes(k.saved(), was, was); err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The customer came at noon. Round 1 was sent before that, round 2 after; others are forgotten.
+// The customer's rows arrived at noon. The update of round 1 was sent before that, and that of
+// round 2 afterwards. The times of other rounds are unknown.
 func TestReleasesThatLearnt(t *testing.T) {
 	t.Parallel()
 	noon := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -30,7 +31,8 @@ func TestReleasesThatLearnt(t *testing.T) {
 		all = append(all, &choirv1.LearntRelease{Model: "m", Version: uint64(i + 1),
 			Lessons: []*choirv1.Lesson{l}})
 	}
-	// releases 5 and 6 may be copies, and the coordinators keep the rounds behind 1 and 2
+	// Releases 5 and 6 may be copies, and the coordinators still keep the rounds that produced
+	// releases 1 and 2.
 	jobs := []*choirv1.LearntJob{{Job: "before", Lessons: all[0].Lessons},
 		{Job: "after", Lessons: all[1].Lessons}}
 	AddAffectedModels(o, &choirv1.LearntReply{Releases: all[:4], Doubtful: all[3:], Jobs: jobs}, sent)

@@ -19,7 +19,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// shop is a queue whose rows take as long to erase as a test says. cmd/choir tests real tables.
+// shop is an erasure queue with fake rows, whose erasure takes as long as the test specifies. Real
+// tables are tested in cmd/choir.
 type shop struct {
 	*Queue
 	t     *testing.T
@@ -36,7 +37,7 @@ type shop struct {
 
 	finds      store.Owned
 	cannotHide error
-	forgotten  []string // owners whose predictions are gone
+	forgotten  []string // row owners whose predictions were erased
 }
 
 func inShop(t *testing.T, cfg Config, f func(*shop)) {
@@ -109,7 +110,7 @@ func (s *shop) order(number uint64, id string) {
 	}
 }
 
-// after waits, and checks who is hidden and what has happened meanwhile.
+// after waits, and then checks which customers are hidden and which events have occurred.
 func (s *shop) after(wait time.Duration, hidden, story string) {
 	s.t.Helper()
 	time.Sleep(wait)
@@ -240,7 +241,7 @@ func TestTheAnswerIsPartialWhereRowsMayBeOutOfReach(t *testing.T) {
 	}
 }
 
-// A node that has lost its verified orders gets them all again.
+// A node that has lost its verified orders receives them all again.
 func TestAnAnsweredOrderIsNotCarriedOutAgain(t *testing.T) {
 	t.Parallel()
 	inShop(t, Config{Delay: time.Hour}, func(s *shop) {
@@ -257,7 +258,7 @@ func TestAnAnsweredOrderIsNotCarriedOutAgain(t *testing.T) {
 		s.after(2*time.Hour, "", "done 1 at 48h0m0s, cancelled 2 at 48h0m0s")
 
 		s.stop()
-		s.dir = s.t.TempDir() // as a copy from before the orders
+		s.dir = s.t.TempDir() // as if restored from a copy that predates the orders
 		s.start()
 		s.order(1, "anna")
 		s.after(2*time.Hour, "", "erase anna at 51h0m0s, done 1 at 51h5m0s")
@@ -268,7 +269,7 @@ func TestAnIncompleteQueueHidesMoreAndShowsNothing(t *testing.T) {
 	t.Parallel()
 	inShop(t, Config{}, func(s *shop) {
 		s.Incomplete.Store(true)
-		s.hidden = []string{"anna"} // by a lost order
+		s.hidden = []string{"anna"} // hidden by an order that was lost
 		s.order(2, "bert")
 		s.after(0, "anna bert", "")
 		s.Complete(s.t.Context())

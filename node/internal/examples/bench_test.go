@@ -16,7 +16,8 @@ import (
 	"choir.example/node/store"
 )
 
-// BenchmarkRound trains the default network on 100,000 sessions, for each way to hold them.
+// BenchmarkRound trains the default network on 100,000 sessions, for each way of holding them in
+// memory.
 func BenchmarkRound(b *testing.B) {
 	shop, err := samples.GenerateShop(1, 1000, 250, 100_000)
 	check(b, err)
@@ -40,8 +41,8 @@ func BenchmarkRound(b *testing.B) {
 	}
 }
 
-// BenchmarkWindow chooses the newest quarter of two million rows in the least memory: for the first
-// time, and again after a row has arrived.
+// BenchmarkWindow selects the newest quarter of two million rows with the minimum memory. It
+// measures the first selection, and another one after a new row has arrived.
 func BenchmarkWindow(b *testing.B) {
 	const n = 2_000_000
 	for name, rows := range map[string][]int{"sorted": numbers(0, n),

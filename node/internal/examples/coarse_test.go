@@ -6,7 +6,7 @@ import (
 	"choir.example/node/store"
 )
 
-// The cuts of 205 training rows leave 45, 85, 125, 165 or all.
+// With 205 training rows, the possible cut points leave 45, 85, 125, 165 or all rows.
 func TestCellsKeepToTheLimit(t *testing.T) {
 	for _, c := range []struct{ wanted, minRows, maxRows, want int }{
 		{0, 1, 1000, 45}, {46, 1, 1000, 85}, {1, 90, 1000, 125}, {1, 300, 1000, 205},

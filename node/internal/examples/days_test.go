@@ -24,8 +24,8 @@ const visitsSchema = `{"name":"visits","unit":"visit","label":"y","columns":[
 	{"name":"seen","kind":"sequence","length":8,"max":1000,"of":"item","by":"user"},
 	{"name":"y","kind":"boolean","required":true}]}`
 
-// unitsOf returns the units of the last three of four days, with their histories. Three users come
-// twice a day, except on the day that is left out.
+// unitsOf returns the privacy units of the last three of four days, with their histories. Three
+// users visit twice a day, except on the day leftOut.
 func unitsOf(t *testing.T, leftOut int, room int64) (units []string) {
 	table, schema := storetest.Open(t, t.TempDir()), nodetest.ParseSchema(t, visitsSchema)
 	check(t, table.SetSchema(schema))
@@ -35,7 +35,7 @@ func unitsOf(t *testing.T, leftOut int, room int64) (units []string) {
 		for n := 6 * day; n < 6*day+6 && day != leftOut; n++ {
 			csv += fmt.Sprintf("%d,%d,%d,true\n", n, 1+n%3, 1+n)
 		}
-		storetest.Import(t, table, store.Train, csv) // with all earlier days again
+		storetest.Import(t, table, store.Train, csv) // the file repeats all earlier days
 	}
 	r, err := poolOf(room).Round(table, schema.WithoutKeys())
 	check(t, err)
@@ -57,7 +57,7 @@ func unitsOf(t *testing.T, leftOut int, room int64) (units []string) {
 	return units
 }
 
-// Each day of a user is a unit of its own: without one day, all other units stay as they are.
+// Each day of a user is a separate privacy unit: removing one day leaves all other units unchanged.
 func TestUsersAreClippedByDay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := unitsOf(t, -1, plenty)

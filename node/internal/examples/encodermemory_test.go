@@ -8,7 +8,7 @@ import (
 	"choir.example/node/internal/refusal"
 )
 
-// Of 64 MiB, models may take 22.
+// With 64 MiB of memory, models may use 22 MiB.
 func TestAnEncoderCountsAsAServedModel(t *testing.T) {
 	p := NewPool(Budget{Memory: 64 * mib, Explicit: true})
 	p.Serve("m", 10*mib)

@@ -15,7 +15,7 @@ import (
 
 var rng = protect.Seeded(1, "node")
 
-// privateLesson returns a private job, and its entry by all rows at once.
+// privateLesson returns a private job and its noised statistics, computed from all rows at once.
 func privateLesson(t *testing.T, table *store.Store, user string) (*lesson, protect.NoisedStats) {
 	p, err := protect.Plan(fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 8, User: user,
 		SampleRate: .2, Steps: 3}, 1)
@@ -62,12 +62,13 @@ func TestPrivateRowsStream(t *testing.T) {
 	}
 }
 
-// A step has each user with the job's rate, apart from other steps, and with all rows.
+// Each step samples each user at the job's rate, independently of other steps, and includes all
+// rows of a sampled user.
 func TestUsersAreSampledWhole(t *testing.T) {
 	l, entry := privateLesson(t, sales(t, 3000, 0), "user")
 	rows, width := l.rows(store.Train), l.Network.Inputs()
 	x, _ := l.stats.Matrix(rows)
-	users := map[float32][]float32{} // the rows of each, by the first
+	users := map[float32][]float32{} // each user's rows, keyed by the user's first row
 	for _, user := range l.Schema.Users(rows, "user") {
 		for _, i := range user {
 			first := x[int(user[0])*width]
@@ -106,8 +107,8 @@ func TestUsersAreSampledWhole(t *testing.T) {
 	near("users in two steps in a row", again, float64((steps-1)*len(users)), .04)
 }
 
-// A user whose rows do not fit counts with the first of them. Nothing fails, and nobody else's rows
-// change.
+// If a user's rows do not fit in memory, only the first ones are used. There is no error, and other
+// users' rows are unaffected.
 func TestLargeUserIsCutSilently(t *testing.T) {
 	table := purchases(t, 900, 200)
 	p := fedavg.Privacy{User: "user", StatisticsNoise: 1}

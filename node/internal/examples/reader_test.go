@@ -23,7 +23,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// poolOf returns a pool whose rounds have so many bytes.
+// poolOf returns a pool that gives rounds room bytes of memory.
 func poolOf(room int64) *Pool {
 	return NewPool(Budget{Memory: programMemory + room*32/15, Explicit: true, MaxRows: DefaultMaxRows})
 }
@@ -37,8 +37,8 @@ const salesSchema = `{"name":"sales","unit":"row","label":"y","columns":[
 	{"name":"user","kind":"id","min":1,"max":1000,"owner":true,"required":true},
 	{"name":"y","kind":"category","categories":["a","b","c"]}]}`
 
-// sales returns a table whose training rows are numbered, and sorted by their label. Two thirds of
-// the shelves occur.
+// sales returns a table whose training rows are numbered and sorted by label. The rows use two
+// thirds of the possible shelves.
 func sales(t testing.TB, train, validation int) *store.Store {
 	s, rng := storetest.Open(t, t.TempDir()), rand.New(rand.NewPCG(1, 1))
 	if err := s.SetSchema(nodetest.ParseSchema(t, salesSchema)); err != nil {
@@ -101,7 +101,7 @@ func (l *lesson) reader(p *Pool) *Reader {
 	return r
 }
 
-// work returns the work of a round. Without a pool it has the matrix of all rows.
+// work returns the work of a round. If p is nil, the work holds the matrix of all rows.
 func (l *lesson) work(p *Pool, round uint64) fedavg.Work {
 	w := fedavg.Work{Global: l.params, Shared: l.Shared(l.FirstState()), Seed: 5, Round: round}
 	if p == nil {
@@ -120,7 +120,7 @@ func (l *lesson) update(w fedavg.Work) *fedavg.Update {
 	return u
 }
 
-// advance makes the next model from one update.
+// advance computes the next model from one update.
 func (l *lesson) advance(u *fedavg.Update, round uint64) {
 	sum := fedavg.NewSum(l.ShapeIn(round))
 	err := sum.Add(u)
@@ -130,7 +130,7 @@ func (l *lesson) advance(u *fedavg.Update, round uint64) {
 	check(l.t, err)
 }
 
-// evaluate measures the model on the validation rows: all at once if there is no pool.
+// evaluate evaluates the model on the validation rows. If p is nil, it loads them all at once.
 func (l *lesson) evaluate(p *Pool) model.Evaluation {
 	m := &model.Model{Network: l.Network, Params: l.params, Schema: l.Schema, Statistics: l.stats}
 	if p == nil {
@@ -153,7 +153,8 @@ func network(strategy string) fedavg.Settings {
 		Local:        fedavg.LocalSettings{Epochs: 2, Batch: 32, LearningRate: .05}}
 }
 
-// Rows that fit give the bits of the whole matrix, also if their features do not fit.
+// If the rows fit in memory, results are bit-identical to those from the whole matrix, even if the
+// encoded features do not fit.
 func TestRowsThatFitKeepTheirBits(t *testing.T) {
 	table, all := sales(t, 700, 100), map[string]fedavg.Settings{}
 	for _, name := range []string{"fedavg", "scaffold", "fednova", "q-fedavg", "fedsgd"} {
@@ -196,7 +197,7 @@ func TestStreamedSumsAreExact(t *testing.T) {
 	}
 }
 
-// pass returns the first feature of each example of a pass.
+// pass makes one pass over a source and returns the first feature of each example.
 func pass(t *testing.T, s model.Source, width int, rng *rand.Rand) (first []float32) {
 	s.Begin(rng)
 	x, y := make([]float32, s.Len()*width), make([]float32, s.Len())
@@ -210,7 +211,8 @@ func pass(t *testing.T, s model.Source, width int, rng *rand.Rand) (first []floa
 	return first
 }
 
-// A table sorted by label, eight times as large as a window, trains as well as in memory.
+// A table that is sorted by label and eight times as large as the streaming window trains as well
+// as it does in memory.
 func TestStreamOfASortedTable(t *testing.T) {
 	tier.Long.Require(t)
 	settings := network("fedavg")
@@ -245,11 +247,12 @@ func TestStreamOfASortedTable(t *testing.T) {
 	}
 }
 
-// Trees get the same sums from chunks, whatever their cache holds and however the table grows.
+// Trees get the same sums from streamed chunks, regardless of what is cached and how the table
+// grows.
 func TestTreesStream(t *testing.T) {
 	l := lessonOf(t, sales(t, 17_000, 0),
 		fedavg.Settings{Architecture: model.Architecture{Name: "trees", Depth: 2}})
-	p := poolOf(250_000) // room for the scores of one chunk
+	p := poolOf(250_000) // enough memory for the scores of one chunk
 	for round := uint64(1); round <= 7; round++ {
 		if round%3 == 0 {
 			storetest.Import(t, l.table, store.Train,
@@ -264,7 +267,8 @@ func TestTreesStream(t *testing.T) {
 	}
 }
 
-// The matrix's cache does not outlast new rows, so trees stream while rows arrive, and only then.
+// New rows invalidate the cached matrix, so trees stream their rows only while new rows are
+// arriving.
 func TestTreesStreamWhileRowsArrive(t *testing.T) {
 	l := lessonOf(t, sales(t, 100, 0),
 		fedavg.Settings{Architecture: model.Architecture{Name: "trees"}})
@@ -280,7 +284,8 @@ func TestTreesStreamWhileRowsArrive(t *testing.T) {
 	}
 }
 
-// purchases returns a recommender's table, out of order in time. Customer 1 has so many rows.
+// purchases returns a recommender's table whose rows are not in time order. Customer 1 has ofFirst
+// rows.
 func purchases(t testing.TB, rows, ofFirst int) *store.Store {
 	s, rng := storetest.Open(t, t.TempDir()), rand.New(rand.NewPCG(2, 2))
 	check(t, s.SetSchema(nodetest.ParseSchema(t, `{"name":"bought","unit":"row","label":"item",

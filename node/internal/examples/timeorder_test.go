@@ -34,7 +34,8 @@ func TestRowsFromAWrongClockFollowThoseBeforeThem(t *testing.T) {
 	}
 }
 
-// The only date may be that of a customer's first visit. Today's outcome is new all the same.
+// A row's only date may be that of the customer's first visit. Feedback that arrives today still
+// counts as new.
 func TestFeedbackCountsFromItsArrival(t *testing.T) {
 	inYear2027(t, func(t *testing.T) {
 		d := newDiary(t, timeColumn)

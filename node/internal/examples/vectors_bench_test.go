@@ -16,7 +16,7 @@ import (
 )
 
 // BenchmarkManyTexts times a shuffled pass over 100,000 cached vectors. It fails if the table and
-// the pass hold more than the rows of a node with 64 MiB may.
+// the pass use more memory than a node with 64 MiB allows for rows.
 func BenchmarkManyTexts(b *testing.B) {
 	check := func(err error) {
 		b.Helper()

@@ -14,7 +14,8 @@ import (
 	"choir.example/node/store"
 )
 
-// However a reader holds its examples, they have the encoder's vectors, each made once.
+// However a reader holds its examples, they contain the encoder's vectors, and each vector is
+// computed once.
 func TestReadersGiveVectors(t *testing.T) {
 	check := func(err error) {
 		t.Helper()

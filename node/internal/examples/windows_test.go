@@ -19,8 +19,8 @@ import (
 	"choir.example/node/store"
 )
 
-// diary is a table whose rows are numbered by their age: a higher number is newer. Each fifth row
-// validates.
+// diary is a table whose rows are numbered from oldest to newest. Every fifth row is a validation
+// row.
 type diary struct {
 	t     testing.TB
 	table *store.Store
@@ -56,13 +56,13 @@ func numbers(from, to int) (all []int) {
 	return all
 }
 
-// add is put, after which an hour passes.
+// add calls put and then advances time by an hour.
 func (d *diary) add(label int, rows []int) {
 	d.put(label, rows)
 	time.Sleep(time.Hour)
 }
 
-// put imports rows in their order. Row n is n minutes after 1996 began.
+// put imports rows in the given order. The time of row n is n minutes after the start of 1996.
 func (d *diary) put(label int, rows []int) {
 	for i, part := range []store.Part{store.Train, store.Validation} {
 		var csv []byte
@@ -112,7 +112,7 @@ func (d *diary) read(r *Reader, part store.Part) (all []int) {
 	return all
 }
 
-// want checks the rows of both parts in a window, in the same pool and in a new one.
+// want checks the rows of both splits in a window, using both the existing pool and a new one.
 func (d *diary) want(w review.Window, want []int) {
 	d.t.Helper()
 	for _, d := range []*diary{d, {d.t, d.table, NewPool(d.pool.budget), d.dated}} {
@@ -126,7 +126,7 @@ func (d *diary) want(w review.Window, want []int) {
 	}
 }
 
-// newest returns a window that begins with a percentage of the present rows.
+// newest returns a window that initially covers the newest percent of the current rows.
 func newest(percent uint32) review.Window {
 	return review.Window{At: time.Now().Add(-time.Minute).UnixMilli(), Newest: percent * 10_000}
 }
@@ -154,7 +154,7 @@ func TestWindowsFollowTheTimeColumn(t *testing.T) {
 	}
 }
 
-// Without times, rows count from their first arrival, wherever they are stored.
+// Without a time column, a row's age counts from its first arrival, wherever the row is stored.
 func TestWindowsFollowArrivals(t *testing.T) {
 	inYear2027(t, func(t *testing.T) {
 		d := newDiary(t, keyColumn)
@@ -175,7 +175,7 @@ func TestWindowsFollowArrivals(t *testing.T) {
 	})
 }
 
-// An archive does not count as new because the node is.
+// A node that joins late imports old rows, which must not all count as new.
 func TestALateNodeTakesTheShareOfItsFirstImport(t *testing.T) {
 	inYear2027(t, func(t *testing.T) {
 		d, w := newDiary(t, timeColumn), newest(10)
@@ -193,7 +193,8 @@ func TestALateNodeKeepsTheRowsSinceTheTimeOfAWindow(t *testing.T) {
 	})
 }
 
-// Placeholders and times in the future say nothing, so such rows count from their arrival.
+// Placeholder times and times in the future are ignored, so the age of such rows counts from their
+// arrival.
 func TestImplausibleTimes(t *testing.T) {
 	inYear2027(t, func(t *testing.T) {
 		d := newDiary(t, timeColumn)
@@ -225,7 +226,8 @@ func TestAWindowHasRowsOfBothParts(t *testing.T) {
 	})
 }
 
-// The table has more rows than a sample holds, in no order. Later rounds read none to choose again.
+// The table is unsorted and has more rows than a sample holds. Later rounds reuse the selection
+// without reading rows.
 func TestTheLimitTakesTheNewestOfManyRows(t *testing.T) {
 	tier.Long.Require(t)
 	inYear2027(t, func(t *testing.T) {
@@ -305,7 +307,7 @@ func TestRowsByAge(t *testing.T) {
 	})
 }
 
-// Rows in a window have the histories that they have without one, also if few fit into memory.
+// Rows have the same histories with and without a window, even if few rows fit in memory.
 func TestHistoriesReachBeyondTheWindow(t *testing.T) {
 	table := storetest.Open(t, t.TempDir())
 	schema := (&samples.Purchases{Items: make([]string, 9)}).Schema(3)

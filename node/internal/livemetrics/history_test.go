@@ -39,12 +39,12 @@ func TestMetricsHaveFiftyOutcomesOfTheirOwn(t *testing.T) {
 		h.closeOpen()
 	}
 	add(0, 40, 10)
-	add(1, 30, 0) // one label
+	add(1, 30, 0) // all rows have the same label
 	add(2, 40, 10)
-	add(2, 70, 10) // its day has a figure
+	add(2, 70, 10) // this day already has a metric
 	add(3, 1, 1)
 	h.drop(first.Add(3 * day).Equal)
-	add(3, 99, 20) // the dropped figure has left already
+	add(3, 99, 20) // the dropped metric has already been sent
 	add(4, 1, 1)
 	if len(h.Points) != 2 || h.Points[0].Score.Rows != 80 || h.Points[1].Score.Rows != 100 {
 		t.Errorf("%+v", h.Points)

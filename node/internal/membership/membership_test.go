@@ -24,7 +24,7 @@ func (p *testFederation) deps(dir string) Deps {
 		Now: time.Now, Rand: testseed.Reader(p.T, "node")}
 }
 
-// member opens the member in a directory. It tries the addresses in this order.
+// member opens the member in a directory. The member tries the addresses in the given order.
 func (p *testFederation) member(dir string, addresses ...string) *Member {
 	id, deps := p.Enrolled(dir, addresses...), p.deps(dir)
 	deps.Now = id.Clock.Now
@@ -44,7 +44,8 @@ func (p *testFederation) holding(l *choirv1.RosterLink) *Member {
 	return m
 }
 
-// A node that enrols can open its identity, and renews at half of the certificate's life.
+// An enrolled node can load its identity, and renews its certificate halfway through the
+// certificate's lifetime.
 func TestEnrolledNodeRenewsAtHalfLife(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The node refuses a certificate that is not its own, and keeps the old one.
+// The node rejects a certificate that is not its own, and keeps the old one.
 func TestRenewalTakesOwnCertificatesOnly(t *testing.T) {
 	t.Parallel()
 	p, dir := newTestFederation(t, "test"), t.TempDir()

@@ -14,8 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Coordinators refuse all updates of a round that ended long ago, even counted ones. The journal
-// keeps them as counted.
+// Coordinators return a refusal for every update of a round that ended long ago, even one that was
+// counted. The journal still lists such an update as counted.
 func TestCountedUpdateStaysCounted(t *testing.T) {
 	t.Parallel()
 	j, err := openJournal(t.TempDir())
@@ -40,8 +40,7 @@ func TestCountedUpdateStaysCounted(t *testing.T) {
 	}
 }
 
-// The journal has a maximum length. It drops a line that a power cut left incomplete, and nothing
-// else.
+// The journal has a maximum length. After a power cut it drops only the incomplete line.
 func TestJournalIsBoundedAndSurvivesTornLines(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

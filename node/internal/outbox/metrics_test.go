@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Each answered update counts once in each metric, so that sums over outcomes are correct.
+// Each update with an outcome counts once in each metric, so that sums over outcomes are correct.
 func TestUpdatesAreCountedOnce(t *testing.T) {
 	t.Parallel()
 	registry := prometheus.NewRegistry()
@@ -19,7 +19,7 @@ func TestUpdatesAreCountedOnce(t *testing.T) {
 		m.sending(100)
 		m.recordOutcome(outcome)
 	}
-	m.recordOutcome(OutcomeCounted) // the masked one
+	m.recordOutcome(OutcomeCounted) // the masked update, which was only received before
 	page := fedtest.MetricsPage(registry)
 	var updates []string
 	for line := range strings.Lines(page) {

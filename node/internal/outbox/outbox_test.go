@@ -28,7 +28,8 @@ func (d *discards) DiscardAttempt(h fedavg.Header) error {
 	return nil
 }
 
-// outbox opens the outbox of node-01 in a directory. It tries the addresses in this order.
+// outbox opens the outbox of node-01 in a directory. The outbox tries the addresses in the given
+// order.
 func (p *testFederation) outbox(dir string, addresses ...string) *Outbox {
 	id := p.Enrolled(dir, addresses...)
 	c := transport.New(id, transport.Options{Log: p.Logger(), Dial: p.Dial, Now: time.Now})

@@ -17,7 +17,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// settles adds a coordinator that answers questions about updates as a test wants, and counts them.
+// settles adds a mock coordinator that responds to outcome requests as the test specifies, and
+// counts those requests.
 func (p *testFederation) settles(
 	name string, asked map[uint64]int, answer func(round uint64) (*choirv1.Outcome, error),
 ) {
@@ -29,8 +30,8 @@ func (p *testFederation) settles(
 	})
 }
 
-// After a restart the node asks for the outcome of each update in the spool. It removes those with
-// a final answer and keeps the others. Damaged files do not stop it.
+// After a restart the node requests the outcome of each update in the spool. It removes the updates
+// with a final outcome and keeps the others. Damaged files do not stop it.
 func TestRestartSettlesTheSpool(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -50,7 +51,7 @@ func TestRestartSettlesTheSpool(t *testing.T) {
 			return filepath.Join(dir, "spool", spoolName(h))
 		}
 		fedtest.FlipBit(t, at(5))
-		other, payload := fedtest.PayloadAt(6, "node-02") // opens, but is not this node's
+		other, payload := fedtest.PayloadAt(6, "node-02") // decrypts, but belongs to another node
 		if err := testSpool(t, dir).Put(other, payload); err != nil {
 			t.Fatal(err)
 		}

@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Whatever the first coordinator does wrong, the node sends the same update to the next one in
-// limited time.
+// However the first coordinator fails, the node sends the same update to the next one within a
+// bounded time.
 func TestDeliveryMovesOn(t *testing.T) {
 	t.Parallel()
 	hold := func(stream choirv1.Nodes_UploadServer) error { <-stream.Context().Done(); return nil }
@@ -121,7 +121,7 @@ func TestOnlyCoordinatorsAreSentTo(t *testing.T) {
 	})
 }
 
-// Without an answer, the node gives up some time after the round's end, but not before.
+// Without a response, the node gives up some time after the round's deadline, but not before.
 func TestDeliveryEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -146,8 +146,8 @@ func TestDeliveryEnds(t *testing.T) {
 	})
 }
 
-// If a coordinator refuses an update without a signature, the node tries again at long intervals
-// until it gets a signed refusal. The log has the reason.
+// If a coordinator rejects an update without a signature, the node retries at long intervals until
+// it gets a signed refusal. The reason is logged.
 func TestUpdateTurnedAway(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

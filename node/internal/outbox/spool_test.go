@@ -48,7 +48,7 @@ func TestSpoolKeepsPayloads(t *testing.T) {
 	if b, err := s.Get(again); b != nil || err != nil {
 		t.Errorf("another attempt got %q, %v", b, err)
 	}
-	// a crash cut this write off
+	// Simulate a write that a crash interrupted.
 	nodetest.WriteFile(t, filepath.Join(dir, "spool", ".new-123"), payload)
 	s = testSpool(t, dir)
 	if b, err := s.Get(h); !bytes.Equal(b, payload) || err != nil {
@@ -75,7 +75,7 @@ func TestSpoolKeepsPayloads(t *testing.T) {
 	if b, err := s.Get(h2); !bytes.Equal(b, payload2) || err != nil {
 		t.Errorf("the other one: %q, %v", b, err)
 	}
-	// A payload belongs to its attempt.
+	// A payload is bound to its attempt, so a renamed file must not open.
 	if err := os.Rename(filepath.Join(dir, "spool", spoolName(h2)),
 		filepath.Join(dir, "spool", spoolName(h))); err != nil {
 		t.Fatal(err)

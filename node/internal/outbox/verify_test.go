@@ -55,7 +55,8 @@ func TestHeaderOfATask(t *testing.T) {
 	}
 }
 
-// An answer counts only if a coordinator of the federation signed it, about this update.
+// An outcome is accepted only if it is about this update and signed by a coordinator of the
+// federation.
 func TestOnlySignedAnswersCount(t *testing.T) {
 	t.Parallel()
 	p, foreign := newTestFederation(t, "test"), newTestFederation(t, "test")
@@ -157,8 +158,8 @@ func TestOnlySignedAnswersCount(t *testing.T) {
 	}
 }
 
-// Updates are sealed only to keys that coordinators of this federation signed for this cluster and
-// epoch.
+// Updates are sealed only to keys that this federation's coordinators signed for this federation
+// and epoch.
 func TestRecipientsAreVerified(t *testing.T) {
 	t.Parallel()
 	p, foreign := newTestFederation(t, "test"), newTestFederation(t, "test")
@@ -195,7 +196,7 @@ func TestRecipientsAreVerified(t *testing.T) {
 	nodetest.WantError(t, err, "has no usable epoch key")
 }
 
-// A coordinator outside the roster is refused in handshakes, as a recipient of updates and as a
+// A coordinator outside the roster is rejected in handshakes, as a recipient of updates and as a
 // signer of receipts, even with a valid certificate.
 func TestRemovedCoordinatorIsRefused(t *testing.T) {
 	t.Parallel()

@@ -9,7 +9,8 @@ import (
 	"choir.example/node/internal/fedtest"
 )
 
-// A power cut may leave any part of a file. What is read is a beginning, and the file can go on.
+// A power cut may leave a partial file in any state. Reading it gives a valid prefix, and writing
+// can resume from there.
 func TestTornPartial(t *testing.T) {
 	t.Parallel()
 	disk := In(t.TempDir(), fedtest.Box(t, t.TempDir()))

@@ -27,7 +27,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// shop is the part of a node that adapts, with a release that is wrong about each of its rows.
+// shop is the part of a node that trains personal models, with a release that mispredicts all its
+// rows.
 type shop struct {
 	*Adapter
 	t       *testing.T
@@ -41,7 +42,7 @@ func withShop(t *testing.T, cfg Config, test func(*shop)) {
 	t.Parallel()
 	_, bad := fedtest.GoodAndBadModel(t)
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(27 * 365 * day) // rows do not expire by a time that is implausible
+		time.Sleep(27 * 365 * day) // rows do not expire while the clock shows an implausible date
 		cfg.Dir = t.TempDir()
 		log, tables := slog.New(slog.DiscardHandler), storetest.Tables(t, cfg.Dir)
 		s := &shop{t: t, release: bad, table: fedtest.Must(tables.SetSchema("", bad.Schema))}
@@ -64,7 +65,7 @@ func withShop(t *testing.T, cfg Config, test func(*shop)) {
 	})
 }
 
-// add imports so many training rows, and a quarter as many validation rows.
+// add imports the given number of training rows, and a quarter as many validation rows.
 func (s *shop) add(rows int) {
 	s.files++
 	for _, part := range []store.Part{store.Validation, store.Train} {
@@ -139,7 +140,8 @@ func TestAModelLearnsFromTheRowsOfItsRelease(t *testing.T) {
 		s.serve(acceptance.Basis{Train: newest, Validation: newest})
 		s.want(time.Second, "the job has found a change, and the node's rows are older")
 		s.add(100)
-		s.want(2*checkInterval, "adapted to 194 rows") // and a quarter of the 375 before
+		// the 100 new rows plus a quarter of the 375 older ones
+		s.want(2*checkInterval, "adapted to 194 rows")
 
 		time.Sleep(2 * day)
 		s.add(80)
@@ -190,7 +192,8 @@ func TestNothingIsTrainedDuringAnErasure(t *testing.T) {
 	})
 }
 
-// Both give way to rounds. If they gave way to each other, neither would ever finish.
+// Local training and personalisation both yield to rounds. If they also yielded to each other,
+// neither would ever finish.
 func TestTrainingAloneAndAdaptingTakeTurns(t *testing.T) {
 	withShop(t, Config{}, func(s *shop) {
 		done := fedtest.Must(s.Evaluator.Claim(t.Context(), 11<<20,
@@ -203,7 +206,7 @@ func TestTrainingAloneAndAdaptingTakeTurns(t *testing.T) {
 	})
 }
 
-// A coordinator may lie about what a job says.
+// A malicious coordinator may misreport a job's settings.
 func TestACoordinatorCannotSwitchItOnForProtectedRows(t *testing.T) {
 	for name, protects := range map[string]bool{"a policy": true, "a private job": false} {
 		t.Run(name, func(t *testing.T) {

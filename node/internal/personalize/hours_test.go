@@ -18,7 +18,7 @@ func TestTheEndOfTheHoursStopsATraining(t *testing.T) {
 		synctest.Wait()
 		s.Schedule.Hours = "2-3 UTC"
 
-		// The training begins at 2:59, and other work holds it up until 3:01.
+		// Training starts at 2:59, and other work delays it until 3:01.
 		done := fedtest.Must(s.Evaluator.Claim(t.Context(), 1, func() {}))
 		s.serve(acceptance.Basis{})
 		s.want(time.Second, "being adapted")
@@ -27,7 +27,7 @@ func TestTheEndOfTheHoursStopsATraining(t *testing.T) {
 
 		const rests = "the shared model answers, because the release is not adapted yet, and the node"
 		s.want(time.Minute, rests)
-		s.want(22*time.Hour+57*time.Minute, rests) // 1:59
+		s.want(22*time.Hour+57*time.Minute, rests) // it is now 1:59
 		if used, _ := s.Server.Model("toy"); used != s.release {
 			t.Error("the release is not served")
 		}

@@ -21,7 +21,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// shop is a node with validation rows that has taken a release.
+// shop is a node with validation rows that has installed a release.
 type shop struct {
 	*fedtest.Publisher
 	p   *testFederation
@@ -45,7 +45,7 @@ func newShop(t *testing.T, rows int, first *model.Model) *shop {
 	return s
 }
 
-// start starts the node, up to its first poll.
+// start starts the node and runs it up to its first poll.
 func (s *shop) start(serveWorse bool) *testNode {
 	n := s.p.follower(s.Publisher, s.dir, "c1")
 	n.Evaluator.ServeWorse = serveWorse
@@ -53,7 +53,7 @@ func (s *shop) start(serveWorse bool) *testNode {
 	return n
 }
 
-// release releases a model and tells the node.
+// release publishes a model and notifies the node.
 func (s *shop) release(t *testing.T, n *testNode, m *model.Model, version uint64) {
 	t.Helper()
 	s.Add(t, m, version)
@@ -62,7 +62,7 @@ func (s *shop) release(t *testing.T, n *testNode, m *model.Model, version uint64
 	}
 }
 
-// result is what the node has found out about its only model.
+// result returns the node's evaluation result for its only model.
 func result(t *testing.T, n *testNode) acceptance.Result {
 	t.Helper()
 	all := n.Evaluator.Results()
@@ -79,7 +79,7 @@ func TestAWorseReleaseIsNotServed(t *testing.T) {
 		s := newShop(t, 200, good)
 		n := s.start(false)
 		s.release(t, n, bad, 2)
-		for range 2 { // at once, and after a restart
+		for range 2 { // check immediately, and again after a restart
 			if r := result(t, n).Refused; r == nil || r.Release != 2 || r.Reason !=
 				"its AUC on this node's validation rows is 0.000, that of release 1 in use is 1.000; serve_worse: true in the node's configuration serves it all the same" {
 				t.Errorf("refused: %+v", r)
@@ -87,7 +87,8 @@ func TestAWorseReleaseIsNotServed(t *testing.T) {
 			if v, _ := n.Server.Version("toy"); v != 1 || n.Versions()["toy"] != 2 {
 				t.Errorf("serves release %d, holds %v", v, n.Versions())
 			}
-			for _, canary := range []uint64{2, 3} { // neither silence nor release 1 gives it away
+			// the report must not reveal the rejection, by omission or by naming release 1
+			for _, canary := range []uint64{2, 3} {
 				n.trackCanaries([]*choirv1.ReleaseRef{fedtest.Ref("toy", canary)})
 				if told := n.CanarySums(); len(told) != 1 || told[0].Version != 2 || told[0].Canary != canary {
 					t.Errorf("coordinators hear about canary %d: %v", canary, n.CanarySums())
@@ -115,7 +116,7 @@ func TestAWorseReleaseIsNotServed(t *testing.T) {
 	})
 }
 
-// A rollback reaches every node, whatever its own rows say.
+// Every node installs a rollback, even if it performs worse on the node's rows.
 func TestARollbackIsServed(t *testing.T) {
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
@@ -128,8 +129,8 @@ func TestARollbackIsServed(t *testing.T) {
 	})
 }
 
-// A node whose rows have the first schema serves releases with more categories and another column,
-// and the rollback across both.
+// A node whose rows have the original schema can serve releases with more categories and an extra
+// column, and a rollback past both changes.
 func TestReleasesOfOtherSchemasAreServed(t *testing.T) {
 	t.Parallel()
 	first, grown := nodetest.Model(t, "toy", 1), nodetest.ModelOf(t, nodetest.GrownSchema(t), "toy", 1)
@@ -148,7 +149,7 @@ func TestReleasesOfOtherSchemasAreServed(t *testing.T) {
 	})
 }
 
-// The new schema drops a column, and leaves out rows that the old one keeps.
+// The new schema drops a column, and excludes rows that the old one includes.
 func TestReleasesAreComparedOnTheRowsThatBothTake(t *testing.T) {
 	t.Parallel()
 	good, _ := fedtest.GoodAndBadModel(t)
@@ -173,7 +174,7 @@ func TestCallsDoNotTellOfARefusedRelease(t *testing.T) {
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
 	var calls [2][2]int
-	for i, rows := range []int{0, 200} { // only the second node refuses
+	for i, rows := range []int{0, 200} { // only the second node rejects the release
 		synctest.Test(t, func(t *testing.T) {
 			s := newShop(t, rows, good)
 			n := s.start(false)
@@ -190,7 +191,7 @@ func TestCallsDoNotTellOfARefusedRelease(t *testing.T) {
 	}
 }
 
-// Two rows cannot tell a worse release from chance.
+// Two rows are not enough to distinguish a worse release from chance.
 func TestFewRowsRefuseNoRelease(t *testing.T) {
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
@@ -204,7 +205,7 @@ func TestFewRowsRefuseNoRelease(t *testing.T) {
 	}
 }
 
-// A node that is killed after measuring a release decides the same after its restart.
+// A node that is killed after evaluating a release makes the same decision after its restart.
 func TestAKilledNodeMeasuresAgain(t *testing.T) {
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
@@ -231,7 +232,8 @@ func TestAKilledNodeMeasuresAgain(t *testing.T) {
 	})
 }
 
-// The node trains a model alone once for the same rows, keeps its figure, and stops with ctx.
+// The node trains a local model only once for the same rows and caches its metric. Training stops
+// when ctx is done.
 func TestReleasesAreComparedWithAModelTrainedAlone(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

@@ -20,7 +20,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// serves fails unless the node serves a model in a version.
+// serves fails the test unless the node serves m as the given version.
 func serves(t testing.TB, n *testNode, m *model.Model, version uint64) {
 	t.Helper()
 	_, id := nodetest.Encode(t, m)
@@ -54,7 +54,7 @@ func TestReleasesAreServedAndKept(t *testing.T) {
 			}
 			serves(t, n, x.m, x.version)
 		}
-		serves(t, n, other, 9) // one model's release leaves the others alone
+		serves(t, n, other, 9) // a release of one model does not affect other models
 		if len(told) != 3 || told[1] != "../other float32" {
 			t.Errorf("told of %q", told)
 		}
@@ -88,7 +88,7 @@ func TestReleasesAreServedAndKept(t *testing.T) {
 	})
 }
 
-// A release of the model that the node serves needs no download.
+// A release with the same model file as the one being served needs no download.
 func TestAReleaseOfTheSameModelIsNotFetched(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -129,8 +129,8 @@ func TestAnotherVariantIsFetchedFromScratch(t *testing.T) {
 	})
 }
 
-// If a release lacks the configured variant, the node serves int8, or float32 where int8 was
-// withheld. It says so once, and still has it after a restart without coordinators.
+// If a release lacks the configured variant, the node serves int8, or float32 if int8 was withheld.
+// It logs this once, and still serves that variant after a restart without coordinators.
 func TestALackingVariantIsReplaced(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -166,8 +166,8 @@ func TestALackingVariantIsReplaced(t *testing.T) {
 	})
 }
 
-// A bad release never replaces the one in use, in memory or on disk. The node does not ask again
-// for a release that cannot work, but does for one that may come later.
+// A bad release never replaces the one in use, in memory or on disk. The node retries a release
+// after a temporary failure, but not after a permanent one.
 func TestBadReleasesLeaveTheOldOne(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -264,13 +264,13 @@ func TestBadReleasesLeaveTheOldOne(t *testing.T) {
 	}
 }
 
-// If one of three coordinators lies about a release, the node reports it once and keeps the old
+// If one of three coordinators sends a forged release, the node reports it once and keeps the old
 // release until it reaches an honest coordinator.
 func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
-		// the proof with it
+		// lie returns the proof that is sent with the forged release.
 		lie func(s *fedtest.Publisher, false *audit.Released, stranger *fedtest.Publisher) []byte
 		say string
 	}{
@@ -361,7 +361,7 @@ func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 				}
 				serves(t, n, good, 2)
 
-				liar.OnRelease = honest // with an old release, as it was committed
+				liar.OnRelease = honest // now it offers a genuine but old release
 				s.Add(t, old, 1)
 				if n.Apply(t.Context(), fedtest.Ref("toy", 1)) ||
 					p.Log.Count("version 2 is known here, but a coordinator offers an older one") == 0 {
@@ -373,7 +373,7 @@ func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 	}
 }
 
-// Without a roster a node cannot verify a release, so it refuses it. With a roster it accepts it.
+// A node cannot verify a release without a roster, so it rejects the release until it has one.
 func TestReleaseWaitsForTheRoster(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

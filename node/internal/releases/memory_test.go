@@ -21,8 +21,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// wide returns a toy model of about width² parameters. That of 1,000 takes 4 MB as a file, and
-// 9 MB in use.
+// wide returns a toy model of about width² parameters. With a width of 1,000 it takes 4 MB as a
+// file and 9 MB in memory.
 func wide(t *testing.T, name string, width int) *model.Model {
 	m := nodetest.Model(t, name, 1)
 	m.Network = fedtest.Must(model.MLP(m.Schema.Features(), width, width).Compile())
@@ -30,7 +30,8 @@ func wide(t *testing.T, name string, width int) *model.Model {
 	return m
 }
 
-// startWith is start for a node with so much memory. 48MiB leave 11 MiB for models.
+// startWith is like start, for a node with the given memory. A size of 48MiB leaves 11 MiB for
+// models.
 func (s *shop) startWith(size string, epsilon float64) *testNode {
 	n := s.p.follower(s.Publisher, s.dir, "c1")
 	n.Evaluator.Examples = examples.NewPool(fedtest.Must(examples.NewBudget(size, 0)))
@@ -39,7 +40,7 @@ func (s *shop) startWith(size string, epsilon float64) *testNode {
 	return n
 }
 
-// poll offers the node what it does not name, and lets it take all that it has queued.
+// poll offers the node all current releases, and lets it install those that it queues.
 func (s *shop) poll(t *testing.T, n *testNode) {
 	reply := &choirv1.PollReply{}
 	for name, rel := range s.Releases {
@@ -51,7 +52,8 @@ func (s *shop) poll(t *testing.T, n *testNode) {
 	}
 }
 
-// cure returns the memory that the node's only shortage names, which must begin with a text.
+// cure checks that the node reports exactly one memory shortage, with the given prefix. It returns
+// the memory size that the message recommends.
 func cure(t *testing.T, n *testNode, begins string) string {
 	t.Helper()
 	all := n.Shortages()
@@ -73,7 +75,7 @@ func TestAReleaseThatDoesNotFitLeavesTheOldOne(t *testing.T) {
 		n := s.startWith("48MiB", 0)
 		id := s.Add(t, large, 2).Variants[0].Blob
 		file := s.Blobs[string(id[:])]
-		clear(s.Blobs) // it must not even try to download it
+		clear(s.Blobs) // the node must not even try to download the release
 		s.poll(t, n)
 		r := n.ModelReports(false)[0]
 		if r.Version != 1 || r.Offered != 2 || n.Err() != nil || n.Versions()["toy"] != 2 ||
@@ -99,7 +101,7 @@ func TestAReleaseThatDoesNotFitLeavesTheOldOne(t *testing.T) {
 	})
 }
 
-// The float32 variant would fit once, but leave no room for the next release.
+// One copy of the float32 variant would fit, but would leave no memory for the next release.
 func TestANodeTakesTheLargestVariantThatFits(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -111,7 +113,7 @@ func TestANodeTakesTheLargestVariantThatFits(t *testing.T) {
 		rel.Variants = append(rel.Variants, s.AddAs(t, tiny, tiny.Variant),
 			s.AddAs(t, student, student.Variant))
 		enough := ""
-		for range 2 { // at once, and after a restart
+		for range 2 { // check immediately, and again after a restart
 			n := s.startWith("48MiB", 0)
 			s.poll(t, n)
 			serves(t, n, student, 2)
@@ -128,7 +130,7 @@ func TestANodeTakesTheLargestVariantThatFits(t *testing.T) {
 			_ = n.Close()
 		}
 		n := s.startWith(enough, 0)
-		serves(t, n, student, 2) // without coordinators, too
+		serves(t, n, student, 2) // even without coordinators
 		s.poll(t, n)
 		serves(t, n, whole, 2)
 		if all := n.Shortages(); all != nil || n.ModelReports(false)[0].Reason != "" {
@@ -168,8 +170,8 @@ func TestModelsShareTheMemory(t *testing.T) {
 	}
 }
 
-// Rows make one node keep a small release, while another takes the large one. Nothing that follows
-// from their memory may tell them apart.
+// Because of their rows, one node keeps a small release while another installs the large one.
+// Nothing that depends on their memory usage may let coordinators distinguish them.
 func TestMemoryHidesProtectedRows(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

@@ -19,14 +19,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// change imports rows of a world in which only those buy who are no members.
+// change imports rows after concept drift: now only non-members buy.
 func change(t *testing.T, n *testNode, part store.Part, rows int) {
 	time.Sleep(time.Minute)
 	storetest.Import(t, n.Store(), part,
 		strings.NewReplacer("true\n", "false\n", "false\n", "true\n").Replace(fedtest.Members(rows)))
 }
 
-// keeps checks that the node serves a release, and has refused the next.
+// keeps checks that the node serves the given release and has rejected the next one.
 func keeps(t *testing.T, n *testNode, version uint64) {
 	t.Helper()
 	if v, _ := n.Server.Version("toy"); v != version || n.Versions()["toy"] != version+1 {
@@ -77,7 +77,7 @@ func TestAReleaseIsEvaluatedOnItsWindow(t *testing.T) {
 	})
 }
 
-// The status follows new rows without a new release, also after a restart.
+// The status reflects new rows without a new release, also after a restart.
 func TestMetricsAreOfTheNewestRows(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -112,8 +112,8 @@ func TestMetricsAreOfTheNewestRows(t *testing.T) {
 	})
 }
 
-// The node's rows were behind the others'. It needs no coordinator to change its mind, so it does
-// the same if its rows are protected.
+// The node rejected a release because its rows were older than those of other nodes. It compares
+// the release again without contacting a coordinator, so this also works if its rows are protected.
 func TestARefusedReleaseIsComparedAgain(t *testing.T) {
 	t.Parallel()
 	before, after := fedtest.GoodAndBadModel(t)
@@ -140,7 +140,8 @@ func TestARefusedReleaseIsComparedAgain(t *testing.T) {
 	})
 }
 
-// A test that is repeated with each new row would fail by chance sooner or later.
+// A significance test that is repeated for each new row would eventually change its result by
+// chance.
 func TestARefusalNeedsEvidenceToEnd(t *testing.T) {
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
@@ -171,14 +172,15 @@ func TestARefusalNeedsEvidenceToEnd(t *testing.T) {
 	}
 }
 
-// firstComparison compares a model with the one in use, as a node does that has refused nothing.
+// firstComparison compares a model with the one in use, as a node does that has not rejected a
+// release before.
 func (n *testNode) firstComparison(t *testing.T, m *model.Model) error {
 	e := *n.Evaluator
 	e.Open(t.TempDir(), nil)
 	return e.CheckWorse(m, 3, acceptance.Basis{})
 }
 
-// A recurring job sends a like model each night.
+// A recurring job releases a similar model each night.
 func TestARefusalHoldsForTheNextRelease(t *testing.T) {
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
@@ -199,7 +201,7 @@ func TestARefusalHoldsForTheNextRelease(t *testing.T) {
 	})
 }
 
-// Older programs kept no file of a release that they refused.
+// Older versions did not keep the file of a release that they rejected.
 func TestARefusedReleaseWithoutAFileIsAskedForAgain(t *testing.T) {
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
@@ -219,7 +221,7 @@ func TestARefusedReleaseWithoutAFileIsAskedForAgain(t *testing.T) {
 	})
 }
 
-// A private job trains on the validation rows of an import that has training rows, too.
+// If an import has both training and validation rows, a private job trains on both.
 func TestAPrivateReleaseIsEvaluatedOnRowsThatItDidNotRead(t *testing.T) {
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
@@ -240,7 +242,7 @@ func TestAPrivateReleaseIsEvaluatedOnRowsThatItDidNotRead(t *testing.T) {
 	})
 }
 
-// Noise makes a private model worse than the plain one that it is meant to replace.
+// Noise makes a private model worse than the non-private one that it is meant to replace.
 func TestAPrivateReleaseCompetesOnlyWithPrivateOnes(t *testing.T) {
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)

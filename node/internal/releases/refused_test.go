@@ -13,7 +13,7 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// A protected node must not ask for the release again, and need not.
+// A node with protected rows must not request the release again, and does not need to.
 func TestARefusedReleaseReplacesARecalledOne(t *testing.T) {
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
@@ -76,7 +76,7 @@ func TestAComparisonRecordsItsRest(t *testing.T) {
 		n := s.start(false)
 		n.Evaluator.Examples = examples.NewPool(fedtest.Must(examples.NewBudget("48MiB", 0)))
 		s.release(t, n, bad, 2)
-		// The comparison takes a minute, because it waits so long for memory.
+		// The comparison takes a minute, because it has to wait that long for memory.
 		time.AfterFunc(time.Minute, fedtest.Must(n.pool().Claim(t.Context(), 48<<20, nil)))
 		n.compareAgain(t.Context(), fedtest.Ref("toy", 2), n.Evaluator.TableVersion("toy"))
 		c := n.compared["toy"]
@@ -86,7 +86,8 @@ func TestAComparisonRecordsItsRest(t *testing.T) {
 	})
 }
 
-// Only a node whose rows refused a release compares it again, so its report must not change.
+// A node compares a release again only if it rejected the release because of its rows, so the
+// comparison must not change the node's report.
 func TestAComparisonDoesNotLowerTheVerifiedRelease(t *testing.T) {
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
@@ -95,7 +96,7 @@ func TestAComparisonDoesNotLowerTheVerifiedRelease(t *testing.T) {
 		n := s.start(false)
 		n.Trainer.Policy.Epsilon = 8
 		s.release(t, n, bad, 2)
-		n.offers.markVerified(fedtest.Ref("toy", 3)) // and then it failed its self-test
+		n.offers.markVerified(fedtest.Ref("toy", 3)) // suppose that release 3 then failed its self-test
 		defer n.Start(t.Context())()
 		change(t, n, store.Validation, 1)
 		time.Sleep(time.Hour)

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A node says that it kept an older release, unless its rows are protected. Then its report and its
-// readiness are those of a node without rows, also after a restart.
+// A node reports that it kept an older release, unless its rows are protected. In that case its
+// report and its readiness are the same as for a node without rows, also after a restart.
 func TestReportHidesProtectedRows(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -48,7 +48,7 @@ func TestReportHidesProtectedRows(t *testing.T) {
 	}
 }
 
-// offer lets a node hear of a release and try it.
+// offer notifies a node of a release and lets it try to install that release.
 func (s *shop) offer(t *testing.T, n *testNode, version uint64) {
 	n.offers.update(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy",
 		version)}}, 1)

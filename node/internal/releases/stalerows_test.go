@@ -16,7 +16,7 @@ import (
 
 const day = 24 * time.Hour
 
-// look lets the node measure the release in use.
+// look makes the node evaluate the release in use.
 func look(t *testing.T, n *testNode) {
 	ctx, stop := context.WithTimeout(t.Context(), time.Second)
 	defer stop()
@@ -30,7 +30,8 @@ func wantRefusal(t *testing.T, n *testNode, reason string) {
 	}
 }
 
-// A shop has imported once, and only serves. Its rows say nothing about a later change.
+// A shop imported rows once and has only served predictions since. Its rows are no evidence about
+// later concept drift.
 func TestOldRowsDoNotEvaluateAChange(t *testing.T) {
 	t.Parallel()
 	before, after := fedtest.GoodAndBadModel(t)
@@ -39,12 +40,12 @@ func TestOldRowsDoNotEvaluateAChange(t *testing.T) {
 		n := s.start(false)
 		look(t, n)
 		time.Sleep(10 * day)
-		s.release(t, n, after, 2) // the job has found no change
+		s.release(t, n, after, 2) // the job has not detected drift
 		wantRefusal(t, n, "arrived over 8 days ago")
 		s.Window = newestShare(100_000)
 		s.release(t, n, after, 3)
 		serves(t, n, after, 3)
-		for range 2 { // at once, and after a look
+		for range 2 { // check immediately, and again after an evaluation
 			if r := result(t, n); r.Federated != nil ||
 				!strings.Contains(r.NotEvaluated, "rows are older") {
 				t.Errorf("the status has %v, %q", r, r.NotEvaluated)
@@ -57,13 +58,13 @@ func TestOldRowsDoNotEvaluateAChange(t *testing.T) {
 		if r := result(t, n); r.NotEvaluated != "" || r.Federated == nil || *r.Federated != 1 {
 			t.Errorf("with new rows, the status has %v, %q", r, r.NotEvaluated)
 		}
-		time.Sleep(10 * day) // rows from after the change go on counting
+		time.Sleep(10 * day) // rows from after the drift still count
 		s.release(t, n, before, 4)
 		keeps(t, n, 3)
 	})
 }
 
-// A shop's import broke shortly before a change, and no further release comes.
+// A shop's import broke shortly before concept drift, and no further release arrives.
 func TestARefusalEndsWhenItsRowsAreOld(t *testing.T) {
 	t.Parallel()
 	before, after := fedtest.GoodAndBadModel(t)

@@ -10,7 +10,7 @@ import (
 
 func TestHours(t *testing.T) {
 	t.Parallel()
-	for text, in := range map[string]string{ // the hours in it, as letters: a is from 0 to 1 o'clock
+	for text, in := range map[string]string{ // each letter is an included hour: a is 0:00 to 1:00
 		"22-6": "abcdefwx", "6-9": "ghi", "0-24": "abcdefghijklmnopqrstuvwx", "23-0": "x",
 		"": "abcdefghijklmnopqrstuvwx",
 	} {

@@ -11,7 +11,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Only the owner hears how the schema of protected rows differs from a job's.
+// Only the node owner is told how the schema of protected rows differs from a job's schema.
 func TestRefusalHidesProtectedSchema(t *testing.T) {
 	t.Parallel()
 	for name, protect := range map[string]func(*Trainer, *choirv1.JobSpec){

@@ -15,8 +15,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// grow adds so many training rows and one validation row, and each further minute one more of each.
-// It returns the times before.
+// grow imports rows once a minute. The first import has the given number of training rows and one
+// validation row, and each later import has one more of each. It returns the time before each
+// import.
 func (b *testTrainer) grow(t *testing.T, minutes, rows int) (times []int64) {
 	for i := range minutes {
 		times = append(times, time.Now().UnixMilli())
@@ -27,7 +28,7 @@ func (b *testTrainer) grow(t *testing.T, minutes, rows int) (times []int64) {
 	return times
 }
 
-// maskedReview returns the node's review under masks, and the number of its judged rows.
+// maskedReview returns the node's review in a masked job, and the number of rows that it evaluated.
 func (b *testTrainer) maskedReview(w review.Window) (*review.Review, int64) {
 	task := underMasks(b.taskOf(choirv1.RoundKind_ROUND_KIND_EVALUATE))
 	task.TrainWindow, task.JudgeWindow = w.Message(), w.Message()
@@ -36,7 +37,8 @@ func (b *testTrainer) maskedReview(w review.Window) (*review.Review, int64) {
 	return fedtest.Must(layout.Read(u.Scalars, 1, 1)), u.Evaluations[0].Examples
 }
 
-// Each sum is over the newest rows of its part. So two sums differ by the rows between their cuts.
+// Each sum covers the newest rows of its split, so two sums differ by the rows between their cut
+// points.
 func TestMaskedSumsAreEqualOrManyRowsApart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -73,7 +75,8 @@ func TestMaskedSumsAreEqualOrManyRowsApart(t *testing.T) {
 	})
 }
 
-// Otherwise the sum of a set's bands would tell each member's number of rows.
+// If the bands changed with each new row, the sum over a set would reveal each member's number of
+// rows.
 func TestMaskedBandsStayAsSomeRowsArrive(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

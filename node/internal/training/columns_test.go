@@ -14,7 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A third of all rows are in cents, so only a node that knows its own sums can tell.
+// A third of all rows are in cents, so a node can detect that it is the outlier only by using its
+// own sums.
 func TestRoundsLetANodeFindItsOddLabel(t *testing.T) {
 	schema := nodetest.ParseSchema(t, `{"name":"baskets","unit":"row","label":"total","columns":[
 		{"name":"items","kind":"numeric","max":20},{"name":"total","kind":"numeric","max":10000}]}`)

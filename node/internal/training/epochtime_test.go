@@ -37,8 +37,8 @@ func TestSlowNodeDoesLess(t *testing.T) {
 			left, fetching time.Duration
 			epochs         int
 		}{
-			{time.Second, 0, 5}, // nothing is known yet
-			{0, 0, 5},           // nor is the time left
+			{time.Second, 0, 5}, // the time per epoch is not known yet
+			{0, 0, 5},           // the remaining time is unknown
 			{63 * time.Second, 0, 5},
 			{62 * time.Second, 0, 4},
 			{62 * time.Second, 20 * time.Second, 3},

@@ -13,12 +13,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// fakeHost has one slot.
+// fakeHost is a host with one training slot.
 type fakeHost struct {
 	x, y   []float32
 	absent string
-	out    int                            // slots lent
-	lie    func(own *fedavg.Update) error // nil: nobody lies
+	out    int                            // number of slots in use
+	lie    func(own *fedavg.Update) error // corrupts an update; nil for honest nodes
 }
 
 func (l *fakeHost) Take(context.Context) (*Slot, error) {
@@ -39,8 +39,8 @@ func (l *fakeHost) Computed(
 func (l *fakeHost) Run(compute func()) { compute() }
 func (l *fakeHost) Return()            { l.out-- }
 
-// With a host, a node trains on the host's examples, for as many epochs as the host says.
-// Without one, it has no tensors.
+// With a host, a node trains on the host's examples for the number of epochs that the host
+// specifies. Without a host, it has no tensors.
 func TestTestbedDecidesTraining(t *testing.T) {
 	t.Parallel()
 	algorithm, err := jobspec.Encode(&fedavg.Settings{Architecture: model.Architecture{Name: "mlp",

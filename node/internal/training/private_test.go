@@ -29,7 +29,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// privateTrainer has a ledger, and a job of two rounds with an epsilon of 3.
+// privateTrainer is a trainer with a ledger, and a job of two rounds with an epsilon of 3.
 type privateTrainer struct {
 	*testTrainer
 	dir      string
@@ -54,7 +54,7 @@ func newPrivateTrainer(t *testing.T, rows int, rate float64) *privateTrainer {
 	return b
 }
 
-// restart reads the ledger and the paid updates from the disk.
+// restart reloads the ledger and the charged updates from disk.
 func (b *privateTrainer) restart() {
 	box, err := seal.OpenKeys(filepath.Join(b.dir, "keys"), rand.Reader)
 	b.ok(err)
@@ -86,8 +86,8 @@ func (b *privateTrainer) refuses(t *choirv1.Task, text string) {
 	nodetest.WantError(b.t, err, text)
 }
 
-// With the same noise, one row more moves each number that leaves by at most its sensitivity. And
-// each has as much noise as the ledger assumes.
+// With the same noise, one extra row changes each value that leaves the node by at most its
+// sensitivity. Each value also has as much noise as the ledger assumes.
 func TestOneRowMore(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -154,7 +154,8 @@ func TestOneRowMore(t *testing.T) {
 	}
 }
 
-// Two noised updates of rows that differ by a correction would cost twice, so there is only one.
+// A second noised update after a row was corrected would cost budget again, so the node resends the
+// first one.
 func TestCorrectionBetweenAttemptsIsFree(t *testing.T) {
 	t.Parallel()
 	b := newPrivateTrainer(t, 300, .5)
@@ -174,8 +175,8 @@ func TestCorrectionBetweenAttemptsIsFree(t *testing.T) {
 	}
 }
 
-// Coordinators charge a round once. A second update would pass their cap unseen, and would tell
-// that the erased customer had rows.
+// Coordinators charge a round only once. A second update could exceed their epsilon cap unnoticed,
+// and would reveal that the erased customer had rows.
 func TestErasureKeepsThePaidUpdate(t *testing.T) {
 	t.Parallel()
 	b := newPrivateTrainer(t, 300, .5)
@@ -215,7 +216,8 @@ func TestFurtherAttemptIsFree(t *testing.T) {
 	nodetest.WantError(t, lost.Admit(budget.Job{Spec: &choirv1.JobSpec{}}, 0), "--trust-log")
 }
 
-// The codec rounds what is paid for. An update answers only the steps that it was rounded to.
+// The codec quantises the charged update, so that update can be resent only for the same grid
+// steps.
 func TestPaidUpdateBelongsToItsSteps(t *testing.T) {
 	t.Parallel()
 	b := newPrivateTrainer(t, 300, .5)
@@ -312,15 +314,15 @@ func TestPolicy(t *testing.T) {
 	b.do(b.round(2, 0))
 	b.restart()
 	b.refuses(b.round(3, 0), "allows epsilon 3")
-	again := b.round(2, 1) // a coordinator asks for a paid round with another model
+	again := b.round(2, 1) // a coordinator requests a charged round with a different model
 	again.Model = b.publish(nodetest.Model(t, "toy", 2))
 	b.refuses(again, "allows epsilon 3")
 	again.Kind = choirv1.RoundKind_ROUND_KIND_EVALUATE
 	b.refuses(again, "measures nothing")
 }
 
-// A table that gained its owner later takes part with the rows that have one. A job cannot name a
-// user that only the table has.
+// If a table gained its owner column later, only the rows that have an owner are used. A job cannot
+// use a user column that exists only in the table.
 func TestUserOfGrownTable(t *testing.T) {
 	t.Parallel()
 	b := newPrivateTrainer(t, 1000, .5)
@@ -339,7 +341,8 @@ func TestUserOfGrownTable(t *testing.T) {
 	task := b.round(0, 0)
 	b.refuses(task, "owner: true and required: true")
 	task.Job.Schema = owned.Encode()
-	if users := b.do(task).Weight; users < 200 || users > 400 { // the noise has a deviation of 20
+	// the noise has a standard deviation of 20
+	if users := b.do(task).Weight; users < 200 || users > 400 {
 		t.Errorf("counted %d users, want about 300", users)
 	}
 }
@@ -370,10 +373,12 @@ func TestPrivateRowsAreNotDealt(t *testing.T) {
 	deal(101, store.Shares{Train: 80, Held: 20})
 	b.refuses(b.round(0, 0), "--part")
 	polled := Requirements{job: readSpec(b.round(0, 0).Job), schema: nodetest.Schema(t)}
-	nodetest.WantError(t, b.checkExamples(polled), "--part") // so that it is not invited again
+	// this error keeps the node from being invited again
+	nodetest.WantError(t, b.checkExamples(polled), "--part")
 }
 
-// The total names the jobs that it does not cover, also after the journal has forgotten them.
+// The total spent budget reports the jobs that it does not cover, even after they have been dropped
+// from the journal.
 func TestSpentNamesWhatItLeavesOut(t *testing.T) {
 	t.Parallel()
 	b := newPrivateTrainer(t, 300, .5)
@@ -389,5 +394,5 @@ func TestSpentNamesWhatItLeavesOut(t *testing.T) {
 	}
 }
 
-// paid returns what all rows have paid.
+// paid returns the privacy cost that has been charged to all rows.
 func (b *privateTrainer) paid() dp.Price { return b.Ledger.Read().Alone.Base }

@@ -16,7 +16,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// dailyTrainer has a job of one round a day, with a window of three days and an epsilon of 3.
+// dailyTrainer is a trainer with a job of one round per day, a window of three days and an epsilon
+// of 3.
 type dailyTrainer struct {
 	*privateTrainer
 	rows, rounds int
@@ -38,7 +39,7 @@ func (b *dailyTrainer) addKey() {
 		`"columns":[{"name":"id","kind":"key","key":true},`, 1))))
 }
 
-// export imports all rows so far, and n more.
+// export imports a cumulative file: all rows so far, and n new ones.
 func (b *dailyTrainer) export(n int) {
 	b.rows += n
 	csv := "id," + nodetest.Header
@@ -48,7 +49,7 @@ func (b *dailyTrainer) export(n int) {
 	storetest.Import(b.t, b.store, store.Train, csv)
 }
 
-// on returns the task of a round whose window ends so many days from today.
+// on returns the task of a round whose window ends the given number of days from today.
 func (b *dailyTrainer) on(round int, days int64) *choirv1.Task {
 	t := b.round(uint64(round), 1)
 	t.Job.EveryMs, t.Job.EveryRounds, t.Job.Rounds = 24*3600e3, 1, uint64(round+1)
@@ -90,7 +91,7 @@ func TestRoundsReadAndPayOnlyTheirWindow(t *testing.T) {
 	})
 }
 
-// Charges and refusals are the same with and without rows.
+// Charges and declines are the same with and without rows.
 func TestEmptyDaysPayAlike(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -118,7 +119,8 @@ func TestEmptyDaysPayAlike(t *testing.T) {
 	})
 }
 
-// Whichever windows a coordinator names, no day passes the job's epsilon or the owner's.
+// Whichever windows a coordinator requests, no day exceeds the epsilon of the job or of the node
+// owner.
 func TestLyingWindowsPayInFull(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -130,12 +132,12 @@ func TestLyingWindowsPayInFull(t *testing.T) {
 			b.refuses(b.next(days), "check this machine's clock")
 		}
 		first := bytesOf(b.do(b.on(1, 0)))
-		if bytesOf(b.do(b.on(1, 0))) != first { // free
+		if bytesOf(b.do(b.on(1, 0))) != first { // resending costs nothing
 			t.Error("a further attempt sends other numbers")
 		}
-		b.do(b.on(1, 1)) // other rows, so it pays
+		b.do(b.on(1, 1)) // different rows, so this is charged
 		b.do(b.next(-1))
-		for _, days := range []int64{-1, 0, 1} { // all hold yesterday
+		for _, days := range []int64{-1, 0, 1} { // all these windows include yesterday
 			b.refuses(b.next(days), "another would pass the job's epsilon")
 		}
 		b.do(b.next(-2))
@@ -149,7 +151,7 @@ func TestLyingWindowsPayInFull(t *testing.T) {
 	})
 }
 
-// A job without a window counts for all days, also for later ones.
+// A job without a window is charged to all days, including future ones.
 func TestWindowsAddToTheBase(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

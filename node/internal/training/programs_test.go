@@ -8,7 +8,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// An erasure relies on this: a trainer that is no gap gets no job in which it reads its own data.
+// Erasure relies on this: a trainer that is not reported as an erasure gap never gets a job in
+// which it would read its own data.
 func TestTablesOnlyDeclinesJobsWithoutASchema(t *testing.T) {
 	job := &Spec{JobSpec: &choirv1.JobSpec{Name: "flower"}}
 	for _, only := range []bool{false, true} {

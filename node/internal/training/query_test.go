@@ -35,7 +35,8 @@ func ordersSchema() *schemas.Schema {
 
 const firstOrderDay = 20_000
 
-// withOrders returns a node that answers queries, with so many orders of each part.
+// withOrders returns a node that responds to queries, with the given number of orders in each
+// split.
 func withOrders(
 	t testing.TB, memory string, customers, rows int, parts ...store.Part,
 ) *testTrainer {
@@ -66,7 +67,7 @@ func queryTask(q *query.Question) *choirv1.Task {
 		Kind: choirv1.RoundKind_ROUND_KIND_STATISTICS, Job: q.Spec("q", ordersSchema(), 2)}
 }
 
-// Each reason is the same with rows and without.
+// Each reason for declining is the same with and without rows.
 func TestWhoAnswersNoQuery(t *testing.T) {
 	t.Parallel()
 	const protects = "it protects its rows"
@@ -131,8 +132,8 @@ func TestQueryCountsAllButHiddenRows(t *testing.T) {
 	}
 }
 
-// BenchmarkQuery answers from a million rows with the least memory that a node may have. B/op
-// bounds what a query holds at once.
+// BenchmarkQuery runs a query over a million rows with the minimum memory of a node. B/op is an
+// upper bound on the query's peak memory.
 func BenchmarkQuery(b *testing.B) {
 	w := withOrders(b, "48MiB", 100_000, 1_000_000, store.Train)
 	days := &query.Days{First: firstOrderDay, Last: firstOrderDay + 90}
@@ -152,7 +153,7 @@ func BenchmarkQuery(b *testing.B) {
 		{"largest", largest},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // so that time is the processor's
+			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // so that elapsed time equals CPU time
 			b.ReportAllocs()
 			for b.Loop() {
 				w.lastJob = nil

@@ -14,7 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// reviewing returns a task that compares a model with a served one. A variant lies between them.
+// reviewing returns a task that compares a model with the served one. A variant is listed between
+// the two candidates.
 func (b *testTrainer) reviewing(served *model.Model) *choirv1.Task {
 	return b.task(func(t *choirv1.Task) {
 		t.Kind, t.Protocol = choirv1.RoundKind_ROUND_KIND_EVALUATE, protocol.V4
@@ -33,8 +34,8 @@ func (b *testTrainer) read(u *fedavg.Update) *review.Review {
 	return r
 }
 
-// The bands have all validation rows, and the gain those of the judging window. The evaluations are
-// those of a round without a review.
+// The review's age bands cover all validation rows, and its gain covers only those in the
+// evaluation window. The evaluations are the same as in a round without a review.
 func TestAReviewCoversAllRowsAndComparesTheNewest(t *testing.T) {
 	t.Parallel()
 	b := newTestTrainer(t, "node-01", 100, 300)
@@ -59,7 +60,7 @@ func TestAReviewCoversAllRowsAndComparesTheNewest(t *testing.T) {
 	}
 }
 
-// The served model has a smaller range of ages, so it would refuse some of the job's rows.
+// The served model has a smaller range of ages, so it would reject some of the job's rows.
 func TestAServedModelOfAnOlderSchemaIsMeasuredOnAllRows(t *testing.T) {
 	t.Parallel()
 	b, older := newTestTrainer(t, "node-01", 10, 100), nodetest.Schema(t)

@@ -12,7 +12,8 @@ import (
 	"choir.example/node/store"
 )
 
-// A shop with a draft of its own sends what a shop with the job's schema sends, to the last bit.
+// A shop with its own draft schema sends bit-identical updates to a shop that uses the job's
+// schema.
 func TestNodesThatHaveGrownApartSendTheSame(t *testing.T) {
 	t.Parallel()
 	usual, apart := newPrivateTrainer(t, 0, .5), newPrivateTrainer(t, 0, .5)
@@ -38,7 +39,8 @@ func TestNodesThatHaveGrownApartSendTheSame(t *testing.T) {
 	}
 }
 
-// Growth takes a node with pins out of no job, and gives a coordinator no new way to count rows.
+// Schema growth does not exclude a node with pinned peers from any job, and gives a coordinator no
+// new way to count its rows.
 func TestPinsAndGrowth(t *testing.T) {
 	t.Parallel()
 	job := func(edit func(colour *schemas.Column)) *schemas.Schema {

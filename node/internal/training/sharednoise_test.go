@@ -13,7 +13,8 @@ import (
 	"choir.example/node/internal/policy"
 )
 
-// newSharingTrainer has a job of two rounds with an epsilon of 3 among two honest nodes.
+// newSharingTrainer returns a trainer whose job has two rounds, an epsilon of 3, and noise shared
+// between two honest nodes.
 func newSharingTrainer(t *testing.T) *privateTrainer {
 	b := newPrivateTrainer(t, 300, .5)
 	p, err := protect.Plan(fedavg.Privacy{Protect: "example", Epsilon: 3, Updates: "masked",
@@ -54,7 +55,7 @@ func TestGuardRetryDrawsNewNoiseAndPays(t *testing.T) {
 		t.Error("a further attempt sends the same share of the noise")
 	}
 	b.refuses(b.round(2, 1), "paid for 2 rounds, and another would pass the job's epsilon")
-	b.Policy.Noise = "shared" // too late for these rounds
+	b.Policy.Noise = "shared" // does not apply to rounds that were already charged
 	if s := b.Ledger.Spent(b.Policy); s.HonestPeers != 0 || s.Epsilon < 4 {
 		t.Errorf("spent %+v, want above 4", s)
 	}

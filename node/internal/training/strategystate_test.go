@@ -6,13 +6,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Coordinators begin each planned run without the strategy's state, so nodes must, too.
+// Coordinators start each planned run without the strategy's state, so nodes must do the same.
 func TestStrategyStateBelongsToOneRun(t *testing.T) {
 	t.Parallel()
 	b := newPrivateTrainer(t, 10, .5)
 	var tasks []Task
 	for _, began := range []uint64{0, 1, 12} {
-		for _, task := range []*choirv1.Task{b.task(nil), b.round(1, 0)} { // plain and private
+		// a non-private and a private task
+		for _, task := range []*choirv1.Task{b.task(nil), b.round(1, 0)} {
 			task.Began = began
 			tasks = append(tasks, NewTask(task))
 		}

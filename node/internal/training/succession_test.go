@@ -7,8 +7,8 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// A training may have been admitted before the node retired or restored; it then cannot pay, and so
-// sends nothing.
+// Training may have been admitted before the node was retired or restored. The node then cannot
+// charge its budget, so it sends nothing.
 func TestEstateStopsAJobThatHasBegun(t *testing.T) {
 	t.Parallel()
 	for want, estate := range map[string]budget.SuccessionState{
@@ -29,7 +29,8 @@ func TestEstateStopsAJobThatHasBegun(t *testing.T) {
 	}
 }
 
-// The coordinators charge a job's entry once, so a successor must not draw it again.
+// The coordinators charge a job's entry only once, so a successor must not draw the entry's noise
+// again.
 func TestJobEnteredOnALostMachineIsDeclined(t *testing.T) {
 	t.Parallel()
 	b := newPrivateTrainer(t, 200, 1)

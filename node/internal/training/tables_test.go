@@ -12,7 +12,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// addTable adds a table like the toy's, and returns a function that turns a task into one for it.
+// addTable adds a table like the toy table, and returns a function that redirects a task to it.
 func (b *testTrainer) addTable(name string, rows int) func(*choirv1.Task) *choirv1.Task {
 	table, err := b.Tables.SetSchema(name, nodetest.Schema(b.t))
 	if err != nil {
@@ -48,7 +48,7 @@ func TestAJobFindsItsTable(t *testing.T) {
 	}
 }
 
-// The examples of a dropped table are not those of a new one with the same schema and revision.
+// A new table does not reuse the examples of a dropped table with the same schema and revision.
 func TestANewTableHasNewExamples(t *testing.T) {
 	t.Parallel()
 	b := newTestTrainer(t, "node-01", 5, 0)
@@ -62,8 +62,8 @@ func TestANewTableHasNewExamples(t *testing.T) {
 	}
 }
 
-// A customer may be in every table, so epsilon that one has cost is spent for all, and dropping
-// that table gives nothing back.
+// A customer may appear in every table, so epsilon spent on one table counts for all of them.
+// Dropping that table refunds nothing.
 func TestThePolicyCoversAllTables(t *testing.T) {
 	t.Parallel()
 	b := newPrivateTrainer(t, 300, .5)

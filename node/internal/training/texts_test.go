@@ -45,7 +45,7 @@ func wantPublic(t *testing.T, err error, public string) {
 	}
 }
 
-// A text takes 30 ms, and a round 20 s.
+// Encoding a text takes 30 ms, and a round lasts 20 s.
 func TestABacklogIsEncodedOrReported(t *testing.T) {
 	tier.Long.Require(t)
 	const large = embedding.SmallBacklog + 400

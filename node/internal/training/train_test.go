@@ -31,7 +31,7 @@ import (
 // testTrainer is a trainer with rows of the toy schema, and models to fetch.
 type testTrainer struct {
 	*Trainer
-	store  *store.Store // its only table
+	store  *store.Store // the trainer's only table
 	t      testing.TB
 	models map[string][]byte
 }
@@ -102,7 +102,7 @@ func (b *testTrainer) do(t *choirv1.Task) *fedavg.Update {
 	return u
 }
 
-// bytesOf returns an update as it would be signed.
+// bytesOf returns the encoding of an update that would be signed.
 func bytesOf(u *fedavg.Update) string { return string((&fedavg.Payload{Update: *u}).Encode()) }
 
 // Two rows, computed by hand. age is in [0, 100], so 25 and 50 are 1/4 and 1/2 of the grid of 2^22.
@@ -120,7 +120,7 @@ func TestStatisticsByHand(t *testing.T) {
 	}
 	storetest.Import(t, s, store.Train,
 		"age,colour,size,member,y\n25,blue,-1,yes,true\n50,red,,no,false\n")
-	// counts for nothing
+	// Validation rows must not affect the statistics.
 	storetest.Import(t, s, store.Validation, "age,colour,size,member,y\n99,green,1,yes,true\n")
 	w := &testTrainer{Trainer: &Trainer{Tables: tables, Name: "node-01", Examples: usualPool()},
 		t: t}
@@ -144,7 +144,7 @@ func TestStatisticsByHand(t *testing.T) {
 	}
 }
 
-// Seed, round and the node's name determine an update to the last bit, whatever the node did
+// The seed, the round and the node's name determine an update exactly, whatever the node did
 // before.
 func TestTrainingIsDeterministic(t *testing.T) {
 	t.Parallel()
@@ -205,7 +205,7 @@ func TestUpdatesAreClipped(t *testing.T) {
 		}
 	}
 	step := codec.Grid{Range: 4}.Step()
-	if got := norm(step); got > step { // hardly anything is left
+	if got := norm(step); got > step { // clipping to one grid step leaves almost nothing
 		t.Errorf("norm %v, want at most %v", got, step)
 	}
 }
@@ -228,7 +228,7 @@ func TestWeightIsCapped(t *testing.T) {
 	}
 }
 
-// The evaluation is of the received model on the validation part.
+// The node evaluates the received model on its validation split.
 func TestEvaluationIsOfTheReceivedModel(t *testing.T) {
 	t.Parallel()
 	b := newTestTrainer(t, "node-01", 40, 25)
@@ -333,7 +333,7 @@ func TestRunawayTrainingIsAnError(t *testing.T) {
 
 func (b *testTrainer) trainerSize() int { return nodetest.Model(b.t, "toy", 1).Network.Size() }
 
-// A task that no honest coordinator sends gives an error, never a panic.
+// An invalid task, which no honest coordinator would send, causes an error and never a panic.
 func TestBadTasksAreRefused(t *testing.T) {
 	t.Parallel()
 	b := newTestTrainer(t, "node-01", 10, 4)
@@ -443,8 +443,8 @@ func TestFeedbackIsLearntFrom(t *testing.T) {
 	}
 }
 
-// After its schema has grown, a node computes the same updates for a job with the older schema, to
-// the last bit.
+// After its schema has grown, a node computes bit-identical updates for a job with the older
+// schema.
 func TestGrownNodeTrainsAsBefore(t *testing.T) {
 	t.Parallel()
 	older, grown := newTestTrainer(t, "node-01", 40, 10), newTestTrainer(t, "node-01", 40, 10)
@@ -466,7 +466,7 @@ func TestGrownNodeTrainsAsBefore(t *testing.T) {
 }
 
 // For a job with the older schema, new values count as missing. One of four rows then lacks a
-// required value and is left out. The statistics have three rows, with ages 0 and 30, and the
+// required value and is skipped. The statistics cover three rows, with ages 0 and 30, and the
 // colours red and green.
 func TestNewValuesAreMissingInOlderJobs(t *testing.T) {
 	t.Parallel()
@@ -506,7 +506,7 @@ func TestRoundsUseTheNewestRows(t *testing.T) {
 	nodetest.WantError(t, err, "at least 21", "round_rows in this node's configuration is 20")
 }
 
-// An update never holds what was learnt from rows that were erased while it was computed.
+// An update never includes anything learnt from rows that were erased while it was being computed.
 func TestErasureRestartsTheRound(t *testing.T) {
 	t.Parallel()
 	b, without := newTestTrainer(t, "node-01", 50, 0), newTestTrainer(t, "node-01", 50, 0)
@@ -521,7 +521,7 @@ func TestErasureRestartsTheRound(t *testing.T) {
 	}
 }
 
-// Without its trainer an external model answers NaN, which must not pass for an evaluation.
+// Without its trainer an external model predicts NaN, which must not be reported as an evaluation.
 func TestExternalCandidateIsNotEvaluatedNatively(t *testing.T) {
 	t.Parallel()
 	b, toy := newTestTrainer(t, "node-01", 40, 10), nodetest.Model(t, "toy", 1)

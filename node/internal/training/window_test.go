@@ -34,7 +34,8 @@ func underMasks(t *choirv1.Task) *choirv1.Task {
 	return t
 }
 
-// mixedTrainer has 200 training and then 40 validation rows, and then 41 and 19 more.
+// mixedTrainer returns a trainer that has imported 200 training and 40 validation rows, and then 41
+// and 19 more.
 func mixedTrainer(t *testing.T) *testTrainer {
 	b := newTestTrainer(t, "node-01", 200, 40)
 	storetest.Import(t, b.store, store.Train, nodetest.CSV(41))
@@ -90,8 +91,8 @@ func TestPrivateJobsIgnoreWindows(t *testing.T) {
 	}
 }
 
-// If weights followed windows, coordinators could count a node's rows by trying shares. A node with
-// a bound on its share sums up no more than the window's share of its weight.
+// If weights depended on windows, coordinators could count a node's rows by trying different window
+// shares. A node that limits its share includes at most the window's share of its weight in a sum.
 func TestAMaskedWeightIgnoresWindows(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, testMaskedWeight)
@@ -126,7 +127,8 @@ func testMaskedWeight(t *testing.T) {
 	task.TrainWindow.AtMs = time.Now().UnixMilli()
 	time.Sleep(time.Minute)
 	storetest.Import(t, b.store, store.Train, nodetest.CSV(700))
-	// All nodes round the share up to a quarter. The next cut after 250 of 941 rows leaves out 17·40.
+	// All nodes round the share up to a quarter. The next cut point above 250 of 941 rows excludes
+	// 17·40 rows.
 	for bound, want := range map[float64]int64{0: 41 + 700, .5: 261} {
 		b.Policy.MaxShare = bound
 		if rows, _ := weigh(task); rows != want {

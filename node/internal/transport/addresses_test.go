@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Each node has its own order of coordinators, which does not depend on the order of the addresses
-// that it learnt. Nodes spread evenly. If a coordinator goes, only its nodes move.
+// Each node has its own order of coordinators, which does not depend on the order in which it
+// learnt the addresses. Nodes spread evenly. If a coordinator is removed, only its nodes move.
 func TestNodesSpreadOverCoordinators(t *testing.T) {
 	t.Parallel()
 	all := []string{"10.0.0.1:7100", "10.0.0.2:7100", "10.0.0.3:7100"}
@@ -27,13 +27,13 @@ func TestNodesSpreadOverCoordinators(t *testing.T) {
 		}
 	}
 	for _, address := range all {
-		if n := first[address]; n < 900 || n > 1100 { // 1000 with a deviation of 26
+		if n := first[address]; n < 900 || n > 1100 { // mean 1000, standard deviation 26
 			t.Errorf("%s is the first of %d nodes", address, n)
 		}
 	}
 }
 
-// A coordinator that failed comes last for half a minute, or until a call succeeds.
+// A coordinator that failed is tried last for 30 seconds, or until a call to it succeeds.
 func TestFailedCoordinatorsComeLast(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -41,7 +41,7 @@ func (c *Client) halts(address string) *fedtest.Halt {
 	return h
 }
 
-// sealedUpload returns an upload of some 100 kB for a new recipient.
+// sealedUpload returns an upload of about 100 kB for a new recipient.
 func sealedUpload(t *testing.T, c *Client) *Upload {
 	t.Helper()
 	u := &Upload{Key: &choirv1.RoundKey{Job: "job", Round: 3, Attempt: 1},
@@ -59,8 +59,8 @@ func wantReceipt(out *choirv1.Outcome) error {
 	return nil
 }
 
-// Recommendations change the order of addresses. The token's addresses remain, and neither the list
-// nor the connections grow without limit.
+// The coordinators' recommendations change the order of addresses. The token's addresses are kept,
+// and neither the list nor the number of connections grows without limit.
 func TestRecommendationsKeepTheTokensAddresses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -94,7 +94,7 @@ func TestRecommendationsKeepTheTokensAddresses(t *testing.T) {
 		if !slices.Equal(c.addresses, []string{"nowhere", "c1"}) || len(c.links) != 0 {
 			t.Errorf("addresses are %q, with %d connections", c.addresses, len(c.links))
 		}
-		poll() // reaches c1 in the end
+		poll() // eventually reaches c1
 		advise()
 		if len(c.addresses) != 2 {
 			t.Errorf("no advice made %q", c.addresses)

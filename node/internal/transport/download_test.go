@@ -15,8 +15,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The node fetches a blob from any coordinator that has it. It refuses wrong, long, short and
-// stalled ones.
+// The node fetches a blob from any coordinator that has it. It rejects downloads that are corrupt,
+// too long, too short or stalled.
 func TestFetchTakesTheBlobOnly(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -81,7 +81,7 @@ func TestFetchTakesTheBlobOnly(t *testing.T) {
 	nodetest.WantError(t, err, "id of 5 bytes")
 }
 
-// A wrong beginning from one coordinator does not spoil the download from the next.
+// A corrupt partial download from one coordinator does not corrupt the download from the next.
 func TestDownloadDropsAWrongBeginning(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

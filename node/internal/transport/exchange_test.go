@@ -11,7 +11,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// echo is a coordinator that answers an exchange with as many bytes as the largest question.
+// echo is a mock coordinator that responds to an exchange with a message of the maximum size.
 type echo struct {
 	choirv1.UnimplementedMaskingServer
 	after time.Duration
@@ -43,7 +43,7 @@ func TestExchangeOnTheLine(t *testing.T) {
 		p.Coordinator("c2", &fedtest.Service{Masking: &echo{after: second, calls: calls}})
 		return p, calls
 	}
-	synctest.Test(t, func(t *testing.T) { // the first one freezes while it holds the call
+	synctest.Test(t, func(t *testing.T) { // the first coordinator freezes during the call
 		p, calls := coordinators(t, time.Hour, 0)
 		c := p.client("c1", "c2")
 		h := c.halts("c1")

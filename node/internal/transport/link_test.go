@@ -12,7 +12,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// If a coordinator falls silent during any call, the node asks the next one within two seconds.
+// If a coordinator stops responding during any call, the node switches to the next one within two
+// seconds.
 func TestSilentCoordinatorIsLeft(t *testing.T) {
 	t.Parallel()
 	body := bytes.Repeat([]byte("model"), 100_000)
@@ -21,7 +22,7 @@ func TestSilentCoordinatorIsLeft(t *testing.T) {
 	for name, call := range map[string]func(t *testing.T, p *testFederation, c *Client,
 		halt *fedtest.Halt) error{
 		"outcome": func(t *testing.T, p *testFederation, c *Client, halt *fedtest.Halt) error {
-			c.path.recordRoundTrip(0) // as at an earlier call
+			c.path.recordRoundTrip(0) // as if measured during an earlier call
 			halt.Stopped.Store(true)
 			return c.GetOutcome(t.Context(), &choirv1.RoundKey{Job: "job"}, [32]byte{1}, wantReceipt)
 		},
@@ -49,7 +50,7 @@ func TestSilentCoordinatorIsLeft(t *testing.T) {
 					},
 					OnUpload: func(stream choirv1.Nodes_UploadServer) error {
 						_, _, err := fedtest.Drain(stream)
-						time.Sleep(time.Millisecond) // of the bubble: the last acknowledgement arrives
+						time.Sleep(time.Millisecond) // virtual time; lets the last acknowledgement arrive
 						halt.Stopped.Store(true)
 						never(stream.Context())
 						return err
@@ -83,7 +84,8 @@ func TestSilentCoordinatorIsLeft(t *testing.T) {
 	}
 }
 
-// A slow coordinator or network is not silent: data arrives, even if the answer is late.
+// A slow coordinator or network does not count as unresponsive: data keeps arriving, even if the
+// response is late.
 func TestSlowIsNotSilent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -107,6 +109,6 @@ func TestSlowIsNotSilent(t *testing.T) {
 			calls != 1 {
 			t.Errorf("%q after %d calls, %v", got, calls, err)
 		}
-		time.Sleep(2 * ResponseTimeout) // the last question is answered
+		time.Sleep(2 * ResponseTimeout) // let the last outstanding request finish
 	})
 }

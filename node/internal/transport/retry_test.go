@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A node stays with a coordinator that says to wait, on the same connection.
+// If a coordinator asks a node to wait, the node stays with it on the same connection.
 func TestBusyCoordinatorIsWaitedFor(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -44,7 +44,7 @@ func TestBusyCoordinatorIsWaitedFor(t *testing.T) {
 	})
 }
 
-// Nodes that fail together do not come back together, and come back less and less often.
+// Nodes that fail at the same time retry with jitter and increasing backoff.
 func TestRetriesBackOffWithJitter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

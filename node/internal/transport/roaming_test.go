@@ -30,7 +30,7 @@ func (n *network) leave() {
 	n.left = make(chan struct{})
 }
 
-// over makes a client use the network.
+// over routes a client's connections through the network.
 func (n *network) over(c *Client) {
 	dial := c.dial
 	c.dial = func(ctx context.Context, address string) (net.Conn, error) {
@@ -65,7 +65,7 @@ func (c *leftConn) Read(b []byte) (int, error) {
 func (c *leftConn) Write(b []byte) (int, error) {
 	select {
 	case <-c.left:
-		return len(b), nil // into the kernel's buffer
+		return len(b), nil // as if written to the kernel's buffer
 	default:
 		return c.Conn.Write(b)
 	}
@@ -103,7 +103,7 @@ func TestPollAfterTheAddressChanged(t *testing.T) {
 			}
 			return time.Since(begun)
 		}
-		for _, name := range []string{"c1", "c2"} { // so that it has a connection to both
+		for _, name := range []string{"c1", "c2"} { // so that the client is connected to both
 			away.Store(name)
 			poll()
 		}

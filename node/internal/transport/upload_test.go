@@ -10,7 +10,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// After a restart the same ciphertext goes on, unless the update or its recipients differ.
+// After a restart the upload resumes with the same ciphertext, unless the update or its recipients
+// have changed.
 func TestOnlyStoredCiphertextResumes(t *testing.T) {
 	t.Parallel()
 	p := newTestFederation(t, "test")

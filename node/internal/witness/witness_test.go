@@ -32,10 +32,10 @@ type rig struct {
 	roster   audit.Roster
 	log      audit.Log
 	restored *audit.Restored
-	protocol uint32 // 0: they do not know the call
+	protocol uint32 // 0 means that the coordinators do not implement the call
 	tamper   func(*choirv1.ProveHeadReply)
 	asked    int
-	bytes    int // of the last reply
+	bytes    int // size of the last reply
 }
 
 func must[T any](x T, err error) T {
@@ -89,7 +89,8 @@ func (r *rig) head() audit.Head {
 	return h
 }
 
-// restore moves the federation to a new coordinator with a backup, by the word of a root.
+// restore simulates restoring the federation from a backup on a new coordinator, authorised by the
+// given root.
 func (r *rig) restore(by *seal.Root, backup string) {
 	h := r.tell(backup)
 	issues := must(seal.NewKey(r.random)).Public().(ed25519.PublicKey)
@@ -109,7 +110,7 @@ func (r *rig) ask(
 	}
 	h, sizes := r.head(), req.Sizes
 	reply := &choirv1.ProveHeadReply{Head: h.Encode(), Protocol: r.protocol}
-	if r.restored != nil { // even to a node that knows it
+	if r.restored != nil { // sent even if the node already has it
 		reply.Restored, sizes = audit.Encode(r.restored), append(sizes, r.restored.Records)
 	}
 	for _, size := range sizes {
@@ -126,8 +127,8 @@ func (r *rig) ask(
 	return take(reply)
 }
 
-// admit offers a head. It fails the test unless the error and the witness are as wanted afterwards,
-// also after a restart.
+// admit offers a log head to the witness. It checks the error and the witness's resulting state,
+// both immediately and after a restart.
 func (r *rig) admit(h audit.Head, want error, records uint64, forked bool) {
 	r.t.Helper()
 	err := r.Admit(context.Background(), h, false)
@@ -160,9 +161,11 @@ func TestHeadsMustExtendEachOther(t *testing.T) {
 		t.Errorf("evidence: %+v", fork)
 	}
 	r.admit(r.tell("abXdefg"), errFork, 5, true)
-	r.admit(r.tell("abcdef"), nil, 6, true) // its own history goes on, and the evidence stays
+	// the original history continues, and the evidence of the fork is kept
+	r.admit(r.tell("abcdef"), nil, 6, true)
 
-	if err := sealedfile.MirroredIn(r.dir, File, nil).Remove(); err != nil { // the owner's way out
+	// how the node owner resets the witness
+	if err := sealedfile.MirroredIn(r.dir, File, nil).Remove(); err != nil {
 		t.Fatal(err)
 	}
 	r.restart()
@@ -229,7 +232,7 @@ func TestOnlyTheRootExcusesAFork(t *testing.T) {
 				t.Errorf("kept from before the restore: %+v", lost)
 			}
 			r.admit(r.tell("abRs"), nil, 4, false)
-			r.admit(r.tell("abRXy"), errFork, 4, true) // a restore excuses once
+			r.admit(r.tell("abRXy"), errFork, 4, true) // a restore justifies only one divergence
 		})
 	}
 }
@@ -252,7 +255,7 @@ func TestOnlyOldFederationsGoWithoutProofs(t *testing.T) {
 	r.protocol = 0
 	r.admit(r.tell("ab"), nil, 2, false)
 	r.admit(r.tell("abc"), nil, 3, false)
-	r.protocol = 2 // one is upgraded, and may be downgraded again
+	r.protocol = 2 // a coordinator is upgraded, and may be downgraded again
 	r.admit(r.tell("abcd"), nil, 4, false)
 	r.protocol = 0
 	r.admit(r.tell("abcde"), nil, 5, false)
@@ -269,7 +272,8 @@ func TestOnlyOldFederationsGoWithoutProofs(t *testing.T) {
 	}
 }
 
-// An hour of polls while a long log grows costs six small replies. A quiet log costs none.
+// An hour of polls while a long log grows needs only six small replies. An unchanged log needs
+// none.
 func TestPollsCostLittle(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -307,7 +311,7 @@ func TestDamagedHeadsAreNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for range 2 { // a new head does not end the loss
+	for range 2 { // the loss is still reported after a new head is admitted
 		again := newRig(t)
 		if err := again.Open(r.dir); err != nil || again.Loss() == nil ||
 			!strings.Contains(again.Loss().Text, "remove "+r.file.Paths()) {

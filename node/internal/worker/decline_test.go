@@ -17,7 +17,7 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// Coordinators hear whose shares did not open.
+// The node reports to the coordinators which peer's shares could not be decrypted.
 func TestBadBoxIsNamed(t *testing.T) {
 	t.Parallel()
 	why := &masking.Refusal{Err: fmt.Errorf("it refuses: %w", &secagg.Fault{Kind: secagg.BadBox})}
@@ -26,8 +26,8 @@ func TestBadBoxIsNamed(t *testing.T) {
 	}
 }
 
-// A stopping node does not decline a finished task, even if it has not asked about an earlier one
-// yet.
+// A stopping node does not decline a finished task, even if it has not yet requested the outcome of
+// an earlier one.
 func TestGoodbyeDeclinesNothingDone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// An evaluation round downloads many small models. On a slow line each poll finds the next one at
-// its first byte.
+// An evaluation round downloads many small models. On a slow connection, each poll may happen just
+// as the next download starts.
 func TestDownloadsOfATaskAddUp(t *testing.T) {
 	t.Parallel()
 	var p Progress

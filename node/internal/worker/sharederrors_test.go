@@ -61,7 +61,7 @@ func TestWhenLastLinesLeave(t *testing.T) {
 				w.AddToPoll(req)
 				return req.Declined[0]
 			}
-			poll() // without an answer
+			poll() // this poll gets no response
 			if d := poll(); d.Reason != c.reason || !slices.Equal(d.TrainerLines, c.lines) {
 				t.Errorf("%s: it tells %v", c.name, d)
 			}

@@ -25,7 +25,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// stateTest is a node in a job whose strategy keeps state on nodes.
+// stateTest is a node in a job whose strategy keeps state on the nodes.
 type stateTest struct {
 	*testWorker
 	t     *testing.T
@@ -78,8 +78,8 @@ func (r *stateTest) key(round uint64, attempt uint32) *choirv1.RoundKey {
 	return &choirv1.RoundKey{Job: "job", Round: round, Attempt: attempt}
 }
 
-// train computes and saves an attempt's update, as before sending it. It also returns the vectors
-// as text.
+// train computes and saves an attempt's update, as a node does before sending it. It also returns
+// the vectors as text.
 func (r *stateTest) train(round uint64, attempt uint32) (fedavg.Header, []byte, string) {
 	r.t.Helper()
 	h := fedavg.Header{Cluster: "test", Job: "job", Round: round, Attempt: attempt, Node: "node-01"}
@@ -113,7 +113,8 @@ func (r *stateTest) end(round uint64, attempt uint32, closed bool) {
 	}
 }
 
-// kept returns the node's sealed state for the job, and whether there is an unsettled one.
+// kept returns the node's committed strategy state for the job, still sealed, and reports whether
+// there is also pending state.
 func (r *stateTest) kept() (memory string, unsettled bool) {
 	r.t.Helper()
 	b, err := os.ReadFile(filepath.Join(r.dir, "carry", "6a6f62"))
@@ -148,7 +149,7 @@ func TestStrategyStateIsCommittedAtTheClose(t *testing.T) {
 		t.Error("an abandoned attempt changed the next one's update")
 	}
 	r.receive(h, payload)
-	r.end(1, 1, true) // of another attempt than the one that is not settled
+	r.end(1, 1, true) // ends an earlier attempt than the one with pending state
 	if memory, _ := r.kept(); memory != "" {
 		t.Error("the end of an earlier attempt settled a later one")
 	}
@@ -174,8 +175,8 @@ func TestStrategyStateIsCommittedAtTheClose(t *testing.T) {
 	}
 }
 
-// Until a node knows whether its last update counts, it starts no other one in the job, because it
-// might use the wrong state.
+// A node starts no further update in a job until it learns whether its last update was counted,
+// because it might use the wrong state.
 func TestNextUpdateWaitsForStrategyState(t *testing.T) {
 	t.Parallel()
 	r := newStateTest(t)
@@ -185,7 +186,7 @@ func TestNextUpdateWaitsForStrategyState(t *testing.T) {
 		t.Fatalf("without a receipt: memory of %d bytes, unsettled %v, asks %v", len(memory), unsettled,
 			r.Outbox.HasUnacked)
 	}
-	r.Outbox.HasUnacked = false // nobody can be asked here
+	r.Outbox.HasUnacked = false // this test has no coordinator to ask
 	_, err := r.payload(t.Context(), training.NewTask(&choirv1.Task{
 		Key: r.key(2, 1), Kind: choirv1.RoundKind_ROUND_KIND_TRAIN, Job: r.job, Seed: 42, Model: r.model,
 	}), fedavg.Header{Cluster: "test", Job: "job", Round: 2, Attempt: 1, Node: "node-01"})
@@ -234,7 +235,8 @@ func TestErasureDropsWhatStrategiesKeep(t *testing.T) {
 	r.receive(h, payload)
 	r.end(1, 1, true)
 	h, payload, _ = r.train(2, 1)
-	for _, name := range []string{"personal-6a6f62", "70726976617465"} { // tensors, and a private job
+	// files for personal tensors and for a private job
+	for _, name := range []string{"personal-6a6f62", "70726976617465"} {
 		file := sealedfile.File{Path: filepath.Join(carry, name), Box: fedtest.Box(t, r.dir),
 			Label: "carry|" + name}
 		if err := file.Write([]byte("private ")); err != nil {

@@ -13,7 +13,8 @@ import (
 	"choir.example/node/store"
 )
 
-// A node with only validation rows does evaluations, and declines the other rounds one by one.
+// A node with only validation rows participates in evaluations, and declines each other round
+// individually.
 func TestValidationRowsAreGoodForEvaluations(t *testing.T) {
 	t.Parallel()
 	p := newTestFederation(t, "test")
@@ -38,7 +39,7 @@ func TestValidationRowsAreGoodForEvaluations(t *testing.T) {
 	wants("validation rows", "")
 }
 
-// The operator and the owner of the data get the same description.
+// The operator and the node owner get the same description.
 func TestSchemaDifferenceIsReported(t *testing.T) {
 	t.Parallel()
 	p := newTestFederation(t, "test")
@@ -76,7 +77,7 @@ func TestAnUpdatedJobIsReevaluated(t *testing.T) {
 	task = toyTask(p).Task
 	task.Terms = []byte("new")
 	ended, cancel := context.WithCancel(t.Context())
-	cancel() // no coordinator would take the update
+	cancel() // there is no coordinator to accept the update
 	w.Do(ended, task, nil)
 	if reported := w.Unfit(); len(reported) > 0 {
 		t.Errorf("after the update it tells %v", reported)

@@ -8,7 +8,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Every number comes back with its bits, whichever form its column takes.
+// Every number is decoded bit for bit, whichever encoding its column uses.
 func TestColumnsKeepEveryBit(t *testing.T) {
 	edges := []float64{0, math.Copysign(0, -1), 1, 254, 255, 256, 65534, 65535, 65536, -1, 0.5, 0.1,
 		1 << 24, 1<<24 + 1, 1e15, math.MaxFloat32, 1e39, 5e-324, math.NaN(), -math.NaN(),

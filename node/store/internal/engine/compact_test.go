@@ -16,7 +16,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// manyRows of the bulky schema are more than it takes for the store to give disk space back.
+// manyRows is enough rows of bulkySchema to make the store release disk space when they are
+// removed.
 const manyRows = 12_000
 
 func storeSize(t *testing.T, db *DB) int64 {
@@ -31,8 +32,8 @@ func storeSize(t *testing.T, db *DB) int64 {
 	return info.Size()
 }
 
-// An import that fails at its last row leaves no used disk space, nor does a deleted import. The
-// store still works.
+// The disk space of a deleted import, or of one that fails at its last row, is released. The store
+// still works afterwards.
 func TestStoreGivesSpaceBack(t *testing.T) {
 	tier.Long.Require(t)
 	db := bulkyDB(t, t.TempDir(), 100)
@@ -59,8 +60,8 @@ func TestStoreGivesSpaceBack(t *testing.T) {
 	wantCount(t, db, Train, 101)
 }
 
-// Readers during the replacement see the old data. Later writes go to the new file. No other
-// process can open the directory in between.
+// While the file is being replaced, readers see the old data and no other process can open the
+// directory. Later writes go to the new file.
 func TestReadersGoOnWhileTheStoreShrinks(t *testing.T) {
 	tier.Long.Require(t)
 	db := bulkyDB(t, t.TempDir(), 100)
@@ -101,7 +102,7 @@ func TestReadersGoOnWhileTheStoreShrinks(t *testing.T) {
 	wantCount(t, db, Train, 107)
 }
 
-// The next start removes an incomplete smaller file that a crash left.
+// The next start removes an incomplete compacted file that a crash left behind.
 func TestHalfOfASmallerStoreIsRemoved(t *testing.T) {
 	db := toyDB(t, t.TempDir(), 10)
 	nodetest.WriteFile(t, db.newPath(), []byte(strings.Repeat("half", 1000)))

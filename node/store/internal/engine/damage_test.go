@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// If a part of the file is unexpectedly empty, that is damage and not a deletion.
+// An unexpectedly empty part of the file is treated as damage, not as a deletion.
 func TestMissingContentsAreFound(t *testing.T) {
 	for name, change := range map[string]func(btx *bbolt.Tx) error{
 		"no imports":     func(btx *bbolt.Tx) error { return empty(btx, bucketDirectory) },
@@ -67,8 +67,8 @@ func sealedBlock(t *testing.T, db *DB, b *Block) (sealed []byte) {
 	return sealed
 }
 
-// Blocks and entries are bound to their places, so moved, swapped, dropped and changed ones are
-// noticed.
+// Blocks and entries are bound to their positions, so moving, swapping, dropping or changing them
+// is detected.
 func TestMovedRowsAreFoundOut(t *testing.T) {
 	dir := t.TempDir()
 	db := toyDB(t, dir, 2*MaxBlockRows+1)
@@ -133,8 +133,8 @@ func TestMovedRowsAreFoundOut(t *testing.T) {
 	}
 }
 
-// The error about a row that does not fit the schema has its number, but no values, because errors
-// are logged.
+// The error about a row that does not fit the schema includes the row's number but no values,
+// because errors are logged.
 func TestErrorsOfRowsHoldNoValue(t *testing.T) {
 	db := toyDB(t, t.TempDir(), 1)
 	b := db.State().Blocks[0]
@@ -151,7 +151,7 @@ func TestErrorsOfRowsHoldNoValue(t *testing.T) {
 	}
 }
 
-// A store that is cut anywhere is refused with advice, and the file does not change.
+// A store that is truncated anywhere is rejected with a hint, and the file is not modified.
 func TestCutStoreIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	if err := toyDB(t, dir, 500).Close(); err != nil {
@@ -166,7 +166,7 @@ func TestCutStoreIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	used := len(c.seen) * int(c.size) // what follows is room for more
+	used := len(c.seen) * int(c.size) // the rest of the file is preallocated space
 	for _, n := range []int{0, 1, 64, 4095, 4096, 5000, 8192, 12288, used / 2, used - 4096,
 		used - 1} {
 		nodetest.WriteFile(t, path, whole[:n])
@@ -206,5 +206,5 @@ func TestLoopOfPagesIsFound(t *testing.T) {
 	nodetest.WantError(t, err, "is used twice", RepairHint)
 }
 
-// manyBlocks returns a store whose directory has several pages.
+// manyBlocks returns a store whose block directory spans several pages.
 func manyBlocks(t *testing.T, dir string) *DB { return toyDB(t, dir, 40*MaxBlockRows) }

@@ -28,7 +28,7 @@ func countKeys(t *testing.T, db *DB, bucket []byte) (n int) {
 	return n
 }
 
-// dataKey returns the data key in a directory, which it creates if there is none.
+// dataKey returns the data key in a directory, creating the key if it does not exist.
 func dataKey(t testing.TB, dir string) *seal.Box {
 	t.Helper()
 	key, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
@@ -40,7 +40,7 @@ func openFaulty(dir string, key *seal.Box, beforeWrite func() error) (*DB, error
 	return Open(dir, Config{Key: key.Sub("store"), BeforeWrite: beforeWrite})
 }
 
-// openIn opens the table in a directory with the data key there.
+// openIn opens the table in a directory, using that directory's data key.
 func openIn(dir string) (*DB, error) {
 	key, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
 	if err != nil {
@@ -63,7 +63,7 @@ func reopen(t *testing.T, db *DB) *DB {
 	return openTestDB(t, filepath.Dir(db.path))
 }
 
-// killed opens a copy of the files that a kill would leave now.
+// killed opens a copy of the files as they would be if the process were killed now.
 func killed(t *testing.T, db *DB) *DB {
 	t.Helper()
 	after, err := Open(copyFiles(t, filepath.Dir(db.path)), Config{Key: db.box})
@@ -132,7 +132,8 @@ func appendSmall(t testing.TB, db *DB, csv string) {
 	}))
 }
 
-// addFeedback stores a row for each prediction that has none, and returns their number.
+// addFeedback stores a row for each prediction that has none yet, and returns the number of rows
+// added.
 func addFeedback(
 	t testing.TB, db *DB, row schemas.Row, at int64, ids ...string,
 ) (added int, _ error) {
@@ -171,7 +172,7 @@ func destroyImport(db *DB, id string) error {
 	return tx.Commit()
 }
 
-// countRows reads all rows of a snapshot, and counts them by part.
+// countRows reads all rows of a snapshot and counts them by split.
 func countRows(sn *Snapshot) (map[Part]int, error) {
 	counts := map[Part]int{}
 	return counts, sn.Scan(func(_ schemas.Row, m *Meta) error { counts[m.Part]++; return nil })
@@ -191,7 +192,8 @@ func wantCount(t testing.TB, db *DB, part Part, want int) {
 	}
 }
 
-// wantNothing checks that a table has so many imports, and has leaked no blob, key or snapshot.
+// wantNothing checks that a table has the given number of imports, and has leaked no blob, key or
+// snapshot.
 func wantNothing(t *testing.T, db *DB, imports int) {
 	t.Helper()
 	if err, n := db.TestHooks().CheckLeaks(), len(db.State().Imports); err != nil || n != imports {
@@ -206,7 +208,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// raw changes the file of a closed store.
+// raw modifies the bbolt file of a closed store directly.
 func raw(t *testing.T, dir string, f func(btx *bbolt.Tx) error) {
 	t.Helper()
 	db, err := bbolt.Open(filepath.Join(dir, "store.db"), 0o600, nil)
@@ -248,10 +250,10 @@ func copyFiles(t *testing.T, from string) (dir string) {
 	return dir
 }
 
-// atEachWrite runs work on copies of a store's files. The first run counts the writes that last,
-// and keeps the files that a crash before each would leave. In each further run the disk is full
-// from one of the writes on. check gets every outcome, opened anew, and whether work was without
-// error.
+// atEachWrite injects a fault at each durable write of work, using copies of a store's files. The
+// first run counts the writes and saves the files that a crash before each write would leave. In
+// each further run, the disk is full from one of the writes onwards. Every resulting store is
+// reopened and passed to check, along with whether work succeeded.
 func atEachWrite(
 	t *testing.T, from string, work func(*DB) error, check func(db *DB, done bool),
 ) (writes int) {
@@ -294,7 +296,7 @@ func atEachWrite(
 	return writes
 }
 
-// bulkySchema has rows that take 1 kB in a block.
+// bulkySchema returns a schema whose rows take 1 kB each in a block.
 func bulkySchema(t testing.TB) *schemas.Schema {
 	columns := ""
 	for i := range 128 {
@@ -304,7 +306,7 @@ func bulkySchema(t testing.TB) *schemas.Schema {
 		`{"name":"y","kind":"boolean"}]}`)
 }
 
-// bulkyCSV returns a file of n such rows.
+// bulkyCSV returns a file with n rows of bulkySchema.
 func bulkyCSV(n int) string {
 	header := ""
 	for i := range 128 {
@@ -314,7 +316,7 @@ func bulkyCSV(n int) string {
 	return header + "y\n" + strings.Repeat(two, n)[:n*len(two)/2]
 }
 
-// commitEdit runs f in a change, and commits it.
+// commitEdit runs f in a transaction and commits it.
 func commitEdit(t testing.TB, db *DB, f func(tx *Tx) error) error {
 	t.Helper()
 	tx, err := db.Edit(t.Context())
@@ -326,7 +328,7 @@ func commitEdit(t testing.TB, db *DB, f func(tx *Tx) error) error {
 	return tx.Commit()
 }
 
-// editBlocks reads each block and stores it by store after edit.
+// editBlocks reads each block, and passes its rows to edit and then to store.
 func editBlocks(tx *Tx, edit func(*Rows), store func(*Rows) error) error {
 	var rows Rows
 	for _, b := range tx.Blocks() {
@@ -348,7 +350,7 @@ func dropRows(tx *Tx, match func(schemas.Row, *Meta) bool) error {
 	}, tx.Rewrite)
 }
 
-// appendRows adds n rows of the toy schema to an open import. Their incomes count from first.
+// appendRows adds n rows of the toy schema to an open import. Their incomes count up from first.
 func appendRows(tx *Tx, name string, first, n int) error {
 	to, err := tx.OpenImport(name, DefaultShares())
 	for i := first; i < first+n && err == nil; i++ {

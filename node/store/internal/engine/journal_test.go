@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A write that is cut loses the rows that had no answer yet, and no others.
+// An interrupted write loses only rows that had not been acknowledged yet.
 func TestCutJournalLosesOnlyItsLastBatch(t *testing.T) {
 	db := bulkyDB(t, t.TempDir(), 1)
 	for _, n := range []int{2, 3, 12} {
@@ -24,7 +24,8 @@ func TestCutJournalLosesOnlyItsLastBatch(t *testing.T) {
 	wantCount(t, killed(t, db), Train, 6)
 }
 
-// An older program knows only the layout without a journal. It finds that after Close.
+// An older version can read only the layout without a journal. Close leaves the store in that
+// layout.
 func TestLayoutTellsOfTheJournal(t *testing.T) {
 	db := toyDB(t, t.TempDir(), 0)
 	appendSmall(t, db, nodetest.CSV(1))

@@ -89,7 +89,7 @@ func TestDeletedRowsStayErased(t *testing.T) {
 	if got := opened(t, path, remainingBoxes(t, dir)); len(got) != 0 {
 		t.Errorf("opened from the copy: %v", got)
 	}
-	// the test can tell: with the key they do open
+	// As a control, check that the rows can be decrypted with the old key.
 	nodetest.WriteFile(t, filepath.Join(dir, "store.keys"), keysBefore)
 	if got := opened(t, path, remainingBoxes(t, dir)); got[erased] != 50 || got[kept] != 4 {
 		t.Errorf("with the key, %v open, want 50 and 4", got)
@@ -119,7 +119,7 @@ func remainingBoxes(t *testing.T, dir string) []*seal.Box {
 	return boxes
 }
 
-// opened counts, for each import, the rows of blocks whose keys one of the boxes can unwrap.
+// opened counts, for each import, the rows in blocks whose keys one of the boxes can unwrap.
 func opened(t *testing.T, path string, boxes []*seal.Box) map[string]int {
 	t.Helper()
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true})
@@ -143,7 +143,7 @@ func opened(t *testing.T, path string, boxes []*seal.Box) map[string]int {
 	return n
 }
 
-// The old file of keys is overwritten in place: a descriptor that was opened before reads zeros.
+// The old key file is overwritten in place, so a descriptor that was opened earlier reads zeros.
 func TestKeyFileIsOverwritten(t *testing.T) {
 	db := toyDB(t, t.TempDir(), 3)
 	old, err := os.Open(db.keys.path)
@@ -172,7 +172,7 @@ func TestInterruptedDeleteIsFinished(t *testing.T) {
 		t.Fatal(err)
 	}
 	db.keys.keys[name] = key
-	if err := db.keys.write(db.keys.keys); err != nil { // as it was in between
+	if err := db.keys.write(db.keys.keys); err != nil { // recreate the state between the two steps
 		t.Fatal(err)
 	}
 	wantNothing(t, reopen(t, db), 0)
@@ -206,8 +206,8 @@ func TestKeysOfImportsAreNeeded(t *testing.T) {
 	wantCount(t, openTestDB(t, dir), Train, 3)
 }
 
-// If the owner removes only the store's file, as the error advises, the next start makes an empty
-// store.
+// If the node owner removes only the store's file, as the error advises, the next start creates an
+// empty store.
 func TestRemovedStoreIsRecreated(t *testing.T) {
 	db := toyDB(t, t.TempDir(), 3)
 	if err := db.Close(); err != nil {
@@ -223,6 +223,6 @@ func TestRemovedStoreIsRecreated(t *testing.T) {
 	if err := errors.Join(db.Close(), os.Rename(moved, db.path)); err != nil {
 		t.Fatal(err)
 	}
-	// it was only put away, and its keys are kept
+	// The file was only moved away, and its keys were kept, so it still opens.
 	wantCount(t, openTestDB(t, filepath.Dir(db.path)), Train, 3)
 }

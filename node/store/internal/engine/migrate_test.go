@@ -29,7 +29,7 @@ type oldStore struct {
 	records []ImportRecord
 }
 
-// oldRow is row n of an old import.
+// oldRow returns row n of an old import.
 func oldRow(r *ImportRecord, n int) schemas.Row {
 	row := make(schemas.Row, 129)
 	for k := range 128 {
@@ -38,8 +38,8 @@ func oldRow(r *ImportRecord, n int) schemas.Row {
 	return row
 }
 
-// makeOld writes imports of so many rows. The second is feedback on the predictions "1", "2" and so
-// on. Their ids are not in their order.
+// makeOld writes an old store with imports of the given sizes. The second import holds feedback for
+// the predictions "1", "2" and so on. The imports' ids are not in import order.
 func makeOld(t *testing.T, dir string, sizes ...int) *oldStore {
 	t.Helper()
 	key, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
@@ -97,7 +97,7 @@ func putOld(t *testing.T, btx *bbolt.Tx, r *ImportRecord, box *seal.Box, schema 
 	must(t, btx.Bucket(oldImports).Put([]byte(r.ID), box.Seal(oldRecordPlace(r.ID), r.encode())))
 }
 
-// check checks that a store has exactly the old rows, and nothing else of layout 2.
+// check checks that a store has exactly the old rows, and that nothing else of layout 2 remains.
 func (o *oldStore) check(t *testing.T, db *DB) {
 	t.Helper()
 	sn := db.Snapshot()
@@ -140,8 +140,8 @@ func TestMigrationSurvivesAFaultAtEachWrite(t *testing.T) {
 	}
 }
 
-// A conversion needs a few MiB of free disk, whatever the store's size. With less it says so, and
-// goes on when there is room.
+// A migration needs a few MiB of free disk space, whatever the store's size. With less it reports
+// an error, and resumes when there is space.
 func TestMigrationOnANearlyFullDisk(t *testing.T) {
 	tier.Disks.Require(t)
 	dir := nodetest.SmallDisk(t, 40<<20)
@@ -160,8 +160,8 @@ func TestMigrationOnANearlyFullDisk(t *testing.T) {
 	o.check(t, openTestDB(t, dir))
 }
 
-// The log tells of a conversion. Afterwards the old keys are gone, and the new file of keys has a
-// version that older programs refuse.
+// A migration is logged. Afterwards the old keys are gone, and the new key file has a version that
+// older versions of choir reject.
 func TestMigrationIsReported(t *testing.T) {
 	o := makeOld(t, t.TempDir(), 10, 3)
 	before := copyFiles(t, o.dir)
@@ -185,8 +185,8 @@ func TestMigrationIsReported(t *testing.T) {
 	nodetest.WantError(t, err, "older copy")
 }
 
-// A damaged row costs only itself, and is reported as before. What an older program refused is left
-// as it is.
+// A damaged row does not affect other rows, and is reported as before the migration. A store that
+// an older version rejected is left unchanged.
 func TestMigrationOfADamagedStore(t *testing.T) {
 	o := makeOld(t, t.TempDir(), 9, 3)
 	rows := func(btx *bbolt.Tx) *bbolt.Bucket {
@@ -228,7 +228,7 @@ func TestNewerLayoutIsLeftAlone(t *testing.T) {
 func TestOldLayoutIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader); err != nil {
-		// a store is never older than its key
+		// The key is created first, because a real store is never older than its key.
 		t.Fatal(err)
 	}
 	db, err := bbolt.Open(filepath.Join(dir, "store.db"), 0o600, nil)

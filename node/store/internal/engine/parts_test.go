@@ -2,7 +2,7 @@ package engine
 
 import "testing"
 
-// Changing a row's contents does not change its part; another digest does.
+// Changing a row's contents does not change its split, but a different file digest does.
 func TestPartDependsOnFileAndNumber(t *testing.T) {
 	s, moved := DefaultShares(), 0
 	for n := 1; n <= 1000; n++ {
@@ -14,7 +14,7 @@ func TestPartDependsOnFileAndNumber(t *testing.T) {
 			moved++
 		}
 	}
-	if moved < 250 || moved > 390 { // 2 · 0.8 · 0.2
+	if moved < 250 || moved > 390 { // the expected share is 2 · 0.8 · 0.2
 		t.Errorf("%d of 1000 rows are elsewhere in another file, want about 320", moved)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// notingReader notes where each page starts that is read.
+// notingReader records the offset of each page that is read.
 type notingReader struct {
 	io.ReaderAt
 	starts []int
@@ -28,8 +28,8 @@ func (r *notingReader) ReadAt(b []byte, at int64) (int, error) {
 	return r.ReaderAt.ReadAt(b, at)
 }
 
-// usedPages returns a store's file, and where its pages in use start. They are in the order of the
-// tree, because bbolt numbers them by chance.
+// usedPages returns a store's file and the offsets of its pages in use. The offsets are in tree
+// order, because bbolt's page numbers are not deterministic.
 func usedPages(t *testing.T, dir string) (file []byte, starts []int) {
 	file, err := os.ReadFile(filepath.Join(dir, FileName))
 	must(t, err)
@@ -39,7 +39,8 @@ func usedPages(t *testing.T, dir string) (file []byte, starts []int) {
 	return file, r.starts
 }
 
-// A flipped bit can make an element look like one of another kind, which no seal proves.
+// A flipped bit can make a bbolt element look like another kind of element, and no seal
+// authenticates the kind.
 func TestSalvageOfAFlippedElement(t *testing.T) {
 	db := busyDB(t)
 	dir := copyFiles(t, filepath.Dir(db.path))
@@ -52,8 +53,8 @@ func TestSalvageOfAFlippedElement(t *testing.T) {
 		for at := 0; flags(page) == flagLeaf && at < pageHeader+count(page)*pageElement; at++ {
 			for bit := range 8 {
 				hard := at%pageElement == 8 && bit == 3 || at%pageElement == 5 && bit == 6 ||
-					at%pageElement == 13 && bit == 1 || // 528 bytes become a bucket's header
-					at == 12 && bit < 2 // the page seems to include the free pages after it
+					at%pageElement == 13 && bit == 1 || // a size of 528 bytes becomes that of a bucket's header
+					at == 12 && bit < 2 // the page appears to include the free pages after it
 				if !hard && !tier.Soak.Enabled() {
 					continue
 				}
@@ -105,7 +106,8 @@ func busyDB(t *testing.T) *DB {
 	return db
 }
 
-// A salvage reads a closed table from its pages, and reports what the directory has lost.
+// Salvage reads a closed table directly from its pages, and reports the entries that its block
+// directory has lost.
 func TestSalvageReportsLostEntries(t *testing.T) {
 	db := busyDB(t)
 	st := db.State()

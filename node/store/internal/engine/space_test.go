@@ -14,7 +14,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A sound store above 2 GiB opens on 64 bits. On 32 bits it is too large, and never damaged.
+// An intact store above 2 GiB opens on 64-bit systems. On 32-bit systems it is reported as too
+// large, never as damaged.
 func TestLargeStoreIsNotDamaged(t *testing.T) {
 	wantTooLarge := func(err error) {
 		if !errors.Is(err, ErrTooLarge) || strings.Contains(err.Error(), "remove") ||
@@ -38,7 +39,8 @@ func TestLargeStoreIsNotDamaged(t *testing.T) {
 	}
 }
 
-// A store refuses rows beyond its limit and keeps the others. Deleting makes room again.
+// A store rejects rows beyond its size limit and keeps the existing ones. Deleting rows frees space
+// again.
 func TestStoreDoesNotOutgrowTheMachine(t *testing.T) {
 	db := toyDB(t, t.TempDir(), 5000)
 	must(t, db.view(func(btx *bbolt.Tx) error {

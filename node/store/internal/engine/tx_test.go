@@ -10,8 +10,8 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// A rewrite of several transactions, with new rows, a value and a new key, happens whole or not at
-// all. When it has happened, today's keys open nothing in an older copy of the file.
+// A rewrite that spans several transactions, with new rows, a value and a new key, is atomic.
+// Afterwards the current keys cannot decrypt anything in an older copy of the file.
 func TestRewriteSurvivesAFaultAtEachWrite(t *testing.T) {
 	tier.Long.Require(t)
 	dir := t.TempDir()
@@ -49,8 +49,8 @@ func TestRewriteSurvivesAFaultAtEachWrite(t *testing.T) {
 	}
 }
 
-// Small commits make no more blocks than one import, and leave no garbage, even while a snapshot
-// stays open.
+// Many small commits create no more blocks than one import, and leave no garbage, even while a
+// snapshot stays open.
 func TestSmallAppendsDoNotPileUp(t *testing.T) {
 	db := toyDB(t, t.TempDir(), 0)
 	var old *Snapshot
@@ -69,13 +69,13 @@ func TestSmallAppendsDoNotPileUp(t *testing.T) {
 	}
 }
 
-// Rows and key of an import that was killed are gone after the next start.
+// The rows and the key of an import that was killed are removed at the next start.
 func TestKilledImportLeavesNothing(t *testing.T) {
 	db := toyDB(t, t.TempDir(), 3)
 	tx := db.Begin()
 	must(t, addCSV(tx.NewImport("big.csv", DefaultShares()), Train, nodetest.CSV(2*MaxBlockRows)))
 	must(t, tx.flush(nil))
-	wantCount(t, db, Train, 3) // nobody sees them meanwhile
+	wantCount(t, db, Train, 3) // the staged rows are not visible
 	db = reopen(t, db)         // without commit or abort
 	wantNothing(t, db, 1)
 	wantCount(t, db, Train, 3)
@@ -89,8 +89,8 @@ func countAll(t *testing.T, sn *Snapshot) int {
 	return n[Train] + n[Validation] + n[Held]
 }
 
-// Destroying or hiding rows ends snapshots and tells who has copied from one. Hiding writes no
-// rows.
+// Destroying or hiding rows invalidates open snapshots, and notifies readers that have copied rows
+// from them. Hiding does not rewrite any rows.
 func TestSnapshotEndsWithErasure(t *testing.T) {
 	db := toyDB(t, t.TempDir(), 10)
 	mark := func(hidden uint8) error {
@@ -121,8 +121,8 @@ func TestSnapshotEndsWithErasure(t *testing.T) {
 	ends(func() error { return destroyImport(db, db.State().Imports[0].ID) })
 }
 
-// Each row of feedback has its own time. A prediction whose row has gone is no longer answered, and
-// the others still are, whether few rows go or many.
+// Each feedback row has its own time. When rows are removed, whether few or many, only their
+// predictions stop counting as having feedback.
 func TestFeedbackIndexFollowsItsRows(t *testing.T) {
 	db := toyDB(t, t.TempDir(), 0)
 	answer := func(at int64, from, to int) (added int) {
@@ -151,7 +151,7 @@ func TestFeedbackIndexFollowsItsRows(t *testing.T) {
 	}
 }
 
-// A scan allocates for each block, and not for each row.
+// A scan allocates per block, not per row.
 func TestScanDoesNotAllocateByRow(t *testing.T) {
 	sn := toyDB(t, t.TempDir(), 4*MaxBlockRows).Snapshot()
 	defer sn.Close()

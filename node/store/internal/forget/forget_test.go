@@ -13,7 +13,7 @@ import (
 
 var today = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC).Unix()
 
-// schemaWith returns a schema whose rows are owner, time and label.
+// schemaWith returns a schema with the given owner column, a time and a label.
 func schemaWith(owner schemas.Column) *schemas.Schema {
 	owner.Name, owner.Kind, owner.Owner = "who", schemas.ID, true
 	s := &schemas.Schema{Name: "t", Unit: "row", Label: "y",
@@ -40,7 +40,7 @@ func TestImplausibleTimesCountFromArrival(t *testing.T) {
 	}{
 		{float64(today - 100*day), today - 100*day},
 		{float64(today-100*day) * 1000, today - 100*day},
-		{20200304, 1583280000}, // a date, not a second of 1970
+		{20200304, 1583280000}, // read as a date, not as seconds since 1970
 		{float64(arrived + 8*3600), arrived + 8*3600},
 		{0, arrived}, {17, arrived}, {46082, arrived}, {-5e9, arrived}, {900_000_000, arrived},
 		{float64(arrived + 2*day), arrived}, {1e300, arrived}, {math.NaN(), arrived},
@@ -56,8 +56,8 @@ func TestImplausibleTimesCountFromArrival(t *testing.T) {
 	}
 }
 
-// running returns a clock after some days of hourly readings. The node's time starts at from, and
-// the machine's clock is behind it by lag.
+// running returns a clock after the given number of days of hourly readings. The node's time starts
+// at from, and the system clock is behind it by lag.
 func running(c Clock, from, lag, days int64) Clock {
 	c = c.After(Reading{from, from - lag, 0}, 3*day)
 	for now := from + 3600; now <= from+days*day; now += 3600 {

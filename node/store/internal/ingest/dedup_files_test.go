@@ -13,7 +13,7 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// visitTable returns a table that grows, with a time and these keys.
+// visitTable returns a table with a growing schema, a time column and the given key columns.
 func visitTable(t *testing.T, keys ...string) *fixture {
 	t.Helper()
 	schema := &schemas.Schema{Name: "visits", Unit: "row", Label: "y", Grow: true,
@@ -38,7 +38,7 @@ func visit(t *testing.T, s *fixture, how readers.CSV, id int, at string) (Import
 		Source{Name: "f.csv", Part: engine.Train, CSV: how})
 }
 
-// wantVisit imports one row, and checks the number of rows and the time of the last.
+// wantVisit imports one row, and checks the number of rows and the time of the last row.
 func wantVisit(t *testing.T, s *fixture, how readers.CSV, id int, at, want string) Imported {
 	t.Helper()
 	done, err := visit(t, s, how, id, at)
@@ -73,7 +73,8 @@ func TestOneOddFileDoesNotBecomeTheMemory(t *testing.T) {
 		wantVisit(t, s, dayFirst, 3, "05/04/2026", "3 Apr 5 00:00")
 		wantVisit(t, s, readers.CSV{}, 4, "06/04/2026", "4 Apr 6 00:00")
 
-		// The export changes for good, and the owner says so by the same file.
+		// The export's date format changes permanently. The node owner confirms this by importing
+		// the same file again with the new format.
 		wantVisit(t, s, readers.CSV{}, 5, "04/30/2026", "5 Apr 30 00:00")
 		if done := wantVisit(t, s, monthFirst, 5, "04/30/2026", "5 Apr 30 00:00"); !done.Already ||
 			!strings.Contains(fmt.Sprint(done.Skipped.Notes), "month-first instead of") {

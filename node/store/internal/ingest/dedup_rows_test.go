@@ -12,7 +12,7 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// wantGrown checks the categories of a growingTable, and kind and n of its rows.
+// wantGrown checks the categories of a growingTable, and the columns kind and n of its rows.
 func wantGrown(t *testing.T, s *fixture, want string) {
 	t.Helper()
 	sn := s.Snapshot()
@@ -38,7 +38,7 @@ var (
 	lateWho    = schemas.Column{Name: "who", Owner: true}
 )
 
-// export returns 200 orders with some columns. Only every other one has a coupon.
+// export returns a file of 200 orders with the columns in header. Every second order has a coupon.
 func export(header string) string {
 	text := header + "\n"
 	for n := range 200 {
@@ -118,7 +118,7 @@ func TestGainedColumnsTellRowsApart(t *testing.T) {
 		other += fmt.Sprintf("shoes,%d,1,%[1]d.5\n", n)
 	}
 	if _, err := importOnce(t, s, other); !errors.Is(err, ErrOverlap) ||
-		!strings.Contains(err.Error(), "100 of its 200") { // those that had none
+		!strings.Contains(err.Error(), "100 of its 200") { // the orders that had no coupon
 		t.Errorf("with other coupons: %v", err)
 	}
 
@@ -185,13 +185,13 @@ func TestRowsOfFurtherKindsPairOnlyExactly(t *testing.T) {
 		gainColumn(t, s, schemas.Column{Name: name, Kind: schemas.Numeric, Max: 9})
 	}
 	stored, file := "kind,n,y,a,b,c,d,e\n", "who,kind,n,y,a,b,c,d,e\n"
-	for n := range 200 { // the first 30 rows each lack other columns
+	for n := range 200 { // each of the first 30 rows lacks a different set of columns
 		row := fmt.Sprintf("shoes,%d,1", n)
 		for bit := range 5 {
 			row += map[bool]string{true: ",", false: ",1"}[n < 30 && (n+1)>>bit&1 == 1]
 		}
 		stored += row + "\n"
-		if n == 29 { // another customer's order, which differs in the one value that both have
+		if n == 29 { // another customer's order, which differs in the only column that both rows have
 			row = "shoes,29,1,2,,,,"
 		}
 		file += fmt.Sprintf("u%d,%s\n", n, row)

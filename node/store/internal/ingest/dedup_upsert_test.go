@@ -16,8 +16,8 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// ordersSchema has an order's number as a feature too, so that tests can tell rows. It ignores id
-// and customer, unless they are among the further columns.
+// ordersSchema returns a schema that includes an order's number as a feature, so that tests can
+// identify rows. It ignores id and customer, unless they are among the extra columns.
 func ordersSchema(more ...schemas.Column) *schemas.Schema {
 	s := &schemas.Schema{Name: "orders", Unit: "order", Label: "paid", Columns: append(more,
 		schemas.Column{Name: "n", Kind: schemas.Numeric, Max: 1e9},
@@ -38,7 +38,7 @@ func ordersTable(t testing.TB, more ...schemas.Column) *fixture {
 	return s
 }
 
-// orderLines returns a file with the orders of these numbers and totals.
+// orderLines returns a file of orders with the given numbers and totals.
 func orderLines(numbers []int, total func(n int) int) string {
 	b := []byte("id,customer,n,total,paid\n")
 	for _, n := range numbers {
@@ -54,7 +54,7 @@ func numbersFrom(from, to int) (numbers []int) {
 	return numbers
 }
 
-// ordersFrom returns a file with the orders from one number up to another.
+// ordersFrom returns a file with the orders numbered in [from, to).
 func ordersFrom(from, to int) string {
 	return orderLines(numbersFrom(from, to), func(n int) int { return n % 900 })
 }
@@ -76,14 +76,14 @@ func wantImported(t *testing.T, got Imported, added, replaced, unchanged, recogn
 	}
 }
 
-// storedOrder is what the store has of an order.
+// storedOrder holds the stored fields of an order.
 type storedOrder struct {
 	total int
 	part  engine.Part
 	first int64
 }
 
-// ordersIn returns the stored orders by number. None may be there twice.
+// ordersIn returns the stored orders by number. It fails the test if an order is stored twice.
 func ordersIn(t testing.TB, s *fixture) map[int]storedOrder {
 	t.Helper()
 	sn, all := s.Snapshot(), map[int]storedOrder{}
@@ -99,7 +99,7 @@ func ordersIn(t testing.TB, s *fixture) map[int]storedOrder {
 	return all
 }
 
-// onDay sets the store's clock, and returns its time.
+// onDay sets the store's clock to the given day and returns that time.
 func onDay(s *fixture, day int) int64 {
 	now := time.Date(2026, 1, 1+day, 0, 0, 0, 0, time.UTC)
 	s.TestHooks().SetNow(func() time.Time { return now })
@@ -124,7 +124,7 @@ func TestOverlappingExportsAreOneExport(t *testing.T) {
 				err)
 		}
 	}
-	if n, _ := daily.Count(engine.Validation); n < 650 || n > 790 { // 720 ± 3 deviations
+	if n, _ := daily.Count(engine.Validation); n < 650 || n > 790 { // 720 ± 3 standard deviations
 		t.Errorf("%d of 3600 rows are for validation", n)
 	}
 	before := daily.State().Revision
@@ -147,7 +147,7 @@ func TestRepeatedKeyIsRefused(t *testing.T) {
 		t.Errorf("%v; %v; %v", err, other, ordersIn(t, s))
 	}
 	wider := ordersSchema(orderKey)
-	wider.Columns[2].Key = true // the total tells the lines of an order apart
+	wider.Columns[2].Key = true // the total distinguishes the lines of an order
 	must(t, s.SetSchema(wider))
 	wantImported(t, importOrders(t, s, ordersFrom(3, 6)+"A4,c,4,77,0\n", Source{}), 2, 0, 2, 0)
 	nodetest.WantError(t, s.SetSchema(ordersSchema(orderKey)), "column total has key false")
@@ -191,7 +191,7 @@ func TestCopiesFromBeforeTheKeyAreNamed(t *testing.T) {
 	}
 }
 
-// coarseOrders returns orders whose values are often equal, but for their ids.
+// coarseOrders returns orders that are often identical except for their ids.
 func coarseOrders(seed uint64, n int) string {
 	chance, file := rand.New(rand.NewPCG(seed, 0)), []byte("id,customer,n,total,paid\n")
 	for i := range n {

@@ -12,7 +12,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// growingTable has the columns kind, n and y, and perhaps further ones.
+// growingTable returns a table with the columns kind, n and y, followed by any extra columns.
 func growingTable(t testing.TB, more ...schemas.Column) *fixture {
 	schema := &schemas.Schema{Name: "shop", Unit: "order", Label: "y", Grow: true,
 		Columns: append([]schemas.Column{
@@ -32,7 +32,7 @@ func importCSV(t testing.TB, s *fixture, part engine.Part, csv string) {
 	}
 }
 
-// importAs imports into one part and returns the number of new rows.
+// importAs imports a file into one split and returns the number of new rows.
 func importAs(t testing.TB, s *fixture, part engine.Part, csv, name string) (int, error) {
 	t.Helper()
 	done, err := s.Import(t.Context(), strings.NewReader(csv), Source{Name: name, Part: part})
@@ -57,7 +57,7 @@ type fixture struct {
 	*Importer
 }
 
-// openFixture opens the table in a directory, with a data key that it creates if there is none.
+// openFixture opens the table in a directory, creating the data key if it does not exist.
 func openFixture(t testing.TB, dir string) *fixture {
 	t.Helper()
 	key, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)

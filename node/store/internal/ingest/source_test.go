@@ -39,7 +39,8 @@ func TestImportTellsOfProgress(t *testing.T) {
 	}
 }
 
-// largeWorkbook has three rows, and a picture that keeps it from being held in memory.
+// largeWorkbook returns a workbook with three rows, and a picture that makes it too large to hold
+// in memory.
 func largeWorkbook(t *testing.T) []byte {
 	const row = `<row><c><v>1</v></c><c><v>0</v></c></row>`
 	var out bytes.Buffer

@@ -13,7 +13,8 @@ import (
 
 func TestAKeyThatStartsAgainIsFlagged(t *testing.T) {
 	t.Parallel()
-	// the first rows are of a day; the others of the first
+	// file returns ten rows. The first moved rows are dated on the given day, and the rest on day
+	// 1.
 	file := func(day, moved int, y string) *strings.Reader {
 		text := "kind,n,y,row,at\n"
 		for i := range 10 {

@@ -30,7 +30,8 @@ func TestStoredWarningsAreFoundByCode(t *testing.T) {
 	}
 }
 
-// Batches are compared with rows that stay in memory. An erasure must reach those too.
+// Batches are compared with earlier rows that are kept in memory. An erasure must clear those rows
+// too.
 func TestErasureClearsTheBatchHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := ordersTable(t)

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// draw returns rows of a population with so many values, the low ones more frequent.
+// draw samples rows from a population with the given number of distinct values, in which low values
+// are more frequent.
 func draw(chance *rand.Rand, rows int, values uint64) (all []uint64) {
 	for range rows {
 		all = append(all, min(chance.Uint64N(values), chance.Uint64N(values)))

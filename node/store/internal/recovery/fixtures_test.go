@@ -33,7 +33,7 @@ func importCSV(t testing.TB, s *fixture, part engine.Part, csv string) {
 	}
 }
 
-// importAs imports into one part and returns the number of new rows.
+// importAs imports a file into one split and returns the number of new rows.
 func importAs(t testing.TB, s *fixture, part engine.Part, csv, name string) (int, error) {
 	t.Helper()
 	done, err := s.Import(t.Context(), strings.NewReader(csv),
@@ -54,7 +54,7 @@ type fixture struct {
 	*ingest.Importer
 }
 
-// openFixture opens the table in a directory, with a data key that it creates if there is none.
+// openFixture opens the table in a directory, creating the data key if it does not exist.
 func openFixture(t testing.TB, dir string) *fixture {
 	t.Helper()
 	key, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
@@ -66,7 +66,8 @@ func openFixture(t testing.TB, dir string) *fixture {
 	return &fixture{opened, ingest.New(opened, nil)}
 }
 
-// wantNothing checks that a table has so many imports, and has leaked no blob, key or snapshot.
+// wantNothing checks that a table has the given number of imports, and has leaked no blob, key or
+// snapshot.
 func wantNothing(t *testing.T, s *fixture, imports int) {
 	t.Helper()
 	if err := s.TestHooks().CheckLeaks(); err != nil || len(s.List()) != imports {

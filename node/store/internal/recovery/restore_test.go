@@ -19,7 +19,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// A correctly encrypted backup with wrong contents is refused.
+// A correctly encrypted backup with malformed contents is rejected.
 func TestMalformedBackupIsRefused(t *testing.T) {
 	lock, unlock := nodetest.LockPair(t)
 	schema := nodetest.Schema(t)
@@ -82,7 +82,7 @@ func TestMalformedBackupIsRefused(t *testing.T) {
 	}
 }
 
-// commitEdit runs f in a change, and commits it.
+// commitEdit runs f in a transaction and commits it.
 func commitEdit(t testing.TB, s *fixture, f func(tx *table.Tx) error) error {
 	t.Helper()
 	tx, err := s.Edit(t.Context())
@@ -94,7 +94,7 @@ func commitEdit(t testing.TB, s *fixture, f func(tx *table.Tx) error) error {
 	return tx.Commit()
 }
 
-// editBlocks reads each block and stores it by store after edit.
+// editBlocks reads each block, and passes its rows to edit and then to store.
 func editBlocks(tx *table.Tx, edit func(*engine.Rows), store func(*engine.Rows) error) error {
 	var rows engine.Rows
 	for _, b := range tx.Blocks() {
@@ -109,7 +109,8 @@ func editBlocks(tx *table.Tx, edit func(*engine.Rows), store func(*engine.Rows) 
 	return nil
 }
 
-// streamOf returns the stream of a table with some frames, as pairs of a kind and a body.
+// streamOf returns a table's backup stream with the given frames, which are pairs of a kind and a
+// body.
 func streamOf(t testing.TB, frames ...any) []byte {
 	var out bytes.Buffer
 	w := newFrameWriter(&out)
@@ -176,7 +177,8 @@ func TestMalformedBlocksAreRefused(t *testing.T) {
 	}
 }
 
-// A backup of the first version gives the parts that its digest deals, and its answers.
+// Restoring a backup of the first version assigns splits from the file digest, and restores which
+// predictions have feedback.
 func TestOldBackupIsRestored(t *testing.T) {
 	row, err := nodetest.Schema(t).EncodeRow(schemas.Row{1, 1, 0, 1, 1})
 	must(t, err)
@@ -208,7 +210,7 @@ func TestOldBackupIsRestored(t *testing.T) {
 	}
 }
 
-// Values travel with a backup, except local ones.
+// A backup includes the stored values, except local ones.
 func TestBackupLeavesOutLocalValues(t *testing.T) {
 	s, to := toyTable(t, t.TempDir(), 1), openFixture(t, t.TempDir())
 	must(t, commitEdit(t, s, func(tx *table.Tx) error {
@@ -223,7 +225,8 @@ func TestBackupLeavesOutLocalValues(t *testing.T) {
 	}
 }
 
-// Whatever a backup holds, reading it does not panic, and what it accepts can be read again.
+// Reading a backup never panics, whatever it contains, and any data that is accepted can be read
+// back.
 func FuzzBackupStream(f *testing.F) {
 	f.Add(streamOf(f, frameValue, []byte("\x01ab"), frameImport, []byte(`{"file":"a","rows":1}`),
 		frameBlock, blockFrame(1, schemas.Row{1, 0.1, 0, 1, 1}, engine.Meta{Part: engine.Train}),

@@ -9,7 +9,7 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// The scrub finds every damaged row, and notices when the rows are good again.
+// The scrub finds every damaged row, and notices when the rows are intact again.
 func TestScrubCountsDamagedRows(t *testing.T) {
 	s := toyTable(t, t.TempDir(), 3*engine.MaxBlockRows+6)
 	if err := Scrub(t.Context(), s.Table); err != nil || s.Damage() != "" {
@@ -24,14 +24,15 @@ func TestScrubCountsDamagedRows(t *testing.T) {
 	}
 	_, err := s.Rows(engine.Train)
 	nodetest.WantError(t, err, s.Path(), "rows 1025 to 2048 of import", engine.RepairHint)
-	flipBlock(t, s, 3) // flips back
+	flipBlock(t, s, 3) // flip the bit back
 	flipBlock(t, s, 1)
 	if err := Scrub(t.Context(), s.Table); err != nil || s.Damage() != "" {
 		t.Errorf("whole again: %v, %s", err, s.Damage())
 	}
 }
 
-// A damaged directory would fail the next start. The scrub tells while memory still has it.
+// A damaged block directory would make the next start fail. The scrub reports it while an intact
+// copy is still in memory.
 func TestScrubFindsADamagedDirectory(t *testing.T) {
 	s := toyTable(t, t.TempDir(), 5)
 	must(t, s.TestHooks().CorruptEntry(s.State().Blocks[0]))

@@ -25,7 +25,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// newNode returns tables in each of which the owners 1 to 4 have a row that is so many days old.
+// newNode returns a node with the named tables. In each table, owner n has one row that is n days
+// old, for n from 1 to 4.
 func newNode(t *testing.T, names ...string) Node {
 	t.Helper()
 	dir := t.TempDir()
@@ -53,7 +54,7 @@ func newNode(t *testing.T, names ...string) Node {
 	return n
 }
 
-// wantRows checks how many rows each open table shows, and how many it stores.
+// wantRows checks the numbers of visible and stored rows in each open table.
 func wantRows(t *testing.T, n Node, visible int, stored int64) {
 	t.Helper()
 	tables, _ := n.open()
@@ -65,7 +66,8 @@ func wantRows(t *testing.T, n Node, visible int, stored int64) {
 	}
 }
 
-// A table that cannot be opened keeps an erasure unfinished, but does not hold up the others.
+// A table that cannot be opened leaves an erasure unfinished, but does not delay the erasure in
+// other tables.
 func TestErasureEndsWhenAllTablesAreDone(t *testing.T) {
 	sound := newNode(t, "a", "b")
 	n := Node{sound.Policy, append(sound.Tables, NamedTable{Name: "c", Err: errors.New("cut")})}

@@ -10,7 +10,7 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// The description names the column that differs, and how.
+// The description names the column that differs and explains the difference.
 func TestSchemaDifference(t *testing.T) {
 	long := strings.Repeat("ü", 300)
 	for want, change := range map[string]func(s *schemas.Schema){
@@ -33,7 +33,7 @@ func TestSchemaDifference(t *testing.T) {
 		"its name is toys, the job wants toy":   func(s *schemas.Schema) { s.Name = "toys" },
 		"a row is a child, the job wants a row": func(s *schemas.Schema) { s.Unit = "child" },
 		"column colour is id, the job wants category": func(s *schemas.Schema) {
-			// and what has grown is not named
+			// The range that has merely grown must not be mentioned.
 			s.Columns[0].Max, s.Columns[2] = 200, schemas.Column{Name: "colour", Kind: schemas.ID,
 				Min: 1, Max: 3}
 		},

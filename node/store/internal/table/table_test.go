@@ -6,7 +6,7 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// The start of an id is enough if it is unique and has at least four characters.
+// A prefix of an id is enough if it is unique and has at least four characters.
 func TestDeleteByStartOfID(t *testing.T) {
 	a, b := &engine.ImportRecord{Import: engine.Import{ID: "abcdef01"}},
 		&engine.ImportRecord{Import: engine.Import{ID: "abcdee02"}}

@@ -109,11 +109,13 @@ func TestDryRunAndEndedTransactionsCommitNothing(t *testing.T) {
 	addRows(t, aborted, 6)
 	aborted.Abort()
 	nodetest.WantError(t, aborted.Commit(), "has ended")
-	edit(t, table, func(tx *Tx) { addRows(t, tx, 7) }) // neither has kept the lock
+	// neither earlier transaction still holds the lock
+	edit(t, table, func(tx *Tx) { addRows(t, tx, 7) })
 	wantOwners(t, table, 7)
 }
 
-// The index is built from the stored rows. A key keeps its first day after its row is gone.
+// The key index is built from the stored rows. A key keeps its first-seen day after its row is
+// removed.
 func TestKeyIndexOutlivesRows(t *testing.T) {
 	table, id := openTable(t), ""
 	table.TestHooks().SetNow(func() time.Time { return time.Unix(1e9, 0) })
