@@ -9,10 +9,10 @@ import (
 	"choir.example/model/kernel"
 )
 
-// BenchmarkAggregate measures how many bytes of input a core combines per second, from 100 deltas
-// of a million parameters each, where 20 nodes may lie. stream shows what the machine can do at
-// most: it reads as many float32 and updates as many 64-bit sums as mean does, without computing
-// anything.
+// BenchmarkAggregate measures how many bytes of input one core aggregates per second. The input is
+// 100 deltas of a million parameters each, and the rules tolerate 20 Byzantine nodes. The "stream"
+// case shows the limit set by memory bandwidth: it reads and writes as much memory as the "mean"
+// case, with almost no computation.
 func BenchmarkAggregate(b *testing.B) {
 	const clients, size, f = 100, 1_000_000, 20
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
@@ -25,7 +25,7 @@ func BenchmarkAggregate(b *testing.B) {
 			b.ReportMetric(4*clients*size*float64(b.N)/b.Elapsed().Seconds()/1e9, "GB/s")
 		})
 	}
-	sums := make([]float32, 2*size) // as long as a million of int64
+	sums := make([]float32, 2*size) // the same size as a million int64 values
 	run("stream", func(b *testing.B) {
 		for _, d := range deltas {
 			const block = 1 << 14
@@ -64,7 +64,7 @@ func BenchmarkAggregate(b *testing.B) {
 	}
 }
 
-// aggregateInput returns deltas, as floats and on the grid.
+// aggregateInput returns one delta per client, both as floats and as quantised integers.
 func aggregateInput(clients, size int) (deltas [][]float32, vectors [][]int32) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range clients {

@@ -11,7 +11,8 @@ import (
 	"choir.example/model/codec"
 )
 
-// buffered makes a buffer of updates on a grid of step 1/2, each with its discount.
+// buffered returns a buffer of updates, each with its staleness discount, quantised with a step
+// size of 1/2.
 func buffered(
 	t *testing.T, strategy Asynchronous, deltas [][]int32, stale []int,
 ) (*Algorithm, *Sum) {
@@ -26,9 +27,9 @@ func buffered(
 	return a, s
 }
 
-// Two updates have the deltas (1, -2) and (4, 6). The first is fresh and the second three steps
-// stale, so their discounts are 1 and 1/2. The paper's step is their discounted sum over K = 2: (1
-// + 2, -2 + 3) / 2 = (1.5, .5). With a rate of 1/4 it is a quarter of that.
+// Two updates have the deltas (1, -2) and (4, 6). The first is fresh and the second is three steps
+// stale, so their discounts are 1 and 1/2. The paper's step is their discounted sum divided by K =
+// 2: (1 + 2, -2 + 3) / 2 = (1.5, 0.5). A server learning rate of 1/4 gives a quarter of that step.
 func TestFedBuffByHand(t *testing.T) {
 	a, s := buffered(t, FedBuff{Rate: .25, K: 2}, [][]int32{{2, -4}, {8, 12}}, []int{0, 3})
 	global := []float32{10, 20}
@@ -38,10 +39,10 @@ func TestFedBuffByHand(t *testing.T) {
 	}
 }
 
-// Three updates have the deltas (1, -2), (8, 12) and (3, -1); the second is three steps stale, the
-// others are fresh. Times their discounts they are (1, -2), (4, 6) and (3, -1), whose median is (3,
-// -1); with a rate of 1/4 the step is a quarter of that. The rule's memory is part of the server's
-// state, on the grid.
+// Three updates have the deltas (1, -2), (8, 12) and (3, -1). The second is three steps stale and
+// the others are fresh. Multiplied by their discounts, the deltas are (1, -2), (4, 6) and (3, -1),
+// whose median is (3, -1). A server learning rate of 1/4 gives a quarter of that step. The rule's
+// previous result is kept in the server state, in units of the quantisation grid.
 func TestFedBuffWithARule(t *testing.T) {
 	deltas, stale := [][]int32{{2, -4}, {16, 24}, {6, -2}}, []int{0, 3, 0}
 	a, s := buffered(t, FedBuff{Rate: .25, K: 3}, deltas, stale)
@@ -88,9 +89,10 @@ func (remember) Combine(c *Combination) error {
 	return nil
 }
 
-// A node started from (1, 2) and moved by (3, -1) to (4, 1). Meanwhile the model has moved on by
-// three steps, to (6, 5). With α = .5 and a discount of 1/2 the model goes a quarter of the way to
-// the node's: (5.5, 4). With a constant discount it goes half of the way: (5, 3).
+// A node started from (1, 2) and moved by (3, -1) to (4, 1). In the meantime the global model has
+// taken three steps, to (6, 5). With α = 0.5 and a discount of 1/2, the global model moves a
+// quarter of the way towards the node's model, to (5.5, 4). With a constant discount it moves
+// halfway, to (5, 3).
 func TestFedAsyncByHand(t *testing.T) {
 	for staleness, want := range map[Staleness][]float32{Polynomial: {5.5, 4}, "": {5.5, 4},
 		Constant: {5, 3}, Hinge: {5, 3}} {
@@ -128,7 +130,7 @@ func TestDiscounts(t *testing.T) {
 	}
 }
 
-// Asynchronous strategies have no rounds, so combining one is an error.
+// Asynchronous strategies have no rounds, so combining the updates of a round is an error.
 func TestAsynchronousHasNoRounds(t *testing.T) {
 	for _, s := range []Asynchronous{FedBuff{Rate: 1, K: 1}, FedAsync{Mixing: 1}} {
 		a, sum := buffered(t, s, [][]int32{{2}}, []int{0})
@@ -174,7 +176,8 @@ func TestArrivedRefuses(t *testing.T) {
 	}
 }
 
-// greedy is a strategy that needs more from nodes than asynchronous strategies get.
+// greedy is an asynchronous strategy that requires more data from nodes than asynchronous training
+// supports.
 type greedy struct{ FedBuff }
 
 func (greedy) Needs() Needs { return Needs{Vectors: 1} }

@@ -9,10 +9,10 @@ import (
 	"choir.example/model/codec"
 )
 
-// BenchmarkClient measures how a node makes an update and how a sum takes it, for two models: a
-// recommender with the users and items of MovieLens-1M, of which a node reads few, and a
-// perceptron, in which every parameter changes. The node has 150 examples and trains one epoch in
-// batches of 10.
+// BenchmarkClient measures computing an update on a node and adding it to a sum, for two models.
+// One is a recommender with the users and items of MovieLens-1M, where a node reads only a few
+// embedding rows. The other is a perceptron, where every parameter changes. The node has 150
+// examples and trains for one epoch in batches of 10.
 func BenchmarkClient(b *testing.B) {
 	const users, items, examples = 6040, 3706, 150
 	rng := rand.New(rand.NewPCG(1234, 0))

@@ -10,8 +10,8 @@ import (
 	"choir.example/model"
 )
 
-// ratings is an algorithm whose model has an embedding of four rows with two values each, followed
-// by a layer that all examples use.
+// ratings returns an algorithm whose model has an embedding table of four rows with two values
+// each, followed by a layer that all examples use.
 func ratings(t *testing.T, s Strategy) *Algorithm {
 	t.Helper()
 	n, err := model.Spec{Input: []int{1}, Layers: []model.LayerSpec{
@@ -32,8 +32,8 @@ func (s shifting) Local(l *Local) error {
 	return err
 }
 
-// A client that trained on other rows before makes the same update as a new client, and a sum that
-// takes only the changed parameters equals one that takes all.
+// A client that previously trained on other rows produces the same update as a new client. Adding
+// only the changed parameters to a sum gives the same result as adding all parameters.
 func TestReusedClientEqualsNewOne(t *testing.T) {
 	for _, s := range []Strategy{FedAvg{Rate: 1}, Scaffold{FedAvg{Rate: 1}}, shifting{}} {
 		a := ratings(t, s)
@@ -65,7 +65,7 @@ func TestReusedClientEqualsNewOne(t *testing.T) {
 	}
 }
 
-// An update that cannot be sent leaves nothing behind in the client.
+// A failed update leaves no state in the client that could affect the next update.
 func TestFailedUpdateLeavesNothing(t *testing.T) {
 	a := ratings(t, FedAvg{Rate: 1})
 	c, err := NewClient(a)

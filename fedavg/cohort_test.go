@@ -48,8 +48,8 @@ func TestCohortIsASortedSubset(t *testing.T) {
 	}
 }
 
-// A larger cohort contains every smaller one of the same seed, and if a name leaves the federation,
-// the draw of the others does not change.
+// With the same seed, a larger cohort contains every smaller cohort. If a node leaves the
+// federation, the selection of the other nodes does not change.
 func TestCohortGrowsAndShrinksByNames(t *testing.T) {
 	names := fleet(30)
 	for seed := range uint64(50) {
@@ -85,8 +85,8 @@ func TestCohortIsFair(t *testing.T) {
 	}
 }
 
-// Coordinators of every later version must draw the same cohort. The expected names come from
-// another implementation of the draw.
+// All future versions of the coordinator must sample the same cohort. The expected names come from
+// an independent implementation of the sampling.
 func TestCohortKnownAnswer(t *testing.T) {
 	if got, want := Cohort(42, fleet(10), 3),
 		[]string{"edge-000", "edge-001", "edge-002"}; !slices.Equal(got, want) {

@@ -9,7 +9,7 @@ import (
 	"choir.example/model"
 )
 
-// The default optimiser of each architecture suits every strategy.
+// The default optimiser of each architecture is compatible with every strategy.
 func TestUsualOptimiserSuitsEveryStrategy(t *testing.T) {
 	text := model.Architecture{Name: "text"}
 	if s := (LocalSettings{}).WithDefaultsFor(text, "fedavg"); s.Optimiser.Kind != "adam" ||

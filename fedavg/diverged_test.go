@@ -11,7 +11,7 @@ import (
 	"choir.example/model"
 )
 
-// exploding is FedAvg that writes an infinity or NaN where it is told to.
+// exploding is FedAvg with an infinity or NaN injected at the place that its where field selects.
 type exploding struct {
 	FedAvg
 	where string
@@ -23,7 +23,7 @@ func (e exploding) Local(l *Local) error {
 	err := e.FedAvg.Local(l)
 	switch e.where {
 	case "delta":
-		l.Params[1] = math.MaxFloat32 // and the model is as far from zero, on the other side
+		l.Params[1] = math.MaxFloat32 // the global value is large and negative, so the delta overflows
 	case "vector":
 		l.Vectors[0][1] = float32(math.NaN())
 	case "memory":
@@ -41,8 +41,8 @@ func (e exploding) Server(r *Round) error {
 	return e.FedAvg.Server(r)
 }
 
-// diverges fails the test unless err begins with the given text and says that numbers diverged, on
-// the server or on a node.
+// diverges fails the test unless err starts with want and reports divergence: on the server if
+// server is true, and on a node otherwise.
 func diverges(t *testing.T, err error, server bool, want string) {
 	t.Helper()
 	if err == nil || !errors.Is(err, model.ErrDiverged) ||
@@ -51,8 +51,8 @@ func diverges(t *testing.T, err error, server bool, want string) {
 	}
 }
 
-// A node whose update has numbers that are not finite reports that its training diverged, whatever
-// made them so.
+// A node whose update contains NaN or an infinity reports that its training diverged, regardless of
+// the cause.
 func TestNodeDiverges(t *testing.T) {
 	for where, want := range map[string]string{
 		"delta":  "vector 0 of the update: from parameter 0 on: quantise: coordinate 1 is +Inf: training diverged",
@@ -66,14 +66,15 @@ func TestNodeDiverges(t *testing.T) {
 		must(t, err)
 		w := work(a)
 		w.Global[1] = -math.MaxFloat32 / 2
-		w.X, w.Y = []float32{0, 0}, []float32{w.Global[1], w.Global[1]} // a line that fits
+		// data that the model already fits
+		w.X, w.Y = []float32{0, 0}, []float32{w.Global[1], w.Global[1]}
 		_, err = c.Update(context.Background(), w)
 		diverges(t, err, false, want)
 	}
 }
 
-// If the server's next model or state has numbers that are not finite, the error says which of the
-// two, and there is no result.
+// If the server's next model or next state contains NaN or an infinity, no result is returned, and
+// the error names which of the two diverged.
 func TestServerDiverges(t *testing.T) {
 	for where, want := range map[string]string{
 		"model": "parameter 0 of dense1.bias would be -Inf: the server's step diverged",
@@ -98,8 +99,8 @@ func TestServerDiverges(t *testing.T) {
 	diverges(t, err, true, "parameter 0 of dense1.weight would be +Inf: the server's step diverged")
 }
 
-// When a student that the server distils diverges, the error names the student's own learning rate,
-// not the nodes'.
+// If distillation on the server diverges, the error names the student's learning rate, not the
+// nodes' learning rate.
 func TestStudentDiverges(t *testing.T) {
 	a := line(t, Settings{Strategy: StrategySettings{Name: "feddf", DistilEpochs: 20,
 		DistilRate: 1e38}})

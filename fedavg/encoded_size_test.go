@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Bytes counts what Encode writes, except for names, digests and evaluations.
+// Bytes returns the size of the output of Encode, excluding names, digests and evaluations.
 func TestBytesMatchThePayload(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 200 {

@@ -11,17 +11,17 @@ import (
 	"choir.example/model/codec"
 )
 
-// serverStep applies FedAvg's server step on a grid of the given step.
+// serverStep applies FedAvg's server step to a sum that was quantised with the given step size.
 func serverStep(step, rate float64, global []float32, s *Sum) ([]float32, error) {
 	a := Algorithm{Strategy: FedAvg{Rate: rate}, Grid: codec.Grid{Range: step * codec.MaxQ}}
 	plain := *s
-	plain.Scalars = nil // these updates also have scalars, for another test
+	plain.Scalars = nil // the scalars in these updates are for another test
 	return a.Combine(global, nil, Counted{Sum: &plain})
 }
 
-// The sum of the two nodes is 14, -4, -100 with weight 5. With a step of 1/2 and rate 1 the model
-// moves by 14/5·1/2 = 1.4, -4/5·1/2 = -0.4 and -100/5·1/2 = -10; with rate 1/4 by a quarter of
-// that.
+// The sum of the two nodes' updates is (14, -4, -100), with a total weight of 5. With a
+// quantisation step of 1/2 and a server learning rate of 1, the model moves by 14/5·1/2 = 1.4,
+// -4/5·1/2 = -0.4 and -100/5·1/2 = -10. With a rate of 1/4 it moves a quarter as far.
 func TestNextByHand(t *testing.T) {
 	a, b, shape := twoNodes()
 	sum := NewSum(shape)
@@ -73,11 +73,12 @@ func TestNextRefuses(t *testing.T) {
 	}
 }
 
-// The bits of one random step were recorded. They must be the same on every processor and in every
-// later version.
+// The result of a server step on random input must match a recorded hash, bit for bit, on every
+// processor and in every future version.
 func TestNextHasTheSameBitsEverywhere(t *testing.T) {
 	next := func(batches int) []float32 {
-		src := rand.NewPCG(7, 7) // the stream of PCG is specified, but not what rand.Rand makes of it
+		// PCG's output is specified, but the values that rand.Rand derives from it are not
+		src := rand.NewPCG(7, 7)
 		shape := Shape{Vectors: []int{1000}, WeightCap: MaxWeight}
 		global := make([]float32, 1000)
 		for i := range global {
@@ -115,8 +116,8 @@ func TestNextHasTheSameBitsEverywhere(t *testing.T) {
 	}
 }
 
-// Compared with exact fractions, each parameter is off by at most half a unit in the last place,
-// plus the errors of the roundings before the last.
+// Compared with exact rational arithmetic, each parameter is off by at most half a unit in the last
+// place, plus the errors of intermediate roundings.
 func TestNextIsNearTheExactMean(t *testing.T) {
 	const seed = 3
 	rng := rand.New(rand.NewPCG(seed, 0))

@@ -8,9 +8,9 @@ import (
 	"choir.example/model"
 )
 
-// distilled computes Lin et al. 2020, Algorithm 1, for the lines a·x + b of two nodes with weights.
-// The student starts at their weighted mean and learns the plain mean of their answers to all
-// public inputs at once, with Adam and a cosine schedule.
+// distilled computes Algorithm 1 of Lin et al. 2020 for two weighted nodes whose models are lines
+// a·x + b. The student starts at the weighted mean of the two models. It learns the unweighted mean
+// of their predictions on all public inputs in a single batch, using Adam and a cosine schedule.
 func distilled(
 	lines [2][2]float64, weights [2]float64, public []float64, epochs int, rate float64,
 ) [2]float64 {
@@ -69,8 +69,8 @@ func TestFedDFMatchesItsPaper(t *testing.T) {
 	}
 }
 
-// The teacher takes the mean of the logits, not of the probabilities. The mean of the logits (2, 0)
-// and (-1, 1) is (.5, .5), so each class gets one half.
+// The teacher averages the logits, not the probabilities. The mean of the logits (2, 0) and (-1, 1)
+// is (0.5, 0.5), so each class gets a probability of 0.5.
 func TestTeacherByHand(t *testing.T) {
 	n, err := model.Spec{Input: []int{1}, Layers: []model.LayerSpec{{Kind: "dense", Units: 2}},
 		Loss: "softmax"}.Compile()

@@ -10,8 +10,8 @@ import (
 	"choir.example/model"
 )
 
-// perNodes trains nodes that have one point x = 1 each, with a target of their own, on a model of
-// two layers named first and last. It returns the model and the nodes' personal layers.
+// perNodes trains a model with two layers, named first and last, on nodes that each have the single
+// input x = 1 and their own target. It returns the global model and the nodes' personal layers.
 func perNodes(
 	t *testing.T, s Strategy, rounds int, targets ...float32,
 ) (global []float32, own [][]float32) {
@@ -24,7 +24,7 @@ func perNodes(
 	a.Network, a.Strategy, a.Local = n, s, model.TrainConfig{Epochs: 1, Rate: .5}
 	c, err := NewClient(a)
 	must(t, err)
-	// weight and bias of first and last
+	// The parameters are the weight and bias of the first layer, then those of the last layer.
 	global, memories := []float32{1, 0, 1, 0}, make([][][]float32, len(targets))
 	work := func(i int) Work {
 		return Work{Global: global, Memory: memories[i], X: []float32{1}, Y: targets[i : i+1]}
@@ -48,16 +48,14 @@ func perNodes(
 	return global, own
 }
 
-// The two nodes have the points (1, 2) and (1, 0). All weights are 1 and all biases 0, so both
-// nodes predict 1. The errors are -1 and 1, and so are all gradients: each value of node one rises
-// by .5, each value of node two falls by .5. The last layer is personal, so it is not sent: node
-// one keeps weight 1.5 and bias .5, node two .5 and -.5. The deltas of the first layer cancel out.
+// The two nodes have the points (1, 2) and (1, 0). All weights are 1 and all biases are 0, so both
+// nodes predict 1. The errors, and all gradients, are -1 on node one and 1 on node two. Each
+// parameter therefore rises by 0.5 on node one and falls by 0.5 on node two. The last layer is
+// personal, so it is not sent: node one keeps weight 1.5 and bias 0.5, and node two keeps 0.5 and
+// -0.5. The deltas of the first layer cancel out.
 //
-// In the second round node one predicts 1.5·1 + .5 = 2 and node two .5 − .5 = 0. Both are right, so
-// nothing changes.
-//
-// Second round: node one says 1.5·1 + .5 = 2, which is right: it stays. Node two says .5 − .5 = 0,
-// which is right, too.
+// In the second round, node one predicts 1.5·1 + 0.5 = 2 and node two predicts 0.5 − 0.5 = 0. Both
+// are correct, so nothing changes.
 func TestFedPerByHand(t *testing.T) {
 	for rounds := 1; rounds <= 2; rounds++ {
 		global, own := perNodes(t, FedPer{FedAvg{Rate: 1}, nil, 1}, rounds, 2, 0)

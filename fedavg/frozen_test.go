@@ -12,8 +12,8 @@ import (
 	"choir.example/model"
 )
 
-// trainBeside trains a small perceptron for three rounds, and returns its tensors by name. With
-// frozen, each dense layer is followed by a frozen one that changes no value.
+// trainBeside trains a small perceptron for three rounds and returns its tensors by name. If frozen
+// is true, each dense layer is followed by a frozen layer that computes the identity.
 func trainBeside(t *testing.T, s Settings, frozen, private bool) map[string][]float32 {
 	t.Helper()
 	for i, units := range []int{4, 3, 2} {
@@ -32,7 +32,8 @@ func trainBeside(t *testing.T, s Settings, frozen, private bool) map[string][]fl
 	a.Public = set.X
 	global, state := a.Network.Initial(1), a.FirstState()
 	for _, tensor := range a.Network.Tensors() {
-		if tensor.Frozen && global[tensor.Offset] == 0 { // adding zero would lose the sign
+		// use -0, whose sign is lost if a zero delta is added
+		if tensor.Frozen && global[tensor.Offset] == 0 {
 			global[tensor.Offset] = float32(math.Copysign(0, -1))
 		}
 	}
@@ -55,7 +56,7 @@ func trainBeside(t *testing.T, s Settings, frozen, private bool) map[string][]fl
 	return tensors
 }
 
-// roundOf is a round of seven nodes with six examples each.
+// roundOf runs one round with seven nodes of six examples each.
 func roundOf(
 	t *testing.T, a *Algorithm, global []float32, state [][]float32, set datasets.Set, private bool,
 ) []float32 {
@@ -91,7 +92,8 @@ func roundOf(
 	return global
 }
 
-// Frozen layers that change no value must not change what the others learn, by a single bit.
+// Inserting frozen identity layers must not change what the other layers learn, not even by one
+// bit.
 func TestFrozenLayersAreNoPartOfAnyAlgorithm(t *testing.T) {
 	all := map[string]Settings{
 		"decay":   {Local: LocalSettings{Optimiser: model.Optimiser{Kind: "adamw", Decay: .1}}},

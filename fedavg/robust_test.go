@@ -12,7 +12,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// combineBy runs a rule on vectors, after the rule's own check of their number.
+// combineBy checks that the rule accepts the number of vectors, and then applies the rule to them.
 func combineBy(t *testing.T, r Rule, vectors [][]int32, trusted []int32, last []float64) []float64 {
 	t.Helper()
 	must(t, r.Check(len(vectors)))
@@ -37,7 +37,7 @@ func cloud(rng *rand.Rand, n, size int) [][]int32 {
 	return vectors
 }
 
-// named is a rule with its definition, computed in float64 in the simplest way.
+// named pairs a rule with its name and a naive float64 reference implementation.
 type named struct {
 	name  string
 	rule  Rule
@@ -101,7 +101,7 @@ func meanOf(x []float64) (m float64) {
 	return m
 }
 
-// away returns the distance of an integer vector from a point.
+// away returns the distance between an integer vector and a point.
 func away(v []int32, p []float64) (d float64) {
 	for k := range v {
 		d += (float64(v[k]) - p[k]) * (float64(v[k]) - p[k])
@@ -236,8 +236,8 @@ func closeTo(a, b []float64, tolerance float64) bool {
 	return len(a) == len(b)
 }
 
-// TestRulesMatchTheirDefinitions compares with and without liars, and for vectors that are shorter
-// and longer than the blocks in which the rules work.
+// TestRulesMatchTheirDefinitions compares each rule with its reference implementation, with and
+// without Byzantine nodes, and for vectors that are shorter and longer than the rules' block size.
 func TestRulesMatchTheirDefinitions(t *testing.T) {
 	tier.Long.Require(t)
 	for _, r := range robustRules() {
@@ -254,7 +254,7 @@ func TestRulesMatchTheirDefinitions(t *testing.T) {
 					}
 					tolerance := 1e-9
 					if r.name == "geometric-median" {
-						tolerance = 1e-5 // it converges slowly if the result is one of the vectors
+						tolerance = 1e-5 // convergence is slow if the median coincides with an input vector
 					}
 					got, want := combineBy(t, r.rule, v, trusted, last), r.naive(v, trusted, last)
 					if !closeTo(got, want, tolerance) {
@@ -266,9 +266,9 @@ func TestRulesMatchTheirDefinitions(t *testing.T) {
 	}
 }
 
-// TestRulesIgnoreOrder checks that the result does not depend on who sends first. Bucketing is left
-// out, because it draws by position; positions follow the order of names, see
-// TestCombineIsInOrderOfNames.
+// TestRulesIgnoreOrder checks that the result does not depend on the order of the vectors.
+// Bucketing is excluded because it assigns buckets by position. Positions are determined by node
+// name; see TestCombineIsInOrderOfNames.
 func TestRulesIgnoreOrder(t *testing.T) {
 	for _, r := range robustRules() {
 		rng := rand.New(rand.NewPCG(3, 3))
@@ -281,10 +281,10 @@ func TestRulesIgnoreOrder(t *testing.T) {
 	}
 }
 
-// TestByzantineNodesDoNotDecide adds f vectors that are as far away as the grid allows, all on one side.
-// They must not move the result further from the mean of the honest vectors than those are apart
-// from each other. The exception is norm-bound, which only limits how far each vector can pull:
-// there the result may be off by twice the norm of that mean.
+// TestByzantineNodesDoNotDecide adds f vectors that are as far away as the quantisation grid
+// allows, all in the same direction. The distance from the result to the mean of the honest vectors
+// must not exceed the spread of the honest vectors. The exception is norm-bound, which only limits
+// the influence of each vector: its result may be off by twice the norm of that mean.
 func TestByzantineNodesDoNotDecide(t *testing.T) {
 	const n, size = 20, 200
 	for _, r := range append(robustRules(),
@@ -295,7 +295,7 @@ func TestByzantineNodesDoNotDecide(t *testing.T) {
 		rng := rand.New(rand.NewPCG(4, 4))
 		v := cloud(rng, n, size)
 		if r.name == "bulyan" {
-			v = append(v, cloud(rng, 3, size)...) // 4f+3
+			v = append(v, cloud(rng, 3, size)...) // Bulyan needs 4f+3 vectors
 		}
 		honest := v[liarsInTests:]
 		center := byColumn(honest, meanOf)
@@ -327,24 +327,26 @@ func TestByzantineNodesDoNotDecide(t *testing.T) {
 	}
 }
 
-// Five vectors in the plane: (0,0), (2,0), (0,2), (2,2), and a liar's (100,100), so f = 1.
+// The input is five vectors in the plane: (0,0), (2,0), (0,2), (2,2), and (100,100) from a
+// Byzantine node, so f = 1.
 //
-// Median: the median of 0, 0, 2, 2, 100 is 2. Trimmed mean: (0+2+2)/3. Krum takes n-f-2 = 2
-// neighbours: each corner has two at a squared distance of 4, so its score is 8, and the liar's is
-// far larger; the first corner wins. Multi-Krum takes all four corners, whose mean is (1,1). The
-// geometric median of four corners and a far point on the diagonal is on the diagonal.
+// The median of 0, 0, 2, 2, 100 is 2, and the trimmed mean is (0+2+2)/3. Krum uses n-f-2 = 2
+// neighbours. Each corner has two neighbours at a squared distance of 4, so its score is 8. The
+// Byzantine vector's score is far larger, and the first corner wins. Multi-Krum selects all four
+// corners, whose mean is (1,1). The geometric median of four corners and a distant point on the
+// diagonal lies on the diagonal.
 //
-// FLTrust with the trusted update (1,1): (2,0) and (0,2) have cosine 1/√2, (2,2) and the liar 1,
-// (0,0) none. Each vector is scaled to norm √2, and the sum of trust is 2+√2, so x = (1/√2·√2 + 1 +
-// 1)/(2+√2) = 3/(2+√2).
+// FLTrust uses the trusted update (1,1). The cosine similarity is 1/√2 for (2,0) and (0,2), 1 for
+// (2,2) and the Byzantine vector, and undefined for (0,0). Each vector is scaled to norm √2, and
+// the trust scores sum to 2+√2, so x = (1/√2·√2 + 1 + 1)/(2+√2) = 3/(2+√2).
 //
-// Centred clipping from (0,0) with radius √8 counts the liar as (2,2), so x = (0+2+0+2+2)/5. A norm
-// bound of √8 gives the same.
+// Centred clipping from (0,0) with radius √8 clips the Byzantine vector to (2,2), so x =
+// (0+2+0+2+2)/5. A norm bound of √8 gives the same result.
 func TestRulesByHand(t *testing.T) {
 	v := [][]int32{{0, 0}, {2, 0}, {0, 2}, {2, 2}, {100, 100}}
 	for _, c := range []struct {
 		rule Rule
-		want float64 // each of the two coordinates
+		want float64 // expected value of both coordinates
 	}{
 		{CoordinateMedian{1}, 2},
 		{TrimmedMean{1}, 4. / 3},
@@ -364,14 +366,15 @@ func TestRulesByHand(t *testing.T) {
 	}
 }
 
-// With seven values and f = 1, Bulyan selects 5 of them with Krum, one after another, and then
-// takes the mean of the 3 that are closest to the median of the 5. The scores:
+// With seven values and f = 1, Bulyan selects 5 values by running Krum repeatedly. It then averages
+// the 3 values that are closest to the median of those 5. The Krum scores in each iteration are:
 //
-//	0, 1, 2, 3, 4, 5, 1000 with 4 neighbours: 30, 15, 10, 10, 15, 30, huge: takes 2
-//	0, 1, 3, 4, 5, 1000 with 3: 26, 14, 9, 11, 21, huge: takes 3
-//	0, 1, 4, 5, 1000 with 2: 17, 10, 10, 17, huge: takes 1
-//	0, 4, 5, 1000 with 1: 16, 1, 1, huge: takes 4
-//	0, 5, 1000 with 1: 25, 25, huge: takes 0
+//	values                  neighbours  scores                        selected
+//	0, 1, 2, 3, 4, 5, 1000  4           30, 15, 10, 10, 15, 30, huge  2
+//	0, 1, 3, 4, 5, 1000     3           26, 14, 9, 11, 21, huge       3
+//	0, 1, 4, 5, 1000        2           17, 10, 10, 17, huge          1
+//	0, 4, 5, 1000           1           16, 1, 1, huge                4
+//	0, 5, 1000              1           25, 25, huge                  0
 //
 // So the selected values are 0, 1, 2, 3, 4. Their median is 2, and 1, 2, 3 are closest to it.
 func TestBulyanByHand(t *testing.T) {
@@ -381,8 +384,9 @@ func TestBulyanByHand(t *testing.T) {
 	}
 }
 
-// Of 0, 3, 4, 10 the two values closest to 3.5 are 3 and 4. Of 0, 2, 4, 4 the values 2, 4 and 4 are
-// equally close to 3, so the lower ones are taken. Of -5, -4, 9 the one closest to -4 is -4 itself.
+// Among 0, 3, 4, 10, the two values closest to 3.5 are 3 and 4. Among 0, 2, 4, 4, the values 2, 4
+// and 4 are equally close to 3, and the tie goes to the lower values. Among -5, -4, 9, the value
+// closest to -4 is -4 itself.
 func TestAroundMedian(t *testing.T) {
 	for _, c := range []struct {
 		values []int32
@@ -405,8 +409,8 @@ func TestAroundMedian(t *testing.T) {
 	}
 }
 
-// The point with the least sum of distances to the corners of a square is its middle; for three
-// points on a line it is the one in between.
+// The geometric median of the corners of a square is the square's centre. For three points on a
+// line, it is the middle point.
 func TestGeometricMedianByHand(t *testing.T) {
 	r := GeometricMedian{Smoothing: 1e-9, Iterations: 10000}
 	if got := combineBy(t, r, [][]int32{{0, 0}, {8, 0}, {0, 8}, {8, 8}}, nil, nil); !closeTo(got,
@@ -423,8 +427,8 @@ func TestGeometricMedianByHand(t *testing.T) {
 	}
 }
 
-// FLTrust trusts no node whose update points in the opposite direction. If it trusts nobody, the
-// model does not move, and neither does it if the trusted update is zero.
+// FLTrust ignores updates that point away from the trusted update. The model does not move if all
+// updates are ignored or if the trusted update is zero.
 func TestFLTrustWithNobodyToTrust(t *testing.T) {
 	for _, trusted := range [][]int32{{1, 1}, {0, 0}} {
 		if got := combineBy(t, FLTrust{}, [][]int32{{-1, -1}, {0, 0}, {-5, 2}}, trusted,
@@ -434,8 +438,8 @@ func TestFLTrustWithNobodyToTrust(t *testing.T) {
 	}
 }
 
-// The buckets follow from the seed. Their means, of two vectors each, must be among the means of
-// all pairs, and the rule takes the median of them.
+// The seed determines the buckets. Each bucket holds two vectors, so its mean must be the mean of
+// some pair. The rule then takes the median of the bucket means.
 func TestBucketing(t *testing.T) {
 	v := [][]int32{{0}, {1}, {10}, {100}, {1000}}
 	r := Bucketing{CoordinateMedian{}, 0, 2}
@@ -465,8 +469,8 @@ func TestBucketing(t *testing.T) {
 	}
 }
 
-// TestRulesRefuseImpossibleNumbers checks that each error names the rule and the nearest number
-// that is possible.
+// TestRulesRefuseImpossibleNumbers checks that each error names the rule and the nearest valid
+// number.
 func TestRulesRefuseImpossibleNumbers(t *testing.T) {
 	for _, c := range []struct {
 		rule    Rule
@@ -511,7 +515,8 @@ func TestRobustSettings(t *testing.T) {
 		{RobustSettings{Rule: "krum", F: 2}, Krum{2}},
 		{RobustSettings{Rule: "multi-krum", F: 2, Select: 5}, MultiKrum{2, 5}},
 		{RobustSettings{Rule: "bulyan", F: 2}, Bulyan{2}},
-		{RobustSettings{Rule: "geometric-median"}, GeometricMedian{0, 2e-6, 0}}, // on a grid of step 1/2
+		// in grid units, with a step size of 1/2
+		{RobustSettings{Rule: "geometric-median"}, GeometricMedian{0, 2e-6, 0}},
 		{RobustSettings{Rule: "geometric-median", Smoothing: 1, Iterations: 3}, GeometricMedian{0, 2, 3}},
 		{RobustSettings{Rule: "centred-clipping", Radius: 5}, CentredClipping{0, 10, 0}},
 		{RobustSettings{Rule: "norm-bound", Norm: 5, F: 1}, NormBound{1, 10}},
@@ -546,7 +551,7 @@ func TestRobustSettings(t *testing.T) {
 	}
 }
 
-// nodesOfThree returns updates of one algorithm, as Combine takes them.
+// nodesOfThree returns updates for the given algorithm, in the form that Combine accepts.
 func nodesOfThree(t *testing.T, a *Algorithm) Counted {
 	c := Counted{Sum: NewSum(a.Shape()), Fleet: 3}
 	for i, name := range []string{"c", "a", "b"} {
@@ -609,8 +614,8 @@ func TestCombineRefusesTooFewUpdatesForARule(t *testing.T) {
 	}
 }
 
-// TestCombineIsInOrderOfNames checks that rules with random draws see the updates in the same
-// order, whichever came first.
+// TestCombineIsInOrderOfNames checks that randomised rules receive the updates sorted by node name,
+// regardless of the order in which they arrived.
 func TestCombineIsInOrderOfNames(t *testing.T) {
 	a := line(t, Settings{Robust: RobustSettings{Rule: "median", Bucket: 2}})
 	c := nodesOfThree(t, a)
@@ -634,8 +639,8 @@ func (scalarsOnly) Server(r *Round) error {
 	return nil
 }
 
-// TestScalarsOfByzantineNodes checks that a robust rule combines scalars by their median, because a single
-// liar could decide their mean.
+// TestScalarsOfByzantineNodes checks that a robust rule combines scalars by their median, because a
+// single Byzantine node could control their mean.
 func TestScalarsOfByzantineNodes(t *testing.T) {
 	for _, c := range []struct {
 		rule Rule

@@ -8,8 +8,8 @@ import (
 	"choir.example/internal/encoding/intcodec"
 )
 
-// along returns how far got goes in the direction of want, as a share of want, and the length of
-// their difference as a share of that of want.
+// along returns the projection of got onto want, and the distance between got and want. Both
+// results are relative to the length of want.
 func along(got, want []float32) (share, off float64) {
 	var dot, squared, differ float64
 	for i, w := range want {
@@ -19,7 +19,7 @@ func along(got, want []float32) (share, off float64) {
 	return dot / squared, math.Sqrt(differ / squared)
 }
 
-// Most coordinates round to zero, and the mean of many updates is still the delta.
+// Even if most coordinates round to zero, the mean of many updates approximates the true delta.
 func TestCoarseRoundingIsUnbiased(t *testing.T) {
 	v := newVoters(t, largeModelParams, Settings{})
 	v.honest(.01)
@@ -36,7 +36,7 @@ func TestCoarseRoundingIsUnbiased(t *testing.T) {
 	}
 }
 
-// Coordinators accept a clipped update, and it keeps nearly all of its length.
+// A clipped update passes the coordinators' checks and keeps nearly all of its norm.
 func TestClipWithAdaptiveSteps(t *testing.T) {
 	for _, size := range []int{2, 300, largeModelParams} {
 		v := newVoters(t, size, Settings{Privacy: Privacy{Clip: 1}})
@@ -73,8 +73,8 @@ func TestTrimMovesFewIntegers(t *testing.T) {
 	}
 }
 
-// Three nodes have nearly the same delta. No rule erases it, and lengths in its settings keep their
-// meaning while the step changes.
+// Three nodes have nearly the same delta. No robust rule may reduce that delta to zero, and norms
+// and radii in the rule's settings must keep their meaning when the quantisation step changes.
 func TestRulesWithAdaptiveSteps(t *testing.T) {
 	for _, rule := range []RobustSettings{
 		{Rule: "median"}, {Rule: "trimmed-mean", F: 1}, {Rule: "geometric-median", Smoothing: .1},
@@ -102,8 +102,8 @@ func TestRulesWithAdaptiveSteps(t *testing.T) {
 	}
 }
 
-// However coarse the steps, the server's state stays the mean of the nodes' memories. SCAFFOLD's
-// vectors have steps of their own.
+// However coarse the quantisation, the server state equals the mean of the nodes' local states.
+// Each of SCAFFOLD's vectors has its own quantisation step.
 func TestMemoriesMirrorTheServer(t *testing.T) {
 	for _, s := range []StrategySettings{{Name: "scaffold"}, {Name: "feddyn", Alpha: .5}} {
 		a := line(t, Settings{Strategy: s, Compression: byCodec,
@@ -127,7 +127,8 @@ func TestMemoriesMirrorTheServer(t *testing.T) {
 		u, err = client.Update(t.Context(), w)
 		must(t, err)
 		must(t, sum.Add(u))
-		// the second vector is the first divided by 2 steps of 0.01
+		// SCAFFOLD's second vector is the delta divided by 2 local steps at a learning rate of
+		// 0.01, so it is 50 times as large.
 		if next := a.NextSteps(1, sum); s.Name == "scaffold" &&
 			!withinFactor(intcodec.StepSize(next[1])/intcodec.StepSize(next[0]), 50, 2) {
 			t.Errorf("scaffold's steps are %v", next)

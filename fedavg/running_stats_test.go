@@ -10,7 +10,8 @@ import (
 	"choir.example/model"
 )
 
-// arriving is a trainer that ends at given parameters, and hands them over two at a time.
+// arriving is a fake trainer whose training ends at fixed parameters. It delivers them two at a
+// time.
 type arriving struct {
 	params   []float32
 	examples int
@@ -24,7 +25,8 @@ func (a arriving) Train(_ context.Context, _ LocalConfig, take func(int, []float
 	return a.examples, a.examples, nil
 }
 
-// withRunning describes a weight, a mean, a variance and another weight.
+// withRunning returns settings for a model with four parameters: a weight, a running mean, a
+// running variance and another weight.
 func withRunning() Settings {
 	return Settings{Running: []model.Range{{From: 1, To: 3}}, Architecture: model.Architecture{
 		Layers: []model.LayerSpec{{Kind: "external", Units: 2, Dim: 4}}, Loss: "softmax"}}
@@ -57,7 +59,8 @@ func threeRounds(s Settings, spend bool, nodes ...arriving) ([]float32, error) {
 	return global, nil
 }
 
-// The nodes weigh 1, 1 and 2. So the mean of 1, 2 and 6 is 3.75; uniformly it is 3.
+// The nodes have the weights 1, 1 and 2, so the weighted mean of 1, 2 and 6 is 3.75. The unweighted
+// mean is 3.
 func TestRunningStatisticsAreAveragedPlainly(t *testing.T) {
 	nodes := []arriving{{[]float32{1, -100, .001, 2}, 1}, {[]float32{2, -200, .002, 1}, 1},
 		{[]float32{3, -600, .006, 1}, 2}}

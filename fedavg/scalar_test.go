@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// 1.5 is 3·2^22 steps of the grid, which are the digits 1 and 2^22. -1/4 is -2^21 steps, which are
-// -1 and 2^23 − 2^21. With weights 2 and 3 the mean is (2·1.5 − 3/4)/5 = .45.
+// 1.5 is 3·2^22 grid steps, which are encoded as the digits 1 and 2^22. -1/4 is -2^21 steps,
+// encoded as -1 and 2^23 − 2^21. With weights 2 and 3, the mean is (2·1.5 − 3/4)/5 = 0.45.
 func TestScalarsByHand(t *testing.T) {
 	h1, l1, err := scalarParts(1.5, 2)
 	must(t, err)

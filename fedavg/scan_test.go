@@ -14,7 +14,7 @@ import (
 	"choir.example/model"
 )
 
-// scanFormats lists the ways in which a payload's vectors are written.
+// scanFormats lists the encodings of a payload's vectors.
 var scanFormats = map[string]func(*Payload){
 	"dense":  func(*Payload) {},
 	"sparse": func(p *Payload) { p.Sparse = true },
@@ -26,7 +26,7 @@ func scanShape(lengths ...int) Shape {
 		Coded: true}
 }
 
-// scanPayload has runs of zeros and of values below top.
+// scanPayload returns a payload whose vectors mix zeros with random values between -top and top.
 func scanPayload(s Shape, top int32, format func(*Payload)) *Payload {
 	random := rand.New(rand.NewPCG(1, uint64(top)))
 	p := &Payload{Header{Node: "n"}, Update{Weight: 3, Scalars: []int64{5, -7},
@@ -42,7 +42,7 @@ func scanPayload(s Shape, top int32, format func(*Payload)) *Payload {
 	return p
 }
 
-// agree wants the same verdict, payload and sum from a stream as from Decode, Check and Add.
+// agree checks that streaming b gives the same verdict, payload and sum as Decode, Check and Add.
 func agree(t *testing.T, s Shape, b []byte, open func([]byte) io.Reader) (accepted bool) {
 	t.Helper()
 	want, got := NewSum(s), NewSum(s)
@@ -130,7 +130,7 @@ func TestScanRefusesAFaultAtTheEnd(t *testing.T) {
 	}
 }
 
-// Scan passes over blocks without unpacking them, but over no coordinate that matters.
+// Scan skips some blocks without unpacking them, but it must not miss an out-of-range coordinate.
 func TestScanSeesEachCoordinate(t *testing.T) {
 	for _, bits := range []int{0, 8, 16} {
 		s := scanShape(4 * blockLength)
@@ -156,7 +156,7 @@ func TestStreamsHoldNoVector(t *testing.T) {
 		b, sum, other := scanPayload(s, 1000, format).Encode(), NewSum(s), NewSum(s)
 		maxN := uint64(512 << 10)
 		if name == "sparse" {
-			maxN += 1 << 19 // its runs, a byte each
+			maxN += 1 << 19 // the run lengths take one byte each
 		}
 		var stored bytes.Buffer
 		stored.Grow(3 << 20)
@@ -176,7 +176,7 @@ func TestStreamsHoldNoVector(t *testing.T) {
 	}
 }
 
-// Payloads and sums are read alike as streams and whole.
+// Reading a payload or a sum from a stream gives the same result as decoding it from memory.
 func FuzzStreamAgreesWithWhole(f *testing.F) {
 	s := scanShape(9, 3)
 	s.ClipSquared = 1 << 40

@@ -12,7 +12,7 @@ import (
 	"choir.example/model"
 )
 
-// wide is an algorithm whose model has some blocks and a rest.
+// wide returns an algorithm whose model spans several full blocks and a partial block.
 func wide(t *testing.T, s Strategy) *Algorithm {
 	t.Helper()
 	n, err := model.Spec{Input: []int{1}, Loss: "squared", Layers: []model.LayerSpec{
@@ -24,7 +24,7 @@ func wide(t *testing.T, s Strategy) *Algorithm {
 	return a
 }
 
-// copiesMade returns what f allocates, in copies of the model.
+// copiesMade returns the memory that f allocates, as a multiple of the model's size.
 func copiesMade(a *Algorithm, f func()) float64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -33,10 +33,12 @@ func copiesMade(a *Algorithm, f func()) float64 {
 	return float64(after.TotalAlloc-before.TotalAlloc) / 4 / float64(a.Size())
 }
 
-// usersOwn hides a strategy's type, so its server gets the whole model.
+// usersOwn wraps a strategy to hide its type, as if it were user-defined. Its server step then
+// receives the whole model instead of blocks.
 type usersOwn struct{ Strategy }
 
-// A step in blocks gives the bits of a whole one, and allocates only the next model.
+// A server step that runs block by block gives the same bits as a step on the whole model, and
+// allocates only the next model.
 func TestStepInBlocks(t *testing.T) {
 	tier.Long.Require(t)
 	for _, name := range Strategies() {
@@ -75,7 +77,8 @@ func TestStepInBlocks(t *testing.T) {
 	}
 }
 
-// A client that may spend the global model makes the same update with one more copy of it.
+// A client that may overwrite the global model (Work.Spend) produces the same update, and allocates
+// only one additional copy of the model.
 func TestSpendingClient(t *testing.T) {
 	for _, a := range []*Algorithm{wide(t, FedAvg{Rate: 1}), ratings(t, FedAvg{Rate: 1}),
 		ratings(t, Scaffold{FedAvg{Rate: 1}})} {
@@ -108,7 +111,7 @@ func TestSpendingClient(t *testing.T) {
 	}
 }
 
-// Writing and reading a model's file make one copy each.
+// Writing a model file and reading it each allocate one copy of the model.
 func TestFilesCostOneCopy(t *testing.T) {
 	a := wide(t, FedAvg{Rate: 1})
 	m := &model.Model{Network: a.Network, Params: a.Network.Initial(1)}

@@ -24,7 +24,7 @@ func line(t *testing.T, s Settings) *Algorithm {
 	return a
 }
 
-// work returns the work of a node with the two points (1, 3) and (2, 5).
+// work returns the Work for a node with the two points (1, 3) and (2, 5).
 func work(a *Algorithm) Work {
 	return Work{Global: make([]float32, a.Network.Size()), Memory: a.FirstMemory(),
 		Shared: a.Shared(a.FirstState()), X: []float32{1, 2}, Y: []float32{3, 5}, Seed: 9}
@@ -197,7 +197,8 @@ func TestStrategiesAreDocumented(t *testing.T) {
 	}
 }
 
-// A strategy of one's own that holds one of these forwards its Check.
+// These strategies reject clipping in their own Check method, so that a user-defined strategy that
+// embeds one of them inherits the check.
 func TestStrategiesRefuseClippingByThemselves(t *testing.T) {
 	for _, s := range []checker{Scaffold{}, FedNova{}, FedDyn{}} {
 		if err := s.Check(&Algorithm{Clip: 1}); err == nil || s.Check(&Algorithm{}) != nil {

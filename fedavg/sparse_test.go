@@ -8,7 +8,8 @@ import (
 	"choir.example/model"
 )
 
-// A sparse payload has one encoding, and gets no more memory than its shape needs.
+// A sparse payload has exactly one encoding, and decoding it allocates no more memory than its
+// shape requires.
 func FuzzSparsePayload(f *testing.F) {
 	shape := Shape{Vectors: []int{8}}
 	for _, v := range [][]int32{{0, 0, 0}, {1, 2}, {0, 300, 0, 0, -1, 5, 0}, make([]int32, 9)} {
@@ -26,8 +27,7 @@ func FuzzSparsePayload(f *testing.F) {
 	})
 }
 
-// The size of an update tells how many rows of a table a node touched only if the job asks for
-// sparse ones. The numbers are the same.
+// Sparse scalars survive a round trip, take little space, and have exactly one encoding.
 func FuzzSparseScalars(f *testing.F) {
 	shape := Shape{Scalars: 3000, WeightCap: 1, Sparse: true}
 	p := Payload{Update: Update{Scalars: make([]int64, 3000), Weight: 1, Sparse: true}}
@@ -51,6 +51,8 @@ func FuzzSparseScalars(f *testing.F) {
 	})
 }
 
+// The size of an update reveals how many embedding rows a node touched only if the job uses sparse
+// updates. Dense and sparse updates carry the same numbers.
 func TestOnlySparseUpdatesVaryInSize(t *testing.T) {
 	update := func(sparse bool, x []float32) *Update {
 		s := Settings{Architecture: model.Architecture{Name: "next-item"},

@@ -15,7 +15,7 @@ func TestStateRoundTrip(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Fatalf("%v, %v", got, err)
 	}
-	for i := range b { // a flipped bit anywhere must give another state, or an error
+	for i := range b { // flipping any bit must give a different state or an error
 		for bit := range 8 {
 			c := append([]byte(nil), b...)
 			c[i] ^= 1 << bit

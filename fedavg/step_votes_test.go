@@ -15,7 +15,7 @@ import (
 
 var byCodec = Compression{Codec: CodecAdaptive}
 
-// handedIn is FedAvg whose nodes do not train: their delta is their one example.
+// handedIn is FedAvg without training: each node sends its single example as its delta.
 type handedIn struct{ FedAvg }
 
 func (handedIn) Local(l *Local) error {
@@ -25,7 +25,7 @@ func (handedIn) Local(l *Local) error {
 	return nil
 }
 
-// voters runs rounds of the adaptive codec, each from a model of zeros.
+// voters runs rounds with the adaptive codec. Each round starts from an all-zero model.
 type voters struct {
 	t      *testing.T
 	a      *Algorithm
@@ -36,7 +36,7 @@ type voters struct {
 	steps  []int32
 }
 
-// newVoters returns voters on a linear model with this many parameters.
+// newVoters returns voters for a linear model with size parameters.
 func newVoters(t *testing.T, size int, s Settings) *voters {
 	t.Helper()
 	s.Architecture, s.Compression = model.Architecture{Name: "linear"}, byCodec
@@ -52,7 +52,7 @@ func newVoters(t *testing.T, size int, s Settings) *voters {
 	return v
 }
 
-// delta returns a random delta with this root mean square.
+// delta returns a random delta with the given root mean square.
 func (v *voters) delta(rms float64) []float32 {
 	n := v.a.Size() - 1
 	x := slices.Clone(v.noise[v.rng.IntN(n):][:n])
@@ -69,7 +69,7 @@ func (v *voters) update(delta []float32) *Update {
 	return u.Clone()
 }
 
-// round checks and combines updates, moves the steps, and returns the model.
+// round checks and combines the updates, adapts the quantisation steps, and returns the new model.
 func (v *voters) round(updates ...*Update) []float32 {
 	v.t.Helper()
 	a := v.a.At(v.steps)
@@ -87,7 +87,7 @@ func (v *voters) round(updates ...*Update) []float32 {
 	return next
 }
 
-// honest runs a round of one node, and returns the next step.
+// honest runs a round with one honest node and returns the next quantisation step.
 func (v *voters) honest(rms float64) float64 {
 	v.round(v.update(v.delta(rms)))
 	return v.step()
@@ -95,7 +95,7 @@ func (v *voters) honest(rms float64) float64 {
 
 func (v *voters) step() float64 { return v.a.At(v.steps).GridOf(0).Step() }
 
-// withinFactor reports whether got differs from want by at most a factor.
+// withinFactor reports whether got differs from want by at most the given factor.
 func withinFactor(got, want, factor float64) bool {
 	return got <= want*factor && got >= want/factor
 }
@@ -140,8 +140,9 @@ func TestSmallModelsGetFinerSteps(t *testing.T) {
 	}
 }
 
-// A private update is mostly noise, so the rounding's own variance would act like a smaller
-// epsilon. Small nodes outvote one with ten times the rows, which has a tenth of their noise.
+// A differentially private update is mostly noise, so extra variance from rounding would cost
+// accuracy just as a smaller epsilon does. In this test, small nodes outvote a node that has ten
+// times as many rows and therefore a tenth of their noise.
 func TestRoundingAddsLittleToAPrivateUpdatesNoise(t *testing.T) {
 	const small, large = .01, .001 // root mean squares
 	v := newVoters(t, largeModelParams, Settings{})
@@ -157,8 +158,8 @@ func TestRoundingAddsLittleToAPrivateUpdatesNoise(t *testing.T) {
 	}
 }
 
-// The step follows a learning rate that warms up, drops to a tenth and decays. It stays over rounds
-// of zeros, also at the start.
+// The quantisation step tracks a learning rate that warms up, drops to a tenth and then decays.
+// Rounds with all-zero updates leave the step unchanged, including at the start.
 func TestStepFollowsTheUpdates(t *testing.T) {
 	v, last := newVoters(t, 4096, Settings{}), 0.
 	v.honest(0)
@@ -179,8 +180,9 @@ func TestStepFollowsTheUpdates(t *testing.T) {
 	}
 }
 
-// A liar with the largest weight sends the largest integers and votes for one end, from round 1 on.
-// The step stays between the votes of the two honest nodes. Against one it can only hold the step.
+// From round 1 on, a Byzantine node with the maximum weight sends the largest integers and votes
+// for the smallest or largest quantisation step. With two honest nodes, the step stays between
+// their votes. With one honest node, the Byzantine node can only keep the step from changing.
 func TestByzantineNodeCannotMoveTheStep(t *testing.T) {
 	for _, end := range []int{0, ballotLen - 1} {
 		three, two := newVoters(t, 4096, Settings{}), newVoters(t, 4096, Settings{})

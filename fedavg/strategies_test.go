@@ -10,12 +10,12 @@ import (
 	"choir.example/model"
 )
 
-// lines are three nodes, each with points of a different line and with a different number of them.
-// Two of them take part in each round: all but the one whose number is the round's modulo 3. Each
-// trains on all its points at once, so their order does not matter.
+// lines holds the data of three nodes. Each node has a different number of points, on a different
+// line. In each round, the node whose index is the round number modulo 3 sits out, and the other
+// two participate. Each node trains on all its points in one batch, so their order does not matter.
 type lines struct {
 	x, y   [][]float64
-	epochs []int // of each node, because some do not finish all
+	epochs []int // per node, because some nodes do not finish all epochs
 }
 
 var threeNodes = lines{
@@ -79,13 +79,14 @@ func (f lines) train(t *testing.T, a *Algorithm, rounds int) []float64 {
 	return out
 }
 
-// paper is the same fleet in float64, for algorithms written directly from their papers.
+// paper simulates the same nodes in float64, for reference implementations that follow the papers
+// directly.
 type paper struct {
 	lines
-	w []float64 // the model
+	w []float64 // the global model
 }
 
-// loss is half the mean squared error on a node's points, and grad its gradient.
+// loss returns half the mean squared error on node i's points. grad returns its gradient.
 func (n *paper) loss(i int, w []float64) (sum float64) {
 	for k, x := range n.x[i] {
 		e := w[0]*x + w[1] - n.y[i][k]
@@ -104,7 +105,8 @@ func (n *paper) grad(i int, w []float64) []float64 {
 	return g
 }
 
-// sgd runs a node's steps, starting from the model, with momentum. adjust changes each gradient.
+// sgd runs node i's local steps with momentum, starting from the global model. adjust modifies each
+// gradient.
 func (n *paper) sgd(i int, momentum float64, adjust func(y []float64, j int) float64) []float64 {
 	y, v := slices.Clone(n.w), make([]float64, 2)
 	for range n.epochs[i] {
@@ -124,7 +126,7 @@ func (n *paper) sgd(i int, momentum float64, adjust func(y []float64, j int) flo
 	return y
 }
 
-// share is a node's share of the examples of all nodes in the round.
+// share returns node i's fraction of all examples in the cohort.
 func (n *paper) share(i int, cohort []int) float64 {
 	all := 0
 	for _, k := range cohort {
@@ -133,7 +135,7 @@ func (n *paper) share(i int, cohort []int) float64 {
 	return float64(len(n.x[i])) / float64(all)
 }
 
-// mean is the weighted mean of the differences between the nodes' models and the global one.
+// mean returns the weighted mean of the differences between the nodes' models and the global model.
 func (n *paper) mean(cohort []int, uniform bool, local func(i int) []float64) []float64 {
 	d := make([]float64, 2)
 	for _, i := range cohort {
@@ -148,10 +150,10 @@ func (n *paper) mean(cohort []int, uniform bool, local func(i int) []float64) []
 	return d
 }
 
-// papers are the algorithms as their papers describe them.
+// papers holds a reference implementation of each algorithm, as its paper describes it.
 var papers = []struct {
 	settings StrategySettings
-	momentum float64 // of the nodes
+	momentum float64 // momentum of the nodes' local SGD
 	run      func(n *paper)
 }{
 	{StrategySettings{Name: "fedavg", ServerRate: .5}, 0, func(n *paper) {
@@ -323,7 +325,7 @@ var papers = []struct {
 	}},
 }
 
-// adaptively is Algorithm 2 of Reddi et al.
+// adaptively implements Algorithm 2 of Reddi et al.
 func adaptively(
 	uniform bool, rate, beta1, tau float64, second func(v, d2 float64) float64,
 ) func(n *paper) {
@@ -404,12 +406,12 @@ func TestExtremeParametersGiveSimplerStrategies(t *testing.T) {
 	}
 }
 
-// With a robust rule that computes the mean, each strategy gives the same bits as with the sum.
-// Strategies that send scalars are left out, because a rule takes their median.
+// With a robust rule that computes the mean, each strategy gives the same bits as without a rule.
+// Strategies that send scalars are skipped, because a rule takes the median of scalars.
 func TestStrategiesUnderARule(t *testing.T) {
 	for _, name := range Strategies() {
 		if name == "feddf" || name == "fedper" || name == "fedasync" || name == "fedbuff" {
-			continue // these need more than means, need several layers, or have no rounds
+			continue // these strategies need more than a mean, need several layers, or have no rounds
 		}
 		a := line(t, Settings{Strategy: StrategySettings{Name: name, Mu: given(name, "mu"),
 			Q: given(name, "q")}, Local: LocalSettings{LearningRate: testRate}})
@@ -424,7 +426,8 @@ func TestStrategiesUnderARule(t *testing.T) {
 	}
 }
 
-// given returns a value for a parameter that the strategy needs, and zero for all others.
+// given returns a value for a parameter that the strategy requires, and zero for any other
+// parameter.
 func given(name, parameter string) float64 {
 	if strategies[name].takes[parameter] == required {
 		return .3
@@ -432,7 +435,7 @@ func given(name, parameter string) float64 {
 	return 0
 }
 
-// meanRule is the weighted mean.
+// meanRule is a rule that computes the weighted mean.
 type meanRule struct{}
 
 func (meanRule) Check(int) error  { return nil }
@@ -449,8 +452,9 @@ func (meanRule) Combine(c *Combination) error {
 	return nil
 }
 
-// If a node's update does not count, the node forgets the memory that came from it: the next update
-// is as if the lost one had never been. The memory that was passed in is not changed.
+// If a node's update is not accepted, the node discards the local state (memory) that the update
+// produced, so the next update is the same as if the lost one had never been computed. The memory
+// that was passed in is not modified.
 func TestMemoryIsDroppedWithItsUpdate(t *testing.T) {
 	for _, s := range []Strategy{Scaffold{FedAvg{Rate: 1}}, FedDyn{.3}} {
 		a := line(t, Settings{Local: LocalSettings{Epochs: 3}})
@@ -497,8 +501,8 @@ func TestClientRefusesWorkOfAnotherShape(t *testing.T) {
 	}
 }
 
-// Coordinates outside the range are sent as the end of the range, and counted. With a range of a
-// thousandth this happens to both coordinates of the delta.
+// Coordinates outside the quantisation range are clamped to the range and counted. With a range of
+// 0.001, both coordinates of the delta are clamped.
 func TestSaturatedCoordinatesAreCounted(t *testing.T) {
 	a := line(t, Settings{Compression: Compression{Range: .001}})
 	c, err := NewClient(a)
@@ -510,9 +514,9 @@ func TestSaturatedCoordinatesAreCounted(t *testing.T) {
 	}
 }
 
-// Rows of an embedding that a node does not read are not part of its training: its c_i and g stay
-// as they are there, and it sends no change, however large the server's c is. The embedding's four
-// rows are the first parameters of the model.
+// Embedding rows that a node does not read are excluded from its training. For those rows, the
+// node's c_i and g are unchanged and the node sends no change, however large the server's c is. The
+// four embedding rows are the first parameters of the model.
 func TestUnreadRowsStay(t *testing.T) {
 	for _, s := range []Strategy{Scaffold{FedAvg{Rate: 1}}, FedDyn{.3}} {
 		a := ratings(t, s)

@@ -17,22 +17,16 @@ import (
 	"choir.example/model/codec"
 )
 
-// Two nodes send three coordinates each. Node a trained on 2 examples, node b on 3:
+// twoNodes returns the updates of two nodes, with three coordinates each. Node a trained on 2
+// examples and node b on 3:
 //
 //	     weight  vector         weight · vector
 //	a    2       1   -2   100    2  -4   200
 //	b    3       4    0  -100   12   0  -300
 //	sum  5                      14  -4  -100
 //
-// Scalars are added without weights: 7 + (-1) = 6. Evaluations are added as well: 2+3 examples, 1+3
-// correct, loss 5+6.
-//
-//	     weight  vector         weight · vector
-//	a    2       1   -2   100    2  -4   200
-//	b    3       4    0  -100   12   0  -300
-//	sum  5                      14  -4  -100
-//
-// Scalars are sums already: 7 + (-1) = 6. Evaluations add up: 2+3 examples, 1+3 correct, loss 5+6.
+// Scalars are added without weights: 7 + (-1) = 6. Evaluations are also added: 2+3 examples, 1+3
+// correct, and a loss of 5+6.
 func twoNodes() (a, b *Update, shape Shape) {
 	ha, hb := histograms(2, 0), histograms(1, 2)
 	a = &Update{Vectors: [][]int32{{1, -2, 100}}, Scalars: []int64{7}, Weight: 2,
@@ -89,8 +83,8 @@ func TestSumOfTwoNodes(t *testing.T) {
 	}
 }
 
-// If all validation examples of a fleet are of one class, there are still two histograms of the
-// same length.
+// Even if all nodes' validation examples belong to one class, the sum has two histograms of equal
+// length.
 func TestOneClassKeepsBothHistograms(t *testing.T) {
 	sum := NewSum(Shape{Evaluations: 1})
 	for range 2 {
@@ -123,14 +117,8 @@ func TestEmptyEvaluationsLeaveNoTrace(t *testing.T) {
 	}
 }
 
-// Of three nodes one has no validation examples, one has some for the first of two models, and one
-// for both:
-//
-//	       first      second
-//	a      0          0
-//	b      4          0
-//	c      1 + 2      3
-//	nodes  2          1
+// Three nodes evaluate two models. Node a has no validation examples, node b has examples for the
+// first model only, and node c has examples for both:
 //
 //	       first      second
 //	a      0          0
@@ -160,7 +148,7 @@ func TestSumCountsWhoEvaluated(t *testing.T) {
 		t.Errorf("without a and b: %d with examples, want those of c", sum.Evaluated)
 	}
 	must(t, sum.Add(a))
-	must(t, sum.Sub(c)) // only a is left, which evaluated nothing
+	must(t, sum.Sub(c)) // only node a remains, and it evaluated nothing
 	before := sum.Digest()
 	if err := sum.Sub(&Update{Weight: 1,
 		Evaluations: []model.Evaluation{{}, histograms(1, 0)}}); err == nil || sum.Digest() != before {
@@ -273,7 +261,7 @@ func shuffled(t *testing.T, rng *rand.Rand, shape Shape, updates []*Update) *Sum
 			must(t, batch.Add(u))
 		}
 		must(t, batch.Sub(stranger))
-		decoded, err := DecodeSum(batch.Encode()) // as a batch carries it
+		decoded, err := DecodeSum(batch.Encode()) // round trip, as when a batch is transmitted
 		must(t, err)
 		batches, order = append(batches, decoded), order[n:]
 	}
@@ -294,8 +282,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// 2^16 updates reach every bound at once. With |q| = 2^23 and weight 2^20 the total weight is 2^36
-// and the sums reach 2^59. After that no further update fits, not even one of weight 1.
+// 2^16 updates reach every bound at once. With |q| = 2^23 and a weight of 2^20, the total weight is
+// 2^36 and the sums reach 2^59. No further update can then be added, not even with weight 1.
 func TestExtremesOfTheGrid(t *testing.T) {
 	shape := Shape{Vectors: []int{2}, Scalars: 2, Evaluations: 1, WeightCap: MaxWeight}
 	e := model.Evaluation{
@@ -342,15 +330,15 @@ func TestExtremesOfTheGrid(t *testing.T) {
 	if sum.Digest() != full {
 		t.Error("what was refused changed the sum")
 	}
-	must(t, sum.Sub(u)) // now there is space for exactly one more
+	must(t, sum.Sub(u)) // now exactly one more update fits
 	must(t, sum.Add(u))
 	if sum.Digest() != full {
 		t.Error("the full sum is another one after Sub and Add")
 	}
 }
 
-// The number of updates has its own bound: 2^16 updates of weight 1 reach it long before the weight
-// does.
+// The number of updates has its own limit: 2^16 updates of weight 1 reach that limit long before
+// the total weight reaches its limit.
 func TestCountIsBounded(t *testing.T) {
 	sum := NewSum(Shape{})
 	u := &Update{Weight: 1}
@@ -399,8 +387,8 @@ func TestFoldRefusesAnotherShapeAndChangesNothing(t *testing.T) {
 	}
 }
 
-// Sums only stay within their bounds if weights do, so a sum itself refuses a weight that is too
-// large, even if no caller checked it.
+// Sums cannot overflow as long as weights are bounded, so a Sum itself rejects a weight that is too
+// large, even if the caller did not check it.
 func TestFoldRefusesWeights(t *testing.T) {
 	sum := NewSum(Shape{})
 	for _, w := range []int64{0, -1, MaxWeight + 1, 1<<32 + 1} {
@@ -414,8 +402,8 @@ func TestFoldRefusesWeights(t *testing.T) {
 	}
 }
 
-// foldUnchecked makes a sum whose histograms are as long as those of u, as a damaged batch could
-// have them.
+// foldUnchecked adds u to s and copies u's evaluations without checking the length of their
+// histograms. This simulates a corrupt batch.
 func foldUnchecked(s *Sum, u *Update) error {
 	bare := *u
 	bare.Evaluations = make([]model.Evaluation, len(u.Evaluations))
@@ -515,7 +503,7 @@ func TestDecodeSumRefuses(t *testing.T) {
 
 func FuzzDecodeSum(f *testing.F) {
 	a, b, shape := twoNodes()
-	// histograms of 1024 bins are too long for a seed
+	// Histograms of 1024 bins would make the fuzzing seed too long.
 	a.Evaluations, b.Evaluations, shape.Evaluations = nil, nil, 0
 	sum := NewSum(shape)
 	f.Add(sum.Encode())
@@ -550,8 +538,8 @@ func FuzzDecodeSum(f *testing.F) {
 	})
 }
 
-// TestAddDelta checks that adding a delta equals quantising it and adding the update, with the same
-// count of saturated coordinates. A refused delta leaves the sum as it was.
+// TestAddDelta checks that adding a delta is equivalent to quantising it and adding the update,
+// including the count of saturated coordinates. A rejected delta leaves the sum unchanged.
 func TestAddDelta(t *testing.T) {
 	grid := codec.Grid{Range: 1, Bits: 12}
 	rng := rand.New(rand.NewPCG(8, 8))

@@ -126,7 +126,7 @@ func TestCheckRefusesEvaluations(t *testing.T) {
 	}
 }
 
-// A job's own cap on weights cannot exceed the public one.
+// A job's own weight cap cannot exceed the fixed public cap.
 func TestCheckHoldsThePublicCap(t *testing.T) {
 	shape := Shape{WeightCap: math.MaxInt64}
 	checkText(t, "at the cap", (&Update{Weight: MaxWeight}).Check(shape), "")
@@ -186,7 +186,7 @@ func TestDecodedPayloadSharesNothing(t *testing.T) {
 	}
 }
 
-// Each flipped bit and each truncation of an encoding gives another value or an error.
+// Flipping any bit of an encoded payload, or truncating it, gives a different value or an error.
 func TestEveryBitOfAPayloadCounts(t *testing.T) {
 	p := smallPayload()
 	b := p.Encode()
@@ -211,9 +211,9 @@ func TestEveryBitOfAPayloadCounts(t *testing.T) {
 	}
 }
 
-// A node that speaks protocol V1 does not count saturated coordinates. The bytes of its updates,
-// and of sums of only such updates, stay as they were in V1, so old and new coordinators compute
-// the same digest.
+// A node that uses protocol V1 does not count saturated coordinates. Its updates, and sums that
+// contain only such updates, are encoded exactly as in V1, so old and new coordinators compute the
+// same digest.
 func TestUpdatesWithAndWithoutACount(t *testing.T) {
 	old, counting := smallPayload(), smallPayload()
 	counting.Cut = Cut{Updates: 1, Coordinates: 2}

@@ -14,8 +14,8 @@ import (
 	"choir.example/model"
 )
 
-// writtenAgain reports whether Encode gives the bytes that p was decoded from. In the formats with
-// several encodings, it must give the same numbers.
+// writtenAgain reports whether encoding p reproduces b, the bytes that p was decoded from. For
+// formats that allow several encodings, only the numbers have to match.
 func writtenAgain(p *Payload, b []byte) bool {
 	if !p.Coded && p.Bits == 0 {
 		return bytes.Equal(p.Encode(), b)
@@ -24,7 +24,7 @@ func writtenAgain(p *Payload, b []byte) bool {
 	return err == nil && sameNumbers(p, again)
 }
 
-// sameNumbers compares payloads apart from their formats.
+// sameNumbers reports whether two payloads are equal, ignoring their formats.
 func sameNumbers(p, q *Payload) bool {
 	plain := func(p Payload) []byte {
 		p.Sparse, p.Bits, p.Coded = false, 0, false
@@ -33,7 +33,8 @@ func sameNumbers(p, q *Payload) bool {
 	return bytes.Equal(plain(*p), plain(*q))
 }
 
-// drawnPayload has every kind of list. Its coordinates are within ±limit, and half are zero.
+// drawnPayload returns a random payload that contains every kind of list. Its coordinates are
+// within ±limit, and half of them are zero.
 func drawnPayload(r *rand.Rand, length int, limit int32) *Payload {
 	counts := func(n int) []int64 {
 		v := make([]int64, n)
@@ -57,7 +58,7 @@ func drawnPayload(r *rand.Rand, length int, limit int32) *Payload {
 	return p
 }
 
-// Every format gives the numbers back, and Bytes counts what it writes.
+// Every format preserves the numbers in a round trip, and Bytes matches the encoded size.
 func TestFormatsKeepTheNumbers(t *testing.T) {
 	tier.Long.Require(t)
 	r := rand.New(rand.NewPCG(1, 2))
@@ -77,7 +78,8 @@ func TestFormatsKeepTheNumbers(t *testing.T) {
 			t.Fatalf("%d bytes are no size class", len(b))
 		}
 		p.Evaluations, p.Cut = nil, Cut{}
-		// Bytes leaves out 79 bytes, and up to 3 of the format. They may make the class larger.
+		// Bytes excludes 79 bytes of overhead and up to 3 bytes that describe the format. These
+		// bytes may push the payload into a larger size class.
 		minN, size := p.Bytes(), len(p.Encode())
 		maxN := minN + 82
 		if p.Coded {
@@ -96,7 +98,7 @@ func TestBitsAreSentUnlessBytesAreFewer(t *testing.T) {
 	for _, c := range []struct {
 		bits  int
 		limit int32
-		want  int // bits of a coordinate
+		want  int // expected bits per coordinate
 	}{{2, 1, 2}, {4, 7, 4}, {4, 1, 4}, {8, 127, 8}, {12, 2047, 12}, {12, 127, 8}, {23, 1 << 21, 23},
 		{4, 100, 8}} {
 		u := drawnPayload(r, 4000, c.limit).Update
@@ -115,7 +117,7 @@ func TestBitsAreSentUnlessBytesAreFewer(t *testing.T) {
 	}
 }
 
-// The bytes are worked out by hand: the nibbles of 1, −2, 7 are 1, e, 7.
+// The expected bytes were calculated by hand: the nibbles of 1, −2 and 7 are 1, e and 7.
 func TestPackedPayload(t *testing.T) {
 	shape := Shape{Vectors: []int{3}, WeightCap: 1, Bits: 4}
 	payload := func(format, vector string) []byte {
@@ -127,7 +129,7 @@ func TestPackedPayload(t *testing.T) {
 	}
 	for _, c := range []struct{ format, vector, want string }{
 		{"\x09\x04", "\x03\xe1\x07", ""},
-		{"", "\x03\x01\x01\xfe\x07", ""}, // as before protocol 3
+		{"", "\x03\x01\x01\xfe\x07", ""}, // the format used before protocol 3
 		{"\x09\x04", "\x03\xe1\x08", "-8 is outside ±7"},
 		{"", "\x03\x01\x01\xfe\x08", "8 is outside ±7"},
 		{"\x09\x04", "\x03\xe1\x17", "corrupt"},
@@ -177,7 +179,8 @@ func TestCodedPayloadsAreChecked(t *testing.T) {
 	}
 }
 
-// A few bytes stand for many zeros. They get no memory unless the shape has room for them.
+// A few compressed bytes can encode a huge number of zeros. Decode must not allocate memory for
+// more values than the shape allows.
 func TestCodedZerosGetNoMemoryBeyondTheShape(t *testing.T) {
 	many := make([]int64, 1<<20)
 	for name, u := range map[string]Update{

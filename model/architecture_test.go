@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// A job may list hidden layers only for a perceptron: with an unknown name or another architecture
-// they are an error.
+// A job may list hidden layers only for a perceptron. Listing them for an unknown or a different
+// architecture is an error.
 func TestHiddenIsForMLPAlone(t *testing.T) {
 	for want, a := range map[string]Architecture{
 		`architecture: architecture "mlpp", want one of`:                    {Name: "mlpp", Hidden: []int{32}},
@@ -30,8 +30,8 @@ func TestHiddenIsForMLPAlone(t *testing.T) {
 	}
 }
 
-// An empty list of hidden layers is not the same as no list. It means a perceptron without hidden
-// layers, in the JSON of jobs and in a model's file.
+// An empty list of hidden layers differs from an absent list: it means a perceptron without hidden
+// layers, both in a job's JSON and in a model file.
 func TestNoHiddenLayers(t *testing.T) {
 	for text, layers := range map[string]int{`{"name":"mlp"}`: 3, `{"name":"mlp","hidden":[]}`: 1,
 		`{"name":"mlp","hidden":[5]}`: 2} {

@@ -9,7 +9,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// shop returns an untrained recommender of some items, with histories of two.
+// shop returns an untrained recommender for the given items, with a history length of two.
 func shop(t *testing.T, h Head, items ...string) *Model {
 	t.Helper()
 	s := (&samples.Purchases{Items: items}).Schema(2)
@@ -26,7 +26,8 @@ func shop(t *testing.T, h Head, items ...string) *Model {
 	return m
 }
 
-// Old items keep their scores wherever new ones stand. Only a mixture divides them by a larger sum.
+// Existing items keep their scores wherever new items are inserted into the catalogue. The
+// exception is a mixture model, which normalises the scores by a larger sum.
 func TestCarryOverKeepsScores(t *testing.T) {
 	for how, slack := range map[string]float64{"counts": 1e-6, "neural": 1e-6, "both": .5} {
 		old := shop(t, Head{Recommend: how}, "a", "b", "c")

@@ -12,7 +12,7 @@ import (
 	"choir.example/model/kernel"
 )
 
-// recommender returns a network for histories of two among six items.
+// recommender returns a network for six items and a history length of two.
 func recommender(t *testing.T, how string) *Network {
 	t.Helper()
 	spec, err := Head{Recommend: how}.Spec(Architecture{Name: "next-item"}, []int{2}, 7, 7)
@@ -22,7 +22,7 @@ func recommender(t *testing.T, how string) *Network {
 	return compile(t, spec)
 }
 
-// fitted trains new parameters.
+// fitted returns parameters trained from scratch.
 func fitted(t *testing.T, n *Network, x, y []float32, cfg TrainConfig) []float32 {
 	t.Helper()
 	params := n.Initial(1)
@@ -36,8 +36,9 @@ func fitted(t *testing.T, n *Network, x, y []float32, cfg TrainConfig) []float32
 	return params
 }
 
-// One customer buys 1, 2, 3. Item 2 was followed by 3 (2·12) and came after 1 (12), so their shares
-// are 24 and 12 of 836. Popularity is 2/10 for each bought item, and 1/10 for the other four ids.
+// One customer buys items 1, 2 and 3. Item 3 followed item 2 (a count of 2·12), and item 1 preceded
+// it (a count of 12), so their shares are 24/836 and 12/836. The popularity is 2/10 for each
+// purchased item and 1/10 for each of the other four ids.
 func TestCountsByHand(t *testing.T) {
 	n := recommender(t, RecommendCounts)
 	params := fitted(t, n, []float32{0, 0, 0, 1, 1, 2}, []float32{1, 2, 3}, TrainConfig{})
@@ -55,7 +56,7 @@ func TestCountsByHand(t *testing.T) {
 	}
 }
 
-// The layers before counts learn as they do without them.
+// Adding a counts layer does not change what the preceding layers learn.
 func TestCountsLeaveTheNetworkAlone(t *testing.T) {
 	x, y, cfg := []float32{0, 1, 1, 2}, []float32{2, 3}, TrainConfig{Epochs: 3, Rate: .1}
 	alone := fitted(t, recommender(t, RecommendNeural), x, y, cfg)
@@ -65,8 +66,8 @@ func TestCountsLeaveTheNetworkAlone(t *testing.T) {
 	}
 }
 
-// With drawn negatives a model learns about the probabilities of the full softmax, with either kind
-// of step.
+// With negative sampling, a model learns approximately the same probabilities as with the full
+// softmax, both with plain SGD and with momentum.
 func TestNegativesKeepProbabilities(t *testing.T) {
 	n := compile(t, Spec{[]int{1}, []LayerSpec{{Kind: "dense", Units: 200}}, "softmax"})
 	rng := rand.New(rand.NewPCG(1, 0))
@@ -89,7 +90,8 @@ func TestNegativesKeepProbabilities(t *testing.T) {
 	}
 }
 
-// Of the numbers from 0 to 1, a window learns the mean and both quantiles.
+// For labels between 0 and 1, a model with a prediction interval learns the mean and both
+// quantiles.
 func TestWindowLearnsQuantiles(t *testing.T) {
 	n := compile(t, Spec{[]int{1}, []LayerSpec{{Kind: "dense", Units: 3}}, WindowLoss(.1, .8)})
 	x, y, out := make([]float32, 1000), make([]float32, 1000), make([]float32, 3)
@@ -120,7 +122,7 @@ func TestBadHeads(t *testing.T) {
 	}
 }
 
-// An exported model of a number answers with its value and window in the label's unit.
+// An exported regression model outputs its prediction and prediction interval in the label's unit.
 func TestONNXOfWindow(t *testing.T) {
 	tier.Programs.Require(t)
 	schema := &schemas.Schema{Name: "trips", Unit: "trip", Label: "minutes", Columns: []schemas.Column{
@@ -133,7 +135,7 @@ func TestONNXOfWindow(t *testing.T) {
 	}
 	n := compile(t, Spec{[]int{1}, []LayerSpec{{Kind: "dense", Units: 3}}, WindowLoss(.1, .9)})
 	file, err := (&Model{Name: "trips", Variant: "float32", Network: n, Schema: schema,
-		Statistics: stats, Params: []float32{0, 0, 0, 0, 2, -1}}).ONNX() // the ends have crossed
+		Statistics: stats, Params: []float32{0, 0, 0, 0, 2, -1}}).ONNX() // the two quantiles are crossed
 	feeds := map[string]onnxFeed{"miles": floatFeed([]float32{1}, 1, 1)}
 	ran := runONNX(t, []onnxRun{newRun(t, file, err, feeds)})[0]
 	got := append(ran.Outputs["value"].Data, ran.Outputs["window"].Data...)

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// A student that trains on its teacher's answers learns to answer the same, with each loss that has
-// soft targets.
+// A student that trains on its teacher's predictions learns to reproduce them, with every loss that
+// supports soft targets.
 func TestDistilling(t *testing.T) {
 	for _, c := range []struct {
 		loss  string

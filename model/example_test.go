@@ -8,7 +8,7 @@ import (
 	"choir.example/model"
 )
 
-// A perceptron with one hidden layer learns exclusive or.
+// A perceptron with one hidden layer learns XOR.
 func Example() {
 	network, err := model.MLP(2, 16).Compile()
 	if err != nil {
@@ -39,7 +39,7 @@ func Example() {
 }
 
 func ExampleAUC() {
-	// Three of the four pairs of a positive and a negative example are in the right order.
+	// Three of the four positive-negative pairs are ranked correctly.
 	auc, err := model.AUC([]float32{0.1, 0.4, 0.35, 0.8}, []float32{0, 0, 1, 1})
 	if err != nil {
 		log.Fatal(err)

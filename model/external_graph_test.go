@@ -47,7 +47,7 @@ func TestATrainersGraphAnswersLikePyTorch(t *testing.T) {
 	if d := off(); d > 1e-5 {
 		t.Errorf("off by %v", d)
 	}
-	for i := range m.Params { // as training does
+	for i := range m.Params { // change the parameters, as training would
 		m.Params[i] *= 2
 	}
 	if d := off(); d < 1e-3 {

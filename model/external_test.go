@@ -18,7 +18,8 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// startFile has a weight in bf16, a head, and a counter.
+// startFile writes an initial model file with a bf16 weight, a head and a counter, and returns its
+// path.
 func startFile(t testing.TB) string {
 	parts, err := safetensors.Parts(nil, []safetensors.Tensor{{Name: "w", DType: "BF16", Shape: []int{2}, Body: []byte{0x80, 0x3f, 0, 0xc0}},
 		{Name: "head/bias", DType: "F32", Shape: []int{1}, Body: raw.Bytes([]float32{5})}, {Name: "n", DType: "I64", Shape: []int{}, Body: make([]byte, 8)}})
@@ -29,7 +30,7 @@ func startFile(t testing.TB) string {
 	return path
 }
 
-// An external model has one file, and exports the types that it began with.
+// An external model has exactly one encoding, and exports its tensors in their original data types.
 func FuzzExternalFile(f *testing.F) {
 	m, err := Architecture{Model: startFile(f), Personal: []string{"head*"}}.ReadExternal(Head{},
 		[]int{2}, 1, nil)
@@ -72,8 +73,8 @@ func TestBadExternalModels(t *testing.T) {
 	}
 }
 
-// PyTorch's own graph with a release's tensors gives the same outputs in onnxruntime as choir's
-// layers do.
+// PyTorch's own ONNX graph, filled with a release's tensors, gives the same outputs in onnxruntime
+// as choir's layers.
 func TestONNXOfTrainer(t *testing.T) {
 	tier.Python.Require(t)
 	_, start := python.Trainer(t, t.TempDir(), "torch,onnx", `
@@ -101,7 +102,8 @@ choir.serve(Sequential(Conv2d(3, 4, 3, padding=1), ReLU(), MaxPool2d(2), Conv2d(
 	}
 }
 
-// The filters of 3×3 on three channels have the same shape in both orders.
+// With three channels, 3×3 filters have the same shape in PyTorch's axis order and in choir's, so
+// the shape alone does not reveal the order.
 func TestPushedConvolutionsAnswerLikePyTorch(t *testing.T) {
 	tier.Python.Require(t)
 	_, start := python.Trainer(t, t.TempDir(), "torch", `

@@ -11,7 +11,7 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// sparseNetwork returns a network with half of its weights, and its file.
+// sparseNetwork returns a network with half of its weights pruned, and its encoded file.
 func sparseNetwork(t testing.TB) (*Network, []Int8Tensor, []byte) {
 	t.Helper()
 	n := compile(t, MLP(9, 11))
@@ -19,8 +19,8 @@ func sparseNetwork(t testing.TB) (*Network, []Int8Tensor, []byte) {
 	return n, q, encodeNetwork(t, n, nil, q)
 }
 
-// A pruned network comes back from its file with the same bits. Without zeros, or with nothing
-// else, its tensors are stored as before.
+// A pruned network survives a round trip through its file bit for bit. A tensor with no zeros, or
+// with only zeros, is stored in the dense format.
 func TestSparseFile(t *testing.T) {
 	n, q, file := sparseNetwork(t)
 	_, _, again, err := DecodeNetwork(file)
@@ -48,7 +48,8 @@ func TestSparseFile(t *testing.T) {
 
 func TestSparseFileRefuses(t *testing.T) {
 	n, q, _ := sparseNetwork(t)
-	kept, mask := flat.PackSparse(q[0].Weights) // 99 weights: the last byte has 5 bits to spare
+	// 99 weights leave 5 unused bits in the mask's last byte
+	kept, mask := flat.PackSparse(q[0].Weights)
 	encoded := func(kept, mask []byte, name string) []byte {
 		var ts []safetensors.Tensor
 		for _, own := range tensorsOf(t, n, nil, q) {

@@ -19,7 +19,7 @@ func compile(t testing.TB, s Spec) *Network {
 	return n
 }
 
-// random returns n normally distributed values with the given deviation.
+// random returns n normally distributed values with the given standard deviation.
 func random(rng *rand.Rand, n int, deviation float64) []float32 {
 	x := make([]float32, n)
 	for i := range x {
@@ -48,7 +48,7 @@ func newTrainer(t testing.TB, network *Network, batch int) *Trainer {
 	return trainer
 }
 
-// train calls Train, which must succeed, on a copy of the parameters.
+// train calls Train on a copy of the parameters, and fails the test on error.
 func train(t *testing.T, trainer *Trainer, params, x, y []float32, cfg TrainConfig) []float32 {
 	t.Helper()
 	params = slices.Clone(params)
@@ -58,8 +58,8 @@ func train(t *testing.T, trainer *Trainer, params, x, y []float32, cfg TrainConf
 	return params
 }
 
-// over puts the given layers between a convolution of single pixels and a dense layer. The gradient
-// of the convolution shows whether the layers' gradient with respect to their input is right.
+// over puts the given layers between a 1×1 convolution and a dense layer. The convolution's
+// gradient shows whether the layers' gradient with respect to their input is correct.
 func over(layers ...LayerSpec) Spec {
 	s := Spec{Input: []int{5, 6, 3}, Loss: "softmax"}
 	s.Layers = append(s.Layers,

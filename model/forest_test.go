@@ -18,8 +18,8 @@ import (
 
 var cities = []string{"ulm", "bonn", "jena", "kiel"}
 
-// classicCase is a graph of package classic with a label, and for each of the label's outputs the
-// place of onnxruntime's answer.
+// classicCase names a test graph from package classic and gives its label. For each output of the
+// model, predictions holds the index of the matching onnxruntime output.
 type classicCase struct {
 	graph       string
 	label       schemas.Column
@@ -50,7 +50,7 @@ func classicCases() []classicCase {
 	}
 }
 
-// load returns the imported model, its rows, and onnxruntime's answers.
+// load returns the imported model, its rows, and onnxruntime's predictions.
 func (c classicCase) load(t *testing.T) (m *Model, rows []schemas.Row, predictions [][]float64) {
 	t.Helper()
 	var sample struct {
@@ -89,7 +89,7 @@ func (c classicCase) load(t *testing.T) (m *Model, rows []schemas.Row, predictio
 	return m, rows, sample.Answers
 }
 
-// predictionsOf returns a model's probabilities or numbers.
+// predictionsOf returns a model's predicted probabilities or values.
 func predictionsOf(m *Model, rows []schemas.Row) []float32 {
 	x, _ := m.Statistics.Matrix(rows)
 	out := make([]float32, len(rows)*m.Network.Outputs())
@@ -157,7 +157,7 @@ func TestDamagedForestsAreRefused(t *testing.T) {
 	file, children := encode(t, m), m.Network.Tensors()[2]
 	place := m.Params[children.Offset:][:children.Len()]
 	at := bytes.Index(file, raw.Bytes(place))
-	place[1] = -1 // back to the root
+	place[1] = -1 // point a child back to the root, creating a cycle
 	copy(file[at:], raw.Bytes(place))
 	if _, err := Decode(file); !errors.Is(err, ErrFormat) {
 		t.Errorf("Decode: %v", err)

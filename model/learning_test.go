@@ -26,16 +26,16 @@ func TestRecurrentLearns(t *testing.T) {
 		params, trainer := network.Initial(1), newTrainer(t, network, 4)
 		done, err := trainer.Train(t.Context(), params, x, y,
 			TrainConfig{Epochs: 60, Rate: .02, Optimiser: Optimiser{Kind: "adam"}, Clip: 1})
-		// The first character can be followed by itself or another, and the third of the three by one of
-		// two.
+		// The loss cannot reach zero, because the start of a sequence can be ambiguous: after a
+		// single character, two different characters may follow.
 		if floor := 2 * math.Log(2) / steps; err != nil || done.Loss > floor+.05 {
 			t.Errorf("%s: loss %v, %v; want about %v at most", kind, done.Loss, err, floor)
 		}
 	}
 }
 
-// Each user chooses items of the user's own parity. After training on these choices only, each
-// user's items rank first.
+// Even-numbered users choose even-numbered items, and odd-numbered users choose odd-numbered items.
+// After training on these choices alone, each user's items rank first.
 func TestRankingLearns(t *testing.T) {
 	const users, items, others = 12, 20, 4
 	for _, loss := range []string{"bpr", "sampled-softmax"} {
@@ -83,8 +83,8 @@ func upTo(n int) []float32 {
 	return x
 }
 
-// Negative items are drawn from all items except the chosen one, and each of them is drawn at some
-// time.
+// Negative items are sampled from all items except the chosen one, and each of them is sampled
+// eventually.
 func TestDrawNegatives(t *testing.T) {
 	x := slices.Repeat([]float32{9, 2, 0, 0}, 100)
 	DrawNegatives(x, 4, 1, 4, rand.New(rand.NewPCG(1, 1)))
@@ -101,16 +101,16 @@ func TestDrawNegatives(t *testing.T) {
 	}
 }
 
-// The optimiser keeps its memory of a row while batches do not read the row. Here there are two
-// rows with one example each, in batches of one: a row's momentum continues from the last batch
-// that read it.
+// The optimiser preserves its state for an embedding row across batches that do not read the row.
+// This test has two rows with one example each, in batches of one, so a row's momentum continues
+// from the last batch that read it.
 func TestOptimiserSeesOnlyRowsOfBatch(t *testing.T) {
 	n := compile(t, Spec{[]int{1}, []LayerSpec{{Kind: "embedding", Rows: []int{2}, Dim: 1}},
 		"squared"})
 	cfg := TrainConfig{Epochs: 2, Rate: .1, Optimiser: Optimiser{Kind: "momentum", Momentum: .5}}
 	got := train(t, newTrainer(t, n, 1), []float32{1, -2}, []float32{0, 1}, []float32{0, 0}, cfg)
 	for i, w := range []float64{1, -2} {
-		v := w // gradient w, velocity w
+		v := w // in the first step, the gradient and the velocity both equal w
 		w -= .1 * v
 		v = .5*v + w
 		if w -= .1 * v; math.Abs(float64(got[i])-w) > 1e-6 {
@@ -119,8 +119,8 @@ func TestOptimiserSeesOnlyRowsOfBatch(t *testing.T) {
 	}
 }
 
-// If full-batch descent goes over more examples than fit into a batch, its step changes the rows of
-// all of them.
+// If full-batch descent processes more examples than fit in one batch, its step updates the
+// embedding rows of all the examples.
 func TestDescentOverRows(t *testing.T) {
 	n := compile(t, Spec{[]int{1}, []LayerSpec{{Kind: "embedding", Rows: []int{4}, Dim: 1}},
 		"squared"})
@@ -132,8 +132,8 @@ func TestDescentOverRows(t *testing.T) {
 	}
 }
 
-// Ids may be drawn anew for each epoch, and training learns from whichever come. An id outside its
-// table is an error that names it and leaves the parameters as they were.
+// Ids may be resampled for each epoch, and training uses the resampled ids. An id outside its table
+// causes an error that names the id and leaves the parameters unchanged.
 func TestIDsDrawnForEachEpoch(t *testing.T) {
 	n := compile(t, Spec{[]int{1}, []LayerSpec{{Kind: "embedding", Rows: []int{4}, Dim: 1}},
 		"squared"})

@@ -16,8 +16,8 @@ func liveBytes() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// The estimate covers what a model and its predictor keep, and is at most twice as much: processors
-// without vector instructions copy no weights.
+// The estimate is at least the heap that a model and its predictor retain, and at most twice that.
+// The margin allows for processors without vector instructions, which do not copy the weights.
 func TestMemoryOfIsCloseToTheHeap(t *testing.T) {
 	tier.Long.Require(t)
 	check := func(err error) {

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// TestRankByHand uses scores in which item 1 is the best, 3 and 4 are equal, and 0 is the last.
+// TestRankByHand uses scores in which item 1 is the best, items 3 and 4 are tied, and item 0 is the
+// worst.
 func TestRankByHand(t *testing.T) {
 	scores := []float32{-1, 5, 2, 3, 3}
 	for _, c := range []struct {

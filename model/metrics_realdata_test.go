@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// TestHistogramAUCOnRealData checks that the histogram's AUC is within .0005 of the exact one on
-// the built-in data.
+// TestHistogramAUCOnRealData checks that the AUC computed from histograms is within 0.0005 of the
+// exact AUC on the built-in data.
 func TestHistogramAUCOnRealData(t *testing.T) {
 	tier.Long.Require(t)
 	m, held := shoppersModel(t)
@@ -58,7 +58,7 @@ func pairs(z, y []float32) float64 {
 			}
 			n++
 			switch a, b := z[i], z[j]; {
-			case a != a || b != b: // a NaN loses
+			case a != a || b != b: // a pair with a NaN counts as misranked
 			case a > b:
 				won++
 			case a == b:

@@ -18,12 +18,12 @@ func checkMetric(t *testing.T, what string, got float64, err error, want float64
 	}
 }
 
-// TestBinaryMetricsByHand uses the probabilities .9 .8 .8 .3 .1 for the labels 1 0 1 1 0.
+// TestBinaryMetricsByHand uses the probabilities 0.9, 0.8, 0.8, 0.3 and 0.1 for the labels 1, 0, 1,
+// 1 and 0.
 //
-// AUC: there are six pairs of a positive and a negative; the first positive wins two, the second
-// one and a half, the third one. Precision and recall at the thresholds .9 (1 of 1 is positive), .8
-// (2 of 3) and .3 (3 of 4). Three rows are predicted as 1, two of them correctly, out of three
-// positives.
+// For AUC, there are six positive-negative pairs: the first positive wins two, the second one and a
+// half, and the third one. Precision is 1/1 at the threshold 0.9, 2/3 at 0.8, and 3/4 at 0.3. Three
+// rows are predicted as 1, and two of them are correct. There are three positives in total.
 func TestBinaryMetricsByHand(t *testing.T) {
 	z := []float32{logit(.9), logit(.8), logit(.8), logit(.3), logit(.1)}
 	y := []float32{1, 0, 1, 1, 0}
@@ -40,10 +40,11 @@ func TestBinaryMetricsByHand(t *testing.T) {
 	checkMetric(t, "log loss", got, err, loss)
 	got, err = Perplexity(z, 1, y)
 	checkMetric(t, "perplexity", got, err, math.Exp(loss))
-	// In four bins: .1; .3; none; .9 .8 .8, of which two are positive.
+	// The four bins hold {0.1}, {0.3}, nothing, and {0.9, 0.8, 0.8}. Two rows in the last bin are
+	// positive.
 	got, err = CalibrationError(z, 1, y, 4)
 	checkMetric(t, "calibration error", got, err, (.1+.7+math.Abs(2.5-2))/5)
-	// 0, one half and 1 are on edges
+	// The probabilities 0, 0.5 and 1 lie on bin edges.
 	got, err = CalibrationError([]float32{-1000, 0, 1000}, 1, []float32{0, 1, 1}, 2)
 	checkMetric(t, "calibration error on edges", got, err, math.Abs(.5-1)/3)
 }
@@ -59,7 +60,7 @@ func TestClassMetricsByHand(t *testing.T) {
 	got, err = F1(z, 3, y)
 	checkMetric(t, "F1", got, err, (2./3+0+2./3)/3)
 	e := math.E
-	// of what is predicted in the first three rows
+	// These are the probabilities of the true class in the first three rows.
 	a, b, c := 1/(1+1/e+1/e/e), e/(2*e+1), e*e*e/(2+e*e*e)
 	d := e / (e + 2)
 	got, err = LogLoss(z, 3, y)
@@ -97,7 +98,8 @@ func TestLossesOfSureModels(t *testing.T) {
 	}
 }
 
-// TestMetricsAgainstNaive compares with the definitions, on scores with many ties.
+// TestMetricsAgainstNaive compares the metrics with naive implementations, on scores with many
+// ties.
 func TestMetricsAgainstNaive(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 1))
 	for range 200 {
@@ -115,7 +117,8 @@ func TestMetricsAgainstNaive(t *testing.T) {
 		checkMetric(t, "F1", got, err, naiveF1(z, y))
 		got, err = CalibrationError(z, 1, y, 7)
 		checkMetric(t, "calibration error", got, err, naiveECE(z, y, 7))
-		// Two classes with logits 0 and z are one logit z, but for the tie, which both give to class 0.
+		// Two classes with the logits 0 and z are equivalent to the single logit z. Both forms
+		// resolve a tie in favour of class 0.
 		two := make([]float32, 2*n)
 		for i := range z {
 			two[2*i+1] = z[i]
@@ -216,7 +219,7 @@ func TestMetricsRefuse(t *testing.T) {
 		for _, c := range []struct {
 			what string
 			z, y []float32
-			want error // nil if any error will do
+			want error // nil accepts any error
 		}{
 			{"nothing", nil, nil, ErrEmpty},
 			{"NaN", []float32{0, nan32}, []float32{0, 1}, ErrNaN},

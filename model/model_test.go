@@ -20,8 +20,8 @@ import (
 
 const smallSchema = `{"name":"visits","columns":[{"name":"age","kind":"numeric","min":-10,"max":90},{"name":"day","kind":"category","categories":["Mon","Tue"]},{"name":"bought","kind":"boolean"}],"label":"bought","unit":"visit"}`
 
-// small returns a model with three features and hidden layers of three and two, so 12 + 8 + 3
-// parameters. Its numbers are the same on every processor.
+// small returns a model with three features and hidden layers of three and two units, so it has 12
+// + 8 + 3 parameters. Its values are the same on every processor.
 func small(t testing.TB, variant string) *Model {
 	t.Helper()
 	schema, err := schemas.ParseSchema([]byte(smallSchema))
@@ -90,7 +90,8 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// TestEncodeRefuses checks that Encode refuses whatever Decode would not return unchanged.
+// TestEncodeRefuses checks that Encode rejects any model that would not survive a round trip
+// through Decode.
 func TestEncodeRefuses(t *testing.T) {
 	for _, c := range []struct {
 		name, variant, want string
@@ -144,8 +145,8 @@ func TestEncodeRefuses(t *testing.T) {
 	}
 }
 
-// The file of a model says so if the model refuses unseen values. Otherwise it says nothing, like
-// files from before there was a choice.
+// A model file records the setting that rejects unseen values. The default setting is omitted, as
+// in files written before the setting existed.
 func TestUnseenIsKept(t *testing.T) {
 	for _, rule := range []string{"", UnseenRefuse} {
 		m := small(t, "float32")
@@ -159,8 +160,8 @@ func TestUnseenIsKept(t *testing.T) {
 	}
 }
 
-// TestGolden checks that the format never changes. If these bytes change, no file written so far
-// can be read.
+// TestGolden checks that the file format never changes. If these bytes changed, existing files
+// could no longer be read.
 func TestGolden(t *testing.T) {
 	floats, bytes := encode(t, small(t, "float32")), encode(t, small(t, "int8"))
 	const header = `{"__metadata__":{"choir":"{\"name\":\"small\",\"variant\":\"int8\",\"spec\":{\"inputs\":3,\"hidden\":[3,2]},\"schema\":{\"name\":\"visits\",` +
@@ -252,7 +253,8 @@ func readPublic(b []byte) (floats map[string][]float32, bytes map[string][]int8,
 	return floats, bytes, nil
 }
 
-// TestPublicFormat checks that any reader of safetensors finds each layer's values in our files.
+// TestPublicFormat checks that a generic safetensors reader finds each layer's values in choir's
+// files.
 func TestPublicFormat(t *testing.T) {
 	for _, variant := range variants {
 		m := small(t, variant)
@@ -271,7 +273,7 @@ func TestPublicFormat(t *testing.T) {
 				continue
 			}
 			for k, v := range m.Params[l.Offset:][:l.Len()] {
-				if l.Weight { // inputs × outputs here, outputs × inputs there
+				if l.Weight { // inputs × outputs in memory, outputs × inputs in the file
 					k = k%l.Outputs()*l.Shape[0] + k/l.Outputs()
 				}
 				if floats[l.Name][k] != v {
@@ -285,7 +287,7 @@ func TestPublicFormat(t *testing.T) {
 	}
 }
 
-// TestDecodeRefusesHeaders changes one piece of a good file's header.
+// TestDecodeRefusesHeaders corrupts one part of a valid file's header at a time.
 func TestDecodeRefusesHeaders(t *testing.T) {
 	const bias0, bias1 = `"layers.0.bias":{"dtype":"F32","shape":[3],"data_offsets":[0,12]}`,
 		`"layers.1.bias":{"dtype":"F32","shape":[2],"data_offsets":[48,56]}`
@@ -401,7 +403,7 @@ func TestDecodeRefusesHeaders(t *testing.T) {
 	}
 }
 
-// TestDecodeRefusesBodies changes the numbers, or the bytes around them.
+// TestDecodeRefusesBodies corrupts the tensor data, or the bytes around it.
 func TestDecodeRefusesBodies(t *testing.T) {
 	tier.Long.Require(t)
 	for _, variant := range variants {
@@ -448,7 +450,7 @@ func TestDecodeRefusesBodies(t *testing.T) {
 	}
 }
 
-// TestEveryBitCounts checks that a file with one flipped bit is an error or another model.
+// TestEveryBitCounts checks that flipping any bit of a file gives an error or a different model.
 func TestEveryBitCounts(t *testing.T) {
 	tier.Long.Require(t)
 	good := encode(t, small(t, "int8"))
@@ -462,14 +464,14 @@ func TestEveryBitCounts(t *testing.T) {
 }
 
 // TestDecodeIsBounded checks that reading a file allocates at most a small multiple of its size,
-// whatever the file claims.
+// whatever sizes its header declares.
 func TestDecodeIsBounded(t *testing.T) {
 	tier.Long.Require(t)
 	header, body := split(encode(t, small(t, "float32")))
 	wide := func(hidden string) string {
 		return strings.Replace(header, `\"hidden\":[3,2]`, `\"hidden\":`+hidden, 1)
 	}
-	many := func(entry string, n int) string { // n more tensors
+	many := func(entry string, n int) string { // adds n tensors
 		var b strings.Builder
 		for i := range n {
 			fmt.Fprintf(&b, entry, i)

@@ -111,7 +111,7 @@ func TestNetworkFileRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	q := encodeNetwork(t, n, nil, quantised)
-	body := 8 + int(binary.LittleEndian.Uint64(q)) // floats come first
+	body := 8 + int(binary.LittleEndian.Uint64(q)) // the body starts with the float tensors
 	for name, file := range map[string][]byte{
 		"nothing":      nil,
 		"cut":          b[:len(b)-4],
@@ -155,7 +155,8 @@ func FuzzDecodeNetwork(f *testing.F) {
 	})
 }
 
-// Perceptrons that are too wide or too deep for the short form of a file are written as layers.
+// Perceptrons that are too wide or too deep for the short file format are written as a list of
+// layers.
 func TestEveryPerceptronIsReadBack(t *testing.T) {
 	for _, hidden := range [][]int{{1 << 15}, slices.Repeat([]int{2}, 9)} {
 		network, err := MLP(1, hidden...).Compile()

@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// The graph makes the same ramps, bins and raw values as choir: at the edges, between them, outside the range
-// and for missing values.
+// The exported graph computes the same ramps, bins and raw values as choir: on bin edges, between
+// them, outside the range, and for missing values.
 func TestONNXOfInputs(t *testing.T) {
 	tier.Programs.Require(t)
 	plain := &schemas.Schema{Name: "s", Unit: "row", Label: "y", Columns: []schemas.Column{
@@ -63,7 +63,7 @@ func TestONNXOfInputs(t *testing.T) {
 	}
 }
 
-// modelWithInputs returns a linear model as it is read from its file.
+// modelWithInputs returns a linear model after a round trip through its file.
 func modelWithInputs(t *testing.T, s *schemas.Schema, inputs string, rows []schemas.Row) *Model {
 	t.Helper()
 	s, err := s.WithInputs(inputs)

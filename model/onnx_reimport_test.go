@@ -27,7 +27,7 @@ func exportOf(t testing.TB, m *Model) []byte {
 	return file
 }
 
-// inInt8 returns a model's int8 variant, and the float32 model with the same values.
+// inInt8 returns a model's int8 variant, and a float32 model with the same rounded weights.
 func inInt8(t *testing.T, m *Model) (rounded, same *Model) {
 	q, f := *m, *m
 	tensors, err := Quantise(m.Network, m.Params)
@@ -41,8 +41,9 @@ func inInt8(t *testing.T, m *Model) (rounded, same *Model) {
 	return &q, &f
 }
 
-// checkComesBack wants the very file of the model. Counts beside a network do not read their
-// popularity, so their graph lacks it.
+// checkComesBack checks that reimporting an exported file gives a model that encodes to exactly the
+// same bytes as want. A recommender that combines counts with a network does not use its popularity
+// values, so the export omits them and the check ignores them.
 func checkComesBack(t *testing.T, name string, file []byte, want *Model) {
 	t.Helper()
 	if want.Network.Pairs() > 0 && want.Network.Trained() != nil {
@@ -97,7 +98,7 @@ func TestExportsWithSchemasComeBack(t *testing.T) {
 		rounded, same := inInt8(t, m)
 		checkComesBack(t, name, exportOf(t, m), m)
 		checkComesBack(t, name+", int8", exportOf(t, rounded), same)
-		if name != "image" { // which had no metadata
+		if name != "image" { // version 2 exported image models without metadata
 			checkComesBack(t, name+" of version 2", fileOfVersion2(t, name+".onnx"), m)
 			checkComesBack(t, name+" of version 2, int8", fileOfVersion2(t, name+"-int8.onnx"), same)
 		}
@@ -146,7 +147,7 @@ func FuzzExports(f *testing.F) {
 	})
 }
 
-// Version 2 exported images without metadata, so they need their schema.
+// Version 2 exported image models without metadata, so importing them requires their schema.
 func TestImagesOfVersion2ComeBack(t *testing.T) {
 	m := modelOfVersion2(t, "image")
 	_, dequantised := inInt8(t, m)

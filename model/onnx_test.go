@@ -34,9 +34,9 @@ const (
 	onnxInt8Tolerance  = 1.0 / 127
 )
 
-// int8Tolerance is larger for deep networks, where one value that is rounded in another way changes
-// many values in the next layers, and for recurrent layers, because a graph does not round their
-// output before the next step.
+// int8Tolerance returns a larger tolerance for deep networks, where one differently rounded value
+// changes many values in later layers. It is also larger for recurrent layers, because an ONNX
+// graph does not round their output before the next step.
 func (c onnxCase) int8Tolerance() float64 {
 	recurrent := slices.ContainsFunc(c.spec.Layers,
 		func(l LayerSpec) bool { return slices.Contains([]string{"rnn", "gru", "lstm"}, l.Kind) })
@@ -46,7 +46,7 @@ func (c onnxCase) int8Tolerance() float64 {
 	return onnxInt8Tolerance
 }
 
-// onnxCases have all kinds of layers and architectures.
+// onnxCases returns cases that cover every kind of layer and every architecture.
 func onnxCases(t *testing.T) []onnxCase {
 	t.Helper()
 	deep := Spec{Input: []int{5, 4, 3}, Loss: "softmax", Layers: []LayerSpec{
@@ -119,7 +119,8 @@ func onnxCases(t *testing.T) []onnxCase {
 				{Name: "plain", Kind: "select", From: []string{"input"}, Spans: [][]int{{0, 2}, {7, 9}}},
 				{Kind: "concat", From: []string{"bag", "plain"}}, {Kind: "dense", Units: 2},
 			}}},
-		// several answers, because errors are relative to the largest, and a single one may be near 0
+		// Use several outputs, because errors are relative to the largest output, and a single
+		// output may be near 0.
 		onnxCase{name: "recommendations after steps", spec: RecommendLSTM(4, 30, 40, 8, 9, 4)},
 		onnxCase{name: "several items", spec: Factorisation(30, 40, 8, 5, "bpr")},
 		onnxCase{name: "numbers beside ids",
@@ -173,7 +174,7 @@ func onnxCases(t *testing.T) []onnxCase {
 func (c onnxCase) input(rng *rand.Rand, n *Network, examples int) ([]float32, onnxFeed) {
 	dims := append([]int{examples}, n.Spec().Input...)
 	x := random(rng, examples*n.Inputs(), 1)
-	below := 0 // the rows of the smallest table
+	below := 0 // number of rows in the smallest embedding table
 	for _, l := range c.spec.Layers {
 		for _, rows := range l.Rows {
 			below = min(cmp.Or(below, rows), rows)
@@ -194,7 +195,8 @@ func (c onnxCase) input(rng *rand.Rand, n *Network, examples int) ([]float32, on
 	return x, idFeed(x, dims...)
 }
 
-// onnxruntime computes the same from the exported files as Predictors do, in float32 and in int8.
+// onnxruntime computes the same outputs from the exported files as a Predictor does, in float32 and
+// in int8.
 func TestONNX(t *testing.T) {
 	tier.Programs.Require(t)
 	type check struct {
@@ -210,7 +212,7 @@ func TestONNX(t *testing.T) {
 		n := compile(t, c.spec)
 		params := n.Initial(3)
 		for i := range params {
-			params[i] += float32(rng.NormFloat64() * .05) // also the biases
+			params[i] += float32(rng.NormFloat64() * .05) // perturb the biases too
 		}
 		if n.Pairs() > 0 {
 			table := make([]int32, n.Pairs())
@@ -260,8 +262,8 @@ const onnxSchema = `{"name":"visits","columns":[{"name":"output","kind":"numeric
 {"name":"when","kind":"time"},{"name":"user","kind":"id","min":1,"max":9},{"name":"seen","kind":"sequence","max":9,"length":2},
 {"name":"said","kind":"text","length":3,"buckets":50,"words":1}],"label":"bought","unit":"visit"}`
 
-// An exported model takes one input for each column of the schema, also missing values, and gives
-// the same probability as a prediction on a node.
+// An exported model has one input per schema column, accepts missing values, and gives the same
+// probability as a prediction on a node.
 func TestONNXOfModel(t *testing.T) {
 	tier.Programs.Require(t)
 	schema, err := schemas.ParseSchema([]byte(onnxSchema))
@@ -324,8 +326,8 @@ func TestONNXOfModel(t *testing.T) {
 	}
 }
 
-// An exported model treats unknown values as a node does: a number out of range becomes the end of
-// the range, an unknown category or id counts as missing, and a sequence continues without it.
+// An exported model treats unseen values as a node does. A number out of range is clamped, an
+// unknown category or id counts as missing, and an unknown item in a sequence is skipped.
 func TestONNXTakesUnseenValues(t *testing.T) {
 	tier.Programs.Require(t)
 	schema, err := schemas.ParseSchema([]byte(onnxSchema))
@@ -374,8 +376,8 @@ func TestONNXTakesUnseenValues(t *testing.T) {
 	}
 }
 
-// The file declares IR version 8 and opset 13, and has only operators of these. With int8 weights
-// every weight tensor is stored as int8 and dequantised, and none is in float32.
+// The file declares IR version 8 and opset 13, and uses only operators from that opset. In an int8
+// model, every weight tensor is stored as int8 and dequantised; none is stored as float32.
 func TestONNXFilesHold(t *testing.T) {
 	tier.Long.Require(t)
 	for _, c := range onnxCases(t) {
@@ -419,7 +421,7 @@ func TestONNXFilesHold(t *testing.T) {
 	}
 }
 
-// onnxSeen is the content of a file.
+// onnxSeen holds the parsed content of an ONNX file.
 type onnxSeen struct {
 	ir        uint64
 	opsets    map[string]uint64
@@ -497,7 +499,7 @@ func fieldsOf(t *testing.T, m []byte) map[uint64][]wireField {
 
 // The cases cover every kind of layer.
 func TestONNXCoversLayers(t *testing.T) {
-	// TestONNXOfTrees and TestONNXOfForests have these, without int8
+	// TestONNXOfTrees and TestONNXOfForests cover these kinds, which have no int8 variant.
 	seen := map[string]bool{TreesName: true, families.ForestKind: true}
 	for _, c := range onnxCases(t) {
 		for _, l := range c.spec.Layers {

@@ -26,7 +26,7 @@ type onnxFeed struct {
 	Data []any  `json:"data"`
 }
 
-// onnxRan is the answer of run.js.
+// onnxRan is the output of run.js.
 type onnxRan struct {
 	Error   string
 	Outputs map[string]struct {
@@ -35,8 +35,7 @@ type onnxRan struct {
 	}
 }
 
-// floatFeed is an input of float32s, and ids is one of int64s. JSON has no NaN, so null represents
-// it.
+// floatFeed returns a float32 input for onnxruntime. JSON has no NaN, so NaN is sent as null.
 func floatFeed(x []float32, dims ...int) onnxFeed {
 	f := onnxFeed{"float32", dims, nil}
 	for _, v := range x {
@@ -97,8 +96,9 @@ func runONNX(t testing.TB, runs []onnxRun) []onnxRan {
 	return ran
 }
 
-// onnxruntime is a directory with node_modules/onnxruntime-node: the one that CHOIR_ONNXRUNTIME
-// names, or one in the user's cache, where npm installs it once; its install scripts do not run.
+// onnxruntime returns a directory that contains node_modules/onnxruntime-node. It uses
+// CHOIR_ONNXRUNTIME if that is set. Otherwise npm installs the package once into the user's cache,
+// without running its install scripts.
 func onnxruntime(t testing.TB) string {
 	t.Helper()
 	dir, err := installONNX()
@@ -143,15 +143,15 @@ var installONNX = sync.OnceValues(func() (string, error) {
 		return "", fmt.Errorf("install onnxruntime-node: %w\n%s", err, out)
 	}
 	if err := os.Rename(fresh, dir); err != nil {
-		if _, other := os.Stat(dir); other != nil { // or another test was faster
+		if _, other := os.Stat(dir); other != nil { // not an error if another test installed it first
 			return "", err
 		}
 	}
 	return dir, nil
 })
 
-// distance returns the largest difference between two outputs, relative to the largest wanted
-// value.
+// distance returns the largest difference between got and want, relative to the largest value in
+// want.
 func distance(got []float64, want []float32) float64 {
 	if len(got) != len(want) {
 		return math.Inf(1)
@@ -164,8 +164,9 @@ func distance(got []float64, want []float32) float64 {
 	return off / top
 }
 
-// BenchmarkOnnxruntime is like BenchmarkPredict, but runs the exported models in onnxruntime
-// on one thread. CHOIR_BENCH_PYTHON names a Python that has it; bench/compare.sh sets it.
+// BenchmarkOnnxruntime is like BenchmarkPredict, but runs the exported models in onnxruntime on one
+// thread. CHOIR_BENCH_PYTHON must name a Python interpreter that has onnxruntime; bench/compare.sh
+// sets it.
 func BenchmarkOnnxruntime(b *testing.B) {
 	python := os.Getenv("CHOIR_BENCH_PYTHON")
 	if python == "" {

@@ -11,8 +11,8 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// Files of large networks shrink to a fifth when half of the weights go, and to less than a third
-// without pruning, whatever the architecture and the number of outputs.
+// For any architecture and number of outputs, the int8 file of a large network is less than a third
+// of the float32 size. With half of the weights pruned, it is at most a fifth.
 func TestSizesOfVariants(t *testing.T) {
 	tier.Long.Require(t)
 	large := 0
@@ -20,7 +20,7 @@ func TestSizesOfVariants(t *testing.T) {
 		for _, outputs := range []int{0, 5} {
 			spec, err := Named(name, nil, outputs)
 			if err != nil && outputs > 0 {
-				continue // it needs another input for so many
+				continue // this number of outputs needs a different input shape
 			}
 			n := compile(t, spec)
 			if n.Size() <= 100_000 {
@@ -47,7 +47,7 @@ func TestSizesOfVariants(t *testing.T) {
 	}
 }
 
-// pruned prunes a network, which must succeed.
+// pruned prunes a network, and fails the test on error.
 func pruned(t testing.TB, n *Network, params []float32, share float64, x []float32) []Int8Tensor {
 	t.Helper()
 	q, err := PruneInt8(n, params, share, x)
@@ -57,7 +57,8 @@ func pruned(t testing.TB, n *Network, params []float32, share float64, x []float
 	return q
 }
 
-// The smallest weights go, wherever they are; biases stay. Of equal ones the first go.
+// Pruning removes the smallest weights across all layers and keeps the biases. Among equal weights,
+// the earliest are removed first.
 func TestPrune(t *testing.T) {
 	n := compile(t, Spec{[]int{2}, []LayerSpec{{Kind: "dense", Units: 2}, {Kind: "dense", Units: 1}},
 		"squared"})
@@ -69,7 +70,7 @@ func TestPrune(t *testing.T) {
 	}
 	for _, c := range []struct {
 		share float64
-		want  []float32 // the weights that are left
+		want  []float32 // the remaining weights
 	}{
 		{.01, []float32{.1, -.5, .2, -.2, -.3, .2}},
 		{.2, []float32{0, -.5, .2, -.2, -.3, .2}},
@@ -92,7 +93,7 @@ func TestPrune(t *testing.T) {
 	}
 }
 
-// With examples, the mean output of a layer is the same as before, in every layer with a bias.
+// Given examples, pruning preserves the mean output of every layer that has a bias.
 func TestPruneCorrectsBiases(t *testing.T) {
 	rng := rand.New(rand.NewPCG(4, 0))
 	for _, c := range []struct {
@@ -107,7 +108,7 @@ func TestPruneCorrectsBiases(t *testing.T) {
 	} {
 		n := compile(t, Spec{c.in, []LayerSpec{c.l}, "squared"})
 		params := n.Initial(1)
-		x := make([]float32, 150*n.Inputs()) // more than a batch
+		x := make([]float32, 150*n.Inputs()) // more than one batch
 		for i := range x {
 			x[i] = rng.Float32()
 		}

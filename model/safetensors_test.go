@@ -14,7 +14,7 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// tensors are of two types and have one to four axes. They are in the order of the file.
+// someTensors returns tensors of two types, with one to four axes, in file order.
 func someTensors() []safetensors.Tensor {
 	return []safetensors.Tensor{
 		{Name: "a", DType: "F32", Shape: []int{2}, Body: raw.Bytes([]float32{1, 2})},
@@ -40,7 +40,7 @@ func TestSafetensorsRefuse(t *testing.T) {
 		t.Fatalf("%v, error %v", ts, err)
 	}
 	header, body := split(good)
-	offsets := func(name string, from, to int) string { // moves a tensor
+	offsets := func(name string, from, to int) string { // changes a tensor's offsets
 		i := strings.Index(header, `"`+name+`":`)
 		j := i + strings.Index(header[i:], `"data_offsets"`)
 		k := j + strings.Index(header[j:], "}")
@@ -145,8 +145,8 @@ func numbers(t testing.TB, features int) *schemas.Schema {
 	return s
 }
 
-// A file is accepted only if it is laid out as we would write it, tensor by tensor, where each byte
-// belongs to exactly one.
+// A file is accepted only if it has the canonical layout that choir writes: one tensor after
+// another, with each byte belonging to exactly one tensor.
 func FuzzSafetensors(f *testing.F) {
 	good := encodeTensors(f, "m", someTensors())
 	header, body := split(good)

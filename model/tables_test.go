@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Files store tables row by row, with a scale for each row in int8, and recurrent weights output by
-// output.
+// Files store embedding tables row by row, with one scale per row in int8, and store recurrent
+// weights output by output.
 func TestRoundTripOfTables(t *testing.T) {
 	for _, variant := range []string{"float32", "int8"} {
 		m := ofIDs(t, 4, 5, 6)
@@ -59,8 +59,8 @@ func ofIDs(t *testing.T, rows ...int) *Model {
 		Statistics: statistics, Params: network.Initial(1)}
 }
 
-// A model is neither written nor read if its tables have no row for an id that its schema allows,
-// or if it takes a number where the schema has an id.
+// Encoding and decoding reject a model if its embedding tables lack a row for an id that the schema
+// allows, or if it reads a number where the schema has an id.
 func TestTablesFitTheSchema(t *testing.T) {
 	for want, m := range map[string]*Model{
 		"layer embedding1 has 5 rows for column shop, want 6":                  ofIDs(t, 4, 5, 5),

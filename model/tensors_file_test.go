@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/encoding/safetensors"
 )
 
-// foreign returns a safetensors file as other programs write it: tensors in the given order, and no
-// metadata of ours.
+// foreign returns a safetensors file as other programs write it: with the tensors in the given
+// order, and without choir's metadata.
 func foreign(ts ...safetensors.Tensor) []byte {
 	var header []string
 	var body []byte
@@ -76,7 +76,7 @@ func TestReadTensors(t *testing.T) {
 			t.Errorf("%s: %v, %v, want %s", name, got, err, c.want)
 		}
 	}
-	alike, err := MLP(2, 2, 2).Compile() // two layers of one shape
+	alike, err := MLP(2, 2, 2).Compile() // two layers with the same shape
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,8 +14,9 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// treesOf returns trees after some rounds on made-up rows with a label of a kind, and those rows.
-// The label depends on a number, on whether it is missing, and on one of 70 shops.
+// treesOf trains trees for a number of rounds on synthetic rows with the given kind of label, and
+// returns the model and the rows. The label depends on a number, on whether that number is missing,
+// and on a category with 70 shops.
 func treesOf(t *testing.T, kind schemas.Kind, h Head, rounds int) (*Model, []schemas.Row) {
 	t.Helper()
 	shop, label := schemas.Column{Name: "shop", Kind: schemas.Category}, schemas.Column{Name: "y",
@@ -83,7 +84,7 @@ func TestONNXOfTrees(t *testing.T) {
 		var shops []any
 		for _, row := range rows {
 			users, prices = append(users, float32(row[0])), append(prices, float32(row[1]))
-			shops = append(shops, strconv.FormatFloat(row[2], 'f', 0, 64)) // NaN is no category
+			shops = append(shops, strconv.FormatFloat(row[2], 'f', 0, 64)) // "NaN" is an unknown category
 		}
 		file, err := m.ONNX()
 		runs = append(runs, newRun(t, file, err, map[string]onnxFeed{"user": idFeed(users, len(rows), 1),
@@ -101,7 +102,7 @@ func TestONNXOfTrees(t *testing.T) {
 	}
 }
 
-// A file has only the trees that exist, and only one form.
+// A file stores only the trees that have been trained so far, and has exactly one encoding.
 func TestFileOfTrees(t *testing.T) {
 	m, _ := treesOf(t, schemas.Boolean, Head{}, 20)
 	file, err := m.Encode()
@@ -123,7 +124,7 @@ func TestFileOfTrees(t *testing.T) {
 	}
 }
 
-// A trainer notices that its examples have changed in place.
+// A trainer detects that its examples were modified in place.
 func TestTreesForgetOtherExamples(t *testing.T) {
 	m, rows := treesOf(t, schemas.Boolean, Head{}, 0)
 	x, y := m.Statistics.Matrix(rows)

@@ -25,7 +25,7 @@ func finalAUC(t *testing.T, x Experiment) float64 {
 	return *r.Final.AUC
 }
 
-// The largest of the unequal nodes has hundreds of times the rows of the smallest.
+// In the unbalanced partition, the largest node has hundreds of times as many rows as the smallest.
 func TestMaskedModelsAreAsGoodAsPlainOnes(t *testing.T) {
 	tier.Long.Require(t)
 	unequal := partition.Settings{Kind: "quantity-power-law", Nodes: 20, Exponent: 2}
@@ -52,7 +52,8 @@ func TestMaskedModelsAreAsGoodAsPlainOnes(t *testing.T) {
 	}
 }
 
-// A node that is absent, or has no validation examples, silences its set and no other.
+// A node that is absent or has no validation examples suppresses the evaluation of its own fixed
+// set, but of no other set.
 func TestMaskedExperimentsWithholdEvaluations(t *testing.T) {
 	some := model.Evaluation{Examples: 5}
 	for _, c := range []struct{ nodes, silent, absent, want int }{

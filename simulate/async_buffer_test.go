@@ -11,8 +11,8 @@ import (
 	"choir.example/simulate/attack"
 )
 
-// asyncWithAttack is an asynchronous fleet of 20 nodes with different speeds, of which ten train at
-// a time and 4 may lie.
+// asyncWithAttack returns an asynchronous experiment with 20 nodes of different speeds. Ten nodes
+// train at a time, and 4 may be Byzantine.
 func asyncWithAttack(strategy string, byzantine attack.Settings) Experiment {
 	x := withAttack(fedavg.RobustSettings{}, byzantine)
 	x.Strategy = fedavg.StrategySettings{Name: strategy}
@@ -20,13 +20,13 @@ func asyncWithAttack(strategy string, byzantine attack.Settings) Experiment {
 	return x
 }
 
-// scales are the strengths of attacks in these tests, if they are not the usual ones.
+// scales holds the attack strengths that these tests use instead of the defaults.
 var scales = map[string]float64{"sign-flip": 5, "inner-product": 5, "gaussian": 10, "alie": 20,
 	"backdoor": 5}
 
-// Every attack changes the models of an honest fleet. With drop-outs, stragglers, nights and
-// clipped updates, the models are still the same for any number of workers, and after the run was
-// resumed.
+// Every attack produces different models from an honest fleet. Even with drop-outs, stragglers,
+// nightly downtime and clipped updates, the models are the same for any number of workers and after
+// resuming the run.
 func TestEveryAttackChangesAsynchronousRuns(t *testing.T) {
 	tier.Long.Require(t)
 	for _, strategy := range []string{"fedbuff", "fedasync"} {
@@ -34,7 +34,7 @@ func TestEveryAttackChangesAsynchronousRuns(t *testing.T) {
 		want, _ := digests(t, honest, RunConfig{Seed: 4})
 		for _, name := range attack.Attacks() {
 			if strategy == "fedasync" && !slices.Contains(attack.Alone(), name) {
-				continue // TestBufferOfOne
+				continue // see TestBufferOfOne
 			}
 			t.Run(strategy+"/"+name, func(t *testing.T) {
 				x := asyncWithFailures(strategy, attack.Settings{Attack: name, Share: .3, Scale: scales[name]})
@@ -55,8 +55,8 @@ func TestEveryAttackChangesAsynchronousRuns(t *testing.T) {
 	}
 }
 
-// asyncWithFailures is an asynchronous fleet with Byzantine nodes, failures and nights, for a few
-// steps.
+// asyncWithFailures returns a short asynchronous experiment with Byzantine nodes, failures and
+// nightly downtime.
 func asyncWithFailures(strategy string, byzantine attack.Settings) Experiment {
 	x := asyncWithAttack(strategy, byzantine)
 	x.Rounds, x.Evaluation.Every, x.Strategy.Buffer = 6, 1, 0
@@ -71,8 +71,8 @@ func asyncWithFailures(strategy string, byzantine attack.Settings) Experiment {
 	return x
 }
 
-// checkResumed resumes the run from every second snapshot, written and read again, and compares
-// the models.
+// checkResumed resumes the run from every second snapshot, after writing and rereading the
+// snapshot, and compares the models.
 func checkResumed(t *testing.T, x Experiment, want []string) {
 	t.Helper()
 	var kept [][]byte
@@ -96,8 +96,9 @@ func checkResumed(t *testing.T, x Experiment, want []string) {
 	}
 }
 
-// FedBuff with the mean and FedAsync learn the rings to .8 with an honest fleet
-// (TestAsynchronousLearns). Under each of these attacks by 4 of 20 nodes they stay below floor.
+// With an honest fleet, FedBuff with the mean and FedAsync reach an accuracy of 0.8 on the rings
+// data (see TestAsynchronousLearns). Under each of these attacks by 4 of 20 nodes, their accuracy
+// stays below floor.
 func TestAsynchronousMeanFalls(t *testing.T) {
 	for _, c := range []struct {
 		strategy, attack string
@@ -128,7 +129,7 @@ func TestAsynchronousMeanFalls(t *testing.T) {
 	}
 }
 
-// A backdoor works in asynchronous runs, and the accuracy does not show it.
+// A backdoor attack succeeds in asynchronous runs without visibly lowering the accuracy.
 func TestAsynchronousBackdoor(t *testing.T) {
 	for strategy, rounds := range map[string]int{"fedbuff": 40, "fedasync": 400} {
 		x := asyncWithAttack(strategy, attack.Settings{Attack: "backdoor", Nodes: 4, Scale: 5, Target: 1})
@@ -145,9 +146,10 @@ func TestAsynchronousBackdoor(t *testing.T) {
 	}
 }
 
-// FedBuff with a robust rule over a buffer of 19 keeps at least .75 if two of twenty nodes lie,
-// while its mean falls below .6. Nodes have similar speeds, because a fast Byzantine node would be
-// in a buffer more often than any of these rules withstands.
+// With two Byzantine nodes in twenty, FedBuff with a robust rule and a buffer of 19 keeps an
+// accuracy of at least 0.75, while FedBuff with the mean falls below 0.6. The nodes have similar
+// speeds, because a fast Byzantine node would appear in a buffer more often than any of these rules
+// can tolerate.
 func TestAsynchronousRulesHold(t *testing.T) {
 	tier.Long.Require(t)
 	for _, name := range []string{"sign-flip", "inner-product"} {
@@ -172,8 +174,9 @@ func TestAsynchronousRulesHold(t *testing.T) {
 	}
 }
 
-// Robust rules give the same models for any number of workers and after a resume: a rule with
-// memory, one that draws at random, and one with neither, with Byzantine nodes and without.
+// Robust rules give the same models for any number of workers and after resuming. The test covers a
+// stateful rule, a randomised rule and a rule that is neither, each with and without Byzantine
+// nodes.
 func TestAsynchronousRulesAreReproducible(t *testing.T) {
 	for _, rule := range []fedavg.RobustSettings{{Rule: "centred-clipping", F: 2, Radius: .1},
 		{Rule: "median", F: 1, Bucket: 2}, {Rule: "krum", F: 1}} {
@@ -202,8 +205,8 @@ func (w countingAttack) Forge(r *attack.Round) {
 	*w.seen = append(*w.seen, [2]int{len(r.Honest), len(r.Own)})
 }
 
-// Byzantine nodes see all of their buffer and nothing else. A buffer without a Byzantine node is
-// not shown to the attack. With a buffer of 1, an attack of the experiment's own sees nobody else.
+// Byzantine nodes see all updates in their buffer and no others. The attack is not called for a
+// buffer without a Byzantine node. With a buffer size of 1, a custom attack sees no other updates.
 func TestByzantineNodesSeeTheirBuffer(t *testing.T) {
 	for strategy, size := range map[string]int{"fedbuff": 7, "fedasync": 1} {
 		var seen [][2]int
@@ -228,8 +231,8 @@ func TestByzantineNodesSeeTheirBuffer(t *testing.T) {
 	}
 }
 
-// An attack that depends on other updates is refused if the buffer holds only one, and the error
-// names the alternatives.
+// An attack that depends on other updates is rejected if the buffer size is 1, and the error names
+// the alternatives.
 func TestBufferOfOne(t *testing.T) {
 	const want = "depends on other updates in the buffer, and a buffer of 1 has none; want one of backdoor, gaussian, label-flip, sign-flip, or fedbuff with a buffer of at least 2"
 	for _, name := range attack.Attacks() {

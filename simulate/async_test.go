@@ -41,8 +41,8 @@ func TestAsynchronousLearns(t *testing.T) {
 	}
 }
 
-// The models are the same however many workers train ahead of the clock, even with drop-outs,
-// stragglers and nights.
+// The models do not depend on how many workers train ahead of the simulated clock, even with
+// drop-outs, stragglers and nightly downtime.
 func TestAsynchronousIgnoresWorkerCount(t *testing.T) {
 	busy := FleetSettings{
 		Dropout: .2, Stragglers: .3, Partial: true, Bandwidth: BandwidthSettings{Up: 100, Latency: 1},
@@ -67,8 +67,9 @@ func TestAsynchronousIgnoresWorkerCount(t *testing.T) {
 	}
 }
 
-// eventList runs the same experiment as a plain list of events: a node is trained when it starts,
-// and the mean is a loop. Its Byzantine nodes use inner-product manipulation.
+// eventList is a naive reference implementation that runs the experiment as a list of events. It
+// trains each node when the node starts, and computes the mean in a simple loop. Its Byzantine
+// nodes use inner-product manipulation.
 func eventList(t *testing.T, x Experiment, seed uint64) (digests []string) {
 	t.Helper()
 	tr, err := newTrial(x, RunConfig{Seed: seed})
@@ -161,9 +162,9 @@ func TestAsynchronousMatchesEventList(t *testing.T) {
 	}
 }
 
-// All nodes train 100 examples a second, so 20 examples and 5 epochs take one second. Ten nodes
-// arrive each second and make one server step. With drop-outs it takes longer. The bytes include
-// every model that was sent.
+// All nodes train on 100 examples per second, so 5 epochs over 20 examples take one second. Ten
+// updates arrive each second, which makes one server step. With drop-outs, a step takes longer. The
+// byte count includes every model that was sent.
 func TestAsynchronousClock(t *testing.T) {
 	s := FleetSettings{Speed: SpeedSettings{Examples: 100}}
 	r, err := Run(t.Context(), asyncExperiment("fedbuff", s), RunConfig{Seed: 1})

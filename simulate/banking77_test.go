@@ -11,8 +11,9 @@ import (
 	"choir.example/simulate/internal/fixture"
 )
 
-// questions makes up questions about 40 subjects. A subject has ten words, and shares each with
-// another one. A question has three of them, between words that say nothing.
+// questions generates synthetic questions about 40 subjects. Each subject has ten keywords, and
+// shares each keyword with one other subject. A question contains three keywords, mixed with filler
+// words.
 func questions(t *testing.T) string {
 	files := map[string]string{}
 	for name, n := range map[string]int{"train.csv": 2000, "test.csv": 800} {
@@ -43,7 +44,7 @@ func TestQuestionsWithSkewedSubjects(t *testing.T) {
 	better(t, "logit adjustment", found, plain, .04)
 }
 
-// The built-in experiment keeps what it promises, on the real questions.
+// The built-in experiment reaches its documented accuracy on the real Banking77 data.
 func TestPublishedQuestions(t *testing.T) {
 	tier.Datasets.Require(t)
 	dir := tier.DataDir(t)

@@ -26,8 +26,8 @@ func (users) Divide(x partition.Examples, nodes int, _ *rand.Rand) ([][]int32, e
 	return parts, nil
 }
 
-// benchExperiment is a common workload for comparing simulators: a cohort of 50, and one epoch of
-// SGD at rate .05.
+// benchExperiment returns a common workload for comparing simulators: a cohort of 50, and one epoch
+// of SGD at a learning rate of 0.05.
 func benchExperiment(a model.Architecture, input []int, batch, rows int) Experiment {
 	rng := rand.New(rand.NewPCG(1234, 0))
 	set := datasets.Set{X: make([]float32, rows*784), Y: make([]float32, rows), Input: input,
@@ -47,7 +47,7 @@ func benchExperiment(a model.Architecture, input []int, batch, rows int) Experim
 	}
 }
 
-// BenchmarkSimulate does one round per iteration in fidelity math, without measuring the model.
+// BenchmarkSimulate runs one round per iteration in math fidelity, without evaluating the model.
 func BenchmarkSimulate(b *testing.B) {
 	for _, c := range []struct {
 		name string
@@ -80,8 +80,9 @@ func BenchmarkSimulate(b *testing.B) {
 	}
 }
 
-// BenchmarkFidelity does one round of 50 nodes per iteration without measuring the model, in both
-// fidelities. BenchmarkFloor of package coordinator only moves the bytes of fidelity system.
+// BenchmarkFidelity runs one round of 50 nodes per iteration in both fidelities, without evaluating
+// the model. For comparison, BenchmarkFloor in package coordinator only transfers the bytes that
+// system fidelity sends.
 func BenchmarkFidelity(b *testing.B) {
 	for _, fidelity := range []Fidelity{Math, System} {
 		b.Run(string(fidelity)+"/2nn/b10/cohort50", func(b *testing.B) {

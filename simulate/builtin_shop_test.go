@@ -14,7 +14,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// The experiments of a shop reach their figures on the test parts, in the mean of three seeds.
+// The built-in shop experiments reach their expected metrics on the test splits, averaged over
+// three seeds.
 func TestShopMetrics(t *testing.T) {
 	tier.Quality.Require(t)
 	bounds := map[string]map[string][2]float64{
@@ -48,7 +49,8 @@ func TestShopMetrics(t *testing.T) {
 	}
 }
 
-// smallShop has customers who buy 30 items in a ring.
+// smallShop returns an experiment in which each customer buys consecutive items from a cycle of 30
+// items.
 func smallShop(t *testing.T, recommend string) Experiment {
 	h := &datasets.Histories{MaxItem: 30}
 	for c := range int32(60) {
@@ -63,7 +65,7 @@ func smallShop(t *testing.T, recommend string) Experiment {
 		Partition: partition.Settings{Nodes: 3}, Rounds: 1}
 }
 
-// One round gives the counts of all rows in one place, however they are dealt.
+// One round gives the same counts as pooling all rows, however the rows are partitioned.
 func TestCountsNeedOneRound(t *testing.T) {
 	var digests []string
 	for _, nodes := range []int{1, 7} {
@@ -80,7 +82,8 @@ func TestCountsNeedOneRound(t *testing.T) {
 	}
 }
 
-// Real coordinators and nodes give the simulator's models of numbers and items.
+// For regression and recommendation, real coordinators and nodes produce the same models as math
+// fidelity.
 func TestShopInBothFidelities(t *testing.T) {
 	tier.Long.Require(t)
 	items := smallShop(t, model.RecommendBoth)

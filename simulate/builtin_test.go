@@ -11,8 +11,8 @@ import (
 	"choir.example/simulate/internal/fixture"
 )
 
-// The built-in experiments include the names that others rely on. All names differ, and all
-// experiments have a source and expected results.
+// The built-in experiments include the names that other code relies on. All names are unique, and
+// every experiment has a source and expected results.
 func TestBuiltinNames(t *testing.T) {
 	tier.Long.Require(t)
 	want := []string{"quick", "fmnist-2nn-iid", "fmnist-2nn-shards", "mnist-2nn-iid",
@@ -71,8 +71,8 @@ func TestBuiltinNames(t *testing.T) {
 	}
 }
 
-// builtinData makes small data sets in the format of those that built-in experiments read, with as
-// many classes.
+// builtinData generates small data sets with the same formats and numbers of classes as those that
+// the built-in experiments read.
 func builtinData(t *testing.T) map[string]string {
 	questions := "text,category\n"
 	for i := range 77 * 20 {
@@ -83,8 +83,8 @@ func builtinData(t *testing.T) map[string]string {
 		"banking77": fixture.Files(t, map[string]string{"train.csv": questions, "test.csv": questions})}
 }
 
-// Every built-in experiment runs: one round, shortened to two epochs and two nodes, or all nodes
-// for a robust rule.
+// Every built-in experiment runs. Each is shortened to one round of two epochs with two nodes, or
+// with all nodes if it uses a robust rule.
 func TestEveryBuiltinRuns(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -107,8 +107,8 @@ func TestEveryBuiltinRuns(t *testing.T) {
 	}
 }
 
-// The experiment quick comes close to the accuracy of central training, for all seeds that people
-// are likely to try first.
+// The built-in experiment "quick" comes close to the accuracy of a pooled model, for all seeds that
+// people are likely to try first.
 func TestQuickLearns(t *testing.T) {
 	tier.Long.Require(t)
 	b, _ := BuiltinNamed("quick")
@@ -135,7 +135,7 @@ func TestExpectedFindsItsValue(t *testing.T) {
 	}{
 		{expectFinal(.1, .2, "x"), .9, true},
 		{expectAfterRound(6, .1, "x"), .7, true},
-		{expectAfterRound(5, .1, "x"), 0, false}, // not measured
+		{expectAfterRound(5, .1, "x"), 0, false}, // round 5 was not evaluated
 		{expectMean(.1, []int{4, 6, 8}, "x"), .6, true},
 		{expectMean(.1, []int{8, 10, 12}, "x"), 0, false},
 		{expectReachedIn(.6, 1, "x"), 6, true},
@@ -152,7 +152,7 @@ func TestExpectedFindsItsValue(t *testing.T) {
 	}
 }
 
-// Published numbers keep their own digits: .881, not .8809999999999999.
+// Published numbers are printed with their original digits: 0.881, not 0.8809999999999999.
 func TestExpectedKeepsPublishedDigits(t *testing.T) {
 	for _, b := range Builtins() {
 		for _, e := range b.Expected {

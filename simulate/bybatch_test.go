@@ -13,7 +13,7 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// Features that are made by batch change no bit of a result.
+// Computing features batch by batch gives bit-identical results.
 func TestFeaturesByBatchGiveTheSameResult(t *testing.T) {
 	tier.Long.Require(t)
 	rows, err := new(dataset.Loader).LoadRows(

@@ -15,8 +15,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// withAttack is a fleet of 20 nodes of which 4 may lie. Its examples are rings with three
-// additional zeros, which have room for a mark.
+// withAttack returns an experiment with 20 nodes, of which 4 may be Byzantine. Its examples are the
+// rings data plus three zero features, which leave space for a backdoor trigger.
 func withAttack(rule fedavg.RobustSettings, byzantine attack.Settings) Experiment {
 	wide := func(s datasets.Set) datasets.Set {
 		var x []float32
@@ -45,8 +45,9 @@ var rulesAgainstFour = []fedavg.RobustSettings{
 // normBound limits forged updates, but keeps them in the mean.
 var normBound = fedavg.RobustSettings{Rule: "norm-bound", F: 4}
 
-// Under attacks with a floor, the mean falls below it. All rules keep at least .8 under every
-// attack, and the norm bound .75. With an honest fleet all reach about .9.
+// Under each attack that has a floor, the accuracy of the plain mean falls below that floor. Under
+// every attack, the robust rules keep an accuracy of at least 0.8, and the norm bound at least
+// 0.75. With an honest fleet, all reach about 0.9.
 func TestRulesHoldAgainstAttacks(t *testing.T) {
 	tier.Long.Require(t)
 	for _, c := range []struct {
@@ -79,10 +80,11 @@ func TestRulesHoldAgainstAttacks(t *testing.T) {
 	}
 }
 
-// If Byzantine nodes multiply their updates by five, the mean learns their backdoor, and the
-// accuracy does not show it. Rules that choose updates or values keep the backdoor out. Rules that
-// only limit updates do not, because no honest update contradicts it where honest examples have
-// zeros. With an honest fleet the result has no figure for the backdoor.
+// If Byzantine nodes multiply their updates by five, the plain mean learns their backdoor without a
+// visible loss of accuracy. Rules that select updates or values keep the backdoor out. Rules that
+// only limit the size of updates do not, because honest examples are zero in the trigger's
+// features, so no honest update counteracts the backdoor. With an honest fleet, the result has no
+// backdoor metric.
 func TestBackdoor(t *testing.T) {
 	tier.Long.Require(t)
 	byzantine := attack.Settings{Attack: "backdoor", Nodes: 4, Scale: 5, Target: 1}
@@ -152,7 +154,7 @@ type silentAttack struct{ attack.Honest }
 
 func (silentAttack) Forge(r *attack.Round) { r.Sent[0] = []float64{} }
 
-// Whatever an attack of the experiment's own sends becomes an update that a coordinator would
+// Any values that a custom attack sends are converted into an update that a coordinator would
 // accept. An update of the wrong length is an error.
 func TestOwnAttack(t *testing.T) {
 	tier.Long.Require(t)
@@ -177,8 +179,8 @@ func TestOwnAttack(t *testing.T) {
 	}
 }
 
-// Invalid combinations of rules and attacks are refused before the first round, with an
-// alternative.
+// Invalid combinations of rules and attacks are rejected before the first round, and the error
+// suggests an alternative.
 func TestRobustExperimentsAreRefused(t *testing.T) {
 	four := attack.Settings{Attack: "mimic", Nodes: 4}
 	for _, c := range []struct {
@@ -216,8 +218,8 @@ func TestRobustExperimentsAreRefused(t *testing.T) {
 	}
 }
 
-// Rounds with too few updates for the rule are skipped, with the reason. One or two of 20 nodes
-// drop out in each round.
+// Rounds with too few updates for the rule are skipped, and the reason is reported. One or two of
+// the 20 nodes drop out in each round.
 func TestRuleMissesUpdates(t *testing.T) {
 	x := withAttack(fedavg.RobustSettings{Rule: "krum", F: 8},
 		attack.Settings{Attack: "sign-flip", Nodes: 4})
@@ -232,7 +234,7 @@ func TestRuleMissesUpdates(t *testing.T) {
 	}
 }
 
-// A snapshot includes the memory of centred clipping.
+// A snapshot includes the state of centred clipping.
 func TestRuleRemembersOverABreak(t *testing.T) {
 	x := withAttack(fedavg.RobustSettings{Rule: "centred-clipping", F: 4},
 		attack.Settings{Attack: "alie", Nodes: 4})
@@ -258,7 +260,7 @@ func TestRuleRemembersOverABreak(t *testing.T) {
 	}
 }
 
-// The server's own examples are taken from the nodes.
+// The server's trusted examples are removed from the nodes' data.
 func TestRootIsKeptFromNodes(t *testing.T) {
 	trial, err := newTrial(withAttack(fedavg.RobustSettings{Rule: "fltrust", Root: 150},
 		attack.Settings{}), RunConfig{Seed: 2})
@@ -281,7 +283,8 @@ func TestRootIsKeptFromNodes(t *testing.T) {
 	}
 }
 
-// Twelve of twenty nodes lie, and FLTrust withstands them with the server's hundred examples.
+// Twelve of twenty nodes are Byzantine, and FLTrust withstands them using the server's 100 trusted
+// examples.
 func TestFLTrustHoldsAgainstMost(t *testing.T) {
 	r, err := Run(t.Context(), withAttack(fedavg.RobustSettings{Rule: "fltrust"},
 		attack.Settings{Attack: "sign-flip", Nodes: 12, Scale: 5}), RunConfig{Seed: 3})
@@ -298,7 +301,7 @@ func TestRobustBuiltins(t *testing.T) {
 		names[b.Name] = true
 		x := b.Experiment
 		x.Own.Data = &dataset.Dataset{Train: rings(4000, 1), Test: rings(10, 2)}
-		// with .1 some nodes would have none of these few examples
+		// With an alpha of 0.1, some nodes would get no examples from this small data set.
 		x.Partition.Alpha = max(x.Partition.Alpha, 1)
 		if x.Partition.Kind == "iid" {
 			x.Partition.Alpha = 0

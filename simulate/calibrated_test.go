@@ -17,7 +17,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// madeUpLabel draws a label from the score of a row, which is about standard normal.
+// madeUpLabel describes a synthetic label. It is drawn from a row's score, which is approximately
+// standard normal.
 type madeUpLabel struct {
 	name, column string
 	draw         func(rng *rand.Rand, score float64) any
@@ -47,8 +48,8 @@ var madeUpLabels = []madeUpLabel{madeUpBoolean("15 % yes", -2.05),
 		}},
 }
 
-// experiment returns one with the defaults, on four nodes with so many rows in all. Each customer
-// has four rows. The test set has 20,000.
+// experiment returns an experiment with default settings and the given total number of rows on four
+// nodes. Each customer has four rows. The test set has 20,000 rows.
 func (l madeUpLabel) experiment(t *testing.T, rows int) (x Experiment) {
 	dir, rng := t.TempDir(), rand.New(rand.NewPCG(1, 2))
 	write := func(name, text string) string {
@@ -81,8 +82,8 @@ func (l madeUpLabel) experiment(t *testing.T, rows int) (x Experiment) {
 	return x
 }
 
-// calibration runs an experiment. Its answers are calibrated if their mean is within 15 % of the
-// mean label; for classes, if their calibration error is below .03.
+// calibration runs an experiment. The predictions count as calibrated if their mean is within 15%
+// of the mean label or, for classification, if the calibration error is below 0.03.
 func calibration(t *testing.T, x Experiment, seed uint64) (metrics string, calibrated bool) {
 	t.Helper()
 	r, err := Run(t.Context(), x, RunConfig{Seed: seed})
@@ -112,7 +113,8 @@ func TestOnlyPlainClippingBiasesAnswers(t *testing.T) {
 	}
 }
 
-// Much of such a label's sum lies more than four deviations above its mean.
+// For a label that is mostly zero, much of the total comes from values more than four standard
+// deviations above the mean.
 func TestMostlyZeroLabelKeepsItsMean(t *testing.T) {
 	tier.Soak.Require(t)
 	t.Parallel()
@@ -124,7 +126,7 @@ func TestMostlyZeroLabelKeepsItsMean(t *testing.T) {
 			return min(-10*math.Log(1-rng.Float64()), 50)
 		}}.experiment(t, 48_000)
 	x.Privacy = fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 3}
-	const seeds = 8 // their mean shows the bias without the noise
+	const seeds = 8 // averaging over seeds separates the bias from the noise
 	mean := 0.
 	for seed := range uint64(seeds) {
 		r, err := Run(t.Context(), x, RunConfig{Seed: seed})
@@ -139,7 +141,7 @@ func TestMostlyZeroLabelKeepsItsMean(t *testing.T) {
 	}
 }
 
-// A customer who leaves does so in all their rows.
+// All rows of a customer have the same label, as with churn.
 func TestCustomersWithOneLabelBiasNothing(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

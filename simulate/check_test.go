@@ -12,7 +12,7 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// Errors name the setting that is wrong, by its keys in experiment files.
+// Errors name the invalid setting by its key in experiment files.
 func TestRefusalsNameTheirSetting(t *testing.T) {
 	for path, change := range map[string]func(x *Experiment){
 		"rounds": func(x *Experiment) { x.Rounds = -1 },

@@ -11,7 +11,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// codecExperiments have ten non-IID nodes and 30 rounds. Nodes with images hold 1,000 on average.
+// codecExperiments returns experiments with ten non-IID nodes and 30 rounds. In the image
+// experiments, a node holds 1,000 images on average.
 func codecExperiments(t *testing.T, dir string) []Experiment {
 	images, err := new(dataset.Loader).Load(dataset.DataSettings{Name: "fashion-mnist",
 		Path: filepath.Join(dir, "fashion-mnist")}, 0)
@@ -35,13 +36,14 @@ func codecExperiments(t *testing.T, dir string) []Experiment {
 	return []Experiment{mlp, cnn, text}
 }
 
-// codecFigures are means over seeds: the accuracy of the last three rounds in points, and a node's
-// bytes after round 1 as shares of the model in float32.
+// codecFigures holds means over seeds: the accuracy of the last three rounds in percentage points,
+// and the bytes that a node uploads and downloads after round 1, as fractions of the float32
+// model's size.
 type codecFigures struct{ points, up, down float64 }
 
 func measureCodec(t *testing.T, x Experiment) (f codecFigures) {
-	// Envelopes, tasks and receipts, and under masks keys and shares, add at most this much. Tests
-	// with real nodes hold them to it.
+	// This is an upper bound on the bytes added by envelopes, tasks and receipts, and by keys and
+	// shares under secure aggregation. Tests with real nodes verify the bound.
 	const envelopes = 4000
 	x.Rounds, x.Evaluation = 30, EvaluationSettings{}
 	seeds := float64(tier.Size(3))
@@ -69,7 +71,7 @@ func measureCodec(t *testing.T, x Experiment) (f codecFigures) {
 	return f
 }
 
-// TestCodecMetrics measures the table of docs/explanation/compression.md.
+// TestCodecMetrics measures the values for the table in docs/explanation/compression.md.
 func TestCodecMetrics(t *testing.T) {
 	tier.Datasets.Require(t)
 	dir := tier.DataDir(t)

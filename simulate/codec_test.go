@@ -18,7 +18,8 @@ func withCodec(x Experiment) Experiment {
 	return x
 }
 
-// coarse gives an experiment a model that is large enough for the coarsest steps.
+// coarse gives an experiment a model that is large enough for the codec to use its coarsest
+// quantisation steps.
 func coarse(x Experiment) Experiment {
 	x.Architecture.Hidden = []int{256, 256}
 	x.Own.Data = &dataset.Dataset{Train: rings(400, 1), Test: rings(500, 2)}
@@ -28,8 +29,8 @@ func coarse(x Experiment) Experiment {
 	return x
 }
 
-// learnsAsWell runs an experiment without and with the codec, and returns how many times fewer
-// bytes the nodes send.
+// learnsAsWell runs an experiment without and with the codec, and returns the factor by which the
+// codec reduces the bytes that nodes send.
 func learnsAsWell(t *testing.T, x Experiment) (fewer float64) {
 	t.Helper()
 	cfg := RunConfig{Seed: 1, Workers: 1}
@@ -51,10 +52,11 @@ func TestCodecWithEveryStrategy(t *testing.T) {
 	for _, c := range strategySettings {
 		t.Run(c.Name, func(t *testing.T) {
 			x := coarse(c.experiment())
-			if c.ServerRate > 0 { // an adaptive server moves each parameter of a wide model as far
+			// an adaptive server's step per parameter does not shrink as the model gets wider
+			if c.ServerRate > 0 {
 				x.Strategy.ServerRate /= 8
 			}
-			if c.Name == "fedsgd" { // at 1 it becomes unstable after 20 rounds, also without the codec
+			if c.Name == "fedsgd" { // a rate of 1 is unstable after 20 rounds, even without the codec
 				x.Local.LearningRate = .5
 			}
 			if fewer := learnsAsWell(t, x); fewer < 3 {
@@ -84,7 +86,8 @@ func TestCodecWithClip(t *testing.T) {
 	learnsAsWell(t, x)
 }
 
-// The defaults for a table give a small model, which loses nothing, and so does a private job.
+// The default model for tabular data is small. The codec costs it no accuracy, with or without
+// differential privacy.
 func TestCodecOnShopTables(t *testing.T) {
 	tier.Long.Require(t)
 	for _, p := range []fedavg.Privacy{{}, {Protect: fedavg.ProtectExample, Epsilon: 3}} {
@@ -141,7 +144,8 @@ func TestCodecResumesFromSnapshots(t *testing.T) {
 	snapshotGoesOn(t, x)
 }
 
-// A trainer's delta becomes its integers in place, and SCAFFOLD's second vector beside it.
+// An external trainer's delta is quantised in place, and SCAFFOLD's second vector is quantised
+// alongside it.
 func TestCodecWithTrainer(t *testing.T) {
 	tier.Programs.Require(t)
 	own, external := logisticPair(t)

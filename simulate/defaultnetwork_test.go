@@ -19,8 +19,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// madeUpTable returns an experiment without settings. The last column is the label, and row returns
-// a line of CSV.
+// madeUpTable returns an experiment with default settings on a synthetic table. The last column is
+// the label, and the row function returns one line of CSV.
 func madeUpTable(
 	t *testing.T, columns []schemas.Column, train, test, nodes int, row func(*rand.Rand) string,
 ) Experiment {
@@ -65,7 +65,8 @@ func releasedBy(t *testing.T, x Experiment, f Fidelity) (*Result, *predict.Relea
 	return r, release
 }
 
-// One row in a hundred is a yes. A node has three of them, and the best possible AUC is .85.
+// One row in a hundred is positive. Each node has three positives, and the best possible AUC is
+// 0.85.
 func TestRareLabelsAreLearntAndCalibrated(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -89,7 +90,7 @@ func TestRareLabelsAreLearntAndCalibrated(t *testing.T) {
 		t.Errorf("AUC %.3f, want at least .78", auc)
 	}
 	rng := rand.New(rand.NewPCG(3, 4))
-	var said, truth [2]float64 // of rows to which the model gives at least 2 %, and of the others
+	var said, truth [2]float64 // sums over rows predicted at 2% or more, and over the other rows
 	for range 2000 {
 		a := rng.NormFloat64()
 		answer, err := release.Predict(
@@ -104,7 +105,8 @@ func TestRareLabelsAreLearntAndCalibrated(t *testing.T) {
 		said[group] += p
 		truth[group] += chance(a)
 	}
-	// Sixty positives fix a rate to about an eighth. They do not tell a risk of .3 % from one of .6 %.
+	// Sixty positives determine a rate only to within about an eighth. They are too few to
+	// distinguish a risk of 0.3% from a risk of 0.6%.
 	high, all := said[0]/truth[0], (said[0]+said[1])/(truth[0]+truth[1])
 	e := r.Figures["calibration_error"]
 	if !(min(high, all) > .7 && max(high, all) < 1.4) || e > .005 {
@@ -113,8 +115,8 @@ func TestRareLabelsAreLearntAndCalibrated(t *testing.T) {
 	}
 }
 
-// The same words mean another intent by phone, so a model must read both columns. The customer's id
-// says nothing.
+// The same words have a different intent when the channel is the phone, so a model must use both
+// columns. The customer's id carries no information.
 func TestAQuestionWithItsChannel(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -163,13 +165,14 @@ func TestAQuestionWithItsChannel(t *testing.T) {
 	}
 }
 
-// The defaults were not chosen on these tables. Answering the mean has a loss of about .5.
+// The defaults were not tuned on these tables. Always predicting the mean gives a loss of about
+// 0.5.
 func TestDefaultsBearOddTables(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		columns, rows, nodes int
-		tail, maxN           float64 // of the label's logarithm; of the loss
+		tail, maxN           float64 // spread of the label's logarithm, and maximum loss
 	}{
 		"40 rows":          {3, 40, 2, 0, .2},
 		"500 like columns": {500, 300, 2, 0, .1},

@@ -8,22 +8,22 @@ import (
 	"choir.example/internal/job"
 )
 
-// jobOnlyKeys are the keys of jobs that experiments do not have under that name.
+// jobOnlyKeys lists the keys of job files that experiment files do not have under the same name.
 var jobOnlyKeys = []string{
-	// experiments have them in data, cohort, fleet and seeds
+	// Experiments have these settings under data, cohort, fleet and seeds.
 	"schema", "public", "read", "goal", "minimum_cohort", "over_selection_percent", "seed",
-	// how coordinators run rounds
+	// These control how coordinators run rounds.
 	"weight_cap", "minimum_examples", "where", "duration", "wait", "max_attempts", "budget_rounds",
 	"protocol", "present_percent", "seen", "keep_models", "purpose",
-	// an experiment trains once, from a new model
+	// An experiment trains only once, from scratch.
 	"every", "window", "start",
-	// an experiment makes no release
+	// An experiment publishes no release.
 	"model", "publish", "canary", "unseen", "alert", "unsure", "validation", "gate_int8", "prune",
 	"gate_pruned", "gate_student", "gate_answers", "student", "student_hidden", "student_rows",
 	"student_temperature", "student_epochs", "student_rate",
 }
 
-// fill gives every key in a value something other than it has.
+// fill changes every setting in v to a different value.
 func fill(v reflect.Value) {
 	switch {
 	case v.Kind() == reflect.Struct:

@@ -19,11 +19,12 @@ import (
 )
 
 // divergingAverage is federated averaging that diverges on purpose. Its server counts its steps and
-// tells the nodes.
+// sends the count to the nodes.
 type divergingAverage struct {
 	fedavg.FedAvg
-	node   func(l *fedavg.Local) bool // reports whether a node diverges; may be nil
-	server func(step int) float32     // factor for the server's model after a step; may be nil
+	node func(l *fedavg.Local) bool // reports whether a node diverges; may be nil
+	// factor that multiplies the server's model after a step; may be nil
+	server func(step int) float32
 }
 
 func (divergingAverage) Needs() fedavg.Needs { return fedavg.Needs{State: 1, Shared: 1} }
@@ -46,7 +47,8 @@ func (s divergingAverage) Server(r *fedavg.Round) error {
 	return nil
 }
 
-// at makes a share of the nodes diverge after a number of steps, the same nodes in both fidelities.
+// at makes a fraction of the nodes diverge after a number of steps. It picks the same nodes in both
+// fidelities.
 func at(steps int, share uint64) func(l *fedavg.Local) bool {
 	return func(l *fedavg.Local) bool {
 		return int(l.Shared[0][0]) == steps &&
@@ -54,7 +56,7 @@ func at(steps int, share uint64) func(l *fedavg.Local) bool {
 	}
 }
 
-// times multiplies the server's model in one of its steps.
+// times multiplies the server's model by a factor in the given step.
 func times(step int, by float32) func(int) float32 {
 	return func(now int) float32 {
 		if now == step {
@@ -64,8 +66,8 @@ func times(step int, by float32) func(int) float32 {
 	}
 }
 
-// diverging has experiments that diverge, the rounds that they complete, and the error; without an
-// error the run ends in time.
+// diverging lists experiments that diverge, with the number of rounds that they complete and the
+// expected error. An empty error means that the run ends before it would diverge.
 var diverging = map[string]struct {
 	change func(x *Experiment)
 	rounds int
@@ -95,7 +97,7 @@ var diverging = map[string]struct {
 		x.Strategy.ServerRate, x.Evaluation.Every = 1e42, 3
 	}, 0, "round 1: parameter 0 of layers.0.weight would be "},
 	"the server's own update": {func(x *Experiment) {
-		x.Robust = fedavg.RobustSettings{Rule: "fltrust", Root: 7} // unlike any node
+		x.Robust = fedavg.RobustSettings{Rule: "fltrust", Root: 7} // no node has exactly 7 examples
 		x.Own.Strategy = divergingAverage{node: func(l *fedavg.Local) bool {
 			return l.Examples == 7 &&
 				l.Shared[0][0] == 2
@@ -106,8 +108,8 @@ var diverging = map[string]struct {
 	}, 1, ""},
 }
 
-// Both fidelities diverge in the same round with the same error, and keep the results of the rounds
-// before.
+// Both fidelities diverge in the same round with the same error, and keep the results of earlier
+// rounds.
 func TestFidelitiesDiverge(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -125,8 +127,8 @@ func TestFidelitiesDiverge(t *testing.T) {
 	}
 }
 
-// ends runs an experiment that should diverge with an error that contains words, or not at all if
-// words is empty. It checks that the result is consistent.
+// ends runs an experiment that must diverge with an error that contains words. If words is empty,
+// the experiment must not diverge. ends also checks that the result is consistent.
 func ends(t *testing.T, x Experiment, cfg RunConfig, words string) *Result {
 	t.Helper()
 	var points []Point
@@ -154,7 +156,8 @@ func ends(t *testing.T, x Experiment, cfg RunConfig, words string) *Result {
 	return r
 }
 
-// alike fails the test unless the results of two fidelities agree. Only sealed updates are larger.
+// alike fails the test unless the results of two fidelities agree. The only allowed difference is
+// that encrypted updates are larger.
 func alike(t *testing.T, got, want *Result) {
 	t.Helper()
 	plain := func(r *Result) Result {
@@ -171,7 +174,7 @@ func alike(t *testing.T, got, want *Result) {
 	}
 }
 
-// Three coordinators diverge just as one does.
+// A run with three coordinators diverges in the same way as a run with one.
 func TestThreeCoordinatorsDiverge(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -183,8 +186,8 @@ func TestThreeCoordinatorsDiverge(t *testing.T) {
 		want)
 }
 
-// A diverged run that was killed before it could save the result ends the same way when it is
-// resumed, from coordinators and nodes, with a snapshot and without.
+// If a diverged run is killed before it can save its result, it ends in the same way when it is
+// resumed from the coordinators' and nodes' files, with or without a snapshot.
 func TestDivergedSystemResumes(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -206,7 +209,7 @@ func TestDivergedSystemResumes(t *testing.T) {
 	}
 }
 
-// An error of another kind also ends the run in both fidelities.
+// An error other than divergence also ends the run in both fidelities.
 func TestErrorsEndBothFidelities(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -258,8 +261,8 @@ func (s divergingBuffer) Local(l *fedavg.Local) error {
 	return s.FedBuff.Local(l)
 }
 
-// A node that diverges ahead of the clock has no effect if it would arrive after the end of the
-// run.
+// Nodes are trained ahead of the simulated clock. A node that diverges has no effect if its update
+// would arrive after the end of the run.
 func TestDivergedNodeThatNeverArrives(t *testing.T) {
 	x := asyncExperiment("fedbuff", FleetSettings{})
 	x.Own.Strategy = divergingBuffer{fedavg.FedBuff{Rate: 1, K: 3}}
@@ -280,7 +283,7 @@ func TestDivergedRunHasNoEnd(t *testing.T) {
 	}
 }
 
-// The testbed reports the first failed node by name, once all nodes before it are known to have
+// The testbed reports the failed node that comes first in name order, once all nodes before it have
 // succeeded.
 func TestFirstFailureByNameIsReported(t *testing.T) {
 	x := small()
@@ -311,7 +314,8 @@ func TestFirstFailureByNameIsReported(t *testing.T) {
 	}
 }
 
-// Results from versions that did not record whose step diverged can still be read.
+// Results from older versions, which did not record whether a node or the server diverged, can
+// still be read.
 func TestResultThatDiverged(t *testing.T) {
 	for text, want := range map[string]struct{ diverged, server bool }{
 		`{}`:                               {false, false},
@@ -331,7 +335,7 @@ func TestResultThatDiverged(t *testing.T) {
 	}
 }
 
-// A saved divergence is found when the run is resumed.
+// A saved divergence is detected when the run is resumed.
 func TestDivergedStepIsSaved(t *testing.T) {
 	s := &runDir{testbed: t.TempDir()}
 	s.saveFailedStep(2, errors.New("another reason"))

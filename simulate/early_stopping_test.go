@@ -43,7 +43,7 @@ func TestRunStopsAndKeepsItsBestRound(t *testing.T) {
 	var released []float32
 	r := resultOf(t, spoilt(), RunConfig{Seed: 1, Keep: func(s *Snapshot) error {
 		var b bytes.Buffer
-		_, _ = s.WriteTo(&b) // a buffer does not fail
+		_, _ = s.WriteTo(&b) // writing to a buffer cannot fail
 		s, err := ReadSnapshot(&b)
 		kept = append(kept, s)
 		return err
@@ -85,7 +85,8 @@ func shopWithDefaults() Experiment {
 	return x
 }
 
-// An experiment without settings gets a job's, and runs like the file that names them.
+// An experiment without settings gets a job's defaults, and runs exactly like an experiment that
+// specifies them.
 func TestExperimentGetsTheDefaultsOfAJob(t *testing.T) {
 	cfg := RunConfig{Seed: 2, Loader: &dataset.Loader{}}
 	x, err := Resolve(shopWithDefaults(), cfg)

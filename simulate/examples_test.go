@@ -10,7 +10,7 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// Data of the experiment's own are refused before training if they do not fit together.
+// Custom data is rejected before training if it is inconsistent.
 func TestOwnDataIsChecked(t *testing.T) {
 	for want, change := range map[string]func(d *dataset.Dataset){
 		"800 examples for training and 0 for testing":       func(d *dataset.Dataset) { d.Test = data.Set{Input: []int{2}, Targets: 1, Classes: 3} },
@@ -29,8 +29,8 @@ func TestOwnDataIsChecked(t *testing.T) {
 	}
 }
 
-// With noise every node always sees the same values of its own. The test set is seen as by all
-// nodes together. The shared data set does not change.
+// With feature noise, each node has its own noise and always sees the same noisy values. The test
+// set gets a mixture of all nodes' noise. The shared data set is not modified.
 func TestNoiseBelongsToNodes(t *testing.T) {
 	x := small()
 	x.Partition = partition.Settings{Kind: "noise", Nodes: 8, Variance: 4}
@@ -53,7 +53,8 @@ func TestNoiseBelongsToNodes(t *testing.T) {
 		}
 		all = append(all, squares/float64(len(y)))
 	}
-	if all[0] > 1 || all[7] < 2.5 || all[7] > 6 { // .5 and 4, of 100 examples each
+	// expected variances are 0.5 and 4, each estimated from 100 examples
+	if all[0] > 1 || all[7] < 2.5 || all[7] > 6 {
 		t.Errorf("variances %v, want from .5 to 4", all)
 	}
 	if !slices.Equal(before, x.Own.Data.Test.X) {
@@ -69,7 +70,7 @@ func TestNoiseBelongsToNodes(t *testing.T) {
 			loud += d * d
 		}
 	}
-	if ratio := loud / quiet; ratio < 5 || ratio > 12 { // 8
+	if ratio := loud / quiet; ratio < 5 || ratio > 12 { // the expected ratio is 8
 		t.Errorf("the last node's view of the test set is %v times as noisy as the first one's, want 8",
 			ratio)
 	}

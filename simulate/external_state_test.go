@@ -19,8 +19,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// counter counts a node's trainings in the tensor "count", and adds a hundredth of that to w. Its
-// loss is w.
+// counter is a trainer script that counts a node's training runs in the tensor "count", and adds a
+// hundredth of that count to w. It reports w as its loss.
 const counter = `
 import choir
 @choir.trainer
@@ -35,7 +35,8 @@ def evaluate(model, task):
 choir.serve({"w": [0], "count": [0]})
 `
 
-// counting returns 4 rounds of counter on 3 nodes. With a personal count, w ends at 0.1.
+// counting returns an experiment that runs counter for 4 rounds on 3 nodes. If "count" is a
+// personal tensor, w ends at 0.1.
 func counting(t *testing.T, personal ...string) Experiment {
 	x := withTrainer(t, Experiment{Partition: partition.Settings{Nodes: 3}, Rounds: 4}, "json",
 		counter)
@@ -43,7 +44,7 @@ func counting(t *testing.T, personal ...string) Experiment {
 	return x
 }
 
-// snapshotsOf runs an experiment, and returns each snapshot as it is read from its file.
+// snapshotsOf runs an experiment, and returns each snapshot after a round trip through its file.
 func snapshotsOf(t *testing.T, x Experiment, cfg RunConfig) (*Result, []*Snapshot) {
 	t.Helper()
 	var all []*Snapshot
@@ -59,7 +60,7 @@ func snapshotsOf(t *testing.T, x Experiment, cfg RunConfig) (*Result, []*Snapsho
 	return resultOf(t, x, cfg), all
 }
 
-// checkResumes resumes from each snapshot, and returns the result without an interruption.
+// checkResumes resumes from each snapshot, and returns the result of the uninterrupted run.
 func checkResumes(t *testing.T, x Experiment) *Result {
 	t.Helper()
 	whole, snapshots := snapshotsOf(t, x, RunConfig{Workers: 2})
@@ -86,12 +87,12 @@ func TestResumeKeepsPersonalTensors(t *testing.T) {
 	tier.Programs.Require(t)
 	x := counting(t, "count")
 	checkCounted(t, checkResumes(t, x))
-	// Nodes of an asynchronous strategy are trained ahead of the snapshot.
+	// With an asynchronous strategy, some nodes have already trained past the time of the snapshot.
 	x.Strategy.Name, x.Fleet.Speed = "fedasync", SpeedSettings{Examples: 1, Spread: 1}
 	checkResumes(t, x)
 }
 
-// The client clears its state after the third training, so it counts 1, 2, 3, 1.
+// The client clears its state after its third training run, so it counts 1, 2, 3, 1.
 func TestResumeKeepsFlowerState(t *testing.T) {
 	tier.Flower.Require(t)
 	x := Experiment{Partition: partition.Settings{Nodes: 2}, Rounds: 4,
@@ -121,7 +122,8 @@ choir.serve(lambda context: Client(context.state), start=[numpy.zeros(1, "float3
 	}
 }
 
-// Snapshots of earlier versions have no states. They resume only if the trainer needs none.
+// Snapshots from older versions contain no trainer state. They can be resumed only if the trainer
+// is stateless.
 func TestSnapshotWithoutStates(t *testing.T) {
 	tier.Programs.Require(t)
 	old := func(x Experiment) (*Result, RunConfig) {
@@ -146,7 +148,7 @@ func TestSnapshotWithoutStates(t *testing.T) {
 // stopsAfterTraining interrupts a run between a node's training and its upload.
 type stopsAfterTraining struct {
 	fedavg.FedAvg
-	left *atomic.Int32 // trainings
+	left *atomic.Int32 // training runs left before the interruption
 	stop func()
 }
 
@@ -158,7 +160,7 @@ func (s stopsAfterTraining) Local(l *fedavg.Local) error {
 	return err
 }
 
-// A node that has saved its state, and whose update is lost, trains again from the state before.
+// If a node has saved its state but its update is lost, it trains again from its previous state.
 func TestSystemResumeKeepsPersonalTensors(t *testing.T) {
 	tier.Programs.Require(t)
 	x := counting(t, "count")
@@ -185,7 +187,7 @@ func TestSystemResumeKeepsPersonalTensors(t *testing.T) {
 	interrupt()
 	resumes()
 
-	cfg.Dir = t.TempDir() // as an earlier version leaves it
+	cfg.Dir = t.TempDir() // simulate a directory left by an older version
 	interrupt()
 	if err := os.Remove(filepath.Join(cfg.Dir, testbedDir, statesMarker)); err != nil {
 		t.Fatal(err)
@@ -194,7 +196,7 @@ func TestSystemResumeKeepsPersonalTensors(t *testing.T) {
 	if !errors.Is(err, errStatesLost) || !errors.Is(err, federation.ErrFederation) {
 		t.Errorf("a directory of an earlier version: %v", err)
 	}
-	if err := os.RemoveAll(cfg.Dir); err != nil { // the command's hint for ErrFederation
+	if err := os.RemoveAll(cfg.Dir); err != nil { // as the CLI's hint for ErrFederation advises
 		t.Fatal(err)
 	}
 	resumes()

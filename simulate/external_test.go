@@ -16,16 +16,16 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// withTrainer lets a script train in place of the experiment's architecture.
+// withTrainer replaces the experiment's architecture with an external trainer script.
 func withTrainer(t *testing.T, x Experiment, needs, script string) Experiment {
 	x.Architecture = model.Architecture{Name: model.ExternalName}
 	x.Trainer.Command, x.Architecture.Model = python.Trainer(t, t.TempDir(), needs, script)
 	return x
 }
 
-// logisticPair returns an experiment with choir's logistic regression, and the same with the
-// example in plain Python. Both begin with the same weights. A batch has all rows, so their order
-// does not matter.
+// logisticPair returns two equivalent experiments: one with choir's logistic regression, and one
+// with the example trainer in plain Python. Both start from the same weights. A batch contains all
+// rows, so their order does not matter.
 func logisticPair(t *testing.T) (own, external Experiment) {
 	own = Experiment{Name: t.Name(),
 		Data:      dataset.DataSettings{Name: "shop", Examples: 400, Users: 20},
@@ -51,7 +51,8 @@ func resultOf(t *testing.T, x Experiment, cfg RunConfig) *Result {
 	return r
 }
 
-// Strategies, rules, clipping and compression do to a trainer's model what they do to choir's own.
+// Strategies, robust rules, clipping and compression have the same effect on an external trainer's
+// model as on a built-in model.
 func TestTrainerLearnsAsChoirDoes(t *testing.T) {
 	tier.Programs.Require(t)
 	own, external := logisticPair(t)
@@ -79,8 +80,8 @@ func TestTrainerLearnsAsChoirDoes(t *testing.T) {
 	}
 }
 
-// One seed gives one model, by any number of processes, and through real coordinators and nodes.
-// That holds with personal tensors, too.
+// The same seed gives the same model with any number of trainer processes, and with real
+// coordinators and nodes. This also holds with personal tensors.
 func TestTrainerInBothFidelities(t *testing.T) {
 	tier.Programs.Require(t)
 	_, x := logisticPair(t)
@@ -107,7 +108,7 @@ func TestTrainerWithOwnData(t *testing.T) {
 	}
 }
 
-// Nodes of 1, 2 and 3 examples report 3, 6 and 9, so the mean is 42/6.
+// Nodes with 1, 2 and 3 examples report 3, 6 and 9, so the weighted mean is 42/6.
 func TestTrainerSettingsAndMetrics(t *testing.T) {
 	tier.Programs.Require(t)
 	x := withTrainer(t, Experiment{Partition: partition.Settings{Nodes: 3}, Rounds: 2,

@@ -33,7 +33,7 @@ func digests(t *testing.T, x Experiment, cfg RunConfig) (series []string, r *Res
 	return series, r
 }
 
-// Real coordinators and nodes make exactly the same models as the arithmetic alone, in every round.
+// Real coordinators and nodes produce exactly the same models as math fidelity, in every round.
 func TestFidelitiesAgree(t *testing.T) {
 	t.Parallel()
 	for _, c := range strategySettings {
@@ -46,7 +46,7 @@ func TestFidelitiesAgree(t *testing.T) {
 	}
 }
 
-// Both fidelities agree for every robust rule, including rules with memory, with a trusted update
+// Both fidelities agree for every robust rule, including rules with state, with a trusted update
 // and with buckets.
 func TestFidelitiesAgreeOnRules(t *testing.T) {
 	tier.Long.Require(t)
@@ -69,8 +69,8 @@ func TestFidelitiesAgreeOnRules(t *testing.T) {
 	}
 }
 
-// Both fidelities agree for every attack, each against another rule, in rounds in which not all
-// Byzantine nodes take part.
+// Both fidelities agree for every attack, each against a different rule, in rounds in which only
+// some Byzantine nodes participate.
 func TestFidelitiesAgreeOnAttacks(t *testing.T) {
 	tier.Long.Require(t)
 	for i, name := range attack.Attacks() {
@@ -102,7 +102,7 @@ func sameModels(t *testing.T, x Experiment, cfg RunConfig) {
 	}
 }
 
-// Both fidelities agree on who is available, drops out, is late or does fewer epochs.
+// Both fidelities agree on which nodes are available, drop out, are late or run fewer epochs.
 func TestFidelitiesAgreeOnFleets(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -156,7 +156,7 @@ func TestTargetEndsASystem(t *testing.T) {
 type roundsClosed struct {
 	slog.Handler
 	last uint64
-	over chan struct{} // closed with the last round
+	over chan struct{} // closed when the last round closes
 }
 
 func (h roundsClosed) Enabled(context.Context, slog.Level) bool { return true }
@@ -192,7 +192,7 @@ func TestTargetIsReachedAfterCoordinatorsFinish(t *testing.T) {
 	}
 }
 
-// Fidelity system refuses an experiment with skipped rounds before it starts anything.
+// System fidelity rejects an experiment with skipped rounds before it starts anything.
 func TestSystemRefusesRoundsThatWouldBeSkipped(t *testing.T) {
 	x := small()
 	x.Fleet = FleetSettings{Interval: 3600, Least: 5,
@@ -208,7 +208,7 @@ func TestSystemRefusesRoundsThatWouldBeSkipped(t *testing.T) {
 	}
 }
 
-// Strategies, their memories and robust rules work on noised updates as they are.
+// Strategies, their state and robust rules work unchanged on differentially private updates.
 func TestFidelitiesAgreeInPrivate(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

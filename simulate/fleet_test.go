@@ -14,7 +14,7 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// fleetOf is an experiment for tests of cohorts: 40 nodes with 20 examples each, a cohort of 10,
+// fleetOf returns an experiment for cohort tests: 40 nodes with 20 examples each, a cohort of 10,
 // and 5 epochs.
 func fleetOf(s FleetSettings) Experiment {
 	x := small()
@@ -41,8 +41,8 @@ var everything = FleetSettings{
 	Availability: AvailabilitySettings{Day: .3, Night: .9},
 }
 
-// Who takes part depends only on seed and round. It is the same if rounds are asked for in another
-// order, again, or by another trial.
+// Participation depends only on the seed and the round. It is the same if rounds are requested in a
+// different order, repeatedly, or by another trial.
 func TestParticipationDependsOnSeedAndRound(t *testing.T) {
 	a, b := newFleetTrial(t, everything, 3), newFleetTrial(t, everything, 3)
 	var want []participation
@@ -76,8 +76,8 @@ func TestParticipationDependsOnSeedAndRound(t *testing.T) {
 	}
 }
 
-// Of 10 drawn nodes exactly 3 straggle and exactly 2 drop out. A partial straggler does 1 to 4 of 5
-// epochs, each number equally often.
+// Of 10 sampled nodes, exactly 3 straggle and exactly 2 drop out. A partial straggler completes 1
+// to 4 of its 5 epochs, each number equally often.
 func TestSharesAreExact(t *testing.T) {
 	tr, epochs := newFleetTrial(t, FleetSettings{Dropout: .2, Stragglers: .3, Partial: true}, 5),
 		map[int]int{}
@@ -96,7 +96,7 @@ func TestSharesAreExact(t *testing.T) {
 				m.count(outcomeOnTime))
 		}
 	}
-	for e := 1; e <= 4; e++ { // 1200 draws of 4: 300 ± 5 × 15
+	for e := 1; e <= 4; e++ { // 1200 draws among 4 values give 300 each, with σ = 15; allow 5σ
 		if n := epochs[e]; n < 225 || n > 375 {
 			t.Errorf("%d stragglers did %d epochs, want about 300 of 1200", n, e)
 		}
@@ -104,15 +104,15 @@ func TestSharesAreExact(t *testing.T) {
 	if len(epochs) != 4 {
 		t.Errorf("epochs %v", epochs)
 	}
-	// Without partial, stragglers are late, and their epochs do not matter.
+	// Without Partial, stragglers miss the round, and their epochs do not matter.
 	tr = newFleetTrial(t, FleetSettings{Stragglers: .5}, 5)
 	if m := tr.participation(1); m.count(outcomeLate) != 5 || len(m.counted()) != 5 {
 		t.Errorf("%d late", m.count(outcomeLate))
 	}
 }
 
-// A quarter of 10 is 2.5: 2 nodes drop out in half of the rounds, and 3 in the other half. In 400
-// rounds that is 200 ± 5 × 10.
+// A quarter of 10 is 2.5, so 2 nodes drop out in half of the rounds and 3 in the other half. In 400
+// rounds, each case is expected 200 times, with σ = 10. The test allows 5σ.
 func TestSharesAreExactOnAverage(t *testing.T) {
 	tr, of := newFleetTrial(t, FleetSettings{Dropout: .25}, 5), map[int]int{}
 	for round := 1; round <= 400; round++ {
@@ -123,8 +123,8 @@ func TestSharesAreExactOnAverage(t *testing.T) {
 	}
 }
 
-// Every node straggles equally often. In 2000 rounds, 10 of 40 nodes are drawn and 3 of these
-// straggle, which is 150 times for each node, ± 5 × 11.6.
+// Every node straggles equally often. In each of 2000 rounds, 10 of 40 nodes are sampled and 3 of
+// these straggle. Each node is expected to straggle 150 times, with σ = 11.6. The test allows 5σ.
 func TestNodesStraggleEquallyOften(t *testing.T) {
 	tr, of := newFleetTrial(t, FleetSettings{Stragglers: .3}, 9), map[int]int{}
 	for round := 1; round <= 2000; round++ {
@@ -141,9 +141,10 @@ func TestNodesStraggleEquallyOften(t *testing.T) {
 	}
 }
 
-// All nodes are alike. 20 examples and 5 epochs at 10 examples a second take 10 s. The model has
-// 2·16+16+16·3+3 = 99 parameters: its 396 bytes at 99 a second take 4 s, and the update's 297 bytes
-// at 29.7 a second take 10 s. With one second of latency each way the round takes 26 s.
+// All nodes are identical. Training for 5 epochs on 20 examples at 10 examples per second takes 10
+// s. The model has 2·16+16+16·3+3 = 99 parameters. Downloading its 396 bytes at 99 B/s takes 4 s,
+// and uploading the update's 297 bytes at 29.7 B/s takes 10 s. With one second of latency each way,
+// the round takes 26 s.
 func TestRoundTimeByHand(t *testing.T) {
 	s := FleetSettings{Speed: SpeedSettings{Examples: 10},
 		Bandwidth: BandwidthSettings{Down: 99, Up: 29.7, Latency: 1}}
@@ -157,14 +158,14 @@ func TestRoundTimeByHand(t *testing.T) {
 		{func(*FleetSettings) {}, 26, 10, 0, ""},
 		{func(s *FleetSettings) { s.Interval = 30 }, 30, 10, 0, ""},
 		{func(s *FleetSettings) { s.Deadline = 26 }, 26, 10, 0, ""},
-		// 9 s are left, an epoch takes 2
+		// 9 s are left for training, and an epoch takes 2 s.
 		{func(s *FleetSettings) { s.Deadline, s.Partial = 25, true }, 24, 10, 4, ""},
-		// it waits for the missing ones
+		// The round waits for the missing nodes until the deadline.
 		{func(s *FleetSettings) { s.Deadline, s.Dropout = 28, .5 }, 28, 5, 0, ""},
 		{func(s *FleetSettings) { s.Dropout = .5 }, 26, 5, 0, ""},
-		// 15 of 20 arrive, and the first 10 count
+		// 15 of 20 updates arrive, and the first 10 count.
 		{func(s *FleetSettings) { s.Dropout, s.OverSelection = .25, 1 }, 26, 10, 0, ""},
-		// one node does both
+		// One node both drops out and straggles.
 		{func(s *FleetSettings) { s.Dropout, s.Stragglers, s.Least = .3, .3, 7 }, 26, 0, 0,
 			"5 of 10 updates arrived, at least 7 are needed"},
 		{func(s *FleetSettings) { s.Dropout = .99 }, 0, 0, 0,
@@ -217,15 +218,15 @@ func TestFirstArrivalsCount(t *testing.T) {
 					len(m.counted()), last, first, m.end-m.begin)
 			}
 		}
-		if byName > 100 { // of 200; the first third of the names should have about 67
+		if byName > 100 { // out of 200; the first third of the names should account for about 67
 			t.Errorf("spread %v: %d of 200 counted are among the first ten names of thirty", spread, byName)
 		}
 	}
 }
 
-// Speeds have a lognormal distribution around the typical speed times the class's factor. For 4000
-// nodes, the logarithms' deviation is within 5 % and the shares of classes within 20 % of the
-// settings.
+// Speeds are lognormally distributed around the typical speed times the device class's factor. For
+// 4000 nodes, the standard deviation of the logarithms is within 5% of its setting, and the
+// fraction of each class is within 20% of its setting.
 func TestDevices(t *testing.T) {
 	s := FleetSettings{Speed: SpeedSettings{Examples: 100, Spread: .4,
 		Classes: []DeviceClass{{.25, 1e-3}, {.1, 1e3}}},
@@ -257,8 +258,8 @@ func TestDevices(t *testing.T) {
 	}
 }
 
-// Nine of ten nodes are available in an hour of night, and one of five in an hour of day. Who is
-// available changes every hour, and not in between.
+// 90% of the nodes are available during a night hour, and 20% during a day hour. The set of
+// available nodes changes only on the hour.
 func TestAvailability(t *testing.T) {
 	a := AvailabilitySettings{Day: .2, Night: .9, Zones: 1}
 	share := func(clock float64) (n float64) {
@@ -299,8 +300,8 @@ func TestAvailability(t *testing.T) {
 	}
 }
 
-// If no node is available by day, these rounds are skipped with a reason, each until the next hour.
-// Rounds at night are not skipped, and only available nodes take part.
+// If no node is available during the day, daytime rounds are skipped with a reason, and each lasts
+// until the next hour. Rounds at night are not skipped, and only available nodes participate.
 func TestRoundsWaitForNight(t *testing.T) {
 	x := fleetOf(FleetSettings{Interval: 600, Availability: AvailabilitySettings{Night: .5, Zones: 1}})
 	x.Rounds = 50
@@ -312,7 +313,7 @@ func TestRoundsWaitForNight(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// 36 rounds of ten minutes from midnight to 6, then 14 hours of day.
+	// There are 36 rounds of ten minutes from midnight to 6:00, followed by 14 hours of daytime.
 	for i, p := range points {
 		want := float64(600 * (i + 1))
 		if i >= 36 {
@@ -335,7 +336,7 @@ func TestRoundsWaitForNight(t *testing.T) {
 }
 
 // With failures and delays, runs are still the same for any number of workers. Results count the
-// failures, and the bytes of all drawn nodes.
+// failures, and the bytes of all sampled nodes.
 func TestFleetRuns(t *testing.T) {
 	digests := map[string]bool{}
 	for workers := 1; workers <= 3; workers++ {
@@ -364,7 +365,8 @@ func TestFleetRuns(t *testing.T) {
 	}
 }
 
-// FedProx keeps partial work, and FedAvg without partial drops it. The same nodes straggle in both.
+// FedProx keeps stragglers' partial work, and FedAvg without Partial drops it. The same nodes
+// straggle in both runs.
 func TestStragglersChangeTheModelOnly(t *testing.T) {
 	models := map[string]string{}
 	for _, partial := range []bool{false, true} {
@@ -442,7 +444,7 @@ func TestFleetRefusals(t *testing.T) {
 	}
 }
 
-// atLeast is a rule that needs a minimum of updates.
+// atLeast is a rule that needs a minimum number of updates.
 type atLeast int
 
 func (a atLeast) Check(updates int) error {
@@ -455,7 +457,7 @@ func (atLeast) Needs() fedavg.RuleNeeds           { return fedavg.RuleNeeds{} }
 func (atLeast) Combine(*fedavg.Combination) error { return nil }
 
 // A round is skipped if too few updates arrive for the rule. A cohort that is too small for the
-// rule is refused.
+// rule is rejected.
 func TestRulesNeedTheirUpdates(t *testing.T) {
 	x := fleetOf(FleetSettings{Dropout: .25})
 	x.Rounds, x.Own.Rule, x.Architecture = 40, atLeast(8), model.Architecture{Name: "logistic"}

@@ -30,7 +30,8 @@ func manyNodes(t testing.TB, nodes, examples, features int) Experiment {
 	}
 }
 
-// inUse returns the bytes in use after two collections, because a sync.Pool survives the first.
+// inUse returns the heap bytes in use. It runs the garbage collector twice, because a sync.Pool
+// survives the first collection.
 func inUse() int64 {
 	runtime.GC()
 	runtime.GC()
@@ -39,8 +40,8 @@ func inUse() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// Ten thousand nodes need little more memory than their lists of examples, and rounds leave nothing
-// behind.
+// Ten thousand nodes need little more memory than their lists of examples, and rounds do not leak
+// memory.
 func TestMemoryIsFlat(t *testing.T) {
 	tier.Long.Require(t)
 	x := manyNodes(t, 10_000, 20_000, 20)
@@ -65,7 +66,7 @@ func TestMemoryIsFlat(t *testing.T) {
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	// An update has 2 kB, and 50 rounds have 4,500 of them.
+	// For scale: an update takes 2 kB, and 50 rounds produce 4,500 updates.
 	if grown := late - early; grown > 200_000 {
 		t.Errorf("50 rounds left %d bytes behind, want at most 200,000", grown)
 	}

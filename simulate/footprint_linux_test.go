@@ -12,7 +12,7 @@ import (
 	"choir.example/model"
 )
 
-// resident returns a line of /proc/self/status in MB.
+// resident returns a field of /proc/self/status, in MB.
 func resident(t *testing.T, name string) float64 {
 	t.Helper()
 	status, err := os.ReadFile("/proc/self/status")
@@ -30,8 +30,9 @@ func resident(t *testing.T, name string) float64 {
 	return kb / 1024
 }
 
-// Measures the memory of a run with 3,400 nodes in addition to its data, and how long the run takes
-// to start. The data are in memory before. The test must not run in parallel with others.
+// TestFootprint measures the memory that a run with 3,400 nodes needs in addition to its data, and
+// how long the run takes to start. The data is loaded beforehand. The test must not run in parallel
+// with other tests.
 func TestFootprint(t *testing.T) {
 	tier.Limits.Require(t)
 	x := benchExperiment(model.Architecture{Name: "mlp"}, []int{784}, 10, 20_000)
@@ -39,7 +40,7 @@ func TestFootprint(t *testing.T) {
 	debug.FreeOSMemory()
 	before := resident(t, "VmRSS")
 	if err := os.WriteFile("/proc/self/clear_refs", []byte("5"), 0); err != nil {
-		// the peak is reset here
+		// Writing to clear_refs resets the peak resident size, which this test requires.
 		tier.Unsupported(t, "%v", err)
 	}
 	start := time.Now()

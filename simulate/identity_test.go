@@ -8,8 +8,8 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// A run resumes only from a snapshot with its identity. These are the identities that the release
-// of protocol 3 gave to experiments after it had filled in their defaults.
+// A run resumes only from a snapshot with the same identity. These are the identities that the
+// protocol 3 release computed for experiments after filling in their defaults.
 func TestExperimentsKeepTheirIdentities(t *testing.T) {
 	trees := model.Architecture{Name: "trees"}
 	loader := &dataset.Loader{}

@@ -25,7 +25,7 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// folderWith returns a new folder with these files.
+// folderWith returns a new directory that contains the given files.
 func folderWith(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -72,7 +72,7 @@ func differingKeys(a, b map[string]string) string {
 		func(key string) bool { return a[key] == b[key] }), " ")
 }
 
-// An edit changes the digest of its own input and no other. Folder and seed change none.
+// Editing an input changes only that input's digest. The directory and the seed affect no digest.
 func TestInputsFollowContent(t *testing.T) {
 	files := rowFiles()
 	maps.Copy(files, map[string]string{
@@ -111,7 +111,8 @@ func TestInputsFollowContent(t *testing.T) {
 	}
 }
 
-// However the trainer is started, its script and its import count, and nothing else in its folder.
+// However the trainer is started, its script and the modules that it imports count as inputs. No
+// other file in its directory does.
 func TestInputsFollowIndirectCommands(t *testing.T) {
 	files := map[string]string{
 		"t.py": "import lib.h\n1", "lib/h.py": "1", "plot.py": "1", "train.log": "1",
@@ -224,8 +225,8 @@ func TestInputsCoverOwnData(t *testing.T) {
 	}
 }
 
-// A run resumes on the same files at another path, and not on changed ones. Fidelity system
-// resumes without a snapshot.
+// A run resumes if the same files have moved to another path, but not if they have changed. System
+// fidelity resumes without a snapshot.
 func TestResumeComparesInputs(t *testing.T) {
 	tier.Long.Require(t)
 	files := rowFiles()
@@ -265,7 +266,7 @@ func TestResumeComparesInputs(t *testing.T) {
 	}
 }
 
-// A snapshot without digests resumes, and its result claims none.
+// A snapshot without input digests can be resumed, and its result then lists no digests.
 func TestSnapshotWithoutInputsResumes(t *testing.T) {
 	x := onRowsIn(folderWith(t, rowFiles()))
 	var snapshot bytes.Buffer

@@ -6,6 +6,7 @@ import (
 	"choir.example/internal/testutil/leak"
 )
 
-// Federations mostly wait for elections and rounds, so a few tests run at the same time. Tests that
-// measure time or memory run before them, one at a time. After all tests no goroutine may be left.
+// TestMain runs a few tests at a time, because federations mostly wait for elections and rounds.
+// Tests that measure time or memory run first, one at a time. It fails if any goroutine is still
+// running after the tests.
 func TestMain(m *testing.M) { leak.Main(m, 4) }

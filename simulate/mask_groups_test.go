@@ -17,7 +17,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// vanishing is a masked experiment with a tiny model and nodes of unequal size.
+// vanishing returns a masked experiment with a tiny model, nodes of unequal size, and the given
+// drop-out rate.
 func vanishing(t *testing.T, nodes, rounds int, dropout float64) Experiment {
 	x := manyNodes(t, nodes, 20*nodes, 4)
 	x.Architecture = model.Architecture{Name: "mlp", Hidden: []int{4}}
@@ -27,7 +28,8 @@ func vanishing(t *testing.T, nodes, rounds int, dropout float64) Experiment {
 	return x
 }
 
-// Real nodes that mask, and leave at any step, make exactly the models of the arithmetic alone.
+// Real nodes that use secure aggregation, and drop out at any step, produce exactly the same models
+// as math fidelity.
 func TestFidelitiesAgreeOnMasks(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -51,7 +53,7 @@ func TestFidelitiesAgreeOnMasks(t *testing.T) {
 	}
 }
 
-// The same holds with each kind of training that masks allow.
+// Both fidelities agree for each kind of training that secure aggregation supports.
 func TestFidelitiesAgreeOnMaskedKinds(t *testing.T) {
 	tier.Programs.Require(t)
 	t.Parallel()
@@ -87,8 +89,8 @@ func TestFidelitiesAgreeOnMaskedKinds(t *testing.T) {
 	}
 }
 
-// A run that is stopped in a masked round resumes to the same models, though its nodes have lost
-// their secrets.
+// A run that is stopped during a masked round produces the same models when resumed, even though
+// its nodes have lost their secrets.
 func TestMaskedSystemResumes(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -105,7 +107,7 @@ func TestMaskedSystemResumes(t *testing.T) {
 	}
 }
 
-// stopAt stops a run when it logs a message.
+// stopAt stops a run when the run logs a given message.
 type stopAt struct {
 	slog.Handler
 	message string
@@ -122,7 +124,8 @@ func (s stopAt) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// One of two groups loses too many members. The model has the other's updates, in both fidelities.
+// One of two groups loses too many members. In both fidelities, the model includes only the other
+// group's updates.
 func TestFidelitiesAgreeOnLostGroups(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -133,8 +136,8 @@ func TestFidelitiesAgreeOnLostGroups(t *testing.T) {
 	}
 }
 
-// Of 500 nodes a tenth leaves each round, at random steps. 99 of 100 rounds count every group.
-// The run fails if its coordinators count other groups than the results say.
+// A tenth of 500 nodes drop out of each round, at random steps. 99 of 100 rounds count every group.
+// The run fails if the groups that its coordinators count differ from those in the results.
 func TestMaskedFleetOf500(t *testing.T) {
 	tier.Scale.Require(t)
 	x := vanishing(t, 500, tier.Size(5), .1)

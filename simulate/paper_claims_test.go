@@ -10,8 +10,7 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// claimed is an experiment on generated points, on which the claims of papers are tested on a small
-// scale.
+// claimed returns a small experiment on synthetic points, for testing the claims of papers.
 func claimed() Experiment {
 	return Experiment{
 		Name: "claim", Data: dataset.DataSettings{Name: "blobs"},
@@ -21,8 +20,8 @@ func claimed() Experiment {
 	}
 }
 
-// accuracies returns the accuracies for seeds 0 to 2 after a change of the experiment, and the
-// bytes that nodes sent with seed 0.
+// accuracies applies a change to the experiment, and returns the accuracies for seeds 0 to 2 and
+// the bytes that nodes sent with seed 0.
 func accuracies(
 	t *testing.T, x Experiment, change func(x *Experiment),
 ) (found [3]float64, sent int64) {
@@ -41,7 +40,8 @@ func accuracies(
 	return found, sent
 }
 
-// better fails the test unless each accuracy is above the other one for its seed by a margin.
+// better fails the test unless, for each seed, the accuracy in found exceeds the accuracy in other
+// by the given margin.
 func better(t *testing.T, what string, found, other [3]float64, by float64) {
 	t.Helper()
 	for seed := range found {
@@ -53,7 +53,7 @@ func better(t *testing.T, what string, found, other [3]float64, by float64) {
 	}
 }
 
-// Reddi 2021, Table 1: adaptive servers, and servers with momentum, are ahead of FedAvg if labels
+// Reddi 2021, Table 1: adaptive server optimisers and server momentum outperform FedAvg if labels
 // are skewed.
 func TestAdaptiveServersAreAhead(t *testing.T) {
 	tier.Long.Require(t)
@@ -74,8 +74,8 @@ func TestAdaptiveServersAreAhead(t *testing.T) {
 	}
 }
 
-// Li 2022, Table 3: with two labels for each node, all strategies are close, except SCAFFOLD, which
-// is ahead on a smooth task.
+// Li 2022, Table 3: with two labels per node, all strategies perform similarly, except SCAFFOLD,
+// which is better on a smooth task.
 func TestStrategiesWithFewLabels(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -96,9 +96,9 @@ func TestStrategiesWithFewLabels(t *testing.T) {
 	better(t, "scaffold", under(fedavg.StrategySettings{Name: "scaffold"}), plain, .02)
 }
 
-// Updates with one byte per coordinate train as well as those with three. If grid steps are larger
-// than most deltas, only stochastic rounding still works, not rounding to the nearest (Alistarh et
-// al. 2017, QSGD, §3).
+// Updates with one byte per coordinate train as well as updates with three bytes. If the
+// quantisation step is larger than most deltas, stochastic rounding still works but rounding to
+// nearest does not (Alistarh et al. 2017, QSGD, §3).
 func TestOneByteUpdatesLearn(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

@@ -12,8 +12,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// Picture shows who has which examples without a run: here one node for each device, with all
-// examples of the data set.
+// Picture shows how examples are distributed over nodes, without running the experiment. In this
+// test there is one node per device, and all examples of the data set are used.
 func TestPictureOfAnExperiment(t *testing.T) {
 	tier.Long.Require(t)
 	x := Experiment{

@@ -11,8 +11,7 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// For 0, .5, 1 and .5 the mean is .5, and the mean squared distance from it is (.25 + 0 + .25 +
-// 0)/4 = .125.
+// For 0, 0.5, 1 and 0.5, the mean is 0.5 and the variance is (0.25 + 0 + 0.25 + 0)/4 = 0.125.
 func TestSpreadByHand(t *testing.T) {
 	if s := spreadOf([]float64{0, .5, 1, .5}); s.Mean != .5 ||
 		math.Abs(s.Deviation-math.Sqrt(.125)) > 1e-15 || s.Worst != 0 {
@@ -20,7 +19,7 @@ func TestSpreadByHand(t *testing.T) {
 	}
 }
 
-// Nobody trains on examples that are set aside, and all other examples stay with their nodes.
+// No node trains on held-out examples, and all other examples stay with their nodes.
 func TestSetAside(t *testing.T) {
 	x := skewed()
 	x.Strategy.Name, x.Data.Public, x.Evaluation.Personal.Holdout = "feddf", .25, .2
@@ -63,7 +62,7 @@ func TestSetAside(t *testing.T) {
 	}
 }
 
-// Nodes with few classes do better with fine-tuned models than with the global one.
+// Nodes with few classes do better with fine-tuned models than with the federated model.
 func TestFineTuningHelpsSkewedNodes(t *testing.T) {
 	x := skewed()
 	x.Rounds, x.Evaluation.Personal = 5, PersonalSettings{Holdout: .3, Epochs: 5}

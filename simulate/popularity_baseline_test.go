@@ -10,7 +10,8 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// The offers are 12 and 1 to 9. Item 10 moves up for the owner of 1, whose second 1 does not count.
+// The ten most popular items are 12 and 1 to 9. For a customer who already has item 1, item 10
+// moves into the top ten. The row in which that customer buys item 1 again is not counted.
 func TestPopularHitRate(t *testing.T) {
 	train := []float32{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 12}
 	has := [][]int32{nil, nil, {1}, {1}, {1}}
@@ -19,9 +20,10 @@ func TestPopularHitRate(t *testing.T) {
 	}
 }
 
-// Half of all purchases are one of the 20 items after the last one, of 300. A recommender that has
-// learnt this is seldom right with its first offer, and still no guess. It is one where its ten
-// offers do not beat the popular items.
+// There are 300 items, and half of all purchases are among the 20 items that follow the previous
+// purchase. A recommender that has learnt this pattern rarely gets its top recommendation right,
+// but must not be reported as performing at chance level. It is reported that way only if its top
+// ten do not beat the most popular items.
 func TestChanceOfARecommender(t *testing.T) {
 	const items, bestseller = 300, 1
 	rng := rand.New(rand.NewPCG(1, 0))
@@ -44,7 +46,8 @@ func TestChanceOfARecommender(t *testing.T) {
 			}
 			h.Train, h.Validation = append(h.Train, bought), append(h.Validation, last)
 		}
-		h.Validation[0] = 1 + (h.Train[0][59]+items/2)%items // so that the popular items miss one
+		// so that the popularity baseline misses one purchase
+		h.Validation[0] = 1 + (h.Train[0][59]+items/2)%items
 		x := smallShop(t, model.RecommendCounts)
 		x.Own.Data = &dataset.Dataset{Train: h.Windows(3), Tables: []int{items + 1},
 			Schema: (&samples.Purchases{Items: make([]string, items)}).Schema(3)}

@@ -11,14 +11,15 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// rotating is a masked experiment with the codec, whose model is just large enough to be rotated.
+// rotating returns a masked experiment with the codec, whose model is just large enough for updates
+// to be rotated.
 func rotating(t *testing.T, nodes, rounds int, dropout float64) Experiment {
 	x := vanishing(t, nodes, rounds, dropout)
 	x.Architecture.Hidden, x.Compression.Codec = []int{64, 64}, fedavg.CodecAdaptive
 	return x
 }
 
-// One node has most of the rows. When it joins a cohort of small ones, the sum wraps.
+// One node has most of the rows. When it joins a cohort of small nodes, the sum wraps around.
 func TestFidelitiesAgreeOnAWrap(t *testing.T) {
 	tier.Long.Require(t)
 	x := rotating(t, 6, 5, 0)

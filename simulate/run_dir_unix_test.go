@@ -28,10 +28,10 @@ import (
 	"choir.example/simulate/internal/fixture"
 )
 
-// moment is when a run of fidelity system is interrupted: after a number of nodes have enrolled, or
-// once a number of nodes have started to train and an update of their round counts. That number
-// does not include the first two nodes, because one of them may be a Byzantine node who waits. By
-// then the run has taken in the round before.
+// moment specifies when a run in system fidelity is interrupted: either after Enrolled nodes have
+// enrolled, or once Trained nodes have started training and an update of their round has been
+// counted. Trained excludes the first two nodes, because one of them may be a Byzantine node that
+// is waiting. By that time, the run has processed the previous round.
 type moment struct{ Enrolled, Trained, Round int }
 
 // cut interrupts a run.
@@ -41,13 +41,15 @@ type cut struct {
 
 	mu      sync.Mutex // guards the fields below, and moment
 	begun   int
-	counted chan struct{} // closed when an update of Round counts
+	counted chan struct{} // closed when an update of Round has been counted
 
-	taken chan struct{}   // closed when the round before Round was taken in and its snapshot saved
-	over  <-chan struct{} // closed when it is too late
+	// closed when the round before Round has been processed and its snapshot saved
+	taken chan struct{}
+	over  <-chan struct{} // closed when it is too late to interrupt the run
 }
 
-// interrupting is a strategy and a log handler that notice the moment.
+// interrupting is both a strategy and a log handler. It detects the moment at which to interrupt
+// the run.
 type interrupting struct {
 	fedavg.Strategy
 	slog.Handler
@@ -97,8 +99,9 @@ func (c interrupting) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// run runs an experiment until it is interrupted or ends. It resumes from the snapshot beside dir
-// if there is one, and saves one after each round there unless bare is set.
+// run runs an experiment until it is interrupted or ends. It resumes from the snapshot next to the
+// run's directory, if there is one. Unless bare is true, it saves a snapshot there after each
+// round.
 func (c *cut) run(ctx context.Context, x Experiment, cfg RunConfig, bare bool) (*Result, error) {
 	c.counted, c.taken, c.over = make(chan struct{}), make(chan struct{}), ctx.Done()
 	before := c.Round - 1
@@ -158,7 +161,7 @@ var brokenRuns = map[string]struct {
 	"three coordinators": {change: func(*Experiment) {}, coordinators: 3},
 }
 
-// brokenRun returns one of them, with all nodes in each round.
+// brokenRun returns the named entry of brokenRuns, with all nodes participating in each round.
 func brokenRun(name string) (Experiment, RunConfig) {
 	x := small()
 	x.Rounds, x.Cohort, x.Partition.Nodes = 3, CohortSettings{}, 6
@@ -167,8 +170,8 @@ func brokenRun(name string) (Experiment, RunConfig) {
 		Workers: 1}
 }
 
-// A run of fidelity system that is killed or stopped during rounds, when some updates count
-// already, resumes to the same models and results as a run without interruptions.
+// A run in system fidelity is killed or stopped during rounds in which some updates have already
+// been counted. After resuming, it gives the same models and results as an uninterrupted run.
 func TestSystemResumes(t *testing.T) {
 	tier.Long.Require(t)
 	if when := os.Getenv(killedRun); when != "" {
@@ -188,7 +191,7 @@ func TestSystemResumes(t *testing.T) {
 				}
 			}
 			kill(t, name, cfg.Dir, moment{Trained: 9, Round: 2})
-			if c.coordinators == 0 { // elections take long
+			if c.coordinators == 0 { // elections are slow
 				ctx, stop := context.WithCancel(fixture.Context(t))
 				stopped := &cut{moment: moment{Trained: 8, Round: 3}, strike: stop}
 				if r, err := stopped.run(ctx, x, cfg, c.bare); !errors.Is(err, context.Canceled) || r == nil ||
@@ -219,7 +222,7 @@ func TestSystemResumes(t *testing.T) {
 	}
 }
 
-// sameResult compares a result with that of a run without interruptions, except for the time.
+// sameResult compares a result with that of an uninterrupted run, ignoring timings.
 func sameResult(t *testing.T, x Experiment, cfg RunConfig, got *Result) {
 	t.Helper()
 	cfg.Dir, cfg.Start = "", nil
@@ -235,13 +238,13 @@ func sameResult(t *testing.T, x Experiment, cfg RunConfig, got *Result) {
 
 const killedRun = "CHOIR_TEST_KILLED_RUN"
 
-// killed tells runUntilKilled which run to do, and when to kill it.
+// killed specifies which run runUntilKilled executes, and when it is killed.
 type killed struct {
 	At        moment
 	Name, Dir string
 }
 
-// kill runs an experiment in a process of its own, which kills itself.
+// kill runs an experiment in a child process, which kills itself at the given moment.
 func kill(t *testing.T, name, dir string, at moment) {
 	t.Helper()
 	when, err := json.Marshal(killed{at, name, dir})
@@ -295,8 +298,8 @@ func stoppedRun(t *testing.T) (x Experiment, cfg RunConfig, snapshot *Snapshot) 
 	return x, cfg, snapshot
 }
 
-// refuses fails the test unless the run is refused with an error that contains words. cure says
-// whether the run would start again without its directory.
+// refuses fails the test unless Run returns an error that contains words. cure is true if the error
+// must be ErrFederation, which means that deleting the run's directory would let it start again.
 func refuses(t *testing.T, words string, cure bool, x Experiment, cfg RunConfig) {
 	t.Helper()
 	_, err := Run(fixture.Context(t), x, cfg)
@@ -306,8 +309,8 @@ func refuses(t *testing.T, words string, cure bool, x Experiment, cfg RunConfig)
 	}
 }
 
-// Fidelity system refuses coordinators and nodes of another run, and does not touch a directory
-// with other content.
+// System fidelity rejects the coordinator and node files of a different run, and does not modify a
+// directory with unrelated content.
 func TestSystemRefusesAnotherRun(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -400,7 +403,7 @@ func TestSystemRefusesDamagedFiles(t *testing.T) {
 	refuses(t, "raft.db: no such file", true, x, cfg)
 }
 
-// damage truncates files to half their length until mend is called.
+// damage truncates files to half their length. The returned function restores them.
 func damage(t *testing.T, paths ...string) (mend func()) {
 	t.Helper()
 	var all [][]byte
@@ -447,8 +450,8 @@ func inventedUpdate(tr *trial, place int) *fedavg.Update {
 	return u
 }
 
-// If Byzantine nodes were interrupted before they sent their updates, they forge the same ones
-// again. The other updates are known, though their nodes are not asked again.
+// If Byzantine nodes were interrupted before sending their updates, they forge the same updates
+// after resuming. They still see the other nodes' updates, although those nodes do not train again.
 func TestResumedByzantineNodesForgeSameUpdates(t *testing.T) {
 	x, cfg := brokenRun("a rule, and a liar who waits")
 	x.Fleet.Liars = attack.Settings{Attack: "sign-flip", Nodes: 2, Scale: 5}
@@ -489,7 +492,7 @@ func TestResumedByzantineNodesForgeSameUpdates(t *testing.T) {
 		t.Errorf("%v, want %v", again, summary)
 	}
 	if missing := openTestbed(t, trial, dir).missing(3, trial.names[:1]); len(missing) != 1 {
-		// this starts the round
+		// Calling missing also starts round 3.
 		t.Errorf("%v is missing in round 3", missing)
 	}
 	if left, err := filepath.Glob(filepath.Join(dir, "computed", "*")); err != nil || len(left) != 0 {
@@ -497,7 +500,8 @@ func TestResumedByzantineNodesForgeSameUpdates(t *testing.T) {
 	}
 }
 
-// No update of a closed round is missing: nobody needs its files any more.
+// Updates of a closed round are never reported as missing, because their files are no longer
+// needed.
 func TestClosedRoundMissesNoUpdates(t *testing.T) {
 	x, cfg := brokenRun("a rule, and a liar who waits")
 	trial, err := newTrial(x, cfg)

@@ -15,8 +15,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// rings is a small problem that a perceptron can learn and a linear model cannot: three classes by
-// distance from the centre.
+// rings returns a small data set that a perceptron can learn and a linear model cannot: three
+// classes, determined by the distance from the centre.
 func rings(n int, seed uint64) datasets.Set {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	s := datasets.Set{Input: []int{2}, Targets: 1, Classes: 3}
@@ -76,7 +76,7 @@ func TestSameSeedSameModel(t *testing.T) {
 	}
 }
 
-// The test set is measured in chunks on several cores. The result is the same as for the whole set
+// The test set is evaluated in chunks on several cores. The result is the same as for the whole set
 // at once.
 func TestChunksMeasureTheWholeTestSet(t *testing.T) {
 	for _, classes := range []int{1, 3} {
@@ -127,7 +127,7 @@ func TestTargetEndsARun(t *testing.T) {
 	}
 }
 
-// Every third round is measured, and the last one.
+// The model is evaluated in every third round and in the last round.
 func TestEvaluationEvery(t *testing.T) {
 	x := small()
 	x.Evaluation.Every = 3
@@ -180,7 +180,7 @@ func TestExperimentsAreRefused(t *testing.T) {
 	}
 }
 
-// Levels have two digits, or more if needed to tell them apart.
+// Target accuracies are formatted with two decimals, or more if needed to distinguish them.
 func TestLevelKeys(t *testing.T) {
 	for a, want := range map[float64]string{.8: "0.80", .97: "0.97", 1: "1.00", .875: "0.875",
 		.8001: "0.8001", .29: "0.29"} {

@@ -7,8 +7,8 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// The nodes, and the epochs of those who straggle, are what NumPy 1.24.2 says to the lines of
-// FedProx's program:
+// The sampled nodes, and the epochs of the stragglers, must match what NumPy 1.24.2 returns for
+// these lines from FedProx's reference implementation:
 //
 //	chosen = RandomState(r).choice(nodes, cohort, replace=False)
 //	rs = RandomState(r); active = rs.choice(chosen, round(cohort*(1-share)), replace=False)
@@ -44,7 +44,7 @@ func TestNumPyDraws(t *testing.T) {
 			stragglers = append(stragglers, straggler{federation.NodeName(s.node), s.epochs})
 		}
 		var s numpySelector
-		cohort := s.cohort(c.r+1, 5, there, len(want)) // rounds start with 1
+		cohort := s.cohort(c.r+1, 5, there, len(want)) // choir numbers rounds from 1
 		if !slices.Equal(cohort, want) {
 			t.Errorf("round %d: %v, want %v", c.r, cohort, want)
 		}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// points are two rounds. The first was not measured.
+// points returns the results of two rounds. The first round was not evaluated.
 func points() []Point {
 	return []Point{
 		{Round: 1, Accuracy: math.NaN(), Loss: math.NaN(), Digest: "aa", Counted: 3, Sent: 10,

@@ -11,7 +11,7 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// Each of three shops adds its own amount to the label, and the model cannot see the shop.
+// Each of three shops adds its own offset to the label, and the shop is not an input of the model.
 func TestServedMetricsAreThoseOfPersonalModels(t *testing.T) {
 	t.Parallel()
 	columns := append(numberColumns(1, 9),

@@ -41,7 +41,8 @@ func TestShadowResumes(t *testing.T) {
 	snapshotGoesOn(t, shadowed())
 }
 
-// By hand, for a model of 400 bytes: round 3 made no model, and round 5 no difference.
+// The expected sizes were calculated by hand for a model of 400 bytes. Round 3 produced no model,
+// and round 5 produced a model but no difference.
 func TestDownloadOfANodeThatMissedRounds(t *testing.T) {
 	network, err := model.MLP(1, 33).Compile()
 	if err != nil {
@@ -60,7 +61,7 @@ func TestDownloadOfANodeThatMissedRounds(t *testing.T) {
 	}
 }
 
-// Both fidelities train a model with a personal tensor from the same shadows.
+// Both fidelities train a model with a personal tensor from the same shadow models.
 func TestTrainerWithAShadow(t *testing.T) {
 	tier.Programs.Require(t)
 	_, x := logisticPair(t)

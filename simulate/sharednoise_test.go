@@ -27,20 +27,22 @@ func TestFidelitiesAgreeOnNoiseUnderMasks(t *testing.T) {
 	}
 }
 
-// Private runs name only epsilon and the masks. The shoppers' model is that of choir demo.
+// The private runs set only epsilon and secure aggregation, and use defaults for the rest. The
+// shoppers model is the one that choir demo uses.
 func TestGainOfSharedNoise(t *testing.T) {
 	tier.Quality.Require(t)
 	for _, table := range []struct {
 		name, figure string
 		hideAmong    int
 		plain        Experiment
-		maxN         map[float64]float64 // loss, by epsilon
+		maxN         map[float64]float64 // maximum drop in the metric, by epsilon
 	}{
 		{"shoppers", "auc", 5, Experiment{
 			Partition:    partition.Settings{Kind: "column", Column: "region"},
 			Architecture: model.Architecture{Name: "mlp", Hidden: []int{32}},
 			Local:        fedavg.LocalSettings{Epochs: 2}}, map[float64]float64{1: .026, 3: .014}},
-		// With a node for each state, the smallest one's noised count is too low under some seeds.
+		// The partition is IID because, with one node per state, the smallest node's noised count
+		// is too low for some seeds.
 		{"loans", "auc", 25, Experiment{Partition: partition.Settings{Kind: "iid", Nodes: 50}}, nil},
 		{"trips", "r2", 17, Experiment{Partition: partition.Settings{Kind: "natural"}}, nil},
 	} {
@@ -67,7 +69,7 @@ func TestGainOfSharedNoise(t *testing.T) {
 	}
 }
 
-// overSeeds returns a metric for each seed. The defaults were chosen on seeds from 100 on.
+// overSeeds returns a metric for each seed. The defaults were tuned on seeds of 100 and above.
 func overSeeds(t *testing.T, x Experiment, loader *dataset.Loader, figure string) (all []float64) {
 	first := testseed.Of(t)
 	for seed := range uint64(tier.Size(20)) {
@@ -80,7 +82,7 @@ func overSeeds(t *testing.T, x Experiment, loader *dataset.Loader, figure string
 	return all
 }
 
-// meanLoss returns the mean of the differences, and its standard error.
+// meanLoss returns the mean of without[i] - with[i], and its standard error.
 func meanLoss(without, with []float64) (mean, standardError float64) {
 	n, squares := float64(len(with)), 0.
 	for i := range with {

@@ -14,8 +14,8 @@ import (
 	"choir.example/simulate/attack"
 )
 
-// remembering is federated averaging that keeps vectors on nodes and server, and whose models
-// depend on them.
+// remembering is federated averaging that keeps state vectors on the nodes and the server. Its
+// models depend on that state.
 type remembering struct{ fedavg.FedAvg }
 
 func (remembering) Needs() fedavg.Needs { return fedavg.Needs{Memory: 1, State: 2} }
@@ -40,8 +40,7 @@ func (r remembering) Server(round *fedavg.Round) error {
 	return nil
 }
 
-// A run that is resumed from any of its snapshots makes the same models as one without
-// interruptions.
+// A run that is resumed from any of its snapshots produces the same models as an uninterrupted run.
 func TestSnapshotResumes(t *testing.T) {
 	tier.Long.Require(t)
 	for name, change := range map[string]func(x *Experiment){
@@ -119,7 +118,7 @@ func snapshotGoesOn(t *testing.T, x Experiment) {
 	}
 }
 
-// A snapshot with missing or wrong bytes is refused, and never crashes the reader.
+// A truncated or corrupted snapshot is rejected, and never crashes the reader.
 func TestDamagedSnapshotIsRefused(t *testing.T) {
 	s := &Snapshot{
 		Round: 1, global: []float32{1, 2}, state: [][]float32{{3, 4}},
@@ -149,7 +148,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 	}
 }
 
-// ReadSnapshot returns for any input.
+// ReadSnapshot must neither panic nor hang on any input.
 func FuzzReadSnapshot(f *testing.F) {
 	var b bytes.Buffer
 	s := &Snapshot{Round: 1, global: []float32{1, 2}, state: [][]float32{{3, 4}},

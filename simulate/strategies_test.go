@@ -12,8 +12,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// skewed is a fleet of ten nodes that mostly have one or two of three classes. Four of them take
-// part in a round.
+// skewed returns an experiment with ten nodes, most of which have only one or two of the three
+// classes. Four nodes participate in each round.
 func skewed() Experiment {
 	x := small()
 	x.Partition = partition.Settings{Kind: "shards", Nodes: 10, Shards: 2}
@@ -45,8 +45,8 @@ func (c strategyCase) experiment() Experiment {
 	return x
 }
 
-// strategySettings has every strategy. A model that always predicts the commonest class has an
-// accuracy of .45.
+// strategySettings has a case for every strategy. A model that always predicts the most common
+// class has an accuracy of 0.45.
 var strategySettings = []strategyCase{
 	{fedavg.StrategySettings{Name: "fedavg"}, fedavg.LocalSettings{}, .8},
 	{fedavg.StrategySettings{Name: "fedavg", Uniform: true}, fedavg.LocalSettings{}, .8},
@@ -64,7 +64,7 @@ var strategySettings = []strategyCase{
 	{fedavg.StrategySettings{Name: "fedyogi", ServerRate: .03}, fedavg.LocalSettings{}, .8},
 	{fedavg.StrategySettings{Name: "feddyn", Alpha: .1}, fedavg.LocalSettings{}, .9},
 	{fedavg.StrategySettings{Name: "q-fedavg", Q: .1}, fedavg.LocalSettings{}, .75},
-	// the shared model is useless without the last layer
+	// The federated model is useless without the personal last layer, so no accuracy is required.
 	{fedavg.StrategySettings{Name: "fedper", PersonalLast: 1}, fedavg.LocalSettings{}, 0},
 	{fedavg.StrategySettings{Name: "feddf"}, fedavg.LocalSettings{}, .75},
 }
@@ -103,10 +103,10 @@ func TestEveryStrategyLearns(t *testing.T) {
 	}
 }
 
-// asynchronous strategies have their own tests
+// asynchronous lists the asynchronous strategies, which have their own tests.
 var asynchronous = map[string]bool{"fedasync": true, "fedbuff": true}
 
-// Nodes with two of three classes do better with personal layers than with the global model.
+// Nodes with two of three classes do better with personal layers than with the federated model.
 func TestPersonalLayersHelpSkewedNodes(t *testing.T) {
 	x := skewed()
 	x.Evaluation.Personal.Holdout = .2
@@ -125,7 +125,7 @@ func TestPersonalLayersHelpSkewedNodes(t *testing.T) {
 	}
 }
 
-// Results count coordinates that a small compression range clips.
+// Results count the coordinates that are clipped because the quantisation range is too small.
 func TestSaturationsAreCounted(t *testing.T) {
 	x := small()
 	x.Compression.Range = .01

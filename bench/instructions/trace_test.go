@@ -18,7 +18,8 @@ func executed(thread, function string) string {
 	return "Trace " + thread + ": 0x7f00 [00/0000000000001000/01/00] " + function + "\n"
 }
 
-// Only the marked thread counts, between the marks and outside of the scheduler.
+// Instructions are counted only on the marked thread, between the start and end marks, and outside
+// the Go scheduler.
 func TestCount(t *testing.T) {
 	work, begin, end := executed("0", "main.work"), executed("0", "main.beginCount"),
 		executed("0", "main.endCount")

@@ -9,7 +9,7 @@ import (
 )
 
 func TestQuantise(t *testing.T) {
-	// With range 2^23 a step is 1, so the integers are easy to read.
+	// With a range of 2^23 the step size is 1, so the integers are easy to read.
 	x := []float32{0, 0.5, 1.5, -0.5, -2.5, MaxQ, -MaxQ, 2 * MaxQ, -3e38, 3}
 	want := []int32{0, 0, 2, 0, -2, MaxQ, -MaxQ, MaxQ, -MaxQ, 3}
 	q := make([]int32, len(x))
@@ -108,7 +108,7 @@ func TestClipSquared(t *testing.T) {
 		{Grid{Range: MaxQ}, 5, 25},
 		{Grid{Range: MaxQ}, 5.9, 25},
 		{Grid{Range: 1}, 1, MaxQ * MaxQ},
-		{Grid{Range: MaxQ}, 0.1, 1}, // a norm below one step still gives the least bound, not 0
+		{Grid{Range: MaxQ}, 0.1, 1}, // a norm below one step gives the minimum bound of 1, not 0
 		{Grid{Range: 1e-6}, 1e9, 1 << 62},
 	} {
 		if got := c.grid.ClipSquared(c.clip); got != c.want {
@@ -117,7 +117,7 @@ func TestClipSquared(t *testing.T) {
 	}
 }
 
-// edges are the values at which the packed width changes.
+// edges returns the values at which the packed width changes.
 func edges() []int64 {
 	all := []int64{0, -1, 1, math.MinInt64, math.MaxInt64}
 	for bits := 7; bits < 63; bits += 8 {
@@ -198,7 +198,7 @@ func TestUnpackIntsRefuses(t *testing.T) {
 	}
 }
 
-// FuzzUnpack checks that whatever can be unpacked packs to the same bytes again.
+// FuzzUnpack checks that any input that can be unpacked is packed back to the same bytes.
 func FuzzUnpack(f *testing.F) {
 	for _, v := range edges() {
 		f.Add(PackInts(nil, []int64{v, 1}))
@@ -279,8 +279,8 @@ func TestFewBits(t *testing.T) {
 	}
 }
 
-// On average, random rounding gives the original value x. The test allows five standard errors,
-// where each error is at most half a step.
+// Stochastic rounding preserves x on average. The test allows five standard errors; the standard
+// deviation of a single rounding is at most half a step.
 func TestRandomRoundingIsUnbiased(t *testing.T) {
 	const n, seed = 20_000, 4
 	g := Grid{Range: 6, Bits: 3}

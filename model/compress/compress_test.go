@@ -18,8 +18,8 @@ import (
 	"choir.example/model"
 )
 
-// random returns a float model for the schema. Its parameters are normally distributed with the
-// given deviation.
+// random returns a float32 model for the schema. Its parameters are normally distributed with the
+// given standard deviation.
 func random(t *testing.T, st *schemas.Statistics, hidden []int, deviation float64) *model.Model {
 	t.Helper()
 	network, err := model.MLP(st.Schema().Features(), hidden...).Compile()
@@ -35,7 +35,7 @@ func random(t *testing.T, st *schemas.Statistics, hidden []int, deviation float6
 	return m
 }
 
-// statistics returns the statistics of a schema from sums only: the test has no rows.
+// statistics builds a schema's statistics directly from sums, because the test has no rows.
 func statistics(t *testing.T, schema string, sums ...int64) *schemas.Statistics {
 	t.Helper()
 	s, err := schemas.ParseSchema([]byte(schema))
@@ -51,16 +51,17 @@ func statistics(t *testing.T, schema string, sums ...int64) *schemas.Statistics 
 
 const visits = `{"name":"visits","columns":[{"name":"age","kind":"numeric","min":0,"max":100},{"name":"day","kind":"category","categories":["Mon","Tue"]},{"name":"member","kind":"boolean"},{"name":"bought","kind":"boolean"}],"label":"bought","unit":"visit"}`
 
-// defaults returns the statistics of 100 visits: ages around 50 with deviation 20, six out of ten
-// on a Monday, thirty by members, twenty with a purchase.
+// defaults returns the statistics of 100 visits. Ages have a mean of 50 and a standard deviation of
+// 20. 60 visits are on a Monday, 30 are by members, and 20 end in a purchase.
 func defaults(t *testing.T) *schemas.Statistics {
 	t.Helper()
 	const g = schemas.StatGrid
 	return statistics(t, visits, 100, 0, 50*g, 29*g, 60, 40, 100, 30, 100, 20)
 }
 
-// TestInt8Error checks that each weight is off by at most half a step of its channel, that the
-// largest weight of a channel is at the end of the scale, and that biases do not change.
+// TestInt8Error checks that each weight is off by at most half of its channel's quantisation step,
+// that the largest weight of a channel maps to the end of the int8 range, and that biases do not
+// change.
 func TestInt8Error(t *testing.T) {
 	m := random(t, defaults(t), []int{40, 7}, 1)
 	for i := range 4 { // weights of 4 inputs × 40 outputs come first
@@ -131,7 +132,7 @@ func quick() DistilConfig {
 	return DistilConfig{Hidden: 8, Rows: 2000, Epochs: 5, Batch: 32, Rate: .1, Temperature: 2, Seed: 3}
 }
 
-// distilled distils a student, which must succeed.
+// distilled distils a student, and fails the test on error.
 func distilled(t *testing.T, teacher *model.Model, cfg DistilConfig) *model.Model {
 	t.Helper()
 	student, err := Distil(t.Context(), teacher, cfg)
@@ -150,9 +151,9 @@ func encode(t *testing.T, m *model.Model) []byte {
 	return b
 }
 
-// TestDistilWithoutRows distils on a machine that has no data, only the teacher's file with schema
-// and sums. The student has the requested width and agrees with the teacher. The same file and seed
-// give the same bits.
+// TestDistilWithoutRows distils a student without any data, using only the schema and statistics in
+// the teacher's file. The student has the requested width and agrees with the teacher. The same
+// file and seed give the same bits.
 func TestDistilWithoutRows(t *testing.T) {
 	teacher := random(t, defaults(t), []int{16}, 1)
 	far, err := model.Decode(encode(t, teacher))
@@ -194,8 +195,8 @@ func correlation(a, b []float32) float64 {
 	return (n*sab - sa*sb) / math.Sqrt((n*saa-sa*sa)*(n*sbb-sb*sb))
 }
 
-// TestTemperature checks that the student's logits are as large as the teacher's at any temperature
-// of the distillation.
+// TestTemperature checks that the student's logits have the same magnitude as the teacher's at any
+// distillation temperature.
 func TestTemperature(t *testing.T) {
 	teacher := random(t, defaults(t), []int{16}, .5)
 	x := teacher.Statistics.Synthetic(1000, 99)
@@ -311,9 +312,10 @@ func TestDistilRefuses(t *testing.T) {
 	}
 }
 
-// TestVariantsOnRealData checks on the built-in data that int8 is within .001 of its float model,
-// and that half of it, and a student of half the width, distilled from schema and sums, are within
-// .002 and .01.
+// TestVariantsOnRealData compares the AUC of each variant with that of the float32 model on the
+// built-in data. The int8 variant must be within 0.001, and the variant with half of its weights
+// pruned within 0.002. A student of half the width, distilled from the schema and statistics alone,
+// must be within 0.01.
 func TestVariantsOnRealData(t *testing.T) {
 	tier.Long.Require(t)
 	schema, rows, _, err := samples.Shoppers()

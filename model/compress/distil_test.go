@@ -96,7 +96,7 @@ func accuracy(t *testing.T, m *model.Model, of datasets.Set) float64 {
 	return a
 }
 
-// A student with the usual architecture spelt out is the usual student.
+// Specifying the default architecture explicitly gives the same student as the default.
 func TestDistilNamedArchitecture(t *testing.T) {
 	teacher := random(t, defaults(t), []int{16}, 1)
 	cfg := quick()
@@ -108,7 +108,8 @@ func TestDistilNamedArchitecture(t *testing.T) {
 	}
 }
 
-// For a model of texts no rows can be made up. Its student learns from given ones.
+// Synthetic rows cannot be generated for a text model, so its student learns from rows that the
+// caller supplies.
 func TestDistilRowsOfIDs(t *testing.T) {
 	network, err := model.Text(6, 50, 16, nil, 3).Compile()
 	if err != nil {

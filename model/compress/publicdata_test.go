@@ -11,7 +11,7 @@ import (
 	"choir.example/model"
 )
 
-// publicCase is a network that learns a public data set, and a student for it.
+// publicCase describes a network to train on a public data set, and its student.
 type publicCase struct {
 	name     string
 	train    datasets.Set
@@ -22,11 +22,11 @@ type publicCase struct {
 	batch    int
 	student  model.Architecture
 	trained  DistilConfig
-	accuracy float64 // at least
+	accuracy float64 // minimum accuracy
 }
 
-// TestVariantsOfPublicData measures the bytes and the accuracy of all variants on published images
-// and texts. The student learns from the training inputs without their labels.
+// TestVariantsOfPublicData measures the file size and accuracy of all variants on public image and
+// text data sets. The student learns from the training inputs without their labels.
 func TestVariantsOfPublicData(t *testing.T) {
 	tier.Datasets.Require(t)
 	dir := tier.DataDir(t)
@@ -124,7 +124,7 @@ func (c publicCase) run(t *testing.T) {
 	}
 }
 
-// measure returns the size of a model's file and its accuracy on the test part.
+// measure returns the size of a model's file and its accuracy on the test split.
 func (c publicCase) measure(t *testing.T, m *model.Model) (bytes int, accuracy float64) {
 	file, err := model.EncodeInt8Network(m.Network, m.Quantised)
 	if m.Quantised == nil {

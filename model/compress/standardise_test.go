@@ -10,8 +10,9 @@ import (
 	"choir.example/model/compress"
 )
 
-// rawModel returns a network for an income, a share and a region, whose first weights have the
-// scaling in them, and rows for it. The region is read through a select layer.
+// rawModel returns a network with three raw inputs (an income, a share and a region), and rows for
+// it. The input scaling is folded into the weights of the first layer. The region is read through a
+// select layer.
 func rawModel(t *testing.T) (*model.Model, []schemas.Row) {
 	t.Helper()
 	s, err := (&schemas.Schema{Name: "s", Unit: "row", Label: "y", Columns: []schemas.Column{
@@ -42,7 +43,7 @@ func rawModel(t *testing.T) (*model.Model, []schemas.Row) {
 	return m, rows
 }
 
-// distance is the root mean square of the difference between two models' outputs.
+// distance returns the root mean square of the difference between two models' outputs.
 func distance(a, b *model.Model, rows []schemas.Row) float64 {
 	outputs := func(m *model.Model) []float32 {
 		x, out := m.Statistics.Matrix(rows)
@@ -100,7 +101,8 @@ func TestStudentOfRawInputsHasStandardOnes(t *testing.T) {
 	}
 }
 
-// Standard inputs take the logarithm of such a label, and raw ones do not.
+// A model with standard inputs predicts the logarithm of a long-tailed label, and a model with raw
+// inputs does not. The student must still predict the same values as its teacher.
 func TestStudentOfALongTailGivesTheSameNumbers(t *testing.T) {
 	s, _ := (&schemas.Schema{Name: "s", Unit: "row", Label: "y", Columns: []schemas.Column{
 		{Name: "x", Kind: schemas.Numeric, Max: 100},
@@ -126,7 +128,8 @@ func TestStudentOfALongTailGivesTheSameNumbers(t *testing.T) {
 	}
 }
 
-// A folded batch norm makes one layer's weights small and the next one's large.
+// Folding in a batch norm can make one layer's weights small and the next layer's large. Pruning
+// must not destroy the layer with the small weights.
 func TestPruningSparesAScaledLayer(t *testing.T) {
 	n, err := model.Spec{Input: []int{4, 4, 1}, Loss: "squared", Layers: []model.LayerSpec{
 		{Kind: "conv", Filters: 4, Kernel: 3, Padding: 1, Activation: "relu"},
@@ -153,7 +156,7 @@ func TestPruningSparesAScaledLayer(t *testing.T) {
 	m.Predictor().Predict(x, want)
 	small.Predictor().Predict(x, got)
 	var changes, spread float32
-	for i := range 98 { // the next row has the same output two places on
+	for i := range 98 { // there are two outputs per row, so i+2 is the same output of the next row
 		changes += (got[i] - want[i]) * (got[i] - want[i])
 		spread += (want[i+2] - want[i]) * (want[i+2] - want[i]) / 2
 	}

@@ -26,7 +26,7 @@ const (
 	cortexM3 = "arm-none-eabi-gcc " + strict + "-mcpu=cortex-m3 -mthumb -Os -ffreestanding -nostdlib "
 )
 
-// folder holds the files of one test.
+// folder is the directory that holds the files of one test.
 type folder struct {
 	*testing.T
 	dir string
@@ -56,7 +56,7 @@ func (f folder) run(command string) string {
 	return string(out)
 }
 
-// filesOf reads the models that a flag names.
+// filesOf reads the model files that match a glob pattern.
 func filesOf(t *testing.T, pattern string) map[string]*model.Model {
 	all := map[string]*model.Model{}
 	for _, path := range must(filepath.Glob(pattern)) {
@@ -68,8 +68,8 @@ func filesOf(t *testing.T, pattern string) map[string]*model.Model {
 	return all
 }
 
-// rawValue returns a value for package predict, and the same in C. One in six is missing, unknown
-// or out of range.
+// rawValue returns a random value for package predict, and the same value as C source. One value in
+// six is missing, unknown or out of range.
 func rawValue(m *model.Model, f field, rng *rand.Rand) (value any, c string) {
 	x, odd := draw(f.Column, rng), rng.IntN(18)
 	switch {
@@ -82,7 +82,7 @@ func rawValue(m *model.Model, f field, rng *rand.Rand) (value any, c string) {
 		if odd > 2 && !f.Hashed {
 			text = f.Categories[int(x-f.Min)]
 		}
-		if len(text) > 4000 || strings.Contains(text, "\x00") { // no C string
+		if len(text) > 4000 || strings.Contains(text, "\x00") { // cannot be written as a C string
 			text = "nul"
 		}
 		for _, b := range []byte(text) {
@@ -95,21 +95,24 @@ func rawValue(m *model.Model, f field, rng *rand.Rand) (value any, c string) {
 		x = f.Max*7 + 2
 	case odd == 2:
 		x = f.Min - 1e3
-	case odd < 6 && schemas.PiecesOf(m.Statistics, f.index) != nil: // exactly at an edge
+	case odd < 6 && schemas.PiecesOf(m.Statistics, f.index) != nil: // exactly on a bin edge
 		p := schemas.PiecesOf(m.Statistics, f.index)
 		x = p.Origin + float64(p.Edges[rng.IntN(len(p.Edges))])
 	}
 	return x, fmt.Sprintf("%x", x)
 }
 
-// trial is a row and what package predict says: the status, and then the numbers of the answer.
+// trial holds an input row and the result of package predict for it: a status code, followed by the
+// numbers of the prediction.
 type trial struct {
 	model  string
 	values map[string]any
 	want   []float64
 }
 
-// Of several faults predict names the first, and C a missing value; lacking says if there is one.
+// expected returns the status and numbers that the C code must print for a row. If a row has
+// several errors, package predict reports the first, whereas the C code gives priority to a missing
+// value. lacking is true if the row has such a missing value.
 func expected(t *testing.T, r *predict.Release, values map[string]any, lacking bool) []float64 {
 	answer, err := r.Predict(values, predict.Options{})
 	switch {
@@ -142,7 +145,8 @@ func checksum(text string) (sum float64) {
 	return sum
 }
 
-// reporter returns a C function that predicts and prints what expected returns.
+// reporter returns the source of a C function that makes a prediction and prints it in the form
+// that expected returns.
 func reporter(m *model.Model) string {
 	outputs := "put(a.probability);"
 	switch {
@@ -160,7 +164,7 @@ func reporter(m *model.Model) string {
 		"put(status);\nif (status == $ok) {\nput(a.warnings);\n" + outputs + "\n}\nprint(\"\\n\");\n}\n"
 }
 
-// writeProgram writes the models, and main.c, which prints a line for each trial.
+// writeProgram writes the C source of the models and a main.c that prints one line per trial.
 func writeProgram(f folder, all map[string]*model.Model) (sources string, trials []trial) {
 	var text, calls strings.Builder
 	text.Write(must(os.ReadFile("testdata/main.c")))
@@ -192,7 +196,8 @@ func writeProgram(f folder, all map[string]*model.Model) (sources string, trials
 	return sources, trials
 }
 
-// compare holds the output to 1e-5, relative to numbers above 1.
+// compare checks that the output matches the trials within 1e-5. The tolerance is relative for
+// numbers above 1 and absolute otherwise.
 func compare(t *testing.T, out string, trials []trial) {
 	lines := strings.Split(strings.TrimSpace(out), "\n")
 	if len(lines) != len(trials) {
@@ -246,7 +251,8 @@ func TestCompiledAnswersAsPredict(t *testing.T) {
 	})
 }
 
-// The flash holds the model, its features, and the compiler's routines for floating point.
+// The flash size includes the model, its feature encoding, and the compiler's floating-point
+// routines.
 func TestCompiledPurchaseFitsFlash(t *testing.T) {
 	tier.Microcontroller.Require(t)
 	f := newFolder(t)
@@ -255,7 +261,7 @@ func TestCompiledPurchaseFitsFlash(t *testing.T) {
 		f.run(cortexM3 + "-fstack-usage -c model.c")
 		f.run(cortexM3 + "-e m_predict -o model model.o -lgcc")
 		flash, _ := f.sizes("model")
-		_, variables := f.sizes("model.o") // the linker would add padding
+		_, variables := f.sizes("model.o") // measure the object file, because the linker adds padding
 		_, frame, _ := strings.Cut(f.run("cat model.su"), "m_predict")
 		t.Logf("%s: %d bytes of flash; %s of stack in predict", m.Variant, flash,
 			strings.Fields(frame)[0])

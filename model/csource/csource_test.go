@@ -24,7 +24,7 @@ func TestTextIsReproducible(t *testing.T) {
 	}
 }
 
-// The compiled tests run these models, so they leave out no routine.
+// The tests that compile C code run these models, so together the models must use every routine.
 func TestModelsUseEachRoutine(t *testing.T) {
 	var all []byte
 	for _, m := range models(t) {
@@ -79,7 +79,7 @@ func TestForestThatCallsItselfInt8IsChecked(t *testing.T) {
 	if _, err := Generate(m, ""); err != nil {
 		t.Fatal(err)
 	}
-	m.Quantised[0].Floats[0] = 1e6 // a root
+	m.Quantised[0].Floats[0] = 1e6 // the index of a tree's root node
 	if _, err := Generate(m, ""); err == nil {
 		t.Error("a root beyond the nodes is accepted")
 	}
@@ -104,8 +104,9 @@ var (
 	byteTable = regexp.MustCompile(`(uint8_t \w+)\[\d+\] = \{[\d\s,]*\}`)
 )
 
-// codeOf returns what a compiler sees of a text, without the names of members and the values of
-// bytes. It fails if there is anything that compilers treat specially before they find comments.
+// codeOf returns C source without its comments, struct member names and byte table contents. It
+// fails the test if the source contains anything that a compiler handles before it strips comments,
+// such as a trigraph or a line continuation.
 func codeOf(t *testing.T, text []byte) string {
 	t.Helper()
 	if found := dangerous.Find(text); found != nil {
@@ -115,7 +116,7 @@ func codeOf(t *testing.T, text []byte) string {
 	return string(byteTable.ReplaceAll(text, []byte("$1")))
 }
 
-// Whatever the names are, the code is the same as with harmless ones.
+// Arbitrary names must produce the same C code as harmless names.
 func FuzzNames(f *testing.F) {
 	tier.Long.Require(f)
 	for i, name := range hostileNames[1:] {

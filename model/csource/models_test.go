@@ -33,7 +33,8 @@ var (
 	plainColumns = []schemas.Column{
 		{Name: "pages", Kind: schemas.Numeric, Min: -3, Max: 50, Required: true},
 		{Name: "price", Kind: schemas.Numeric, Max: 1e6, LongTail: true},
-		{Name: "stamp", Kind: schemas.Numeric, Min: 1.7e9, Max: 1.7e9 + 9}, // too fine for float32
+		// needs more precision than float32 has
+		{Name: "stamp", Kind: schemas.Numeric, Min: 1.7e9, Max: 1.7e9 + 9},
 		{Name: "at", Kind: schemas.Time},
 		{Name: "new", Kind: schemas.Boolean},
 		{Name: "city", Kind: schemas.Category,
@@ -57,7 +58,7 @@ func schemaOf(label schemas.Column, columns ...[]schemas.Column) *schemas.Schema
 	return s
 }
 
-// draw returns a value of a column as a row holds it.
+// draw returns a random value for a column, in the representation that rows use.
 func draw(c *schemas.Column, rng *rand.Rand) float64 {
 	switch u := rng.Float64(); {
 	case c.Kind == schemas.Category:
@@ -66,7 +67,7 @@ func draw(c *schemas.Column, rng *rand.Rand) float64 {
 		return math.Round(u)
 	case c.LongTail:
 		return max(math.Expm1(u*math.Log1p(c.Max)), c.Min)
-	case c.Kind == schemas.ID || c.Min > 1e9: // an id or a time
+	case c.Kind == schemas.ID || c.Min > 1e9: // an id or a timestamp
 		return math.Round(c.Min + u*(c.Max-c.Min))
 	default:
 		return c.Min + u*(c.Max-c.Min)
@@ -88,7 +89,7 @@ func rowsOf(s *schemas.Schema, rng *rand.Rand) (rows []schemas.Row) {
 	return rows
 }
 
-// newModel returns a network with random parameters, or trees that have grown on random rows.
+// newModel returns a network with random parameters, or trees trained on random rows.
 func newModel(s *schemas.Schema, inputs string, a model.Architecture) *model.Model {
 	rng := rand.New(rand.NewPCG(1, 2))
 	s = must(s.WithInputs(inputs))
@@ -126,7 +127,8 @@ func withWindow(a model.Architecture) model.Architecture {
 	return a
 }
 
-// allLayers has each kind of layer and each activation on a path of its own.
+// allLayers returns an architecture with a separate branch for each kind of layer and each
+// activation.
 func allLayers() model.Architecture {
 	layers := []model.LayerSpec{{Name: "h", Kind: "dense", Units: 6},
 		{Name: "norm", Kind: "layernorm"}, {Kind: "dropout", Rate: .5},
@@ -157,7 +159,7 @@ func allLayers() model.Architecture {
 		model.LayerSpec{Kind: "concat", From: ends}, model.LayerSpec{Kind: "dense", Units: 3})}
 }
 
-// imported returns a model of scikit-learn, XGBoost or LightGBM.
+// imported returns a model imported from scikit-learn, XGBoost or LightGBM.
 func imported(t *testing.T, name string) *model.Model {
 	path := "../internal/classic/testdata/" + name
 	var sample struct{ Classes []string }
@@ -188,7 +190,7 @@ func imported(t *testing.T, name string) *model.Model {
 	return m
 }
 
-// models returns models of all views, families, labels and variants.
+// models returns models that cover all input encodings, model families, label kinds and variants.
 func models(t *testing.T) map[string]*model.Model {
 	plain := func(label schemas.Column) *schemas.Schema { return schemaOf(label, plainColumns) }
 	mixed := func(label schemas.Column) *schemas.Schema {
@@ -216,7 +218,8 @@ func models(t *testing.T) map[string]*model.Model {
 		"gaps-perceptron-two calibrated-forest-two calibrated-linear-two") {
 		all[strings.ReplaceAll(name, "-", "_")] = imported(t, name)
 	}
-	// Not layers: behind tanh, a last bit that differs between processors may round the other way.
+	// The "layers" model is not quantised: the last bit of tanh differs between processors, which
+	// can change how the next layer's input is rounded.
 	for _, name := range []string{"standard", "window", "wide", "sgd_three"} {
 		all[name+"_int8"] = must(compress.Int8(all[name]))
 	}
@@ -236,7 +239,8 @@ var hostileNames = []string{"*/ int broken; /*", `"; #error`, `line\`, "trigraph
 	"größe", "価格", "数量", "a\u202eb", `\u0041`, "%s%n%!", "$predict", "1st", "'", "<:%:",
 	strings.Repeat("x", 255), strings.Repeat("x", 5000)}
 
-// hostileModel has the names as columns, as categories and as classes, and the first as its own.
+// hostileModel returns a model that uses the given names for its columns, categories and classes.
+// The first name is also the model's name.
 func hostileModel(names []string) *model.Model {
 	return newModel(hostileSchema(names), schemas.InputsStandard,
 		model.Architecture{Name: "mlp", Hidden: []int{3}})

@@ -21,7 +21,7 @@ import (
 	"choir.example/model/predict"
 )
 
-// The models that test the C export test the ONNX export too, as Python feeds it.
+// This file tests the ONNX export from Python, using the same models as the tests of the C export.
 
 var (
 	question = schemas.Column{Name: "question", Kind: schemas.Text, Length: 40, Buckets: 500, Words: 3,
@@ -32,7 +32,8 @@ var (
 		{Name: "bought", Kind: schemas.Sequence, Length: 2, Max: 3, Of: "sku", By: "shop"}}
 )
 
-// runPython runs a script beside the package choir, with JSON as its input and its output.
+// runPython runs a script that can import the Python package choir. The script reads and writes
+// JSON.
 func runPython(t *testing.T, needs, script string, in, out any) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), python.With(t, needs), "-B", "-c", script)
@@ -47,7 +48,7 @@ func runPython(t *testing.T, needs, script string, in, out any) {
 	}
 }
 
-// requestValue returns what a caller may say of a column: often nothing, or something unknown.
+// requestValue returns a random request value for a column. The value is often missing or unknown.
 func requestValue(c *schemas.Column, rng *rand.Rand) any {
 	either := func(values ...any) any { return values[rng.IntN(len(values))] }
 	switch {
@@ -76,8 +77,8 @@ func TestPythonFeedsExports(t *testing.T) {
 	tier.Python.Require(t)
 	python.With(t, "numpy,onnxruntime")
 	all := models(t)
-	delete(all, "hostile")  // protobuf cannot hold its names
-	delete(all, "refusing") // a graph refuses nothing
+	delete(all, "hostile")  // its names cannot be encoded in protobuf
+	delete(all, "refusing") // an ONNX graph cannot reject input
 	s := schemaOf(classes, idColumns, plainColumns, histories, []schemas.Column{question})
 	all["texts"] = modelOfTexts(s)
 	filled := newModel(schemaOf(boolean, plainColumns), schemas.InputsRaw, perceptron)
@@ -96,7 +97,8 @@ func TestPythonFeedsExports(t *testing.T) {
 	runs, rng := map[string]run{}, rand.New(rand.NewPCG(3, 4))
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		m, r := all[name], run{File: filepath.Join(t.TempDir(), "model.onnx")}
-		// These need no option, because they read a missing boolean as false.
+		// Some models do not need the MissingBooleans option, because they treat a missing boolean
+		// as false.
 		option := m.Schema.Inputs() != schemas.InputsStandard && name != "raw" &&
 			name != "a gap in numeric"
 		file := must(m.ONNXWith(model.ONNXOptions{MissingBooleans: option}))
@@ -125,7 +127,7 @@ json.dump({name: answers(**run) for name, run in json.load(sys.stdin).items()}, 
 	for name, r := range runs {
 		release := must(predict.Load(must(all[name].Encode())))
 		tolerance := 1e-4
-		if all[name].Quantised != nil { // an input may round the other way
+		if all[name].Quantised != nil { // an input may be rounded in the other direction
 			tolerance = 1e-2
 		}
 		near := func(a, b float64) bool { return math.Abs(a-b) <= tolerance*max(1, math.Abs(b)) }
@@ -162,7 +164,8 @@ func modelOfTexts(s *schemas.Schema) *model.Model {
 	return m
 }
 
-// Python splits and hashes texts as choir does, with every character that both know.
+// The Python package tokenises and hashes text as choir does, for the Unicode characters that both
+// Python and Go support.
 func TestPythonHashesTexts(t *testing.T) {
 	tier.Programs.Require(t)
 	var got map[string][]float32
@@ -192,7 +195,7 @@ json.dump({tidy(text): text_ids(text, column) for text in texts}, sys.stdout)
 	}
 }
 
-// unassigned reports whether a character is newer than Go's tables.
+// unassigned reports whether a character is missing from Go's Unicode tables.
 func unassigned(r rune) bool {
 	return !unicode.In(r, unicode.L, unicode.M, unicode.N, unicode.P, unicode.S, unicode.Z,
 		unicode.Cc, unicode.Cf)

@@ -9,7 +9,7 @@ import (
 	"choir.example/model/data"
 )
 
-// Two nodes standardise a column together. Only integer sums leave them.
+// Two nodes jointly standardise a column. They share only integer sums.
 func Example() {
 	schema, err := data.ParseSchema([]byte(`{"name": "visits", "unit": "visit", "label": "bought",
 		"columns": [

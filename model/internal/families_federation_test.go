@@ -37,7 +37,7 @@ func visits(t *testing.T) *schemas.Schema {
 		{"name":"bought","kind":"boolean"}]}`)))
 }
 
-// rows returns rows of which the first ones have the label yes.
+// rows returns the given total number of rows. The first "yes" rows have a positive label.
 func rows(yes, all int) (out []schemas.Row) {
 	for i := range all {
 		out = append(out, schemas.Row{float64(i), float64(min(max(yes-i, 0), 1))})
@@ -52,8 +52,8 @@ func meanJob(t *testing.T, change func(*fedavg.Settings)) *choirv1.JobSpec {
 	return federation.Job("mean", visits(t), s, 3, 1, 1)
 }
 
-// The family of mean_test.go trains on real nodes, is released, and is served. The nodes have 2 of
-// 10, 3 of 30 and 15 of 40 purchases, so the mean is 20 of 80.
+// The model family defined in families_mean_test.go is trained on real nodes, released and served.
+// The nodes have 2 purchases in 10 rows, 3 in 30 and 15 in 40, so the mean is 20/80.
 func TestANewFamilyIsServed(t *testing.T) {
 	tier.Long.Require(t)
 	released := make(chan string, 3)
@@ -92,7 +92,7 @@ func TestANewFamilyIsServed(t *testing.T) {
 	}
 }
 
-// served asks a node for a probability.
+// served requests a prediction from a node and returns the probability.
 func served(t *testing.T, address string) float64 {
 	reply := must[*http.Response](t)(http.Post("http://"+address+"/v2/models/mean/infer",
 		"application/json",
@@ -105,7 +105,8 @@ func served(t *testing.T, address string) float64 {
 	return answer.Outputs[0].Data[0]
 }
 
-// Nobody wrote these refusals for the new family.
+// Unsupported settings are rejected for the new family automatically, without any family-specific
+// code.
 func TestANewFamilyRefusesWhatItDoesNotOffer(t *testing.T) {
 	pruned := meanJob(t, func(*fedavg.Settings) {})
 	pruned.PrunePercent, pruned.Protocol = 50, 2

@@ -10,13 +10,13 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// This file and this row are all that a new family takes.
+// Adding a model family requires only this file and the registration below.
 func init() {
 	families.AddForTest("mean", capability.Part{Role: capability.Family, Key: "architecture",
 		Name: "the mean", Offers: capability.Native | capability.Learning, Rounds: 1}, compileMean)
 }
 
-// mean predicts the mean of a yes-or-no label, whatever the row. Its one parameter is a logit.
+// mean predicts the mean of a boolean label for every row. Its only parameter is a logit.
 type mean struct{}
 
 func compileMean(s nn.Spec) (*families.Compiled, error) {
@@ -30,7 +30,7 @@ func (mean) Tally(_, _ uint64) family.Tally              { return mean{} }
 func (mean) Predictor(params []float32) family.Predictor { return constant(params[0]) }
 func (mean) Len() int                                    { return 2 }
 
-// Contribute counts the labels no and yes.
+// Contribute counts the negative and the positive labels.
 func (mean) Contribute(_, _, y []float32, _ *family.Cache) ([]int32, error) {
 	counts := make([]int32, 2)
 	for _, label := range y {

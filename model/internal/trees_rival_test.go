@@ -31,11 +31,11 @@ const (
 	rivalRate    = .12
 )
 
-// timing is in CPU seconds.
+// timing holds training and prediction times in CPU seconds, and the resulting loss.
 type timing struct{ training, predicting, loss float64 }
 
-// BenchmarkBesideXGBoost trains and predicts from raw numbers on one thread, and lets XGBoost do
-// the same. Both times include putting the numbers into bins.
+// BenchmarkBesideXGBoost trains and predicts from raw numbers on one thread, and runs XGBoost on
+// the same task. Both timings include binning.
 func BenchmarkBesideXGBoost(b *testing.B) {
 	program := python.With(b, "xgboost")
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
@@ -54,7 +54,8 @@ func BenchmarkBesideXGBoost(b *testing.B) {
 	}
 }
 
-// madeUp returns rows of normal numbers, of which half matter for the label, alone and in pairs.
+// madeUp returns synthetic rows of normally distributed features. Half of the features affect the
+// label, individually and through pairwise interactions.
 func madeUp(n int) (*schemas.Schema, []schemas.Row) {
 	schema := &schemas.Schema{Name: "made-up", Unit: "row", Label: "y"}
 	for i := range rivalColumns {
@@ -126,11 +127,11 @@ func timeXGBoost(b *testing.B, program string, rows []schemas.Row) (t timing) {
 
 func cpuSeconds() float64 {
 	var r syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &r) // it fails only for wrong arguments
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &r) // fails only for invalid arguments
 	return float64(r.Utime.Nano()+r.Stime.Nano()) / 1e9
 }
 
-// trained returns trees after some rounds on rows in one place.
+// trained returns trees that were trained on pooled rows for a number of rounds.
 func trained(t testing.TB, s *schemas.Schema, rows []schemas.Row, h model.Head,
 	a model.Architecture,
 	rounds int) *model.Model {

@@ -8,7 +8,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// peaks are loops that only multiply and add, for each path. A call with n processes n·12 vectors.
+// BenchmarkPeak measures peak throughput with a loop that only multiplies and adds. Each code path
+// has its own loop, which processes n·12 vectors per call.
 func BenchmarkPeak(b *testing.B) {
 	peak, width := peakOf(active)
 	if peak == nil {
@@ -21,9 +22,9 @@ func BenchmarkPeak(b *testing.B) {
 	b.ReportMetric(2*12*float64(width)*n*float64(b.N)/b.Elapsed().Seconds()/1e9, "GFLOP/s")
 }
 
-// BenchmarkGemm measures products with m×n×k as in the package comment, in the shapes of training:
-// dense layers with batches of 10 and 32, convolutions as products of patches, and the gates of an
-// LSTM.
+// BenchmarkGemm measures matrix products in the shapes that training uses: dense layers with
+// batches of 10 and 32, convolutions as products of patches, and the gates of an LSTM. The package
+// comment defines m×n×k.
 func BenchmarkGemm(b *testing.B) {
 	for _, c := range []struct {
 		order   string
@@ -63,8 +64,8 @@ func benchmarkGemm(b *testing.B, order string, m, n, k int) {
 		"GFLOP/s")
 }
 
-// BenchmarkVector measures elements per second, for vectors that fit into the first cache, and into
-// the second or third.
+// BenchmarkVector measures elements per second, for vectors that fit in the L1 cache and for
+// vectors that fit in L2 or L3.
 func BenchmarkVector(b *testing.B) {
 	for _, c := range []struct {
 		name string
@@ -112,8 +113,8 @@ func newVectors(n int) *vectors {
 		words: make([]uint32, n), bytes: make([]int8, n)}
 }
 
-// BenchmarkInt8 measures operations, where a product counts as two, for predictions of one row and
-// of a batch.
+// BenchmarkInt8 measures operations per second for single-row and batch prediction. A multiply-add
+// counts as two operations.
 func BenchmarkInt8(b *testing.B) {
 	for _, s := range [][3]int{{1, 200, 784}, {32, 200, 784}, {56, 224, 784}} {
 		m, n, k := s[0], s[1], s[2]

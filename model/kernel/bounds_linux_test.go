@@ -8,8 +8,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// atEnd returns n elements of size bytes, right before memory that the process may not use: a read
-// or write after them crashes it.
+// atEnd returns a slice of n elements that ends right before a guard page, so that reading or
+// writing past its end crashes the process.
 func atEnd[T any](t *testing.T, n int) []T {
 	t.Helper()
 	var zero T
@@ -30,7 +30,7 @@ func atEnd[T any](t *testing.T, n int) []T {
 	return unsafe.Slice((*T)(unsafe.Pointer(&mem[whole-size])), n)
 }
 
-// TestKernelsStayInBounds runs the kernels on slices that end at forbidden memory.
+// TestKernelsStayInBounds runs the kernels on slices that end at a guard page.
 func TestKernelsStayInBounds(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		for n := range edge + 1 {

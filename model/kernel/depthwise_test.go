@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestDepthwise compares with plain loops in float64. One pixel is NaN, which no clamp may hide.
+// TestDepthwise compares the kernel with naive float64 loops. One pixel is NaN, and clamping must
+// not hide it.
 func TestDepthwise(t *testing.T) {
 	acts := map[Activation]func(float64) float64{
 		Identity: func(x float64) float64 { return x },

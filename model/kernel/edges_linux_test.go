@@ -7,8 +7,8 @@ import (
 )
 
 // TestEveryEdgeOfATile runs each height and width of a small tile with each remainder of the depth,
-// on slices that end at forbidden memory. Small integers make the sums exact. Unlike TestShapes it
-// is fast enough for an emulator.
+// on slices that end at a guard page. Small integers make the sums exact. Unlike TestShapes, it is
+// fast enough for an emulator.
 func TestEveryEdgeOfATile(t *testing.T) {
 	const limit = 200
 	var a, b, dst, bias []float32
@@ -49,7 +49,8 @@ func TestEveryEdgeOfATile(t *testing.T) {
 	})
 }
 
-// TestEvenRows checks that a row has the same bits in each place, among any even number of rows.
+// TestEvenRows checks that a row's result is bit-identical at every position in a matrix with any
+// even number of rows.
 func TestEvenRows(t *testing.T) {
 	const n, k = 23, 37
 	rng := rand.New(rand.NewPCG(6, 6))

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// onGrid returns integers on the grid, some of them at its ends.
+// onGrid returns random integers on the quantisation grid, including its extreme values.
 func onGrid(rng *rand.Rand, n int) []int32 {
 	q := make([]int32, n)
 	for i := range q {
@@ -18,8 +18,8 @@ func onGrid(rng *rand.Rand, n int) []int32 {
 	return q
 }
 
-// TestAddDots compares every path with exact integers, for all small numbers of rows and lengths,
-// on unaligned slices.
+// TestAddDots compares every code path with exact integer arithmetic, for all small row counts and
+// lengths, on unaligned slices.
 func TestAddDots(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(5, 1))
@@ -63,8 +63,8 @@ func checkDots(t *testing.T, rng *rand.Rand, rows, n int) {
 	}
 }
 
-// TestAddDotsAtTheEdge uses the longest rows of the largest values. Their sums must still be exact,
-// to the last odd one.
+// TestAddDotsAtTheEdge uses rows of the maximum length filled with the largest values. The sums
+// must still be exact, down to the lowest bit.
 func TestAddDotsAtTheEdge(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		dst, row := make([]int64, 1), slices.Repeat([]int32{-1 << 23}, DotColumns)
@@ -104,7 +104,8 @@ func TestAddScaled(t *testing.T) {
 	})
 }
 
-// TestAddFixed checks that converting and adding at once gives the same as one after the other.
+// TestAddFixed checks that the fused conversion and addition gives the same result as doing the two
+// separately.
 func TestAddFixed(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(5, 3))

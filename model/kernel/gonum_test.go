@@ -11,7 +11,7 @@ import (
 	"gonum.org/v1/gonum/blas/blas64"
 )
 
-// general converts a matrix for gonum, in float64, as an independent reference.
+// general converts a matrix to float64 for gonum, which serves as an independent reference.
 func general(m Matrix, rows, cols int) blas64.General {
 	g := blas64.General{Rows: rows, Cols: cols, Stride: max(cols, 1), Data: make([]float64, rows*cols)}
 	for i := range rows {
@@ -22,8 +22,8 @@ func general(m Matrix, rows, cols int) blas64.General {
 	return g
 }
 
-// On every path the three products agree with gonum's float64 BLAS, for random shapes, except for
-// the rounding of k additions.
+// On every code path and for random shapes, the three matrix products agree with gonum's float64
+// BLAS, up to the rounding error of k additions.
 func TestProductsAgainstGonum(t *testing.T) {
 	tier.Long.Require(t)
 	trans := map[string][2]blas.Transpose{

@@ -9,7 +9,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// Each case has the bytes that come closest to overflowing 16 bits in its form of AVX2's tiles.
+// Each case targets one variant of the AVX2 tiles, with the bytes that come closest to overflowing
+// its 16-bit sums.
 func TestInt8LayerIsExact(t *testing.T) {
 	tier.Long.Require(t)
 	one := func(rng *rand.Rand, of ...int8) int8 { return of[rng.IntN(len(of))] }
@@ -55,7 +56,7 @@ func TestInt8LayerIsExact(t *testing.T) {
 	})
 }
 
-// appliesExactly compares Apply with DotInt8 and Rescale. The rows of dst have gaps.
+// appliesExactly compares Apply with DotInt8 and Rescale. There are gaps between the rows of dst.
 func appliesExactly(
 	t *testing.T, l *Int8Layer, weights, a []int8, scales []float32, act Activation,
 ) bool {
@@ -73,7 +74,8 @@ func appliesExactly(
 	return slices.Equal(got.x, want)
 }
 
-// The largest sums come closest to overflowing the parts of plain Go's shared integers.
+// The plain Go code packs several sums into one integer. The largest sums come closest to
+// overflowing their fields.
 func TestLargestInt8Products(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		const m, k = 7, 200
@@ -105,7 +107,7 @@ func TestOneNegativeInputIsNoticed(t *testing.T) {
 
 func TestQuantiseNarrow(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
-		// The positive ones of places 0, 1, 4 and 5 add up to 252, more than any others.
+		// The positive values at indices 0, 1, 4 and 5 add up to 252, the largest sum of any group.
 		x, q := []float32{101, 51, -120, 90, 100, -200, -120, 0, 7}, make([]int8, 9)
 		scale := QuantiseNarrow(q, x)
 		if want := []int8{50, 26, -60, 45, 50, -100, -60, 0, 4}; scale != 2 || !slices.Equal(q, want) {

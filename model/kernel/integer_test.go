@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// fixedPoints are the values where rounding and clamping change: halves, limits, values beyond
-// them, and NaN.
+// fixedPoints returns the edge cases for rounding and clamping: halves, the limits, values beyond
+// the limits, and NaN.
 func fixedPoints(rng *rand.Rand, n int) []float32 {
 	edges := []float32{0, .5, 1.5, 2.5, -.5, -1.5, -2.5, 99.5, 100, 100.25, 100.5, -100, -101, 1e30,
 		float32(math.Inf(1)),
@@ -26,7 +26,8 @@ func fixedPoints(rng *rand.Rand, n int) []float32 {
 	return x
 }
 
-// TestToFixed checks that both conversions to integers give exactly the same on every path.
+// TestToFixed checks that both float-to-integer conversions give exactly the same results on every
+// code path.
 func TestToFixed(t *testing.T) {
 	const limit = 100
 	onPaths(t, func(t *testing.T) {
@@ -58,7 +59,7 @@ func TestToFixed(t *testing.T) {
 				if want := int32(math.RoundToEven(s)); nearest.x[i] != want {
 					t.Fatalf("n %d: %v becomes %d, want %d", n, v, nearest.x[i], want)
 				}
-				// rounded up if random is below the fraction
+				// The value is rounded up if the random number is below its fractional part.
 				want := int32(math.Floor(s + 1 - float64(random[i])/(1<<32) - 0x1p-33))
 				if s == math.Floor(s) {
 					want = int32(s)
@@ -74,8 +75,8 @@ func TestToFixed(t *testing.T) {
 	})
 }
 
-// TestToFixedRandomlyIsUnbiased: over 2^16 draws the mean of ±0.3 is within four deviations,
-// .46/2^8 each.
+// TestToFixedRandomlyIsUnbiased checks that the mean of 2^16 stochastic roundings of ±0.3 is within
+// four standard errors. One standard error is 0.46/2^8.
 func TestToFixedRandomlyIsUnbiased(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(2, 2))
@@ -97,8 +98,8 @@ func TestToFixedRandomlyIsUnbiased(t *testing.T) {
 	})
 }
 
-// TestIntegers compares sums of words, conversions back to floats, and bytes with a computation of
-// one element at a time.
+// TestIntegers compares the kernels for integer sums, conversions back to floats, and bytes with
+// element-by-element computations.
 func TestIntegers(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(3, 3))
@@ -151,9 +152,9 @@ func TestDotInt8(t *testing.T) {
 	}
 }
 
-// TestProductInt8 checks every product of up to 67×67×67, with inputs of the whole range and
-// weights of ±127. The expected sums for a depth are those for the depth before, plus one more
-// product.
+// TestProductInt8 checks every product shape up to 67×67×67, with inputs from the whole int8 range
+// and weights of 127 or -127. The expected sums for each depth are computed from those for the
+// previous depth by adding one more term.
 func TestProductInt8(t *testing.T) {
 	tier.Long.Require(t)
 	onPaths(t, func(t *testing.T) {
@@ -219,7 +220,7 @@ func checkInt8(t *testing.T, rng *rand.Rand, m, n, k int) {
 	stride := Int8Stride(k)
 	a, weights := make([]int8, m*stride), make([]int8, n*k)
 	for i := range a {
-		a[i] = int8(rng.IntN(256) - 128) // also in the gaps between the rows
+		a[i] = int8(rng.IntN(256) - 128) // also fills the gaps between the rows
 	}
 	for i := range weights {
 		weights[i] = int8(rng.IntN(2)*254 - 127)
@@ -243,7 +244,8 @@ func checkInt8(t *testing.T, rng *rand.Rand, m, n, k int) {
 	}
 }
 
-// FuzzIntegers checks that every path makes the same integers from any floats and random words.
+// FuzzIntegers checks that every code path produces the same integers from any floats and random
+// bits.
 func FuzzIntegers(f *testing.F) {
 	f.Add([]byte("0123456789abcdef0123456789abcdef"), 3.7, uint16(40))
 	f.Fuzz(func(t *testing.T, b []byte, inverse float64, top uint16) {

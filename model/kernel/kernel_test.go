@@ -13,8 +13,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// onPaths runs the test on each path of this processor. The tests of this package are not parallel,
-// because they change which path is in use.
+// onPaths runs the test on each code path that this processor supports. The tests in this package
+// do not run in parallel, because they switch the active path.
 func onPaths(t *testing.T, test func(t *testing.T)) {
 	defer func(p *path) { active = p }(active)
 	for _, p := range tested() {
@@ -23,8 +23,8 @@ func onPaths(t *testing.T, test func(t *testing.T)) {
 	}
 }
 
-// guarded is a slice between other elements, which no kernel may write. Its address is not aligned
-// for any vector.
+// guarded is a slice surrounded by guard elements, which no kernel may overwrite. Its address is
+// not aligned for any vector width.
 type guarded[T comparable] struct {
 	x, all []T
 	around T
@@ -53,8 +53,8 @@ func (g *guarded[T]) check(t *testing.T, what string) {
 	}
 }
 
-// near reports whether got is want within the relative tolerance, or both are the same infinity or
-// NaN.
+// near reports whether got equals want within the relative tolerance. Equal infinities match, and
+// so do two NaNs.
 func near(got float32, want, tolerance float64) bool {
 	w := float64(float32(want))
 	if math.IsInf(w, 0) || w != w {
@@ -63,12 +63,12 @@ func near(got float32, want, tolerance float64) bool {
 	return math.Abs(float64(got)-want) <= tolerance*math.Abs(want)+3*math.SmallestNonzeroFloat32
 }
 
-// special are values that need care: NaN, infinities and the like must pass through.
+// special holds edge-case values, such as NaN and infinities, that kernels must propagate.
 var special = []float32{0, float32(math.Copysign(0, -1)), 1e-44, -1e-39, 1e38, -1e38,
 	float32(math.Inf(1)), float32(math.Inf(-1)),
 	float32(math.NaN()), math.Float32frombits(0xffc00001)}
 
-// lengths are all lengths up to 67, some random ones, and some of more than one block.
+// lengths returns all lengths up to 67, some random lengths, and some that exceed one block.
 func lengths(rng *rand.Rand) (n []int) {
 	for i := range 68 {
 		n = append(n, i)
@@ -97,7 +97,7 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-// TestPath checks that these tests themselves run on the path that CHOIR_KERNEL names.
+// TestPath checks that the tests run on the code path that CHOIR_KERNEL selects.
 func TestPath(t *testing.T) {
 	if err := Check(); err != nil {
 		t.Fatal(err)
@@ -119,7 +119,7 @@ type kernelCase struct {
 	tolerance float64
 }
 
-// elementwise are kernels where each result depends on a single element of dst, x and y.
+// elementwise lists the kernels in which each result depends on a single element of dst, x and y.
 var elementwise = []kernelCase{
 	{"Axpy", func(d, x, y []float32) { Axpy(d, -.75, x) },
 		func(d, x, y float64) float64 { return d - .75*x }, 0},
@@ -169,7 +169,7 @@ var elementwise = []kernelCase{
 		func(d, x, y float64) float64 { return .75*d + y + .25*x }, 0},
 }
 
-// compared are further kernels of this kind, which are compared with the plain Go path instead of
+// compared lists more elementwise kernels. They are compared with the plain Go path instead of
 // float64, because they may overflow on every path.
 var compared = []kernelCase{
 	{name: "Adaptive, weights",
@@ -190,8 +190,8 @@ func adaptiveOf(w, m, v, g []float32) {
 		Epsilon: 1, Shrink: .5})
 }
 
-// integersOf returns the bits of x, one byte in each integer, so that products with the scale are
-// at most 2^8 times as large as the scale.
+// integersOf returns the low byte of each float in x as an integer, so that multiplying by a scale
+// gives at most 2^8 times that scale.
 func integersOf(x []float32) []int32 {
 	q := make([]int32, len(x))
 	for i, v := range x {
@@ -204,8 +204,8 @@ func momentumOf(w, v, g []float32) {
 	Momentum(w, v, g, MomentumStep{Keep: .75, Decay: .25, FromV: .5, FromG: .125})
 }
 
-// TestElementwise uses powers of two and similar scalars. So compared with float64, float32 only
-// loses the rounding of sums, relative to the largest term.
+// TestElementwise uses scalars such as powers of two. The float32 results therefore differ from
+// float64 only by the rounding of sums, so the tolerance is relative to the largest term.
 func TestElementwise(t *testing.T) {
 	tier.Long.Require(t)
 	onPaths(t, func(t *testing.T) {
@@ -242,7 +242,8 @@ func TestElementwise(t *testing.T) {
 	})
 }
 
-// TestAdaptive tests Adam's step on its three vectors, also if m and g are the same.
+// TestAdaptive checks how Adam's step updates its three vectors, including when m and g are the
+// same slice.
 func TestAdaptive(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(2, 2))
@@ -411,8 +412,8 @@ func TestSoftmaxCrossEntropy(t *testing.T) {
 	})
 }
 
-// TestReproducible checks that the same call gives the same bits, whatever the address of its
-// slices.
+// TestReproducible checks that the same call gives the same bits, regardless of the addresses of
+// its slices.
 func TestReproducible(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(5, 5))
@@ -439,8 +440,8 @@ func TestReproducible(t *testing.T) {
 	})
 }
 
-// The hyperbolic tangent never exceeds ±1, because other code relies on this, and keeps all digits
-// of an argument close to 0.
+// The hyperbolic tangent never exceeds ±1, which other code relies on, and it keeps full precision
+// for arguments close to 0.
 func TestTanhAtTheEnds(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		x := make([]float32, 1<<16)
@@ -465,8 +466,8 @@ func TestTanhAtTheEnds(t *testing.T) {
 	})
 }
 
-// TestUnitsInTheLastPlace checks the precision that the comments of Exp and Activate promise, with
-// a million values each.
+// TestUnitsInTheLastPlace checks the documented precision of Exp and Activate, with a million
+// values each.
 func TestUnitsInTheLastPlace(t *testing.T) {
 	tier.Long.Require(t)
 	onPaths(t, func(t *testing.T) {
@@ -499,8 +500,7 @@ func TestUnitsInTheLastPlace(t *testing.T) {
 	})
 }
 
-// FuzzPaths checks that for any bits every path gives the same as plain Go, except for the last
-// digits.
+// FuzzPaths checks that, for arbitrary input bits, every code path matches plain Go up to rounding.
 func FuzzPaths(f *testing.F) {
 	f.Add([]byte("0123456789abcdefghijklmnopqrstuvwxyz"), uint8(0))
 	f.Fuzz(func(t *testing.T, b []byte, which uint8) {
@@ -539,8 +539,8 @@ func FuzzPaths(f *testing.F) {
 	})
 }
 
-// FuzzReductions checks that for any bits every path gives the sums of float64, except for
-// rounding, and the same maxima. If there is a NaN, all results are NaN.
+// FuzzReductions checks that, for arbitrary input bits, every code path matches float64 sums up to
+// rounding and gives the same maxima. If the input contains a NaN, all results are NaN.
 func FuzzReductions(f *testing.F) {
 	f.Add([]byte("0123456789abcdefghijklmnopqrstuvwxyz"))
 	f.Add([]byte("\x7f\x80\x00\x00\x7f\xc0\x00\x00\xff\xc0\x00\x00\xff\x80\x00\x00"))
@@ -589,8 +589,8 @@ func floatsOf(b []byte) []float32 {
 	return x
 }
 
-// If one class is likely and a hundred thousand others are not, the others still count, although
-// each is smaller than the last digit of their sum.
+// With one likely class and 100,000 unlikely classes, the unlikely classes still contribute to the
+// sum, although each is smaller than the sum's last digit.
 func TestSoftmaxOfManyClasses(t *testing.T) {
 	defer func(p *path) { active = p }(active)
 	for _, p := range tested() {
@@ -609,7 +609,8 @@ func TestSoftmaxOfManyClasses(t *testing.T) {
 	}
 }
 
-// FuzzSoftmax checks that for any bits the probabilities are those of float64, or all NaN.
+// FuzzSoftmax checks that, for arbitrary input bits, the probabilities either match float64 or are
+// all NaN.
 func FuzzSoftmax(f *testing.F) {
 	f.Add([]byte("0123456789abcdefghijklmnopqrstuvwxyz"))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Two products of -128 and -127 just fit the 16 bits in which NEON adds them.
+// The sum of two products of -128 and -127 just fits in the 16 bits that NEON uses to add them.
 func TestProductInt8OfSmallestBytes(t *testing.T) {
 	const n, k = 16 + 4 + 1, 24
 	packed, dst := make([]int32, PackedInt8(n, k)), make([]int32, n)
@@ -18,8 +18,8 @@ func TestProductInt8OfSmallestBytes(t *testing.T) {
 	}
 }
 
-// TestProductInt8 has all small shapes, which is slow under an emulator. These have each width of
-// the assembly, and several stripes.
+// TestProductInt8 covers all small shapes, which is slow under an emulator. The shapes in this test
+// cover each width that the assembly handles, and several stripes.
 func TestProductInt8InStripes(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(6, 6))

@@ -12,7 +12,7 @@ func TestLSTMGrad(t *testing.T) {
 		for _, h := range []int{1, 7, 8, 9, 37} {
 			gates, tanhC, lastC := random(rng, 4*h), random(rng, h), random(rng, h)
 			dh, dc := random(rng, h), random(rng, h)
-			// run returns the gates, dc, and one value behind each
+			// run returns the gates and dc, each followed by a guard value.
 			run := func() []float32 {
 				all := slices.Concat(gates, []float32{guard}, dc, []float32{guard})
 				LSTMGrad(all[:4*h], tanhC, lastC, slices.Clone(dh), all[4*h+1:][:h], make([]float32, h))

@@ -53,11 +53,11 @@ func TestMove(t *testing.T) {
 				checkMove(t, rng, rng.IntN(6), rng.IntN(9), n, i%2 == 0, i%4 < 2)
 			}
 		}
-		checkMove(t, rng, 9, 500, 40, false, true) // more than one call of the assembly takes
+		checkMove(t, rng, 9, 500, 40, false, true) // too large for a single call of the assembly routine
 	})
 }
 
-// TestMoveRefuses checks that a grid that is too short is refused before anything is read or
+// TestMoveRefuses checks that a grid that is too short is rejected before anything is read or
 // written.
 func TestMoveRefuses(t *testing.T) {
 	x := make([]float32, 24)

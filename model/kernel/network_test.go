@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// sortedColumns sorts each column of a tile in the simplest way.
+// sortedColumns is a naive reference that sorts each column of a tile.
 func sortedColumns(tile []int32) []int32 {
 	rows, out := len(tile)/Lanes, slices.Clone(tile)
 	column := make([]int32, rows)
@@ -22,7 +22,7 @@ func sortedColumns(tile []int32) []int32 {
 	return out
 }
 
-// randomTile returns values of all sizes, many of them equal.
+// randomTile returns values of all magnitudes, with many duplicates.
 func randomTile(rng *rand.Rand, rows int) []int32 {
 	tile := make([]int32, rows*Lanes)
 	for i := range tile {
@@ -34,8 +34,8 @@ func randomTile(rng *rand.Rand, rows int) []int32 {
 	return tile
 }
 
-// TestNetworkOfZerosAndOnes sorts all columns of zeros and ones. A network that can do this sorts
-// everything (Knuth, §5.3.4, theorem Z).
+// TestNetworkOfZerosAndOnes sorts every possible column of zeros and ones. A sorting network that
+// sorts these sorts any input (Knuth, §5.3.4, theorem Z).
 func TestNetworkOfZerosAndOnes(t *testing.T) {
 	for rows := range 13 {
 		for lo := 0; lo <= rows; lo++ {
@@ -96,8 +96,8 @@ func rowsToTest() (rows []int) {
 	return rows
 }
 
-// TestNetworkSelects checks that the middle rows of 100 have the same values as in the sorted
-// column, in any order, and that this took fewer comparisons.
+// TestNetworkSelects checks that a selection network puts the middle values of 100 into the middle
+// rows, in any order, and that it needs fewer comparisons than a full sort.
 func TestNetworkSelects(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(1, 3))
@@ -158,7 +158,7 @@ func TestAddRows(t *testing.T) {
 	})
 }
 
-// FuzzNetwork checks that for any values every path makes the same tile.
+// FuzzNetwork checks that every code path produces the same tile for any values.
 func FuzzNetwork(f *testing.F) {
 	f.Add(uint64(1), uint8(9), uint8(3), uint8(5))
 	f.Add(uint64(2), uint8(100), uint8(0), uint8(100))

@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// TestPanels compares products with panels with sums in float64: with whole panels and a rest, with
-// several blocks of rows and of depth, and with nothing at all.
+// TestPanels checks products that use packed panels against float64 sums. It covers full and
+// partial panels, several blocks of rows and of depth, and empty matrices.
 func TestPanels(t *testing.T) {
 	for _, s := range [][3]int{{1, 1, 1}, {10, 64, 9}, {7, 37, 20}, {3, 300, 17}, {100, 50, 700},
 		{0, 5, 5}, {5, 0, 5}, {5, 40, 0}} {
@@ -40,7 +40,8 @@ func TestPanels(t *testing.T) {
 	}
 }
 
-// TestNTOfFewRows has the shapes that AVX2 computes as dot products, with several parts of b.
+// TestNTOfFewRows covers the shapes that AVX2 computes as dot products, with b large enough to be
+// processed in several parts.
 func TestNTOfFewRows(t *testing.T) {
 	const n, k = 44, 200
 	rng := rand.New(rand.NewPCG(1, 1))
@@ -59,8 +60,8 @@ func TestNTOfFewRows(t *testing.T) {
 	})
 }
 
-// TestFewRowsOfLargeWeights has a b that tiles read a few rows at a time. The promise of EvenRows
-// holds there, too.
+// TestFewRowsOfLargeWeights uses a b so large that tiles read it a few rows at a time. The
+// guarantee documented for EvenRows must hold in this case too.
 func TestFewRowsOfLargeWeights(t *testing.T) {
 	const m, n, k = 2 * EvenRows, 260, 2021
 	rng := rand.New(rand.NewPCG(1, 1))
@@ -77,7 +78,8 @@ func TestFewRowsOfLargeWeights(t *testing.T) {
 	})
 }
 
-// TestPanelTiles compares a path's own tiles for panels with its general ones, bit by bit.
+// TestPanelTiles checks that a code path's specialised panel tiles match its general tiles bit for
+// bit.
 func TestPanelTiles(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		own := active.panel

@@ -2,7 +2,8 @@ package kernel
 
 import "golang.org/x/sys/cpu"
 
-// tested returns the paths of this processor, and the one that it would have without VNNI.
+// tested returns the code paths that this processor supports, plus the path that it would use
+// without VNNI.
 func tested() []*path {
 	paths := available()
 	if cpu.X86.HasAVX512VNNI && paths[len(paths)-1].name == "avx512" {
@@ -13,7 +14,8 @@ func tested() []*path {
 	return paths
 }
 
-// peakOf returns the loop that measures the most that a core can do with the vectors of a path.
+// peakOf returns the loop that measures a core's peak throughput with a code path's vector
+// instructions, and the vector width.
 func peakOf(p *path) (loop func(n int), width int) {
 	switch p.name {
 	case "avx512":

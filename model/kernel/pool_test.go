@@ -9,8 +9,9 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// poolCase is a pool over an image with gaps after its rows. The values are small whole numbers, so
-// that some are equal, and a few special ones, such as NaN, that compare in another way.
+// poolCase is a max pooling of an image that has gaps after its rows. The values are small
+// integers, so that there are ties, plus a few special values, such as NaN, that compare
+// differently.
 type poolCase struct {
 	Pool
 	src, grad []float32
@@ -29,8 +30,8 @@ func newPoolCase(rng *rand.Rand, columns, channels, kernel, stride int) *poolCas
 	return c
 }
 
-// naive computes the largest value of each window, and the image's gradient if all outputs have the
-// gradient 1. It replaces the old gradient or is added to it.
+// naive computes the maximum of each window, and the image's gradient when every output has a
+// gradient of 1. If add is true, the result is added to the old gradient; otherwise it replaces it.
 func (c *poolCase) naive(add bool) (top, dst []float32) {
 	top, dst = make([]float32, c.Columns*c.Channels), make([]float32, len(c.src))
 	for i := range dst {
@@ -60,8 +61,8 @@ func (c *poolCase) naive(add bool) (top, dst []float32) {
 	return top, dst
 }
 
-// check compares both kernels with the naive ones. If several values are the largest, the first one
-// gets the whole gradient.
+// check compares both kernels with the naive implementation. If several values tie for the maximum,
+// the first gets the whole gradient.
 func (c *poolCase) check(t *testing.T) {
 	t.Helper()
 	c.checkRoute(t, true)
@@ -97,8 +98,8 @@ func (c *poolCase) checkRoute(t *testing.T, add bool) {
 	}
 }
 
-// TestPools tests windows that touch, have gaps or overlap, with numbers of channels that fill
-// vectors and others.
+// TestPools tests windows that touch, have gaps or overlap, with channel counts that are and are
+// not multiples of the vector width.
 func TestPools(t *testing.T) {
 	tier.Long.Require(t)
 	onPaths(t, func(t *testing.T) {
@@ -110,12 +111,12 @@ func TestPools(t *testing.T) {
 				}
 			}
 		}
-		newPoolCase(rng, 70, 300, 9, 2).check(t) // more than one call of the assembly takes
+		newPoolCase(rng, 70, 300, 9, 2).check(t) // too large for a single call of the assembly routine
 	})
 }
 
-// TestPoolsRefuse checks that slices that are too short and impossible sizes are refused before
-// anything is read or written.
+// TestPoolsRefuse checks that short slices and invalid sizes are rejected before anything is read
+// or written.
 func TestPoolsRefuse(t *testing.T) {
 	x := make([]float32, 100)
 	good := Pool{Columns: 2, Channels: 3, Kernel: 2, Step: 6, Width: 12}

@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// TestPlainGoIsTheSameEverywhere checks that the bits of the plain Go path depend neither on the
-// processor nor on the compiler. On some processors the compiler computes x·y + z in one step,
-// without rounding the product, unless a conversion in the code forbids it.
+// TestPlainGoIsTheSameEverywhere checks that the results of the plain Go path depend neither on the
+// processor nor on the compiler. On some processors the compiler fuses x·y + z into one
+// instruction, without rounding the product, unless an explicit conversion prevents it.
 func TestPlainGoIsTheSameEverywhere(t *testing.T) {
 	defer func(p *path) { active = p }(active)
 	active = portable

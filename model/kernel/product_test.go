@@ -11,10 +11,10 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// order is one of the three products, with how it stores a and b and how to call it.
+// order describes one of the three matrix products: how it stores a and b, and how to call it.
 type order struct {
 	name string
-	a, b func(rows, cols int) (int, int) // the stored size, given the size in the product
+	a, b func(rows, cols int) (int, int) // map a matrix's logical size to its stored size
 	run  func(dst, a, b Matrix, m, n, k int)
 }
 
@@ -33,7 +33,7 @@ var orders = []order{
 
 const (
 	edge  = 67 // test all shapes up to this size
-	gap   = 3  // between rows
+	gap   = 3  // unused elements between rows
 	guard = 777
 )
 
@@ -70,7 +70,7 @@ func newDestination(m, n int) destination {
 
 func (d destination) matrix() Matrix { return Matrix{d.x, d.n + gap} }
 
-// expect fails the test if an element differs by more than the slack, or if a guard element
+// expect fails the test if an element differs from want by more than slack, or if a guard element
 // changed.
 func (d destination) expect(t *testing.T, what string, want func(i, j int) float32, slack float32) {
 	t.Helper()
@@ -88,15 +88,16 @@ func (d destination) expect(t *testing.T, what string, want func(i, j int) float
 	}
 }
 
-// TestShapes compares every product of up to 67×67×67, in each order, with sums in float64. The
-// expected sums for a depth are those for the depth before, plus one more product.
+// TestShapes compares every product shape up to 67×67×67, in each order, with float64 sums. The
+// expected sums for each depth are computed from those for the previous depth by adding one more
+// term.
 func TestShapes(t *testing.T) {
 	tier.Long.Require(t)
 	rng := rand.New(rand.NewPCG(1, 1))
 	a, b := random(rng, edge*edge), random(rng, edge*edge)
 	onPaths(t, func(t *testing.T) {
 		if active.name == "avx512 without VNNI" {
-			return // it shares the float products of avx512
+			return // this path uses the same float products as avx512
 		}
 		sums, want := make([]float64, edge*edge), make([]float32, edge*edge)
 		for k := range edge + 1 {
@@ -118,9 +119,9 @@ func TestShapes(t *testing.T) {
 	})
 }
 
-// sparsely reports whether to leave out some shapes, because plain Go is slow. Its code does not
-// depend on the number of rows, or on the depth except for its remainder by 4. If plain Go itself
-// is to be tested, all shapes are.
+// sparsely reports whether to skip some shapes, because the plain Go path is slow. Its code does
+// not depend on the number of rows, and depends on the depth only modulo 4. If CHOIR_KERNEL selects
+// plain Go explicitly, all shapes are tested.
 func sparsely() bool { return active == portable && os.Getenv("CHOIR_KERNEL") != "go" }
 
 // allOfDepth tests all m and n with one k. Most of the time of this package's tests is spent here,
@@ -187,8 +188,9 @@ func TestLargeShapes(t *testing.T) {
 	}
 }
 
-// TestEpilogues tests each combination of beta, bias, activation and alpha that an order has, in
-// shapes that fill vectors and others, with one and with several blocks in depth.
+// TestEpilogues tests each combination of beta, bias, activation and alpha that an order supports.
+// It uses shapes that are and are not multiples of the vector width, with one and with several
+// blocks of depth.
 func TestEpilogues(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
 	for _, s := range [][3]int{{1, 1, 3}, {1, 40, 9}, {5, 1, 7}, {3, 200, 5}, {7, 33, 0}, {13, 50, 20},
@@ -242,8 +244,8 @@ func TestEpilogues(t *testing.T) {
 }
 
 // TestProductsOfSpecialValues checks that NaN and infinities affect only their own rows and
-// columns, in each order and with each epilogue, in shapes that fill vectors and others, with few
-// rows and with one column.
+// columns, in each order and with each epilogue. It uses shapes that are and are not multiples of
+// the vector width, shapes with few rows, and shapes with one column.
 func TestProductsOfSpecialValues(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		for _, s := range [][3]int{{17, 35, 9}, {2, 35, 300}, {17, 1, 40}, {70, 16, 64}, {30, 200, 5}} {
@@ -260,8 +262,9 @@ func TestProductsOfSpecialValues(t *testing.T) {
 	})
 }
 
-// checkSpecial multiplies a by b. a has zeros, except for a NaN in one row and an infinity in
-// another. b has ones, except for a NaN in its last column if it has several columns.
+// checkSpecial multiplies a by b. Matrix a is all zeros, except for a NaN in one row and an
+// infinity in another. Matrix b is all ones, except for a NaN in its last column if it has several
+// columns.
 func checkSpecial(t *testing.T, o order, act Activation, m, n, k int) {
 	t.Helper()
 	nan, inf := float32(math.NaN()), float32(math.Inf(1))
@@ -364,7 +367,7 @@ func TestColumnSums(t *testing.T) {
 	})
 }
 
-// TestShortMatrices checks that a matrix that is too small is refused before anything is read or
+// TestShortMatrices checks that a matrix that is too small is rejected before anything is read or
 // written.
 func TestShortMatrices(t *testing.T) {
 	ok, small, narrow := Matrix{make([]float32, 12), 4}, Matrix{make([]float32, 10), 4},
@@ -440,7 +443,7 @@ func FuzzProduct(f *testing.F) {
 		}[o.name]
 		switch o.name {
 		case "NN":
-			act = Activation(which / 9 % 2) // only identity and ReLU, because they do not enlarge errors
+			act = Activation(which / 9 % 2) // only identity and ReLU, because they do not amplify errors
 		case "TN":
 			alpha = -.25
 		}

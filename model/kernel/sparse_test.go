@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestSparseProducts compares both products with plain loops, for overlapping windows, for blocks
-// that need every strip and a rest, and for gradients with no, some and only zeros. Small whole
-// numbers make the sums exact.
+// TestSparseProducts compares both products with naive loops. It covers overlapping windows, blocks
+// that need every strip width plus a remainder, and gradients with no zeros, some zeros and only
+// zeros. Small integers make the sums exact.
 func TestSparseProducts(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	whole := func(n int, share float64) []float32 {

@@ -8,8 +8,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// stridedCase is a product with a matrix whose columns are in blocks that may overlap. It is
-// computed several times.
+// stridedCase is a repeated product with a matrix whose columns are arranged in blocks that may
+// overlap.
 type stridedCase struct {
 	Repeat
 	m, n, block, blocks int
@@ -73,8 +73,8 @@ func (c *stridedCase) check(t *testing.T) {
 	}
 }
 
-// TestStridedProducts tests rows and blocks that overlap or have gaps, blocks with more and with
-// less depth than one pass takes, and destinations that overlap from one product to the next.
+// TestStridedProducts tests rows and blocks that overlap or have gaps, blocks that are deeper and
+// shallower than one pass, and destinations that overlap between successive products.
 func TestStridedProducts(t *testing.T) {
 	tier.Long.Require(t)
 	onPaths(t, func(t *testing.T) {
@@ -90,10 +90,10 @@ func TestStridedProducts(t *testing.T) {
 	})
 }
 
-// TestStridedRefuses tests matrices that are too short or have impossible sizes.
+// TestStridedRefuses checks that matrices that are too short or have invalid sizes are rejected.
 func TestStridedRefuses(t *testing.T) {
 	x, b := make([]float32, 20), Matrix{make([]float32, 24), 4}
-	dst, a := Matrix{make([]float32, 16), 4}, Strided{x, 3, 1, 2, 5} // 3×6 of windows
+	dst, a := Matrix{make([]float32, 16), 4}, Strided{x, 3, 1, 2, 5} // a is a 3×6 matrix of windows
 	run := func(r Repeat, dst Matrix, a Strided) { Products(r, dst, a, b, 3, 4, 6, 1, Epilogue{}) }
 	run(Repeat{2, 4, 2}, dst, a)
 	for name, call := range map[string]func(){
@@ -115,7 +115,7 @@ func TestStridedRefuses(t *testing.T) {
 	}
 }
 
-// FuzzStrided compares any such product with float64, on each path.
+// FuzzStrided compares arbitrary strided products with float64, on each code path.
 func FuzzStrided(f *testing.F) {
 	f.Add(uint64(1), uint8(12), uint8(12), uint8(5), uint8(6), uint8(24))
 	f.Add(uint64(2), uint8(5), uint8(16), uint8(24), uint8(24), uint8(1))

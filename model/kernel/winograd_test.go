@@ -8,7 +8,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// TestWinograd compares paths with the matrices. TestPackedPredictor shows that they convolve.
+// TestWinograd checks each code path against the Winograd transform matrices. TestPackedPredictor
+// checks that these matrices compute a convolution.
 func TestWinograd(t *testing.T) {
 	tier.Long.Require(t)
 	onPaths(t, func(t *testing.T) {

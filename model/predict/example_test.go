@@ -8,7 +8,8 @@ import (
 	"choir.example/model/predict"
 )
 
-// The file is a model that says whether a visit ends in a purchase, with an alert from 0.8 on.
+// The file holds a model that predicts whether a visit ends in a purchase. It raises an alert at a
+// probability of 0.8 or more.
 func Example() {
 	file, err := os.ReadFile("testdata/visits.safetensors")
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"choir.example/model/predict"
 )
 
-// Equality with a node's answers is tested in node/inference.
+// The tests in node/inference check that these predictions equal a node's.
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -57,7 +57,8 @@ func TestFileOfTheExample(t *testing.T) {
 	}
 }
 
-// Each group spells one value in several ways. Its answers are equal, and unlike the last group's.
+// Each group writes the same value in several formats. Predictions must be equal within a group,
+// and differ from those of the previous group.
 func TestFormatsOfValues(t *testing.T) {
 	type count uint8
 	const id = 1234567890123456789
@@ -112,7 +113,7 @@ func TestAnswerThatIsNoNumber(t *testing.T) {
 	m := visits()
 	m.Network = must(model.MLP(3, 2).Compile())
 	m.Params = slices.Repeat([]float32{3e38}, m.Network.Size())
-	m.Params[len(m.Params)-2] = -3e38 // infinity minus infinity
+	m.Params[len(m.Params)-2] = -3e38 // makes the output infinity minus infinity, which is NaN
 	r := must(predict.Load(must(m.Encode())))
 	got, err := r.Predict(map[string]any{"pages": 32}, predict.Options{})
 	if err == nil || !strings.Contains(err.Error(), "output probability is not a number") {
@@ -133,7 +134,7 @@ func TestLoadRefuses(t *testing.T) {
 	}
 }
 
-// A trainer's model loads if the trainer described its layers.
+// An external trainer's model can be loaded if the trainer described its layers.
 func TestModelOfATrainer(t *testing.T) {
 	own, path := visits(), filepath.Join(t.TempDir(), "start.safetensors")
 	tensors := must((&model.Model{Network: own.Network, Params: own.Params}).Encode())
@@ -154,7 +155,7 @@ func TestModelOfATrainer(t *testing.T) {
 	}
 }
 
-// A web page must download all that this package imports.
+// Keep the imports small, because a web page has to download everything that this package imports.
 func TestImportsNoReadersAndNoDataSets(t *testing.T) {
 	cmd := exec.Command("go", "list", "-deps", "-f", "{{.ImportPath}}", ".")
 	cmd.Env, cmd.Stderr = append(os.Environ(), "GOOS=js", "GOARCH=wasm"), os.Stderr
@@ -162,7 +163,7 @@ func TestImportsNoReadersAndNoDataSets(t *testing.T) {
 	if !slices.Contains(paths, "choir.example/model/task") {
 		t.Fatalf("go list printed %v", paths)
 	}
-	// Predict takes PNG and JPEG files, and so needs their decoders.
+	// Predict accepts PNG and JPEG files, so it needs their decoders.
 	decoders := []string{"image", "image/color", "image/internal/imageutil", "image/jpeg",
 		"image/png", "compress/flate", "compress/zlib"}
 	for _, path := range paths {

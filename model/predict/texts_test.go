@@ -14,7 +14,7 @@ import (
 	"choir.example/model/predict"
 )
 
-// onEncoder returns an untrained model of a text, and the digest of its encoder.
+// onEncoder returns an untrained text model that uses the given encoder, and the encoder's digest.
 func onEncoder(encoder []byte) (*model.Model, string) {
 	digest := vectors.Digest(encoder)
 	s := &schemas.Schema{Name: "q", Unit: "question", Label: "urgent", Columns: []schemas.Column{

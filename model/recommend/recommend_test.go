@@ -7,7 +7,7 @@ import (
 	"choir.example/internal/data/datasets"
 )
 
-// shop has two users with three and four training items.
+// shop returns the histories of two users, with three and four training items.
 func shop() *datasets.Histories {
 	return &datasets.Histories{
 		MaxUser: 9, MaxItem: 50, User: []int32{3, 9},
@@ -16,8 +16,8 @@ func shop() *datasets.Histories {
 	}
 }
 
-// A window holds the newest items before the next one, behind empty steps; with users each item
-// stands beside its user.
+// A window holds the most recent items before the target item, padded on the left with empty steps.
+// If users are included, each step holds both the user and the item.
 func TestWindows(t *testing.T) {
 	plain := Windows(shop(), 2, false)
 	if want := []float32{0, 1, 1, 2, 0, 4, 4, 5, 5, 6}; !slices.Equal(plain.Train.X, want) {
@@ -33,7 +33,8 @@ func TestWindows(t *testing.T) {
 	}
 }
 
-// Negatives are drawn anew for each epoch, by the seed, and the item that the user has stays first.
+// Negatives are resampled for each epoch, deterministically from the seed. The positive item always
+// comes first.
 func TestRankedDrawsNegatives(t *testing.T) {
 	e := Ranked(shop(), 3, 1)
 	e.Redraw(0)

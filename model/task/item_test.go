@@ -10,7 +10,7 @@ import (
 	"choir.example/model"
 )
 
-// basket has five items, and histories of up to two.
+// basket is a schema with five items and histories of up to two items.
 const basket = `{"name":"s","unit":"purchase","label":"item","columns":[` +
 	`{"name":"customer","kind":"id","min":1,"max":9,"owner":true,"required":true},` +
 	`{"name":"at","kind":"time","required":true},` +
@@ -26,7 +26,7 @@ func baskets(t *testing.T, text string) *schemas.Schema {
 	return s
 }
 
-// same gives every row the same scores.
+// same is a predictor that gives every row the same scores.
 type same []float32
 
 func (s same) Predict(_, outputs []float32) {
@@ -35,8 +35,8 @@ func (s same) Predict(_, outputs []float32) {
 	}
 }
 
-// By hand: the scores put the items in the order 5, 4, 3, 2, 1, and each history leaves out its
-// own.
+// The expected values were calculated by hand. The scores rank the items 5, 4, 3, 2, 1, and each
+// ranking excludes the items in the row's history.
 func TestItemsByHand(t *testing.T) {
 	taskUnderTest, err := Of(baskets(t, basket))
 	if err != nil {
@@ -44,7 +44,8 @@ func TestItemsByHand(t *testing.T) {
 	}
 	scores := same{9, 1, 2, 3, 4, 5}
 	x := []float32{0, 0, 0, 5, 5, 4, 5, 3}
-	// ranks 2, 1 and 3; the last has 3 already
+	// The first three targets have ranks 2, 1 and 3. The last row is skipped, because its history
+	// already contains item 3.
 	e := Evaluate(taskUnderTest, scores, 6, x, []float32{4, 4, 1, 3})
 	if err := taskUnderTest.Check(&e, 4); err != nil {
 		t.Fatal(err)
@@ -66,7 +67,7 @@ func TestItemsByHand(t *testing.T) {
 	if got := strings.Join(prediction[0].Texts, " "); got != "4 3 1  " {
 		t.Errorf("items %q, want 4 3 1 and two empty ones", got)
 	}
-	two, _ := WithItems(taskUnderTest, 2) // the items that are not offered keep their share
+	two, _ := WithItems(taskUnderTest, 2) // returning fewer items must not renormalise the scores
 	if p, all := two.Answer(model.Thresholds{}, out)[1].Numbers, prediction[1].Numbers; math.Abs(
 		p[0]-all[0])+math.Abs(p[1]-all[1]) > 1e-7 {
 		t.Errorf("scores %v of two items, %v of all", p, all)
@@ -76,7 +77,7 @@ func TestItemsByHand(t *testing.T) {
 	}
 }
 
-// The gains are those of the definition.
+// The table of NDCG discounts matches the definition.
 func TestGains(t *testing.T) {
 	for i, g := range ndcgDiscounts {
 		if want := math.Round(1e6 / math.Log2(float64(2+i))); float64(g) != want {
@@ -85,7 +86,7 @@ func TestGains(t *testing.T) {
 	}
 }
 
-// A model whose scores are no numbers, or equal, gets no hits for it.
+// A model whose scores are NaN, or all equal, gets no hits.
 func TestNonsenseItems(t *testing.T) {
 	taskUnderTest, nan := ByKind(schemas.ID), float32(math.NaN())
 	long := make([]float32, 20)
@@ -105,14 +106,14 @@ func TestNonsenseItems(t *testing.T) {
 	}
 }
 
-// The gate bounds the loss of NDCG@10.
+// The quality gate limits the drop in NDCG@10.
 func TestGateOfItems(t *testing.T) {
 	taskUnderTest := ByKind(schemas.ID)
 	of := func(first, second int64) *model.Evaluation {
 		return &model.Evaluation{Examples: 1000, Correct: first,
 			Sums: []int64{first, second, 0, 0, 0, 0, 0, 0, 0, 0}}
 	}
-	// a hit on the second rank in place of the first costs .369070 of 1000
+	// Moving one of 1000 hits from rank 1 to rank 2 lowers NDCG by 0.369070/1000.
 	if !taskUnderTest.Within(of(500, 0), of(490, 10), 3691) ||
 		taskUnderTest.Within(of(500, 0), of(490, 10), 3690) {
 		t.Error("a loss of .0036907 is not where the gate is")
@@ -122,7 +123,7 @@ func TestGateOfItems(t *testing.T) {
 	}
 }
 
-// Sums that no model gives are refused.
+// Sums that no model could produce are rejected.
 func TestSumsOfItems(t *testing.T) {
 	taskUnderTest := ByKind(schemas.ID)
 	noHit := &model.Evaluation{Examples: 2}
@@ -143,14 +144,15 @@ func TestSumsOfItems(t *testing.T) {
 	}
 }
 
-// A label of kind id needs a history with an owner and a time.
+// A label of kind id requires a history column, a row owner column and a time column.
 func TestHistoryIsNamed(t *testing.T) {
 	for _, c := range []struct{ old, new, want string }{
 		{`"owner":true,`, ``, "want owner: true"},
 		{`"owner":true,"required":true`, `"owner":true`, "column customer in every row"},
 		{`"time","required":true`, `"time"`, "column at in every row"},
 		{`{"name":"at","kind":"time","required":true},`, ``, "want a column of kind time"},
-		{`,"of":"item","by":"customer"`, `0`, "of: item"}, // nor is its max that of the label
+		// the extra 0 also makes its max differ from the label's
+		{`,"of":"item","by":"customer"`, `0`, "of: item"},
 	} {
 		if _, err := Of(baskets(t, strings.Replace(basket, c.old, c.new, 1))); err == nil ||
 			!strings.Contains(err.Error(), c.want) {

@@ -8,7 +8,8 @@ import (
 	"choir.example/model"
 )
 
-// missed returns the sums of answers that all miss four labels by a share of their deviation.
+// missed returns the task, the evaluation, and the error in the label's unit for four predictions
+// that are each off by share times the labels' standard deviation.
 func missed(t *testing.T, share float32) (Task, model.Evaluation, float64) {
 	taskUnderTest, stats, rows := minutes(t, "", 10, 20, 30, 40)
 	_, y := stats.Matrix(rows)

@@ -15,7 +15,8 @@ import (
 	"choir.example/model/task"
 )
 
-// Counts of nine in ten customers of the Online Retail data predict the purchases of the others.
+// Counts from 90% of the customers in the Online Retail data set predict the purchases of the other
+// 10%.
 func TestRepeatsOnRetail(t *testing.T) {
 	tier.Datasets.Require(t)
 	dir := tier.DataDir(t)
@@ -33,7 +34,7 @@ func TestRepeatsOnRetail(t *testing.T) {
 	lines, err := csv.NewReader(text).ReadAll()
 	check(err)
 	schema := (&samples.Purchases{Items: make([]string, 3659)}).Schema(20)
-	parts := map[bool][]schemas.Row{} // by whether they are held out
+	parts := map[bool][]schemas.Row{} // the key is true for held-out rows
 	for order, line := range lines[1:] {
 		customer, _ := strconv.Atoi(line[0])
 		item, _ := strconv.Atoi(line[4])

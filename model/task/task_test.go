@@ -47,7 +47,7 @@ func metric(t *testing.T, taskUnderTest Task, e *model.Evaluation, key string) f
 	return 0
 }
 
-// randomly returns outputs that often name the right class, and their labels.
+// randomly returns random outputs that often predict the correct class, and their labels.
 func randomly(seed uint64, n, outputs, classes int) (out, y []float32) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for range n {
@@ -64,8 +64,8 @@ func randomly(seed uint64, n, outputs, classes int) (out, y []float32) {
 	return out, y
 }
 
-// The figures of the sums are those of the outputs themselves. Sums of parts add up to the sums of
-// all.
+// Metrics computed from an evaluation's sums equal those computed directly from the outputs. The
+// sums of subsets add up to the sums of the whole set.
 func TestFiguresFollowFromSums(t *testing.T) {
 	for _, c := range []struct {
 		label            string
@@ -110,8 +110,8 @@ func TestFiguresFollowFromSums(t *testing.T) {
 	}
 }
 
-// By hand: of ten answers the eight surest are right in seven cases. The eighth has the sureness
-// .6.
+// Seven of the eight most confident of ten predictions are correct. The eighth has a confidence of
+// 0.6.
 func TestSurestAnswers(t *testing.T) {
 	taskUnderTest := of(t, colour)
 	var out, y []float32
@@ -120,7 +120,7 @@ func TestSurestAnswers(t *testing.T) {
 		out = append(out, float32(math.Log(sure)), float32(rest), float32(rest))
 		y = append(y, 0)
 		if i == 0 || i > 7 {
-			y[i] = 1 // a wrong answer
+			y[i] = 1 // a wrong prediction
 		}
 	}
 	e := taskUnderTest.Measure(out, y)
@@ -132,7 +132,7 @@ func TestSurestAnswers(t *testing.T) {
 	}
 }
 
-// Outputs that are no numbers count as wrong, and their sums still pass the check.
+// NaN outputs count as wrong, and their sums still pass the check.
 func TestNonsense(t *testing.T) {
 	nan, inf := float32(math.NaN()), float32(math.Inf(1))
 	for label, out := range map[string][]float32{yesNo: {nan, inf, -inf},
@@ -172,7 +172,7 @@ func TestCheckRefusesSumsOfACategory(t *testing.T) {
 	}
 }
 
-// The gate is exact: one right answer more or less decides.
+// The quality gate is exact: a single correct prediction can decide the result.
 func TestGates(t *testing.T) {
 	taskUnderTest := ByKind(schemas.Category)
 	of := func(correct int64) *model.Evaluation {
@@ -206,7 +206,7 @@ func TestBetter(t *testing.T) {
 	}
 }
 
-// A label that no task takes is named, with what would do.
+// If no task supports a label, the error names the label and explains what is required.
 func TestLabelsWithoutATask(t *testing.T) {
 	for label, want := range map[string]string{
 		`{"name":"y","kind":"id","min":1,"max":9}`:          "label y is an id, which models predict from a history; want a column of kind sequence, with of: y",
@@ -218,7 +218,7 @@ func TestLabelsWithoutATask(t *testing.T) {
 	}
 }
 
-// first scores every row by its first and second feature.
+// first is a predictor that scores each row as 3 times its first feature plus its second.
 type first struct{}
 
 func (first) Predict(x, out []float32) {
@@ -263,8 +263,8 @@ func minutes(
 	return taskUnderTest, stats, rows
 }
 
-// By hand: labels 10, 20, 30 and 40, all predicted as 25. The errors are 15, 5, 5 and 15, so the
-// mean error is 10, the mean square 125, and the model explains nothing.
+// The labels 10, 20, 30 and 40 are all predicted as 25. The errors are 15, 5, 5 and 15, so the mean
+// absolute error is 10, the mean squared error is 125, and the model explains none of the variance.
 func TestNumbersByHand(t *testing.T) {
 	for _, tail := range []string{"", `,"longTail":true`} {
 		taskUnderTest, stats, rows := minutes(t, tail, 10, 20, 30, 40)
@@ -289,7 +289,7 @@ func TestNumbersByHand(t *testing.T) {
 	}
 }
 
-// The gate bounds how much the error may grow, as a share.
+// The quality gate limits the relative increase in the error.
 func TestGateOfNumbers(t *testing.T) {
 	taskUnderTest, stats, rows := minutes(t, "", 10, 20, 30, 40)
 	_, y := stats.Matrix(rows)
@@ -307,7 +307,7 @@ func TestGateOfNumbers(t *testing.T) {
 	}
 }
 
-// Predictions that are no numbers count as far off.
+// NaN predictions count as large errors.
 func TestNonsenseNumbers(t *testing.T) {
 	taskUnderTest, stats, rows := minutes(t, "", 10, 20)
 	_, y := stats.Matrix(rows)

@@ -13,7 +13,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// restores returns the root's record of a restore from these records, by a new coordinator.
+// restores returns a Restored record, signed by the root key, in which a new coordinator restores
+// the given backup.
 func (f *federation) restores(number uint64, backup []Record, name string, at time.Time) *Restored {
 	f.keys[name] = f.key()
 	chain, err := f.root.Certify(seal.RoleCoordinator, name,
@@ -33,12 +34,12 @@ func (f *federation) restores(number uint64, backup []Record, name string, at ti
 	return r
 }
 
-// kept returns a head as a node with this roster keeps it.
+// kept returns a log head as a node with the given roster stores it.
 func (f *federation) kept(records []Record, roster Roster, signers ...string) KeptHead {
 	return KeptHead{f.head(encoded(records), signers...), roster, noon.UnixMilli()}
 }
 
-// withTokens returns the records with one more for each name.
+// withTokens returns the records with one token record appended for each name.
 func withTokens(records []Record, names ...string) []Record {
 	records = slices.Clone(records)
 	for _, name := range names {
@@ -70,7 +71,8 @@ func TestSince(t *testing.T) {
 	disguised.Version = 1
 	for name, c := range map[string]struct {
 		bundle, older []byte
-		want          string // verdict, first difference, restore and lost records; or an error
+		// the verdict, first difference, restore number and lost records, or an error
+		want string
 	}{
 		"the same":      {bundle(one), bundle(one), "extends - 0 0"},
 		"longer":        {bundle(one), bundle(base), "extends - 0 0"},
@@ -126,7 +128,7 @@ func TestSince(t *testing.T) {
 	}
 }
 
-// The older head vouches for the dates under it, and for no later one.
+// The older log head covers the dates in its own records, but no later date.
 func TestSinceSaysThroughWhen(t *testing.T) {
 	f := found(t, 1, "a")
 	old := append(f.story(), &Dated{noon.AddDate(0, 0, 3).UnixMilli()})
@@ -161,10 +163,10 @@ func TestPrefixes(t *testing.T) {
 	}
 }
 
-// No file of heads that differs from the kept one makes Since panic, or proves a fork.
+// No modification of a kept-heads file makes Since panic or report a fork.
 func FuzzKeptHeads(f *testing.F) {
 	fed := found(f, 1, "a", "b", "c")
-	// Epoch keys would differ between the fuzzer's processes.
+	// Omit the epoch keys, which would differ between the fuzzer's processes.
 	story := withTokens(fed.story()[:1], "1", "2", "3", "4", "5")
 	bundle := fed.bundle(story).Encode()
 	k := fed.kept(story[:5], Roster{Cluster: "shop", Coordinators: fed.genesis.Coordinators}, "a", "b")

@@ -15,15 +15,16 @@ import (
 
 const aYear = 365 * 24 * time.Hour
 
-// Signers are judged at the log's last date, whenever the bundle is exported or read.
+// Signers' certificates are validated as of the log's last date, regardless of when the bundle is
+// exported or read.
 func TestSignersAreCheckedAtTheLastDate(t *testing.T) {
 	f := found(t, 1, "a", "b", "c")
 	f.genesis.Coordinators[1].Chain = f.certify(seal.RoleCoordinator, "b", f.keys["b"], time.Hour)
-	const late = time.Hour + time.Second // for b
+	const late = time.Hour + time.Second // just after b's certificate expires
 	for name, c := range map[string]struct {
-		dates          []time.Duration // after the founding
-		signer         string          // beside a
-		check, details string          // of the one that fails
+		dates          []time.Duration // relative to the federation's creation
+		signer         string          // signs in addition to a
+		check, details string          // name and details of the check that fails
 	}{
 		"a quiet log":           {nil, "b", "", ""},
 		"the last second":       {[]time.Duration{time.Hour}, "b", "", ""},
@@ -57,7 +58,8 @@ func TestSignersAreCheckedAtTheLastDate(t *testing.T) {
 	}
 }
 
-// A coordinator that joins a quiet log has a certificate from after its last Dated record.
+// A coordinator that joins while the log is idle has a certificate that is newer than the log's
+// last Dated record.
 func TestNewCertificatesDateTheLog(t *testing.T) {
 	f := found(t, 1, "a")
 	later := noon.Add(3 * month)
@@ -77,7 +79,7 @@ func TestReleasedBundlesOutlastTheirCertificates(t *testing.T) {
 			t.Fatal(err)
 		}
 		genesis := mustDecode(b.Records[0]).(*Genesis)
-		for _, years := range []time.Duration{10, 25} { // the root lasts 20
+		for _, years := range []time.Duration{10, 25} { // the root certificate is valid for 20 years
 			r := Verify(file, seal.Fingerprint(b.Root), time.UnixMilli(genesis.TimeMS).Add(years*aYear))
 			_, details := failed(r)
 			if !r.OK || r.AsOf.UnixMilli() < genesis.TimeMS {

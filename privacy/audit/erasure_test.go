@@ -27,7 +27,7 @@ func TestARepeatedErasureClosesTheEarlierOnes(t *testing.T) {
 	records := []Record{erase(1, 0), erase(2, 0), erase(3, 1), erase(4, 1), erase(5, 1)}
 	for _, step := range []struct {
 		answer Confirmation
-		want   string // who is outstanding for each order
+		want   string // for each order, the nodes that have not confirmed it
 	}{
 		{Confirmation{Node: "a", Order: 4, Outcome: OutcomePartial}, "ab ab ab ab ab "},
 		{Confirmation{Node: "b", Order: 4, Outcome: OutcomeDone}, "a ab a a ab "},

@@ -7,7 +7,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// A log commits to its records: a changed record changes the root that coordinators sign.
+// The log's root hash commits to its records: changing a record changes the root that coordinators
+// sign.
 func ExampleLog() {
 	cut := &audit.RoundCut{Job: "purchase", Round: 3, Attempt: 1, Count: 9, Weight: 4200}
 	var empty audit.Log

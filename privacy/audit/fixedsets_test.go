@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// inSets turns maskedStory into that of a network. The statistics fix the sets abc and efg, and
-// round 2 has the evaluation of abc.
+// inSets converts maskedStory into the history of a job that trains a network. The statistics round
+// creates the fixed sets abc and efg, and round 2 includes the evaluation of abc.
 func inSets(s *tale) {
 	nth[*JobTerms](s, 0).FixedGroups = false
 	for i := range 3 {
@@ -77,7 +77,7 @@ func TestForgedSets(t *testing.T) {
 	}
 }
 
-// The sets follow the fields that older records have.
+// Fixed sets are encoded after the fields that older records have.
 func TestSetsAreEncodedAtTheEnd(t *testing.T) {
 	for _, e := range []example{
 		{&GroupsFixed{Job: "j", Keys: dig(0xaa), InSets: true, Sets: [][]uint64{{7, 56}}},

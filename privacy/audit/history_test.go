@@ -15,7 +15,7 @@ func TestLawfulHistoryVerifies(t *testing.T) {
 	if !r.OK || r.Self || r.Cluster != "shop" || r.Records != len(f.story()) || r.Rounds != 3 {
 		t.Errorf("%+v", r)
 	}
-	// The first n records of a valid history are valid, too.
+	// Every prefix of a valid history is also valid.
 	records := encoded(f.story())
 	for n := 1; n <= len(records); n++ {
 		if _, err := replay(records[:n]); err != nil {
@@ -78,7 +78,7 @@ func TestHistoriesThatAreLawfulToo(t *testing.T) {
 	}
 }
 
-// tale is a story that a test can change.
+// tale is a history of audit records that a test can modify.
 type tale struct{ records []Record }
 
 func (s *tale) add(more ...Record) { s.records = append(s.records, more...) }
@@ -115,8 +115,8 @@ func copyOf[T Record](r T) T {
 
 func digest(b byte) []byte { d := dig(b); return d[:] }
 
-// Even if a majority of the coordinators sign a history that breaks the rules, the check of the
-// history finds it and says what is wrong, while all other checks pass.
+// If a majority of the coordinators sign a history that breaks the rules, the history check fails
+// and reports the violation, while all other checks pass.
 func TestUnlawfulHistoryIsFound(t *testing.T) {
 	f, other := found(t, 1, "a", "b", "c"), found(t, 2, "a", "b", "c")
 	type R = *RoundOpened
@@ -132,7 +132,7 @@ func TestUnlawfulHistoryIsFound(t *testing.T) {
 		change func(s *tale)
 		want   string
 	}{
-		// Who belongs to the federation.
+		// Membership.
 		{"a second genesis", func(s *tale) { s.add(f.genesis) }, "genesis is out of place"},
 		{"epoch key of a stranger", func(s *tale) { nth[*EpochAnnounced](s, 0).Coordinator = "x" },
 			"epoch key of x, which is not a coordinator"},
@@ -162,7 +162,7 @@ func TestUnlawfulHistoryIsFound(t *testing.T) {
 		{"node with half a key", func(s *tale) { e := nth[*Enrolled](s, 0); e.Key = e.Key[:16] },
 			"node m enrolled with token t-m and a key of 16 bytes"},
 
-		// What a round is to be.
+		// Submitting jobs and opening rounds.
 		{"job submitted twice", func(s *tale) { s.add(&JobSubmitted{"j", dig(7)}) },
 			"job j was submitted twice"},
 		{"round of no job", func(s *tale) { nth[R](s, 0).Job = "k" },
@@ -223,7 +223,7 @@ func TestUnlawfulHistoryIsFound(t *testing.T) {
 		{"minimum cohort lowered", func(s *tale) { nth[R](s, 2).MinimumCohort = 1 },
 			"round 1 of job j: its minimum cohort is 1, that of the round before 2"},
 
-		// What counts.
+		// Accepting updates.
 		{"batch of a round that is not open", func(s *tale) { nth[*BatchAccepted](s, 0).Round = 1 },
 			"batch accepted of round 1 attempt 1 of job j, which is not open"},
 		{"batch of another attempt", func(s *tale) { nth[*BatchAccepted](s, 0).Attempt = 2 },
@@ -292,7 +292,7 @@ func TestUnlawfulHistoryIsFound(t *testing.T) {
 				copyOf(nth[*Charged](s, 0)))
 		}, "charged of round 0 of job j is out of order"},
 
-		// What a round made.
+		// Closing rounds.
 		{"closed without a charge", func(s *tale) { s.drop(nth[*Charged](s, 0)) },
 			"round closed of round 0 of job j is out of order"},
 		{"closed without a cut",
@@ -337,7 +337,7 @@ func TestUnlawfulHistoryIsFound(t *testing.T) {
 			func(s *tale) { s.insertAfter(nth[*RoundAbandoned](s, 0), copyOf(nth[*RoundAbandoned](s, 0))) },
 			"round abandoned of round 1 attempt 1 of job j, which is not open"},
 
-		// What is published.
+		// Releases.
 		{"release of no job", func(s *tale) { nth[*Released](s, 0).Job = "k" },
 			`released: job "k" does not run`},
 		{"release while a round is open", func(s *tale) { s.drop(nth[*RoundClosed](s, 2)) },
@@ -380,7 +380,7 @@ func TestUnlawfulHistoryIsFound(t *testing.T) {
 		{"job ended in a way there is not", func(s *tale) { nth[*JobEnded](s, 0).State = "running" },
 			`job j ended as "running", which is neither finished, failed nor stopped`},
 
-		// Who was refused.
+		// Incidents.
 		{"incident of a stranger", func(s *tale) { nth[*Incident](s, 1).Node = "p" },
 			"incident of node p in round 1 of job j, which is not in its cohort"},
 		{"incident for no known reason", func(s *tale) { nth[*Incident](s, 1).Reason = "bored" },
@@ -435,7 +435,7 @@ func TestUnlawfulHistoryIsFound(t *testing.T) {
 	}
 }
 
-// late returns another batch for the attempt of b.
+// late returns another batch for the same attempt as b.
 func late(b *BatchAccepted) *BatchAccepted {
 	c := copyOf(b)
 	c.Batch = dig(0x90)
@@ -447,8 +447,8 @@ func closeOf(f *federation, round uint64, attempt uint32) Record {
 	return records[len(records)-1]
 }
 
-// Not only each weight is bounded but also the sum of a round's weights: 65,537 updates of the
-// largest weight exceed 2^36.
+// The sum of a round's weights is bounded as well as each weight: 65,537 updates of the maximum
+// weight exceed 2^36.
 func TestWeightOfARoundIsBounded(t *testing.T) {
 	h := &history{updates: map[[32]byte]bool{}}
 	a := &attemptHistory{RoundOpened: &RoundOpened{Cohort: []string{"m"}}, accepted: map[string]bool{},
@@ -462,8 +462,8 @@ func TestWeightOfARoundIsBounded(t *testing.T) {
 	}
 }
 
-// A founding coordinator needs a certificate of the root as a coordinator with that name, valid at
-// the time of the founding.
+// An initial coordinator needs a certificate from the root that has the coordinator role and its
+// name, and that is valid when the federation is created.
 func TestFoundersAreCertified(t *testing.T) {
 	other := found(t, 2, "a", "b", "c")
 	for name, c := range map[string]struct {

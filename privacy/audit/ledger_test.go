@@ -23,10 +23,11 @@ const (
 	overJob, overTotal        = "the job's epsilon", "the federation's cap on epsilon"
 )
 
-// flat is a price that is the same at each order.
+// flat returns a price that is the same at every Rényi order.
 func flat(units int64) dp.Price { return dp.Price(slices.Repeat([]int64{units}, dp.Orders)) }
 
-// flatTerms are those of a job whose entry costs 25, and that has so many rounds of 10 for each row.
+// flatTerms returns the terms of a job with an entry price of 25 and a round price of 10. Each
+// row's budget covers the entry and the given number of rounds.
 func flatTerms(job string, window int, rounds int64) *JobTerms {
 	entry, round, budget := flat(25), flat(10), flat(25+10*rounds)
 	return &JobTerms{Job: job, Privacy: fmt.Sprintf(`{"protect":"example","window":%d}`, window),
@@ -70,8 +71,9 @@ func jsonOf(v any) string {
 	return string(text)
 }
 
-// Jobs with and without windows invite random nodes. A plain table of nodes and days says who may
-// be invited and what each day has paid, also after snapshots.
+// Jobs with and without windows invite random nodes. The ledger must agree with a naive table of
+// nodes and days on who may be invited and how much each day has been charged, including after
+// snapshots.
 func TestLedgerAgainstTableOfDays(t *testing.T) {
 	const days, limit, most = 24, 200, 6
 	windows, nodes := []int{0, 0, 3, 5}, []string{"a", "b", "c"}
@@ -136,7 +138,8 @@ func TestLedgerAgainstTableOfDays(t *testing.T) {
 	}
 }
 
-// A round reads no account but its own: the others are taken away here.
+// Opening a round reads only its own job's account. The test deletes the other accounts to prove
+// it.
 func TestLedgerSumsNoJobTwice(t *testing.T) {
 	l := ledgerOf(&ProtocolAdopted{3}, capOf(flat(35*20)))
 	for j := range 21 {
@@ -158,11 +161,12 @@ func TestFurtherAttemptIsFreeOnlyOnTheSameDay(t *testing.T) {
 	for _, c := range []struct {
 		day   dp.Day
 		round uint64
-		want  [4]int64 // from two days before the first
+		want  [4]int64 // charges per day, starting two days before firstDay
 	}{
 		{0, 0, [4]int64{25, 25, 25, 0}},
 		{0, 0, [4]int64{25, 25, 25, 0}},
-		{1, 0, [4]int64{25, 55, 55, 55}}, // three rounds pay for the statistics again
+		// the statistics are charged again, at the price of three rounds
+		{1, 0, [4]int64{25, 55, 55, 55}},
 		{1, 1, [4]int64{25, 65, 65, 65}},
 		{1, 1, [4]int64{25, 65, 65, 65}},
 		{0, 1, [4]int64{35, 75, 75, 65}}, // a new leader's clock is behind
@@ -178,13 +182,13 @@ func TestFurtherAttemptIsFreeOnlyOnTheSameDay(t *testing.T) {
 	}
 }
 
-// daily is a job of two rounds a day, with a window of 30 days.
+// daily is a job that runs two rounds a day, with a window of 30 days.
 type daily struct {
 	Ledger
 	trained, planned uint64
 }
 
-// live runs a day's rounds, as far as the ledger allows, and returns their number.
+// live runs as many of a day's rounds as the ledger allows, and returns how many ran.
 func (j *daily) live(day dp.Day) (n int) {
 	if j.trained == j.planned {
 		j.planned += 2
@@ -197,14 +201,16 @@ func (j *daily) live(day dp.Day) (n int) {
 	return n
 }
 
-// The job runs for two years under a cap that one row's life in it uses up. Each restore loses some
-// days. The ledger never shows less than rows have really paid, and the job goes on.
+// The job runs for two years, under a cap that equals what one row spends during its time in the
+// window. Each restore from a backup loses some days of the log. The ledger must never show less
+// than rows have really spent, and the job must keep running.
 func TestDailyJobSurvivesRestores(t *testing.T) {
 	const limit = 25 + 10*60
 	j := daily{Ledger: ledgerOf(&ProtocolAdopted{3}, capOf(flat(limit)), dated(firstDay),
 		flatTerms("j", 30, 60))}
 	j.run("j", 0)
-	lost := map[dp.Day]dp.Day{100: 0, 200: 1, 300: 7, 400: 45} // by the day of the backup
+	// days lost, keyed by the day of the backup
+	lost := map[dp.Day]dp.Day{100: 0, 200: 1, 300: 7, 400: 45}
 	var backup daily
 	var truth dp.Counts
 	rounds, restore := 0, dp.Day(-1)
@@ -284,7 +290,7 @@ func (s *privateLog) submit(t *testing.T, job string, p fedavg.Privacy, rounds i
 		Budget: budget[:]})
 }
 
-// train adds a whole round of a job that began without statistics.
+// train appends a complete round of a job that started without a statistics round.
 func (s *privateLog) train(job string, round uint64) {
 	for _, r := range s.round(round, 1, roundTraining, "m n o") {
 		reflect.ValueOf(r).Elem().FieldByName("Job").SetString(job)
@@ -306,8 +312,9 @@ func (s *privateLog) check(t *testing.T, want string) Report {
 	return r
 }
 
-// The second job fits under the cap only at an order that is chosen afterwards. A log of protocol 2
-// verifies as it did. After an upgrade its figure stays, and the next charge meets the new rule.
+// The second job fits under the cap only if the Rényi order is chosen after the fact, which
+// protocol 3 forbids. A protocol 2 log still verifies. After an upgrade, its reported spending is
+// unchanged, and the next charge is subject to the new rule.
 func TestOrderIsFixedFromProtocol3(t *testing.T) {
 	logOf := func(before ...Record) *privateLog {
 		s := newPrivateLog(t, 3, before...)
@@ -333,7 +340,7 @@ func TestOrderIsFixedFromProtocol3(t *testing.T) {
 }
 
 func TestVerifyDerivesWindowsFromTermsAndDates(t *testing.T) {
-	for want, days := range map[string][]dp.Day{ // of four rounds; 0: no new date
+	for want, days := range map[string][]dp.Day{ // the days of four rounds; 0 keeps the date
 		"": {1, 0, 4, 0},
 		"round 3 of job j: node m passes " + overJob: {1, 0, 3, 0},
 		"round 4 of job j: node m passes " + overJob: {1, 0, 4, 2},
@@ -378,8 +385,8 @@ func TestRootOfIsTheRootOfTheLog(t *testing.T) {
 	}
 }
 
-// Read changes sums in place, also after nodes have shared them. It must give what After gives, and
-// leave alone what Of has returned.
+// Read modifies sums in place, even sums that several nodes have shared. It must give the same
+// result as After, and must not modify values that Of returned earlier.
 func TestReadInPlaceIsAfter(t *testing.T) {
 	tier.Long.Require(t)
 	nodes := []string{"a", "b", "c", "d"}

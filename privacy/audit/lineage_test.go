@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// lineageRound returns the records of a round that makes model to of model from.
+// lineageRound returns the records of a round that starts from the model numbered from and produces
+// the model numbered to.
 func lineageRound(job string, round uint64, from, to byte, nodes ...string) []Record {
 	batch := &BatchAccepted{Job: job, Round: round}
 	for _, node := range nodes {
@@ -29,7 +30,7 @@ func TestLineage(t *testing.T) {
 	add(masked[0], masked[1], &GroupsCounted{Job: "first", LeftOut: []string{"uncounted"}}, masked[2])
 	add(lineageRound("first", 2, 2, 3, "late")...)
 	add(lineageRelease("first", 1, 2)) // the best model, not the last
-	// another job has the same files by chance, and nothing to do with the first
+	// An unrelated job happens to produce the same files as the first job.
 	add(lineageRound("twin", 0, 0, 1, "twin")...)
 	add(lineageRound("twin", 1, 1, 2, "twin")...)
 	add(&StartModel{Job: "second", Blob: [32]byte{9}, Model: "m", Version: 1})
@@ -37,7 +38,8 @@ func TestLineage(t *testing.T) {
 	add(lineageRelease("second", 2, 10))
 	add(&StartModel{Job: "push", Blob: [32]byte{20}}, lineageRelease("push", 3, 20))
 	add(&RolledOut{Model: "m", Version: 4, From: 2}, lineageRelease("second", 4, 10))
-	// a recurring job goes on from the release of another, and so drops its own rounds
+	// A recurring job continues from another job's release, so its own earlier rounds drop out of
+	// the lineage.
 	add(&Baseline{Job: "twin", Model: "m", Version: 3, Start: [32]byte{21}})
 	add(lineageRound("twin", 2, 21, 22, "d")...)
 	add(lineageRelease("twin", 5, 22))

@@ -29,7 +29,7 @@ func logs(n uint64) []Log {
 func naive(records [][]byte) tlog.Hash {
 	switch n := len(records); n {
 	case 0:
-		// SHA-256 of nothing
+		// The SHA-256 of the empty string.
 		return tlog.Hash(mustHex("e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"))
 	case 1:
 		return tlog.RecordHash(records[0])
@@ -52,13 +52,15 @@ func mustHex(s string) []byte {
 
 func TestRootIsThatOfRFC6962(t *testing.T) {
 	var records [][]byte
-	for i, l := range logs(600) { // more than two chunks of records, more than four of hashes
+	// more than two chunks of records and more than four chunks of hashes
+	for i, l := range logs(600) {
 		if got := tlog.Hash(l.Root()); got != naive(records) || l.Size() != uint64(i) {
 			t.Fatalf("%d records: size %d, root %v, want %v", i, l.Size(), got, naive(records))
 		}
 		records = append(records, leaf(uint64(i)))
 	}
-	// The empty tree and the first test vectors of certificate transparency: the leaves "" and 00.
+	// These are the empty tree and the first Certificate Transparency test vectors, with the leaves
+	// "" and 00.
 	l := Log{}.Append(nil)
 	if got := tlog.Hash(l.Root()); got != tlog.Hash(mustHex("6e340b9cffb37a989ca544e6bb780a2c78901d3fb33738768511a30617afa01d")) {
 		t.Errorf("log of one empty record: %v", got)
@@ -88,8 +90,8 @@ func TestNewLogIsTheAppendedLog(t *testing.T) {
 	}
 }
 
-// For every log of up to 200 records, there is a proof for each of its records, and a proof that
-// each shorter log is its beginning.
+// Every log of up to 200 records has an inclusion proof for each record, and a consistency proof
+// for each shorter log.
 func TestProofs(t *testing.T) {
 	tier.Long.Require(t)
 	all := logs(200)
@@ -139,7 +141,8 @@ func TestRootAtIsTheOlderLogs(t *testing.T) {
 	}
 }
 
-// Logs that are made by appending to the same log, in any order, do not change it or each other.
+// Appending to the same log several times, in any order, modifies neither that log nor the other
+// results.
 func TestAppendLeavesTheOlderLog(t *testing.T) {
 	const seed = 1
 	rng := rand.New(rand.NewPCG(seed, 0))

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// maskedStory is a history of the nodes a to h, each of weight 1. The statistics round counts the
-// survivors abc of the group abcd, and the group efg. Round 1 is void. Round 2 closes without efg,
-// whose sum fails its check. The groups are fixed.
+// maskedStory returns the history of a masked job with the nodes a to h, each of weight 1, in fixed
+// groups. The statistics round counts the survivors abc of the group abcd, and the whole group efg.
+// Round 1 is void. Round 2 closes without efg, whose sum fails its check.
 func (f *federation) maskedStory() *tale {
 	s := &tale{[]Record{copyOf(f.genesis), &TokenCreated{"t", "node", 1, 9}}}
 	for _, node := range "abcdefgh" {
@@ -56,7 +56,7 @@ func (f *federation) maskedRound(round uint64, attempt uint32) []Record {
 		&Charged{"j", round, attempt, "none", 6})
 }
 
-// cutAt drops a record and all after it, and adds others.
+// cutAt drops r and all later records, and appends more.
 func (s *tale) cutAt(r Record, more ...Record) {
 	s.records = append(s.records[:s.index(r)], more...)
 }
@@ -188,7 +188,8 @@ func TestStepsOfAMaskedRoundAreInOrder(t *testing.T) {
 	})
 }
 
-// Each of these would let coordinators subtract two sums of the same numbers.
+// Each of these forgeries would let coordinators obtain two sums over the same values and subtract
+// them.
 func TestForgedSecondSums(t *testing.T) {
 	f := found(t, 1, "a")
 	void := func(s *tale) *RoundVoid { return nth[*RoundVoid](s, 0) }
@@ -218,7 +219,7 @@ func TestForgedSecondSums(t *testing.T) {
 		{"a newcomer in a fixed group", func(s *tale) { nth[*GroupsFixed](s, 1).GroupOf[3] = 1 },
 			"changes a fixed group"},
 	})
-	// with the survivors abcd, the group's threshold would allow a sum without d
+	// If all of abcd survive, the group's threshold would still allow a second sum without d.
 	whole := func(s *tale) {
 		b := nth[*BatchAccepted](s, 0)
 		b.Accepted = append(b.Accepted, Accepted{"d", dig(9), 1})

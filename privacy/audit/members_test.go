@@ -10,8 +10,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// joins returns the records of a machine that asks to become a coordinator and is approved. It
-// keeps the machine's key.
+// joins returns the records of a machine that requests to become a coordinator and is approved. It
+// saves the machine's key in f.
 func (f *federation) joins(name string) []Record {
 	f.t.Helper()
 	key, issuing := f.key(), f.key()
@@ -32,15 +32,15 @@ func (f *federation) joins(name string) []Record {
 	}
 }
 
-// sequel continues story. The finished job gets another round, is paused, resumed, stopped in its
-// evaluation, and continued to its release. d becomes a coordinator; c is removed and comes back
-// with other keys. A node, a token and a person are revoked, and a request to join ends with its
-// token.
+// sequel returns records that continue story. The finished job gets another round, is paused,
+// resumed, stopped during its evaluation, and continued until its release. d becomes a coordinator;
+// c is removed and rejoins with new keys. A node, a token and a person are revoked, and a join
+// request ends together with its token.
 func (f *federation) sequel() []Record {
 	records := append(f.story(), &JobControlled{"j", "continue", 1, dig(6)})
 	more := f.round(3, 1, roundTraining, "m n", "o")
 	more[0].(*RoundOpened).Model = made(1)
-	more[0].(*RoundOpened).Goal = 2 // so the round is already full when o's batch below comes
+	more[0].(*RoundOpened).Goal = 2 // so that the round is already full when o's batch arrives below
 	records = append(records, slices.Delete(more, 2, 3)...)
 	for _, r := range records[len(records)-3:] {
 		switch r := r.(type) {
@@ -85,8 +85,8 @@ func TestContinuedHistoryVerifies(t *testing.T) {
 	}
 }
 
-// Only those who are coordinators at the time of the head count as its signers, and only with their
-// current certificates.
+// A log head counts only signatures from those who were coordinators at that head, and only with
+// their current certificates.
 func TestSignaturesAreOfTheCoordinatorsAsOfTheHead(t *testing.T) {
 	for _, c := range []struct {
 		signers string
@@ -204,7 +204,7 @@ func TestUnlawfulSequelIsFound(t *testing.T) {
 				copyOf(approve(s, 0)))
 		}, "coordinator d was approved with a certificate that was revoked"},
 		{"removed founder approved again without the root", func(s *tale) {
-			again, d := copyOf(join(s, 0)), copyOf(approve(s, 0)) // with the issuer of d
+			again, d := copyOf(join(s, 0)), copyOf(approve(s, 0)) // uses d's issuer
 			again.Token, again.Name, again.Key = "t-again", "b",
 				f.firstKeys["b"].Public().(ed25519.PublicKey)
 			d.Coordinator = Coordinator{Name: "b", Address: again.Address,
@@ -289,8 +289,8 @@ func TestUnlawfulSequelIsFound(t *testing.T) {
 	}
 }
 
-// A release may have the model of an earlier round if that was evaluated beside the last round's
-// model, and then exactly its variants.
+// A release may use the model of an earlier round if that model was evaluated together with the
+// last round's model. The release must then list exactly that model's variants.
 func TestReleaseOfAnEarlierRound(t *testing.T) {
 	f := found(t, 1, "a", "b", "c")
 	story := func(of uint64, blobs ...[32]byte) [][]byte {
@@ -325,7 +325,7 @@ func TestReleaseOfAnEarlierRound(t *testing.T) {
 	}
 }
 
-// After its release a job rests, and no round opens, until it is told to train again from the
+// After its release, a recurring job is idle. No round may open until its next run starts from the
 // released model.
 func TestRestingJobTrainsAgain(t *testing.T) {
 	f := found(t, 1, "a", "b", "c")
@@ -345,7 +345,7 @@ func TestRestingJobTrainsAgain(t *testing.T) {
 		"paused meanwhile": {[]Record{rest, &JobControlled{"j", "pause", 0, dig(1)}, again}, false},
 		"stopped at rest": {[]Record{rest, &JobControlled{"j", "stop", 0, dig(1)},
 			&JobEnded{"j", "stopped", ""}}, true},
-		// the last round was an evaluation
+		// The last round was an evaluation round.
 		"early after its end": {[]Record{&JobControlled{"j", "early", 0, dig(6)}}, false},
 		"early in its last one": {append(append([]Record{rest, again}, next...),
 			&JobControlled{"j", "early", 0, dig(7)}), true},
@@ -464,8 +464,8 @@ func TestRoster(t *testing.T) {
 	}
 }
 
-// A removed coordinator can sign a roster that lists only itself, but nobody who holds an earlier
-// roster accepts it.
+// A removed coordinator can sign a roster that lists only itself, but anyone who holds an earlier
+// roster rejects it.
 func TestNewRosterMustFollowTheHeldOne(t *testing.T) {
 	f := found(t, 1, "a", "b", "c")
 	held, alone := f.roster("a", "b", "c"), f.roster()

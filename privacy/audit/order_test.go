@@ -43,7 +43,7 @@ func TestRulesOfOrders(t *testing.T) {
 		})
 	}
 	recall, erasure := order("ada", nil), order("olga", erases("m"))
-	// The story's nodes m and n have the keys 0 and 1.
+	// In story, the nodes m and n have the keys 0 and 1.
 	answer := func(o *Order, node string, key byte, outcome string, at int64) Confirmation {
 		c := Confirmation{Node: node, Order: 1, Outcome: outcome, TimeMS: at}
 		c.Sign(o.Digest(), ed25519.NewKeyFromSeed(append(make([]byte, 31), key)))
@@ -52,7 +52,7 @@ func TestRulesOfOrders(t *testing.T) {
 	batch := func(all ...Confirmation) Record { return &OrdersConfirmed{all} }
 	done, again := answer(recall, "m", 0, OutcomeDone, 5), copyOf(first)
 	again.Version = 2
-	// file 7 is a copy of the release's
+	// File 7 has the same weights as the released file.
 	copied := &Weights{[]FileWeights{{made(1), dig(50)}, {dig(7), dig(50)}}}
 	submit, start := &JobSubmitted{"k", dig(9)}, &StartModel{"k", dig(7), "", 0, "ada"}
 	push := &Released{"web", 1, "k", 0, []Variant{{Name: "float32", Blob: dig(7), Published: true}}}
@@ -107,7 +107,8 @@ func TestRulesOfOrders(t *testing.T) {
 			"was recalled"},
 
 		{[]Record{copied, submit, start, push, recall}, ""},
-		{[]Record{recall, submit, start, push, copied}, ""}, // as under protocol 3, and an upgrade
+		// valid under protocol 3, and after an upgrade
+		{[]Record{recall, submit, start, push, copied}, ""},
 		{[]Record{copied, recall, submit, start}, "was recalled"},
 		{[]Record{recall, submit, start, copied, push}, "was recalled"},
 		{[]Record{copied, recall, order("ada", func(o *Order) { o.Number = 2 })}, "already"},
@@ -144,7 +145,7 @@ func TestDescendants(t *testing.T) {
 	release(3, "daily", 3)
 	add(&RolledOut{Model: "m", Version: 4, From: 1})
 	release(4, "daily", 1)
-	train("daily", 1, 5) // from before release 2
+	train("daily", 1, 5) // starts from a model older than release 2
 	release(5, "daily", 5)
 	add(&StartModel{Job: "child", Blob: dig(30), Model: "m", Version: 3})
 	train("child", 30, 31)

@@ -9,7 +9,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Each way to a release needs the officer from protocol 3 on. Older logs verify as they are.
+// From protocol 3 on, every way of publishing a release requires the officer's approval. Older logs
+// still verify.
 func TestReleasesNeedTheOfficer(t *testing.T) {
 	f := found(t, 1, "a")
 	olga := f.key()
@@ -38,7 +39,7 @@ func TestReleasesNeedTheOfficer(t *testing.T) {
 		} {
 			s := f.rollouts()
 			last := at(s)
-			if way != "rollback" { // no later record may fail in its place
+			if way != "rollback" { // drop later records, so that the failure cannot come from them
 				s.records = s.records[:slices.Index(s.records, last)+1]
 			}
 			for _, r := range c.before {

@@ -20,11 +20,11 @@ func (f *federation) proof(record Record, signers ...string) Proof {
 	return p
 }
 
-// A proof is valid if the record is a leaf under a head that a majority of the coordinators in the
-// roster signed. Otherwise the error says what is wrong.
+// A proof is valid if the record is a leaf under a log head that a majority of the roster's
+// coordinators signed. Otherwise the error explains what is wrong.
 func TestProofIsOfWhatAMajoritySigned(t *testing.T) {
 	f, other := found(t, 1, "a", "b", "c"), found(t, 2, "a", "b", "c")
-	wanted := &JobEnded{"j", "stopped", ""} // story has another end
+	wanted := &JobEnded{"j", "stopped", ""} // differs from the JobEnded record in story
 	resigned := func(p *Proof, signers ...string) {
 		p.Head.Signatures = nil
 		for _, s := range signers {
@@ -106,7 +106,8 @@ func TestProofIsOfWhatAMajoritySigned(t *testing.T) {
 	}
 }
 
-// Every record can be proved under the head of every log that contains it, also with a longer log.
+// Every record can be proved against the head of every log that contains it, even if the proof is
+// built from a longer log.
 func TestEveryRecordIsProved(t *testing.T) {
 	f := found(t, 1, "a")
 	records := encoded(f.story())

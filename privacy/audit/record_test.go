@@ -17,8 +17,8 @@ import (
 // dig returns a digest that repeats one byte.
 func dig(b byte) [32]byte { return [32]byte(bytes.Repeat([]byte{b}, 32)) }
 
-// example is one value of a type that has an encoding, with the expected bytes in hex. The hex must
-// never change, because records of years ago are checked by their bytes. Digests are abbreviated:
+// example is a value of an encodable type, with its expected encoding in hex. The hex must never
+// change, because records written years ago are verified by their bytes. Digests are abbreviated:
 // dig(0xaa) is written as <aa>.
 type example struct {
 	value visitable
@@ -161,7 +161,7 @@ func (e example) bytes(t testing.TB) []byte {
 	return out
 }
 
-// encoding encodes the value with the exported functions, a bundle without its first line and its
+// encoding encodes v using the exported functions. For a bundle, it omits the first line and the
 // checksum.
 func encoding(v visitable) []byte {
 	switch v := v.(type) {
@@ -244,8 +244,8 @@ func TestEachKindHasAnExample(t *testing.T) {
 	}
 }
 
-// Every field is part of the encoding: a change of any one, also inside lists, gives other bytes.
-// The zero value can be decoded.
+// Every field is part of the encoding: changing any field, including inside lists, changes the
+// bytes. The zero value can be decoded.
 func TestEveryFieldIsEncoded(t *testing.T) {
 	for _, e := range examples {
 		base := encoding(e.value)
@@ -301,8 +301,8 @@ func change(v reflect.Value) {
 	}
 }
 
-// Every flipped bit gives another value or an error, and whatever can still be decoded encodes to
-// the same bytes again. Every truncation and every appended byte is an error.
+// Flipping any bit gives a different value or an error, and anything that still decodes is encoded
+// back to the same bytes. Truncating the input or appending a byte is always an error.
 func TestDecodersTakeNothingElse(t *testing.T) {
 	for _, e := range examples {
 		b := e.bytes(t)

@@ -10,8 +10,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Only the federation's root can restore it: from the log that the restoration names, by a
-// coordinator with a certificate of the root, and under a new number.
+// Only the federation's root can authorise a restore. The restore must start from the log that its
+// record names, be done by a coordinator that the root certified, and use a new number.
 func TestRestorationIsChecked(t *testing.T) {
 	now := time.Now()
 	newRoot := func(cluster string) *seal.Root {
@@ -47,7 +47,7 @@ func TestRestorationIsChecked(t *testing.T) {
 	}
 	same := func(*Restored) {}
 	late := restored(root, same)
-	late.Records = 8 // after it was signed
+	late.Records = 8 // modified after signing
 	for name, c := range map[string]struct {
 		record *Restored
 		want   string // "" if it is valid

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// rollouts is a history in which release 1 comes back as release 2, for some nodes first, and then
-// as release 3 for all.
+// rollouts returns a history in which release 1 is republished as release 2, initially as a canary,
+// and then as release 3 for all nodes.
 func (f *federation) rollouts() *tale {
 	s := &tale{f.story()}
 	first := nth[*Released](s, 0)
@@ -24,7 +24,7 @@ func TestRolloutsVerify(t *testing.T) {
 		_, details := failed(r)
 		t.Error(details)
 	}
-	canary := &tale{f.story()} // of a job
+	canary := &tale{f.story()} // a canary that a job releases
 	canary.insertBefore(nth[*Released](canary, 0), &RolledOut{"model", 1, 10, 0, "", false})
 	canary.add(&RolledOut{"model", 1, 100, 0, "olga", false})
 	if r := f.verify(f.bundle(canary.records)); !r.OK {

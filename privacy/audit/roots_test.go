@@ -14,8 +14,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// rotation returns the record of a rotation in which a new root certifies the present coordinators.
-// Afterwards the federation uses the new root.
+// rotation returns the record of a root rotation in which a new root certifies the current
+// coordinators. Afterwards the federation uses the new root.
 func (f *federation) rotation(retire bool) *RootRotated {
 	f.t.Helper()
 	next, err := seal.NewRoot("shop", noon, f.random)
@@ -36,8 +36,8 @@ func (f *federation) rotation(retire bool) *RootRotated {
 	return r
 }
 
-// fromScratch returns new certificates of the present root for a coordinator. Its issuing key
-// follows from its name.
+// fromScratch returns new certificates for a coordinator, issued by the current root. The
+// coordinator's issuing key is derived from its name.
 func (f *federation) fromScratch(name string, life time.Duration) Certified {
 	f.t.Helper()
 	sum := sha256.Sum256([]byte("issuer " + name))
@@ -53,8 +53,8 @@ func (f *federation) admits(key, replaces [32]byte, name string) *OfficerAdmitte
 	return &OfficerAdmitted{key, replaces, name, f.root.AdmitOfficer(key, replaces, name)}
 }
 
-// succession returns a story with two rotations, the second because the root was stolen, a renewal
-// of certificates, and three officers.
+// succession returns a history with two root rotations (the second because the root was stolen), a
+// certificate renewal, and three officers.
 func (f *federation) succession() []Record {
 	f.genesis.Officers = [][32]byte{dig(0x0a)}
 	records := append(f.story(), &TokenCreated{"t-unused", "node", 1, 0},
@@ -66,8 +66,8 @@ func (f *federation) succession() []Record {
 	return append(records, f.epoch("a", 2))
 }
 
-// A bundle can be verified with the founding root, the present one and those between. The result
-// says which it was.
+// A bundle can be verified with the initial root, the current root, or any root in between. The
+// report states which root was used.
 func TestBundleOverRotations(t *testing.T) {
 	f := found(t, 1, "a", "b", "c")
 	first := f.root.Fingerprint()
@@ -103,8 +103,8 @@ func TestBundleOverRotations(t *testing.T) {
 	}
 }
 
-// A rotation is found to be forged if its cross certificate, root or coordinators are wrong, or any
-// bit of the record has changed.
+// A rotation is detected as forged if its cross certificate, root or coordinators are wrong, or if
+// any bit of its record has changed.
 func TestForgedSuccessionIsFound(t *testing.T) {
 	rotated := nth[*RootRotated]
 	renewed := nth[*CoordinatorRenewed]
@@ -188,7 +188,8 @@ func TestForgedSuccessionIsFound(t *testing.T) {
 	}
 }
 
-// If any bit of the new records changes, the history is invalid or the signatures of its head are.
+// Flipping any bit of the new records invalidates either the history or the signatures of the log
+// head.
 func TestFlippedBitsOfTheSuccession(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -208,7 +209,8 @@ func TestFlippedBitsOfTheSuccession(t *testing.T) {
 		}
 		good := b.Records[i]
 		for bit := 0; bit < 8*len(good); bit += 7 {
-			// at least one in each byte, and in turn all places in a byte
+			// A stride of 7 flips at least one bit in each byte, and cycles through all bit
+			// positions.
 			b.Records[i] = bytes.Clone(good)
 			b.Records[i][bit/8] ^= 1 << (bit % 8)
 			if _, err := replay(b.Records[:i+1]); err != nil {
@@ -222,8 +224,8 @@ func TestFlippedBitsOfTheSuccession(t *testing.T) {
 	}
 }
 
-// Without officers a genesis record has the same bytes as before there were officers. With officers
-// they are at its end. An empty list is refused.
+// A genesis record without officers is encoded exactly as before officers existed. Officers are
+// encoded at the end of the record, and an encoded empty list is rejected.
 func TestGenesisWithOfficers(t *testing.T) {
 	g := &Genesis{Cluster: "shop", Root: []byte{1}, TimeMS: 1}
 	plain := Encode(g)

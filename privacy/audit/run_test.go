@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// plannedRun returns the records of a run of one training round, which is released if version is
-// not 0.
+// plannedRun returns the records of a run with one training round. The run ends in a release unless
+// version is 0.
 func (f *federation) plannedRun(plan RunPlanned, version uint64) []Record {
 	plan.Job = "j"
 	spec, round := dig(byte(0x10+plan.Began)), plan.Began+1
@@ -26,7 +26,7 @@ func (f *federation) plannedRun(plan RunPlanned, version uint64) []Record {
 	return append(records, &JobControlled{Job: "j", Action: "rest", Spec: spec})
 }
 
-// recurring returns the story up to the job's first rest.
+// recurring returns the history up to the point where the job first becomes idle.
 func (f *federation) recurring() *tale {
 	s := &tale{f.story()}
 	s.drop(nth[*JobEnded](s, 0))
@@ -65,7 +65,8 @@ func TestPlansOfRuns(t *testing.T) {
 	}
 }
 
-// A model that began anew has learnt nothing from earlier rounds, unless it kept their weights.
+// The lineage of a model that was retrained from scratch excludes earlier rounds, unless the model
+// kept their weights.
 func TestLineageOfARunFromScratch(t *testing.T) {
 	f := found(t, 1, "a")
 	for start, want := range map[[32]byte]string{
@@ -73,7 +74,8 @@ func TestLineageOfARunFromScratch(t *testing.T) {
 		made(1): "rounds [0 1 3 4], from n: 2, descendants: 1",
 	} {
 		s := f.recurring()
-		nth[*Released](s, 0).Variants[1].Blob = dig(0x61) // or the releases would be copies
+		// otherwise the releases would be copies of each other
+		nth[*Released](s, 0).Variants[1].Blob = dig(0x61)
 		s.add(f.plannedRun(RunPlanned{Began: 3, Anew: true, Start: start}, 2)...)
 		l := LineageOf(s.records)
 		got := fmt.Sprintf("rounds %v, from n: %d, descendants: %d", l.Trainings(l.Releases[1])[0].Rounds,

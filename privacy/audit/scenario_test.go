@@ -10,7 +10,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// noon is when the federations of these tests are founded; their certificates last a month.
+// noon is when the federations in these tests are created. Their certificates are valid for a
+// month.
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 const month = 30 * 24 * time.Hour
@@ -22,13 +23,13 @@ type federation struct {
 	root      *seal.Root
 	names     []string
 	keys      map[string]ed25519.PrivateKey
-	chains    map[string][][]byte           // certificates, as of now
-	firstKeys map[string]ed25519.PrivateKey // of the founding coordinators
+	chains    map[string][][]byte           // current certificates
+	firstKeys map[string]ed25519.PrivateKey // keys of the initial coordinators
 	genesis   *Genesis
 	epochs    []*EpochAnnounced
 }
 
-// found creates a federation named shop. Its keys follow from the seed.
+// found creates a federation named shop, with keys derived from the seed.
 func found(t testing.TB, seed byte, names ...string) *federation {
 	t.Helper()
 	f := &federation{t: t, random: rand.NewChaCha8([32]byte{seed}), names: names,
@@ -82,7 +83,7 @@ func (f *federation) epoch(name string, number uint64) *EpochAnnounced {
 
 // story returns a valid history in which every kind of event happens once: three nodes enrol, a
 // token is used twice, the statistics round counts two batches, the first attempt at round 1 is
-// abandoned, an update is refused, the job ends with a release. Each call returns new records.
+// abandoned, an update is rejected, and the job ends with a release. Each call returns new records.
 func (f *federation) story() []Record {
 	records := []Record{copyOf(f.genesis)}
 	for _, e := range f.epochs {
@@ -108,13 +109,14 @@ func (f *federation) story() []Record {
 	}}, &JobEnded{"j", "finished", ""})
 }
 
-// made is the model that a round made, and candidate a variant of it.
+// made returns the digest of the model that a round produced.
 func made(round uint64) [32]byte { return dig(byte(0x40 + round)) }
 
+// candidate is the digest of a variant of the released model.
 var candidate = dig(0x60)
 
-// round returns the records of an attempt with the cohort m, n, o. Each string is a batch and lists
-// its nodes. The weight of a node is the position of its letter after l.
+// round returns the records of an attempt with the cohort m, n, o. Each string in batches lists the
+// nodes of one batch. The nodes m, n and o have the weights 1, 2 and 3.
 func (f *federation) round(round uint64, attempt uint32, kind uint8, batches ...string) []Record {
 	open := &RoundOpened{Job: "j", Round: round, Attempt: attempt, RoundKind: kind, Plan: dig(2),
 		Cohort: []string{"m", "n", "o"}, MinimumCohort: 2, Goal: 3}
@@ -189,7 +191,7 @@ func (f *federation) bundle(records []Record, signers ...string) *Bundle {
 	return b
 }
 
-// verify verifies a bundle with the federation's root, one hour after the founding.
+// verify verifies a bundle with the federation's root, one hour after the federation was created.
 func (f *federation) verify(b *Bundle) Report {
 	return Verify(b.Encode(), f.root.Fingerprint(), noon.Add(time.Hour))
 }

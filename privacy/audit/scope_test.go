@@ -43,7 +43,7 @@ func TestApprovalsHoldWithinTheirLimits(t *testing.T) {
 		&JobControlled{"j", "continue", 5, dig(2)}}
 	for name, c := range map[string]struct {
 		limits         Limits
-		round, release []Record // come before the first round, and before the release
+		round, release []Record // inserted before the first round and before the release
 		want           string
 	}{
 		"on the last day":       {today, []Record{last}, nil, ""},
@@ -130,7 +130,8 @@ func TestActsNeedTheirPerson(t *testing.T) {
 	}
 }
 
-// These additions may be absent, so their records can be cut, unlike the other examples.
+// These fields are optional, so a truncated record can still be valid, unlike in the other encoding
+// examples.
 func TestScopeAndLimitsKeepTheirEncoding(t *testing.T) {
 	for _, e := range []example{
 		{&JobTerms{Job: "j", Scope: Scope{"m", "t", []string{"c"}, 1, "l", []Condition{{"r", []string{"e"}}}, 2, 3, 4, "", false, "", nil}},

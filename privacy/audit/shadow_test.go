@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A shadow may follow a strategy's state or its place. Each record still has one encoding.
+// The Shadow digest is encoded after the Strategy digest, or after a placeholder for it. Each
+// record still has exactly one encoding.
 func TestShadowInAClosedRound(t *testing.T) {
 	for _, r := range []*RoundClosed{{Shadow: dig(1)}, {Strategy: dig(2), Shadow: dig(1)}} {
 		if got, err := Decode(Encode(r)); err != nil || !reflect.DeepEqual(got, r) {

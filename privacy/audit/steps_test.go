@@ -7,7 +7,7 @@ import (
 
 func TestStepsOfRounds(t *testing.T) {
 	f := found(t, 1, "a")
-	// round 1 has two attempts, the openings 1 and 2
+	// Round 1 has two attempts, which are the RoundOpened records 1 and 2.
 	at := func(s *tale, opening int, steps ...int64) {
 		r := nth[*RoundOpened](s, opening)
 		s.insertAfter(r, &RoundSteps{r.Job, r.Round, r.Attempt, steps})

@@ -15,7 +15,8 @@ func TestVerifierChecksSuccessions(t *testing.T) {
 	by := func(basis, node, from string) *Succeeded {
 		return &Succeeded{Succession: Succession{node, from, basis}}
 	}
-	final := func(signer byte, signedFor, node string) *Succeeded { // of m, whose key is number 0
+	// a succession from m, which has key 0
+	final := func(signer byte, signedFor, node string) *Succeeded {
 		r := by(BasisFinal, signedFor, "m")
 		r.Sign("shop", ed25519.NewKeyFromSeed(append(make([]byte, 31), signer)))
 		r.Node = node
@@ -62,7 +63,8 @@ func TestSuccessorInheritsTheLargerOfEachDay(t *testing.T) {
 	}
 	stored, _ := json.Marshal(before)
 	after := before.After(&Succeeded{Succession: Succession{"new", "old", BasisLog}})
-	for day, want := range []int64{3, 7, 7, 4, 3} { // entry and two rounds, and the day's rounds
+	// the entry price, two rounds, and that day's rounds
+	for day, want := range []int64{3, 7, 7, 4, 3} {
 		if got := after.Of("new").On(dp.Day(day))[0]; got != want {
 			t.Errorf("day %d has paid %d, want %d", day, got, want)
 		}

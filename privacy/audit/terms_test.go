@@ -13,7 +13,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// termsOfOneRound returns the terms of a private job j whose epsilon 3 lasts for one round.
+// termsOfOneRound returns the terms of a private job j whose budget of epsilon 3 covers exactly one
+// round.
 func termsOfOneRound(t *testing.T) *JobTerms {
 	p, err := protect.Plan(fedavg.Privacy{Protect: "example", Epsilon: 3, Delta: 1e-5, Clip: 1,
 		SampleRate: 1, Steps: 2}, 1)
@@ -27,7 +28,8 @@ func termsOfOneRound(t *testing.T) *JobTerms {
 		EntryPrice: entry[:], RoundPrice: round[:], Budget: budget[:]}
 }
 
-// Records without masks keep their bytes, which TestEncodingNeverChanges has. Masks follow them.
+// Records without secure aggregation settings keep the encoding that TestEncodingNeverChanges
+// checks. The settings are appended after the older fields.
 func TestMasksFollowTheOlderFields(t *testing.T) {
 	for _, c := range []struct {
 		plain, masked Record
@@ -147,7 +149,7 @@ func TestVerifyHoldsLedgerAndDecisions(t *testing.T) {
 		return then(d)
 	}
 	for want, change := range map[string]func(s *tale){
-		"":                            capped(3, "3"), // round 1 has two attempts, and costs once
+		"":                            capped(3, "3"), // round 1 has two attempts but is charged once
 		"passes the federation's cap": capped(2.9, "2.9"),
 		"cap is above its epsilon":    capped(8, "3"),
 		"an officer has halted":       then(Decision{Action: DecideHalt, Job: "j"}),
@@ -178,7 +180,7 @@ func TestVerifyHoldsLedgerAndDecisions(t *testing.T) {
 func TestLedgerOfSharedNoise(t *testing.T) {
 	p := fedavg.Privacy{Protect: "example", Updates: "masked", Noise: "shared", HideAmong: 4,
 		Epsilon: 3, Delta: 1e-5, Clip: 1, SampleRate: 1, Steps: 1, NoiseMultiplier: 2.4,
-		StatisticsNoise: 6} // for two rounds
+		StatisticsNoise: 6} // enough for two rounds
 	terms := func(p fedavg.Privacy, entry, round, budget dp.Price) *JobTerms {
 		text, _ := json.Marshal(p)
 		return &JobTerms{Job: "j", Privacy: string(text), EntryPrice: entry[:], RoundPrice: round[:],

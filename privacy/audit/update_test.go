@@ -103,14 +103,14 @@ func TestLedgerChargesStatisticsAfterAnUpdate(t *testing.T) {
 	l.run("j", 0)
 	for i, c := range []struct {
 		record Record
-		want   int64 // for the latest day
+		want   int64 // total charged to the latest day
 	}{
-		{gather, 55},                   // three rounds pay for the statistics again
-		{gather, 55},                   // the node sends the same bytes
-		{&UpdateSettled{Job: "j"}, 55}, // but not under other settings
+		{gather, 55},                   // the statistics are charged again, at the price of three rounds
+		{gather, 55},                   // free, because the node sends the same bytes
+		{&UpdateSettled{Job: "j"}, 55}, // new settings make the next gathering cost again
 		{gather, 85},
 		{dated(firstDay + 3), 0},
-		{gather, 25}, // days that have paid for none
+		{gather, 25}, // these days have not been charged for statistics yet
 	} {
 		before := jsonOf(l)
 		next := l.After(c.record)

@@ -38,8 +38,8 @@ func TestFingerprintDecides(t *testing.T) {
 	}
 }
 
-// A completely forged bundle, with a root of its own and the same names, is consistent in itself.
-// Only the root's fingerprint shows that it is not ours.
+// A completely forged bundle, with its own root and the same names, is internally consistent. Only
+// the root's fingerprint reveals the forgery.
 func TestBundleForgedWholeIsFound(t *testing.T) {
 	f, forger := found(t, 1, "a", "b", "c"), found(t, 2, "a", "b", "c")
 	forged := forger.bundle(forger.story())
@@ -49,12 +49,13 @@ func TestBundleForgedWholeIsFound(t *testing.T) {
 	if names, details := failed(f.verify(forged)); !slices.Equal(names, []string{"root"}) {
 		t.Errorf("failed are %v: %s", names, details)
 	}
-	// With our root certificate in it, the signatures do not fit the certificate.
+	// With the genuine root certificate inserted, the signatures do not match the certificate.
 	forged.Root = f.root.Certificate().Raw
 	if names, details := failed(f.verify(forged)); !slices.Equal(names, []string{"signatures"}) {
 		t.Errorf("under our root: failed are %v: %s", names, details)
 	}
-	// With our genesis record as well, the signatures are not by its coordinators.
+	// With the genuine genesis record too, the signatures are not from the coordinators that it
+	// lists.
 	records := append(f.story()[:1], forger.story()[1:]...)
 	forged.Records = encoded(records)
 	forged.Head = forger.head(forged.Records, forger.names...)
@@ -64,7 +65,7 @@ func TestBundleForgedWholeIsFound(t *testing.T) {
 	}
 }
 
-// If something is wrong with the head or its signatures, only the check of the signatures fails.
+// If the log head or its signatures are invalid, only the signature check fails.
 func TestSignatures(t *testing.T) {
 	three, four := found(t, 1, "a", "b", "c"), found(t, 3, "a", "b", "c", "d")
 	resign := func(f *federation, b *Bundle, i int, by string, domain string, message []byte) {
@@ -151,12 +152,12 @@ func TestSignatures(t *testing.T) {
 	}
 }
 
-// If the records are not those of the signed head, the check of the tree fails. If the forger also
-// computes a new head, the check of the signatures fails.
+// If the records do not match the signed log head, the Merkle tree check fails. If the forger also
+// computes a new head, the signature check fails.
 func TestRecordsAreThoseThatWereSigned(t *testing.T) {
 	f := found(t, 1, "a", "b", "c")
 	refused := &Incident{"j", 2, 1, "n", ReasonShape, nil, nil}
-	for name, change := range map[string]func(s *tale){ // to another valid history
+	for name, change := range map[string]func(s *tale){ // each change gives another valid history
 		"dropped":   func(s *tale) { s.drop(nth[*Incident](s, 1)) },
 		"inserted":  func(s *tale) { s.insertAfter(nth[*RoundClosed](s, 2), refused) },
 		"appended":  func(s *tale) { s.add(refused) },
@@ -182,7 +183,7 @@ func TestRecordsAreThoseThatWereSigned(t *testing.T) {
 	}
 }
 
-// Even a head that a majority signed must have the size and the root of the records.
+// Even a log head that a majority signed must match the number of records and their root hash.
 func TestHeadIsThatOfTheRecords(t *testing.T) {
 	f := found(t, 1, "a", "b", "c")
 	for want, change := range map[string]func(h *Head){
@@ -214,7 +215,7 @@ func repaired(file []byte) []byte {
 	return frameBundle(file[len(bundleMagic) : len(file)-32])
 }
 
-// Every flipped bit is found, even if a forger computes a new checksum.
+// Every flipped bit is detected, even if a forger recomputes the checksum.
 func TestEveryFlippedBitOfASmallBundleIsFound(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -226,7 +227,7 @@ func TestEveryFlippedBitOfASmallBundleIsFound(t *testing.T) {
 	}
 }
 
-// In the bundle of a whole story, one bit of each byte is flipped.
+// Flipping one bit in any byte of a bundle with a complete history is detected.
 func TestFlippedBitInAnyByteIsFound(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -318,8 +319,8 @@ func TestVerifyRefusesOtherFiles(t *testing.T) {
 	}
 }
 
-// Whoever makes a bundle chooses the names in it, so they could contain control sequences for the
-// terminal of the person who verifies it. The report must not print those.
+// The creator of a bundle chooses the names in it, so they could contain terminal control sequences
+// aimed at the person who verifies it. The report must not print such sequences.
 func TestReportHoldsPrintableTextOnly(t *testing.T) {
 	f := found(t, 1, "a", "b", "c")
 	s := &tale{f.story()}

@@ -7,10 +7,11 @@ import (
 	"testing"
 )
 
-// copyStory is a log in which file n has the weights n%100, so 103 is a renamed copy of 3.
+// copyStory is a log in which file n has the weights numbered n%100, so file 103 is a renamed copy
+// of file 3.
 type copyStory struct {
 	records        []Record
-	unknownWeights []byte // files whose weights the log lacks
+	unknownWeights []byte // files whose weights are not recorded in the log
 }
 
 func (s *copyStory) weigh(files ...byte) {
@@ -26,7 +27,7 @@ func (s *copyStory) train(job string, round uint64, from, to byte, node string) 
 	s.records = append(s.records, lineageRound(job, round, from, to, node)...)
 }
 
-// release names the model after its job.
+// release appends a release whose model has the same name as its job.
 func (s *copyStory) release(job string, round uint64, files ...byte) {
 	r := &Released{Model: job, Version: 1, Job: job, Round: round}
 	for i, f := range files {
@@ -43,7 +44,8 @@ func (s *copyStory) push(name string, files ...byte) {
 	s.release(name, 0, files...)
 }
 
-// tellOfCopies releases round 2 of 3 of job shop, and then all kinds of copies.
+// tellOfCopies returns a history in which the job shop trains three rounds and releases round 2.
+// Various kinds of copies are then released.
 func tellOfCopies(unknownWeights ...byte) []Record {
 	s := &copyStory{unknownWeights: unknownWeights}
 	s.push("before", 90)
@@ -60,7 +62,7 @@ func tellOfCopies(unknownWeights ...byte) []Record {
 		&StartModel{Job: "child", Blob: [32]byte{202}, Model: "web", Version: 1})
 	s.train("child", 1, 202, 20, "b")
 	s.release("child", 1, 20)
-	s.weigh(203) // the file of a trainer, without and with a schema
+	s.weigh(203) // a trainer's file, used without and then with a schema
 	s.train("bare", 1, 203, 30, "b")
 	s.release("bare", 1, 30)
 	s.train("rows", 0, 0, 201, "b")
@@ -94,10 +96,11 @@ func TestReachKnowsAModelByItsWeights(t *testing.T) {
 			"bare<late rows<early", "", "[bare child rows shop]"},
 		{"late", nil, "late", "bare<late", "", "[bare shop]"},
 		{"stranger", nil, "stranger", "", "", "[]"},
-		// the file of round 3 was gone at the upgrade, and nobody recognised it in its copy
+		// The file of round 3 no longer existed at the upgrade, so its copy was not recognised.
 		{"shop", []byte{3}, same, "web=shop small=shop tiny=small early<shop/1 child<web rows<early",
 			"late bare stranger", "[child rows shop]"},
-		// so was that of a copy, which may thus be one of any earlier model
+		// A copy's file no longer existed at the upgrade, so it could be a copy of any earlier
+		// model.
 		{"web", []byte{102}, "web", "child<web", "before shop stranger", "[child]"},
 	} {
 		reach, descendants := ReachOf(tellOfCopies(c.unknownWeights...), c.model, 1), []string{}
@@ -157,7 +160,7 @@ func TestLineageOfCopies(t *testing.T) {
 	}
 }
 
-// The weights of a file may be recorded long after it, as after an upgrade.
+// A file's weights may be recorded long after the file itself, for example after an upgrade.
 func TestWeightsThatComeLater(t *testing.T) {
 	isWeights := func(r Record) bool { return r.Kind() == KindWeights }
 	old := slices.DeleteFunc(tellOfCopies(), isWeights)

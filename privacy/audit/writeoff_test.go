@@ -8,7 +8,7 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// Node a has paid for the job, b has not, and c is revoked.
+// Node a has been charged for the job, node b has not, and node c is revoked.
 func TestWriteOffNamesEveryNode(t *testing.T) {
 	all, some := Scope{Model: "m"}, Scope{Model: "m", Where: []Condition{{"shop", []string{"x"}}}}
 	for _, c := range []struct {

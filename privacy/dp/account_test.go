@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// An account agrees with a plain array of days, also after a trip through JSON.
+// An account agrees with a naive array of days, including after a round trip through JSON.
 func TestAccountAgainstArray(t *testing.T) {
 	prices := []Price{Gaussian(9, 1), Gaussian(2, .05), Gaussian(20, 1)}
 	limit := Budget(2, 1e-5)

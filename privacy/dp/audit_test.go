@@ -5,7 +5,7 @@ import "testing"
 func TestAuditBound(t *testing.T) {
 	for _, c := range []struct {
 		canaries, guesses, right int
-		pure, approximate        float64 // at delta 0 and 1e-5
+		pure, approximate        float64 // epsilon bounds at delta 0 and at delta 1e-5
 	}{
 		{100, 100, 100, 3.4930, 3.4902}, {100, 100, 75, .7022, .7019},
 		{1000, 1000, 550, .0942, .0940}, {1000, 200, 150, .8214, .8200},

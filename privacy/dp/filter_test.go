@@ -14,9 +14,9 @@ func admitted(limit Price, jobs ...Price) (n int) {
 	return n
 }
 
-// The second job has so little noise that it is dear at the order of the limit, and fits only at
-// lower ones. An analyst who sees the first result and then picks the job that fits somewhere would
-// get the delta of each order.
+// The second job adds so little noise that it is too expensive at the limit's Rényi order, and fits
+// only at lower orders. An analyst who saw the first result and then picked a job that fits at any
+// order would incur the delta of every order.
 func TestFilterRefusesWhatFitsOnlyAtAnOrderChosenAfterwards(t *testing.T) {
 	limit, first, second := Budget(3, 1e-5), Gaussian(10, 1), Gaussian(.8, .005).Times(1000)
 	if both := first.Add(second); !both.Within(limit) {
@@ -48,7 +48,8 @@ func TestFirstJobMayUseTheWholeLimit(t *testing.T) {
 	}
 }
 
-// For Gaussian noise without sampling the fixed order loses nothing.
+// For Gaussian noise without subsampling, fixing the Rényi order admits as many steps as the best
+// order does.
 func TestFilterAdmitsAsManyGaussiansAsTheBestOrder(t *testing.T) {
 	for _, epsilon := range []float64{1, 3, 8, 1000} {
 		limit, p, most := Budget(epsilon, 1e-5), Gaussian(50, 1), int64(0)

@@ -10,14 +10,15 @@ import (
 
 var deviations = []int64{1, 2, 3, 10, 127, 128, 1 << 21, 3_628_073, MaxDeviation}
 
-// misfit returns the chi-square statistic as a standard normal score (Wilson and Hilferty).
+// misfit returns the chi-square statistic as a standard normal score (the Wilson-Hilferty
+// approximation).
 func misfit(counts, weights []float64) float64 {
 	var n, total, chi, bins float64
 	for i := range counts {
 		n, total = n+counts[i], total+weights[i]
 	}
 	var got, want float64
-	for i := range counts { // join bins until they expect enough
+	for i := range counts { // merge bins until their expected count is large enough
 		got, want = got+counts[i], want+n*weights[i]/total
 		if want >= 20 || i == len(counts)-1 {
 			chi, bins = chi+(got-want)*(got-want)/max(want, 5), bins+1
@@ -28,7 +29,8 @@ func misfit(counts, weights []float64) float64 {
 	return (math.Cbrt(chi/(bins-1)) - 1 + variance) / math.Sqrt(variance)
 }
 
-// gaussianMisfit tests the shape and, for a large deviation, the lowest bits.
+// gaussianMisfit tests the shape of the sampled distribution and, for a large standard deviation,
+// the lowest bits of the samples.
 func gaussianMisfit(deviation int64, add func([]int64, int64)) float64 {
 	const bins = 4096
 	width := deviation/256 + 1
@@ -82,7 +84,8 @@ func TestWrongSamplersDoNotFit(t *testing.T) {
 	}
 }
 
-// Statistics cannot see one misplaced cell, so this checks what exactness rests on.
+// A statistical test cannot detect one misplaced cell, so this test directly checks the invariant
+// that makes the sampler exact: its cells cover the density curve.
 func TestCoverContainsTheCurve(t *testing.T) {
 	for _, deviation := range append(deviations, 63, 64, 255, MaxDeviation-1) {
 		c := newCover(gaussianCurve(deviation))
@@ -110,7 +113,8 @@ func TestCoverContainsTheCurve(t *testing.T) {
 	}
 }
 
-// The tail cell accepts as often as the area under the curve fills it.
+// The tail cell's acceptance rate equals the fraction of the cell that lies under the density
+// curve.
 func TestTail(t *testing.T) {
 	const tries = 1_000_000
 	s, c := Seeded(1), newCover(127)
@@ -147,7 +151,7 @@ func TestFastPathAddsTheSameDraws(t *testing.T) {
 }
 
 func BenchmarkAddGaussian(b *testing.B) {
-	s, v := Secret(), make([]int64, 199_210) // the parameters of a 2NN
+	s, v := Secret(), make([]int64, 199_210) // the number of parameters of the 2NN model
 	for b.Loop() {
 		s.AddGaussian(v, 1<<21)
 	}

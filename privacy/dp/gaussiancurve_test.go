@@ -32,7 +32,8 @@ func TestAboveDecidesCloseCalls(t *testing.T) {
 	if !b.farBelow(30_000, height{1, 3, 40}) {
 		t.Error("the far tail is left to the series")
 	}
-	// All known digits agree with the curve, so further ones decide.
+	// The digits drawn so far all equal those of the curve's height, so additional random digits
+	// decide the comparison.
 	digits, want := math.Modf(b.float(3000) * (1 << heightBits))
 	var share float64
 	for range 400 {

@@ -13,11 +13,12 @@ func TestPLDPublished(t *testing.T) {
 		Event
 		delta, low, high float64
 	}{
-		// TensorFlow Privacy's tests, and dp_accounting's delta of epsilon 1.
+		// These values come from TensorFlow Privacy's tests, and from dp_accounting's delta for
+		// epsilon 1.
 		{Event{.7, .01, 120}, 1e-5, 2.4612381, 2.4617},
 		{Event{.7, 1, 2}, 1e-5, 10.1224946, 10.123},
 		{Event{.5, .2, 3}, .15594, .999, 1.001},
-		// Opacus' tests give upper bounds that include a margin of about .01.
+		// Opacus' tests give upper bounds that include a margin of about 0.01.
 		{Event{1.5, .04, 2249}, 1e-5, 6.77739571 - .011, 6.77739571 - .009},
 		{Event{3, .001, 50000}, 1e-6, .30969416 - .011, .30969416 - .009},
 		{Event{3, .05, 20000}, 1e-6, 13.9611147 - .011, 13.9611147 - .009},
@@ -26,13 +27,14 @@ func TestPLDPublished(t *testing.T) {
 	}
 }
 
-// Rare large losses make round-off count most. The value .95197 is from one FFT of 2^19 points in
-// extended precision, and is good to about .0002.
+// Round-off matters most when large privacy losses are rare. The reference value 0.95197 comes from
+// one FFT of 2^19 points in extended precision, and is accurate to about 0.0002.
 func TestPLDAtSmallRates(t *testing.T) {
 	between(t, "epsilon", must(PLD(1e-12, Event{.8, 1e-4, 100_000})), .9517, .954)
 }
 
-// oneStep solves the closed form of delta for one step from which a unit is removed.
+// oneStep returns the epsilon of a single step, for the removal of one privacy unit, by solving the
+// closed form for delta.
 func oneStep(sigma, q, delta float64) float64 {
 	low, high := 0.0, 600.0
 	for range 60 {
@@ -60,8 +62,8 @@ func TestPLDOfOneStep(t *testing.T) {
 	}
 }
 
-// A rate just below 1 goes through every convolution, but the closed form still holds. Most of
-// these deltas are far below the round-off of an FFT.
+// A sampling rate just below 1 exercises every convolution, while the closed form for a rate of 1
+// still applies. Most of these deltas are far below the round-off error of an FFT.
 func TestPLDComposesInBothDirections(t *testing.T) {
 	tier.Long.Require(t)
 	const q = 1 - 1e-15

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// between fails unless low <= got <= high, and so for NaN.
+// between fails the test unless low <= got <= high. NaN always fails.
 func between(t *testing.T, what any, got, low, high float64) {
 	t.Helper()
 	if !(got >= low && got <= high) {

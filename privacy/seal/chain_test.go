@@ -50,7 +50,7 @@ func TestVerifyChainTimes(t *testing.T) {
 			}
 		}
 	}
-	// A certificate ends no later than the one that signed it.
+	// A certificate expires no later than the certificate that signed it.
 	key := newKey(t)
 	node, err := f.issuer.CertifyNode("n", public(key), noon, 10*day)
 	if err != nil {
@@ -88,8 +88,8 @@ func TestRootDoesNotCertifyEveryRole(t *testing.T) {
 	}
 }
 
-// forge makes a leaf certificate that the usual functions would refuse to make. change alters it
-// before by signs it.
+// forge creates a leaf certificate that the normal functions would refuse to issue. The change
+// function modifies it before it is signed.
 func (f *federation) forge(
 	t *testing.T, parent *x509.Certificate, by ed25519.PrivateKey, role Role,
 	change func(*x509.Certificate),
@@ -317,8 +317,8 @@ func TestVerifyChainRefusesOtherKeys(t *testing.T) {
 	}
 }
 
-// The standard library's verifier knows no roles. It agrees on signatures and dates, and refuses
-// issuers, because they have a critical constraint that it does not know.
+// The standard library's verifier does not check roles. It agrees with this package on signatures
+// and dates. It rejects issuers, because they carry a critical constraint that it does not support.
 func TestStandardVerifierAgrees(t *testing.T) {
 	f := newFederation(t, "shop", noon)
 	roots, between := x509.NewCertPool(), x509.NewCertPool()
@@ -341,8 +341,8 @@ func TestStandardVerifierAgrees(t *testing.T) {
 }
 
 func FuzzVerifyChain(f *testing.F) {
-	// Fixed keys: each fuzzing process runs this function anew, and must know the others'
-	// certificates.
+	// Use fixed keys, because each fuzzing process runs this function separately and must accept
+	// the other processes' certificates.
 	var random bytes.Buffer
 	for i := range byte(8) {
 		random.Write(bytes.Repeat([]byte{i}, ed25519.SeedSize))

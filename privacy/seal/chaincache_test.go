@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// Known must agree with a verification, whatever was verified before: for the same chain and
-// another, with the same root and another, and before, during and after the time in which the whole
-// chain is valid.
+// Known must agree with a full verification, regardless of what is cached: for the same and a
+// different chain, with the same and a different root, and before, during and after the chain's
+// validity period.
 func TestKnownAgreesWithVerifyChain(t *testing.T) {
 	noon := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	root, err := NewRoot("shop", noon, rand.Reader)

@@ -47,7 +47,7 @@ func sealUpdate(t testing.TB, payload []byte, key ed25519.PrivateKey, recipients
 	return envelope
 }
 
-// open decrypts and verifies, as a coordinator does.
+// open decrypts and verifies an envelope, as a coordinator does.
 func open(envelope []byte, key *EpochKey, signer ed25519.PublicKey) (*SignedUpdate, error) {
 	u, err := DecryptUpdate(envelope, key)
 	if err != nil {
@@ -81,8 +81,8 @@ func TestEnvelopeOpensForEachVoter(t *testing.T) {
 	}
 }
 
-// The digest does not depend on the recipients: an update that is sealed again for other voters is
-// still the same update.
+// The digest does not depend on the recipients: an update that is encrypted again for different
+// coordinators is still the same update.
 func TestResealingKeepsTheUpdate(t *testing.T) {
 	signer, payload := newKey(t), []byte("payload")
 	keys, recipients := voters(t, 3)
@@ -139,8 +139,8 @@ func TestEveryBitOfAnEnvelopeMatters(t *testing.T) {
 	}
 }
 
-// A voter can decrypt an update, so only the signatures inside protect it from a voter's changes.
-// Every change must be found.
+// A coordinator can decrypt an update, so only the signatures inside protect the update from
+// tampering by a coordinator. Every change must be detected.
 func TestEveryBitInsideAnEnvelopeMatters(t *testing.T) {
 	tier.Long.Require(t)
 	signer := newKey(t)
@@ -257,7 +257,8 @@ func TestSealUpdateRefuses(t *testing.T) {
 	}
 }
 
-// A header that names thousands of recipients is refused, because each would cost a key operation.
+// A header that lists thousands of recipients is rejected, because each recipient would cost a key
+// operation.
 func TestOpenFromBoundsTheHeader(t *testing.T) {
 	keys, recipients := voters(t, 100)
 	sealed, err := SealTo([]byte("x"), recipients)
@@ -307,8 +308,8 @@ func FuzzDecodeEnvelope(f *testing.F) {
 }
 
 func FuzzDecryptUpdate(f *testing.F) {
-	// Fixed keys: each fuzzing process runs this function anew, and must be able to open the others'
-	// inputs.
+	// Use fixed keys, because each fuzzing process runs this function separately and must be able
+	// to decrypt the other processes' inputs.
 	var w canon.Writer
 	w.Uint(1)
 	w.String("AGE-SECRET-KEY-1JS6J3N5T6A9TYUMH4QNGF4XRM8D8H2P7NMFVNZT69HLP7UKMF5SS84F76C")
@@ -354,8 +355,8 @@ func BenchmarkOpenUpdate(b *testing.B) {
 	}
 }
 
-// BenchmarkAge measures age and one SHA-256, the least that BenchmarkSealUpdate and
-// BenchmarkOpenUpdate have to do.
+// BenchmarkAge measures age encryption plus one SHA-256, which is a lower bound for
+// BenchmarkSealUpdate and BenchmarkOpenUpdate.
 func BenchmarkAge(b *testing.B) {
 	id, err := age.GenerateX25519Identity()
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Only the fresh key itself opens what was sealed with it: neither its parent nor another fresh key
-// does.
+// Data encrypted with a fresh key can be decrypted only with that key, not with its parent key or
+// another fresh key.
 func TestFreshKeysAreApart(t *testing.T) {
 	parent, err := newBox(bytes.Repeat([]byte{7}, 32), rand.Reader)
 	if err != nil {

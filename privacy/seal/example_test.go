@@ -36,7 +36,7 @@ func ExampleSealUpdate() {
 	// Output: payload
 }
 
-// The root certifies an operator. Whoever has the root's certificate can check the chain.
+// The root certifies an operator. Anyone who has the root certificate can verify the chain.
 func ExampleVerifyChain() {
 	now := time.Now()
 	root, err := seal.NewRoot("shop", now, rand.Reader)

@@ -28,7 +28,7 @@ func TestWindowsAccessLists(t *testing.T) {
 		"(A;;FA;;;SY)(A;;FA;;;BA)":      false,
 		"(D;;FA;;;BG)":                  false,
 		"(A;IO;FA;;;WD)":                false,
-		"(A;;0x80;;;WD)":                false, // attributes only
+		"(A;;0x80;;;WD)":                false, // grants access to file attributes only
 		"(A;;FR;;;WD)":                  true,
 		"(A;;GR;;;BU)":                  true,
 		"(A;;0x2;;;AU)":                 true,

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// noon is the present time in these tests.
+// noon is the current time in these tests.
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 const day = 24 * time.Hour
@@ -32,14 +32,14 @@ func newKey(t testing.TB) ed25519.PrivateKey {
 
 func public(key ed25519.PrivateKey) ed25519.PublicKey { return key.Public().(ed25519.PublicKey) }
 
-// newFederation makes certificates that are valid for one day from now; the root is valid for
+// newFederation creates certificates that are valid for one day from now. The root is valid for
 // longer.
 func newFederation(t testing.TB, cluster string, now time.Time) *federation {
 	t.Helper()
 	return federationOf(t, cluster, now, rand.Reader)
 }
 
-// federationOf takes its keys from random, so the same bytes give the same certificates.
+// federationOf derives its keys from random, so the same random bytes give the same certificates.
 func federationOf(t testing.TB, cluster string, now time.Time, random io.Reader) *federation {
 	t.Helper()
 	newKey := func(t testing.TB) ed25519.PrivateKey {

@@ -53,8 +53,8 @@ func TestOpenKeysKeepsTheKey(t *testing.T) {
 	}
 }
 
-// After a power cut between the two files there is an identity for which nothing is sealed yet. The
-// next start continues from there.
+// A power cut between writing the two key files leaves an identity, but no data key encrypted to
+// it. The next start resumes from that state.
 func TestOpenKeysGoesOnAfterACrash(t *testing.T) {
 	dir := t.TempDir()
 	openKeys(t, dir)

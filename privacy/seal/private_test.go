@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// A key file that other users can read is refused, until somebody has looked at it.
+// A key file that other users can read is rejected until its owner fixes the permissions.
 func TestExposedKeysAreRefused(t *testing.T) {
 	dir := t.TempDir()
 	box := openKeys(t, dir)
@@ -60,7 +60,8 @@ func TestExposedKeysAreRefused(t *testing.T) {
 	}
 }
 
-// A file of root may be readable for a group, so that another user can read it, but not writable.
+// A key file owned by root may be group-readable, so that another user can read it, but not
+// group-writable.
 func TestFilesOfRoot(t *testing.T) {
 	for _, c := range []struct {
 		mode        os.FileMode

@@ -12,7 +12,7 @@ import (
 func TestRootKeyFile(t *testing.T) {
 	f := newFederation(t, "shop", noon)
 	path := filepath.Join(t.TempDir(), "root.key")
-	const cheap = 4 // the real work factor takes a second
+	const cheap = 4 // the production work factor takes a second
 	if err := WriteRootKey(path, f.root, "correct horse", cheap); err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ func TestSignaturesAreOfTheirDomain(t *testing.T) {
 	}
 	for _, c := range []struct{ domain, msg string }{
 		{"choir/b/v1", "message"}, {"choir/a/v1", "Message"}, {"choir/a/v1", ""}, {"", "message"},
-		// the signature covers where the domain ends and the message begins
+		// The signature covers the boundary between the domain and the message.
 		{"choir/a/v1m", "essage"}, {"choir/a/v", "1message"},
 	} {
 		if Verify(public(key), c.domain, []byte(c.msg), sig) {

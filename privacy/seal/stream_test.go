@@ -45,8 +45,8 @@ func newIdentity(t *testing.T) *age.X25519Identity {
 	return id
 }
 
-// Only its recipients can open a stream. If it was cut or changed anywhere, the error says that it
-// is damaged.
+// Only a stream's recipients can decrypt it. If it was truncated or modified anywhere, the error
+// reports that it is damaged.
 func TestStreamForRecipients(t *testing.T) {
 	plain := bytes.Repeat([]byte("row after row "), 10_000) // more than two of age's chunks
 	first, second, noMatch := newIdentity(t), newIdentity(t), newIdentity(t)
@@ -86,7 +86,7 @@ func TestStreamUnderAPassphrase(t *testing.T) {
 		string(got) != "plain" {
 		t.Errorf("%q, %v", got, err)
 	}
-	// not another second
+	// Use a low work factor to avoid spending another second on scrypt.
 	sealed = sealStream(t, Lock{Passphrase: "correct horse", Work: 4}, []byte("plain"))
 	if got, err := openStream(sealed, Unlock{Passphrase: "correct horse"}); err != nil ||
 		string(got) != "plain" {

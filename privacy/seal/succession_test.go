@@ -13,7 +13,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// dynasty returns a root and its successors, each certified by the one before.
+// dynasty holds a root and its successors, each certified by the previous root.
 type dynasty struct {
 	t       *testing.T
 	random  *rand.ChaCha8
@@ -62,7 +62,7 @@ func (d *dynasty) lineage(from int) Lineage {
 	return l
 }
 
-// now is a time when all roots are valid.
+// now returns a time at which all roots are valid.
 func (d *dynasty) now() time.Time { return noon.Add(time.Duration(len(d.roots)) * time.Hour) }
 
 func (d *dynasty) credential(by *Root, role Role, name string) *Credential {
@@ -78,8 +78,8 @@ func (d *dynasty) credential(by *Root, role Role, name string) *Credential {
 	return &Credential{Chain: chain, Key: key}
 }
 
-// With any root one can verify the certificates of later roots, and those of earlier roots if one
-// has all cross certificates.
+// Any root can verify certificates issued by later roots. Given all cross certificates, it can also
+// verify those issued by earlier roots.
 func TestChainsOverRotations(t *testing.T) {
 	d := newDynasty(t, 4)
 	all := d.lineage(0)
@@ -108,8 +108,8 @@ func TestChainsOverRotations(t *testing.T) {
 	}
 }
 
-// In a handshake, a client that knows any of the roots, or only a fingerprint, learns the newest
-// one.
+// A client that trusts any of the roots, or only a root's fingerprint, receives the newest root in
+// the handshake.
 func TestHandshakeTeachesTheRoots(t *testing.T) {
 	d := newDynasty(t, 3)
 	server := ServerTLS(d.credential(d.roots[2], RoleCoordinator, "c1"), d.lineage(0), clock(d.now()),
@@ -134,7 +134,8 @@ func TestHandshakeTeachesTheRoots(t *testing.T) {
 	}
 }
 
-// A cross certificate only links one root to the next, and no other certificate does.
+// A cross certificate can only link one root to the next, and no other kind of certificate can
+// create that link.
 func TestSuccessionRefuses(t *testing.T) {
 	tier.Long.Require(t)
 	d := newDynasty(t, 2)
@@ -197,7 +198,7 @@ func TestSuccessionRefuses(t *testing.T) {
 	}
 }
 
-// twin returns another certificate that a root made for its own key.
+// twin returns a second self-signed certificate for a root's key.
 func (d *dynasty) twin(r *Root) *x509.Certificate {
 	d.t.Helper()
 	t := &x509.Certificate{Subject: r.cert.Subject, NotBefore: noon, NotAfter: noon.Add(400 * day),

@@ -14,8 +14,9 @@ import (
 
 func clock(at time.Time) func() time.Time { return func() time.Time { return at } }
 
-// connect returns both ends of a connection. It does not use net.Pipe, which has no buffer: if one
-// side refuses while the other is still sending, both would wait for each other until the deadline.
+// connect returns both ends of a connection. It does not use net.Pipe, which is unbuffered: if one
+// side rejected the handshake while the other was still sending, both would block until the
+// deadline.
 func connect(t *testing.T) (client, server net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -138,7 +139,7 @@ func TestServerRefusesClients(t *testing.T) {
 			t.Errorf("%s: server %v, want %v; client %v", name, serverErr, c.want, clientErr)
 		}
 	}
-	// A certificate without its key.
+	// A stolen certificate, presented without its private key.
 	stolen := &Credential{f.creds[RoleOperator].Chain, newKey(t)}
 	if _, clientErr, serverErr := handshake(t, ClientTLS(stolen, f.cert(), clock(noon), "h2", nil),
 		f.server("h2")); serverErr == nil || clientErr == nil {
@@ -161,7 +162,7 @@ func TestServerAsksForRevocation(t *testing.T) {
 		t.Fatalf("before: client %v, server %v", clientErr, serverErr)
 	}
 	revoked["the-node"] = true
-	// The same configuration again, which could have kept a session to resume.
+	// Connect again with the same configuration, which might have cached a session to resume.
 	client.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 	if _, clientErr, serverErr := handshake(t, client, server); clientErr == nil ||
 		!errors.Is(serverErr, ErrRevoked) {
@@ -226,7 +227,7 @@ func TestProtocolMustBeNegotiated(t *testing.T) {
 			t.Errorf("%s protocol: client %v, server %v", name, clientErr, serverErr)
 		}
 	}
-	// A server that ignores protocols does not satisfy a client either.
+	// The client also rejects a server that ignores protocol negotiation.
 	silent := f.server("h2")
 	silent.NextProtos, silent.VerifyConnection = nil, nil
 	if _, clientErr, _ := handshake(t, f.client(RoleNode), silent); clientErr == nil {
@@ -260,7 +261,7 @@ func TestPinnedRoot(t *testing.T) {
 		t.Errorf("the right root: client %v, server %v, %d certificates", clientErr, serverErr,
 			len(state.PeerCertificates))
 	}
-	// A foreign coordinator that sends our root behind its own chain.
+	// A coordinator of another federation appends this federation's root to its own chain.
 	borrowed := g.server("h2")
 	borrowed.Certificates = []tls.Certificate{g.creds[RoleCoordinator].tls(f.cert().Raw)}
 	rootless := f.server("h2")
@@ -291,7 +292,8 @@ func TestPinnedRoot(t *testing.T) {
 	}
 }
 
-// Further roots that a peer sends after its own chain are learned from, but prove nothing.
+// A peer may send additional roots after its own chain. They tell the client about root rotations,
+// but do not authenticate the peer.
 func TestPeerIdentityDropsRootsOnlyAtTheEnd(t *testing.T) {
 	f := newFederation(t, "shop", noon)
 	leaf, err := x509.ParseCertificate(f.creds[RoleOperator].Chain[0])

@@ -86,7 +86,7 @@ func TestParseTokenRefuses(t *testing.T) {
 			t.Fatalf("cut to %d characters: %v", cut, err)
 		}
 	}
-	// A wrong character is found at every position.
+	// A wrong character is detected at every position.
 	for i := range text {
 		for _, c := range "Ab9-_. \n" {
 			changed := text[:i] + string(c) + text[i+1:]
@@ -98,7 +98,7 @@ func TestParseTokenRefuses(t *testing.T) {
 	}
 }
 
-// A correct checksum is not enough: the token must also be one that could admit somebody.
+// A correct checksum is not enough: the token's fields must also be valid for joining.
 func TestTokenMustMakeSense(t *testing.T) {
 	for name, spoil := range map[string]func(*Token){
 		"no id":        func(t *Token) { t.ID = "" },
@@ -158,8 +158,8 @@ func FuzzParseToken(f *testing.F) {
 	})
 }
 
-// Officers' keys are at the end of a token. A token without any is the same as before there were
-// officers.
+// Officers' keys are encoded at the end of a token. A token without officers is encoded exactly as
+// before officers existed.
 func TestTokenTellsOfOfficers(t *testing.T) {
 	token := newToken(t)
 	plain := token.String()

@@ -14,7 +14,8 @@ import (
 	"filippo.io/age"
 )
 
-// ways are all ways to open a data key. Their scrypt has a work factor that takes no time.
+// ways returns all methods of unsealing a data key. They use a very low scrypt work factor for
+// speed.
 func ways(t *testing.T) map[string]Unseal {
 	t.Helper()
 	id, other := newUnsealIdentity(t), newUnsealIdentity(t)
@@ -37,8 +38,8 @@ func newUnsealIdentity(t *testing.T) *age.X25519Identity {
 	return id
 }
 
-// Each way can make a key and open it again. Any other way fails, says what does not fit, and
-// changes nothing.
+// Each method can create a key and unseal it again. Using a different method fails with an error
+// that explains the mismatch, and changes nothing.
 func TestUnseal(t *testing.T) {
 	all := ways(t)
 	for name, u := range all {
@@ -73,7 +74,7 @@ func TestUnseal(t *testing.T) {
 			case u.Mode == v.Mode:
 				want = ErrSealed
 			case u.Mode == UnsealCredential && v.Mode == UnsealFile:
-				// the two differ only in where the identity is stored
+				// These two modes differ only in where the identity is stored.
 				want = nil
 			}
 			if want != nil && !errors.Is(err, want) {
@@ -92,8 +93,8 @@ func TestUnseal(t *testing.T) {
 	}
 }
 
-// The protection of a key can change from each way to each other. The key stays the same, the old
-// way no longer opens it, and unseal.key exists only if the new way needs it.
+// A key's protection can be changed from any method to any other. The key stays the same, the old
+// method no longer unseals it, and unseal.key exists only if the new method needs it.
 func TestReseal(t *testing.T) {
 	for from, a := range ways(t) {
 		for to, b := range ways(t) {
@@ -124,8 +125,8 @@ func TestReseal(t *testing.T) {
 	}
 }
 
-// After a power cut before the new data.key is in place, the old way still works. After a later
-// one, there is an unseal.key that opens nothing. In both cases the same command completes the
+// If power is lost before the new data.key is in place, the old method still works. If it is lost
+// later, a useless unseal.key is left behind. In both cases, rerunning the command completes the
 // change.
 func TestResealGoesOnAfterACrash(t *testing.T) {
 	all := ways(t)
@@ -133,7 +134,7 @@ func TestResealGoesOnAfterACrash(t *testing.T) {
 	if _, err := all["passphrase"].Open(dir, rand.Reader); err != nil {
 		t.Fatal(err)
 	}
-	// it was made, data.key was not yet written
+	// Simulate a crash after unseal.key was created, but before data.key was written.
 	write(t, filepath.Join(dir, "unseal.key"), newUnsealIdentity(t).String())
 	if _, err := all["file"].Open(dir, rand.Reader); !errors.Is(err, ErrUnseal) {
 		t.Errorf("half way: %v", err)
@@ -148,7 +149,7 @@ func TestResealGoesOnAfterACrash(t *testing.T) {
 	if err := Reseal(dir, all["file"], all["passphrase"]); err != nil {
 		t.Fatal(err)
 	}
-	// data.key was written, this was not yet removed
+	// Simulate a crash after data.key was written, but before unseal.key was removed.
 	write(t, filepath.Join(dir, "unseal.key"), string(old))
 	if _, err := all["passphrase"].Open(dir, rand.Reader); err != nil {
 		t.Errorf("half way: %v", err)
@@ -161,8 +162,8 @@ func TestResealGoesOnAfterACrash(t *testing.T) {
 	}
 }
 
-// The old content of a replaced file is overwritten on the disk: a second name for the same file
-// shows it.
+// The old content of a replaced file is overwritten on disk. The test checks this through a hard
+// link to the file.
 func TestResealOverwrites(t *testing.T) {
 	all, dir := ways(t), t.TempDir()
 	if _, err := all["file"].Open(dir, rand.Reader); err != nil {

@@ -21,7 +21,8 @@ func twoEpochKeys(t testing.TB) (ours, other *EpochKey) {
 	return ours, other
 }
 
-// opensAlike wants the same verdict and text in pieces as from age's own reader.
+// opensAlike checks that decrypting in pieces gives the same verdict and plaintext as age's own
+// reader.
 func opensAlike(t *testing.T, sealed []byte, key *EpochKey, piece int) (plain []byte, ok bool) {
 	t.Helper()
 	want, wantErr := OpenFrom(sealed, key)
@@ -29,7 +30,8 @@ func opensAlike(t *testing.T, sealed []byte, key *EpochKey, piece int) (plain []
 	o, err := OpenPieces(io.MultiReader(bytes.NewReader(sealed), bytes.NewReader([]byte("next"))),
 		int64(len(sealed)), key)
 	if err == nil {
-		_, _ = io.CopyBuffer(struct{ io.Writer }{&got}, o, make([]byte, piece)) // Close says it again
+		// Close returns the same error
+		_, _ = io.CopyBuffer(struct{ io.Writer }{&got}, o, make([]byte, piece))
 		err = o.Close()
 	}
 	if (err == nil) != (wantErr == nil) ||
@@ -119,7 +121,8 @@ func TestUpdateInPieces(t *testing.T) {
 	}
 }
 
-// Any content of an envelope, and any change to its end, is judged alike in pieces and whole.
+// For any envelope content, and any change to the envelope's end, decrypting in pieces gives the
+// same result as decrypting it whole.
 func FuzzEnvelopeInPieces(f *testing.F) {
 	key, _ := twoEpochKeys(f)
 	signature := make([]byte, ed25519.SignatureSize)

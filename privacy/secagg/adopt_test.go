@@ -8,7 +8,8 @@ import (
 
 var ownWork, otherWork = sha256.Sum256([]byte("a model")), sha256.Sum256([]byte("another"))
 
-// ahead returns a round of nodes that have opened their boxes, and know no work yet.
+// ahead returns a round whose nodes have exchanged and decrypted their shares before receiving any
+// work.
 func ahead(t *testing.T, n int) *round {
 	r := newRound(t, n, usual, func(_ int, c *Config) { c.Ahead = true })
 	return r.share(r.all()).open(r.all())
@@ -21,8 +22,8 @@ func (r *round) adopt(i int, change func(*Config)) error {
 	return r.nodes[i].Adopt(now)
 }
 
-// The victim is given another model. Its input does not fit the others' view, nor do their
-// confirmations fit its own.
+// The victim is given a different model. Its input is then invalid in the other nodes' view, and
+// their confirmations are invalid in the victim's view.
 func TestGuardAdoptedSetupBindsTheWork(t *testing.T) {
 	r, others := ahead(t, 4), setOf(1, 2, 3)
 	if _, err := r.nodes[0].Mask(nil, r.layout, r.input(0)); err == nil {

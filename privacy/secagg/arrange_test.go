@@ -13,7 +13,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// A fleet is owners' demands by node. Its keys are only distinct bytes, which is all Arrange needs.
+// A fleet holds each node owner's requirements. The nodes' keys are just distinct bytes, which is
+// all that Arrange needs.
 type fleet []Demand
 
 func fakeKey(i int, kind byte) [32]byte { return [32]byte{kind, byte(i), byte(i >> 8)} }
@@ -34,7 +35,7 @@ func span(from, to int) (nodes []int) {
 	return nodes
 }
 
-// circle has some nodes pin each other.
+// circle makes the nodes with indices in [from, to) pin each other.
 func (f fleet) circle(from, to int) fleet {
 	d := lists(usual, span(from, to)...)
 	for i := from; i < to; i++ {
@@ -55,7 +56,8 @@ func (f fleet) announce() (nodes []*Announcement) {
 	return nodes
 }
 
-// arrange checks what must always hold, and returns "size/colluders … -left out".
+// arrange runs Arrange and checks its invariants. It returns "size/colluders" for each group,
+// followed by "-N", where N is the number of excluded nodes.
 func (f fleet) arrange(t *testing.T, job Terms, fixed ...[]string) string {
 	t.Helper()
 	nodes := f.announce()
@@ -197,7 +199,7 @@ func TestARosterServesTheNodesAfterItWasStored(t *testing.T) {
 	r := newRound(t, 5, usual, func(i int, c *Config) {
 		c.Owner, c.Evaluated = Demand{usual, pins(0, 1, 2, 3)}, i == 2
 		if i == 4 {
-			c.Owner, c.Weight = Demand{usual, pins(9)}, 1000 // left out, and so is its weight
+			c.Owner, c.Weight = Demand{usual, pins(9)}, 1000 // this node and its weight are excluded
 		}
 	})
 	var nodes []*Announcement

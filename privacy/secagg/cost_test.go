@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// These benchmarks report processor time, which other work on the machine changes little. A round
+// These benchmarks report CPU time, which is barely affected by other load on the machine. A round
 // of 100 nodes has two groups of 50.
 
 var ciphers = []string{AES: "aes", ChaCha20: "chacha20"}
 
 func cpu() time.Duration {
 	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // it fails only for wrong arguments
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only for invalid arguments
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkNode measures all steps of one node of a group of 50.
+// BenchmarkNode measures all protocol steps of one node in a group of 50.
 func BenchmarkNode(b *testing.B) {
 	r := newRound(b, 50, usual)
 	config := r.nodes[0].config
@@ -40,7 +40,7 @@ func BenchmarkNode(b *testing.B) {
 			start := cpu()
 			for b.Loop() {
 				ok(b, SelfTest(c.cipher))
-				n := must(NewNode(config, source(config))) // the same keys, so that the boxes open
+				n := must(NewNode(config, source(config))) // the same keys, so that the boxes can be decrypted
 				must(n.Share(r.group.Message()))
 				must(n.Open(boxes))
 				must(n.Mask(nil, layout, ramp))
@@ -58,8 +58,8 @@ func ramp(_, offset int, dst []int64) error {
 	return nil
 }
 
-// BenchmarkLeader measures all that coordinators do for 100 nodes with a million numbers each,
-// of which some are lost at the worst time: after their shares.
+// BenchmarkLeader measures all of the coordinators' work for 100 nodes with a million numbers each.
+// Some nodes drop out at the worst time, just after sending their shares.
 func BenchmarkLeader(b *testing.B) {
 	for _, lost := range []int{0, 10, 30} {
 		b.Run(fmt.Sprint("lost=", lost), func(b *testing.B) {
@@ -77,7 +77,8 @@ func BenchmarkLeader(b *testing.B) {
 	}
 }
 
-// BenchmarkArrange forms the groups of the largest round, with a quarter of the nodes in circles.
+// BenchmarkArrange forms the groups of the largest possible round. A quarter of the nodes are in
+// cliques of eight that pin each other.
 func BenchmarkArrange(b *testing.B) {
 	f := make(fleet, 16384)
 	for i := 0; i < len(f)/4; i += 8 {

@@ -21,7 +21,8 @@ func check(err error) {
 	}
 }
 
-// Four nodes add up two numbers each. The last one vanishes after it has dealt its shares.
+// Four nodes each contribute two numbers to a sum. The last node drops out after distributing its
+// shares.
 func Example() {
 	work := sha256.Sum256([]byte("job, round, attempt and model"))
 	terms := secagg.Terms{HideAmong: 2, Colluders: 1}

@@ -33,7 +33,7 @@ func pins(nodes ...int) [][32]byte {
 	return peers
 }
 
-// source returns randomness that differs by node and work.
+// source returns a deterministic random source that depends on the node and the work.
 func source(c Config) *rand.ChaCha8 { return rand.NewChaCha8(digest("test", c.Key, c.Work[:])) }
 
 func setOf(members ...int) (s Set) {
@@ -43,7 +43,7 @@ func setOf(members ...int) (s Set) {
 	return s
 }
 
-// only returns the messages of some senders.
+// only returns the messages from the given senders.
 func only(m Messages, senders Set) Messages {
 	out := make(Messages, len(m))
 	for i := range senders.All() {
@@ -59,8 +59,8 @@ func ok(t testing.TB, err error) {
 	}
 }
 
-// A round is one group and its coordinator. Node i is member i. Each method is an honest step
-// for some members; tests that need a lying coordinator call the nodes themselves.
+// A round is one group and its coordinator. Node i is member i. Each method runs one honest
+// protocol step for some members. Tests that need a malicious coordinator call the nodes directly.
 type round struct {
 	testing.TB
 	nodes    []*Node
@@ -123,7 +123,8 @@ func (r *round) share(who Set) *round {
 	return r
 }
 
-// boxes returns a member's boxes from some sharers, however few.
+// boxes returns the encrypted shares that the given sharers sent to a member, even if there are too
+// few sharers.
 func (r *round) boxes(member int, sharers Set) []byte {
 	b := le.AppendUint64(nil, uint64(sharers))
 	for dealer := range sharers.without(member).All() {
@@ -180,7 +181,8 @@ func (r *round) answer(who Set) *round {
 	return r
 }
 
-// finish takes a round whose members have shared up to the answers.
+// finish runs the masking, confirmation and response steps of a round whose members have already
+// shared their secrets.
 func (r *round) finish(survivors Set) *round {
 	r.Helper()
 	return r.mask(survivors).confirm(survivors, survivors).answer(survivors)
@@ -201,7 +203,7 @@ func (r *round) unmask(survivors Set) (*Total, []Fault, error) {
 	return r.view.Unmask(r.Context(), r.sum(survivors), r.shares, r.answers)
 }
 
-// holds reports whether a total is the plain sum of some nodes' inputs.
+// holds reports whether total equals the unmasked sum of the given nodes' inputs.
 func (r *round) holds(total *Total, of Set) bool {
 	for section, s := range r.layout.Sections {
 		got, want := make([]int64, s.Length), make([]int64, s.Length)
@@ -218,7 +220,8 @@ func (r *round) holds(total *Total, of Set) bool {
 	return true
 }
 
-// wantSum unmasks, and wants the survivors' sum and exactly these faults.
+// wantSum unmasks the sum, and checks that it is the survivors' sum and that exactly the given
+// faults are reported.
 func (r *round) wantSum(survivors Set, faults ...Fault) {
 	r.Helper()
 	total, got, err := r.unmask(survivors)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// clone returns a node that can be used up without harm to n.
+// clone returns a copy of n that can run protocol steps without affecting n.
 func clone(n *Node) *Node {
 	c := *n
 	c.seeds, c.rand = slices.Clone(n.seeds), bytes.NewReader(make([]byte, 2*64*MaxGroup))
@@ -16,14 +16,15 @@ func clone(n *Node) *Node {
 	return &c
 }
 
-// A target reads one kind of message, and fails the test if it accepts what it must not.
+// A target reads one kind of message, and fails the test if it accepts an invalid message.
 type target struct {
 	honest []byte
 	read   func(t *testing.T, msg []byte) error
-	signed bool // only the honest message may pass
+	signed bool // if true, only the honest message may be accepted
 }
 
-// FuzzMessages gives any bytes to each step of both sides, in the middle of an honest round.
+// FuzzMessages feeds arbitrary bytes to each step of the node and the coordinator, in the middle of
+// an honest round.
 func FuzzMessages(f *testing.F) {
 	r := newRound(f, 4, usual, func(_ int, c *Config) { c.Owner.Peers = pins(0, 1, 2, 3) })
 	targets := slices.Concat(nodeTargets(r), coordinatorTargets(r), storedTargets(r), probeTargets(r))
@@ -42,7 +43,7 @@ func FuzzMessages(f *testing.F) {
 	})
 }
 
-// nodeTargets plays the round, in which node 3 is lost, and keeps node 0 as it is before each step.
+// nodeTargets runs a round in which node 3 drops out, and saves a copy of node 0 before each step.
 func nodeTargets(r *round) []target {
 	survivors := setOf(0, 1, 2)
 	announced := clone(r.nodes[0])
@@ -142,7 +143,7 @@ func storedTargets(r *round) []target {
 	}
 }
 
-// stored wants whatever decodes to encode to the same bytes.
+// stored returns a target that checks that anything that decodes is encoded back to the same bytes.
 func stored[T any](honest []byte, decode func([]byte) (T, error), encode func(T) []byte) target {
 	return target{honest: honest, read: func(t *testing.T, msg []byte) error {
 		v, err := decode(msg)

@@ -29,14 +29,14 @@ func TestGuardAnotherModelIsDeclined(t *testing.T) {
 func TestGuardAPinnedNodeDeclinesStrangers(t *testing.T) {
 	for _, c := range []struct {
 		peers     [][32]byte
-		colluders int // of the group of five
+		colluders int // colluders tolerated in the group of five
 		accepts   bool
 	}{
-		{pins(20, 21, 22), 1, false}, // surrounded
-		{pins(20, 21, 22), 3, false}, // under the strongest terms that five nodes allow
+		{pins(20, 21, 22), 1, false}, // none of the other members is pinned
+		{pins(20, 21, 22), 3, false}, // not even under the strongest terms that five nodes allow
 		{pins(), 3, false},
 		{pins(1, 2, 3, 4), 1, true},
-		{pins(0, 1, 2, 3), 1, false}, // one stranger is one more colluder
+		{pins(0, 1, 2, 3), 1, false}, // each unpinned member counts as one more colluder
 		{pins(0, 1, 2, 3), 2, true},
 		{nil, 1, true},
 	} {
@@ -85,12 +85,13 @@ func TestGuardALateInputKeepsItsOwnMask(t *testing.T) {
 }
 
 func TestGuardReplayedAndReflectedBoxesAreRefused(t *testing.T) {
-	// The same keys in a group with other terms: only the setup differs.
+	// This group has the same keys but different terms, so only the setup differs.
 	earlier := newRound(t, 4, Terms{2, 2})
 	earlier.share(earlier.all())
 	r := newRound(t, 4, usual)
 	r.share(r.all())
-	// The coordinator cannot compute the hashes for a moved box, but allow it that.
+	// A real coordinator cannot compute the hashes for a box that it moves, but the test assumes
+	// that it can.
 	moved := func(from *round, dealer, holder int) []byte {
 		entry := entryOf(from.shares[dealer], holder)
 		var shares heldShares
@@ -163,7 +164,7 @@ func TestGuardANodeLostLaterKeepsItsEarlierInput(t *testing.T) {
 	if first.reads(0) {
 		t.Error("the mask key of round 2 opened round 1")
 	}
-	// Nor does an attempt with the same work repeat a key.
+	// Two attempts with the same work do not reuse a key either.
 	c, random := first.nodes[0].config, rand.NewChaCha8([32]byte{})
 	a, b := must(NewNode(c, random)), must(NewNode(c, random))
 	if a.member.mask == b.member.mask || a.member.channel == b.member.channel ||
@@ -251,8 +252,9 @@ func TestAFailedMaskLeavesNothingAndCannotBeRepeated(t *testing.T) {
 	r.share(r.all()).open(r.all())
 	for i, bad := range []func(section int, dst []int64) error{
 		func(section int, dst []int64) error { return []error{3: stopped}[section] },
-		func(_ int, dst []int64) error { dst[0] = 1 << 12; return nil }, // 13 bits with a sign
-		func(_ int, dst []int64) error { dst[0] = -1; return nil },      // the last has no sign
+		// needs 13 bits including the sign
+		func(_ int, dst []int64) error { dst[0] = 1 << 12; return nil },
+		func(_ int, dst []int64) error { dst[0] = -1; return nil }, // the last section is unsigned
 	} {
 		dst := make([]byte, 0, small.Size())
 		out, err := r.nodes[i].Mask(dst, small, func(section, _ int, dst []int64) error {

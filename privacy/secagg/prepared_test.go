@@ -14,7 +14,7 @@ func TestGuardBothSharesOfANodeAreNeverGiven(t *testing.T) {
 	if s.press() != s.all() {
 		t.Fatal("an honest request was refused")
 	}
-	s.tell(s.all(), s.all().without(0)) // now node 0 is said to be lost
+	s.tell(s.all(), s.all().without(0)) // now claim that node 0 has dropped out
 	s.press()
 	if s.reads(0) {
 		t.Fatal("the coordinator read node 0")
@@ -24,8 +24,9 @@ func TestGuardBothSharesOfANodeAreNeverGiven(t *testing.T) {
 	}
 }
 
-// Each node gives one share of each peer, but the lists differ so that the coordinator gets six
-// shares of node 0's seed, and six of the key of each node that it masked with.
+// Each node reveals only one share per peer. But the coordinator sends each node a different
+// survivor list, in order to collect six shares of node 0's seed and six shares of the key of each
+// peer that node 0 masked with.
 func TestGuardOtherSurvivorsForEachNodeAreNotConfirmed(t *testing.T) {
 	s := newSpy(newRound(t, 9, usual), setOf(8))
 	few := setOf(0, 1, 2, 3, 4, 8)
@@ -43,7 +44,8 @@ func TestGuardOtherSurvivorsForEachNodeAreNotConfirmed(t *testing.T) {
 	}
 }
 
-// Node 0 is told only sharers that the others are told are lost, but all hear the same survivors.
+// The coordinator sends node 0 a list of sharers whose other honest members it reports to everyone
+// as dropped out. All nodes receive the same survivor list.
 func TestGuardFewerSharersForTheVictimGiveNoShares(t *testing.T) {
 	s := newSpy(newRound(t, 10, usual), setOf(9))
 	if _, err := s.nodes[0].Open(s.boxes(0, setOf(0, 1, 2, 3, 9))); !errors.Is(err, ErrTooFew) {
@@ -74,8 +76,8 @@ func TestNodesThatWereToldOtherSharersOrLayoutsDoNotConfirmEachOther(t *testing.
 	}
 }
 
-// Two colluders sign two lists: one with node 0, and one without. At t = 6 each list needs four of
-// the eight honest nodes. At t = 7 it needs five.
+// Two colluders sign two survivor lists, one with node 0 and one without. At t = 6, each list needs
+// four of the eight honest nodes. At t = 7, each needs five.
 func TestGuardTwoColludersNeedAThresholdForTwo(t *testing.T) {
 	for colluders, read := range map[int]bool{1: true, 2: false} {
 		s := newSpy(newRound(t, 10, Terms{2, colluders}), setOf(8, 9))

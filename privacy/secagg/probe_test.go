@@ -10,7 +10,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// probes returns the probes of some members. The broken ones flip a bit of their masked zeros.
+// probes returns the probes of the given members. Broken members flip one bit of their masked
+// zeros.
 func (r *round) probes(who, broken Set) Messages {
 	r.Helper()
 	probes := make(Messages, len(r.nodes))
@@ -35,7 +36,7 @@ func TestProbeNamesWrongMaskers(t *testing.T) {
 				continue
 			}
 			want, nobodyAgrees := broken, who != 0 && broken == who
-			if nobodyAgrees { // the judge may be the broken one
+			if nobodyAgrees { // the coordinator that checks them may be the broken one
 				want = 0
 			}
 			got, err := r.view.WrongMaskers(r.probes(who, broken))
@@ -46,7 +47,8 @@ func TestProbeNamesWrongMaskers(t *testing.T) {
 	}
 }
 
-// Nodes with other secrets and other inputs make the same bytes, which are no input of the round.
+// Nodes with different secrets and inputs produce the same probe, and a probe is not a valid input
+// of the round.
 func TestProbeHoldsNothingOfTheNode(t *testing.T) {
 	for _, cipher := range []Cipher{AES, ChaCha20} {
 		r := newRound(t, 3, usual)
@@ -94,7 +96,7 @@ func TestProbeIsBoundToMemberAndView(t *testing.T) {
 	}
 }
 
-// The test vector of DESIGN.md.
+// This test checks the test vector in DESIGN.md.
 func TestKnownProbe(t *testing.T) {
 	v := &View{digest: digest("self-test"), layout: Layout{AES, []Section{
 		{2100, 31, true, false}, {70, 13, false, false}, {5, 64, true, false},
@@ -105,7 +107,7 @@ func TestKnownProbe(t *testing.T) {
 	}
 }
 
-// probeTargets takes a round in which node 3 is lost.
+// probeTargets returns the fuzz targets for probes, given a round in which node 3 dropped out.
 func probeTargets(r *round) []target {
 	probes := r.probes(setOf(0, 1, 2), 0)
 	return []target{{probes[0], func(t *testing.T, msg []byte) error {

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// edgy returns numbers of a section, half of them at the ends of its range, where carries run far.
+// edgy returns random numbers for a section. Half are at the ends of its range, where carries
+// propagate furthest.
 func edgy(random *rand.Rand, s Section) []int64 {
 	numbers := make([]int64, s.Length)
 	top := uint64(1) << (s.Bits - 1)

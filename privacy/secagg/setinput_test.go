@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// second has the members of a set mask their second inputs, and returns them by member.
+// second makes the members of a fixed set mask their second inputs, and returns those inputs by
+// member.
 func (r *round) second(set Set) map[int]*Sum {
 	r.Helper()
 	v, err := r.group.SetView(set, r.layout)
@@ -20,7 +21,8 @@ func (r *round) second(set Set) map[int]*Sum {
 	return inputs
 }
 
-// Shares reveal mask keys. Even all of them open no part of a set.
+// Shares reveal mask keys, but even all of those keys cannot unmask the sum of an incomplete fixed
+// set.
 func TestGuardOnlyAWholeSetOpens(t *testing.T) {
 	r, set := newRound(t, 6, usual), setOf(1, 2, 4)
 	lost := maskKey(r.nodes[4].seeds[pairSeed].Bytes())

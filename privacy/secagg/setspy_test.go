@@ -2,8 +2,8 @@ package secagg
 
 import "testing"
 
-// A member of a set drops out, so its pair seed is recovered for the sum of the updates. Even every
-// seed of every member does not open the second inputs of the others.
+// A member of a fixed set drops out, so its pair seed is recovered to unmask the sum of the
+// updates. Even all seeds of all members must not unmask the other members' second inputs.
 func TestSeedsDoNotOpenAnIncompleteSet(t *testing.T) {
 	r, set, lost := newRound(t, 6, usual), setOf(0, 1, 2), 2
 	r.share(r.all())
@@ -12,7 +12,7 @@ func TestSeedsDoNotOpenAnIncompleteSet(t *testing.T) {
 	v, err := r.group.SetView(set, r.layout)
 	ok(t, err)
 	var sum Sum
-	secrets := map[string][][]byte{} // that the lost member shares with each of the others
+	secrets := map[string][][]byte{} // secrets that the dropped member shares with each other member
 	for i := range set.without(lost).All() {
 		n := r.nodes[i]
 		peer := maskKey(n.seeds[ownSeed].Bytes())

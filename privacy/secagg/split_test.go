@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// sets returns the names in the groups or sets that a fleet forms without some nodes. Each member
-// must accept its own.
+// sets returns the member names of the groups or fixed sets that a fleet forms without the absent
+// nodes. It checks that each member accepts its group or set.
 func (f fleet) sets(t *testing.T, s Sets, job Terms, absent ...int) (all [][]string) {
 	t.Helper()
 	var nodes []*Announcement
@@ -75,7 +75,8 @@ func TestSetsAreSmallAndHonourDemands(t *testing.T) {
 	}
 }
 
-// However absences move the borders of large groups, they cost only the absent nodes' sets.
+// Absent nodes may shift the boundaries of large groups, but only the fixed sets that contain an
+// absent node are lost.
 func TestAnAbsenceBreaksOnlyItsSet(t *testing.T) {
 	f := make(fleet, 200)
 	fixed := f.sets(t, Sets{Whole: true}, usual)
@@ -102,7 +103,7 @@ func TestNewcomersChangeNoSet(t *testing.T) {
 	}
 }
 
-// The two nodes that lost their third join other sets. No further set changes.
+// The two nodes whose third member is absent join other sets. No other set changes.
 func TestRegroupingKeepsWholeSets(t *testing.T) {
 	f := make(fleet, 30)
 	former := f.sets(t, Sets{Whole: true}, usual)
@@ -117,7 +118,8 @@ func TestRegroupingKeepsWholeSets(t *testing.T) {
 	}
 }
 
-// A set of the three successors, subtracted from the old one, would leave the fourth member.
+// If the three successor nodes formed a set, subtracting its sum from the old set's sum would
+// reveal the fourth member's values.
 func TestGuardBarredNodesFormNoSet(t *testing.T) {
 	s := Sets{Fixed: make(fleet, 4).sets(t, Sets{}, usual),
 		Barred: map[string]bool{name(4): true, name(5): true, name(6): true}}
@@ -139,7 +141,8 @@ func TestAStrictNodeEnlargesOnlyItsSet(t *testing.T) {
 	}
 }
 
-// The plain reports of the other members, subtracted from a set's sum, leave the hidden nodes' sum.
+// Subtracting some members' unmasked reports from a set's sum reveals the sum of the remaining
+// (hidden) members, so a set must have enough hidden members or none.
 func TestGuardHiddenNodesShareASetOnlyIfTheyHideEachOther(t *testing.T) {
 	for _, c := range []struct {
 		nodes, plain int

@@ -2,16 +2,18 @@ package secagg
 
 import "crypto/ed25519"
 
-// A spy is a lying coordinator. It collects shares, and reads a single input if they suffice.
+// A spy is a malicious coordinator. It collects shares, and unmasks an individual input if it has
+// enough of them.
 type spy struct {
 	*round
 	colluders Set
-	got       [MaxGroup][2][MaxGroup][]byte // by dealer, seed and holder
-	secrets   [MaxGroup][2][]byte           // seeds that it knows otherwise
-	told      [MaxGroup]Set                 // the sharers that each node was told
+	got       [MaxGroup][2][MaxGroup][]byte // shares, indexed by dealer, seed and holder
+	secrets   [MaxGroup][2][]byte           // seeds obtained without shares
+	told      [MaxGroup]Set                 // the list of sharers that was sent to each node
 }
 
-// newSpy has all members share, and takes all that the colluders hold.
+// newSpy makes all members share their secrets, and gives the spy everything that the colluders
+// hold.
 func newSpy(r *round, colluders Set) *spy {
 	r.Helper()
 	s := &spy{round: r.share(r.all()), colluders: colluders}
@@ -27,7 +29,7 @@ func newSpy(r *round, colluders Set) *spy {
 	return s
 }
 
-// collect tells honest nodes some sharers, and takes their inputs.
+// collect sends a list of sharers to honest nodes, and collects their masked inputs.
 func (s *spy) collect(who, sharers Set) {
 	s.Helper()
 	for i := range (who &^ s.colluders).All() {
@@ -39,7 +41,7 @@ func (s *spy) collect(who, sharers Set) {
 	}
 }
 
-// tell tells honest nodes some survivors, and keeps what they confirm.
+// tell sends a list of survivors to honest nodes, and keeps their confirmations.
 func (s *spy) tell(who, survivors Set) {
 	for i := range (who &^ s.colluders).All() {
 		if p, err := s.nodes[i].Confirm(survivors); err == nil {
@@ -48,9 +50,10 @@ func (s *spy) tell(who, survivors Set) {
 	}
 }
 
-// press tries each node that confirmed with two certificates: of all who confirmed its survivors,
-// and of all its survivors, whatever they confirmed. Colluders sign anything.
-// It returns who answered.
+// press requests shares from each node that confirmed, trying two certificates. The first is signed
+// by all nodes that confirmed the same survivors. The second is signed by all of the node's
+// survivors, whichever list they confirmed. Colluders sign anything. press returns the nodes that
+// responded.
 func (s *spy) press() (answered Set) {
 	for i, p := range s.prepared {
 		for _, alike := range []bool{true, false} {
@@ -108,8 +111,8 @@ func (s *spy) seed(dealer, which int) []byte {
 	return nil
 }
 
-// reads removes every mask that the spy can compute from a node's input, and reports whether the
-// node's numbers appear.
+// reads removes every mask that the spy can compute from a node's input, and reports whether that
+// reveals the node's values.
 func (s *spy) reads(victim int) bool {
 	s.Helper()
 	v := s.nodes[victim].view

@@ -30,7 +30,7 @@ func TestAFullGroupSumsWithOnlyTheThresholdLeft(t *testing.T) {
 	r.share(r.all()).finish(survivors).wantSum(survivors)
 }
 
-// lie replaces a member's share of a dealer's seed, and signs the answer again.
+// lie corrupts a member's share of a dealer's seed, and signs the member's response again.
 func (r *round) lie(member, dealer int) {
 	shares := r.answers[member][:r.view.sharers.Len()*shareSize]
 	shares[r.view.sharers.rank(dealer)*shareSize] ^= 1
@@ -42,8 +42,8 @@ func TestGuardAWrongShareIsNamedAndReplaced(t *testing.T) {
 	r := newRound(t, 6, usual) // t = 4
 	survivors := r.all().without(5)
 	r.share(r.all()).finish(survivors)
-	r.lie(0, 2) // of a survivor's seed
-	r.lie(1, 5) // of the lost node's key
+	r.lie(0, 2) // a share of a survivor's seed
+	r.lie(1, 5) // a share of the dropped node's key
 	faults := []Fault{{WrongShare, 0}, {WrongShare, 1}}
 	r.wantSum(survivors, faults...)
 
@@ -104,7 +104,7 @@ func TestEveryFlippedBitOfAnInputIsFound(t *testing.T) {
 		}
 		r.inputs[0][bit/8] ^= 1 << (bit % 8)
 	}
-	// Modulo 2^64 with odd coefficients, two top bits would cancel.
+	// In a checksum modulo 2^64 with odd coefficients, flipping two top bits would cancel out.
 	end := len(r.inputs[0])
 	r.inputs[0][end-1] ^= 0x80
 	r.inputs[0][end-9] ^= 0x80
@@ -113,7 +113,7 @@ func TestEveryFlippedBitOfAnInputIsFound(t *testing.T) {
 	}
 }
 
-// recovered returns the seeds of a round in which all answered.
+// recovered returns the seeds recovered in a round in which all members responded.
 func recovered(r *round) (seeds [][]byte) {
 	rec := recovery{View: r.view, survivors: r.all(), shares: r.shares, answers: r.answers}
 	for i := range r.nodes {
@@ -148,7 +148,7 @@ func TestSumsAtTheLimitsAreExactAndWrapsAreFound(t *testing.T) {
 	}
 }
 
-// Without a mask of its own, the check word would confirm a guess of a node's input.
+// If the check word were not masked, it could be used to confirm a guess of a node's input.
 func TestTheCheckWordOfAnInputIsMasked(t *testing.T) {
 	r := newRound(t, 3, usual)
 	r.value = func(_, _, _ int) int64 { return 0 }

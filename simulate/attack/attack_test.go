@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// forged returns what liars send in an attack that sees these updates.
+// forged returns the updates that Byzantine nodes send when an attack sees the given updates.
 func forged(a Attack, honest, own [][]int32) [][]float64 {
 	r := &Round{Honest: honest, Own: own, Step: .5, Rand: rand.New(rand.NewPCG(1, 1)),
 		Sent: make([][]float64, len(own))}
@@ -17,8 +17,9 @@ func forged(a Attack, honest, own [][]int32) [][]float64 {
 	return r.Sent
 }
 
-// The honest updates are (0,4), (4,4) and (8,4), with mean (4,4) and deviations √(32/3) and 0. The
-// liars' own are (2,0) and (6,0), with mean (4,0) and deviations 2 and 0.
+// The honest updates are (0,4), (4,4) and (8,4), with mean (4,4) and standard deviations √(32/3)
+// and 0. The Byzantine nodes' own updates are (2,0) and (6,0), with mean (4,0) and standard
+// deviations 2 and 0.
 func TestForgedByHand(t *testing.T) {
 	honest, own := [][]int32{{0, 4}, {4, 4}, {8, 4}}, [][]int32{{2, 0}, {6, 0}}
 	for _, c := range []struct {
@@ -34,13 +35,14 @@ func TestForgedByHand(t *testing.T) {
 		{"mimic", Mimic{}, [][]float64{{0, 4}, {0, 4}}},
 		{"backdoor", Backdoor{Scale: 1}, [][]float64{nil, nil}},
 		{"backdoor, boosted", Backdoor{Scale: 5}, [][]float64{{10, 0}, {30, 0}}},
-		// the mean minus g on the line through all three, at most as far from (8,4) as (0,4) is
+		// Min-max moves from the mean along the line through the three honest updates, until it is
+		// as far from (8,4) as (0,4) is.
 		{"min-max", MinMax{}, [][]float64{{0, 4}, {0, 4}}},
 	} {
 		got := forged(c.attack, honest, own)
 		for i := range got {
 			for k := range got[i] {
-				got[i][k] = math.Round(got[i][k]*1e9)/1e9 + 0 // no -0
+				got[i][k] = math.Round(got[i][k]*1e9)/1e9 + 0 // adding 0 turns -0 into 0
 			}
 		}
 		if !reflect.DeepEqual(got, c.want) {
@@ -49,8 +51,9 @@ func TestForgedByHand(t *testing.T) {
 	}
 }
 
-// Baruch et al. 2019 have 51 workers of which 24 lie: they need two honest ones, and φ(z) = 25/27
-// gives 1.446. For 4 of 20 they need seven, and 9/16 gives 0.157. A majority of liars needs nobody.
+// Baruch et al. 2019 use 51 workers, of which 24 are Byzantine. These need two honest workers for a
+// majority, and φ(z) = 25/27 gives z = 1.446. With 4 Byzantine nodes of 20, they need seven, and
+// 9/16 gives z = 0.157. A Byzantine majority needs no honest node.
 func TestMostDeviations(t *testing.T) {
 	for _, c := range []struct {
 		n, m int
@@ -65,8 +68,8 @@ func TestMostDeviations(t *testing.T) {
 	}
 }
 
-// MinMax is as far from any honest update as two of these are from each other. Any further would be
-// too far.
+// The largest distance from MinMax's update to an honest update equals the largest distance between
+// two honest updates. Moving any further would exceed that bound.
 func TestMinMaxReachesItsBound(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
 	honest := make([][]int32, 7)
@@ -97,8 +100,8 @@ func TestMinMaxReachesItsBound(t *testing.T) {
 	}
 }
 
-// Noise with a deviation of 2 has a deviation of 4 on a grid with steps of 1/2. For 2·10000 draws
-// the mean is within .14 and the deviation within 2 %.
+// Noise with a standard deviation of 2 has a standard deviation of 4 on a grid with a step size of
+// 1/2. For 2·10000 draws, the mean is within 0.14 and the standard deviation within 2%.
 func TestGaussian(t *testing.T) {
 	sent := forged(Gaussian{Deviation: 2}, nil, [][]int32{make([]int32, 10000), make([]int32, 10000)})
 	var sum, squares float64
@@ -116,7 +119,8 @@ func TestGaussian(t *testing.T) {
 	}
 }
 
-// Attacks that use honest updates send their own if there is no honest one.
+// Attacks that use honest updates send the Byzantine nodes' own updates if there are no honest
+// ones.
 func TestAttacksWithoutHonestNodes(t *testing.T) {
 	for _, a := range []Attack{InnerProduct{Scale: 1}, MinMax{}, Mimic{}} {
 		if got := forged(a, nil, [][]int32{{1}})[0]; got != nil {
@@ -125,8 +129,8 @@ func TestAttacksWithoutHonestNodes(t *testing.T) {
 	}
 }
 
-// Attacks that need no other updates do not change with them. The others do, and send their own
-// updates if there are no others.
+// Attacks that do not need other nodes' updates are unaffected by them. The remaining attacks
+// depend on those updates, and send the node's own update if there are none.
 func TestAttacksThatNeedNoOtherUpdates(t *testing.T) {
 	images := Data{Input: []int{28, 28, 1}, Classes: 10, Targets: 1}
 	near, far, own := [][]int32{{1, 2}, {3, 1}}, [][]int32{{100, -7}, {-3, 90}}, []int32{5, 6}
@@ -163,8 +167,8 @@ func TestLabelFlip(t *testing.T) {
 	}
 }
 
-// Three of five examples of 4×4 pixels in two channels get a square of 3×3 pixels and the class,
-// and the others do not change. The same rng marks the same examples.
+// Of five examples with 4×4 pixels and two channels, three get a 3×3 trigger and the target class.
+// The other two are unchanged. The same random seed poisons the same examples.
 func TestBackdoorMarksHalf(t *testing.T) {
 	a := Backdoor{Input: []int{4, 4, 2}, Class: 7, Scale: 1}
 	poisoned := func() (x, y []float32) {

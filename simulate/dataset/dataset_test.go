@@ -13,7 +13,7 @@ import (
 	"choir.example/simulate/internal/fixture"
 )
 
-// Owners stay with their rows when rows are divided. The file has prices from 0 to 89, and price i
+// Rows keep their owners when the data is split. The file has prices from 0 to 89, and price i
 // belongs to store i%3.
 func TestOwnersFollowRows(t *testing.T) {
 	csv, _ := fixture.VisitRows(90)
@@ -23,7 +23,7 @@ func TestOwnersFollowRows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// standardised, but in the order of prices
+	// The prices are standardised, which preserves their order.
 	price := func(i int) float32 { return d.Train.X[i*d.Train.Values()] }
 	order := make([]int, d.Train.Len())
 	for i := range order {
@@ -151,8 +151,8 @@ func TestOtherMNIST(t *testing.T) {
 	}
 }
 
-// A data set is read only once, even if several goroutines ask for it. Generated data are made
-// again for another seed.
+// A data set is read only once, even if several goroutines request it. Synthetic data is
+// regenerated for a different seed.
 func TestLoaderReadsOnce(t *testing.T) {
 	l, fixed := &Loader{},
 		DataSettings{Name: "mnist", Path: fixture.Files(t, fixture.Images(40, 20, 2))}

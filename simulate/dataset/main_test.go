@@ -6,5 +6,5 @@ import (
 	"choir.example/internal/testutil/leak"
 )
 
-// After all tests no goroutine may be left.
+// TestMain fails if any goroutine is still running after the tests.
 func TestMain(m *testing.M) { leak.Main(m, 4) }

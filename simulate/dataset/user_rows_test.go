@@ -10,8 +10,8 @@ import (
 	"choir.example/simulate/internal/fixture"
 )
 
-// germanRows are 60 visits to two shops, as a German spreadsheet saves them. The row on line 5 is
-// invalid and has no owner.
+// germanRows returns 60 visits to two shops, as a German spreadsheet program saves them. The row on
+// line 5 is invalid and has no owner.
 func germanRows() string {
 	text := "store;price;device;buys\n"
 	for i := range 60 {
@@ -24,7 +24,7 @@ func germanRows() string {
 	return text
 }
 
-// Owners are read in the same format as rows. Skipped rows have no owner and are reported.
+// Owners are read with the same format options as rows. Skipped rows are reported and get no owner.
 func TestRowsAreReadAsSettingsSay(t *testing.T) {
 	dir := fixture.Files(t, map[string]string{"v.csv": germanRows(), "v.json": fixture.VisitSchema})
 	s := DataSettings{Path: dir + "/v.csv", Schema: dir + "/v.json", By: "store",

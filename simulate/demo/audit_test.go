@@ -38,8 +38,8 @@ func countedRound(t *testing.T, nodes int) (held []recount.Held, records []audit
 	return held, []audit.Record{batch, closed}
 }
 
-// A job finishes before all nodes have their last receipts. The recount waits for these, but not
-// forever.
+// A job finishes before all nodes have received their last receipts. The recount waits for those
+// receipts, up to a timeout.
 func TestRecountWaitsForTheLastReceipts(t *testing.T) {
 	held, records := countedRound(t, 3)
 	synctest.Test(t, func(t *testing.T) {
@@ -70,7 +70,7 @@ func TestRecountWaitsForTheLastReceipts(t *testing.T) {
 	})
 }
 
-// Anything wrong in the recount makes the demo fail, even if no leader was killed.
+// Any discrepancy in the recount makes the demo fail, even if no leader was killed.
 func TestTallyIsCheckedWithoutAKill(t *testing.T) {
 	tier.Long.Require(t)
 	for _, c := range []struct {

@@ -40,7 +40,7 @@ func runDemo(t *testing.T, change func(*DemoConfig)) *DemoResult {
 	return r
 }
 
-// testDemo is a demo with one coordinator and two nodes that has not run yet.
+// testDemo returns a demo with one coordinator and two nodes, without running it.
 func testDemo(t *testing.T, rounds uint64) *demo {
 	t.Helper()
 	dir := t.TempDir()
@@ -54,12 +54,12 @@ func testDemo(t *testing.T, rounds uint64) *demo {
 	return d
 }
 
-// maxFailover is how long the federation may be without a leader, from the kill to the first batch
-// under a new term.
+// maxFailover is the longest allowed time from killing the leader to the first batch in a new Raft
+// term.
 const maxFailover = 3 * time.Second
 
-// The leader dies while it holds a committed batch and an uncommitted update. For every seed the
-// round goes on, and no update is lost or counted twice.
+// The leader is killed while it holds a committed batch and an uncommitted update. For every seed,
+// the round continues and no update is lost or counted twice.
 func TestFailover(t *testing.T) {
 	tier.Long.Require(t)
 	var took []float64
@@ -82,13 +82,13 @@ func TestFailover(t *testing.T) {
 	tier.Limits.Within(t, "the failover", time.Duration(worst*float64(time.Second)), maxFailover)
 }
 
-// The seed alone decides the model, even if a leader dies, and for any number of coordinators.
+// The seed alone determines the model, for any number of coordinators and even if a leader dies.
 func TestSeedDecidesTheModel(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	var mu sync.Mutex
 	results := map[string]*DemoResult{}
-	t.Run("runs", func(t *testing.T) { // waits for all of them
+	t.Run("runs", func(t *testing.T) { // returns when all parallel subtests have finished
 		for name, change := range map[string]func(*DemoConfig){
 			"killed": func(c *DemoConfig) { c.Seed = 7 },
 			"alone":  func(c *DemoConfig) { c.Seed, c.Kill, c.Coordinators = 7, false, 1 },
@@ -121,7 +121,7 @@ func TestSeedDecidesTheModel(t *testing.T) {
 	}
 }
 
-// A variant that misses its gate is recorded but not published, and the demo reports it.
+// A variant that fails its quality gate is recorded but not published, and the demo reports it.
 func TestMissedGateFailsTheDemo(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -147,7 +147,7 @@ func TestMissedGateFailsTheDemo(t *testing.T) {
 	}
 }
 
-// If a job has a public validation set, variants are measured on it, and no node evaluates them.
+// If a job has a public validation set, variants are evaluated on it instead of on the nodes.
 func TestPublicValidationSet(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -192,8 +192,8 @@ func TestPublicValidationSet(t *testing.T) {
 	}
 }
 
-// The files that the demo keeps are enough to verify the run, and the page loads nothing from the
-// network.
+// The files that the demo keeps are enough to verify the run, and its HTML report loads nothing
+// from the network.
 func TestDemoKeepsVerifiableFiles(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -248,8 +248,8 @@ func TestDemoKeepsVerifiableFiles(t *testing.T) {
 	}
 }
 
-// Neither the demo's page nor its audit log contains a row, or the features that a model computes
-// from it.
+// Neither the demo's HTML report nor its audit log contains a row, or the features that a model
+// computes from a row.
 func TestDemoPageHoldsNoRow(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

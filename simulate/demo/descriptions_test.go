@@ -12,13 +12,13 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// floors are the least and the largest values of each demo's first figure.
+// floors holds the minimum and maximum acceptable value of each demo's first metric.
 var floors = map[string][2]float64{
 	"recommend": {.15, 1}, "questions": {.84, 1}, "risk": {.74, 1}, "delivery": {0, 4.4},
 }
 
-// Every demo runs as choir demo NAME runs it: it learns, shows its own figures, and a node answers
-// its request.
+// Every demo runs as it does under choir demo NAME: the model learns, the demo shows its metrics,
+// and a node responds to the demo's prediction request.
 func TestDescriptions(t *testing.T) {
 	tier.Limits.Require(t)
 	for _, d := range Descriptions()[1:] {
@@ -28,7 +28,7 @@ func TestDescriptions(t *testing.T) {
 				c.Name, c.Nodes, c.Rounds = d.Name, d.Nodes, d.Rounds
 				kept = filepath.Join(c.Dir, "models")
 			})
-			if dir := tier.Setting("MODELS"); dir != "" { // for the tests of web/
+			if dir := tier.Setting("MODELS"); dir != "" { // saves the models for the tests in web/
 				dir = filepath.Join(dir, d.Name)
 				if err := cmp.Or(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(kept))); err != nil {
 					t.Error(err)

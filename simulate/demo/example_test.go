@@ -6,7 +6,7 @@ import (
 	"choir.example/simulate/demo"
 )
 
-// The names are what DemoConfig.Name and `choir demo` take.
+// DemoConfig.Name and `choir demo` accept these names.
 func ExampleDescriptions() {
 	for _, d := range demo.Descriptions() {
 		fmt.Printf("%s: %d nodes\n", d.Name, d.Nodes)

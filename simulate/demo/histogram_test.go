@@ -51,8 +51,8 @@ func TestSummedHistogramsAreNearlyExact(t *testing.T) {
 	t.Logf("worst: %.6f off", worst)
 }
 
-// averaged trains a job by calling clients and algorithm directly. It calls each with the model
-// before the first round and after every round.
+// averaged trains a job by calling the clients and the algorithm directly. It passes the model to
+// the callback each before the first round and after every round.
 func averaged(
 	t *testing.T, spec *choirv1.JobSpec, schema *schemas.Schema, parts []datasets.Parts,
 	each func(uint64, *model.Model),

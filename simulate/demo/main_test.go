@@ -6,6 +6,7 @@ import (
 	"choir.example/internal/testutil/leak"
 )
 
-// Federations mostly wait for elections and rounds, so two tests run at the same time. More would
-// be too slow beside the tests of package simulate. After all tests no goroutine may be left.
+// TestMain runs two tests at a time, because federations mostly wait for elections and rounds. More
+// would be too slow while the tests of package simulate are also running. It fails if any goroutine
+// is still running after the tests.
 func TestMain(m *testing.M) { leak.Main(m, 2) }

@@ -8,7 +8,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// The leader dies between cut and unmasking, and the model is that of a run without the kill.
+// The leader is killed between the round's cut and the unmasking. The model must equal that of an
+// undisturbed run.
 func TestMaskedDemo(t *testing.T) {
 	tier.Long.Require(t)
 	killed := runDemo(t, func(c *DemoConfig) { c.Masked = true })
@@ -25,7 +26,8 @@ func TestMaskedDemo(t *testing.T) {
 	}
 }
 
-// Each demo runs plain and masked with a kill, and masked without one.
+// Each demo runs three times: unmasked with a leader kill, masked with a leader kill, and masked
+// without one.
 func TestCostOfMasks(t *testing.T) {
 	tier.Quality.Require(t)
 	for _, d := range Descriptions() {
@@ -45,7 +47,8 @@ func TestCostOfMasks(t *testing.T) {
 				t.Errorf("%+v with the kill, %+v without", masked.Model, calm.Model)
 			}
 			seeds := 1
-			if d.Name == "delivery" { // another processor's rounding alone changes its RMSE by 0.1 %
+			// rounding differences between processors alone change its RMSE by 0.1%
+			if d.Name == "delivery" {
 				seeds = 5
 			}
 			changes, sum := []float64{is.Value - was.Value}, 0.0

@@ -32,7 +32,7 @@ func TestPrivateDemo(t *testing.T) {
 	}
 }
 
-// The demo's settings were chosen on seeds from 100 on.
+// The demo's settings were tuned on seeds of 100 and above.
 func TestCostOfPrivacy(t *testing.T) {
 	tier.Quality.Require(t)
 	for epsilon, limit := range map[float64]float64{8: .015, 3: .023, 1: .037} {

@@ -53,8 +53,8 @@ func shown() *DemoResult {
 	return r
 }
 
-// The page compares the final model with the baselines, marks the kill, and says that nothing was
-// lost.
+// The report compares the final model with the baselines, marks the leader kill, and states that no
+// update was lost.
 func TestReport(t *testing.T) {
 	markup, text := pageOf(t, shown())
 	for _, want := range []string{

@@ -14,9 +14,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Real nodes send the bits of the job's grid, and the coordinator adds up what they sent.
+// Real nodes send as many bits per coordinate as the job's quantisation grid specifies, and the
+// coordinator sums what they sent.
 func TestFourBitsCostHalfOfEight(t *testing.T) {
-	var sizes sync.Map // of a payload in round 1, by job
+	var sizes sync.Map // payload size in round 1, by job
 	observe := func(_ *shops, cfg *FederationConfig) {
 		cfg.Node = func(string) node.Observer {
 			return node.Observer{Sending: func(job string, round uint64, _ uint32, payload []byte) {
@@ -47,15 +48,15 @@ func TestFourBitsCostHalfOfEight(t *testing.T) {
 		four := sent(fedavg.Compression{Bits: 4, Range: .01})
 		sparse := sent(fedavg.Compression{Bits: 4, Range: .01, Sparse: true})
 		s.t.Logf("%d bytes with 8 bits, %d with 4, and %d without zeros", eight, four, sparse)
-		// Histograms and the head take the same 2 kB in each.
+		// Histograms and the header take the same 2 kB in each payload.
 		if rest := eight - parameters; rest > 2500 || four-rest > parameters/2+3 || sparse >= four {
 			s.t.Errorf("want half as many for %d parameters", parameters)
 		}
 	}, observe)
 }
 
-// With the codec all rounds of a recommender that counts are coded and padded, and give the same
-// model in fewer bytes.
+// With the codec, the updates of a count-based recommender are compressed and padded in every
+// round. They give the same model in fewer bytes.
 func TestCodecKeepsCounts(t *testing.T) {
 	var mu sync.Mutex
 	sent := map[string]map[uint64][]byte{"plain": {}, "coded": {}} // the last payload of each round

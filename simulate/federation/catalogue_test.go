@@ -14,8 +14,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A catalogue that no log entry holds crosses a slow line twice in a job of many rounds, as the schema
-// and in the first model, despite a restart in its download and one between rounds.
+// A catalogue that is too large for a log entry crosses a slow connection only twice in a job of
+// many rounds: once as the schema and once in the first model. This holds even if the node restarts
+// during the download and again between rounds.
 func TestCatalogueIsNotFetchedWithEveryTask(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -63,7 +64,7 @@ func shopsWithCatalogue(t *testing.T, ids int) *shops {
 		s.lines[NodeName(i)] = &slowline.Link{}
 		cfg.Parts = append(cfg.Parts, datasets.Parts{Train: rows(), Validation: rows(), Held: rows()})
 	}
-	t.Cleanup(func() { time.Sleep(time.Minute) }) // bytes under way arrive
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // let bytes in flight arrive
 	s.Federation = start(t, cfg)
 	time.Sleep(10 * time.Second)
 	return s

@@ -28,16 +28,16 @@ import (
 	"google.golang.org/grpc"
 )
 
-// centre is a federation whose coordinators come and go, with one node, in virtual time.
+// centre is a federation in virtual time with one node and a changing set of coordinators.
 type centre struct {
 	t       *testing.T
 	network *Network
 	root    *seal.Root
-	stops   map[string]func() // of coordinators, by name
-	newest  string            // address at which the operator calls
-	skipped atomic.Int64      // nanoseconds that all clocks have skipped
+	stops   map[string]func() // functions that stop the coordinators, by name
+	newest  string            // address that the operator connects to
+	skipped atomic.Int64      // nanoseconds by which all clocks have been advanced
 	shop    node.Config
-	wrong   time.Duration // error of the node's clock
+	wrong   time.Duration // offset of the node's clock
 }
 
 func newCentre(t *testing.T) *centre {
@@ -71,7 +71,7 @@ func (c *centre) run(run func(context.Context) error) (stop func()) {
 		}
 	})
 	stop = func() { cancel(); wg.Wait() }
-	c.t.Cleanup(func() { stop(); time.Sleep(time.Minute) }) // gossip's timers run out
+	c.t.Cleanup(func() { stop(); time.Sleep(time.Minute) }) // let the gossip timers expire
 	return stop
 }
 
@@ -120,7 +120,7 @@ func (c *centre) certify(by *seal.Root, name string, k audit.Keys) *choirv1.Cert
 	return &choirv1.CertifiedCoordinator{Name: name, Chain: chain, Issuer: issuer}
 }
 
-// replace lets a coordinator join, and removes another.
+// replace adds a coordinator and removes another.
 func (c *centre) replace(old, name, at string) {
 	ctx, token := c.t.Context(), c.token("coordinator")
 	c.start(name, at, func(cfg coordinator.Config, deps coordinator.Deps) error {
@@ -162,7 +162,7 @@ func (c *centre) rotate() {
 	time.Sleep(5 * time.Second)
 }
 
-// restore loses the only coordinator, and goes on from its backup.
+// restore discards the only coordinator, and restores a new one from its backup.
 func (c *centre) restore(lost, name, at string) {
 	var backup bytes.Buffer
 	stream, err := choirv1.NewUpkeepClient(c.connect()).Backup(c.t.Context(), &choirv1.BackupRequest{})
@@ -207,7 +207,8 @@ const (
 	aYear = 365 * aDay
 )
 
-// The node gets its first token at every start, as from a service, unless a story gives a new one.
+// The node gets its original token at every start, as it would from a service manager, unless the
+// test case provides a new token.
 func TestNodeReturnsToOtherCoordinators(t *testing.T) {
 	tier.Long.Require(t)
 	replaceAll := func(c *centre) {
@@ -271,7 +272,7 @@ func TestRunningNodeFollowsTheOnlyCoordinator(t *testing.T) {
 	})
 }
 
-// Each node enrols with its wrong clock, and outlives its first certificates.
+// Each node enrols with a wrong clock, and keeps working after its first certificates have expired.
 func TestNodeWithAWrongClockStays(t *testing.T) {
 	tier.Long.Require(t)
 	for _, wrong := range []time.Duration{-30 * aYear, -2 * time.Hour, 2 * time.Hour, 70 * aYear} {

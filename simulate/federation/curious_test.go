@@ -17,16 +17,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The fleet of a curious coordinator: some nodes are there from the start, and the rest come after
-// the first run.
+// In the honest-but-curious coordinator tests, the founders are present from the start, and the
+// newcomers join after the first run.
 const founders, newcomers = 7, 3
 
-// maskedStory is a masked job that recurs on unchanged rows.
+// maskedStory describes a recurring masked job whose rows do not change.
 type maskedStory struct {
 	name string
 	rows func(*shops, *FederationConfig)
 	job  func(*fedavg.Settings, *choirv1.JobSpec)
-	// kinds of figures that are summed again and again
+	// repeated lists the kinds of values that are summed repeatedly.
 	repeated []string
 }
 
@@ -55,7 +55,7 @@ func maskedStories() []maskedStory {
 	}
 }
 
-// withBooleans gives each node another number of validation rows.
+// withBooleans gives each node a different number of validation rows.
 func withBooleans(s *shops, cfg *FederationConfig) {
 	for i := range cfg.Parts {
 		cfg.Parts[i].Validation = noisyRows(s.rng, 20+s.rng.IntN(40), false)
@@ -77,14 +77,15 @@ func withNumbers(s *shops, cfg *FederationConfig) {
 	}
 }
 
-// pauseOfRuns is the time between two runs of a story's job.
+// pauseOfRuns is the time between two runs of a maskedStory job.
 const pauseOfRuns = 2 * time.Minute
 
-// play runs a story's job three times. One node is away when the second run begins. In the other
-// runs, nodes vanish in steps that the seed chooses.
+// play runs a story's job three times. One node is offline when the second run starts. In the other
+// runs, nodes drop out at protocol steps that the seed chooses.
 func (c *curious) play(story maskedStory, seed uint64) {
 	for _, line := range c.lines {
-		line.Set(slowline.Shape{RoundTrip: 100 * time.Millisecond}) // an absence outlasts its step
+		// latency makes a dropped node stay away until its step is over
+		line.Set(slowline.Shape{RoundTrip: 100 * time.Millisecond})
 	}
 	late := c.Nodes()[founders:]
 	for _, name := range late {
@@ -112,14 +113,14 @@ func (c *curious) submitRecurring(change func(*fedavg.Settings, *choirv1.JobSpec
 	})
 }
 
-// vanish stops a node in one step of each round, unless another one is still away.
+// vanish stops a node in one step of each round, unless another node is still offline.
 func (c *curious) vanish(seed uint64) {
 	c.vanished = make(chan string, 1)
-	var struck sync.Map // by round
+	var struck sync.Map // rounds in which a node was stopped
 	c.onStep(func(m moment) {
 		rng := rand.New(rand.NewPCG(seed, m.round))
 		victim, step := NodeName(rng.IntN(founders)), maskedSteps[rng.IntN(len(maskedSteps))]
-		if m.round%3 == 1 { // its peers then send their inputs, and the shares of its pair seed
+		if m.round%3 == 1 { // its peers then send their inputs and their shares of its pair seed
 			step = "input"
 		}
 		if m.node != victim || m.step != step {
@@ -132,7 +133,8 @@ func (c *curious) vanish(seed uint64) {
 	})
 }
 
-// awaitRun waits until the job rests after so many runs. Meanwhile it starts the nodes that vanish.
+// awaitRun waits until the job is idle after the given number of runs. While it waits, it restarts
+// nodes that drop out.
 func (c *curious) awaitRun(run int) {
 	for end := time.Now().Add(15 * time.Minute); ; {
 		select {
@@ -164,7 +166,8 @@ func (c *curious) control(action string) {
 	c.must(err)
 }
 
-// Within one masked job on unchanged rows, no sums give away a node's evaluations or statistics.
+// Within one masked job on unchanged rows, no combination of sums reveals a node's evaluations or
+// statistics.
 func TestCuriousCoordinator(t *testing.T) {
 	tier.Long.Require(t)
 	stories := maskedStories()
@@ -184,7 +187,8 @@ func TestCuriousCoordinator(t *testing.T) {
 	}
 }
 
-// wantHidden wants sums over sets that do not overlap, and enough of them to prove something.
+// wantHidden checks that the sums cover disjoint sets of nodes, and that there are enough sums for
+// the test to be meaningful.
 func (c *curious) wantHidden(story maskedStory) {
 	findings := c.solve()
 	for kind, f := range findings {
@@ -208,8 +212,9 @@ func (c *curious) wantHidden(story maskedStory) {
 	c.t.Logf("%d nodes vanished in a round, and %d sums stayed masked", c.absences, c.closed)
 }
 
-// The same coordinator succeeds where the sets change. Four nodes are one set. When one of them is
-// gone, the job waits. After a regrouping it goes on, and gives that node away.
+// The same attack succeeds if the fixed sets change. Four nodes form one set. When one of them
+// leaves, the job waits. After a regrouping the job continues, and the sums reveal the values of
+// the node that left.
 func TestCuriousCoordinatorAfterRegrouping(t *testing.T) {
 	tier.Long.Require(t)
 	c := &curious{}

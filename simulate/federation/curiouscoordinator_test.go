@@ -20,15 +20,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// curious is a coordinator that follows the protocol and forgets nothing. Afterwards it opens every
-// sum that it can, also those of abandoned attempts and of groups that were not counted.
+// curious is an honest-but-curious coordinator: it follows the protocol but records everything.
+// Afterwards it unmasks every sum that it can, including those of abandoned attempts and of groups
+// that were not counted.
 type curious struct {
 	*shops
 	spec     *choirv1.JobSpec
-	away     atomic.Bool // whether a node is away, so that no other one vanishes
-	vanished chan string // a node that has stopped in the middle of a round
-	absences int         // how often one did
-	closed   int         // sets whose second inputs stayed masked, as one was missing
+	away     atomic.Bool // true while a node is offline, so that no second node is stopped
+	vanished chan string // receives nodes that stopped in the middle of a round
+	absences int         // number of such stops
+	closed   int         // number of sets whose second inputs stayed masked because one was missing
 
 	mu       sync.Mutex // guards attempts
 	attempts map[attemptKey]*heard
@@ -39,21 +40,23 @@ type attemptKey struct {
 	attempt uint32
 }
 
-// heard is what reached the coordinator in one attempt. The maps are by node.
+// heard holds the messages that the coordinator received in one attempt. The maps are keyed by
+// node.
 type heard struct {
 	roster            *secagg.Roster // nil if the attempt ended before its sharers were fixed
 	shares            []secagg.Messages
 	payloads, answers map[string][]byte
 
 	opened    *audit.RoundOpened
-	began     uint64 // of its run
+	began     uint64 // RunPlanned.Began of the attempt's run
 	survivors []uint64
 
-	// the nodes' payloads before masking. They only say whether the coordinator is right.
+	// plain holds the nodes' payloads before masking. They are used only to check the coordinator's
+	// conclusions.
 	plain map[string][]byte
 }
 
-// listen makes c hear all that the federation's coordinators get.
+// listen makes c record every message that the federation's coordinators receive.
 func (c *curious) listen(s *shops, cfg *FederationConfig) {
 	c.shops, c.attempts = s, map[attemptKey]*heard{}
 	cfg.Coordinator.Shared = func(
@@ -87,7 +90,8 @@ func (c *curious) note(round uint64, attempt uint32, change func(*heard)) {
 	change(c.attempts[key])
 }
 
-// read adds the records of the audit log to the attempts, and returns those that have sharers.
+// read attaches the audit log's records to the attempts, and returns the attempts that have
+// sharers.
 func (c *curious) read() (all []*heard) {
 	began := uint64(0)
 	for _, r := range c.records() {
@@ -105,16 +109,16 @@ func (c *curious) read() (all []*heard) {
 	return all
 }
 
-// figures are lists of numbers that add up over nodes, by what they are.
+// figures holds lists of numbers that are summed over nodes, keyed by kind (such as "statistics").
 type figures map[string][]int64
 
-// ledger has all sums of one kind of figures, and each node's true ones in each attempt.
+// ledger holds all sums of one kind of value, and each node's true values in each attempt.
 type ledger struct {
 	sums []equation
 	own  map[string][][]int64
 }
 
-// ledgers opens all sums, and sorts them by kind of figures. The job must have ended.
+// ledgers unmasks all sums and groups them by kind of value. The job must have ended.
 func (c *curious) ledgers() map[string]*ledger {
 	job, err := jobspec.Parse(c.spec, nil)
 	c.must(err)
@@ -151,7 +155,7 @@ func (c *curious) ledgers() map[string]*ledger {
 	return all
 }
 
-// open calls found with each sum that an attempt's messages give.
+// open calls found with each sum that can be recovered from an attempt's messages.
 func (c *curious) open(h *heard, round updatecodec.Round, found func([]string, figures)) {
 	var sharers []secagg.Set
 	for _, shares := range h.shares {
@@ -188,11 +192,11 @@ func (c *curious) open(h *heard, round updatecodec.Round, found func([]string, f
 	}
 }
 
-// figuresOf returns what a sum says about rows. Gradients are left out.
+// figuresOf returns the values in a sum that describe rows. Gradients are excluded.
 func figuresOf(round updatecodec.Round, sum *fedavg.Sum) figures {
 	all := figures{}
 	if round.Shape.Review != nil {
-		all["review"] = sum.Scalars[:3*review.Bands] // the rows by age, which repeat
+		all["review"] = sum.Scalars[:3*review.Bands] // row counts by age, which are the same in every run
 	} else if len(sum.Vectors) == 0 && len(sum.Scalars) > 0 {
 		all["statistics"] = sum.Scalars
 	}
@@ -215,8 +219,8 @@ func figuresOf(round updatecodec.Round, sum *fedavg.Sum) figures {
 	return all
 }
 
-// totals returns an evaluation's rows, its positive rows, and its further sums. Those of a numeric
-// label include the sums of the labels and of their squares.
+// totals returns an evaluation's number of rows, its number of positive rows, and its other sums.
+// For a numeric label, those include the sums of the labels and of their squares.
 func totals(e model.Evaluation) []int64 {
 	var positives int64
 	for _, n := range e.Positives {
@@ -225,8 +229,8 @@ func totals(e model.Evaluation) []int64 {
 	return append([]int64{e.Examples, positives}, e.Sums...)
 }
 
-// repeating leaves the numbers that each node sent unchanged in all rounds, and that are not zero on
-// all. A coordinator knows from the algorithm which these are.
+// repeating keeps only the coordinates that each node sent unchanged in all rounds, and that are
+// not zero on every node. A coordinator can tell from the algorithm which coordinates these are.
 func (l *ledger) repeating() (sums []equation, truth map[string][]int64) {
 	var first []int64
 	varies, used := map[int]bool{}, map[int]bool{}
@@ -256,14 +260,15 @@ func (l *ledger) repeating() (sums []equation, truth map[string][]int64) {
 	return sums, truth
 }
 
-// finding is what the sums of one kind of figures have given away.
+// finding describes what the sums of one kind of value reveal.
 type finding struct {
 	sums     int
-	sets     [][]string // different sets of nodes that were summed
-	isolated []string   // nodes whose true figures follow from the sums
+	sets     [][]string // distinct sets of nodes that were summed
+	isolated []string   // nodes whose true values can be derived from the sums
 }
 
-// solve solves for single nodes. It fails the test unless each sum and each solution is the true one.
+// solve solves the sums for individual nodes' values. It fails the test unless every sum and every
+// solution matches the true values.
 func (c *curious) solve() map[string]finding {
 	findings := map[string]finding{}
 	for kind, l := range c.ledgers() {

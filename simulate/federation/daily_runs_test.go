@@ -25,8 +25,7 @@ import (
 	"choir.example/simulate/internal/fixture"
 )
 
-// noisyRows makes rows whose label mostly says whether x is above z, or the opposite if wrong is
-// set.
+// noisyRows returns rows whose label is usually x > z. If wrong is true, the labels are inverted.
 func noisyRows(rng *rand.Rand, n int, wrong bool) (rows []schemas.Row) {
 	for range n {
 		x, z, y := rng.Float64(), rng.Float64(), 0.0
@@ -38,7 +37,7 @@ func noisyRows(rng *rand.Rand, n int, wrong bool) (rows []schemas.Row) {
 	return rows
 }
 
-// visits is the schema of noisyRows.
+// visits returns the schema of noisyRows.
 func visits(t *testing.T) *schemas.Schema {
 	t.Helper()
 	schema, err := schemas.ParseSchema([]byte(`{"name": "visits", "unit": "visit", "label": "bought", "columns": [
@@ -49,7 +48,7 @@ func visits(t *testing.T) *schemas.Schema {
 	return schema
 }
 
-// visitsJob trains on visits for one round.
+// visitsJob returns a job that trains on the visits schema for one round.
 func visitsJob(t *testing.T, schema *schemas.Schema) *choirv1.JobSpec {
 	t.Helper()
 	algorithm, err := jobspec.Encode(&fedavg.Settings{Architecture: model.Architecture{Name: "logistic"}, Local: fedavg.LocalSettings{Epochs: 1}})
@@ -127,7 +126,7 @@ func TestSevenDaysOfShops(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		switch each += 101; day { // an import and an outcome
+		switch each += 101; day { // 100 imported rows and one reported outcome
 		case 3:
 			each += 900
 		case 4:
@@ -137,7 +136,7 @@ func TestSevenDaysOfShops(t *testing.T) {
 	}
 }
 
-// untilRests waits until the job pauses after a day's round.
+// untilRests waits until the job is idle after a day's round.
 func untilRests(t *testing.T, ctx context.Context, f *Federation, day int) *choirv1.JobStatus {
 	t.Helper()
 	for tick := time.NewTicker(20 * time.Millisecond); ; {

@@ -8,22 +8,22 @@ import (
 	"testing"
 )
 
-// equation says what the numbers of some nodes add up to.
+// equation states the sum of some nodes' values.
 type equation struct {
 	nodes []string
 	sum   []int64
 }
 
-// solve returns the numbers of each node that the equations determine. It eliminates as Gauss and
-// Jordan do, in exact fractions: a node is determined if a row of the reduced matrix has no other.
-// Equations that contradict each other are an error.
+// solve returns the values of each node that the equations determine. It uses Gauss-Jordan
+// elimination with exact fractions: a node is determined if it is the only node in a row of the
+// reduced matrix. Contradictory equations are an error.
 func solve(equations []equation) (map[string][]int64, error) {
 	var nodes []string
 	for _, e := range equations {
 		nodes = append(nodes, e.nodes...)
 	}
 	nodes = slices.Compact(slices.Sorted(slices.Values(nodes)))
-	reduced := map[int]matrixRow{} // by pivot
+	reduced := map[int]matrixRow{} // keyed by pivot column
 	for _, e := range equations {
 		row := rowOf(e, nodes)
 		for pivot, other := range reduced {
@@ -57,7 +57,7 @@ func solve(equations []equation) (map[string][]int64, error) {
 	return solved, nil
 }
 
-// matrixRow has a factor for each node, and then the sums.
+// matrixRow holds a coefficient for each node, followed by the sums.
 type matrixRow []*big.Rat
 
 func rowOf(e equation, nodes []string) (row matrixRow) {
@@ -83,7 +83,7 @@ func (r matrixRow) eliminate(column int, by matrixRow) {
 	}
 }
 
-// divide makes a column 1.
+// divide scales the row so that the given column is 1.
 func (r matrixRow) divide(column int) {
 	divisor := new(big.Rat).Set(r[column])
 	for _, x := range r {
@@ -96,7 +96,7 @@ func TestSolve(t *testing.T) {
 	for want, sums := range map[string]map[string]int64{
 		"map[] <nil>":      {"abc": 7, "de": 24, "abcde": 31},
 		"map[d:[8]] <nil>": {"abcd": 15, "abc": 7},
-		// no two of these differ by one node
+		// No two of these sets differ by exactly one node.
 		"map[a:[1] b:[2] c:[4] d:[8]] <nil>": {"abc": 7, "abd": 11, "acd": 13, "bcd": 14},
 		"map[e:[16]] <nil>":                  {"ab": 3, "cd": 12, "abcde": 31},
 	} {
@@ -114,8 +114,9 @@ func TestSolve(t *testing.T) {
 	}
 }
 
-// Under protocol 3 the curious coordinator got these sums of validation rows and labels from a job
-// with sampled cohorts. No two differ by one node, and together they give away all ten.
+// Under protocol 3, the curious coordinator obtained these sums of validation rows and labels from
+// a job with sampled cohorts. No two cohorts differ by exactly one node, yet together the sums
+// reveal the values of all ten nodes.
 func TestSolveSumsOfProtocol3(t *testing.T) {
 	var equations []equation
 	for nodes, sum := range map[string][]int64{

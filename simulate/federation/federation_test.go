@@ -76,8 +76,8 @@ func runJob(t *testing.T, f *Federation, spec *choirv1.JobSpec) *choirv1.JobStat
 	return s
 }
 
-// A killed coordinator counts towards the majority again after a restart: with another one dead,
-// rounds could not close without it.
+// A killed coordinator counts towards the majority again after a restart. The test kills a second
+// coordinator, so that rounds cannot close without the restarted one.
 func TestCoordinatorComesBack(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -113,7 +113,7 @@ func TestKilledCoordinatorIsForgotten(t *testing.T) {
 	runtime.AddCleanup(f.running["c2"].c, func(name string) { dropped <- name }, "c2")
 	f.mu.Unlock()
 	f.Kill("c2")
-	// gossip's last goroutines end within seconds
+	// The last gossip goroutines exit within seconds.
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	end := time.After(tier.Timeout)
@@ -134,7 +134,7 @@ func TestKilledCoordinatorIsForgotten(t *testing.T) {
 
 func TestStartWithoutNodesWaitsForTheFounding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // virtual; gossip's timers run out
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // let the gossip timers expire (in virtual time)
 		f := start(t, FederationConfig{Coordinators: 1, Network: NewMemoryNetwork()})
 		_, err := f.Operator().ListCertificates(t.Context(), &choirv1.ListCertificatesRequest{})
 		if err != nil {
@@ -160,7 +160,7 @@ func TestStartFails(t *testing.T) {
 		return err
 	}
 	if err := os.WriteFile(dir+"/c2", nil, 0o600); err != nil {
-		// the second coordinator needs a directory here
+		// This file blocks the directory that the second coordinator needs.
 		t.Fatal(err)
 	}
 	if err := start(dir, parts); err == nil || !strings.Contains(err.Error(), "c2") {

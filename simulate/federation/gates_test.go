@@ -12,8 +12,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Pruning by 99 % leaves a constant. Nodes of a masked job compare it within their fixed sets, and
-// withShops recounts these sums. For a private job coordinators compare it, on synthetic rows.
+// Pruning 99% of the weights leaves a constant model. In a masked job, nodes compare its
+// predictions with the float32 model's within their fixed sets, and withShops recounts these sums.
+// In a private job, the coordinators make the comparison on synthetic rows.
 func TestGatesCompareAnswersUnderProtection(t *testing.T) {
 	tier.Long.Require(t)
 	for name, privacy := range map[string]fedavg.Privacy{"masked": {},

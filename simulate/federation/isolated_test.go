@@ -30,9 +30,9 @@ func operatorAt(t *testing.T, f *Federation, name string) choirv1.OperatorsClien
 	return choirv1.NewOperatorsClient(conn)
 }
 
-// A leader that is cut off from the others believes for a while that it still leads. It must not
-// give outdated answers. The nodes can still reach it, but must turn to the new leader, so that a
-// job finishes meanwhile.
+// A leader that is partitioned from the other coordinators still acts as leader for a while. It
+// must not serve stale reads. The nodes can still reach it, but must switch to the new leader, so
+// that a job finishes during the partition.
 func TestIsolatedLeaderAnswersNobody(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -41,7 +41,7 @@ func TestIsolatedLeaderAnswersNobody(t *testing.T) {
 	f := start(t, FederationConfig{Coordinators: 3, Schema: schema, Parts: parts, Network: network})
 	ctx := fixture.Context(t)
 	old := f.Leader(ctx)
-	for old == "" && ctx.Err() == nil { // an election is under way
+	for old == "" && ctx.Err() == nil { // an election is in progress
 		backOff(ctx)
 		old = f.Leader(ctx)
 	}
@@ -53,7 +53,7 @@ func TestIsolatedLeaderAnswersNobody(t *testing.T) {
 	network.Isolate(old, others...)
 
 	stop, stopped := make(chan struct{}), make(chan int, 1)
-	var acknowledged atomic.Int64 // tokens
+	var acknowledged atomic.Int64 // number of tokens whose creation was acknowledged
 	acknowledged.Store(int64(len(parts)))
 	go func() { // keeps reading from the old leader
 		answers := 0
@@ -94,7 +94,7 @@ func TestIsolatedLeaderAnswersNobody(t *testing.T) {
 	t.Logf("the old leader answered %d times", <-stopped)
 
 	network.Rejoin(old, others...)
-	for { // it takes part again, and learns of the job
+	for { // wait until it rejoins and has the job
 		s, err := cut.GetJob(ctx, &choirv1.GetJobRequest{Name: spec.Name})
 		if err == nil {
 			if s.State != "finished" {
@@ -108,7 +108,7 @@ func TestIsolatedLeaderAnswersNobody(t *testing.T) {
 	}
 }
 
-// watched follows a job at one coordinator until it ends.
+// watched polls a job at one coordinator until the job ends.
 func watched(
 	ctx context.Context, t *testing.T, at choirv1.OperatorsClient, name string,
 ) (last *choirv1.JobStatus) {

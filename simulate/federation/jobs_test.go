@@ -24,9 +24,9 @@ import (
 type workbook struct {
 	mu       sync.Mutex // guards the fields below
 	busy     map[string]string
-	counted  map[string]int // receipts, by node, job and round
+	counted  map[string]int // number of receipts, by node, job and round
 	overlaps []string
-	seen     []string // jobs of the receipts in order of arrival
+	seen     []string // the job of each receipt, in order of arrival
 }
 
 func (b *workbook) observe(name string) node.Observer {
@@ -55,9 +55,9 @@ func (b *workbook) observe(name string) node.Observer {
 	}
 }
 
-// Three jobs share a fleet of real nodes. Two finish side by side, one is stopped between rounds,
-// and a fourth waits for nodes that do not exist. Each node does one thing at a time, and counts
-// once in each round.
+// Three jobs share a fleet of real nodes: two finish concurrently, and one is stopped between
+// rounds. A fourth job waits for nodes that do not exist. Each node works on one task at a time,
+// and is counted once in each round.
 func TestJobsShareAFleet(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -116,7 +116,7 @@ func TestJobsShareAFleet(t *testing.T) {
 	}
 	for _, name := range f.Nodes() {
 		for _, job := range []string{"ada", "bob"} {
-			for round := range 6 { // statistics, four of training, evaluation
+			for round := range 6 { // a statistics round, four training rounds and an evaluation round
 				if n := book.counted[fmt.Sprintf("%s|%s|%d", name, job, round)]; n != 1 {
 					t.Errorf("%s has %d receipts for round %d of %s", name, n, round, job)
 				}
@@ -156,8 +156,9 @@ func bands(t *testing.T, nodes, each int) (*schemas.Schema, []datasets.Parts) {
 	return schema, parts
 }
 
-// A job with several classes and a strategy with state and memory runs on encrypted stores and
-// three coordinators. It learns, is measured without histograms, and makes no release.
+// A multiclass job, whose strategy keeps state on the server and on nodes, runs with encrypted
+// stores and three coordinators. It learns, is evaluated without histograms, and publishes no
+// release.
 func TestJobOfSeveralClasses(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

@@ -7,8 +7,8 @@ import (
 	"choir.example/coordinator"
 )
 
-// If another coordinator leads before the right moment, all links heal and the next round is the
-// target. A new attempt also heals the links, so that the last node can reach it.
+// If leadership changes before the planned kill, all links are healed and the kill moves to the
+// next round. A new attempt also heals the links, so that the last node can participate in it.
 func TestLeaderKillWaitsForAnotherRound(t *testing.T) {
 	n := NewMemoryNetwork()
 	f := &Federation{names: []string{"node-01", "node-02"}}

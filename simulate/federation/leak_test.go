@@ -20,13 +20,14 @@ import (
 	"choir.example/simulate/internal/fixture"
 )
 
-// Nothing of a row leaves its node. One node has rows with a secret text, category and number.
-// These, and the features computed from the number, must not appear on the wire, in any process's
-// files, in logs, in what nodes sign, or in what is published. The schema lists the category, so it
-// may appear after decryption. That it does not appear before shows that wire and disks are
-// encrypted.
+// No part of a row leaves its node. One node has rows with a secret text, category and number.
+// These values, and the features computed from the number, must not appear on the wire, in any
+// process's files, in logs, in what nodes sign, or in what is published. The schema lists the
+// category, so the category may appear after decryption. Its absence before decryption shows that
+// network traffic and disks are encrypted.
 //
-// In a masked job no update leaves its node either, not even for those who can decrypt.
+// In a masked job, no individual update leaves its node either, not even in a form that
+// coordinators can decrypt.
 func TestNothingLeaks(t *testing.T) {
 	t.Run("plain", func(t *testing.T) { nothingLeaks(t, false) })
 	t.Run("masked", func(t *testing.T) {
@@ -57,7 +58,7 @@ func nothingLeaks(t *testing.T, masked bool) {
 				},
 				Holding: func(_ string, _ uint64, _ uint32, payload []byte) { seen.add(&seen.held, payload) },
 				Step: func(_ string, _ uint64, _ uint32, step string) {
-					if name == far && step == "confirm" { // coordinators have all inputs, and wait
+					if name == far && step == "confirm" { // the coordinators have all inputs and are waiting
 						seen.add(&seen.stored, f.backup(t))
 					}
 				},
@@ -76,7 +77,7 @@ func nothingLeaks(t *testing.T, masked bool) {
 	}()
 	store := f.Node("node-02").Store()
 	for i, part := range node.Parts() {
-		// different files, because a repeated import is ignored
+		// Use different files, because a repeated import is ignored.
 		file := fixture.CSV(t, schema, parts[1].Train[5*i:5*i+5], s)
 		done, err := store.Import(t.Context(), strings.NewReader(file),
 			node.Source{Name: "planted.csv", Part: part})
@@ -124,8 +125,8 @@ func nothingLeaks(t *testing.T, masked bool) {
 	seen.check(t, signed.Bytes(), log.Bytes(), published, wire.Bytes())
 }
 
-// updates collects what nodes hold before masking, what they send before sealing, and backups,
-// which have what coordinators store before it is encrypted.
+// updates collects nodes' payloads before masking, their payloads before encryption, and backups,
+// which contain the coordinators' stored data in unencrypted form.
 type updates struct {
 	masked             bool
 	mu                 sync.Mutex // guards the fields below
@@ -138,8 +139,9 @@ func (u *updates) add(to *[][]byte, b []byte) {
 	*to = append(*to, bytes.Clone(b))
 }
 
-// check wants masked updates to look like random bytes, and finds no piece or digest of the plain
-// ones anywhere. In a plain job both checks must object, or they would prove nothing.
+// check verifies that masked updates look like random bytes, and that no fragment or digest of an
+// unmasked update appears anywhere. In an unmasked job both checks must fail, which shows that they
+// work.
 func (u *updates) check(t *testing.T, places ...[]byte) {
 	if !u.masked {
 		u.held = u.sent
@@ -167,7 +169,8 @@ func (u *updates) check(t *testing.T, places ...[]byte) {
 	}
 }
 
-// telling returns the 16 bytes after a plain payload's header that have the most different values.
+// telling returns the 16-byte fragment with the most distinct byte values from the body of an
+// unmasked payload.
 func telling(t *testing.T, payload []byte) (best []byte) {
 	p, err := fedavg.DecodePayload(payload)
 	if err != nil {

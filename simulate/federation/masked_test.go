@@ -46,7 +46,7 @@ func (s *shops) submitMasked(
 	})
 }
 
-// ended waits for a job's end, and wants it in a state.
+// ended waits for a job to end, and checks its final state.
 func (s *shops) ended(name, state string) *choirv1.JobStatus {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), 20*time.Minute)
@@ -59,7 +59,7 @@ func (s *shops) ended(name, state string) *choirv1.JobStatus {
 	return job
 }
 
-// describe has a line for each attempt of a job.
+// describe returns one line of text for each attempt of a job.
 func describe(job *choirv1.JobStatus) (text string) {
 	for _, r := range job.GetRounds() {
 		text += fmt.Sprintf("%d.%d %s %q %s\n", r.Round, r.Attempt, r.State, r.Reason, groupsOf(r))
@@ -80,7 +80,8 @@ func groupsOf(r *choirv1.RoundStatus) string {
 	return strings.Join(all, ", ")
 }
 
-// finishIn waits for a job whose rounds all close at their first attempt, with such groups.
+// finishIn waits for a job to finish, and checks that every round closed at its first attempt with
+// the given groups.
 func (s *shops) finishIn(name, groups string) *choirv1.JobStatus {
 	s.t.Helper()
 	job := s.ended(name, "finished")
@@ -92,7 +93,7 @@ func (s *shops) finishIn(name, groups string) *choirv1.JobStatus {
 	return job
 }
 
-// pin lets some nodes count only on each other.
+// pin makes the named nodes pin each other as their only trusted peers.
 func (s *shops) pin(names ...string) {
 	var lines string
 	for _, name := range names {
@@ -120,7 +121,8 @@ func TestMaskedJob(t *testing.T) {
 	})
 }
 
-// recountObjects alters the last record of one kind after the other. The recount must notice.
+// recountObjects tampers with the last record of each kind in turn, and checks that the recount
+// detects it.
 func (s *shops) recountObjects() {
 	for want, alter := range map[string]func([]audit.Record){
 		"is not the sum": func(all []audit.Record) { last[*audit.RoundClosed](all).Sum[0]++ },
@@ -150,8 +152,8 @@ func last[R audit.Record](records []audit.Record) (found R) {
 	return found
 }
 
-// Jobs of several kinds run side by side on three nodes, so that each needs every answer of every
-// node.
+// Jobs of several kinds run concurrently on three nodes, so every job needs every response from
+// every node.
 func TestMaskedJobsShareThreeNodes(t *testing.T) {
 	tier.Long.Require(t)
 	private := fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 8, SampleRate: .5, Steps: 1}
@@ -188,7 +190,8 @@ func TestMaskedJobsShareThreeNodes(t *testing.T) {
 	}, enoughForNoise)
 }
 
-// enoughForNoise prepares shops for private jobs. A noised count of 20 rows may be too small.
+// enoughForNoise gives the shops enough rows for private jobs. With only 20 rows, the noised count
+// may be too small.
 func enoughForNoise(s *shops, cfg *FederationConfig) {
 	cfg.NoiseSeed = new(uint64)
 	for i := range cfg.Parts {
@@ -221,13 +224,15 @@ func withPurchases(s *shops, cfg *FederationConfig) {
 		{"name": "history", "kind": "sequence", "length": 4, "max": 12, "of": "item", "by": "customer"},
 		{"name": "item", "kind": "id", "min": 1, "max": 12, "required": true}]}`))
 	s.must(err)
-	before := map[*schemas.Row]int64{} // customers before a file's own, in whatever order nodes import
+	// customer id offset of each file, independent of the import order
+	before := map[*schemas.Row]int64{}
 	for _, p := range cfg.Parts {
 		for _, rows := range [][]schemas.Row{p.Train, p.Validation, p.Held} {
 			before[&rows[0]] = 10 * int64(len(before))
 		}
 	}
-	purchases := func(w io.Writer, rows []schemas.Row) error { // everybody buys items in their order
+	// every customer buys the items in ascending order
+	purchases := func(w io.Writer, rows []schemas.Row) error {
 		text := "customer,at,item\n"
 		for i := range int64(10) {
 			c := before[&rows[0]] + i + 1
@@ -241,8 +246,8 @@ func withPurchases(s *shops, cfg *FederationConfig) {
 	cfg.Schema, cfg.WriteCSV = schema, purchases
 }
 
-// Pinned nodes count a newcomer as a colluder. So they unmask no sum that lacks one of them, and
-// they refuse plain jobs.
+// Nodes that pin their peers count a newcomer as a colluder. They therefore unmask no sum that is
+// missing a pinned node, and they decline unmasked jobs.
 func TestPinnedFleetWithANewcomer(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 4, func(s *shops) {
@@ -280,7 +285,7 @@ func TestGuardLostGroupDiscardsItsState(t *testing.T) {
 	withShops(t, 1, 1, 6, func(s *shops) {
 		s.pin(s.Nodes()[:3]...)
 		s.pin(s.Nodes()[3:]...)
-		state := func(name string) string { // sealed, so each writing changes it
+		state := func(name string) string { // the file is encrypted, so every write changes it
 			b, _ := os.ReadFile(filepath.Join(s.cfg.Dir, name, "carry", fmt.Sprintf("%x", "job")))
 			return string(b)
 		}
@@ -323,7 +328,7 @@ func TestGuardLostGroupDiscardsItsState(t *testing.T) {
 	})
 }
 
-// outcome returns what a node's journal says of its update in a round.
+// outcome returns the outcome that a node's journal records for its update in a round.
 func (s *shops) outcome(name string, round uint64) string {
 	for _, sent := range s.status(name).Sent {
 		if sent.Round == round {

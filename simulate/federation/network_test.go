@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// echo opens a named end that returns what it receives.
+// echo starts a named endpoint that sends back whatever it receives.
 func echo(t *testing.T, n *Network, name string) string {
 	t.Helper()
 	l, err := n.Listen(name)

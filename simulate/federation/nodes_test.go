@@ -7,7 +7,7 @@ import (
 	"choir.example/simulate/internal/fixture"
 )
 
-// A fleet may need more tokens than a coordinator makes in one call.
+// A fleet may need more tokens than a coordinator creates in one call.
 func TestTokensForALargeFleet(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

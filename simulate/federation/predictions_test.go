@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// input is a column of a request for predictions.
+// input is one column of a prediction request.
 type input struct {
 	Name     string `json:"name"`
 	Datatype string `json:"datatype"`
@@ -24,7 +24,7 @@ func history(items ...string) input {
 	return input{"history", "BYTES", []int{1}, []string{strings.Join(items, " ")}}
 }
 
-// ask returns what a node's served model "job" answers.
+// ask requests a prediction from a node's model "job" and returns the response.
 func (s *shops) ask(name string, inputs ...input) string {
 	s.t.Helper()
 	body, err := json.Marshal(map[string]any{"inputs": inputs})
@@ -38,7 +38,7 @@ func (s *shops) ask(name string, inputs ...input) string {
 	return w.Body.String()
 }
 
-// output returns the values of one output of an answer.
+// output returns the values of one output in a prediction response.
 func output[T any](s *shops, answer string, index int) (values []T) {
 	s.t.Helper()
 	var reply struct {

@@ -17,8 +17,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// wantAttempts waits for a job's end, and compares its training attempts. Each is its round, a for
-// adopted groups or f for fresh keys, and its number of updates, or x if it was abandoned.
+// wantAttempts waits for a job to end, and compares its training attempts with want. An attempt is
+// written as its round number, then "a" (adopted groups) or "f" (fresh keys), then its number of
+// updates or "x" (abandoned).
 func (s *shops) wantAttempts(name, want string) *choirv1.JobStatus {
 	s.t.Helper()
 	job := s.ended(name, "finished")
@@ -37,7 +38,7 @@ func (s *shops) wantAttempts(name, want string) *choirv1.JobStatus {
 	return job
 }
 
-// starts returns a function that tells how long a node needed from one round's upload to another's.
+// starts returns a function that reports the time between a node's uploads in two rounds.
 func (s *shops) starts(name string) func(from, to uint64) time.Duration {
 	var at sync.Map
 	s.onStep(func(m moment) {
@@ -59,8 +60,8 @@ func trees(a *fedavg.Settings, _ *choirv1.JobSpec) {
 // oneAttempt makes a job fail at the first attempt that counts as failed.
 func oneAttempt(_ *fedavg.Settings, spec *choirv1.JobSpec) { spec.MaxAttempts = 1 }
 
-// Three nodes of four train the same trees twice. With a goal the cohort counts as sampled, so
-// nothing is prepared.
+// Three of four nodes train the same trees twice, without and with keys prepared in advance. The
+// first job sets a goal, so its cohort counts as sampled and no keys are prepared.
 func TestMaskedRoundsAheadSaveTwoRoundTrips(t *testing.T) {
 	tier.Long.Require(t)
 	const trip = 400 * time.Millisecond
@@ -97,7 +98,7 @@ func TestMaskedRoundsAheadSaveTwoRoundTrips(t *testing.T) {
 	}
 }
 
-// addRows changes a node's weight.
+// addRows adds rows to a node, which changes its weight.
 func (s *shops) addRows(name string, round uint64) {
 	var file bytes.Buffer
 	rows := noisyRows(s.rng, 16*int(round), false) // enough to change its weight
@@ -107,9 +108,9 @@ func (s *shops) addRows(name string, round uint64) {
 	s.must(err)
 }
 
-// A node's rows change after rounds 1 to 3. It drops out of round 2, and from then on announces
-// nothing ahead until its weight has settled. If its group needs it, the round is tried again,
-// which does not count as a failure. Nobody waits for it.
+// A node's rows change after each of rounds 1 to 3. It drops out of round 2, and then announces no
+// keys in advance until its weight is stable. If its group needs the node, the round is retried,
+// which does not count as a failure. No round waits for the node.
 func TestMaskedNodeWhoseRowsChangeDropsOutOnce(t *testing.T) {
 	for nodes, want := range map[int]string{
 		3: "1f3 2ax 2f3 3a3 4a3",
@@ -144,8 +145,8 @@ func TestMaskedNodeWhoseRowsChangeDropsOutOnce(t *testing.T) {
 	}
 }
 
-// A node restarts after it has prepared round 2, so its secrets are gone. A fixed group is tried
-// again whole; another goes on without the node for one round.
+// A node restarts after it has prepared round 2, so it loses its secrets. A fixed group is retried
+// with all its members. Any other group continues without the node for one round.
 func TestMaskedNodeRestartsWithAPreparedSetup(t *testing.T) {
 	tier.Long.Require(t)
 	for want, change := range map[string]func(*fedavg.Settings, *choirv1.JobSpec){
@@ -155,7 +156,7 @@ func TestMaskedNodeRestartsWithAPreparedSetup(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			withShops(t, 1, 1, 4, func(s *shops) {
 				stopped := s.stopAt(moment{far, "job", 1, "unmask"}, false)
-				s.onStep(func(m moment) { // the round ends when the node is back
+				s.onStep(func(m moment) { // delay the round's end until the node is back
 					if m.node != far && m.round == 1 && m.step == "unmask" {
 						time.Sleep(time.Second)
 					}
@@ -173,7 +174,7 @@ func TestMaskedNodeRestartsWithAPreparedSetup(t *testing.T) {
 	}
 }
 
-// A newcomer is in the very next round, which therefore has fresh keys.
+// A new node participates in the very next round, which therefore uses fresh keys.
 func TestMaskedNewcomerEndsAPreparedSetup(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 4, func(s *shops) {
@@ -195,8 +196,8 @@ func TestMaskedNewcomerEndsAPreparedSetup(t *testing.T) {
 	})
 }
 
-// The leader dies in an adopted round, when the next is prepared too. Its successor has the groups
-// from the log and the shares from the nodes.
+// The leader dies in a round that adopted prepared keys, after the next round has also been
+// prepared. The new leader gets the groups from the log and the shares from the nodes.
 func TestMaskedSetupOutlivesItsLeader(t *testing.T) {
 	tier.Long.Require(t)
 	for _, step := range stepsToTry(tier.Soak, "confirm") {
@@ -213,7 +214,8 @@ func TestMaskedSetupOutlivesItsLeader(t *testing.T) {
 				if _, _, ok := k.Failover(); !ok {
 					s.t.Error("the leader was not killed")
 				}
-				// Before the cut, the keys may reach the new leader too late.
+				// If the leader dies before the cut, the prepared keys may reach the new leader too
+				// late.
 				afterCut := step == "confirm" || step == "unmask"
 				if !job.Rounds[2].Masking.Adopted || afterCut && !job.Rounds[3].Masking.Adopted {
 					s.t.Errorf("rounds 2 and 3 are not adopted: %v", job.Rounds)
@@ -227,8 +229,8 @@ func TestMaskedSetupOutlivesItsLeader(t *testing.T) {
 	}
 }
 
-// All updates round to zero, so round 2 starts from the model of round 1. Nodes then withhold their
-// evaluations, which they have announced ahead.
+// All updates round to zero, so round 2 starts from the same model as round 1. Nodes then withhold
+// their evaluations, although they announced them in advance.
 func TestMaskedRoundOnAnUnchangedModelTakesFreshKeys(t *testing.T) {
 	withShops(t, 1, 1, 3, func(s *shops) {
 		s.submitMasked("job", 2, func(a *fedavg.Settings, _ *choirv1.JobSpec) {

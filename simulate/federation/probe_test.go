@@ -17,12 +17,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// fault makes the far node flip a bit of what it masks, from round 1 until it is repaired.
+// fault makes the far node flip a bit in its masked data, from round 1 until the node is repaired.
 type fault struct {
-	once     bool // only its first update is wrong
+	once     bool // if true, only the first update is corrupted
 	on       atomic.Bool
 	repaired atomic.Bool
-	probes   atomic.Int64 // of all nodes
+	probes   atomic.Int64 // number of probes sent by all nodes
 }
 
 func (f *fault) install(s *shops, cfg *FederationConfig) {
@@ -64,7 +64,7 @@ func updateEnd(payload []byte) int {
 	return len(payload)
 }
 
-// wantIncidents compares the incidents of the verified log.
+// wantIncidents compares the incidents in the verified audit log with want.
 func (s *shops) wantIncidents(want ...string) {
 	s.t.Helper()
 	var got []string
@@ -78,7 +78,8 @@ func (s *shops) wantIncidents(want ...string) {
 	}
 }
 
-// wantLeftOut wants a job's status to leave out the far node alone, with these words.
+// wantLeftOut checks that a job's status lists only the far node as excluded, with a reason that
+// contains words.
 func (s *shops) wantLeftOut(job *choirv1.JobStatus, words string) {
 	s.t.Helper()
 	if l := job.LeftOut; len(l) != 1 || l[0].Node != far || !strings.Contains(l[0].Reason, words) {
@@ -86,7 +87,8 @@ func (s *shops) wantLeftOut(job *choirv1.JobStatus, words string) {
 	}
 }
 
-// The broken node costs one round. Once it is repaired and the job continued, it counts again.
+// The broken node costs one round. Once the node is repaired and the job is continued, its updates
+// count again.
 func TestWrongMaskerIsNamedAndLeftOut(t *testing.T) {
 	tier.Long.Require(t)
 	var f fault
@@ -112,7 +114,7 @@ func TestWrongMaskerIsNamedAndLeftOut(t *testing.T) {
 	}, f.install)
 }
 
-// A fault that does not come again names nobody, and neither does a node that is gone or restarts
+// No node is blamed for a transient fault, and neither is a node that goes offline or restarts
 // before its probe. Other coordinators relay the probes.
 func TestRightProbesNameNobody(t *testing.T) {
 	tier.Long.Require(t)
@@ -131,7 +133,7 @@ func TestRightProbesNameNobody(t *testing.T) {
 	}, f.install)
 }
 
-// A fixed group cannot go on without its broken member. The other group does.
+// A fixed group cannot continue without its broken member, but the other group continues.
 func TestWrongMaskerInAFixedGroup(t *testing.T) {
 	tier.Long.Require(t)
 	var f fault

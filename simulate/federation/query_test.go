@@ -14,7 +14,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// answering lets all nodes but the second answer queries.
+// answering allows all nodes except the second to respond to queries.
 func answering(s *shops, cfg *FederationConfig) {
 	cfg.tuneNode = func(c *node.Config, deps *node.Deps) {
 		s.tune(c, deps)
@@ -24,12 +24,12 @@ func answering(s *shops, cfg *FederationConfig) {
 	}
 }
 
-// askForCount asks for the number of rows, and waits for the answer.
+// askForCount submits a query for the number of rows, and waits for the result.
 func (s *shops) askForCount(name string) (a query.Answer) {
 	s.t.Helper()
 	queries := choirv1.NewQueriesClient(&failoverConn{s.Federation})
 	spec := (&query.Question{Parts: []query.Part{{}}}).Spec(name, visits(s.t), 2)
-	for range 2 { // as after a lost reply
+	for range 2 { // retry, as after a lost reply
 		s.must(s.Retry(s.t.Context(), func(ctx context.Context) error {
 			_, err := queries.Ask(ctx, &choirv1.AskRequest{Spec: spec})
 			return err
@@ -50,7 +50,8 @@ func (s *shops) askForCount(name string) (a query.Answer) {
 	return a
 }
 
-// The leader dies with one answer committed and another in its spool. Each node counts once.
+// The leader dies with one response committed and another still in its spool. Each node is counted
+// once.
 func TestQuerySurvivesKilledLeader(t *testing.T) {
 	var kill *LeaderKill
 	aim := func(_ *shops, cfg *FederationConfig) {
@@ -75,8 +76,8 @@ func TestQuerySurvivesKilledLeader(t *testing.T) {
 	}, answering, aim)
 }
 
-// Queries beside a job cost it no update, wait neither for a node that declines nor for one that is
-// off, and leave no trace in the list of jobs.
+// Queries that run alongside a job cause it to lose no updates. They do not wait for a node that
+// declines or is offline, and they do not appear in the list of jobs.
 func TestManyQueriesBesideAJob(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 4, func(s *shops) {

@@ -18,7 +18,7 @@ func everyMinute(spec *choirv1.JobSpec) {
 	spec.StudentRows, spec.StudentEpochs = 20, 1
 }
 
-// untilReason waits until the job gives a reason with all these texts.
+// untilReason waits until the job's status has a reason that contains all the given texts.
 func (s *shops) untilReason(atMost time.Duration, texts ...string) *choirv1.JobStatus {
 	s.t.Helper()
 	for _, text := range texts {
@@ -28,7 +28,7 @@ func (s *shops) untilReason(atMost time.Duration, texts ...string) *choirv1.JobS
 	return s.job("job")
 }
 
-// untilJudged waits until the job rests after a further run that enough nodes have judged.
+// untilJudged waits until the job is idle after another run that enough nodes have evaluated.
 func (s *shops) untilJudged(after *choirv1.JobStatus, atMost time.Duration) {
 	s.t.Helper()
 	s.until("a run is judged", atMost, func() bool {
@@ -38,9 +38,9 @@ func (s *shops) untilJudged(after *choirv1.JobStatus, atMost time.Duration) {
 	})
 }
 
-// Three of five shops close. The others train in vain, and then wait for them. Absences count only
-// while runs are judged, so they train again after 93 s: a third of the 14 times seen_ms after which
-// a node is gone.
+// Three of five shops go offline. The other two train without producing a release, and then wait
+// for them. Absence is counted only while runs are being evaluated, so the job trains again after
+// 93 s. That is a third of the time (14 times seen_ms) after which a node is considered gone.
 func TestGuardAClosedFleetKeepsItsRelease(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 5, func(s *shops) {
@@ -53,7 +53,8 @@ func TestGuardAClosedFleetKeepsItsRelease(t *testing.T) {
 		held := s.untilReason(2*time.Minute, "only 2 of the 5 nodes", "node-01, node-02, node-03")
 		wantRuns := func(runs uint64) {
 			s.t.Helper()
-			job, round := s.job("job"), held.Round+2*runs // one round trains, and one judges
+			// each run has a training round and an evaluation round
+			job, round := s.job("job"), held.Round+2*runs
 			if job.Round != round || job.Release != before.Release {
 				s.t.Errorf("round %d and release %d, want %d and %d", job.Round, job.Release, round,
 					before.Release)
@@ -71,7 +72,7 @@ func TestGuardAClosedFleetKeepsItsRelease(t *testing.T) {
 	})
 }
 
-// Two of nine nodes are gone for good, and break two of the three sets.
+// Two of nine nodes leave permanently, which breaks two of the three fixed sets.
 func TestGuardARecurringJobWaitsForARegrouping(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 9, func(s *shops) {
@@ -82,7 +83,7 @@ func TestGuardARecurringJobWaitsForARegrouping(t *testing.T) {
 			s.StopNode(name)
 		}
 		s.untilReason(3*time.Minute, "only 3 of the 9 nodes")
-		time.Sleep(6 * time.Minute) // in a plain job they would stop counting
+		time.Sleep(6 * time.Minute) // an unmasked job would have stopped waiting for them by now
 		held := s.untilReason(time.Second, "only 3 of the 9 nodes", "choir job regroup job")
 		if held.Release != before.Release {
 			s.t.Errorf("release %d, want %d", held.Release, before.Release)
@@ -95,7 +96,8 @@ func TestGuardARecurringJobWaitsForARegrouping(t *testing.T) {
 	})
 }
 
-// One shop has a poor line for some runs, and the others are too few without it.
+// One shop has a poor connection for several runs, and there are too few other shops to continue
+// without it.
 func TestARecurringJobOutlastsABadLine(t *testing.T) {
 	hasty := func(spec *choirv1.JobSpec) {
 		everyMinute(spec)

@@ -15,8 +15,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A job's second run compares its model with the served one on all nodes, whatever it learns.
-// withShops then recounts each sum from what the nodes held before they masked it.
+// For every kind of job, the second run compares its model with the served model on all nodes.
+// withShops then recomputes each sum from the nodes' values before masking.
 func TestEveryKindOfJobIsReviewed(t *testing.T) {
 	tier.Long.Require(t)
 	mlp := model.Architecture{Name: "mlp", Hidden: []int{4}}
@@ -95,7 +95,8 @@ func (s *shops) wantReview(settings fedavg.Settings, masked bool) {
 	if r = review.Of(job.Review); r == nil || r.Nodes != 3 {
 		s.t.Fatalf("review %+v\n%s", r, describe(job))
 	}
-	// counts of the same rows give the served model again
+	// A count-based recommender trained on the same rows reproduces the served model, so there is
+	// nothing to compare.
 	if m := r.Models[0]; settings.Head.Recommend != "counts" &&
 		(len(r.Models) != 2 || m.Nodes != 3 || m.Gain.Count != all.Count || m.Gain.Squares == 0) {
 		s.t.Errorf("%d models, the first has %+v", len(r.Models), m)

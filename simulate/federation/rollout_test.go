@@ -35,11 +35,11 @@ import (
 	"choir.example/simulate/internal/fixture"
 )
 
-// servingFleet is a federation whose nodes serve predictions, and what they said when they took a
-// release.
+// servingFleet is a federation whose nodes serve predictions. It records each release that a node
+// loads.
 type servingFleet struct {
 	*Federation
-	taken chan string // "node-01 serves purchase 3"
+	taken chan string // messages such as "node-01 serves purchase 3"
 	seen  []string
 }
 
@@ -101,8 +101,9 @@ func (f *servingFleet) release(t *testing.T, job string) uint64 {
 	return s.Release
 }
 
-// An operator takes a release back: all nodes serve the earlier model again, under a new version,
-// and the audit log says who ordered it. Deleting the earlier release's files takes nothing away.
+// An operator rolls back a release. All nodes serve the earlier model again under a new version,
+// and the audit log records who ordered the rollback. Deleting the earlier release's files does not
+// affect the new version.
 func TestRollback(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -160,8 +161,8 @@ func TestRollback(t *testing.T) {
 	}
 }
 
-// ask has a node predict 2n rows, one by one. It says of the first n that this share of the
-// predictions was right, in percent.
+// ask makes a node predict 2n rows, one by one. It then reports outcomes for the first n rows, so
+// that the percentage of correct predictions equals right.
 func (f *servingFleet) ask(t *testing.T, name string, n, right int) {
 	t.Helper()
 	control, err := node.Control(t.Context(), filepath.Join(f.cfg.Dir, name))
@@ -200,8 +201,8 @@ func (f *servingFleet) ask(t *testing.T, name string, n, right int) {
 	}
 }
 
-// canary waits until the coordinators have heard of a number of outcomes in all, and returns the
-// newest release.
+// canary waits until the coordinators have received the given total number of outcomes, and returns
+// the newest release.
 func (f *servingFleet) canary(t *testing.T, model string, outcomes int64) *choirv1.Release {
 	t.Helper()
 	for ctx := fixture.Context(t); ; backOff(ctx) {
@@ -215,11 +216,11 @@ func (f *servingFleet) canary(t *testing.T, model string, outcomes int64) *choir
 	}
 }
 
-// split waits until all nodes count for a canary and two serve it. It returns those that serve it
-// and the others.
+// split waits until the canary's statistics include all nodes and two nodes serve it. It returns
+// the nodes that serve the canary, and the other nodes.
 func (f *servingFleet) split(t *testing.T, canary uint64) (some, others []string) {
 	t.Helper()
-	// A node hears of a canary before it has fetched it.
+	// A node is notified of a canary before it has fetched it.
 	for ctx := fixture.Context(t); len(some) < 2 || len(some)+len(others) < len(f.Nodes()); {
 		backOff(ctx)
 		if ctx.Err() != nil {
@@ -243,8 +244,8 @@ func (f *servingFleet) split(t *testing.T, canary uint64) (some, others []string
 	return some, others
 }
 
-// A job's second release goes to some nodes first. It is promoted only when the nodes' own figures
-// say that it does no worse than the first one.
+// A job's second release goes to some nodes first. It is promoted only when the nodes' live metrics
+// show that it is no worse than the first release.
 func TestCanary(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -254,7 +255,8 @@ func TestCanary(t *testing.T) {
 		t.Fatalf("release %d", s.Release)
 	}
 	for _, name := range f.Nodes() {
-		f.serves(t, name, spec.Model, 1) // there is nothing that they could keep instead
+		// the first release goes to all nodes, since there is no earlier one
+		f.serves(t, name, spec.Model, 1)
 	}
 	f.release(t, spec.Name)
 	ctx := fixture.Context(t)
@@ -287,7 +289,7 @@ func TestCanary(t *testing.T) {
 	refused(rpc.CanaryWorse,
 		"release 2 of visits is worse than release 1: its accuracy was 0.500, against 0.900")
 
-	// It is taken back, and the next one does well.
+	// The canary is rolled back, and the next one performs well.
 	if _, err := f.Rollouts().RollBack(ctx,
 		&choirv1.RollBackRequest{Model: spec.Model, Version: 1}); err != nil {
 		t.Fatal(err)
@@ -303,7 +305,7 @@ func TestCanary(t *testing.T) {
 		f.ask(t, name, 30, 90)
 	}
 	r = f.canary(t, spec.Model, 150)
-	// a busy machine may be slow at any time
+	// Tolerate objections about latency, because a busy machine may be slow at any time.
 	slow := strings.Contains(r.Canary.Objection, "of its answers took")
 	if r.Canary.Objection != "" && !slow || len(some)+len(others) != 5 {
 		t.Errorf("%+v", r.Canary)
@@ -341,8 +343,8 @@ func (f *servingFleet) released(t *testing.T, name string, version uint64) *mode
 	return m
 }
 
-// A job trains on from a release: here with steps so small that the model hardly changes. It has
-// the release's statistics, and no statistics round.
+// A job continues training from a release, with steps so small that the model hardly changes. It
+// reuses the release's statistics and has no statistics round.
 func TestStartFromARelease(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -420,8 +422,8 @@ func (f *servingFleet) push(t *testing.T, spec *choirv1.JobSpec, file []byte) er
 	return err
 }
 
-// A model from elsewhere is measured by the nodes on their own rows, released and served. Files
-// that cannot be released leave no job.
+// An imported model is evaluated by the nodes on their own rows, and is then released and served.
+// If a file cannot be released, no job is created.
 func TestPushedModelIsMeasuredByNodes(t *testing.T) {
 	t.Parallel()
 	f, spec := startServing(t, 3, 2)

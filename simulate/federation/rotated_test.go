@@ -13,7 +13,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// submitRotated submits a masked job with the codec. Its model has two hidden layers of a width.
+// submitRotated submits a masked job that uses the codec. Its model has two hidden layers of the
+// given width.
 func (s *shops) submitRotated(rounds uint64, width int, strategy string) {
 	s.submitMasked("job", rounds, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
 		a.Architecture.Hidden, a.Compression.Codec = []int{width, width}, fedavg.CodecAdaptive
@@ -21,7 +22,7 @@ func (s *shops) submitRotated(rounds uint64, width int, strategy string) {
 	})
 }
 
-// rotatedRounds returns the rounds that had steps.
+// rotatedRounds returns the rounds that had quantisation steps.
 func (s *shops) rotatedRounds() (rounds []uint64) {
 	for _, r := range s.records() {
 		if steps, ok := r.(*audit.RoundSteps); ok {
@@ -31,8 +32,8 @@ func (s *shops) rotatedRounds() (rounds []uint64) {
 	return rounds
 }
 
-// The model has the size of the 2NN. Everything that a node sends in a round counts: keys, shares,
-// evaluations, envelopes, polls and TLS.
+// The model is as large as the 2NN. The test counts everything that a node sends in a round: keys,
+// shares, evaluations, envelopes, polls and TLS overhead.
 func TestTenMaskedNodesSendAThirdOfFloat32(t *testing.T) {
 	tier.Long.Require(t)
 	const width = 444
@@ -47,7 +48,7 @@ func TestTenMaskedNodesSendAThirdOfFloat32(t *testing.T) {
 		})
 		s.submitRotated(3, width, "fedavg")
 		job := s.ended("job", "finished")
-		for _, r := range job.Rounds[1:] { // the statistics are summed in sets
+		for _, r := range job.Rounds[1:] { // skip the statistics round, which is summed in fixed sets
 			if r.State != "closed" || groupsOf(r) != "10/10 t6" {
 				s.t.Fatalf("want one group:\n%s", describe(job))
 			}
@@ -65,8 +66,9 @@ func TestTenMaskedNodesSendAThirdOfFloat32(t *testing.T) {
 	})
 }
 
-// A shop with a hundred times the rows joins in round 2. Its group's sum wraps, and the leader dies
-// just before it would find out. The other group's sum is right, and yet the round is void.
+// A shop with a hundred times as many rows joins in round 2. Its group's sum wraps around, and the
+// leader dies just before it would detect that. The round is void even though the other group's sum
+// is correct.
 func TestGuardAWrapVoidsOneRound(t *testing.T) {
 	tier.Long.Require(t)
 	var kill *LeaderKill
@@ -106,7 +108,8 @@ func TestGuardAWrapVoidsOneRound(t *testing.T) {
 	})
 }
 
-// A wrong mask in a narrow ring passes for a wrap. The exact round after it finds the node.
+// In a narrow ring, a wrong mask looks like wraparound. The exact round that follows identifies the
+// faulty node.
 func TestWrongMasksDoNotHideBehindAWrap(t *testing.T) {
 	tier.Long.Require(t)
 	var f fault

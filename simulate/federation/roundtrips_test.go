@@ -16,13 +16,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// departure is when an update left the far node, and what its line had brought until then.
+// departure records when an update left the far node, and how many bytes the node had downloaded by
+// then.
 type departure struct {
 	at   time.Time
 	down int
 }
 
-// departures has one for each job and round.
+// departures holds one departure for each job and round.
 type departures struct{ sync.Map }
 
 func (d *departures) observe(s *shops, cfg *FederationConfig) {
@@ -45,7 +46,7 @@ func (d *departures) of(t *testing.T, job string, round uint64) departure {
 	return one.(departure)
 }
 
-// On a line without a limit of bandwidth, a round's time is that of its round trips.
+// On a connection with unlimited bandwidth, a round's duration is determined by its round trips.
 func TestRoundTripsOfAPlainRound(t *testing.T) {
 	tier.Long.Require(t)
 	const trip = 2 * time.Second
@@ -57,7 +58,7 @@ func TestRoundTripsOfAPlainRound(t *testing.T) {
 		"differences": {80, fedavg.Settings{
 			Compression: fedavg.Compression{Codec: fedavg.CodecAdaptive}}, 1},
 		"a small model": {4, fedavg.Settings{}, 1},
-		// Its update needs several of the first window.
+		// This model's update is several times the initial flow-control window.
 		"a larger model": {80, fedavg.Settings{}, 2},
 		"a strategy's state": {4, fedavg.Settings{
 			Strategy: fedavg.StrategySettings{Name: "scaffold"}}, 2},
@@ -94,7 +95,8 @@ func TestRoundTripsOfAPlainRound(t *testing.T) {
 	}
 }
 
-// The poll that leaves with an update brings another job's task, although the round stays open.
+// The poll that a node sends along with its update returns another job's task, even though the
+// first job's round is still open.
 func TestCountedNodeTurnsToAnotherJob(t *testing.T) {
 	tier.Long.Require(t)
 	var left departures

@@ -10,8 +10,8 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// A curious coordinator need not use choir's code. This file reads masked inputs by
-// privacy/secagg/DESIGN.md, and adds those of any nodes.
+// A curious coordinator need not use choir's code. This file parses masked inputs independently,
+// following privacy/secagg/DESIGN.md, and adds up the inputs of arbitrary nodes.
 
 // splitPayload returns a masked payload without its second input, and that input if there is one.
 func splitPayload(payload []byte, view [32]byte) (first, second []byte) {
@@ -40,8 +40,8 @@ func readInput(b []byte) (sections [][]int64, rest []byte) {
 	return sections, rest
 }
 
-// openSecondInputs adds the second inputs of every choice of nodes that masked for the same set,
-// single nodes included. It calls found with each sum whose masks have cancelled.
+// openSecondInputs adds up the second inputs of every subset of the nodes that masked for the same
+// fixed set, including single nodes. It calls found with each sum whose masks cancel out.
 func (c *curious) openSecondInputs(
 	inputs map[string][]byte, found func([]string, model.Evaluation),
 ) {
@@ -80,8 +80,8 @@ func evaluationOf(sum []byte) model.Evaluation {
 	return e
 }
 
-// plausible tells an evaluation of a few small nodes from masked numbers, of which fewer than one in
-// 2^36 pass.
+// plausible reports whether e looks like a real evaluation from a few small nodes. Masked numbers
+// pass with a probability below 2^-36.
 func plausible(e model.Evaluation) bool {
 	return e.Examples < 1<<9 && e.Correct <= e.Examples && e.Loss <= e.Examples<<26
 }

@@ -34,7 +34,7 @@ func secretsOf(t *testing.T, contextOf func(testing.TB) context.Context) (secret
 		if err := f.Close(); err != nil {
 			t.Error(err)
 		}
-		time.Sleep(time.Minute) // virtual; gossip's timers run out
+		time.Sleep(time.Minute) // let the gossip timers expire (in virtual time)
 	})
 	return secrets
 }

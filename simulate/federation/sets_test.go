@@ -15,7 +15,8 @@ import (
 
 func publishing(_ *fedavg.Settings, spec *choirv1.JobSpec) { spec.Publish = "" }
 
-// evaluated lists the updates and the evaluated rows of each closed round. A shop has 20 such rows.
+// evaluated lists the number of updates and of evaluated rows for each closed round. Each shop has
+// 20 validation rows.
 func (s *shops) evaluated() string {
 	var all []string
 	for _, record := range s.records() {
@@ -26,8 +27,8 @@ func (s *shops) evaluated() string {
 	return strings.Join(all, " ")
 }
 
-// A node vanishes after it has dealt its shares. Its peers' updates count, but of the evaluations
-// only those of the other sets.
+// A node drops out after distributing its shares. The other nodes' updates all count, but only the
+// evaluations of the other fixed sets do.
 func TestGuardADropOutCostsOnlyItsSetsEvaluation(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 9, func(s *shops) {
@@ -42,8 +43,9 @@ func TestGuardADropOutCostsOnlyItsSetsEvaluation(t *testing.T) {
 	})
 }
 
-// Four nodes are one set. Without one of them the job trains on, does not take the lack of figures
-// for a lack of gain, and waits with its release until a person regroups it.
+// Four nodes form one fixed set. When one of them is missing, the job keeps training and does not
+// mistake the missing metrics for a lack of improvement. It holds back its release until a person
+// regroups it.
 func TestGuardAJobNeverRegroupsItself(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 4, func(s *shops) {
@@ -77,8 +79,9 @@ func TestGuardAJobNeverRegroupsItself(t *testing.T) {
 	})
 }
 
-// Sampled cohorts are made of whole sets, so every round has figures, and all nodes get their turn.
-// A node misses a round with a chance of .57, so one of 15 misses all in one run of five million.
+// Sampled cohorts consist of whole fixed sets, so every round has metrics and every node is sampled
+// eventually. A node misses a round with probability 0.57, so the test fails by accident, with one
+// of the 15 nodes missing every round, about once in five million runs.
 func TestSampledCohortsEvaluate(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 15, func(s *shops) {
@@ -86,7 +89,8 @@ func TestSampledCohortsEvaluate(t *testing.T) {
 			spec.Publish, spec.Goal, spec.OverSelectionPercent = "", 6, 30
 		})
 		s.ended("job", "finished")
-		if got := s.evaluated(); strings.Count(got, ":0") != 1 { // the statistics
+		// only the statistics round has no evaluated rows
+		if got := s.evaluated(); strings.Count(got, ":0") != 1 {
 			s.t.Errorf("updates and rows %s", got)
 		}
 		for _, name := range s.Nodes() {
@@ -122,13 +126,15 @@ func TestGuardASilencedSetEndsNoTraining(t *testing.T) {
 	}, func(_ *shops, cfg *FederationConfig) { cfg.Parts[0].Validation = nil })
 }
 
-// Among three equal nodes each is half of the sum. So a bound of 0.3 needs a set of five.
+// In a set of three equal nodes with one colluder, each honest node makes up half of the remaining
+// sum. A maximum share of 0.3 therefore needs a set of five.
 func TestAShareBoundEnlargesItsSet(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 10, func(s *shops) {
 		s.nodes[far].config.Policy.MaxShare = .3
 		s.restart(far, false, 0)
-		time.Sleep(10 * time.Second) // it must be back for the statistics, which form the sets
+		// the node must be back for the statistics round, which forms the sets
+		time.Sleep(10 * time.Second)
 		s.submitMasked("job", 2, publishing)
 		s.ended("job", "finished")
 		if got, want := s.evaluated(), "10:0 10:200 10:200 10:200"; got != want {
@@ -137,7 +143,7 @@ func TestAShareBoundEnlargesItsSet(t *testing.T) {
 	})
 }
 
-// Two of five nodes miss the statistics, and are too few for a set of their own.
+// Two of five nodes miss the statistics round, and are too few to form their own fixed set.
 func TestStatusNamesNodesWithoutASet(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 5, func(s *shops) {
@@ -169,7 +175,8 @@ func (s *shops) trainOn(actions ...string) {
 	}
 }
 
-// Two masked jobs begin at the same moment. Sets that differ by one node would reveal that node.
+// Two masked jobs start at the same time. If their fixed sets differed by one node, the sums would
+// reveal that node's values.
 func TestGuardConcurrentJobsFormTheSameSets(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 10, func(s *shops) {
@@ -199,7 +206,8 @@ func TestGuardConcurrentJobsFormTheSameSets(t *testing.T) {
 	})
 }
 
-// Two nodes have trained a plain job. With the third they would be a set that exposes it.
+// Two nodes have participated in an unmasked job. A fixed set of these two and the third node would
+// expose the third node's values.
 func TestGuardAMaskedJobSaysWhyItsNodesGetNoSet(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
@@ -216,7 +224,7 @@ func TestGuardAMaskedJobSaysWhyItsNodesGetNoSet(t *testing.T) {
 	})
 }
 
-// A job inherits sets of three, and its thresholds need five.
+// A job inherits fixed sets of three nodes, but its thresholds require five.
 func TestAJobWithHigherThresholdsWaitsForARegrouping(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 6, func(s *shops) {

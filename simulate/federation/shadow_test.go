@@ -20,7 +20,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// stepper runs a job one round at a time, and counts what crosses the line of the far node.
+// stepper runs a job one round at a time, and counts the bytes on the far node's connection.
 type stepper struct {
 	*shops
 	name string
@@ -53,8 +53,8 @@ func (j stepper) control(action string, rounds uint64) {
 	j.must(err)
 }
 
-// pauseIn pauses the job during its n-th attempt at any round. It waits until that has closed, and
-// returns how long it took.
+// pauseIn pauses the job during its n-th attempt, counted across all rounds. It waits until that
+// attempt has closed, and returns the attempt's duration.
 func (j stepper) pauseIn(n int) time.Duration {
 	j.t.Helper()
 	await := func(holds func([]*choirv1.RoundStatus) bool) time.Time {
@@ -69,11 +69,12 @@ func (j stepper) pauseIn(n int) time.Duration {
 	opened := await(func(rs []*choirv1.RoundStatus) bool { return len(rs) >= n })
 	j.control("pause", 0)
 	closed := await(func(rs []*choirv1.RoundStatus) bool { return rs[n-1].State == "closed" })
-	time.Sleep(time.Second) // receipts arrive
+	time.Sleep(time.Second) // let the receipts arrive
 	return closed.Sub(opened)
 }
 
-// round runs one round that must count so many updates. It returns the far node's traffic.
+// round runs one round, which must count the given number of updates. It returns the far node's
+// traffic and the round's duration.
 func (j stepper) round(updates int) (up, down int, took time.Duration) {
 	j.t.Helper()
 	before, n := j.lines[far].Traffic(), len(j.job(j.name).Rounds)
@@ -86,8 +87,8 @@ func (j stepper) round(updates int) (up, down int, took time.Duration) {
 	return after.Up - before.Up, after.Down - before.Down, took
 }
 
-// wantDown runs a round of all nodes, in which the far one must receive from minimum to limit
-// bytes.
+// wantDown runs a round with all nodes, and checks that the far node receives between minimum and
+// limit bytes.
 func (j stepper) wantDown(what string, minimum, limit int) {
 	j.t.Helper()
 	_, down, _ := j.round(len(j.lines))
@@ -114,7 +115,8 @@ func (s *shops) files(pattern string) []string {
 	return names
 }
 
-// fifteenth is the most that a node may receive in a round of a wide model, envelopes included.
+// fifteenth is the maximum number of bytes, including envelopes, that a node may receive in a round
+// with a wide model.
 const fifteenth = modelBytes / 15
 
 func TestNodesGetDifferences(t *testing.T) {
@@ -155,7 +157,8 @@ func TestNodesGetDifferences(t *testing.T) {
 	})
 }
 
-// The chain of a small model soon outgrows it. Coordinators drop what lies before.
+// For a small model, the chain of differences soon grows larger than the model itself. Coordinators
+// delete the older differences.
 func TestLongChainsAreDropped(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
@@ -167,19 +170,20 @@ func TestLongChainsAreDropped(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		links, sum := 0, uint64(0)
 		for _, r := range slices.Backward(s.job("job").Rounds) {
-			if sum += r.DifferenceBytes; sum < size+1500 { // the header has about a kilobyte
+			if sum += r.DifferenceBytes; sum < size+1500 { // the model's header takes about a kilobyte
 				links++
 			}
 		}
-		// beside them: statistics, the model and its shadow
+		// Besides the differences, the blobs include the statistics, the model and its shadow (the
+		// rounded copy that nodes train from).
 		if blobs := s.files("c1/blobs/*/*"); links > 10 || len(blobs) > links+3 || len(blobs) < links+2 {
 			t.Errorf("%d blobs for a chain of %d", len(blobs), links)
 		}
 	})
 }
 
-// A node fetches the exact model once, as a candidate, and then serves it. It keeps nothing after
-// the job's end, and takes part when the job is continued.
+// A node fetches the exact model once, as a release candidate, and then serves it. It caches no
+// training files after the job ends, and participates again when the job is continued.
 func TestReleaseIsExactAndFetchedOnce(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
@@ -215,7 +219,8 @@ func TestReleaseIsExactAndFetchedOnce(t *testing.T) {
 	})
 }
 
-// A node fetches the shadow whole if a difference is lost. A restore loses none.
+// If a difference is lost, a node fetches the whole shadow model. A restore from backup loses no
+// differences.
 func TestShadowAfterALossAndARestore(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
@@ -241,8 +246,8 @@ func TestShadowAfterALossAndARestore(t *testing.T) {
 	})
 }
 
-// Each day's rounds go on from the shadow, or from the served model if the last one was not released.
-// Nodes have both.
+// Each day's rounds continue from the shadow model, or from the served model if the previous model
+// was not released. Nodes already have both.
 func TestRecurringJobFetchesLittle(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
@@ -253,7 +258,7 @@ func TestRecurringJobFetchesLittle(t *testing.T) {
 		for range 3 {
 			j.round(2) // evaluation
 			j.control("resume", 0)
-			time.Sleep(30 * time.Second) // it makes its release, and rests
+			time.Sleep(30 * time.Second) // the job publishes its release and becomes idle
 			j.control("pause", 0)
 			time.Sleep(time.Minute)
 			j.wantDown("the next day", 1, size/5)
@@ -261,7 +266,7 @@ func TestRecurringJobFetchesLittle(t *testing.T) {
 	})
 }
 
-// With masks, nodes agree on the shadow as their work.
+// With secure aggregation, the work that nodes agree on is identified by the shadow model.
 func TestMaskedNodesGetDifferences(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
@@ -276,7 +281,7 @@ func TestMaskedNodesGetDifferences(t *testing.T) {
 	})
 }
 
-// A restart in the middle of a chain costs few bytes.
+// A restart while a node downloads a chain of differences costs few extra bytes.
 func TestChainResumes(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
@@ -298,7 +303,7 @@ func TestChainResumes(t *testing.T) {
 	})
 }
 
-// Without the codec, too, a second attempt and a restart fetch nothing again.
+// Even without the codec, a second attempt or a restart does not download anything again.
 func TestSecondAttemptFetchesNothing(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
@@ -318,8 +323,8 @@ func TestSecondAttemptFetchesNothing(t *testing.T) {
 	})
 }
 
-// After the first, a round of a million parameters takes at most ten seconds at 256 kbit/s up and
-// 1 Mbit/s down. Time is virtual, so it is that of the transfers and round trips.
+// After the first round, a round with a million parameters takes at most ten seconds at 256 kbit/s
+// up and 1 Mbit/s down. Time is virtual, so only transfers and round trips count.
 func TestMillionParametersOnASlowLine(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
@@ -341,7 +346,7 @@ func TestMillionParametersOnASlowLine(t *testing.T) {
 	})
 }
 
-// A node fetches the newest tree, so its download does not grow with the forest.
+// A node fetches only the newest tree, so its download does not grow with the ensemble.
 func TestNodesGetOnlyTheNewTrees(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {

@@ -23,26 +23,26 @@ import (
 	"choir.example/simulate/recount"
 )
 
-// shops is a federation in virtual time whose nodes serve predictions, each behind a line of its own.
-// Coordinators and nodes are the deployed code, with TLS and their files.
+// shops is a federation in virtual time whose nodes serve predictions, each over its own simulated
+// connection. The coordinators and nodes run the production code, with TLS and real files.
 type shops struct {
 	*Federation
 	t     *testing.T
 	lines map[string]*slowline.Link
 	rng   *rand.Rand
 	kept  recount.Collector
-	// reports whether a restore is going to lose a receipt's round; may be nil
+	// forgotten reports whether a restore will lose a receipt's round. It may be nil.
 	forgotten func(audit.Receipt) bool
 
 	mu    sync.Mutex // guards hooks
 	hooks []func(moment)
 }
 
-// far is the node whose line most tests make worse.
+// far is the node whose connection most tests degrade.
 const far = "node-01"
 
-// withShops runs a test in a bubble. Afterwards each receipt must be in the log exactly once,
-// and the log must verify.
+// withShops runs a test in a synctest bubble. Afterwards it checks that the audit log verifies and
+// contains each receipt exactly once.
 func withShops(
 	t *testing.T, seed uint64, coordinators, nodes int, test func(*shops),
 	changes ...func(*shops, *FederationConfig),
@@ -60,7 +60,7 @@ func withShops(
 		for _, change := range changes {
 			change(s, &cfg)
 		}
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // bytes under way arrive
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // let bytes in flight arrive
 		s.Federation = start(t, cfg)
 		time.Sleep(10 * time.Second)
 		test(s)
@@ -69,7 +69,8 @@ func withShops(
 }
 
 func (s *shops) tune(cfg *node.Config, deps *node.Deps) {
-	cfg.Control, deps.Listener = false, bufconn.Listen(memoryBufferSize) // a socket holds up virtual time
+	// a real socket would block virtual time
+	cfg.Control, deps.Listener = false, bufconn.Listen(memoryBufferSize)
 	deps.Dial = s.lines[cfg.Name].WrapDialer(deps.Dial)
 	deps.Observe.Holding = s.kept.Holding
 	deps.Observe.Receipt = func(r audit.Receipt, payload []byte) {
@@ -137,7 +138,7 @@ func (s *shops) records() []audit.Record {
 	return records
 }
 
-// job outlasts an election.
+// job returns a job's status, retrying during leader elections.
 func (s *shops) job(name string) (job *choirv1.JobStatus) {
 	s.must(s.Retry(s.t.Context(), func(ctx context.Context) (err error) {
 		job, err = s.Operator().GetJob(ctx, &choirv1.GetJobRequest{Name: name})
@@ -146,7 +147,8 @@ func (s *shops) job(name string) (job *choirv1.JobStatus) {
 	return job
 }
 
-// restart stops a node and starts it again after some time. If it is killed, it says no goodbye.
+// restart stops a node and starts it again after a delay. If killed is true, the node stops without
+// notifying the coordinators.
 func (s *shops) restart(name string, killed bool, after time.Duration) {
 	if killed {
 		s.lines[name].Cut(after)
@@ -157,7 +159,7 @@ func (s *shops) restart(name string, killed bool, after time.Duration) {
 	s.must(s.RestartNode(name))
 }
 
-// cutEvery cuts a line again and again until the test ends.
+// cutEvery interrupts a node's connection periodically until the test ends.
 func (s *shops) cutEvery(name string, every, outage time.Duration) {
 	go func() {
 		for wait.For(s.t.Context(), every+outage) == nil {
@@ -166,8 +168,8 @@ func (s *shops) cutEvery(name string, every, outage time.Duration) {
 	}()
 }
 
-// submit submits a job that names no duration, unless change does. Its model has two
-// hidden layers of a width.
+// submit submits a job without a round duration, unless change sets one. Its model has two hidden
+// layers of the given width.
 func (s *shops) submit(name string, width int, change func(*choirv1.JobSpec)) {
 	spec := visitsJob(s.t, s.cfg.Schema)
 	algorithm, err := jobspec.Encode(&fedavg.Settings{
@@ -185,8 +187,8 @@ func (s *shops) submit(name string, width int, change func(*choirv1.JobSpec)) {
 
 func noRelease(spec *choirv1.JobSpec) { spec.Publish = jobspec.PublishNone }
 
-// finish waits for a job's end. Each round must have closed at its first attempt, with so many updates
-// at least.
+// finish waits for a job to end. Every round must have closed at its first attempt, with at least
+// the given number of updates.
 func (s *shops) finish(name string, updates int) *choirv1.JobStatus {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Hour)

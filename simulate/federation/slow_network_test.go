@@ -16,14 +16,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A model of this width has about modelBytes.
+// A model of this width takes about modelBytes bytes.
 const (
 	wide       = 400
 	modelBytes = 4 * wide * (wide + 5)
 )
 
-// Each seed draws lines from 32 kbit/s up, with round trips up to 1.5 s, cuts and outages. A job without
-// a duration has every shop in every round, and all serve its release. A masked job follows.
+// Each seed generates random connections, with at least 32 kbit/s, round trips of up to 1.5 s,
+// disconnections and outages. A job without a round duration must include every shop in every
+// round, and all shops must serve its release. A masked job runs afterwards.
 func TestFleetsOnPoorLines(t *testing.T) {
 	tier.Long.Require(t)
 	for i := range tier.Size(3) {
@@ -58,8 +59,8 @@ func TestFleetsOnPoorLines(t *testing.T) {
 	}
 }
 
-// Cuts cost little time and few bytes, in both directions. The round could close without the slow node,
-// but waits for it.
+// Disconnections cost little time and few bytes, in both directions. The round could close without
+// the slow node, but waits for it.
 func TestTransfersResumeAfterCuts(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 3, 3, func(s *shops) {
@@ -77,7 +78,8 @@ func TestTransfersResumeAfterCuts(t *testing.T) {
 	})
 }
 
-// A node that is stopped or killed in each transfer stays in its round, and goes on where it was.
+// A node that is stopped or killed during each transfer stays in its round, and resumes the
+// transfer where it left off.
 func TestTransfersResumeAfterRestarts(t *testing.T) {
 	tier.Long.Require(t)
 	for _, killed := range []bool{false, true} {
@@ -105,7 +107,8 @@ func TestTransfersResumeAfterRestarts(t *testing.T) {
 	}
 }
 
-// At 64 kbit/s and 1.5 s a node keeps its connection, whether its line was always slow or becomes so.
+// A node keeps its connection at 64 kbit/s with 1.5 s round trips, whether the connection is slow
+// from the start or slows down later.
 func TestSlowLineKeepsItsConnection(t *testing.T) {
 	tier.Long.Require(t)
 	for _, coordinators := range []int{1, 3} {
@@ -115,7 +118,7 @@ func TestSlowLineKeepsItsConnection(t *testing.T) {
 				s.lines[far].Set(shape)
 				want := 0
 				if coordinators > 1 {
-					time.AfterFunc(time.Second, func() { s.lines[far].Set(shape) }) // while it is off
+					time.AfterFunc(time.Second, func() { s.lines[far].Set(shape) }) // while the node is stopped
 					s.restart(far, true, 5*time.Second)
 					time.Sleep(15 * time.Second)
 					want = 1
@@ -131,8 +134,8 @@ func TestSlowLineKeepsItsConnection(t *testing.T) {
 	}
 }
 
-// While a node works, operators see how far it is, and it follows a rollback. It stops when its round is
-// over.
+// While a node works on a task, operators can see its progress, and the node still applies a
+// rollback. It stops working when its round is over.
 func TestNodeListensWhileItWorks(t *testing.T) {
 	withShops(t, 1, 1, 3, func(s *shops) {
 		for i, name := range []string{"first", "second"} {
@@ -165,7 +168,7 @@ func TestNodeListensWhileItWorks(t *testing.T) {
 	})
 }
 
-// A round does not wait long for a node whose bytes have stopped moving.
+// A round does not wait long for a node whose transfer has stalled.
 func TestRoundGivesUpAStalledNode(t *testing.T) {
 	withShops(t, 1, 1, 3, func(s *shops) {
 		s.lines[far].Set(slowline.Shape{Up: 32})
@@ -197,8 +200,8 @@ func TestBandwidthIsCapped(t *testing.T) {
 	})
 }
 
-// An idle node moves at most 3 MB a day, also one that cannot take a release. That one tells the centre
-// why, and takes the release when it can.
+// An idle node transfers at most 3 MB a day, even if it cannot load a release. Such a node reports
+// the reason to the coordinators, and loads the release when it can.
 func TestIdleNodesAreQuiet(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
@@ -229,7 +232,7 @@ func TestIdleNodesAreQuiet(t *testing.T) {
 	})
 }
 
-// An upload goes on at its coordinator when a router has forgotten the connection without a word.
+// An upload resumes at the same coordinator after a router has silently dropped the connection.
 func TestUploadResumesAfterASilentCut(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 3, 3, func(s *shops) {
@@ -245,7 +248,7 @@ func TestUploadResumesAfterASilentCut(t *testing.T) {
 	})
 }
 
-// A slow node stays in its round when a coordinator dies, whichever it is.
+// A slow node stays in its round no matter which coordinator dies.
 func TestSlowNodeOutlivesItsCoordinator(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 3, 3, func(s *shops) {
@@ -261,11 +264,13 @@ func TestSlowNodeOutlivesItsCoordinator(t *testing.T) {
 	})
 }
 
-// A node serves releases that come faster than its line carries them. A rollback does not wait.
+// A node still serves new releases if they are published faster than it can download them. A
+// rollback does not wait for the current download.
 func TestReleasesOvertakeADownload(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
-		s.nodes[far].config.Hours = fmt.Sprintf("%d-%d", (time.Now().Hour()+5)%24, (time.Now().Hour()+6)%24) // it only serves
+		// outside its training hours, so it only serves
+		s.nodes[far].config.Hours = fmt.Sprintf("%d-%d", (time.Now().Hour()+5)%24, (time.Now().Hour()+6)%24)
 		s.restart(far, false, time.Second)
 		s.lines[far].Set(slowline.Shape{Down: 64})
 		for i, width := range []int{4, wide, wide + 1, wide + 2, wide + 3} {

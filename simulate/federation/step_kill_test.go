@@ -20,7 +20,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// stepsToTry returns the steps in which a test injects its fault: all, if the suite is enabled.
+// stepsToTry returns the protocol steps in which a test injects its fault: all steps if the
+// exhaustive suite is enabled, and the usual steps otherwise.
 func stepsToTry(exhaustive tier.Suite, usual ...string) []string {
 	if exhaustive.Enabled() {
 		return maskedSteps
@@ -28,7 +29,7 @@ func stepsToTry(exhaustive tier.Suite, usual ...string) []string {
 	return usual
 }
 
-// moment is when a node begins a step of a masked round.
+// moment identifies the point at which a node starts a step of a masked round.
 type moment struct {
 	node, job string
 	round     uint64
@@ -51,8 +52,8 @@ func (s *shops) step(m moment) {
 	}
 }
 
-// stopAt stops a node at the first such moment, and then closes the channel. If it is killed, it
-// says no goodbye.
+// stopAt stops a node when it first reaches the given moment, and then closes the returned channel.
+// If killed is true, the node stops without notifying the coordinators.
 func (s *shops) stopAt(at moment, killed bool) <-chan struct{} {
 	stopped := make(chan struct{})
 	stop := sync.OnceFunc(func() {
@@ -70,9 +71,10 @@ func (s *shops) stopAt(at moment, killed bool) <-chan struct{} {
 	return stopped
 }
 
-// In each step the leader dies with three answers in its memory, and with it die as many nodes as
-// a threshold of 4 in 6 allows. The round closes at its first attempt and is charged once. At the
-// end its sum must be that of the survivors without masks, and the audit log must verify.
+// In each protocol step, the leader is killed while it holds three responses in memory, together
+// with as many nodes as a 4-of-6 threshold allows. The round closes at its first attempt and is
+// charged once. At the end, its sum must equal the survivors' unmasked sum, and the audit log must
+// verify.
 func TestGuardLeaderKilledInEachStep(t *testing.T) {
 	tier.Long.Require(t)
 	var kills []*LeaderKill
@@ -139,8 +141,8 @@ func TestGuardLeaderKilledInEachStep(t *testing.T) {
 
 var narrow = slowline.Shape{Up: 64, Down: 64, RoundTrip: 600 * time.Millisecond}
 
-// A group of three needs every member. One that restarts costs an attempt at most, and nothing once
-// it has confirmed: its answer is on its disk.
+// A group of three needs every member. A member that restarts costs at most one attempt. Once it
+// has confirmed, a restart costs nothing, because its response is stored on disk.
 func TestMaskedNodeRestartsInEachStep(t *testing.T) {
 	tier.Long.Require(t)
 	for name, c := range map[string]struct {
@@ -174,8 +176,8 @@ func TestMaskedNodeRestartsInEachStep(t *testing.T) {
 	}
 }
 
-// On lines of 64 kbit/s the leader dies in a step of a round, and one line is cut again and
-// again. Every round counts every node.
+// On 64 kbit/s connections, the leader dies during a step of a round, and one connection is
+// interrupted repeatedly. Every round must still count every node.
 func TestLeaderKilledOnSlowLines(t *testing.T) {
 	tier.Long.Require(t)
 	for _, step := range stepsToTry(tier.Soak, "confirm") {
@@ -202,7 +204,8 @@ func TestLeaderKilledOnSlowLines(t *testing.T) {
 	}
 }
 
-// Trees subtract sums, so they wait for a missing node, though the others are enough for a group.
+// Tree training subtracts one sum from another, so the job waits for a missing node even though the
+// other nodes could form a group.
 func TestMaskedTreesWaitForANode(t *testing.T) {
 	tier.Long.Require(t)
 	for _, step := range stepsToTry(tier.Soak, "input") {
@@ -234,7 +237,7 @@ func TestMaskedTreesWaitForANode(t *testing.T) {
 	}
 }
 
-// backup returns what an operator gets, before it is sealed.
+// backup returns the backup that an operator receives, before it is encrypted.
 func (f *Federation) backup(t *testing.T) []byte {
 	stream, err := choirv1.NewUpkeepClient(&failoverConn{f}).Backup(t.Context(),
 		&choirv1.BackupRequest{})
@@ -248,7 +251,7 @@ func (f *Federation) backup(t *testing.T) []byte {
 	return file
 }
 
-// restore replaces the only coordinator by a new one on its address, which goes on from a backup.
+// restore replaces the only coordinator with a new one at the same address, restored from a backup.
 func (s *shops) restore(backup []byte) {
 	lost := s.voters[0]
 	s.Kill(lost.Name)
@@ -265,9 +268,9 @@ func (s *shops) restore(backup []byte) {
 	s.must(s.run(&runningCoordinator{coordinatorSetup: coordinatorSetup{config: cfg, deps: deps}}))
 }
 
-// A backup is restored after later rounds were unmasked, and one node stays away. A second sum of
-// such a round would reveal that node's update. Training skips those rounds. Statistics cannot be
-// skipped, so that job fails.
+// A backup is restored after later rounds were unmasked, and one node stays offline. A second sum
+// for such a round would reveal that node's update, so training skips those rounds. A statistics
+// round cannot be skipped, so the job fails in that case.
 func TestRestoreAfterUnmasking(t *testing.T) {
 	tier.Long.Require(t)
 	for from, state := range map[uint64]string{0: "failed", 2: "finished"} {

@@ -16,7 +16,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// submitCoded submits a job with the adaptive codec, and SCAFFOLD for two steps a round.
+// submitCoded submits a job with the adaptive codec. It uses SCAFFOLD, so that each round has two
+// quantisation steps.
 func (s *shops) submitCoded(rounds uint64, change func(*choirv1.JobSpec)) {
 	algorithm, err := jobspec.Encode(&fedavg.Settings{
 		Architecture: model.Architecture{Name: "mlp", Hidden: []int{16}},
@@ -30,8 +31,8 @@ func (s *shops) submitCoded(rounds uint64, change func(*choirv1.JobSpec)) {
 	})
 }
 
-// stepsAndModels returns both of each closed training round in the audit log. All
-// rounds but the first must have steps.
+// stepsAndModels returns the quantisation steps and the model of each closed training round in the
+// audit log. Every round except the first must have steps.
 func (s *shops) stepsAndModels() (rounds []string) {
 	var steps []int64
 	for _, r := range s.records() {
@@ -53,7 +54,7 @@ func (s *shops) stepsAndModels() (rounds []string) {
 	return rounds
 }
 
-// A job makes the same steps and models, whatever befalls it after round 1.
+// A job produces the same quantisation steps and models, whichever failure occurs after round 1.
 func TestStepsSurvive(t *testing.T) {
 	tier.Long.Require(t)
 	var want []string
@@ -70,7 +71,7 @@ func TestStepsSurvive(t *testing.T) {
 			&choirv1.ControlJobRequest{Name: "job", Action: "continue", Rounds: rounds})
 		s.must(err)
 	}
-	t.Run("first", func(t *testing.T) { // waits for its parallel test
+	t.Run("first", func(t *testing.T) { // returns when its parallel subtest has finished
 		t.Run("nothing", func(t *testing.T) {
 			withShops(t, 1, 1, 3, func(s *shops) { s.submitCoded(3, noRelease); same(s) })
 		})
@@ -98,7 +99,7 @@ func TestStepsSurvive(t *testing.T) {
 		withShops(t, 1, 1, 3, func(s *shops) {
 			s.submitCoded(2, noRelease)
 			s.ended("job", "finished")
-			time.Sleep(time.Minute) // nodes learn that their updates count
+			time.Sleep(time.Minute) // let the nodes receive their receipts
 			s.restore(s.backup(s.t))
 			time.Sleep(time.Minute)
 			more(s, 1)

@@ -27,14 +27,16 @@ import (
 
 const updatedEvery = time.Minute
 
-// sales has the amounts of days without an offer, and if top allows, of those with one.
+// sales returns a schema for daily sales whose label is at most top. A low top admits only days
+// without an offer.
 func sales(top float64) *schemas.Schema {
 	return &schemas.Schema{Name: "sales", Unit: "day", Label: "sold", Columns: []schemas.Column{
 		{Name: "offer", Kind: schemas.Numeric, Max: 3},
 		{Name: "sold", Kind: schemas.Numeric, Max: top, Required: true}}}
 }
 
-// tiers has a class for each third of x, of which it knows the first ones.
+// tiers returns a schema whose label has one class for each third of x's range. The schema lists
+// only the given number of classes.
 func tiers(classes int) *schemas.Schema {
 	return &schemas.Schema{Name: "tiers", Unit: "day", Label: "tier", Columns: []schemas.Column{
 		{Name: "x", Kind: schemas.Numeric, Max: 1},
@@ -44,7 +46,7 @@ func tiers(classes int) *schemas.Schema {
 
 func soldWith(offer float64) float64 { return []float64{120, 420, 800, 600}[int(offer)] }
 
-// saleNoise is less than a thousandth of the deviation of all sales.
+// saleNoise is less than a thousandth of the standard deviation of all sales.
 const saleNoise = .1
 
 func saleRow(rng *rand.Rand) schemas.Row {
@@ -75,7 +77,7 @@ func withTable(
 	}
 }
 
-// recurring returns the specification of the job "job", with the defaults of a job's file.
+// recurring returns the specification of the job "job", with the defaults that a job file gets.
 func (s *shops) recurring(
 	schema *schemas.Schema, changes ...func(*job.Description),
 ) *choirv1.JobSpec {
@@ -105,12 +107,12 @@ func (s *shops) send(req *choirv1.SubmitJobRequest) *choirv1.JobUpdate {
 	return reply.Update
 }
 
-// rests waits until the job has ended a further run, and returns its status.
+// rests waits until the job has finished another run, and returns its status.
 func (s *shops) rests() (status *choirv1.JobStatus) {
 	s.t.Helper()
 	before := s.job("job")
 	s.until("a run's end", 10*updatedEvery, func() bool {
-		time.Sleep(5 * time.Second) // each call has a handshake
+		time.Sleep(5 * time.Second) // poll slowly, because each call needs a handshake
 		status = s.job("job")
 		return status.State == "resting" && len(status.Rounds) > len(before.Rounds) &&
 			status.NextRunMs > time.Now().UnixMilli()
@@ -132,7 +134,8 @@ func statisticsRounds(status *choirv1.JobStatus) (n int) {
 
 func withMasks(d *job.Description) { d.Privacy.Updates = "masked" }
 
-// leavesOut wants a job's status to count so many rows and values as left out, by column.
+// leavesOut checks the number of skipped rows in a job's status, and the skipped rows and values
+// for each column.
 func (s *shops) leavesOut(status *choirv1.JobStatus, rows int64, want ...review.Column) {
 	s.t.Helper()
 	r := review.Of(status.Review)
@@ -143,7 +146,7 @@ func (s *shops) leavesOut(status *choirv1.JobStatus, rows int64, want ...review.
 	}
 }
 
-// countRows counts the training and validation rows that the shops began with, of some sort.
+// countRows counts the shops' initial training and validation rows that satisfy the predicate such.
 func (s *shops) countRows(such func(schemas.Row) bool) (n int64) {
 	for _, p := range s.cfg.Parts {
 		for _, row := range slices.Concat(p.Train, p.Validation) {
@@ -155,7 +158,7 @@ func (s *shops) countRows(such func(schemas.Row) bool) (n int64) {
 	return n
 }
 
-// sells wants the served answers for some offers to be about right.
+// sells checks that the served predictions for the given offers are approximately correct.
 func (s *shops) sells(status *choirv1.JobStatus, offers ...float64) {
 	s.t.Helper()
 	s.serves(far, status.Release, time.Minute)
@@ -167,7 +170,7 @@ func (s *shops) sells(status *choirv1.JobStatus, offers ...float64) {
 	}
 }
 
-// reportsItsError compares a release's RMSE with that of its served answers.
+// reportsItsError compares a release's reported RMSE with the RMSE of its served predictions.
 func (s *shops) reportsItsError(status *choirv1.JobStatus) {
 	s.t.Helper()
 	answers := output[float64](s, s.ask(far, numbers("offer", 0, 1)), 0)
@@ -186,8 +189,8 @@ func (s *shops) reportsItsError(status *choirv1.JobStatus) {
 	}
 }
 
-// The first schema leaves out the days with an offer, and its model loses because of them. Later
-// the offers grow beyond the last bin of the trees.
+// The first schema excludes the days with an offer. After the schema is widened, those days make
+// the old model lose the comparison. Later, the offers grow beyond the last bin of the trees.
 func TestUpdateTakesAWiderLabel(t *testing.T) {
 	tier.Long.Require(t)
 	mlp := func(d *job.Description) { d.Architecture.Name = "mlp" }
@@ -225,15 +228,15 @@ func TestUpdateTakesAWiderLabel(t *testing.T) {
 				if c.trees {
 					s.offersGrow()
 				} else {
-					s.rests() // and it goes on
+					s.rests() // the job keeps running
 				}
 			}, withTable(sales(1000), saleRow))
 		})
 	}
 }
 
-// offersGrow brings offers that the statistics cannot tell from 1. The job must gather statistics
-// again, on all rows, and learn the new offers.
+// offersGrow imports larger offers, which the current statistics cannot distinguish from 1. The job
+// must gather statistics again, on all rows, and learn the new offers.
 func (s *shops) offersGrow() {
 	before := len(s.records())
 	for _, name := range s.Nodes() {
@@ -255,7 +258,8 @@ func (s *shops) offersGrow() {
 	}
 }
 
-// A worse architecture loses, and the job is not on hold. A further update brings a class.
+// An update to a worse architecture loses to the served release, without putting the job on hold. A
+// second update adds a class.
 func TestUpdateMustBeatTheServedRelease(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
@@ -291,7 +295,8 @@ func TestUpdateMustBeatTheServedRelease(t *testing.T) {
 	}, withTable(tiers(3), tierRow))
 }
 
-// notesOldSchema checks whether status says that nodes serve a model of an earlier schema.
+// notesOldSchema checks whether the job's status notes that nodes serve a model with an earlier
+// schema.
 func (s *shops) notesOldSchema(want bool) {
 	s.t.Helper()
 	notes := strings.Join(s.job("job").Notes, "\n")
@@ -300,7 +305,7 @@ func (s *shops) notesOldSchema(want bool) {
 	}
 }
 
-// An update cures a job whose first run finds no nodes, and one that a release has put on hold.
+// An update fixes a job whose first run finds no nodes, and a job that a release has put on hold.
 func TestUpdateFixesAJob(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
@@ -390,7 +395,7 @@ func TestUpdateCarriesARecommenderOver(t *testing.T) {
 	}
 }
 
-// A private job pays for its new statistics once, and keeps its calendar and its epsilon.
+// A private job is charged once for its new statistics, and keeps its schedule and its epsilon.
 func TestUpdateOfAPrivateJob(t *testing.T) {
 	tier.Long.Require(t)
 	var id atomic.Int64
@@ -439,14 +444,16 @@ func TestUpdateOfAPrivateJob(t *testing.T) {
 		for _, r := range s.records() {
 			ledger.Read(r)
 		}
-		// four trainings, and the second statistics in the price of rounds
+		// The charge is four training rounds plus the second statistics round, converted to the
+		// price of training rounds.
 		if paid := ledger.Accounts["job"].Paid[far].Rounds; paid <= 4 {
 			t.Errorf("the node has paid for %d rounds", paid)
 		}
 	}, keyed)
 }
 
-// One shop begins to write other amounts. A masked job renews its statistics, and names no column.
+// One shop starts recording amounts in a different unit. A masked job gathers new statistics
+// without revealing which column changed.
 func TestAMaskedJobNamesNoColumnThatMisfits(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {

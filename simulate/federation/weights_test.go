@@ -17,7 +17,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// withRows gives the far node so many training rows, and a tenth as many for validation.
+// withRows gives the far node n training rows, and a tenth as many validation rows.
 func withRows(n int) func(*shops, *FederationConfig) {
 	return func(s *shops, cfg *FederationConfig) {
 		cfg.Parts[0].Train = noisyRows(s.rng, n, false)
@@ -29,8 +29,9 @@ func asTrees(a *fedavg.Settings, _ *choirv1.JobSpec) {
 	a.Architecture = model.Architecture{Name: "trees", Depth: 2}
 }
 
-// A node of 513 rows loses 13, which takes it across a boundary of the rounding, and restarts.
-// Neither the log nor a refusal for too few rows shows that.
+// A node with 513 rows loses 13, which crosses a rounding boundary for its weight, and then
+// restarts. Neither the audit log nor its reason for declining a job for too few rows may reveal
+// the change.
 func TestMaskedWeightsHideACustomer(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
@@ -72,8 +73,9 @@ func TestMaskedWeightsHideACustomer(t *testing.T) {
 	}, withRows(500))
 }
 
-// A shop of 500 rows masks with two of 20. Their weights are 512 and 32, and one of the two may
-// collude: 512 / 544 is 94.1 %. A cap of 48 makes it 48 / 80.
+// A shop with 500 rows is grouped with two shops of 20 rows. The rounded weights are 512 and 32,
+// and one small shop may collude, so the large shop's share is 512/544 = 94.1%. A weight cap of 48
+// reduces the share to 48/80.
 func TestOwnerBoundsAHeavyNodesShare(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
@@ -100,7 +102,8 @@ func TestOwnerBoundsAHeavyNodesShare(t *testing.T) {
 		s.nodes[far].config.Policy.MaxShare = .6
 		s.restart(far, false, 0)
 		sent := len(s.status(far).Sent)
-		s.submitMasked("heavy", 1, nil) // it has the earlier jobs' set, so it waits for the node
+		// the job inherits the earlier jobs' fixed set, so it waits for the node
+		s.submitMasked("heavy", 1, nil)
 		time.Sleep(time.Minute)
 		_, err := s.Operator().ControlJob(s.t.Context(),
 			&choirv1.ControlJobRequest{Name: "heavy", Action: "stop"})
@@ -125,7 +128,8 @@ func TestOwnerBoundsAHeavyNodesShare(t *testing.T) {
 	}, withRows(500))
 }
 
-// In a group of nine the shop of 100 rows hides among four others, but in its set behind one.
+// In a group of nine, the shop with 100 rows is hidden among four other shops, but in its fixed set
+// it is hidden by only one.
 func TestSharesCoverSets(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 9, func(s *shops) {

@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// balanced makes n examples whose classes take turns, with two columns: one of seven values, and
-// one of a single value.
+// balanced returns n examples that cycle through the classes. They have two columns: one with seven
+// distinct values, and one constant.
 func balanced(n, classes int) Examples {
 	x := Examples{Labels: make([]int32, n), Classes: classes,
 		Columns: map[string][]int32{"region": make([]int32, n), "all": make([]int32, n)},
@@ -44,8 +44,8 @@ func divide(t *testing.T, s Settings, x Examples, seed uint64) [][]int32 {
 	return parts
 }
 
-// Every kind deals each example exactly once and leaves no node without any. The same seed gives
-// the same partition.
+// Every kind of partition assigns each example exactly once and leaves no node empty. The same seed
+// gives the same partition.
 func TestEveryExampleIsDealtOnce(t *testing.T) {
 	tier.Long.Require(t)
 	if kinds := Kinds(); len(kinds) != 11 {
@@ -79,7 +79,7 @@ func TestEveryExampleIsDealtOnce(t *testing.T) {
 	}
 }
 
-// Parts do not share memory, so appending to one does not change the next.
+// The nodes' slices do not share memory, so appending to one does not change the next.
 func TestPartsShareNoMemory(t *testing.T) {
 	for _, s := range everyKind {
 		s.Nodes = 6
@@ -108,8 +108,8 @@ func TestShardsByHand(t *testing.T) {
 	}
 }
 
-// With #C = k each node has exactly k labels, including its number modulo the classes. The nodes
-// with a label have equal parts of it, within one example.
+// With #C = k, each node has exactly k labels, including the label given by its index modulo the
+// number of classes. Nodes that share a label get equally many of its examples, to within one.
 func TestLabels(t *testing.T) {
 	for _, nodes := range []int{4, 10, 33} {
 		for each := range 4 {
@@ -149,8 +149,8 @@ func zeros(list []int) (n int) {
 	return n
 }
 
-// Shares of Dir(a) over n have mean 1/n and variance (n-1)/(n²(na+1)). With 4000 draws, an error of
-// 5 standard errors in the mean or 10 % in the variance is practically impossible.
+// The n components of a Dir(a) sample have mean 1/n and variance (n-1)/(n²(na+1)). With 4000 draws,
+// an error of 5 standard errors in the mean or 10% in the variance is practically impossible.
 func TestDirichletMoments(t *testing.T) {
 	const draws, n = 4000, 8
 	for _, alpha := range []float64{.001, .1, .5, 1, 7, 100} {
@@ -177,14 +177,16 @@ func TestDirichletMoments(t *testing.T) {
 	}
 }
 
-// The smaller alpha, the fewer labels dominate a node. Every node has the minimum of examples.
+// The smaller alpha is, the more a node is dominated by a few labels. Every node has at least the
+// minimum number of examples.
 func TestDirichletSkew(t *testing.T) {
 	x := balanced(20_000, 10)
 	last := 0.0
 	for _, alpha := range []float64{.05, .5, 5, 500} {
 		s := Settings{Kind: "dirichlet", Alpha: alpha, Nodes: 20, Least: 10}
 		p := NewPicture(divide(t, s, x, 4), x)
-		spread, top := p.Spread(), 0.0 // share of a node's examples that do not have its commonest label
+		// mean fraction of a node's examples that lack its most common label
+		spread, top := p.Spread(), 0.0
 		for i, of := range p.Labels {
 			top += (1 - float64(slices.Max(of))/float64(p.Examples[i])) / 20
 		}
@@ -193,13 +195,13 @@ func TestDirichletSkew(t *testing.T) {
 		}
 		last = top
 	}
-	if last < .85 { // with ten equal labels it would be .9
+	if last < .85 { // with ten equally frequent labels it would be 0.9
 		t.Errorf("alpha 500: other labels make up %v, want near .9", last)
 	}
 }
 
-// In an IID part all labels are equally frequent. Chi-square with 9 degrees of freedom exceeds 40
-// once in 100,000 times.
+// In an IID partition, all labels are equally frequent on each node. A chi-square statistic with 9
+// degrees of freedom exceeds 40 once in 100,000 times.
 func TestIIDLabels(t *testing.T) {
 	for _, s := range []Settings{{}, {Kind: "quantity-dirichlet"}, {Kind: "quantity-lognormal"},
 		{Kind: "quantity-power-law"}, {Kind: "noise"}} {
@@ -218,9 +220,9 @@ func TestIIDLabels(t *testing.T) {
 	}
 }
 
-// 100 examples on 4 nodes with at least 10 each leave 60 to share as 1 : 1/2 : 1/3 : 1/4, which is
-// 12/25, 6/25, 4/25 and 3/25. In this order the borders are at 28.8, 43.2 and 52.8. The sizes may
-// come in any order.
+// With 100 examples on 4 nodes and at least 10 per node, 60 examples remain to be divided in the
+// ratio 1 : 1/2 : 1/3 : 1/4, which gives the fractions 12/25, 6/25, 4/25 and 3/25. In this order,
+// the boundaries are at 28.8, 43.2 and 52.8. The sizes may come in any order.
 func TestPowerLawByHand(t *testing.T) {
 	got := apportion([]float64{1, .5, 1. / 3, .25}, 60)
 	if want := []int{28, 15, 9, 8}; !slices.Equal(got, want) {
@@ -235,8 +237,8 @@ func TestPowerLawByHand(t *testing.T) {
 	}
 }
 
-// The logarithm of a node's examples beyond the minimum has a normal distribution. For 2000 nodes
-// its deviation is within 5 % of the setting.
+// The logarithm of a node's number of examples above the minimum is normally distributed. For 2000
+// nodes, its standard deviation is within 5% of the setting.
 func TestLogNormalSizes(t *testing.T) {
 	tier.Long.Require(t)
 	x := balanced(4_000_000, 2)
@@ -270,7 +272,8 @@ func TestPortions(t *testing.T) {
 	}
 }
 
-// With as many nodes as values, which is the usual number, each node has one value, in order.
+// By default there are as many nodes as distinct values in the column, and each node gets one
+// value, in order.
 func TestColumn(t *testing.T) {
 	x := Examples{Labels: make([]int32, 6), Classes: 1,
 		Columns: map[string][]int32{"shop": {4, 1, 4, 9, 1, 4}}, Natural: "shop"}
@@ -314,8 +317,8 @@ func TestSplitMatchesNaiveSplit(t *testing.T) {
 	}
 }
 
-// Node i of n has noise of variance v·i/n, here .25, .5, .75 and 1. With 20,000 values an error
-// above 5 % is practically impossible.
+// Node i of n gets noise with variance v·i/n, which is 0.25, 0.5, 0.75 and 1 in this test. With
+// 20,000 values, an error above 5% is practically impossible.
 func TestNoise(t *testing.T) {
 	n := Noise{Variance: 1}
 	for node := range 4 {
@@ -332,7 +335,7 @@ func TestNoise(t *testing.T) {
 	}
 }
 
-// Invalid partitions are refused, with an alternative.
+// Invalid partitions are rejected, and the error suggests an alternative.
 func TestInvalidPartitionsAreRefused(t *testing.T) {
 	tier.Long.Require(t)
 	x := balanced(300, 10)
@@ -418,14 +421,14 @@ func TestSuggestedValuesAreValid(t *testing.T) {
 	s.Nodes = refused(s,
 		"partition: in each of 200 draws, one of 200 nodes had no examples; want at most %d nodes")
 	divide(t, s, x, 1)
-	// fewer nodes usually have more examples each
+	// The error suggests fewer nodes, which usually gives each node more examples.
 	s = Settings{Kind: "dirichlet", Alpha: .01, Nodes: 200}
 	s.Nodes = refused(s,
 		"partition: in each of 200 draws, one of 200 nodes had no examples; want at most %d nodes")
 	divide(t, s, x, 1)
 }
 
-// broken returns parts that Divide must not return.
+// broken is a partitioner that returns an invalid partition, which Divide must reject.
 type broken [][]int32
 
 func (b broken) Divide(Examples, int, *rand.Rand) ([][]int32, error) { return b, nil }

@@ -49,7 +49,7 @@ func TestRows(t *testing.T) {
 			})
 		}
 	}
-	// with as many nodes as groups, each node has one group
+	// With as many nodes as groups, each node gets one group.
 	for i, p := range Rows(rows, groups, 5, 9) {
 		if want := []int{40, 10, 3, 25, 7}[i]; len(p) != want {
 			t.Errorf("node %d holds %d rows, its group %d", i, len(p), want)

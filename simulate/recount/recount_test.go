@@ -9,8 +9,9 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// history makes a closed round with the receipts of its three nodes. Their updates have one
-// coordinate, 1, 2 and 3, and weights 1, 2 and 3. The sum is 1·1 + 2·2 + 3·3 = 14.
+// history returns a closed round and the receipts of its three nodes. Their updates have a single
+// coordinate, with the values 1, 2 and 3 and the weights 1, 2 and 3. The sum is 1·1 + 2·2 + 3·3 =
+// 14.
 func history(t *testing.T) ([]Held, []audit.Record) {
 	t.Helper()
 	var held []Held
@@ -39,8 +40,8 @@ func history(t *testing.T) ([]Held, []audit.Record) {
 	return held, []audit.Record{batch, closed}
 }
 
-// sumOf returns the digest of the sum of the nodes' updates, with the count and weight that a liar
-// claims.
+// sumOf returns the digest of the sum of the nodes' updates, with the count and weight that a
+// malicious coordinator claims.
 func sumOf(held []Held, count, weight int64) [32]byte {
 	sum := fedavg.NewSum(fedavg.Shape{Vectors: []int{1}})
 	for _, h := range held {
@@ -56,7 +57,7 @@ func sumOf(held []Held, count, weight int64) [32]byte {
 	return sum.Digest()
 }
 
-// An abandoned attempt counts nobody, so its receipts are not lost updates.
+// An abandoned attempt counts no updates, so its receipts do not indicate lost updates.
 func TestRecountAbandoned(t *testing.T) {
 	held, records := history(t)
 	records[1] = &audit.RoundAbandoned{Job: "j", Round: 1, Attempt: 1, Reason: "too few"}

@@ -62,7 +62,8 @@ func TestInputsTellSetupsApart(t *testing.T) {
 		{on("/a.csv", "1", 0, 1), newer, "x: 0, 1: 0.75", "runs: not recorded, v2"},
 		{on("/a.csv", "1", 0, 1), clipped, "x: 0, 1: 0.75", "compression.range is too small"},
 		{wrapped(0, "sh", "run.sh"), wrapped(1, "sh", "run.sh"), "x: 0, 1: 1.00", "no Python source"},
-		{wrapped(0, "run", "t.py"), wrapped(1, "run", "t.py"), "x: 0, 1: 1.00", ""}, // its hint
+		// the command form that the warning suggests
+		{wrapped(0, "run", "t.py"), wrapped(1, "run", "t.py"), "x: 0, 1: 1.00", ""},
 		{trained("/a", "1", 0, 1), trained("/a", "2", 1, .5),
 			`x command=["python3","t.py@1"]: 0: 1.00; x command=["python3","t.py@2"]: 1: 0.50`, ""},
 		{trained("/a", "1", 0, 1), trained("/b", "1", 1, .5), "x: 0, 1: 0.75", "in 2 directories"},
@@ -78,7 +79,7 @@ func TestInputsTellSetupsApart(t *testing.T) {
 	}
 }
 
-// tuned is an own strategy with an unexported field behind a pointer.
+// tuned is a custom strategy with an unexported pointer field.
 type tuned struct {
 	fedavg.Strategy
 	radius *float64
@@ -87,7 +88,7 @@ type tuned struct {
 // other has the same fields as tuned.
 type other tuned
 
-// looped is an own strategy that points to itself.
+// looped is a custom strategy that points to itself.
 type looped struct {
 	fedavg.Strategy
 	self    *looped

@@ -20,8 +20,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// run is a run with given accuracies in rounds 1, 2 and so on, and one node that sends ten bytes
-// per round.
+// run returns a run with the given accuracies in rounds 1, 2 and so on, and with one node that
+// sends ten bytes per round.
 func run(x simulate.Experiment, seed uint64, accuracies ...float64) Run {
 	r := &simulate.Result{Name: x.Name, Seed: seed, Fidelity: simulate.Math, Rounds: len(accuracies),
 		Seconds: 1.5, ModelDigest: fmt.Sprint("digest", seed)}
@@ -36,7 +36,7 @@ func run(x simulate.Experiment, seed uint64, accuracies ...float64) Run {
 		&partition.Picture{Examples: []int{3, 1}, Labels: [][]int{{3, 0}, {0, 1}}}}
 }
 
-// two is an experiment with two changed settings.
+// two returns an experiment with the given learning rate and number of epochs.
 func two(rate float64, epochs int) simulate.Experiment {
 	x := simulate.Experiment{Name: "two"}
 	x.Local.LearningRate, x.Local.Epochs = rate, epochs
@@ -82,7 +82,7 @@ func TestSeedsAreOneSetup(t *testing.T) {
 	}
 }
 
-// If an experiment averages over several rounds, the page says so.
+// If an experiment's result is averaged over several rounds, the report states this.
 func TestLastRoundsAreAveraged(t *testing.T) {
 	x := two(.1, 1)
 	x.Evaluation.Average = 2
@@ -102,7 +102,7 @@ func TestLastRoundsAreAveraged(t *testing.T) {
 	}
 }
 
-// A repeated run counts once. If the two models differ, the report says so.
+// A repeated run counts once. If the two runs produced different models, the report states this.
 func TestRepeatedRunCountsOnce(t *testing.T) {
 	a, b := run(two(.1, 1), 0, .5), run(two(.1, 1), 0, .5)
 	if r := New([]Run{a, b}); len(r.Setups[0].Runs) != 1 || r.Doubts() != nil {
@@ -114,7 +114,7 @@ func TestRepeatedRunCountsOnce(t *testing.T) {
 	}
 }
 
-// Two changed settings make a table, in order of their values, with gaps for missing runs.
+// Varying two settings produces a cross table, ordered by their values, with gaps for missing runs.
 func TestCross(t *testing.T) {
 	r := New([]Run{run(two(.3, 2), 0, .9), run(two(.03, 10), 0, .5), run(two(.3, 10), 0, .7),
 		run(two(.03, 2), 0, .6), run(two(10, 2), 0, .5)})
@@ -133,7 +133,7 @@ func TestCross(t *testing.T) {
 	}
 }
 
-// builtin is a built-in experiment.
+// builtin returns the built-in experiment with the given name.
 func builtin(t *testing.T, name string) simulate.Experiment {
 	t.Helper()
 	b, ok := simulate.BuiltinNamed(name)
@@ -143,7 +143,7 @@ func builtin(t *testing.T, name string) simulate.Experiment {
 	return b.Experiment
 }
 
-// The table of a paper keeps its rows and columns, and has the published numbers beside ours.
+// A table from a paper keeps its rows and columns, and shows the published numbers next to choir's.
 func TestTableOfAPaper(t *testing.T) {
 	r := New([]Run{
 		run(builtin(t, "niid-fmnist-iid-fedavg"), 0, .8, .9),
@@ -243,7 +243,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// Each drawing is a valid XML file with a unique name that works on every file system.
+// Each chart is a valid XML file with a unique name that works on every file system.
 func TestFigures(t *testing.T) {
 	var runs []Run
 	for i := range 11 { // more than there are colours
@@ -293,7 +293,8 @@ func TestCSV(t *testing.T) {
 	}
 }
 
-// Names that a spreadsheet would compute stay text, and numbers stay numbers.
+// Names that a spreadsheet would evaluate as formulas are escaped as text, and numbers stay
+// numbers.
 func TestCSVHoldsNoFormulas(t *testing.T) {
 	for _, name := range []string{`=HYPERLINK("http://shop.example")`, "+1+2", "-x", "@SUM(A1)",
 		"\t=1"} {
@@ -313,7 +314,7 @@ func TestCSVHoldsNoFormulas(t *testing.T) {
 	}
 }
 
-// A diverged run has no final accuracy. Tables say that it diverged, and leave it out of means.
+// A diverged run has no final accuracy. Tables mark it as diverged and exclude it from means.
 func TestDivergedRunsAreInNoMean(t *testing.T) {
 	diverged := func(x simulate.Experiment, seed uint64, accuracies ...float64) Run {
 		r := run(x, seed, accuracies...)
@@ -354,7 +355,7 @@ func TestDivergedRunsAreInNoMean(t *testing.T) {
 	}
 }
 
-// If only some seeds reach an accuracy, the report says how many.
+// If only some seeds reach a target accuracy, the report states how many.
 func TestPublishedCountsRunsThatReachedLevel(t *testing.T) {
 	x := builtin(t, "fmnist-2nn-iid")
 	for _, p := range New([]Run{run(x, 0, .5, .76), run(x, 1, .5, .6)}).Published() {

@@ -18,10 +18,11 @@ import (
 	"choir.example/model/predict"
 )
 
-// samplesDir is the folder that testdata/make.py has written.
+// samplesDir returns the directory that testdata/make.py wrote the samples to.
 func samplesDir() string { return cmp.Or(tier.Setting("SAMPLES"), "testdata") }
 
-// sample is a library's own file, with rows and the library's answers for them.
+// sample is a model file in a library's native format, with rows and the library's predictions for
+// them.
 type sample struct {
 	File    string
 	Schema  *schemas.Schema
@@ -30,7 +31,7 @@ type sample struct {
 	Answers [][]float64
 }
 
-// samples returns those of make.py, and then those of releases.py.
+// samples returns the samples written by make.py, followed by those written by releases.py.
 func samples(t testing.TB) []sample {
 	t.Helper()
 	all := readSamples(t, filepath.Join(samplesDir(), "samples.json.gz"))
@@ -80,7 +81,7 @@ func (s sample) release() (*predict.Release, error) {
 	return predict.Load(file)
 }
 
-// numbers returns the value or the probabilities of an answer, as the libraries give them.
+// numbers returns a prediction's value or probabilities, in the form that the libraries use.
 func numbers(a predict.Answer) []float64 {
 	for _, out := range a.Outputs {
 		switch out.Name {
@@ -155,7 +156,7 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 	}
 }
 
-// BenchmarkWholePrediction is run by bench/booster.py, which writes its file.
+// BenchmarkWholePrediction is run by bench/booster.py, which writes the input file.
 func BenchmarkWholePrediction(b *testing.B) {
 	text, err := os.ReadFile(filepath.Join(samplesDir(), "timed.json"))
 	if err != nil {
@@ -188,7 +189,7 @@ func FuzzRead(f *testing.F) {
 		s.File = file
 		boosters.CompatibilityWarnings([]byte(file))
 		if release, err := s.release(); err == nil {
-			_, _ = release.Predict(s.Rows[0], predict.Options{}) // it must only not panic
+			_, _ = release.Predict(s.Rows[0], predict.Options{}) // only check that it does not panic
 		}
 	})
 }

@@ -58,7 +58,8 @@ func TestSizesOfArchitectures(t *testing.T) {
 	}
 }
 
-// The architectures that read ids have as many parameters as their tables and cells need.
+// Architectures that read ids have exactly the parameters that their embedding tables and recurrent
+// cells need.
 func TestNamesOfIDs(t *testing.T) {
 	for name, want := range map[string]int{
 		"rnn":                  90*8 + (8+256+1)*256 + 257*90,

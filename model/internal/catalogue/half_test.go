@@ -8,7 +8,7 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// vision builds the networks of torchvision with their batch norms folded.
+// vision builds torchvision's networks, with their batch norms folded into the preceding layers.
 type vision struct{ builder }
 
 func newVision() *vision {
@@ -60,7 +60,8 @@ func resNet18() nn.Spec {
 	return v.end()
 }
 
-// invertedResiduals has the blocks of MobileNet v2, with the gates of v3 if act is hardswish.
+// invertedResiduals returns a network of MobileNet v2 blocks. If act is hardswish, the blocks also
+// have the gates of MobileNet v3.
 func invertedResiduals(act string) nn.Spec {
 	v := newVision()
 	x, width := v.conv(32, 3, 2, 1, act), 32
@@ -111,7 +112,8 @@ func shuffleNetV2() nn.Spec {
 	return v.end()
 }
 
-// The limits admit these networks at 224×224×3, also for training, and each has a student.
+// These networks fit within the size limits at 224×224×3, including for training, and each has a
+// student.
 func TestVisionNetworksAndTheirHalves(t *testing.T) {
 	for name, s := range map[string]nn.Spec{"resnet": resNet18(), "shufflenet": shuffleNetV2(),
 		"mobilenet": invertedResiduals("relu6"), "gated mobilenet": invertedResiduals("hardswish")} {

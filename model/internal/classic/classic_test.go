@@ -19,8 +19,8 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// fullSize returns a folder with the full-size graphs. It exports them, unless CHOIR_TEST_MODELS
-// names a folder that has them in its subfolder classic.
+// fullSize returns a directory with the full-size graphs. It exports them, unless they are already
+// in the subdirectory classic of CHOIR_TEST_MODELS.
 func fullSize(t testing.TB) string {
 	if dir := tier.Setting("MODELS"); dir != "" {
 		return filepath.Join(dir, "classic")
@@ -34,7 +34,7 @@ func fullSize(t testing.TB) string {
 	return dir
 }
 
-// sample is a graph with rows, and onnxruntime's answers for them.
+// sample is a graph with rows, and onnxruntime's predictions for them.
 type sample struct {
 	name    string
 	file    []byte
@@ -58,7 +58,7 @@ func load(t testing.TB, dir, name string) sample {
 	return s
 }
 
-// samples returns those that can be imported.
+// samples returns the samples in dir that can be imported.
 func samples(t testing.TB, dir string) (all []sample) {
 	paths, _ := filepath.Glob(filepath.Join(dir, "*.onnx"))
 	for _, path := range paths {
@@ -113,7 +113,7 @@ func predictor(m Model) (p family.Predictor, outputs int, err error) {
 	return c.Predictor(m.Params), c.Output[0], nil
 }
 
-// like converts a row of outputs to what the graph answers.
+// like converts one row of model outputs to the form that the original graph outputs.
 func (s sample) like(out []float32) (answers []float64) {
 	z := float64(out[0])
 	switch {
@@ -236,7 +236,8 @@ func TestInputsHaveTheNamesThatSkl2onnxGivesToColumns(t *testing.T) {
 	}
 }
 
-// A split on a scaled feature takes the same side as the graph, also right beside its threshold.
+// A split on a scaled feature takes the same branch as the original graph, even for values next to
+// the threshold.
 func TestCutsAreExact(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	random := func() float32 { return float32(rng.NormFloat64() * math.Pow(10, 8*rng.Float64()-4)) }
@@ -252,7 +253,7 @@ func TestCutsAreExact(t *testing.T) {
 	}
 }
 
-// exercise imports any file, and predicts if that works.
+// exercise tries to import arbitrary bytes, and makes a prediction if the import succeeds.
 func exercise(file []byte, numbers bool) {
 	g, err := onnxfile.Read(file, nil)
 	if err != nil {

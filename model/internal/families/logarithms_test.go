@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// Results are those of math.Log, or the next float32.
+// Each result equals that of math.Log, or is an adjacent float32.
 func TestLogarithms(t *testing.T) {
 	values := []float32{1, math.MaxFloat32, float32(math.Inf(1)), float32(math.Inf(-1))}
-	for bits := uint64(0); bits < 1<<32; bits += 40_009 { // zero, negative numbers and NaN, too
+	for bits := uint64(0); bits < 1<<32; bits += 40_009 { // includes zero, negative numbers and NaN
 		values = append(values, math.Float32frombits(uint32(bits)))
 	}
 	got := slices.Clone(values)

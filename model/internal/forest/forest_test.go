@@ -10,7 +10,8 @@ import (
 
 var nan = float32(math.NaN())
 
-// grown returns random trees. A node above the greatest depth is a leaf with the chance stop.
+// grown returns random trees. Each node above the maximum depth becomes a leaf with probability
+// stop.
 func grown(rng *rand.Rand, trees, depth, width, sums int, stop float64) *Forest {
 	f := &Forest{Shape: Shape{Inputs: 20, Trees: trees, Width: width, Sums: sums, Outputs: sums}}
 	add := func(n int) int {
@@ -42,7 +43,8 @@ func grown(rng *rand.Rand, trees, depth, width, sums int, stop float64) *Forest 
 	return f
 }
 
-// values are coarse, so that many equal a threshold, and both zeros occur.
+// values returns coarsely rounded random values, so that many equal a threshold and both +0 and -0
+// occur.
 func values(rng *rand.Rand, n int, missing float64) (x []float32) {
 	for i := range n {
 		x = append(x, float32(math.Round(4*rng.NormFloat64())/4))
@@ -53,7 +55,7 @@ func values(rng *rand.Rand, n int, missing float64) (x []float32) {
 	return x
 }
 
-// plainly predicts as the comments of Forest say.
+// plainly is a naive reference implementation of the prediction that Forest documents.
 func plainly(f *Forest, row []float32) []float32 {
 	sums, out := slices.Clone(f.Base), slices.Clone(f.Shift)
 	for t, root := range f.Roots {
@@ -85,7 +87,7 @@ func predicted(t testing.TB, f *Forest, x []float32) []float32 {
 	return out
 }
 
-// All numbers are quarters, so that sums are exact.
+// All numbers are multiples of 1/4, so that sums are exact.
 func TestPredictsAsAPlainWalk(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for trees := 1; trees < 3*lanes; trees++ {
@@ -136,7 +138,7 @@ func TestBadIndicesAreRefused(t *testing.T) {
 	}
 }
 
-// Whatever NewPredictor accepts predicts as a plain walk does.
+// Any forest that NewPredictor accepts gives the same predictions as a naive tree traversal.
 func FuzzParameters(f *testing.F) {
 	rng := rand.New(rand.NewPCG(7, 8))
 	valid, x := grown(rng, 3, 3, 1, 2, .2), values(rng, 20, .2)

@@ -17,11 +17,11 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// predictions is the JSON file beside a graph.
+// predictions is the content of the JSON file that accompanies a graph.
 type predictions struct {
 	Input   Input
 	Rows    []byte    // float32, little-endian
-	Outputs []float64 // of onnxruntime
+	Outputs []float64 // computed by onnxruntime
 }
 
 func readGraph(t testing.TB, path string) (*onnxfile.Graph, predictions) {
@@ -45,7 +45,8 @@ func readGraph(t testing.TB, path string) (*onnxfile.Graph, predictions) {
 	return g, want
 }
 
-// predict returns what the graph would: the network's outputs, after what Import removed.
+// predict returns the outputs that the original graph would give. It runs the network and then
+// applies the final activation that Import removed.
 func predict(t testing.TB, r Result, rows []float32) (outputs []float64) {
 	t.Helper()
 	r.Spec.Loss = "squared"
@@ -70,7 +71,8 @@ func predict(t testing.TB, r Result, rows []float32) (outputs []float64) {
 	return outputs
 }
 
-// distance is the largest difference, relative to the largest of want.
+// distance returns the largest difference between got and want, relative to the largest value in
+// want.
 func distance(got, want []float64) float64 {
 	if len(got) != len(want) {
 		return math.Inf(1)
@@ -82,7 +84,7 @@ func distance(got, want []float64) float64 {
 	return worst / max(largest, math.SmallestNonzeroFloat32)
 }
 
-// agree imports each graph of a directory, and compares its answers with onnxruntime's.
+// agree imports each graph in a directory and compares its predictions with onnxruntime's.
 func agree(t *testing.T, dir string, names ...string) {
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
@@ -106,7 +108,8 @@ func agree(t *testing.T, dir string, names ...string) {
 	}
 }
 
-// exports returns the names of networks by both exporters, for any number of rows and a fixed one.
+// exports returns the names of four exports of each network: from both PyTorch exporters, each with
+// a dynamic and a fixed batch size.
 func exports(networks ...string) (names []string) {
 	for _, network := range networks {
 		for _, way := range []string{"legacy", "legacy-fixed", "dynamo", "dynamo-fixed"} {
@@ -119,7 +122,8 @@ func exports(networks ...string) (names []string) {
 func TestPyTorchExportsAgreeWithOnnxruntime(t *testing.T) {
 	agree(t, "testdata/networks",
 		exports("perceptron", "cnn", "blocks", "recommender", "lstm", "gru")...)
-	// networks.py made those with onnxscript 0.5.6, which unrolls recurrent layers; these with 0.7.2.
+	// networks.py exported the graphs above with onnxscript 0.5.6, which unrolls recurrent layers,
+	// and the graphs below with 0.7.2.
 	agree(t, "testdata/newer", "recommender-dynamo", "lstm-dynamo", "gru-dynamo-fixed")
 }
 
@@ -142,8 +146,8 @@ func TestFullSizeShops(t *testing.T) {
 	agree(t, fullSize(t, "shops.py"), exports(shops...)...)
 }
 
-// fullSize returns a folder with the full-size models of a script in testdata. It runs the script,
-// unless CHOIR_TEST_MODELS names a folder that has them.
+// fullSize returns a directory with the full-size models that a script in testdata generates. It
+// runs the script, unless CHOIR_TEST_MODELS names a directory that already has the models.
 func fullSize(t testing.TB, script string) string {
 	if dir := tier.Setting("MODELS"); dir != "" {
 		return dir
@@ -163,8 +167,8 @@ func TestFullSizeNetworks(t *testing.T) {
 		"mobilenet_v2", "mobilenet_v3_small", "mobilenet_v3_large", "shufflenet_v2")...)
 }
 
-// Random chains of operators mix rows, transpose images and broadcast. Each must be refused, or
-// give onnxruntime's answers.
+// The graphs are random chains of operators that mix rows, transpose images and broadcast. Each
+// graph must either be rejected or give the same predictions as onnxruntime.
 func TestFullSizeRandomGraphsAreNeverMisread(t *testing.T) {
 	tier.Graphs.Require(t)
 	paths, _ := filepath.Glob(filepath.Join(fullSize(t, "operators.py"), "random", "*.onnx"))

@@ -8,7 +8,7 @@ import (
 )
 
 func TestCodesReachNetworksAsTheirNumbers(t *testing.T) {
-	// The sketch gives 10·store + tens[store + offset] + price, where tens[i] is 1000·i.
+	// The graph computes 10·store + tens[store + offset] + price, where tens[i] is 1000·i.
 	build := func(offset int64) *sketch {
 		s, tens := newSketch(2), ones(9, 1)
 		for i := range tens.Floats {
@@ -45,7 +45,8 @@ func TestCodesReachNetworksAsTheirNumbers(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), `category "7" of column store is no row`) {
 		t.Errorf("a code beyond the table: %v", err)
 	}
-	// A model may have learnt from choir's hashes. Commands warn of them, or compare its answers.
+	// Hashed ids are accepted, because the model may have been trained on choir's hashes. The CLI
+	// warns about them or compares the model's predictions.
 	hashed := statistics(schemas.Column{Kind: schemas.ID, Hashed: true, Min: 1, Max: 8})
 	if _, err = ForSchema(build(0).Graph, hashed, ""); err != nil {
 		t.Errorf("hashed ids: %v", err)

@@ -9,7 +9,7 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// graphWith reads a file with further fields at its end, which protobuf merges into the model.
+// graphWith reads an ONNX file with extra fields appended, which protobuf merges into the model.
 func graphWith(t *testing.T, path, fields string) *onnxfile.Graph {
 	t.Helper()
 	file, err := os.ReadFile(path)

@@ -35,7 +35,7 @@ func newSketch(shape ...int) *sketch {
 // set holds attributes: ints, float64s, strings and lists of int64.
 type set map[string]any
 
-// op adds a node. Arguments are names, constants and sets.
+// op adds a node to the graph. Each argument is an input name, a constant or a set of attributes.
 func (s *sketch) op(op string, args ...any) string {
 	out := fmt.Sprint("v", len(s.Nodes))
 	n := onnxfile.Node{Op: op, Outputs: []string{out}, Attributes: map[string]onnxfile.Attribute{}}
@@ -89,7 +89,7 @@ func (s *sketch) refused(t *testing.T, want string) {
 func TestOneErrorNamesAllUnsupportedOperators(t *testing.T) {
 	s := newSketch(4, 4, 1)
 	x := s.op("Conv", "x", ones(1, 1, 1, 1), set{"dilations": []int64{2, 2}, "group": 1.})
-	s.op("Cos", x) // nothing reads it
+	s.op("Cos", x) // an unused output
 	x = s.op("Where", s.op("Sin", s.op("Sin", x)), x, s.op("Relu", x, set{"slope\x1b": 1}))
 	x = s.op("Sum", x, s.op("Pow", "x", filledWith(.3)), s.op("ReduceSum", "x"))
 	s.op("Relu", x)
@@ -294,7 +294,8 @@ func TestLayersAreFusedAndKeepTheirNames(t *testing.T) {
 	}
 }
 
-// outline lists the layers of an export, with the names of those that have parameters.
+// outline lists the layers of an imported graph, including the names of layers that have
+// parameters.
 func outline(t *testing.T, name string) string {
 	g, want := readGraph(t, "testdata/networks/"+name+".onnx")
 	r, err := Import(g, want.Input)
@@ -316,8 +317,8 @@ func outline(t *testing.T, name string) string {
 	return strings.Join(layers, ", ")
 }
 
-// FuzzImport changes a file, and then attributes, constants and wires of its graph: a changed file
-// alone seldom gets past the reader.
+// FuzzImport mutates a file, and then also the attributes, constants and connections of its parsed
+// graph, because a mutated file rarely gets past the parser.
 func FuzzImport(f *testing.F) {
 	paths, _ := filepath.Glob("testdata/[nos]*/*.onnx")
 	var inputs []Input

@@ -10,7 +10,7 @@ import (
 
 func sigmoid(x float64) float64 { return 1 / (1 + math.Exp(-x)) }
 
-// The graphs end in functions of p = sigmoid(2x) and q = sigmoid(3x).
+// The graphs output functions of p = sigmoid(2x) and q = sigmoid(3x).
 func TestProbabilitiesAreServedAsTheyAre(t *testing.T) {
 	const x = -1.5
 	p, q := sigmoid(2*x), sigmoid(3*x)
@@ -20,7 +20,7 @@ func TestProbabilitiesAreServedAsTheyAre(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		end  func(s *sketch, p, q string)
-		want any // the probability of true, or an error
+		want any // the probability of the class true, or an error
 	}{
 		"product":    {func(s *sketch, p, q string) { s.op("Mul", p, q) }, p * q},
 		"complement": {func(s *sketch, p, _ string) { s.op("Sub", ones(1), p) }, 1 - p},

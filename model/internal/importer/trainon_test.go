@@ -11,7 +11,8 @@ import (
 	"choir.example/model/kernel"
 )
 
-// The first graph has BatchNorm, which mixes the rows of a batch in PyTorch. Imported, it does not.
+// The first graph contains BatchNorm, which mixes the rows of a batch in PyTorch. After import, it
+// must not mix them.
 func TestNoRowChangesAnothersGradient(t *testing.T) {
 	for _, name := range []string{"networks/blocks-legacy", "shops/dlrm-legacy", "shops/towers-dynamo",
 		"shops/history-dynamo"} {
@@ -55,8 +56,9 @@ func checkRowsStayApart(t *testing.T, path string) {
 	}
 }
 
-// Raw values differ in size by a million, and so do the hidden sums. Standardised, the network gives
-// the same answers, and a small change of all trained weights changes them little.
+// The raw inputs differ in magnitude by a factor of a million, and so do the hidden
+// pre-activations. After standardisation, the network gives the same predictions, and a small
+// change to all trainable weights changes the predictions only slightly.
 func TestStandardisedIsTheSameFunction(t *testing.T) {
 	s, _ := (&schemas.Schema{Name: "s", Unit: "row", Label: "y", Columns: []schemas.Column{
 		{Name: "share", Kind: schemas.Numeric, Max: .1}, {Name: "id", Kind: schemas.ID, Max: 3},

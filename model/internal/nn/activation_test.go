@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// after returns what layers make of one example. A new scale layer before them changes nothing.
+// after returns the output of the given layers for one example. The scale layer that it inserts
+// before them is initialised to the identity.
 func after(t *testing.T, shape []int, x []float32, layers ...LayerSpec) []float32 {
 	t.Helper()
 	n := compile(t, Spec{shape, append([]LayerSpec{{Name: "x", Kind: "scale"}}, layers...), "squared"})
@@ -38,7 +39,7 @@ func TestActivationValues(t *testing.T) {
 	}
 }
 
-// The inputs are large enough to reach all flat parts.
+// The inputs are large enough to reach the flat regions of every activation function.
 func TestActivationGradient(t *testing.T) {
 	x := reals(5 * 6)
 	for i := range x {
@@ -58,7 +59,8 @@ func TestActivationGradient(t *testing.T) {
 }
 
 func TestPaddedPools(t *testing.T) {
-	x := []float32{-4, -8, -12, -16} // 2×2, so each window has one pixel and three of padding
+	// a 2×2 image, so each window has one real pixel and three padding pixels
+	x := []float32{-4, -8, -12, -16}
 	for kind, want := range map[string][]float32{"maxpool": x, "avgpool": {-1, -2, -3, -4}} {
 		got := after(t, []int{2, 2, 1}, x, LayerSpec{Kind: kind, Kernel: 2, Padding: 1})
 		if !slices.Equal(got, want) {

@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// TestSparseConvBackward compares the backward pass with plain loops, for a batch in which the
-// gradients of two images are mostly zero and that of the third is not.
+// TestSparseConvBackward compares the backward pass with naive loops, for a batch of three images.
+// The gradients of two images are mostly zero, and the gradient of the third is dense.
 func TestSparseConvBackward(t *testing.T) {
 	for _, l := range []LayerSpec{{Kernel: 3, Padding: 1}, {Kernel: 5, Padding: 2, Stride: 2}} {
 		const examples, height, width, channels = 3, 5, 6, 32
@@ -67,7 +67,8 @@ func expectScaled(t *testing.T, what string, got, want []float32, factor float32
 	}
 }
 
-// TestLongSequenceGradient has enough steps and units for panels and deep products.
+// TestLongSequenceGradient uses enough steps and units to exercise packed panels and matrix
+// products with a large inner dimension.
 func TestLongSequenceGradient(t *testing.T) {
 	tier.Long.Require(t)
 	for _, kind := range []string{"lstm", "gru", "rnn"} {
@@ -82,8 +83,8 @@ func TestLongSequenceGradient(t *testing.T) {
 	}
 }
 
-// TestDenseBackwardInParts compares the step of a layer that is large enough for parts with plain
-// loops. The input's gradient must come from the weights before the step.
+// TestDenseBackwardInParts compares an SGD step with naive loops, for a layer that is large enough
+// to be processed in parts. The input gradient must be computed from the weights before the step.
 func TestDenseBackwardInParts(t *testing.T) {
 	const rows = 5
 	d := &dense{positions: 1, inputs: 1030, outputs: 256}

@@ -10,8 +10,8 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// FuzzSpec checks that any architecture from a file is either refused or can compute. Nothing
-// panics, and no layer leaves a parameter or a value unset.
+// FuzzSpec checks that any architecture read from a file is either rejected or runs correctly:
+// nothing panics, and no layer leaves a parameter or a value unset.
 func FuzzSpec(f *testing.F) {
 	for _, seed := range []string{
 		`{"input":[5,4,4],"layers":[{"kind":"conv","filters":4,"kernel":3,"stride":2,"padding":2,"groups":2},{"kind":"groupnorm","groups":2},{"kind":"flatten"},{"kind":"dense","units":3}],"loss":"softmax"}`,

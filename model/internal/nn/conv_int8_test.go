@@ -8,15 +8,15 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// Whole numbers up to 127 are not rounded, and float32 sums them exactly. So both forms of a
-// convolution must agree in every bit. The larger images have several bands.
+// Integers up to 127 are quantised without rounding, and float32 sums them exactly, so the int8 and
+// float32 convolutions must agree bit for bit. The larger images are processed in several bands.
 func TestInt8ConvEqualsFloat32OnWholeNumbers(t *testing.T) {
 	rng := rand.New(rand.NewPCG(4, 4))
 	for _, l := range []LayerSpec{
 		{Kernel: 1}, {Kernel: 1, Stride: 2}, {Kernel: 2}, {Kernel: 3, Padding: 1, Activation: "relu"},
 		{Kernel: 5, Padding: 4, Stride: 3}, {Kernel: 3, Stride: 2, Padding: 1},
 	} {
-		// height, width, channels, groups, and the least input
+		// Each case is height, width, channels, groups and the minimum input value.
 		for _, s := range [][5]int{{7, 9, 3, 1, -127}, {8, 5, 6, 2, 0}, {23, 31, 32, 1, 0},
 			{39, 29, 32, 2, -127}} {
 			l.Kind, l.Filters, l.Groups = "conv", 26, s[3]

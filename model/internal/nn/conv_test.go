@@ -8,8 +8,9 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// TestConvAgainstLoops compares convolutions with plain loops in float64: with numbers of filters
-// that fill vectors and others, with several windows in a row, with strides, paddings and groups.
+// TestConvAgainstLoops compares convolutions with naive float64 loops. It covers filter counts that
+// are and are not multiples of the vector width, several windows per row, strides, padding and
+// groups.
 func TestConvAgainstLoops(t *testing.T) {
 	for _, filters := range []int{1, 2, 3, 4, 6, 8, 12, 16, 20} {
 		for _, l := range []LayerSpec{

@@ -22,7 +22,7 @@ func calibratedSum(
 	return sum
 }
 
-// withHead returns a network of privateSpecs with another last layer and loss.
+// withHead returns a network from privateSpecs with a different last layer and loss.
 func withHead(t *testing.T, spec Spec, outputs int, loss string) *Network {
 	t.Helper()
 	spec.Layers, spec.Loss = slices.Clone(spec.Layers), loss
@@ -45,7 +45,7 @@ func TestOneUnitMovesACalibratedSumByAtMostTheClip(t *testing.T) {
 		for _, head := range heads {
 			n := withHead(t, privateSpecs()[name], head.outputs, head.loss)
 			trainer, params, x := newTrainer(t, n, 1), n.Initial(1), n.someInputs(examples)
-			for i := range 60 { // equal examples, whose gradients add up most
+			for i := range 60 { // identical examples, which maximise the summed gradient
 				copy(x[i*n.Inputs():], x[:n.Inputs()])
 			}
 			largest := 0.0
@@ -67,8 +67,9 @@ func TestOneUnitMovesACalibratedSumByAtMostTheClip(t *testing.T) {
 	}
 }
 
-// However a unit splits the norm with the offset, it uses no more than all of it. The units
-// before it have no say in the split.
+// However a privacy unit divides the clipping norm between the offset (the output bias) and the
+// other parameters, its total contribution never exceeds that norm. The preceding units do not
+// affect the division.
 func TestOffsetAndRestShareExactlyTheClip(t *testing.T) {
 	const clip, large = .01, 2*kernel.MaxEvenRows + 1
 	n := withHead(t, privateSpecs()["dense"], 1, "squared")
@@ -87,7 +88,8 @@ func TestOffsetAndRestShareExactlyTheClip(t *testing.T) {
 			alone, moved := sum(y, unit), sum(y, before, unit, after)
 			kernel.Axpy(moved, -1, sum(y, before, after))
 			checkNear(t, moved, alone, 1e-4)
-			// The offset replaces a coordinate of the clipped rest, which is lost.
+			// The offset overwrites one coordinate of the clipped gradient, so the norm may be
+			// below the clipping norm.
 			if norm := euclidean(alone); !(norm > .8*clip && norm < 1.00001*clip) {
 				t.Errorf("%d rows with label %v move the sum by %v, want %v", rows, label, norm, clip)
 			}
@@ -95,7 +97,7 @@ func TestOffsetAndRestShareExactlyTheClip(t *testing.T) {
 	}
 }
 
-// One label in 50 is 7 and the rest -1/7: they have mean 0 and deviation 1.
+// One label in 50 is 7 and the others are -1/7, so the labels have mean 0 and standard deviation 1.
 func TestFarLabelsCountInFull(t *testing.T) {
 	n := compile(t, Spec{[]int{1}, []LayerSpec{{Kind: "dense", Units: 1}}, "squared"})
 	x, y := slices.Repeat([]float32{1}, 50), slices.Repeat([]float32{-1. / 7}, 50)
@@ -137,7 +139,8 @@ func TestOddInputsKeepTheCalibratedBound(t *testing.T) {
 	eachFrozen(t, func(t *testing.T, whole, frozen *Network) { check(t, frozen, whole.Initial(1)) })
 }
 
-// If labels follow the model's own probabilities, the model must stay where it is.
+// If the labels are distributed according to the model's own probabilities, the expected gradient
+// must be zero.
 func TestCalibratedGradientVanishesAtTheTrueProbabilities(t *testing.T) {
 	const clip = .01
 	for name, spec := range privateSpecs() {
@@ -157,7 +160,8 @@ func TestCalibratedGradientVanishesAtTheTrueProbabilities(t *testing.T) {
 				kernel.Axpy(calibrated, p, calibratedSum(t, trainer, params, x, y, clip, nil))
 				kernel.Axpy(plain, p, clippedSum(t, trainer, params, x, y, clip, nil))
 			}
-			// Where only one label is tried, the others may still be clipped a little.
+			// If calibration tries only one label, the gradients of other labels may still be
+			// clipped slightly.
 			share := 1e-3
 			if trainer.clipper.probes(&Private{Calibrated: true}) == 1 && outputs > 2 {
 				share = .25
@@ -170,7 +174,8 @@ func TestCalibratedGradientVanishesAtTheTrueProbabilities(t *testing.T) {
 	}
 }
 
-// Trying labels runs the backward pass several times, which must leave nothing behind.
+// Trying several labels runs the backward pass several times. These passes must not leave any state
+// behind.
 func TestTriedLabelsLeaveNoTrace(t *testing.T) {
 	eachFrozen(t, func(t *testing.T, whole, frozen *Network) {
 		if frozen.Unclippable() != nil || frozen.spec.Loss != "softmax" {
@@ -183,7 +188,7 @@ func TestTriedLabelsLeaveNoTrace(t *testing.T) {
 	})
 }
 
-// A fifth of the labels is 3 and the rest -.5, so the mean is .2 and the median -.5.
+// A fifth of the labels are 3 and the others are -0.5, so the mean is 0.2 and the median is -0.5.
 func TestCalibratedTrainingFindsTheMeanAndStaysThere(t *testing.T) {
 	n := compile(t, Spec{[]int{1}, []LayerSpec{{Kind: "dense", Units: 1}}, "squared"})
 	x, y := []float32{1, 1, 1, 1, 1}, []float32{3, -.5, -.5, -.5, -.5}

@@ -15,7 +15,8 @@ import (
 	"choir.example/model/kernel"
 )
 
-// privateSpecs has every kind of layer that private training supports, except dropout.
+// privateSpecs returns networks that cover every kind of layer that DP-SGD supports, except
+// dropout.
 func privateSpecs() map[string]Spec {
 	flat, top := LayerSpec{Kind: "flatten"}, LayerSpec{Kind: "dense", Units: 3}
 	wide := LayerSpec{Kind: "dense", Units: 67, Activation: "tanh"}
@@ -75,7 +76,8 @@ func noiseless(clip float64) *Private {
 	return &Private{Steps: 1, Clip: clip, Divisor: 1, Sample: everyUnit, Noise: func([]float32) {}}
 }
 
-// clippedSum returns what Noise gets in a step over all units.
+// clippedSum runs a step over all units and returns the sum of clipped gradients that is passed to
+// Noise.
 func clippedSum(
 	t *testing.T, trainer *Trainer, params, x, y []float32, clip float64, units [][]int32,
 ) (sum []float32) {
@@ -140,7 +142,7 @@ func TestPrivateNormsNeedNoGradient(t *testing.T) {
 		trainer, params := newTrainer(t, n, 1), n.Initial(1)
 		x, y := n.someInputs(60), indices(60, 3)
 		want := clippedSum(t, trainer, params, x, y, .1, nil)
-		trainer.clipper.unitGrad = nil // forming a gradient panics
+		trainer.clipper.unitGrad = nil // panic if a per-unit gradient is materialised
 		if !slices.Equal(clippedSum(t, trainer, params, x, y, .1, nil), want) {
 			t.Errorf("%s: another sum", name)
 		}
@@ -177,7 +179,8 @@ func TestPrivateDeltasIgnoreNeighbours(t *testing.T) {
 		for place := range examples {
 			for i := range c.layers {
 				c.layers[i].transpose()
-				tile(c.layers[i].all.dout, []float32{float32(math.NaN())}) // of an earlier chunk
+				// simulate stale values from an earlier chunk
+				tile(c.layers[i].all.dout, []float32{float32(math.NaN())})
 			}
 			rows := everyUnit(place + 1)
 			slices.Reverse(rows)
@@ -214,7 +217,8 @@ func TestPrivateBadUnitsAddNothing(t *testing.T) {
 	}
 }
 
-// A user's two gradients are nearly opposite. Squares of the smallest deltas underflow.
+// The gradients of a user's two examples nearly cancel, and the squares of the smallest deltas
+// underflow.
 func TestPrivateClipHoldsUnderCancellation(t *testing.T) {
 	const clip = 1e-9
 	n := compile(t, Spec{[]int{300}, []LayerSpec{{Kind: "dense", Units: 20}}, "squared"})
@@ -298,8 +302,9 @@ func TestPrivateRefusals(t *testing.T) {
 		func(*TrainConfig) {})
 }
 
-// BenchmarkPrivateStep takes a step of 1,000 examples, without noise. Plain SGD takes it as one
-// batch, and gd in chunks that stay in the cache.
+// BenchmarkPrivateStep measures one step over 1,000 examples, without noise. For comparison, plain
+// SGD processes the examples as one batch, and gd processes them in chunks that fit in the CPU
+// cache.
 func BenchmarkPrivateStep(b *testing.B) {
 	const examples = 1000
 	users := noiseless(1)
@@ -328,7 +333,7 @@ func BenchmarkPrivateStep(b *testing.B) {
 	}
 }
 
-// benchDeepCNN halves an image four times.
+// benchDeepCNN returns a CNN that halves the image size four times.
 func benchDeepCNN() Spec {
 	s := Spec{Input: []int{28, 28, 1}, Loss: "softmax"}
 	for filters := 16; filters <= 128; filters *= 2 {
@@ -339,7 +344,8 @@ func benchDeepCNN() Spec {
 	return s
 }
 
-// BenchmarkPrivateNorm times both ways to clip and add one example in each convolution.
+// BenchmarkPrivateNorm times both ways to clip and accumulate one example's gradient in each
+// convolution: using Gram matrices, and using the explicit gradient.
 func BenchmarkPrivateNorm(b *testing.B) {
 	for _, spec := range []Spec{benchSmallCNN(), benchDeepCNN()} {
 		n := compile(b, spec)
@@ -377,7 +383,7 @@ func bench2NN() Spec {
 	}, "softmax"}
 }
 
-// benchSmallCNN is LeNet as NIID-Bench trains it: few channels.
+// benchSmallCNN returns the LeNet that NIID-Bench uses, which has few channels.
 func benchSmallCNN() Spec {
 	return Spec{[]int{28, 28, 1}, []LayerSpec{
 		{Kind: "conv", Filters: 6, Kernel: 5, Activation: "relu"}, {Kind: "maxpool", Kernel: 2},

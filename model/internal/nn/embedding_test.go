@@ -61,7 +61,8 @@ func TestFactorisationGradient(t *testing.T) {
 	}
 }
 
-// The tables give for user 1 and the items 0 and 2: 1/2 + 3 + 7 + 1·5 + 2·6, and so on.
+// For user 1 and items 0 and 2, the expected output is 1/2 + 3 + 7 + 1·5 + 2·6. The other cases are
+// similar.
 func TestFactorisationByHand(t *testing.T) {
 	n := compile(t, Factorisation(2, 3, 2, 2, "bpr"))
 	params := []float32{0, 0, 0, 1, 2, 3, 5, 6, 7, 0, 0, 0, -1, 1, 2, .5}
@@ -72,7 +73,8 @@ func TestFactorisationByHand(t *testing.T) {
 	}
 }
 
-// An unknown id is an error in training, which names it. In prediction it reads as zeros.
+// In training, an unknown id causes an error that names the id. In prediction, its embedding is all
+// zeros.
 func TestBadIDs(t *testing.T) {
 	n := compile(t, Spec{[]int{2}, []LayerSpec{{Kind: "embedding", Rows: []int{3, 5}, Dim: 2}},
 		"squared"})
@@ -93,8 +95,8 @@ func TestBadIDs(t *testing.T) {
 	}
 }
 
-// Neither training nor the code that restores parameters touches rows that no example reads. NaNs
-// in those rows would show it.
+// Neither training nor restoring the parameters touches embedding rows that no example reads. The
+// test puts NaNs in those rows to detect any access.
 func TestOnlySeenRows(t *testing.T) {
 	n := compile(t, Spec{[]int{2}, []LayerSpec{{Kind: "embedding", Rows: []int{50, 50}, Dim: 3},
 		{Kind: "dense", Units: 1}}, "logistic"})
@@ -131,13 +133,14 @@ func TestOnlySeenRows(t *testing.T) {
 	}
 }
 
-// If a row appears twice in a batch, it takes both steps. With the examples {2, 2} of a sum this is
-// the same as one row with twice the gradient.
+// If an embedding row appears twice in a batch, both gradients are applied. With sum pooling, the
+// example {2, 2} is equivalent to reading the row once with twice the gradient.
 func TestRowTwiceInBatch(t *testing.T) {
 	n := compile(t, Spec{[]int{2},
 		[]LayerSpec{{Kind: "embedding-bag", Rows: []int{3}, Dim: 1, Pool: "sum"}}, "squared"})
 	params := []float32{0, 1, 2}
-	// out = 4 and 3, targets 0: gradients 4/2 for row 2 twice, and 3/2 for rows 1 and 2
+	// The outputs are 4 and 3 and the targets are 0. The first example gives row 2 a gradient of
+	// 4/2 twice, and the second gives 3/2 to rows 1 and 2.
 	train(t, newTrainer(t, n, 2), params, []float32{2, 2, 1, 2}, []float32{0, 0}, TrainConfig{})
 	after := train(t, newTrainer(t, n, 2), params, []float32{2, 2, 1, 2}, []float32{0, 0},
 		TrainConfig{Epochs: 1, Rate: 1})
@@ -187,7 +190,8 @@ func TestEmbeddingRefuses(t *testing.T) {
 	}
 }
 
-// Of sixteen places, nine count as nine, and one as four.
+// sqrt pooling divides by the square root of the number of ids, but counts at least four ids in a
+// bag with sixteen positions: nine ids divide by √9, and one id by √4.
 func TestSqrtPoolKeepsShortBagsQuiet(t *testing.T) {
 	n := compile(t, Spec{[]int{16},
 		[]LayerSpec{{Kind: "embedding-bag", Rows: []int{2}, Dim: 1, Pool: "sqrt", Gain: 3}}, "squared"})

@@ -9,7 +9,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// mixed skips, reverses and repeats values of the layer below.
+// mixed is a gather layer that skips, reverses and repeats values of the previous layer.
 var mixed = LayerSpec{Name: "mixed", Kind: "gather", Shape: []int{5, 2, 6},
 	Runs: [][]int{{0, 30, 6}, {179, 20, -1}, {7, 10, 0}}}
 

@@ -9,8 +9,8 @@ import (
 	"choir.example/model/kernel"
 )
 
-// unclippableSpecs has the layers that private training supports only if they are frozen. Each lies
-// between trained ones.
+// unclippableSpecs returns networks with the layers that DP-SGD supports only when they are frozen.
+// Each such layer lies between trainable layers.
 func unclippableSpecs(frozen bool) map[string]Spec {
 	specs := map[string]Spec{"factorisation": {[]int{3, 4}, []LayerSpec{
 		{Name: "items", Kind: "dense", Units: 5}, {Name: "user", Kind: "globalpool"},
@@ -24,7 +24,8 @@ func unclippableSpecs(frozen bool) map[string]Spec {
 	return specs
 }
 
-// eachFrozen calls f with every network of the tests, and the same with one of its layers frozen.
+// eachFrozen calls f once for each layer with parameters in each test network. It passes the
+// original network and a copy in which that layer is frozen.
 func eachFrozen(t *testing.T, f func(t *testing.T, whole, frozen *Network)) {
 	specs := privateSpecs()
 	maps.Copy(specs, unclippableSpecs(false))
@@ -44,7 +45,7 @@ func eachFrozen(t *testing.T, f func(t *testing.T, whole, frozen *Network)) {
 	}
 }
 
-// withFrozen returns params with the values that others have in the network's frozen layers.
+// withFrozen returns a copy of params in which the frozen layers' values are taken from others.
 func (n *Network) withFrozen(params, others []float32) []float32 {
 	params = slices.Clone(params)
 	for _, t := range n.Tensors().Frozen() {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// random returns n normally distributed values with the given deviation.
+// random returns n normally distributed values with the given standard deviation.
 func random(rng *rand.Rand, n int, deviation float64) []float32 {
 	x := make([]float32, n)
 	for i := range x {
@@ -26,7 +26,7 @@ func compile(t testing.TB, s Spec) *Network {
 	return n
 }
 
-// seedOf gives every loss of a test the same dropout.
+// seedOf is a fixed seed, so that every loss evaluation in a test uses the same dropout mask.
 const seedOf = 5
 
 // lossAt returns the mean loss of the loaded examples at the given parameters.
@@ -42,19 +42,19 @@ func (t *Trainer) lossAt(params []float32, examples int) float64 {
 		make([]float32, k))
 }
 
-// The tolerance is relative to the largest gradient of the network. Both sides are float32. A
-// central difference over 2·step is off by the loss's rounding error, about 1e-7, divided by the
-// step, and by the step squared times the third derivative. A wrong term, a wrong sign or a missed
-// example is off by far more.
+// The tolerance is relative to the network's largest gradient. Both sides of the comparison are
+// float32. A central difference over 2·step has two sources of error: the loss's rounding error
+// (about 1e-7) divided by the step, and the step squared times the third derivative. A wrong term,
+// a wrong sign or a missed example causes a far larger error.
 const (
 	gradientStep      = 1.0 / 64
 	gradientTolerance = 4e-3
 )
 
-// checkGradient compares backward with central differences of the loss, parameter by parameter:
-// once for a written gradient, and once for a step on the parameters themselves. To check a layer's
-// gradient with respect to its input, a test puts another layer with parameters below it. If ReLU
-// or a maximum has a kink within the step, a shorter step is tried.
+// checkGradient compares the backward pass with central differences of the loss, parameter by
+// parameter. It checks both modes: writing the gradient to a buffer, and updating the parameters in
+// place. To check a layer's gradient with respect to its input, a test puts another layer with
+// parameters before it. If ReLU or max pooling has a kink within the step, a shorter step is tried.
 func checkGradient(t *testing.T, s Spec, x, y []float32) {
 	t.Helper()
 	n := compile(t, s)
@@ -67,7 +67,7 @@ func checkGradient(t *testing.T, s Spec, x, y []float32) {
 	n.Init(params, 3)
 	rng := rand.New(rand.NewPCG(4, 4))
 	for i, v := range random(rng, len(params), .1) {
-		params[i] += v // biases too
+		params[i] += v // perturb the biases too
 	}
 	copy(trainer.x, x)
 	copy(trainer.y, y)
@@ -80,7 +80,8 @@ func checkGradient(t *testing.T, s Spec, x, y []float32) {
 		t.Fatalf("the gradient is at most %v: nothing is checked", largest)
 	}
 	checked, kinks := 0, 0
-	for i := 0; i < len(grad); i += 1 + rng.IntN(1+len(grad)/200) { // only some, if there are many
+	// sample the parameters if there are many
+	for i := 0; i < len(grad); i += 1 + rng.IntN(1+len(grad)/200) {
 		checked++
 		want, ok := trainer.difference(params, i, examples, gradientTolerance*largest)
 		if !ok {
@@ -100,9 +101,9 @@ func checkGradient(t *testing.T, s Spec, x, y []float32) {
 	}
 }
 
-// difference returns the central difference of the loss in one parameter. ok is false if every step
-// seems to cross a kink: then the second difference is large, or the slope at half the step is
-// another one.
+// difference returns the central difference of the loss with respect to one parameter. ok is false
+// if every step size seems to cross a kink, which shows as a large second difference or as a
+// different slope at half the step.
 func (t *Trainer) difference(
 	params []float32, i, examples int, tolerance float64,
 ) (slope float64, ok bool) {
@@ -124,13 +125,14 @@ func (t *Trainer) difference(
 
 // gradientAt returns the gradient that backward writes.
 func (t *Trainer) gradientAt(params []float32, examples int) []float32 {
-	grad := slices.Repeat([]float32{float32(math.NaN())}, len(params)) // to find values not written
+	// NaN reveals values that are never written
+	grad := slices.Repeat([]float32{float32(math.NaN())}, len(params))
 	for i := range t.passes {
 		t.passes[i].params, t.passes[i].grad = t.network.nodes[i].paramsOf(params), t.network.nodes[i].paramsOf(grad)
 	}
 	t.pcg.Seed(seedOf, 0)
 	t.forwardBackward(examples)
-	all := make([]float32, len(params)) // rows that no example reads have no gradient
+	all := make([]float32, len(params)) // embedding rows that no example reads have no gradient
 	for _, r := range t.ranges(nil, batchRows) {
 		copy(all[r.From:r.To], grad[r.From:r.To])
 	}
@@ -189,7 +191,7 @@ func TestDenseGradient(t *testing.T) {
 
 var nan32, inf32 = float32(math.NaN()), float32(math.Inf(1))
 
-// Initial returns newly drawn parameters, see Init.
+// Initial returns freshly initialised parameters; see Init.
 func (n *Network) Initial(seed uint64) []float32 {
 	params := make([]float32, n.size)
 	n.Init(params, seed)

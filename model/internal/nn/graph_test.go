@@ -9,9 +9,9 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// graph returns a random network. Each layer has 4×5 positions and 4 channels and reads any of the
-// layers before it. Layers that no other reads are pooled or flattened, joined, and read by the
-// last layer.
+// graph returns a random network. Each layer has 4×5 positions and 4 channels, and may read any
+// earlier layer. Layers that no other layer reads are pooled or flattened, concatenated, and passed
+// to the last layer.
 func graph(rng *rand.Rand) Spec {
 	below := LayerSpec{Name: "n0", Kind: "conv", Filters: 4, Kernel: 1, Activation: "tanh"}
 	s := Spec{Input: []int{4, 5, 4}, Layers: []LayerSpec{below}, Loss: "softmax"}
@@ -37,7 +37,7 @@ func graph(rng *rand.Rand) Spec {
 	}
 	var ends []string
 	for i, l := range s.Layers {
-		if unread[l.Name] || rng.IntN(3) == 0 { // a view beside other readers, too
+		if unread[l.Name] || rng.IntN(3) == 0 { // sometimes also a layer that has other readers
 			end := LayerSpec{Name: fmt.Sprint("end", i),
 				Kind: []string{"globalpool", "flatten"}[rng.IntN(2)], From: []string{l.Name}}
 			s.Layers, ends = append(s.Layers, end), append(ends, end.Name)

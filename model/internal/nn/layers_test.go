@@ -12,8 +12,8 @@ import (
 // image returns an input of 5×6 pixels with 3 channels.
 func image(examples int) []float32 { return reals(examples * 5 * 6 * 3) }
 
-// over puts the given layers between a convolution of single pixels and a dense layer. The gradient
-// of the convolution shows whether the layers' gradient with respect to their input is right.
+// over puts the given layers between a 1×1 convolution and a dense layer. The convolution's
+// gradient shows whether the layers' gradient with respect to their input is correct.
 func over(layers ...LayerSpec) Spec {
 	s := Spec{Input: []int{5, 6, 3}, Loss: "softmax"}
 	s.Layers = append(s.Layers,
@@ -103,8 +103,8 @@ func TestNormGradient(t *testing.T) {
 	}
 }
 
-// TestBranchGradient checks that a layer with several readers gets the sum of their gradients,
-// however each reader writes its own.
+// TestBranchGradient checks that a layer that feeds several other layers receives the sum of their
+// gradients, regardless of how each of them writes its gradient.
 func TestBranchGradient(t *testing.T) {
 	tier.Long.Require(t)
 	for _, c := range []LayerSpec{

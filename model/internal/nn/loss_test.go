@@ -10,8 +10,8 @@ import (
 	"choir.example/model/internal/losses"
 )
 
-// Losses are compared with values worked out by hand for two examples. The gradient check alone
-// would accept a consistent but wrong loss.
+// Losses are compared with values calculated by hand for two examples. The gradient check alone
+// would accept a loss that is wrong but consistent with its gradient.
 func TestLossesByHand(t *testing.T) {
 	e := math.E
 	for _, c := range []struct {
@@ -28,11 +28,12 @@ func TestLossesByHand(t *testing.T) {
 			(math.Log(2+e) - 1 + math.Log(3)) / 2},
 		{"softmax", []int{2, 2}, []float32{0, 1, 0, 0, 1, 0, 0, 0}, []float32{1, 0, 1, 1},
 			(math.Log(1+1/e) + math.Log(2) + math.Log(1+e) + math.Log(2)) / 4},
-		// the positive is right by half a margin, the negative wrong by as much
+		// Both examples score 0.5: on the correct side for the positive, and on the wrong side for
+		// the negative.
 		{"hinge", []int{1}, []float32{.5, .5}, []float32{1, 0}, (.5 + 1.5) / 2},
 		{"hinge", []int{1}, []float32{2, -2}, []float32{1, 0}, 0},
 		{"squared-hinge", []int{1}, []float32{.5, .5}, []float32{1, 0}, (.25 + 2.25) / 2},
-		// one against the rest: for class 2 the last score should be above 1 and the others below -1
+		// One-vs-rest: for class 2, the last score should be above 1 and the others below -1.
 		{"hinge", []int{3}, []float32{-2, 0, .5, 2, -1, -1}, []float32{2, 0}, (0 + 1 + .5) / 2},
 		{"squared-hinge", []int{3}, []float32{-2, 0, .5, 2, -1, -1}, []float32{2, 1},
 			(0 + 1 + .25 + 9 + 4 + 0) / 2},
@@ -52,8 +53,8 @@ func TestLossesByHand(t *testing.T) {
 	}
 }
 
-// Of four examples three have class 0, one has class 1 and none class 2: the logits count with
-// ln ¾, ln ¼ and without the last one.
+// Three of four examples have class 0, one has class 1, and none has class 2. Logit adjustment
+// therefore adds ln ¾ and ln ¼ to the first two logits, and ignores the third.
 func TestAdjustedLossByHand(t *testing.T) {
 	l, err := losses.New("softmax", []int{3})
 	if err != nil {
@@ -74,8 +75,8 @@ func TestAdjustedLossByHand(t *testing.T) {
 	}
 }
 
-// Logit adjustment changes a training, and not the next one or the loss that is reported. Other
-// losses refuse it.
+// Logit adjustment affects only the training run that requests it, not the next run or the reported
+// loss. Losses other than softmax reject it.
 func TestTrainingWithLogitAdjustment(t *testing.T) {
 	n := compile(t, Spec{[]int{2}, []LayerSpec{{Kind: "dense", Units: 3}}, "softmax"})
 	trainer, x, y := newTrainer(t, n, 2), reals(2*4), []float32{0, 1, 0, 0}
@@ -90,7 +91,7 @@ func TestTrainingWithLogitAdjustment(t *testing.T) {
 	if slices.Equal(plain, adjusted) {
 		t.Error("the training is the same")
 	}
-	for _, class2 := range []int{2, 5, 8} { // weights from both inputs, and the bias
+	for _, class2 := range []int{2, 5, 8} { // class 2's two weights and its bias
 		if adjusted[class2] != before[class2] {
 			t.Errorf("the scores of a class without examples changed: %v, %v", before, adjusted)
 		}
@@ -111,8 +112,8 @@ func TestTrainingWithLogitAdjustment(t *testing.T) {
 	}
 }
 
-// A target that the loss does not allow is an error that names its position, before any training
-// step.
+// A target that is invalid for the loss causes an error, which names its position, before any
+// training step is taken.
 func TestTargetsOutOfRange(t *testing.T) {
 	for _, c := range []struct {
 		loss  string

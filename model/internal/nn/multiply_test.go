@@ -21,7 +21,7 @@ func TestMultiplyGradient(t *testing.T) {
 	}
 }
 
-// Two positions with two channels, whose means are 2 and 3.
+// The input has two positions and two channels. The channel means are 2 and 3.
 func TestMultiplyAndChannelsValues(t *testing.T) {
 	got := after(t, []int{2, 2}, []float32{1, 2, 3, 4}, LayerSpec{Name: "mean", Kind: "globalpool"},
 		LayerSpec{Kind: "multiply", From: []string{"x", "mean"}},

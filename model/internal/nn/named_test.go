@@ -15,7 +15,8 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// The functions of package catalogue. It imports this package, so catalogue_test.go sets them.
+// These are functions of package catalogue. That package imports this one, so catalogue_test.go
+// assigns them to avoid an import cycle.
 var (
 	Architectures func() []string
 	Named         func(name string, input []int, outputs int, ids ...int) (Spec, error)
@@ -23,7 +24,8 @@ var (
 	Factorisation func(users, items, factors, scored int, loss string) Spec
 )
 
-// smallShapes are small inputs for architectures whose usual ones would make a test slow.
+// smallShapes holds small input shapes for architectures whose default shapes would make tests
+// slow.
 var smallShapes = map[string]struct {
 	input   []int
 	outputs int
@@ -34,8 +36,8 @@ var smallShapes = map[string]struct {
 	"rnn":     {[]int{6}, 11}, "lstm": {[]int{6}, 11}, "recommend-lstm": {[]int{5, 2}, 1},
 }
 
-// eachArchitecture runs a test for every architecture that has a name, and for others with the
-// remaining layers and losses. The test gets examples.
+// eachArchitecture runs a test for every named architecture, and for extra networks that cover the
+// remaining layers and losses. It passes random examples to the test.
 func eachArchitecture(
 	t *testing.T, examples int, each func(t *testing.T, n *Network, x, y []float32),
 ) {
@@ -85,7 +87,7 @@ func both(t *testing.T, n *Network, params []float32) map[string]*Predictor {
 }
 
 // Every architecture can memorise twenty examples. Its float32 predictor then gives the same
-// answers as the forward pass of training, and its int8 predictor nearly the same.
+// outputs as the forward pass in training, and its int8 predictor gives nearly the same outputs.
 func TestArchitecturesTrainAndPredict(t *testing.T) {
 	tier.Long.Require(t)
 	const examples = 20
@@ -99,7 +101,7 @@ func TestArchitecturesTrainAndPredict(t *testing.T) {
 		if after := trainer.lossAt(params, examples); !(after < .8*before) {
 			t.Errorf("the loss went from %v to %v", before, after)
 		}
-		for i := range trainer.passes { // as in a prediction
+		for i := range trainer.passes { // switch to inference mode
 			trainer.passes[i].train = trainer.passes[i].scratch != nil && n.nodes[i].kind != "dropout"
 		}
 		trainer.lossAt(params, examples)
@@ -126,8 +128,8 @@ func sumSquares(x []float32) (sum float64) {
 	return sum
 }
 
-// After the first time, training allocates nothing, with any optimiser, and neither does
-// prediction, even if the garbage collector ran in between.
+// After the first call, neither training (with any optimiser) nor prediction allocates memory, even
+// if the garbage collector has run in between.
 func TestArchitecturesDoNotAllocate(t *testing.T) {
 	tier.Long.Require(t)
 	eachArchitecture(t, 20, func(t *testing.T, n *Network, x, y []float32) {
@@ -156,7 +158,7 @@ func TestArchitecturesDoNotAllocate(t *testing.T) {
 	})
 }
 
-// Callers that predict at the same time each get their own answers.
+// Concurrent callers each get the predictions for their own inputs.
 func TestArchitecturesAreShared(t *testing.T) {
 	eachArchitecture(t, 6, func(t *testing.T, n *Network, x, _ []float32) {
 		for name, p := range both(t, n, n.Initial(1)) {
@@ -182,9 +184,10 @@ func TestArchitecturesAreShared(t *testing.T) {
 	})
 }
 
-// Parameters, data and seed determine the bits of the result, whatever the trainer did before with
-// other rows. An optimiser that updates only the rows it has seen gives the same as one that
-// updates all, if the others have no gradient, decay or memory.
+// The parameters, data and seed determine the result bit for bit, even if the trainer was
+// previously used on other rows. An optimiser that updates only the embedding rows it has seen
+// matches one that updates all rows, provided the other rows have no gradient, weight decay or
+// optimiser state.
 func TestArchitecturesAreDeterministic(t *testing.T) {
 	tier.Long.Require(t)
 	eachArchitecture(t, 20, func(t *testing.T, n *Network, x, y []float32) {
@@ -205,8 +208,8 @@ func TestArchitecturesAreDeterministic(t *testing.T) {
 	})
 }
 
-// Plain SGD without a separate gradient gives the same steps as with one, also if rows appear twice
-// in a batch.
+// Fused SGD, which needs no gradient buffer, takes the same steps as unfused SGD, even if an
+// embedding row appears twice in a batch.
 func TestFusedStepsAsWritten(t *testing.T) {
 	tier.Long.Require(t)
 	eachArchitecture(t, 20, func(t *testing.T, n *Network, x, y []float32) {
@@ -221,7 +224,7 @@ func TestFusedStepsAsWritten(t *testing.T) {
 	})
 }
 
-// An int8 dot product that is too long for the kernel is computed in parts, also without
+// An int8 dot product that is too long for the kernel is computed in parts, still without
 // allocating.
 func TestDeepInt8(t *testing.T) {
 	const wide = 70_000
@@ -248,8 +251,8 @@ func TestDeepInt8(t *testing.T) {
 	}
 }
 
-// A value that is not finite is an error that names its position, wherever it is and whichever
-// layers it would reach, and no result that it affected is kept. Ids are checked against their
+// A NaN or an infinity causes an error that names its position, wherever it is and whichever layers
+// it would reach. Any result that it affected is discarded. Ids are checked against their embedding
 // tables first.
 func TestArchitecturesRefuseWhatIsNotFinite(t *testing.T) {
 	tier.Long.Require(t)

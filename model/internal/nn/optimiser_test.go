@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// reference is an optimiser in float64, as its paper describes it.
+// reference is a float64 implementation of an optimiser that follows its paper.
 type reference struct {
 	Optimiser
 	mean, squares []float64
@@ -99,7 +99,8 @@ func TestOptimisers(t *testing.T) {
 	}
 }
 
-// TestGradientDescent takes one step an epoch whatever the batch, with the mean over all examples.
+// TestGradientDescent checks that full-batch descent takes one step per epoch, using the mean
+// gradient of all examples, regardless of the batch size.
 func TestGradientDescent(t *testing.T) {
 	network := compile(t, MLP(4, 5))
 	x, y, start := reals(4*10), indices(10, 2), network.Initial(1)
@@ -114,7 +115,8 @@ func TestGradientDescent(t *testing.T) {
 	}
 }
 
-// TestClip checks that a gradient above the norm is scaled down to it, and one below stays.
+// TestClip checks that a gradient above the clipping norm is scaled down to that norm, and that a
+// smaller gradient is unchanged.
 func TestClip(t *testing.T) {
 	network := compile(t, MLP(4, 5))
 	x, y, start := reals(4*10), indices(10, 2), network.Initial(1)
@@ -136,8 +138,8 @@ func TestClip(t *testing.T) {
 	}
 }
 
-// TestProximal starts at the global parameters, so FedProx's term is zero in the first step and
-// pulls back afterwards.
+// TestProximal starts at the global parameters, so FedProx's proximal term is zero in the first
+// step and pulls back towards them in later steps.
 func TestProximal(t *testing.T) {
 	network := compile(t, Spec{[]int{3}, []LayerSpec{{Kind: "dense", Units: 1}}, "squared"})
 	x, y, start := reals(3*10), reals(10), network.Initial(1)
@@ -157,8 +159,8 @@ func TestProximal(t *testing.T) {
 	}
 }
 
-// TestOptimisersKeepNothingBetweenTrainings checks that earlier trainings have no effect on the
-// next one, and that it allocates nothing.
+// TestOptimisersKeepNothingBetweenTrainings checks that earlier training runs do not affect the
+// next run, and that the next run allocates nothing.
 func TestOptimisersKeepNothingBetweenTrainings(t *testing.T) {
 	network := compile(t, MLP(4, 5))
 	x, y, start := reals(4*10), indices(10, 2), network.Initial(1)
@@ -182,7 +184,7 @@ func TestOptimisersKeepNothingBetweenTrainings(t *testing.T) {
 func TestSchedules(t *testing.T) {
 	for _, c := range []struct {
 		s    Schedule
-		want []float64 // of ten steps, two an epoch
+		want []float64 // for ten steps, two per epoch
 	}{
 		{Schedule{}, []float64{1, 1, 1, 1, 1, 1, 1, 1, 1, 1}},
 		{Schedule{Kind: "constant", Warmup: 4}, []float64{.25, .5, .75, 1, 1, 1, 1, 1, 1, 1}},

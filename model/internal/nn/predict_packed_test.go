@@ -10,7 +10,8 @@ import (
 	"choir.example/model/kernel"
 )
 
-// TestPackedPredictor compares packed layers with plain ones, whose own tests use loops in float64.
+// TestPackedPredictor compares packed layers with unpacked layers, which other tests check against
+// float64 loops.
 func TestPackedPredictor(t *testing.T) {
 	const tiles, panels = "nn.winogradConv", "*nn.packedConv"
 	for _, c := range []struct {
@@ -67,7 +68,8 @@ func checkPacked(t *testing.T, n *Network, step string) {
 	}
 }
 
-// TestOutputsShareMemory has a skip connection through a view, which must keep its memory.
+// TestOutputsShareMemory checks that layers reuse output buffers. The network has a skip connection
+// through a flatten view, whose buffer must not be reused early.
 func TestOutputsShareMemory(t *testing.T) {
 	dense := LayerSpec{Kind: "dense", Units: 4}
 	n, err := Spec{[]int{4}, []LayerSpec{

@@ -11,8 +11,8 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// TestFloatPredictor compares every row of every batch size with a simple network in float64,
-// whatever was predicted before.
+// TestFloatPredictor compares every row, at every batch size, with a naive float64 network. Earlier
+// predictions must not affect the result.
 func TestFloatPredictor(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for _, spec := range []perceptron{{1, []int{1}}, {9, []int{30}}, {70, []int{65, 3, 200}}} {
@@ -55,9 +55,9 @@ func int8Tensors(rng *rand.Rand, n *Network) (tensors []flat.Int8Tensor, params 
 	return tensors, params
 }
 
-// TestInt8Predictor uses whole numbers up to 127 as inputs. The first layer loses nothing when it
-// quantises them, so a network of one layer is exact. With more layers, each hidden value is off by
-// up to half of 1/127 of the largest in its row, and the answers by a few per cent.
+// TestInt8Predictor uses integers up to 127 as inputs. The first layer quantises them losslessly,
+// so a one-layer network is exact. With more layers, each hidden value is off by up to 1/254 of the
+// largest value in its row, and the predictions are off by a few per cent.
 func TestInt8Predictor(t *testing.T) {
 	rng := rand.New(rand.NewPCG(2, 2))
 	for _, c := range []struct {
@@ -93,7 +93,7 @@ func TestInt8Predictor(t *testing.T) {
 	}
 }
 
-// TestPredictorsDoNotAllocate: a prediction allocates nothing after the first.
+// TestPredictorsDoNotAllocate checks that only the first prediction allocates memory.
 func TestPredictorsDoNotAllocate(t *testing.T) {
 	rng, spec := rand.New(rand.NewPCG(3, 3)), perceptron{66, []int{300, 16}}
 	network := spec.network(t)
@@ -123,9 +123,9 @@ func TestPredictorsPassNaN(t *testing.T) {
 	}
 }
 
-// TestInt8OfEveryArchitecture compares int8 weights with the floats that they represent. The
-// answers are nearly the same: rounding a layer's input to 127 steps changes its output by about
-// one per cent.
+// TestInt8OfEveryArchitecture compares predictions from int8 weights with predictions from the
+// floats that they represent. The results are nearly equal: rounding a layer's input to 127 levels
+// changes its output by about one per cent.
 func TestInt8OfEveryArchitecture(t *testing.T) {
 	tier.Long.Require(t)
 	specs := map[string]Spec{
@@ -165,8 +165,8 @@ func TestInt8OfEveryArchitecture(t *testing.T) {
 	}
 }
 
-// TestEvaluateAgainstNaive compares the loss and the number of correct answers of a real model with
-// those of a simple network in float64.
+// TestEvaluateAgainstNaive compares a real model's loss and number of correct predictions with
+// those of a naive float64 network.
 func TestEvaluateAgainstNaive(t *testing.T) {
 	spec, rng := perceptron{7, []int{20, 5}}, rand.New(rand.NewPCG(1, 1))
 	params := random(rng, spec.network(t).Size(), 1)

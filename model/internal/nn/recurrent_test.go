@@ -9,8 +9,8 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// The gradient is right for every cell, with one layer or two, with the last output or all, with
-// one step or several, and for one example or several.
+// The gradient is correct for every cell type, with one or two layers, with only the last output or
+// all outputs, with one or several steps, and with one or several examples.
 func TestRecurrentGradient(t *testing.T) {
 	tier.Long.Require(t)
 	for _, kind := range []string{"rnn", "gru", "lstm"} {
@@ -44,7 +44,8 @@ func TestRecurrentAddsGradient(t *testing.T) {
 	}
 }
 
-// Cells of one unit worked out by hand, over two steps from x = 1 and x = 2.
+// The expected values for single-unit cells were calculated by hand, over two steps with the inputs
+// x = 1 and x = 2.
 func TestCellsByHand(t *testing.T) {
 	sigmoid := func(x float64) float64 { return 1 / (1 + math.Exp(-x)) }
 	tests := []struct {
@@ -59,7 +60,8 @@ func TestCellsByHand(t *testing.T) {
 			i, o, f, g := sigmoid(.21+.5*h1), sigmoid(.42+.6*h1), sigmoid(.63+.7*h1), math.Tanh(.84+.8*h1)
 			return o * math.Tanh(f*c1+i*g)
 		}()},
-		// weights n, z, r of the input; z, r, q of the step before; bias n, z, r, q
+		// The parameters are the input weights (n, z, r), the recurrent weights (z, r, q) and the
+		// biases (n, z, r, q).
 		{"gru", []float32{.1, .2, .3, .4, .5, .6, .01, .02, .03, .04}, func() float64 {
 			n1 := math.Tanh(.11 + sigmoid(.33)*.04)
 			h1 := (1 - sigmoid(.22)) * n1

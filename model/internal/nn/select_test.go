@@ -2,7 +2,8 @@ package nn
 
 import "testing"
 
-// Two layers select from one, so the second one adds to the gradient of the first.
+// Two select layers read the same layer, so the second must add to the gradient that the first
+// wrote.
 func TestSelectGradient(t *testing.T) {
 	s := Spec{[]int{3}, []LayerSpec{{Name: "all", Kind: "dense", Units: 6},
 		{Name: "a", Kind: "select", Spans: [][]int{{0, 1}, {2, 4}}},

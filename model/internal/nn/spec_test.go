@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// perceptron describes a multilayer perceptron for tests that compute it in a simple way.
+// perceptron describes a multilayer perceptron, for tests that use a naive reference
+// implementation.
 type perceptron struct {
 	Inputs int
 	Hidden []int
@@ -15,8 +16,8 @@ type perceptron struct {
 
 func (p perceptron) network(t testing.TB) *Network { return compile(t, MLP(p.Inputs, p.Hidden...)) }
 
-// naive returns the logit of one row in float64, from the flat parameters: for each layer its
-// weights, inputs × outputs, then its bias.
+// naive computes the logit of one row in float64. For each layer, params holds the weights (inputs
+// × outputs), followed by the bias.
 func naive(spec perceptron, params []float64, row []float32) float64 {
 	in := make([]float64, len(row))
 	for i, v := range row {
@@ -92,7 +93,8 @@ func TestMLPRefuses(t *testing.T) {
 	}{
 		{1, 1, 0, "batch of 0, want 1 to 2^16"},
 		{1, 1, 1<<16 + 1, "batch of 65537"},
-		{1 << 16, 1, 1 << 16, "at most 2^26 values"}, // 2^32: an int of 32 bits would wrap to 0
+		// the product is 2^32, which would wrap to 0 in a 32-bit int
+		{1 << 16, 1, 1 << 16, "at most 2^26 values"},
 		{1, 1 << 14, 1<<12 + 1, "at most 2^26 values"},
 	} {
 		if err := CheckMLPBatch(c.inputs, []int{c.width}, c.batch); err == nil ||
@@ -106,7 +108,7 @@ func TestMLPRefuses(t *testing.T) {
 	}
 }
 
-// Layers that are small enough one by one can still be too large together.
+// Layers that are each within the size limit can still exceed it together.
 func TestBatchOfManyLayers(t *testing.T) {
 	s, err := Named("mobile", nil, 0)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// Trainer.Loss returns the loss of the parameters without dropout, and does not change them. A
-// training with dropout reports another loss, because some values are missing.
+// Trainer.Loss computes the loss without dropout and does not modify the parameters. Training with
+// dropout reports a different loss, because some activations are dropped.
 func TestLossOfUnchangedParameters(t *testing.T) {
 	for _, drop := range []bool{false, true} {
 		layers := []LayerSpec{{Kind: "dense", Units: 6, Activation: "tanh"}}

@@ -24,7 +24,7 @@ func newTrainer(t testing.TB, network *Network, batch int) *Trainer {
 	return trainer
 }
 
-// train calls Train, which must succeed, on a copy of the parameters.
+// train calls Train on a copy of the parameters, and fails the test on error.
 func train(t *testing.T, trainer *Trainer, params, x, y []float32, cfg TrainConfig) []float32 {
 	t.Helper()
 	params = slices.Clone(params)
@@ -34,10 +34,11 @@ func train(t *testing.T, trainer *Trainer, params, x, y []float32, cfg TrainConf
 	return params
 }
 
-// TestPerceptronGradient takes one step at rate 1, whose change is the gradient, and compares it
-// with central differences of the loss of a simple network in float64. The step is computed in
-// float32 with sums of up to 200 terms, so a coordinate may be off by 1e-5, and by 1e-4 of the
-// largest. A wrong term would cause a much larger error.
+// TestPerceptronGradient takes one step at a learning rate of 1, so the change in the parameters
+// gives the gradient. It compares that gradient with central differences of the loss of a naive
+// float64 network. The step is computed in float32 with sums of up to 200 terms, so the tolerance
+// for a coordinate allows 1e-5 absolute error and 1e-4 of the largest coordinate. A wrong term
+// would cause a much larger error.
 func TestPerceptronGradient(t *testing.T) {
 	tier.Long.Require(t)
 	const h = 1e-5
@@ -53,7 +54,7 @@ func TestPerceptronGradient(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(c.spec, c.rows), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(2, uint64(c.rows)))
-			before := random(rng, c.spec.network(t).Size(), .5) // biases too
+			before := random(rng, c.spec.network(t).Size(), .5) // random biases too
 			x, y := random(rng, c.rows*c.spec.Inputs, 1), make([]float32, c.rows)
 			for i := range y {
 				y[i] = float32(rng.IntN(5)) / 4 // soft targets as well
@@ -78,9 +79,10 @@ func TestPerceptronGradient(t *testing.T) {
 	}
 }
 
-// TestEpoch checks that an epoch uses each example once, and that the smaller last batch takes the
-// mean over its own examples. With a tiny rate the change is the sum of the batches' gradients at
-// the start: of three examples in batches of two, one counts fully and two count half.
+// TestEpoch checks that an epoch uses each example once, and that a smaller last batch averages
+// over its own examples. With a tiny learning rate, the change is the sum of the batches' gradients
+// at the starting point. With three examples in batches of two, one example therefore has weight 1
+// and the other two have weight 1/2.
 func TestEpoch(t *testing.T) {
 	const rate = 1e-3
 	network, rng := compile(t, MLP(4, 3)), rand.New(rand.NewPCG(2, 2))
@@ -116,8 +118,8 @@ func TestEpoch(t *testing.T) {
 	}
 }
 
-// Training stops before the next step when its context ends, and a callback can delay each step. A
-// stopped training changes no parameters.
+// Training stops before the next step when its context is cancelled, and a callback can delay each
+// step. Cancelled training leaves the parameters unchanged.
 func TestTrainingStopsBetweenSteps(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	paused := 0
@@ -191,8 +193,8 @@ func TestTrainingLearns(t *testing.T) {
 	}
 }
 
-// TestTrainingIsDeterministic checks that parameters, data and seed determine the bits of the
-// result, whatever the trainer did before.
+// TestTrainingIsDeterministic checks that the parameters, data and seed determine the result bit
+// for bit, regardless of how the trainer was used before.
 func TestTrainingIsDeterministic(t *testing.T) {
 	network := compile(t, MLP(2, 16, 9))
 	x, y := rings(101)
@@ -209,7 +211,7 @@ func TestTrainingIsDeterministic(t *testing.T) {
 	}
 }
 
-// TestTrainingDoesNotAllocate checks that only the first training allocates memory.
+// TestTrainingDoesNotAllocate checks that only the first training run allocates memory.
 func TestTrainingDoesNotAllocate(t *testing.T) {
 	network := compile(t, MLP(66, 300, 32))
 	trainer, params := newTrainer(t, network, 96), network.Initial(1)

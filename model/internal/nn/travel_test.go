@@ -5,12 +5,14 @@ import (
 	"testing"
 )
 
-// Two steps at rate .1 and one at half of it, worked out by hand:
+// The expected distances were calculated by hand for two steps at a learning rate of 0.1 and one at
+// 0.05.
 //
-// Plain SGD moves by .1 + .1 + .05 = .25. With a pull back of 2 times the distance it moves by .1,
-// then by .1·(1 − .2) = .08, then by .05·(1 − .36) = .032, together .212. With momentum .5 the
-// velocities are 1, 1.5 and 1.75, so it moves by .1 + .15 + .0875 = .3375. Nesterov's method moves
-// by 1 + .5·velocity, which is 1.5, 1.75 and 1.875: .15 + .175 + .09375 = .41875.
+// Plain SGD moves by 0.1 + 0.1 + 0.05 = 0.25. With a proximal term of 2 times the distance, it
+// moves by 0.1, then by 0.1·(1 − 0.2) = 0.08, then by 0.05·(1 − 0.36) = 0.032, for a total of
+// 0.212. With momentum 0.5, the velocities are 1, 1.5 and 1.75, so it moves by 0.1 + 0.15 + 0.0875
+// = 0.3375. Nesterov's method uses 1 + 0.5·velocity, which is 1.5, 1.75 and 1.875, so it moves by
+// 0.15 + 0.175 + 0.09375 = 0.41875.
 func TestTravelByHand(t *testing.T) {
 	for _, c := range []struct {
 		kind string
@@ -54,8 +56,8 @@ func TestTravelMatchesThePaper(t *testing.T) {
 	}
 }
 
-// Travel returns how far a training moves if its gradient is 1 everywhere, plus the pull back to
-// the start.
+// Travel must equal the distance that real training moves when the gradient is 1 everywhere, plus a
+// proximal term that pulls towards the starting point.
 func TestTravelIsWhatTrainingDoes(t *testing.T) {
 	n, err := Spec{Input: []int{1}, Layers: []LayerSpec{{Name: "only", Kind: "dense", Units: 1}},
 		Loss: "squared"}.Compile()

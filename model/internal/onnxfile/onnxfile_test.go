@@ -19,7 +19,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// message encodes pairs of a field's number and an int, an int64, a string or bytes.
+// message encodes a protobuf message from pairs of a field number and a value (an int, an int64, a
+// string or bytes).
 func message(pairs ...any) (b []byte) {
 	for pair := range slices.Chunk(pairs, 2) {
 		number := protowire.Number(pair[0].(int))
@@ -36,7 +37,7 @@ func message(pairs ...any) (b []byte) {
 	return b
 }
 
-// fileOf returns a model whose graph has these fields, and an output.
+// fileOf returns an ONNX model whose graph has the given fields and one output.
 func fileOf(graph ...any) []byte {
 	return message(7, message(append(graph, 12, message(1, "y"))...), 8, message(1, "ai.onnx", 2, 20))
 }

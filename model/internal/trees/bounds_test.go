@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// Rows that are all alike, with the label that the model least expects, give the largest sums.
+// The sums are largest when all rows are identical and have the label that the model considers
+// least likely.
 func TestVectorsStayWithinTheirBounds(t *testing.T) {
 	t.Run("exact", func(t *testing.T) { stayWithinBounds(t, func(r *run) *run { return r }) })
 	t.Run("coarse", func(t *testing.T) { stayWithinBounds(t, (*run).coarsely) })

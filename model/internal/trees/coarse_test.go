@@ -25,7 +25,8 @@ func TestCoarseTreesDoNotDependOnWhoHoldsTheRows(t *testing.T) {
 	}
 }
 
-// Even a gradient of a twentieth of a unit counts in full, on average.
+// Dithering is unbiased: even a gradient of a twentieth of a quantisation unit is preserved on
+// average.
 func TestDitherHasNoBias(t *testing.T) {
 	const rows = 100_000
 	e := start(t, Softmax(3), 2, 2).coarsely().Ensemble
@@ -44,15 +45,15 @@ func TestDitherHasNoBias(t *testing.T) {
 			sums[k] = sums[k].plus(gradSums{float64(d.g) / rows, float64(d.h) / rows})
 		}
 	}
-	for k, d := range want { // a mean's standard error is at most 6.5
+	for k, d := range want { // the standard error of each mean is at most 6.5
 		if math.Abs(sums[k].g-float64(d.g)) > 20 || math.Abs(sums[k].h-float64(d.h)) > 20 {
 			t.Errorf("%v becomes %v on average", d, sums[k])
 		}
 	}
 }
 
-// Whatever a step draws, its histograms fit the vector, and a split of a merged cell divides the
-// bins as the cells did.
+// For any random plan of a step, the histograms fit in the vector, and the threshold of a merged
+// cell separates the same bins as the cell boundary.
 func TestMergedCellsFitAndKeepTheirThresholds(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 60 {
@@ -81,7 +82,8 @@ func TestMergedCellsFitAndKeepTheirThresholds(t *testing.T) {
 	}
 }
 
-// Equal rows share their dither. Here 200 kinds of rows come 100 times each, and 2 % are positive.
+// Identical rows get the same dither. In this test, 200 distinct rows occur 100 times each, and 2%
+// of the labels are positive.
 func TestCoarseTreesLearnFromRepeatedRows(t *testing.T) {
 	chance := func(row []float32) float64 { return .005 + .06*truth(row[0] > 128 && row[4] > 128) }
 	kinds, rng := draw(1, 200, mixed), rand.New(rand.NewPCG(1, 2))

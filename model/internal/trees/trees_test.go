@@ -9,17 +9,19 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-// table is made-up examples.
+// table holds synthetic examples.
 type table struct {
 	inputs []Input
 	x, y   []float32
 }
 
-// defaults has a number, a number with few values, a category, an input without bins, and noise.
+// defaults describes the inputs: a number, a number with few distinct values, a category, an input
+// without bins, and noise.
 var defaults = []Input{{255, true}, {255, true}, {70, false}, {}, {255, true}, {255, true},
 	{255, true}}
 
-// draw returns rows with uniform bins, of which a tenth are missing, and the labels of a function.
+// draw returns rows with uniformly distributed bins, a tenth of them missing. The label function
+// computes each row's label.
 func draw(seed uint64, rows int, label func(row []float32, rng *rand.Rand) float64) table {
 	t, rng := table{inputs: defaults}, rand.New(rand.NewPCG(seed, 0))
 	for range rows {
@@ -50,7 +52,7 @@ func mixed(row []float32, rng *rand.Rand) float64 {
 	return float64(row[0])/128 - 1 + truth(int(row[2])%3 == 0) - .5 + .3*rng.NormFloat64()
 }
 
-// objectives has a label for each.
+// objectives maps each objective to a suitable label function.
 var objectives = map[Objective]func([]float32, *rand.Rand) float64{
 	Logistic{}:       func(row []float32, rng *rand.Rand) float64 { return truth(mixed(row, rng) > 0) },
 	Softmax(3):       func(row []float32, _ *rand.Rand) float64 { return float64(int(row[2]) % 3) },
@@ -59,7 +61,7 @@ var objectives = map[Objective]func([]float32, *rand.Rand) float64{
 	Interval(.1, .9): mixed,
 }
 
-// run is a model in training.
+// run holds a model that is being trained.
 type run struct {
 	*Ensemble
 	t      *testing.T
@@ -112,7 +114,7 @@ func (r *run) predict(x []float32) []float32 {
 	return out
 }
 
-// accuracy is the share of right answers of a classifier.
+// accuracy returns a classifier's fraction of correct predictions.
 func (r *run) accuracy(t table) (share float64) {
 	out := r.predict(t.x)
 	for i, y := range t.y {
@@ -129,7 +131,7 @@ func (r *run) accuracy(t table) (share float64) {
 func TestTheModelDoesNotDependOnWhoHoldsTheRows(t *testing.T) {
 	for o, label := range objectives {
 		all := draw(1, 1000+blockRows*int(truth(o == Interval(.1, .9))), label)
-		one := start(t, o, 4, 8).train(12, all) // the last steps fit leaves again
+		one := start(t, o, 4, 8).train(12, all) // the last steps refit the leaves
 		several := start(t, o, 4, 8).train(12, all.rows(700, len(all.y)), all.rows(0, 1),
 			all.rows(1, 700))
 		if !slices.Equal(one.params, several.params) || wordAt(one.params[setWordsIndex]) == 0 {
@@ -138,7 +140,8 @@ func TestTheModelDoesNotDependOnWhoHoldsTheRows(t *testing.T) {
 	}
 }
 
-// What rows remember never changes a vector: not after an absence, a step back, or a refit.
+// Cached per-row state never changes a node's vector, even after a missed round, a rollback or a
+// refit.
 func TestRememberedRowsGiveTheSameVector(t *testing.T) {
 	all := draw(1, 300, mixed)
 	r := start(t, Interval(.1, .9), 3, 14)
@@ -154,7 +157,7 @@ func TestRememberedRowsGiveTheSameVector(t *testing.T) {
 		past = append(past, slices.Clone(r.params))
 		if step%7 == 6 {
 			r.params = slices.Clone(past[step-3])
-			for range 3 { // so that the model is as long as before, but another
+			for range 3 { // reach the same number of steps as before, with a different model
 				r.Advance(r.params, r.sum(nodes[1]))
 			}
 		}
@@ -191,7 +194,7 @@ func TestEachStepFinishesATree(t *testing.T) {
 	}
 }
 
-// Each label is one split, so stumps learn it.
+// Each label depends on a single split, so decision stumps can learn it.
 func TestWhatOneSplitCanTell(t *testing.T) {
 	for name, yes := range map[string]func(row []float32) bool{
 		"a set of categories":       func(row []float32) bool { return int(row[2])%3 == 0 },
@@ -226,7 +229,7 @@ func TestFortyRowsAreEnough(t *testing.T) {
 	}
 }
 
-// 0.3 % of the labels are positive: 2 % above bin 220, and 0.05 % below.
+// 0.3% of the labels are positive: 2% of those above bin 220, and 0.05% of those below.
 func TestRareLabelsStayCalibrated(t *testing.T) {
 	all := draw(1, 20_000, func(row []float32, rng *rand.Rand) float64 {
 		return truth(rng.Float64() < .0005+.0195*truth(row[0] > 220))
@@ -266,7 +269,8 @@ func TestIntervalsHoldTheirShare(t *testing.T) {
 	}
 }
 
-// With few different rows, equal ones would be held out together.
+// If there are few distinct rows, none are held out for calibration, because all copies of a row
+// would be held out together.
 func TestFewKindsOfRowsAreAllFitted(t *testing.T) {
 	for bins, want := range map[int]bool{64: false, 65: true} {
 		e := New(Shape{Inputs: []Input{{64, false}, {bins, false}}, Objective: Interval(.1, .9),
@@ -277,7 +281,8 @@ func TestFewKindsOfRowsAreAllFitted(t *testing.T) {
 	}
 }
 
-// A node has at most 2^20 rows. All of these are in one cell, and seven deviations off.
+// A node has at most 2^20 rows. In this test they all fall into one histogram cell, and each label
+// is seven standard deviations from the prediction.
 func TestTheLargestNodeFitsAVector(t *testing.T) {
 	const rows = 1 << 20
 	e := New(Shape{Inputs: []Input{{2, false}}, Objective: Squared{}, Trees: 9, Depth: 1, Bins: 2})
@@ -316,7 +321,8 @@ func TestPrepareRefusesWhatIsNoBinOrTarget(t *testing.T) {
 	}
 }
 
-// sameInBatches fails unless a batch, single rows, and the rows of training have the same outputs.
+// sameInBatches fails the test unless batch prediction, single-row prediction and training all
+// compute the same outputs.
 func (r *run) sameInBatches(all table) {
 	r.t.Helper()
 	rows, batch := r.prepare(all)[0], r.predict(all.x)
@@ -355,7 +361,7 @@ func TestAnySumGivesAModel(t *testing.T) {
 	}
 }
 
-// A file may hold any finite numbers.
+// A model file may contain any finite numbers, so any parameters must work as a model.
 func TestAnyParametersAreAModel(t *testing.T) {
 	rng, all := rand.New(rand.NewPCG(1, 1)), draw(1, 20, mixed)
 	for range 150 {
@@ -369,10 +375,11 @@ func TestAnyParametersAreAModel(t *testing.T) {
 	}
 }
 
-// An unknown input gives about the mean over its values, and a missing one what was learnt for it.
+// For an unknown input, the prediction is roughly the mean over all of its values. For a missing
+// input, it is the value learnt from rows where the input was missing.
 func TestUnknownIsNotMissing(t *testing.T) {
 	all := draw(1, 2000, func(row []float32, _ *rand.Rand) float64 {
-		return truth(row[0] == 0 || row[0] > 170) // 40 %
+		return truth(row[0] == 0 || row[0] > 170) // true for 40% of the rows
 	})
 	r, row := start(t, Squared{}, 2, 40).train(40, all), all.rows(0, 1).x
 	for bin, want := range map[float32]float64{0: 1, 9: 0, float32(math.NaN()): .4} {

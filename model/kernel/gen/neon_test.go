@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// Each word that we encode is the instruction in its comment, and a Cortex-A53 has it.
+// Each WORD that the generator emits encodes the instruction named in its comment, and a Cortex-A53
+// supports that instruction.
 func TestWords(t *testing.T) {
 	var a neon
 	for _, fill := range neonFiles {
