@@ -24,7 +24,7 @@ func Configure(o dialects.Options) (Format, CSV, error) {
 		return "", how, setting.Errorf("skip_bad", " is %d; expected 0 or more rows", o.SkipBad)
 	case o.Separator == "tab" || o.Separator == `\t`:
 		how.Separator = '\t'
-	case o.Separator != "" && !strings.Contains(",;|\t", o.Separator):
+	case len(o.Separator) > 1 || !strings.Contains(",;|\t", o.Separator):
 		return "", how, setting.Errorf("separator", " is %s; expected , ; | or tab",
 			schemas.Quoted(o.Separator))
 	case o.Separator != "":

@@ -303,8 +303,8 @@ func IsID(x float64, low float64) bool { return x >= low && x <= MaxID && x == m
 func (c *Column) checkFields() error {
 	if !slices.Contains([]Kind{Numeric, Category, Boolean, ID, Text, Sequence, Time, Key, Image},
 		c.Kind) {
-		return fmt.Errorf("kind is %q; expected numeric, category, boolean, id, text, sequence or time",
-			c.Kind)
+		return fmt.Errorf("kind is %q; expected numeric, category, boolean, id, text, sequence, "+
+			"time, key or image", c.Kind)
 	}
 	for _, f := range []struct {
 		set    bool

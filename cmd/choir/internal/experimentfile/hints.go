@@ -17,7 +17,9 @@ func WithJobKeys(text string) string {
 	return replaceFlags(text, "read.", func(key string) string { return key + ": " })
 }
 
+// replaceFlags rewrites each flag in text as an assignment to the key of the same name in section.
 func replaceFlags(text, section string, assign func(key string) string) string {
+	text = strings.ReplaceAll(text, "--as-is", "--as-is true") // the only flag without a value
 	return rowsFlag.ReplaceAllStringFunc(text, func(flag string) string {
 		return assign(section + strings.ReplaceAll(strings.Trim(flag, "- "), "-", "_"))
 	})
