@@ -160,13 +160,13 @@ func (a *Algorithm) FirstState() [][]float32 { return a.zeros(a.stateVectors()) 
 // stateVectors returns the number of vectors in the server's state.
 func (a *Algorithm) stateVectors() int {
 	needs := a.Strategy.Needs()
-	if a.hasClientState() {
+	if a.ruleHasMemory() {
 		return needs.State + 1 + needs.Vectors
 	}
 	return needs.State
 }
 
-func (a *Algorithm) hasClientState() bool { return a.Rule != nil && a.Rule.Needs().Memory }
+func (a *Algorithm) ruleHasMemory() bool { return a.Rule != nil && a.Rule.Needs().Memory }
 
 // Trusts reports whether the robust rule needs a trusted update that the server computes itself, as
 // FLTrust does.

@@ -116,7 +116,7 @@ func (a *Algorithm) combineVector(
 	if a.Trusts() {
 		rc.Trusted = c.Trusted.Vectors[i]
 	}
-	if !a.hasClientState() {
+	if !a.ruleHasMemory() {
 		return out, a.Rule.Combine(rc)
 	}
 	rc.Last = make([]float64, 0, len(memory[i]))

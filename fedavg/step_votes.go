@@ -47,11 +47,11 @@ const ballotLen = 32
 // ballotChoices defines how each choice on a ballot changes the step size. In the first round,
 // adjacent choices differ by a factor of two, so that any model reaches a suitable step size by the
 // second round.
-type ballotChoices struct{ stay, unaliased, maxMove int32 }
+type ballotChoices struct{ stay, spacing, maxMove int32 }
 
 var (
-	firstChoices = ballotChoices{stay: 10, unaliased: intcodec.StepsPerOctave, maxMove: ballotLen - 1}
-	laterChoices = ballotChoices{stay: intcodec.MaxStepFall, unaliased: 1,
+	firstChoices = ballotChoices{stay: 10, spacing: intcodec.StepsPerOctave, maxMove: ballotLen - 1}
+	laterChoices = ballotChoices{stay: intcodec.MaxStepFall, spacing: 1,
 		maxMove: intcodec.MaxStepFall + intcodec.MaxStepRise}
 )
 
@@ -101,7 +101,7 @@ func (a *Algorithm) vote(ballot []int64, i int, norm float64) {
 	if norm > 0 {
 		want := intcodec.NearestStep(a.stepRatio(i) * norm / math.Sqrt(float64(a.Size())))
 		// ties go to the finer step size
-		choice += int32(math.Ceil(float64(want-from)/float64(c.unaliased) - .5))
+		choice += int32(math.Ceil(float64(want-from)/float64(c.spacing) - .5))
 	}
 	clear(ballot)
 	ballot[min(max(choice, 0), c.maxMove)] = 1
@@ -140,7 +140,7 @@ func (a *Algorithm) NextSteps(round uint64, sum *Sum) []int32 {
 		}
 		c, from := a.choices(i)
 		choice := min(medianChoice(ballotOf(sum.Scalars, i, n), c.stay), c.maxMove)
-		next[i] = max(min(from+(choice-c.stay)*c.unaliased, a.maxStep()), intcodec.FinestStep)
+		next[i] = max(min(from+(choice-c.stay)*c.spacing, a.maxStep()), intcodec.FinestStep)
 		moved = moved || choice != c.stay
 	}
 	if !moved { // if the first round was all zeros, the next round still uses firstChoices

@@ -49,7 +49,7 @@ type (
 	Owned = retention.Owned
 	// OwnedRelease identifies a release that was trained on an owner's rows.
 	OwnedRelease = retention.OwnedRelease
-	// OwnedRows holds an owner's rows in one table, or in the remembered predictions of one model.
+	// OwnedRows holds an owner's rows in one table, or in the cached predictions of one model.
 	OwnedRows = retention.OwnedRows
 	// OwnedRow is a row with human-readable values.
 	OwnedRow = retention.OwnedRow

@@ -114,7 +114,7 @@ func (p *Peers) Ask(
 		}
 		wg.Go(func() {
 			reply, err := p.ask(ctx, v, req)
-			p.setResponsive(v.Name, err != nil)
+			p.setResponsive(v.Name, err == nil)
 			if err == nil {
 				mu.Lock()
 				answers[v.Name] = reply
@@ -163,11 +163,11 @@ func (p *Peers) ask(
 	return peer.Presence(ctx, req, grpc.MaxCallRecvMsgSize(maxReplyBytes))
 }
 
-// setResponsive records whether a peer failed to respond to the last request.
-func (p *Peers) setResponsive(name string, silent bool) {
+// setResponsive records whether a peer responded to the last request.
+func (p *Peers) setResponsive(name string, responded bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.unresponsive[name] = silent
+	p.unresponsive[name] = !responded
 }
 
 // splitByResponsiveness splits voters by whether they responded to the last request.

@@ -68,7 +68,7 @@ func (r *Eraser) Erase(ctx context.Context, id string) (*store.Owned, error) {
 	return r.erase(ctx, found, "erased a customer's rows")
 }
 
-// Ownerless counts the rows and remembered predictions that have no row owner. If destroy is true,
+// Ownerless counts the rows and cached predictions that have no row owner. If destroy is true,
 // it also erases them.
 func (r *Eraser) Ownerless(ctx context.Context, destroy bool) (*store.Owned, error) {
 	r.mu.Lock()
@@ -115,7 +115,7 @@ func (r *Eraser) erase(
 }
 
 // Suspend hides the rows of the row owners in ids, and makes all other suspended rows visible again
-// unless keep is true. It also deletes the remembered predictions of the row owners in fresh.
+// unless keep is true. It also deletes the cached predictions of the row owners in fresh.
 func (r *Eraser) Suspend(ctx context.Context, ids, fresh []string, keep bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -152,7 +152,7 @@ func (r *Eraser) dropPersonal() (resume func(), err error) {
 }
 
 // change calls do, which modifies the tables, while the node continues to serve predictions. If
-// erased is not nil, the remembered predictions of that row owner are deleted too.
+// erased is not nil, the cached predictions of that row owner are deleted too.
 func (r *Eraser) change(erased *store.Owned, do func() error) error {
 	if r.Server == nil {
 		return do()

@@ -81,7 +81,7 @@ type Queue struct {
 	counted time.Time // when state.Ran was last updated; zero while the node is not running
 	// state.Ran as last saved; a crash loses up to an hour, which only delays erasures
 	saved time.Duration
-	fresh []string // row owners whose remembered predictions are not deleted yet
+	fresh []string // row owners whose cached predictions are not deleted yet
 	stale bool     // the hidden rows do not match the pending orders
 }
 
@@ -242,7 +242,7 @@ func (q *Queue) hide(ctx context.Context) error {
 	err := q.Rows.Suspend(ctx, ids, fresh, q.Incomplete.Load())
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if err != nil { // the next attempt deletes these owners' remembered predictions
+	if err != nil { // the next attempt deletes these owners' cached predictions
 		q.fresh, q.stale = append(q.fresh, fresh...), true
 	}
 	return err
