@@ -18,8 +18,8 @@ type file struct {
 
 // sharedFiles returns the files that are the same on all platforms.
 func sharedFiles(root, work string, id releaseVersion, binaries []binary) ([]file, error) {
-	files, err := trackedFiles(root, "LICENSE", "README.md", "CHANGELOG.md", "docs", "deploy",
-		"examples",
+	files, err := trackedFiles(root, "LICENSE", "README.md", "README.zh-CN.md", "CHANGELOG.md",
+		"docs", "deploy", "examples",
 		":(glob)**/DESIGN.md") // the documentation links to these files
 	if err != nil {
 		return nil, err

@@ -61,7 +61,7 @@ The command writes a directory that you can run with choir up:
   shops.yaml   each shop's file and format options
   report.html  the results, with charts
 
-docs/tutorials/try.md explains the metrics and the keys of -o json.
+docs/reference/try.md explains the metrics and the keys of -o json.
 
 Format options, such as --separator, apply to all files. Options that you do not set are detected
 for each file.
