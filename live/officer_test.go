@@ -29,10 +29,10 @@ func TestOfficersYear(t *testing.T) {
 			`officer: required; each node may spend epsilon 8`,
 			`Columns: +user, favourite, price, pages \(table visits\)`,
 			`Recurrence: +every 24h`, `End date: +\d+-12-31`,
-			`releases that have learnt from these rows: purchase@1`,
-			`n1 holds [1-9]\d* rows of this owner`, `n1 erased [1-9]`,
-			`0 of 2 nodes signed "done": none\noutstanding: n1 \(no answer yet\), n2`,
-			`olga: officer olga`, `console of \S+, for officer olga`,
+			`releases trained on these rows: purchase@1`,
+			`n1 holds [1-9]\d* rows of this customer`, `n1 erased [1-9]`,
+			`0 of 2 nodes signed "done": none\noutstanding: n1 \(no response yet\), n2`,
+			`olga: officer olga`, `console for federation \S+, as officer olga`,
 			`ok: node n2 withdrew`,
 			`(?s)release purchase@1, digest.*olga.*release purchase@1, digest`,
 			`officer olga +halted job daily: complaint 17`,
@@ -41,9 +41,10 @@ func TestOfficersYear(t *testing.T) {
 		}},
 		{string(report), []string{
 			`rank offers`, `other days: 0\.000`,
-			`ticket 88\s+<td class="word">0 of 2<td>n1 \(no answer yet\), n2 \(no longer a member\)`,
+			`ticket 88\s+<td class="word">0 of 2<td>n1 \(no response yet\), n2 \(no longer a member\)`,
 			`recall release 1 of purchase: complaint 17\s+<td class="word">2 of 2<td>none`,
-			`node n2 withdrew`, `<h2 id="incidents">Incidents</h2>\s+<p>Nothing`,
+			`node n2 left the federation with a signed withdrawal`,
+			`<h2 id="incidents">Incidents</h2>\s+<p>Nothing`,
 		}},
 	} {
 		for _, want := range c.wants {

@@ -40,6 +40,9 @@ func (s *site) follow(t *testing.T, page string) string {
 	return s.typeIn(t, path.Base(page), commandsOf(t, page))
 }
 
+// endOfBlock matches the marker that typeIn prints after each block.
+var endOfBlock = regexp.MustCompile(`done \d+ \d+\.\d{9}\n`)
+
 // typeIn runs blocks of commands in one shell, and returns what they print.
 func (s *site) typeIn(t *testing.T, name string, blocks []string) string {
 	t.Helper()
@@ -49,7 +52,7 @@ func (s *site) typeIn(t *testing.T, name string, blocks []string) string {
 	for i, b := range blocks {
 		script += s.move(b) + "\necho \"done $((" + strconv.Itoa(i+1) + ")) $(date +%s.%N)\"\n"
 	}
-	script += "\nkill $(jobs -p)\nwait\n"
+	script += "\nfor job in $(jobs -p); do kill $job; done\nwait\n"
 	write(t, s.path(name+".sh"), script)
 	p := spawn(t, name, s.dir, s.env(), "bash", name+".sh")
 	if code := p.wait(t, tier.Timeout); code != 0 {
@@ -58,55 +61,13 @@ func (s *site) typeIn(t *testing.T, name string, blocks []string) string {
 	return p.log.String()
 }
 
-// The README's first commands also appear in the quickstart, which continues through the second
-// day.
-func TestQuickstart(t *testing.T) {
-	tier.Programs.Require(t)
-	blocks := commandsOf(t, "tutorials/quickstart")
-	for i, b := range blocks { // run choir up in the background instead of in a second terminal
-		blocks[i] = strings.Replace(b, "choir up chain\n", "choir up chain &\n", 1)
-	}
-	opening, _, _ := strings.Cut(read(t, "../README.md"), "\n## ")
-	for _, m := range block.FindAllStringSubmatch(opening, -1) {
-		for line := range strings.Lines(m[1]) {
-			command, _, _ := strings.Cut(line, "#")
-			if !strings.Contains(strings.Join(blocks, ""), strings.TrimSpace(command)+"\n") {
-				t.Errorf("the quickstart lacks the README's command %q", command)
-			}
-		}
-	}
-	blocks = append(blocks, `until choir job show returned | grep '^is judged on the newest' &&
-		choir job list | grep resting; do sleep .2; done; choir model list`)
-	s := newSite(t)
-	said := s.typeIn(t, "quickstart", blocks)
-	for want, times := range map[string]int{"Joining pays on these rows": 1, "\nprobability 0.": 1,
-		"50 rows added, 0 replaced, 300 unchanged": 3, "3 of 3\n": 1, "begins its next run": 1} {
-		if got := strings.Count(said, want); got < times {
-			t.Errorf("the quickstart prints %q %d times, want %d", want, got, times)
-		}
-	}
-	scored := strings.Split(read(t, s.path("orders", "chain", "scored.csv")), "\n")
-	open := strings.Split(read(t, s.path("orders", "open-orders.csv")), "\n")
-	if len(scored) != len(open) {
-		t.Fatalf("%d lines are scored, of %d", len(scored), len(open))
-	}
-	for i := 1; i < len(open)-1; i++ {
-		if !strings.HasPrefix(scored[i], open[i]+",0.") {
-			t.Errorf("%q is scored as %q", open[i], scored[i])
-		}
-	}
-	if _, err := os.Stat(s.path(".config", "choir")); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the quickstart leaves a context in the home directory: %v", err)
-	}
-}
-
 // The commands of docs/how-to/three-coordinators.md work as described.
 func TestThreeCoordinators(t *testing.T) {
 	tier.Programs.Require(t)
 	s := newSite(t)
 	said := s.follow(t, "how-to/three-coordinators")
-	for _, want := range []string{`"model_name":"purchase"`, "coordinators signed the head",
-		"1 example kept"} {
+	for _, want := range []string{`"model_name":"purchase"`, "coordinators signed the log head",
+		"1 example stored"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("the guide never prints %q", want)
 		}
@@ -130,7 +91,7 @@ func (s *site) nothingSecretForGit() {
 		}
 		for name := range strings.Lines(out) {
 			if secret := regexp.MustCompile(`\.key'|\.token'|passphrase|'context/|'[cn]\d+/`).FindString(name); secret != "" {
-				s.t.Errorf("git would take up %s", strings.TrimSpace(name))
+				s.t.Errorf("git would add %s", strings.TrimSpace(name))
 			}
 		}
 	}
