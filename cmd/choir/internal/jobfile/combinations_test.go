@@ -59,7 +59,7 @@ A number in the table names what is missing.
 const tableFoot = `
 Frozen layers go with every setting, so a recurrent network is private if its recurrent layers are frozen.
 
-An [imported forest](../how-to/import-models.md#trees-and-linear-models) has no column, because no job trains it. It is served, evaluated and
+An [imported forest](imported-models.md#trees-and-linear-models) has no column, because no job trains it. It is served, evaluated and
 exported, and can teach a student.
 
 Some settings also rule each other out, whatever the model:
