@@ -24,7 +24,7 @@ func (n *Node) disclosures(sent []Sent) (lines []string) {
 			"no live metrics, drift, import times or canary counts, because " + n.explainWithheld(c),
 			"whether its disk is nearly full, and when its training hours start", roundDisclosure(sent)}
 	}
-	lines = append(lines, fmt.Sprintf("that about %d %% of its disk is free", c.DiskFreePercent))
+	lines = append(lines, fmt.Sprintf("its free disk space: about %d %%", c.DiskFreePercent))
 	if c.RestsUntilMs > 0 {
 		lines = append(lines, "when its training hours start")
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/present/format"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
 	"choir.example/model"
@@ -41,10 +42,10 @@ func compileNetwork(a Architecture, d *Dataset) (*evaluator, error) {
 	}
 	if want := max(train.Targets, 1) * train.Classes; network.Outputs() != want ||
 		network.Targets() != train.Targets {
-		err := fmt.Errorf("%s has %d outputs for %d targets per example, but %s has %d targets of %d "+
-			"classes each", a.Name, network.Outputs(), network.Targets(), d.name,
-			train.Targets, train.Classes)
-		return nil, usererr.WithHint(err, fmt.Sprintf("give the last layer %d outputs", want))
+		err := fmt.Errorf("%s has %s for %s per example, but %s has %s with %s each", a.Name,
+			format.Count(network.Outputs(), "output"), format.Count(network.Targets(), "target"),
+			d.name, format.Count(train.Targets, "target"), format.Count(train.Classes, "output"))
+		return nil, usererr.WithHint(err, "give the last layer "+format.Count(want, "output"))
 	}
 	if d.ranker != nil {
 		err = d.ranker.Compile(spec, network)

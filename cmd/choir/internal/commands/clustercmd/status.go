@@ -111,11 +111,11 @@ type replicaStatus struct {
 func printStatus(
 	w io.Writer, s *choirv1.StatusReply, root, rootExpiry string, officers []string,
 ) {
-	leader := s.Leader
-	if leader == "" {
-		leader = "none"
+	leader := "leader " + s.Leader
+	if s.Leader == "" {
+		leader = "no leader"
 	}
-	fmt.Fprintf(w, "%s: leader %s, term %d; ", s.Cluster, leader, s.Term)
+	fmt.Fprintf(w, "%s: %s, term %d; ", s.Cluster, leader, s.Term)
 	if s.Applied > 0 || s.Unread == 0 {
 		fmt.Fprintf(w, "%d log entries applied, %d audit records, %d nodes, protocol %d\n", s.Applied,
 			s.Records, s.Nodes, protocol.Of(s.Protocol))

@@ -68,7 +68,7 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			"add --yes if you are sure")
 	}
 	fmt.Fprintln(t.Err, "older backups still contain the rows, and the federated models are "+
-		"unchanged; the node predicts with them until it has retrained its personal models")
+		"unchanged; the node predicts with those models until it has retrained its personal models")
 	var reasons, hints []string
 	for _, name := range o.Gaps() {
 		reasons, hints = append(reasons, oversight.GapOf(name).Why), append(hints, gapHint(name, c.Node))

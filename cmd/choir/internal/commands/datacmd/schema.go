@@ -111,8 +111,12 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, schema)
 	}
-	fmt.Fprintf(t.Out, "schema %s: each row is a %s; the label is %s; digest %x\n", schema.Name,
-		schema.Unit, schema.Label, schema.Digest())
+	unit := ""
+	if schema.Unit != "row" {
+		unit = "each row is a " + schema.Unit + "; "
+	}
+	fmt.Fprintf(t.Out, "schema %s: %sthe label is %s; digest %x\n", schema.Name, unit, schema.Label,
+		schema.Digest())
 	if schema.Grow {
 		fmt.Fprintln(t.Out, "grow: true; the table adds new categories and widens ranges as rows are "+
 			"imported")

@@ -7,6 +7,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -40,5 +41,5 @@ func (c *keepCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return client.JobError(c.Name, err)
 	}
 	return c.PrintResult(t, t.Err, map[string]any{"name": c.Name, "keep_models": c.Models},
-		"job %s now keeps the models of its last %d rounds", c.Name, c.Models)
+		"job %s now keeps the models of its last %s", c.Name, format.Count(c.Models, "round"))
 }

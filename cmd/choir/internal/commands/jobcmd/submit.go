@@ -8,6 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -67,7 +68,7 @@ func (c *submitCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		atMost = "at most "
 	}
 	_, err = fmt.Fprintf(t.Out,
-		"submitted job %s with %s%d rounds; follow it with choir job watch %s\n",
-		spec.Name, atMost, spec.Rounds, spec.Name)
+		"submitted job %s with %s%s; follow it with choir job watch %s\n",
+		spec.Name, atMost, format.Count(spec.Rounds, "round"), spec.Name)
 	return err
 }

@@ -54,7 +54,7 @@ func (c *Command) print(out io.Writer, s *summary) error {
 	if c.JSON() {
 		return cli.PrintJSON(out, s)
 	}
-	work := fmt.Sprintf("%d parameters, %d epochs", s.Parameters, s.Epochs)
+	work := fmt.Sprintf("%d parameters, %s", s.Parameters, format.Count(s.Epochs, "epoch"))
 	if s.Trees > 0 {
 		work = fmt.Sprintf("%d trees", s.Trees)
 	}
