@@ -240,7 +240,7 @@ func noRows(schema *schemas.Schema, name string, skipped validate.Skipped) error
 		err := usererr.WithKind(fmt.Errorf("%s has no rows", name), growth.ErrStrict)
 		return usererr.WithKind(err, importlog.NoRows)
 	}
-	err := fmt.Errorf("all rows of %s are bad and %d were skipped; the first error is: %s", name,
+	err := fmt.Errorf("all rows of %s are bad (%d skipped); the first error is: %s", name,
 		skipped.Rows, skipped.First[0])
 	return usererr.WithKind(err, importlog.BadRows)
 }
