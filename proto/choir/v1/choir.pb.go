@@ -4595,8 +4595,8 @@ func (*UploadRequest_Chunk) isUploadRequest_Body() {}
 type UploadHeader struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Key      *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Update   []byte                 `protobuf:"bytes,2,opt,name=update,proto3" json:"update,omitempty"`     // size of the envelope in bytes
-	Size     uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`        // of the envelope, in bytes
+	Update   []byte                 `protobuf:"bytes,2,opt,name=update,proto3" json:"update,omitempty"`     // the update digest
+	Size     uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`        // size of the envelope in bytes
 	Envelope []byte                 `protobuf:"bytes,5,opt,name=envelope,proto3" json:"envelope,omitempty"` // SHA-256 of the envelope; if set, the coordinator keeps a partial upload
 	// If true, the node waits for UploadReply.offset and then resumes the upload from that offset.
 	Resume bool `protobuf:"varint,6,opt,name=resume,proto3" json:"resume,omitempty"`
@@ -15376,8 +15376,8 @@ func (x *ApproveCoordinator) GetTimeMs() int64 {
 type RemoveCoordinator struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The removed coordinator's signature of the new roster, which no longer lists it. It is empty if
-	// the coordinator did not sign.
+	// The removed coordinator's signature of the roster that it is leaving. It is empty if the
+	// coordinator did not sign.
 	Resignation   []byte `protobuf:"bytes,2,opt,name=resignation,proto3" json:"resignation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
