@@ -66,7 +66,7 @@ func TestTokensThatDoNotAdmit(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.fails(s.start("n9", "node", "--join-file", "open.token", "--config", "n9.yaml"),
-		"may be read by others", "chmod 600")
+		"is readable by other users", "chmod 600")
 
 	s.start("n8", "node", "--join-file", "good.token", "--config", "n8.yaml")
 	s.ready("n8")
@@ -99,7 +99,7 @@ func TestForeignContextAndTokenAreRefused(t *testing.T) {
 	// An operator of the other federation connects to this one.
 	path := other.path(".config", "choir", "context.yaml")
 	write(t, path, strings.ReplaceAll(read(t, path), other.ports[mainPort(t)], s.ports[mainPort(t)]))
-	other.refuses("not of this federation", "cluster", "status")
+	other.refuses("does not belong to this federation", "cluster", "status")
 
 	// A node of this federation gets the other federation's token.
 	s.procs["n1"].stop(t)
@@ -107,12 +107,12 @@ func TestForeignContextAndTokenAreRefused(t *testing.T) {
 	other.choir("token", "create", "--out", "n1.token")
 	write(t, s.path("foreign.token"), read(t, other.path("n1.token")))
 	s.fails(s.start("n1", "node", "--join-file", "foreign.token", "--config", "n1.yaml"),
-		"the token is of another", "use another directory")
+		"the token is for a different federation", "use another directory")
 
 	// Creating a second federation in the same directory fails.
 	s.procs["c1"].stop(t)
 	s.fails(s.start("c1", "coordinator", "--bootstrap", "--config", "c1.yaml", "--root-key",
-		"other.key", "--passphrase-file", "pass"), "already belongs to a coordinator",
+		"other.key", "--passphrase-file", "pass"), "already holds the data of a coordinator",
 		"without --bootstrap")
 }
 
@@ -139,14 +139,17 @@ func TestJobsThatCannotStart(t *testing.T) {
 		"max_attempts": "1"})
 	eventually(t, tier.Timeout, "all nodes are counted", func() error {
 		j, err := s.job("many")
-		if want := "waits for nodes: 3 of the 3 that may take part are present, the minimum cohort is 50"; err == nil && (j.State != "queued" || j.Reason != want) {
+		const want = "waits for nodes: 3 of the 3 eligible nodes are present; the minimum cohort is 50"
+		if err == nil && (j.State != "queued" || j.Reason != want) {
 			err = fmt.Errorf("%s: %s", j.State, j.Reason)
 		}
 		return err
 	})
 	eventually(t, tier.Timeout, "the job fails", func() error {
 		j, err := s.job("visits")
-		if want := "n1, n2, n3 declined: its data are of another schema: its name is shop, the job wants visits"; err == nil && (j.State != "failed" || !strings.Contains(j.Reason, want)) {
+		const want = "n1, n2, n3 declined: the node's data has a different schema: " +
+			"the schema's name is shop, but the job expects visits"
+		if err == nil && (j.State != "failed" || !strings.Contains(j.Reason, want)) {
 			err = fmt.Errorf("%s: %s", j.State, j.Reason)
 		}
 		return err

@@ -100,7 +100,7 @@ func TestFlippedByte(t *testing.T) {
 		return nil
 	})
 	s.ready("c2")
-	const remark = "blobs that its disk has damaged since it started: 1,"
+	const remark = "damaged blobs found on disk since startup: 1,"
 	if _, body, err := s.health("c2", "/readyz"); err != nil || !strings.Contains(body, remark) ||
 		!strings.Contains(body, "release 1 of purchase (float32") {
 		t.Errorf("readyz does not name the damage: %s %v", body, err)

@@ -83,10 +83,10 @@ func (s *site) with(binary, name string, args ...string) *process {
 	return p
 }
 
-// clockSays returns what a message about a wrong clock must contain: the machine's date. The hour
-// is omitted, so the test can fail spuriously only at midnight.
-func clockSays(off time.Duration) string {
-	return `clock says ` + time.Now().Add(off).UTC().Format("2006-01-02 ")
+// clockDate returns the date that a message about a wrong clock must contain. The hour is omitted,
+// so the test can fail spuriously only at midnight.
+func clockDate(off time.Duration) string {
+	return time.Now().Add(off).UTC().Format("2006-01-02 ")
 }
 
 // refusesClock runs an operator's command with a wrong clock. The error must show the clock's time
@@ -94,7 +94,7 @@ func clockSays(off time.Duration) string {
 func (s *site) refusesClock(binary string, off time.Duration, args ...string) {
 	s.t.Helper()
 	out, errs, code := run(s.dir, s.env(), "", append([]string{binary}, args...)...)
-	says := strings.Replace(clockSays(off), "clock says", "this machine's clock: it shows", 1)
+	says := "this machine's clock, which shows " + clockDate(off)
 	if code != 1 || !validFrom.MatchString(errs) || !strings.Contains(errs, says) {
 		s.t.Errorf("choir %s: exit %d, want 1, the time of validity and %q\n%s%s",
 			strings.Join(args, " "), code, says, out, errs)
@@ -108,7 +108,7 @@ var validFrom = regexp.MustCompile(`valid from \d{4}-\d\d-\d\d \d\d:\d\d:\d\d to
 func (s *site) borrowsTime(p *process, name string) {
 	s.t.Helper()
 	s.ready(name)
-	if !strings.Contains(p.log.String(), "takes the time from a majority of the coordinators") {
+	if !strings.Contains(p.log.String(), "using the time reported by a majority of the coordinators") {
 		s.t.Errorf("%s does not say that it takes the coordinators' time:\n%s", name, p.log)
 	}
 	p.stop(s.t)
@@ -147,7 +147,8 @@ func TestClockBehind(t *testing.T) {
 
 	s.procs["c3"].stop(t)
 	p := s.with(behind, "c3", "coordinator", "--config", "c3.yaml")
-	s.fails(p, "choir: error: open coordinator c3: ", "certificate of c3", clockSays(-day))
+	s.fails(p, "choir: error: open coordinator c3: ", "certificate of c3",
+		"the time on this machine is "+clockDate(-day))
 	if !validFrom.MatchString(p.log.String()) {
 		t.Errorf("c3 does not say when its certificate is valid:\n%s", p.log)
 	}
@@ -155,7 +156,7 @@ func TestClockBehind(t *testing.T) {
 	s.procs["n1"].stop(t)
 	p = s.with(behind, "n1", "node", "--config", "n1.yaml")
 	s.ready("n1")
-	if !strings.Contains(p.log.String(), "this machine's clock must be wrong; using a later time") {
+	if !strings.Contains(p.log.String(), "clock appears to be behind; using a later time") {
 		t.Errorf("n1 does not say that its clock is wrong:\n%s", p.log)
 	}
 	s.submit("first", small(2))

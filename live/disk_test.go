@@ -204,8 +204,8 @@ func TestEveryDiskFull(t *testing.T) {
 	}
 	eventually(t, tier.Timeout, "the status names a disk", func() error {
 		out, errs, _ := s.try("cluster", "status")
-		if !strings.Contains(out, "no space left on device; make room in") ||
-			strings.Contains(out, "start the others") {
+		if !strings.Contains(out, "no space left on device; free up space in") ||
+			strings.Contains(out, "start the other coordinators") {
 			return errors.New(out + errs)
 		}
 		t.Log(out, errs)

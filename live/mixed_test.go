@@ -217,8 +217,12 @@ func (u *upgrade) trainsMasked() {
 // starts, which would hide a difference.
 func (u *upgrade) agree() {
 	u.t.Helper()
+	problems := []string{
+		"written by a newer version", "coordinators have conflicting audit logs",
+		"a newer version wrote it", "coordinators disagree about the log", // from old binaries
+	}
 	for _, p := range u.started {
-		for _, text := range []string{"a newer version wrote it", "coordinators disagree about the log"} {
+		for _, text := range problems {
 			if strings.Contains(p.log.String(), text) {
 				u.t.Fatalf("%s says %q", p.name, text)
 			}
@@ -284,7 +288,7 @@ func (u *upgrade) leavesOut(old string) {
 	u.submit("picky", keys)
 	eventually(u.t, tier.Timeout, "the job names who is left out", func() error {
 		if out := u.choir("job", "show", "picky"); !strings.Contains(out,
-			fmt.Sprintf("%s is left out: its program speaks protocol %d", old, spoken)) {
+			fmt.Sprintf("%s is excluded: the node supports protocol %d", old, spoken)) {
 			return errors.New(out)
 		}
 		return nil
@@ -304,7 +308,7 @@ func (u *upgrade) masksLeaveOut(old string, spoken int) {
 	u.submit("masked", keys)
 	eventually(u.t, tier.Timeout, "the masked job names who is left out", func() error {
 		if out := u.choir("job", "show", "masked"); !strings.Contains(out,
-			fmt.Sprintf("%s is left out: its program speaks protocol %d", old, spoken)) {
+			fmt.Sprintf("%s is excluded: the node supports protocol %d", old, spoken)) {
 			return errors.New(out)
 		}
 		return nil

@@ -155,7 +155,7 @@ func TestLineThatIsCut(t *testing.T) {
 		float64(got.Up)/float64(update)
 	t.Logf("%supdate of %d bytes: the job took %v, %.2f times the line's time for it, and %.2f times its "+
 		"bytes; %+v", said, update, took.Round(time.Second), times, bytes, got)
-	if times > 1.3 || bytes > 1.3 || !strings.Contains(said, "waits for n1: uploading") {
+	if times > 1.3 || bytes > 1.3 || !strings.Contains(said, "waiting for n1: uploading") {
 		t.Error("want at most 1.3 times each, and the slow node's name")
 	}
 }
@@ -214,7 +214,7 @@ func TestLineThatIsIdle(t *testing.T) {
 			}
 			s.submitText("job", "schema: shop.yaml\nrounds: 1\n")
 			s.watchJob("job")
-			s.n1Is("cannot take releases", "cannot install")
+			s.n1Is("cannot install releases", "cannot install")
 			return line
 		},
 	} {

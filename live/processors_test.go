@@ -48,7 +48,7 @@ func TestMixedProcessors(t *testing.T) {
 	s.allCounted("adaptive", "masked")
 	for _, n := range s.nodes() {
 		s.sentRotated(n, "masked")
-		if log := s.procs[n].log.String(); strings.Contains(log, "differences not used") {
+		if log := s.procs[n].log.String(); strings.Contains(log, "cannot use model diffs") {
 			t.Errorf("%s computes another shadow than the coordinator", n)
 		}
 	}

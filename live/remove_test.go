@@ -38,7 +38,7 @@ func TestRemoveCoordinatorsDownToOne(t *testing.T) {
 	s.again("c1")
 	s.ready("c1")
 	s.choir("token", "create", "--out", "again.token")
-	s.refuses("it is the last one, which stays", "cluster", "remove", "c1", "--yes")
+	s.refuses("the last coordinator cannot be removed", "cluster", "remove", "c1", "--yes")
 }
 
 // A node is ready while coordinators respond to it. A revoked node reports that it is revoked and
@@ -70,21 +70,22 @@ func TestRevokedNode(t *testing.T) {
 	s.ready("n1")
 	s.procs["c1"].kill()
 	s.procs["c2"].kill()
-	notReady("no coordinator answers")
+	notReady("no coordinator responds")
 	start()
 	s.ready("n1")
 
 	s.choir("token", "create", "--out", "new.token")
 	s.choir("cluster", "revoke", "n1", "--yes")
-	notReady("has revoked this node")
+	notReady("has permanently revoked this node")
 	if out := s.choir("node", "status", "--config", "n1.yaml"); !strings.Contains(out,
-		"is not ready: the federation has revoked this node") {
+		"is not ready: the federation has permanently revoked this node") {
 		t.Errorf("node status says\n%s", out)
 	}
 	s.procs["n1"].stop(t)
 	p := s.start("n1", "node", "--join-file", "new.token", "--config", "n1.yaml")
-	notReady("under another name, with an empty directory and a new token")
-	for _, text := range []string{"the token is not used", "level=ERROR", "can no longer take part"} {
+	notReady("under a different name with an empty directory and a new token")
+	for _, text := range []string{"the token is used only to find newer coordinators",
+		"level=ERROR", "can no longer participate"} {
 		if !strings.Contains(p.log.String(), text) {
 			t.Errorf("n1 does not say %q:\n%s", text, p.log)
 		}

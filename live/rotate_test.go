@@ -91,8 +91,8 @@ func TestRootIsRotatedWhileAJobRuns(t *testing.T) {
 		}
 		return nil
 	})
-	s.refuses("which was replaced by "+second, "cluster", "approve", "c4", "--root-key", "root.key",
-		"--passphrase-file", "pass")
+	s.refuses("which has been replaced by "+second, "cluster", "approve", "c4",
+		"--root-key", "root.key", "--passphrase-file", "pass")
 	s.choir("cluster", "approve", "c4", "--root-key", "root-2.key", "--passphrase-file", "pass")
 	s.ready("c4")
 

@@ -44,7 +44,7 @@ func stranded(t *testing.T) (*site, *shopLine) {
 	s.again("c2")
 	s.ready("c2")
 	s.startBehind(line)
-	s.n1Is("refuses the coordinators' roster", "needs a new token")
+	s.n1Is("rejects the coordinators' roster", "needs a new token")
 	return s, line
 }
 

@@ -71,8 +71,8 @@ func TestTornCoordinator(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, []string{"raft.db is missing", "remove it from the cluster and join again"}},
-		{"epoch key flipped", "keys/epoch-*.key", flip, []string{"epoch key", "does not verify"}},
-		{"data key flipped", "keys/data.key", flip, []string{"data.key", "does not verify"}},
+		{"epoch key flipped", "keys/epoch-*.key", flip, []string{"epoch key", "data is damaged"}},
+		{"data key flipped", "keys/data.key", flip, []string{"data.key", "data is damaged"}},
 		{"identity flipped", "identity", flip, []string{"identity", "damaged", "join again"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -68,19 +68,20 @@ func TestTrainerSharesErrors(t *testing.T) {
 	}
 	for _, only := range each {
 		write(t, contextFile, addresses.ReplaceAllString(whole, only))
-		lacks("job show", s.prints("job show plain", "the trainer of n1 failed in round",
+		lacks("job show", s.prints("job show plain", "the trainer on n1 failed in round",
 			"| ValueError:  [2Jcustomer-n1: column age is missing xxx",
-			"its last lines if a coordinator has them", "n2, n3 declined: its trainer failed"),
+			"its last lines with choir job show, if a coordinator has them",
+			"n2, n3 declined: the node's trainer failed"),
 			"share_errors", "for an hour",
 			"customer-n2", "customer-n3", "\x1b", strings.Repeat("x", 200))
 	}
 	write(t, contextFile, whole)
 	s.prints("job show plain -o json", `"trainer_failures":[{"node":"n1"`)
 	s.prints("node status --config n1.yaml", "operators see its last lines",
-		"told operators at", "of job plain:\n  ", "\n  train: ValueError:  [2Jcustomer-n1")
+		"reported to operators why", "of job plain:\n  ", "\n  train: ValueError:  [2Jcustomer-n1")
 	lacks("n2's status", s.prints("node status --config n2.yaml", "customer-n2"), "operators")
 	lacks("n3's status", s.prints("node status --config n3.yaml",
-		"stay here despite share_errors, because its owner has set report: false"), "operators")
+		"are not shared despite share_errors, because its owner has set report: false"), "operators")
 
 	const root = " --root-key root.key --passphrase-file pass"
 	s.prints("credential create auditor --name ann --out ann" + root)
@@ -88,7 +89,7 @@ func TestTrainerSharesErrors(t *testing.T) {
 	lacks("the audit log", s.prints("audit log -o json", "plain"), secret...)
 	page := s.consolePage("/jobs/plain")
 	lacks("the console", page, secret...)
-	if !strings.Contains(page, "its trainer failed") {
+	if !strings.Contains(page, "the node's trainer failed") {
 		t.Errorf("the console shows %s", page)
 	}
 
@@ -105,7 +106,8 @@ func TestTrainerSharesErrors(t *testing.T) {
 	for _, c := range coordinators {
 		s.ready(c)
 	}
-	lacks("job show after a restart", s.prints("job show plain", "its trainer failed"), secret...)
+	lacks("job show after a restart", s.prints("job show plain", "the node's "+
+		"trainer failed"), secret...)
 
 	fail("again")
 	s.prints("job show again", "customer-n1")
@@ -115,7 +117,7 @@ func TestTrainerSharesErrors(t *testing.T) {
 	lacks("an officer's job show", s.prints("job show again --context olga", "failed"), secret...)
 	s.prints("cluster policy --epsilon 8 --context olga")
 	lacks("job show under a cap", s.prints("job show again", "failed"), secret...)
-	s.until(tier.Timeout, "because the coordinators' policy allows no figures",
+	s.until(tier.Timeout, "because the coordinators' policy allows no metrics",
 		"node", "status", "--config", "n1.yaml")
 }
 

@@ -82,7 +82,7 @@ func TestTrainerOnRows(t *testing.T) {
 	s.submitText("mine", job)
 	s.prints("job watch mine", "AUC", "release 1")
 	s.prints("node status --config n1.yaml", "the trainer runs as the node's user",
-		"trainer of node n1 in round 2: it ended: exit status 7", "out of luck")
+		"trainer of node n1 in round 2: the process exited: exit status 7", "out of luck")
 	s.exact("mine")
 	answer := func(node string) string {
 		s.serves(node, "mine", 1)
@@ -222,5 +222,5 @@ func TestHangEndsWithItsRound(t *testing.T) {
 	s.ended("hangs", tier.Timeout)
 	s.submitText("next", keys+"rounds: 1\nminimum_cohort: 3\n")
 	s.ended("next", tier.Timeout)
-	s.prints("node status --config n3.yaml", "the round ended before this node was done")
+	s.prints("node status --config n3.yaml", "the round ended before this node finished")
 }

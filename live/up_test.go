@@ -98,7 +98,7 @@ func (c chain) says(binary, command, text string, times int) {
 // verifies checks the audit log.
 func (c chain) verifies(binary string) {
 	c.t.Helper()
-	c.says(binary, "audit export log.bundle", "check it with", 1)
+	c.says(binary, "audit export log.bundle", "verify it with", 1)
 	context := read(c.t, filepath.Join(c.dir, "context", "context.yaml"))
 	root := regexp.MustCompile(`root: (\w+)`).FindStringSubmatch(context)[1]
 	c.says(binary, "audit verify log.bundle --root "+root, "1 of 1 coordinators signed", 1)

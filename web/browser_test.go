@@ -62,7 +62,7 @@ func (p *phone) do(steps ...chromedp.Action[chromedp.Void]) {
 func (p *phone) visit() {
 	p.Helper()
 	p.do(chromedp.Navigate(p.server.URL), chromedp.WaitVisible(chromedp.Search(
-		`//p[@id="status"][contains(., "without a network") or contains(., "could not")]`)))
+		`//p[@id="status"][contains(., "works offline") or contains(., "could not")]`)))
 	if status := p.texts("#status")[0]; !strings.HasPrefix(status, "Ready") {
 		p.Fatal(status)
 	}
@@ -121,8 +121,8 @@ func TestShopWorksOffline(t *testing.T) {
 		t.Errorf("offers %q, at first %q; want %q", offers, first, want)
 	}
 	for _, c := range []struct{ question, want string }{
-		{"How old do I need to be?", "a person will reply"},
-		{"I was charged twice for the same transaction", "we return the second charge"},
+		{"How old do I need to be?", "we will reply"},
+		{"I was charged twice for the same transaction", "we will refund the second charge"},
 	} {
 		p.evaluate(`document.getElementById("question").value = ""`)
 		p.do(chromedp.SendKeys(chromedp.ID("question"), c.question),

@@ -71,33 +71,35 @@ func TestAuditVerify(t *testing.T) {
 		{"the right root in capitals", "run.bundle --root " + strings.ToUpper(root), exitOK,
 			[]string{"ok      root: " + root}, nil},
 		{"no root", "run.bundle", exitFail, []string{"ok      root: self-consistent only", root},
-			[]string{"choir: error: self-consistent only", "hint: give the root's fingerprint with --root"}},
+			[]string{"choir: error: self-consistent only", "hint: pass the root fingerprint with --root"}},
 		{"another root", "run.bundle --root " + other, exitFail,
 			[]string{"FAILED  root: the bundle's root is " + root + ", not " + other, "ok      signatures"},
-			[]string{"run.bundle does not verify: root", "hint: do not rely on this bundle"}},
+			[]string{"run.bundle failed verification: root", "hint: do not trust this bundle"}},
 		{"half a root", "run.bundle --root " + root[:32], exitUsage, nil,
-			[]string{"want a fingerprint of 64 hex digits", "hint: "}},
+			[]string{"expected a fingerprint of 64 hex digits", "hint: "}},
 		{"a root of blanks", "run.bundle --root=\u00a0", exitUsage, nil,
-			[]string{"want a fingerprint of 64 hex digits"}},
+			[]string{"expected a fingerprint of 64 hex digits"}},
 		{"no hex", "run.bundle --root " + strings.Repeat("g", 64), exitUsage, nil,
-			[]string{"want a fingerprint of 64 hex digits"}},
+			[]string{"expected a fingerprint of 64 hex digits"}},
 		{"a damaged bundle", "damaged.bundle --root " + root, exitFail,
-			[]string{"FAILED  format: decode bundle: its checksum does not match: it is damaged or cut"},
-			[]string{"damaged.bundle does not verify: format"}},
+			[]string{"FAILED  format: decode bundle: checksum does not match; the file is damaged or " +
+				"truncated"},
+			[]string{"damaged.bundle failed verification: format"}},
 		{"a damaged bundle without root", "damaged.bundle", exitFail, []string{"FAILED  format"},
-			[]string{"does not verify: format"}},
+			[]string{"failed verification: format"}},
 		{"a bundle cut short", "cut.bundle --root " + root, exitFail,
-			[]string{"FAILED  format: decode bundle: its checksum does not match: it is damaged or cut"},
-			[]string{"does not verify: format"}},
+			[]string{"FAILED  format: decode bundle: checksum does not match; the file is damaged or " +
+				"truncated"},
+			[]string{"failed verification: format"}},
 		{"an empty file", "empty --root " + root, exitFail,
-			[]string{"FAILED  format: decode bundle: it is not a bundle, or is cut"},
-			[]string{"does not verify: format", "hint: "}},
+			[]string{"FAILED  format: decode bundle: the file is not an audit bundle, or is truncated"},
+			[]string{"failed verification: format", "hint: "}},
 		{"no bundle", "notes.txt --root " + root, exitFail,
-			[]string{"FAILED  format: decode bundle: it is not a bundle, or is cut"},
-			[]string{"does not verify: format", "hint: "}},
+			[]string{"FAILED  format: decode bundle: the file is not an audit bundle, or is truncated"},
+			[]string{"failed verification: format", "hint: "}},
 		{"no file", "nowhere.bundle --root " + root, exitFail, nil,
 			[]string{"choir: error: read bundle: open ", "nowhere.bundle: no such file or directory",
-				"hint: choir audit export FILE writes one"}},
+				"hint: create a bundle with choir audit export FILE"}},
 		{"a directory", ". --root " + root, exitFail, nil,
 			[]string{"choir: error: read bundle: ", "is a directory"}},
 		{"another output", "run.bundle -o xml", exitUsage, nil, []string{"table"}},
@@ -223,8 +225,8 @@ func TestAuditVerifyOfALargeFile(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		out, errs, code := choir(t, "audit", "verify", path)
 		runtime.ReadMemStats(&after)
-		if code != exitFail || !strings.Contains(out, "FAILED  format: decode bundle: it") ||
-			!strings.Contains(errs, "does not verify: format") {
+		if code != exitFail || !strings.Contains(out, "FAILED  format: decode bundle: ") ||
+			!strings.Contains(out, "truncated") || !strings.Contains(errs, "failed verification: format") {
 			t.Errorf("%s: exit code %d: %s%s", name, code, out, errs)
 		}
 		if got := after.TotalAlloc - before.TotalAlloc; got > 16<<20 {

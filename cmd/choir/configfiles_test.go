@@ -57,7 +57,7 @@ func TestEveryKeyIsChecked(t *testing.T) {
 			for _, wrong := range wrongValues(f.Value.Type()) {
 				err := yamlfile.Decode("f.yaml", []byte("\n\n"+key+": "+wrong+"\n"), into)
 				if err == nil || !strings.HasPrefix(err.Error(), "f.yaml:3: "+key) ||
-					!strings.Contains(err.Error(), "want ") {
+					!strings.Contains(err.Error(), "expected ") {
 					t.Errorf("%s: %s: %s: %v, want the line, the key and what is wanted", name, key, wrong, err)
 				}
 			}

@@ -30,13 +30,13 @@ func TestPagesFitATelephone(t *testing.T) {
 				{"node", "/nodes/" + f.names[0], "missing column"},
 				{"resting-node", "/nodes/" + f.names[1], "its rows are protected"},
 				{"jobs", "/jobs", "of release 90"},
-				{"job", "/jobs/" + model, "is left out"},
+				{"job", "/jobs/" + model, "is excluded"},
 				{"releases", "/releases", "94 published versions"},
-				{"release", "/releases/" + model + "/90", "What nodes serve"},
+				{"release", "/releases/" + model + "/90", "Releases served by nodes"},
 				{"records", "/records", "round opened"},
 				{"record", fmt.Sprint("/records/", len(f.records)-3), f.names[2]},
-				{"officer", "/officer", "no answer yet"},
-				{"periods", "/officer/" + f.names[0], "Most spent"},
+				{"officer", "/officer", "no response yet"},
+				{"periods", "/officer/" + f.names[0], "Maximum spent"},
 				{"report", "/report.html", "Epsilon so far"},
 			} {
 				name := fmt.Sprintf("%s-of-%d", p.name, nodes)

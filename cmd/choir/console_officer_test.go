@@ -58,17 +58,19 @@ func testOfficersPages(t *testing.T, s *consoleSite) {
 	b.do(chromedp.Navigate(openConsole(t, olga)),
 		chromedp.Click(chromedp.Search(`//nav/a[.="Officer"]`)))
 	shown := []string{"Purpose " + hostile + "[U+202E]wide", "erase a customer: " + hostile,
-		"recall release 1 of purchase: " + hostile, "stranger (no answer yet)", "A customer who returns"}
-	b.read("officer", "Officer", append(shown, "second has no officer's approval", "node-01")...)
+		"recall release 1 of purchase: " + hostile, "stranger (no response yet)",
+		"A customer who returns"}
+	b.read("officer", "Officer", append(shown, "second has not been approved by an officer",
+		"node-01")...)
 	b.see("officer")
 	b.do(chromedp.Navigate(years.URL + "/officer"))
 	b.read("officer-years", "Officer", "shop-0002", ": up to ")
 	b.do(chromedp.Click(chromedp.Search(`//td/a[.="shop-0000"]`)))
-	b.read("periods", "Epsilon of shop-0000", "Most spent", "2026-")
+	b.read("periods", "Epsilon spent by shop-0000", "Maximum spent", "2026-")
 	b.do(chromedp.Navigate("file://" + report))
 	b.read("report", "Privacy report: shop", shown...)
 	b.do(chromedp.Navigate("file://" + long))
-	b.read("long-report", "Privacy report: shop", "4201 attempts are summed up", "other days")
+	b.read("long-report", "Privacy report: shop", "summarises the job's 4201 attempts", "other days")
 }
 
 func (s *consoleSite) submitUnapproved(t *testing.T) {

@@ -49,9 +49,9 @@ func consolePicture(t *testing.T) []byte {
 	defer site.Close()
 	b := openTab(t)
 	b.do(chromedp.Navigate(site.URL + "/nodes/shop-2"))
-	b.read("weeks-node", "shop-2", "has taken no import since")
+	b.read("weeks-node", "shop-2", "no import has succeeded since")
 	b.do(chromedp.Navigate(site.URL))
-	b.read("weeks-overview", "Overview", "AUC has fallen", "promised by the release")
+	b.read("weeks-overview", "Overview", "AUC has fallen", "validation metric at release")
 	b.shape(look{scheme: "light", width: 1000})
 	height := loaded[int](b,
 		`Math.ceil(document.querySelector(".concerns").getBoundingClientRect().bottom) + 24`)

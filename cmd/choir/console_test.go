@@ -381,8 +381,8 @@ func testOutlives(t *testing.T, s *consoleSite) {
 	var dead []string
 	for range s.Coordinators() {
 		reply, body := r.read(host(url)+"/", nil)
-		_, after, _ := strings.Cut(body, "as coordinator ")
-		name, _, found := strings.Cut(after, " sees it")
+		_, after, _ := strings.Cut(body, "view from coordinator ")
+		name, _, found := strings.Cut(after, ".")
 		if reply.StatusCode != http.StatusOK || !found || slices.Contains(dead, name) {
 			t.Fatalf("with %q dead, %q answers %s: %q", dead, name, reply.Status, body)
 		}
@@ -391,11 +391,11 @@ func testOutlives(t *testing.T, s *consoleSite) {
 	}
 	reply, body := r.read(host(url)+"/", nil)
 	if reply.StatusCode != http.StatusBadGateway ||
-		!strings.Contains(body, "no coordinator answers") || reply.Header.Get("Refresh") == "" {
+		!strings.Contains(body, "no coordinator responded") || reply.Header.Get("Refresh") == "" {
 		t.Errorf("with nobody alive: %s, %q", reply.Status, body)
 	}
 	_, errs, code := choir(t, "console", "--no-browser", "--context", dir)
-	if code != exitFail || !strings.Contains(errs, "no coordinator answers") ||
+	if code != exitFail || !strings.Contains(errs, "no coordinator responded") ||
 		!strings.Contains(errs, "hint: ") {
 		t.Errorf("choir console with nobody alive: %d, %q", code, errs)
 	}
@@ -567,22 +567,22 @@ func testBrowser(t *testing.T, s *consoleSite) {
 		texts []string
 	}{
 		{"overview", ``, "Overview", []string{"purchase", "3 present"}},
-		{"cluster", `//nav/a[.="Cluster"]`, "Cluster", []string{"shop", "3 coordinators, 3 in sight",
+		{"cluster", `//nav/a[.="Cluster"]`, "Cluster", []string{"shop", "3 coordinators, 3 reachable",
 			"c1", "c2", "c3", "leader", "alive", s.Fingerprint()}},
 		{"nodes", `//nav/a[.="Nodes"]`, "Nodes",
 			[]string{"4 nodes enrolled, 3 present", "node-01", "stranger", "away", "note=" + hostile}},
-		{"node", `//td/a[.="node-01"]`, "node-01", []string{"present", "Live quality", "Disk"}},
+		{"node", `//td/a[.="node-01"]`, "node-01", []string{"present", "Live metrics", "Disk"}},
 		{"jobs", `//nav/a[.="Jobs"]`, "Jobs",
-			[]string{"1 training task", "purchase", "finished", "4 of 4", "purchase 1"}},
+			[]string{"1 job.", "purchase", "finished", "4 of 4", "purchase 1"}},
 		{"job", `//td/a[.="purchase"]`, "purchase",
-			[]string{"AUC on the nodes' validation parts", "Cross entropy", "statistics", "training",
-				"evaluation", "closed", "Incidents None", "Settings", "2 epochs of batch 32"}},
+			[]string{"AUC on the nodes' validation splits", "Cross entropy", "statistics", "training",
+				"evaluation", "closed", "Incidents None", "Settings", "2 epochs, batch size 32"}},
 		{"releases", `//nav/a[.="Releases"]`, "Releases",
 			[]string{"1 published version", "purchase 1", "float32", "int8", "student"}},
 		{"release", `//td/a[.="purchase 1"]`, "purchase version 1",
 			[]string{"published", "withheld", "the gate is 0", "Digest"}},
 		{"records", `//nav/a[.="Records"]`, "Records",
-			[]string{"genesis", "enrolled", "round closed", "released", "Root of the tree"}},
+			[]string{"genesis", "enrolled", "round closed", "released", "Merkle root"}},
 		{"record", `(//tr[td="batch accepted"]//a)[1]`, "",
 			[]string{"batch accepted", "Accepted", "node-0", "Leaf"}},
 		{"cluster", `//nav/a[.="Cluster"]`, "Cluster", nil},

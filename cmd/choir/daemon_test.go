@@ -37,7 +37,7 @@ func TestReloadOnSIGHUP(t *testing.T) {
 	}
 	select {
 	case line := <-said:
-		if !strings.Contains(line, `msg="configuration is reloaded" level=error`) ||
+		if !strings.Contains(line, `msg="configuration reloaded" level=error`) ||
 			level.Level() != slog.LevelError {
 			t.Errorf("level %v, said %q", level.Level(), line)
 		}

@@ -350,10 +350,10 @@ func (d *daily) awaitRest(day int) {
 		switch j := d.states["daily"]; {
 		case strings.Contains(j.Reason, "job approve"):
 			d.choir("job approve daily --yes --context ./olga")
-		case strings.Contains(j.Reason, "goes on at"):
+		case strings.Contains(j.Reason, "next run at"):
 			d.runs++
 			return
-		case strings.Contains(j.Reason, "waits for spent days"):
+		case strings.Contains(j.Reason, "waits for days whose budget is spent"):
 			d.t.Logf("day %d: %s", day, j.Reason)
 			return
 		}

@@ -315,12 +315,12 @@ func (d *damagedShop) suffer(h harm, names []string) {
 	damage := d.status().Damaged
 	if damage != "" {
 		if len(names) == 1 && d.hasSpare(name) {
-			d.failf(ruleWorks, "the spare does not mend it: %s", damage)
+			d.failf(ruleWorks, "the spare does not repair it: %s", damage)
 		}
 		d.expect(d.choir("cluster nodes"), ", damaged")
 		d.stop()
 		d.checkDataCommands(name)
-		d.step = "after the cure for: " + damage
+		d.step = "after the fix for: " + damage
 		d.follow(damage)
 		d.must(d.start(true))
 	} else if len(names) == 1 && d.hasSpare(name) {
@@ -445,15 +445,16 @@ func (d *damagedShop) checkSound() {
 }
 
 // cureStep matches the steps of the fix that a message gives to the node owner.
-var cureStep = regexp.MustCompile(`remove (/\S+) and (/[^\s,]+)|put back a copy of (/[^\s,;]+)|` +
+var cureStep = regexp.MustCompile(`remove (/\S+) and (/[^\s,]+)|restore a copy of (/[^\s,;]+)|` +
 	`choir ((?:node|data)(?: (?:succeed|erase|repair|drop \S+|--[a-z-]+(?: FILE)?))+)|` +
-	`put back the pair of files|restore it from its copy|(/\S+) is missing[^;]*; put it back`)
+	`restore the matching pair|restore it from a copy|` +
+	`(/\S+) is missing[^;]*; (?:put it back|restore the missing file)`)
 
 // follow performs the steps in a message, in order, while the node is stopped.
 func (d *damagedShop) follow(message string) {
 	steps := cureStep.FindAllStringSubmatch(message, -1)
 	if len(steps) == 0 {
-		d.failf(ruleWorks, "no cure in: %s", message)
+		d.failf(ruleWorks, "no fix in: %s", message)
 	}
 	for _, step := range steps {
 		copied, command := step[3]+step[5], step[4]
@@ -494,14 +495,14 @@ func TestLostLedgerGivesNoBudgetBack(t *testing.T) {
 		m.train(2, "", shops(n1), n1)
 		n1.stop()
 		m.must(errors.Join(os.Remove(m.path("n1/ledger")), os.Remove(m.path("n1/spare/ledger"))))
-		m.on(n1, true, "cure: choir node succeed --trust-log", "node status")
+		m.on(n1, true, "fix: run choir node succeed --trust-log", "node status")
 		m.on(n1, true, "has spent an unknown epsilon", "node status")
-		m.wantText(m.choir("cluster nodes"), "n1: it has lost its privacy ledger")
+		m.wantText(m.choir("cluster nodes"), "n1: the node has lost its privacy ledger")
 		m.train(1, "", shops(n1))
 		m.on(n1, false, "--trust-log", "node retire --successor n2 --yes ./final")
 		m.on(n1, true, "", "node succeed --trust-log")
 		if got := m.status(n1).Spent; got.Epsilon < 1.99 || got.Standing != nil {
-			m.failf(ruleWorks, "after the cure: %+v", got)
+			m.failf(ruleWorks, "after the fix: %+v", got)
 		}
 		m.train(1, "", shops(n1), n1)
 		m.train(2.5, "", shops(n1))

@@ -94,7 +94,7 @@ func TestOtherWaysToAskForHelp(t *testing.T) {
 		"node --sing": "choir node --help", "data import": "choir data import --help",
 	} {
 		if _, errs, code := choir(t, strings.Fields(typed)...); code != exitUsage ||
-			!strings.Contains(errs, "hint: "+hint) {
+			!strings.Contains(errs, "hint: run "+hint) {
 			t.Errorf("choir %s: exit code %d: %s", typed, code, errs)
 		}
 	}

@@ -111,12 +111,12 @@ func TestProtectionStopsLiveMetrics(t *testing.T) {
 			l.choir("job submit ./job.yaml")
 			l.jobs["k"] = lifeJob{}
 			time.Sleep(time.Minute)
-		}, "sent without masks or noise for j (last on"},
+		}, "sent without secure aggregation or noise for j (last on"},
 		"a cap": {func(l *life, _ *lifeShop) { l.choir("cluster policy --epsilon 9 --context ./olga") },
-			"policy allows no figures"},
+			"policy allows no metrics"},
 		"required masks": {func(l *life, _ *lifeShop) {
 			l.choir("cluster policy --masks required --context ./olga")
-		}, "policy allows no figures"},
+		}, "policy allows no metrics"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			liveStory(t, "", func(l *life, s *lifeShop) {
@@ -157,7 +157,8 @@ func TestRequiredMasksStopCanaryCounts(t *testing.T) {
 		if n := requests(); n != 0 {
 			l.failf(rulePrinted, "the shop reports %d requests under required masks", n)
 		}
-		l.refuses("model promote m", "nodes send no canary counts: an officer requires masks")
+		l.refuses("model promote m", "nodes send no canary counts: an officer requires secure "+
+			"aggregation")
 		l.choir("model promote m --force")
 	})
 }

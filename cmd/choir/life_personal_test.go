@@ -98,7 +98,7 @@ func TestAShopThatDiffersServesItsOwnRule(t *testing.T) {
 					l.failf(ruleServes, "AUC %.2f, and %.2f in the %s answers", auc, before,
 						reply.Parameters.Answer)
 				}
-				l.expect(l.personalStatus(odd), "a personal model answers, adapted to 160 rows")
+				l.expect(l.personalStatus(odd), "serving a personal model, trained on 160 rows")
 				l.importRows(odd, store.Train, 40, true)
 				time.Sleep(2 * time.Minute)
 				l.expect(l.personalStatus(odd), "adapted to 200 rows")
@@ -165,7 +165,7 @@ func TestAPersonalModelGoesWithItsRows(t *testing.T) {
 				loses(l, odd)
 				time.Sleep(time.Second)
 				l.wantAnswer(odd, "shared")
-				l.expect(l.personalStatus(odd), "not adapted yet, and the node rests")
+				l.expect(l.personalStatus(odd), "not trained yet, and training is paused")
 				if left := l.personalFiles(odd); left != nil {
 					l.failf(rulePrinted, "%v is left", left)
 				}
@@ -185,7 +185,7 @@ func TestAPersonalModelGoesWithItsTableOrRelease(t *testing.T) {
 		l.must(err)
 		time.Sleep(10 * time.Second)
 		l.wantAnswer(other, "shared")
-		l.expect(l.personalStatus(other), "the node has no table for it")
+		l.expect(l.personalStatus(other), "the node has no table for the model")
 
 		if l.personalFiles(odd) == nil {
 			l.failf(rulePrinted, "nothing is saved")

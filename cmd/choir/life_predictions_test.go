@@ -41,9 +41,9 @@ func TestEraseWaitsForAnswers(t *testing.T) {
 			l.failf(ruleWorks, "it waited %v for nodes with a delay of 5m", took)
 		}
 		l.expect(l.waiting(erase+"--all-nodes --wait 20m"),
-			"order 2: 3 of 4 nodes signed \"done\": n1, n2, n3\noutstanding: n4 (no answer yet)")
+			"order 2: 3 of 4 nodes signed \"done\": n1, n2, n3\noutstanding: n4 (no response yet)")
 		l.refuses("credential request auditor --name al --out ./al.csr --wait 1s --context ./al",
-			"no certificate has come")
+			"the certificate did not arrive")
 	})
 }
 
@@ -72,14 +72,14 @@ func TestPartialErasuresAreFixed(t *testing.T) {
 		l.switchOff(late)
 		l.switchOff(trainer)
 		l.choir("data import --config ./n1.yaml --schema ./old.yaml ./late.csv")
-		l.refuses("data erase --config ./n1.yaml --owner u9 --yes", "a table has no owner column")
+		l.refuses("data erase --config ./n1.yaml --owner u9 --yes", "a table has no customer column")
 		l.choir("data schema --config ./n1.yaml ./new.yaml")
 		_, messages, ok := l.command("data erase --config ./n1.yaml --owner u9 --yes")
 		if !ok || !strings.Contains(messages, "warning: the erasure is partial") {
 			l.failf(rulePrinted, "beside rows without an owner: %s", messages)
 		}
 		l.write("n2.yaml", "%s\ntrainer: {command: [train]}\n", config)
-		l.expect(l.choir("data show --config ./n2.yaml --owner u7"), "trainer may read data of its own")
+		l.expect(l.choir("data show --config ./n2.yaml --owner u7"), "trainer may read its own data")
 		l.switchOn(late)
 		l.switchOn(trainer)
 		told := l.waitingFor(exitFail, erase+"--nodes n1,n2,n3 --wait 1h")
@@ -97,14 +97,14 @@ func TestPartialErasuresAreFixed(t *testing.T) {
 		l.switchOff(late)
 		l.switchOff(trainer)
 		l.expect(l.choir("data import --config ./n1.yaml --table late ./late.csv"),
-			"1 recognised from before the owner column, 1 row of erased customers blocked, "+
-				"1 stored row of these customers erased")
+			"1 matched to stored rows without a customer, 1 row of erased customers blocked, 1 stored row "+
+				"of these customers erased")
 		l.expect(l.choir("data erase --config ./n1.yaml --ownerless --yes"), "erased 0 rows without")
 		l.write("n2.yaml", "%s\ntrainer: {command: [train], tables_only: true}\n", config)
 		l.switchOn(late)
 		l.switchOn(trainer)
 		l.expect(l.waiting(erase+"--again 1 --wait 1h -o json"),
 			`{"done":["n1","n2"],"nodes":["n1","n2"],"order":2,"outstanding":[]}`)
-		l.expect(l.choir("privacy erasures"), "no erasure is open")
+		l.expect(l.choir("privacy erasures"), "no open erasure orders")
 	})
 }

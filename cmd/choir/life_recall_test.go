@@ -151,8 +151,8 @@ func TestRecallReachesEveryNode(t *testing.T) {
 		}
 		l.expect(l.recalled(2, ""), "outstanding []")
 
-		l.refuses("model rollback m --to 2", "it was recalled")
-		l.refuses("model rollback m --to 4", "it was recalled")
+		l.refuses("model rollback m --to 2", "that release was recalled")
+		l.refuses("model rollback m --to 4", "that release was recalled")
 		l.refuses("model pull m --version 2 --to ./again", "was recalled")
 		l.refuses("job model second --to ./again", "olga recalled release 2 of m")
 		l.refuses("job continue second --rounds 1", "olga recalled release 2 of m")
@@ -195,13 +195,14 @@ func TestRestoreUndoesNoRecall(t *testing.T) {
 		l.switchOn(l.shops[1])
 		time.Sleep(5 * time.Minute)
 		l.allServe(0)
-		l.expect(l.choir("model show m"), "repeat choir model recall m --version 2")
+		l.expect(l.choir("model show m"), "run choir model recall m --version 2 again")
 		l.expect(l.recalled(2, ""), "serves 1000001")
 		time.Sleep(time.Minute)
 		l.allServe(0)
-		l.expect(l.choir("cluster nodes"), "repeat choir model recall m --version 3")
+		l.expect(l.choir("cluster nodes"), "run choir model recall m --version 3 again")
 		l.refuses("model recall m --version 3 --reason why --yes", "--lost")
-		l.refuses("model recall m --version 1000002 --reason why --yes --lost", "no restore has lost it")
+		l.refuses("model recall m --version 1000002 --reason why --yes --lost",
+			"that release was not lost in a restore")
 		l.expect(l.recalled(3, "--lost"), "outstanding [{n1 false}]")
 		l.recalled(1, "")
 		l.switchOn(late)

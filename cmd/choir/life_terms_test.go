@@ -125,9 +125,9 @@ func TestTermsReadTheSameEverywhere(t *testing.T) {
 		signed := lines(approved, terminal)
 		l.says(strings.Join(signed, "\n"), "Purpose: one [U+202E]trial[U+000A]Rounds: 0", "Columns: ",
 			"for model m", "Nodes: those whose region is eu or us; goal in each round: 3; minimum cohort 2",
-			"Rounds: at most 1, and more", "Recurrence: every 24h;",
-			"Protection: no differential privacy; plain updates", "End date: 2041-01-01")
-		_, console, _ := strings.Cut(l.console("/jobs/j"), "<h2>Terms</h2>")
+			"Rounds: at most 1, plus more", "Recurrence: every 24h;",
+			"Protection: no differential privacy; unmasked updates", "End date: 2041-01-01")
+		_, console, _ := strings.Cut(l.console("/jobs/j"), "<h2>Job terms</h2>")
 		_, report, _ := strings.Cut(l.report(""), "<h3>j</h3>")
 		for where, shown := range map[string][]string{
 			"job show":    lines(l.choir("job show j"), terminal),
@@ -189,7 +189,7 @@ func TestAnApprovalHasLimits(t *testing.T) {
 		approve("--until 2040-01-02", 1)
 		l.choir("job continue j --rounds 2")
 		waits("j", "has more rounds than were approved")
-		l.says(l.choir("job show j"), "at most 3, with 2 that operators added")
+		l.says(l.choir("job show j"), "at most 3, including 2 added by operators")
 		approve("", 2) // the end date is kept
 
 		l.submitSmall("daily", "every: 24h")
@@ -197,10 +197,10 @@ func TestAnApprovalHasLimits(t *testing.T) {
 		l.decisions["daily"] = "approve"
 		l.settle()
 		l.skip(2)
-		waits("daily", "was approved until 2040-01-01")
+		waits("daily", "was approved only until 2040-01-01")
 		l.choir("job stop daily")
 		_, refusal, _ := l.command("model rollback m --to 1")
-		l.says(refusal, "its job j was approved until 2040-01-02", "choir job approve j")
+		l.says(refusal, "its job j was approved only until 2040-01-02", "choir job approve j")
 		approve("--until never", len(l.releases))
 		l.choir("model rollback m --to 1")
 		l.says(l.report("--from 2040-01-03"), "operator ops:</b> rolled model m back to release 1")

@@ -30,7 +30,7 @@ func TestDraftFromOneDay(t *testing.T) {
 		want("1999-12-21,0,rain", "")
 		n.write("orders.yaml", "%s\n  - {name: holiday, kind: numeric, max: 1}\n"+
 			"  - {name: weather, kind: category, categories: [rain]}\n",
-			regexp.MustCompile(`(?m)^(ignore:|.*move it to columns.*)\n`).ReplaceAllString(schema, ""))
+			regexp.MustCompile(`(?m)^(ignore:|.*move the column to the columns list.*)\n`).ReplaceAllString(schema, ""))
 		want("1999-12-22,1,sun", "--schema ./orders.yaml")
 	})
 }
@@ -45,7 +45,7 @@ func TestKeysThatRepeatAreBlamedOnRounding(t *testing.T) {
 			"  - {name: sold, kind: boolean, required: true}\n")
 		said, ok := n.load([]byte("order,price,sold\n4826300012345670,1,yes\n4826300012345670,2,no\n"),
 			"--schema ./orders.yaml")
-		if ok || !strings.Contains(said, "rounded") || strings.Contains(said, "further column") {
+		if ok || !strings.Contains(said, "rounded") || strings.Contains(said, "another column") {
 			n.t.Error(said)
 		}
 	})

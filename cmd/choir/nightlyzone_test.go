@@ -54,9 +54,9 @@ func TestASharedSchemaFileMovesNoShopToItsZone(t *testing.T) {
 		n.choir("data schema --config ./n1.yaml --zone America/New_York")
 		n.wantLoaded("when,back\n1999-07-03 20:00,1\n", "", "1 row added")
 		n.choir("data schema --config ./n1.yaml ./berlin.yaml")
-		n.wantListed("orders", "in zone America/New_York")
+		n.wantListed("orders", "in time zone America/New_York")
 		n.choir("data schema --config ./n1.yaml ./berlin.yaml --zone Asia/Tokyo")
-		n.wantListed("orders", "in zone Asia/Tokyo")
+		n.wantListed("orders", "in time zone Asia/Tokyo")
 	})
 }
 
@@ -74,10 +74,10 @@ columns:
   - {name: back, kind: boolean}
 `)
 		n.wantLoaded("image;back\na.png;gut\na.png;mies\n", "--schema ./photos.yaml --positive gut",
-			"remembers for later files: --positive gut")
+			"saved for later imports: --positive gut")
 		n.wantLoaded("image;back\na.png;mies\n", "--missing offen --dry-run", "1 row added")
 		n.wantLoaded("image;back\na.png;mies\na.png;gut\na.png;gut\n", "", "3 rows added")
-		n.wantListed("photos", `remembers: --separator=";" --positive gut`)
+		n.wantListed("photos", `format options of table photos: --separator=";" --positive gut`)
 	})
 }
 
@@ -124,14 +124,15 @@ func TestANewTableTakesTheZoneOfTheServedRelease(t *testing.T) {
 	t.Parallel()
 	withNightly(t, func(n nightly) {
 		plain, file := n.saveRelease("Asia/Tokyo"), "at,back\n1999-07-01 20:00,1\n"
-		n.wantLoaded(file, "--schema ./plain.yaml --zone Europe/Berlin --dry-run", "answers move")
+		n.wantLoaded(file, "--schema ./plain.yaml --zone Europe/Berlin --dry-run",
+			"predictions may change")
 		n.wantLoaded(file, "--schema ./plain.yaml", "1 row added")
-		n.wantListed("orders", "in zone Asia/Tokyo")
+		n.wantListed("orders", "in time zone Asia/Tokyo")
 
 		n.choir("data drop --config ./n1.yaml orders --yes")
 		n.write("drafted.yaml", "%s", strings.Replace(zonedOrders, "ZONE", "UTC", 1))
 		n.wantLoaded(file, "--schema ./drafted.yaml", "1 row added")
-		n.wantListed("orders", "in zone Asia/Tokyo")
+		n.wantListed("orders", "in time zone Asia/Tokyo")
 
 		n.choir("data drop --config ./n1.yaml orders --yes")
 		running := &lifeShop{name: "n1", knows: n.address}

@@ -26,7 +26,7 @@ func TestPagesInABrowser(t *testing.T) {
 	}
 	b := openTab(t)
 	for page, want := range map[string][]string{
-		"run": {"20 nodes trained together in 20 rounds", "accuracy 0.880",
+		"run": {"20 nodes trained a federated model for 20 rounds", "accuracy 0.880",
 			"AUC: 0.5 is guessing, 1 is perfect 0.9",
 			"Always answering “Revenue: no” has an accuracy of about 0.845"},
 		"sweep": {"12 runs",

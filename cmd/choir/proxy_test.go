@@ -40,7 +40,7 @@ func TestBehindAProxy(t *testing.T) {
 	_, node := daemon.DialViaProxy(t.Context(), address)
 	for who, err := range map[string]error{"a command": command, "a node": node,
 		"the console": console.New(f).Check(t.Context())} {
-		if err == nil || !strings.Contains(err.Error(), "it wants a user and a password") {
+		if err == nil || !strings.Contains(err.Error(), "the proxy requires a user name and password") {
 			t.Errorf("%s: %v", who, err)
 		}
 		if got := <-asked; got != "CONNECT "+address {

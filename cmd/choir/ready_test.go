@@ -42,8 +42,8 @@ func TestReadyProbe(t *testing.T) {
 			{health, 503, "no leader is known\n", 1, kind + " x1 is not ready: no leader is known\n", ""},
 			{health, 503, `{"error":"the store is damaged"}`, 1,
 				kind + " x1 is not ready: the store is damaged\n", ""},
-			{away, 0, "", 1, kind + " x1 does not answer: ", ""},
-			{"", 0, "", 1, kind + " x1 has no health address", "hint: set health in its configuration"},
+			{away, 0, "", 1, kind + " x1 is not responding: ", ""},
+			{"", 0, "", 1, kind + " x1 has no health address", "hint: set health in the configuration"},
 		} {
 			code, body = c.code, c.body
 			text := fmt.Sprintf("name: x1\ndir: x1\nhealth: %q\n", c.health)

@@ -106,7 +106,7 @@ func TestRecommendersTrainOnWhenTheCatalogueGrows(t *testing.T) {
 		l.write("job.yaml", "name: other\nschema: schema-%d.yaml\nstart: m@1\nrecommend: both\n%s",
 			l.growth(), itemNetwork(.02))
 		_, messages, _ := l.command("job submit ./job.yaml")
-		if !strings.Contains(messages, "another architecture") {
+		if !strings.Contains(messages, "a different architecture") {
 			l.failf(rulePrinted, "counts became the start of a network: %s", messages)
 		}
 	})

@@ -29,11 +29,11 @@ const referenceCommand = "CHOIR_TEST_REWRITE=1 go test ./cmd/choir -run TestRefe
 const referenceHead = "# Configuration reference\n\n<!-- Generated from the code by: " +
 	referenceCommand + ` -->
 
-All keys of a [job](#job), a [node](#node) and a [coordinator](#coordinator). [deploy/local](../../deploy/local) has an
-example of each. [Schemas](schema.md#schema) and [experiments](experiments.md#the-file) have their own pages, and
-[combinations](combinations.md) says which settings work together.
+This page lists every key in the YAML files of a [job](#job), a [node](#node) and a [coordinator](#coordinator).
+[deploy/local](../../deploy/local) has an example of each. See also [schemas](schema.md#schema),
+[experiments](experiments.md#the-file) and the [compatibility of settings](combinations.md).
 
-The files are YAML. An unknown key is an error. Paths are relative to the file. Durations are written as 500ms, 30s, 24h or 90d.
+An unknown key is an error. Paths are relative to the file. Durations are written as 500ms, 30s, 24h or 90d.
 `
 
 // docs/reference/configuration.md has every key with its type, its default and the comment of its

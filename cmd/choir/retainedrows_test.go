@@ -59,11 +59,11 @@ func TestTheOfficerRepeatsAnErasureForASuccessor(t *testing.T) {
 		m.wantOutstanding(first, "n2:inherited")
 		time.Sleep(20 * time.Minute)
 		m.wantLetters(n2, "anna", 1, 0)
-		m.wantText(m.choir("privacy erasures"), "no erasure is open")
+		m.wantText(m.choir("privacy erasures"), "no open erasure orders")
 		m.wantText(m.choir("audit report -o json"), `"nodes":["n1","n2"],"outstanding":[]`)
-		for flags, want := range map[string]string{"--again 1": "no member is outstanding",
-			"--again 9": "no erasure has the number 9",
-			"--again 2 --nodes " + m.machine("n3").name: `order 1 is not for node "n3"`} {
+		for flags, want := range map[string]string{"--again 1": "is not outstanding on any current node",
+			"--again 9": "there is no erasure order 9",
+			"--again 2 --nodes " + m.machine("n3").name: `order 1 does not include node "n3"`} {
 			_, messages, _ := m.command("privacy erase --owner anna --context ./olga " + flags)
 			m.wantText(messages, want)
 		}

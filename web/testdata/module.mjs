@@ -40,7 +40,7 @@ test("bad values and options throw, and the release goes on", () => {
   const circle = [];
   circle.push(circle);
   for (const [want, values, options] of [
-    [/none given/, {}], [/expected an object/, null], [/expected an object/, [1]], [/expected an object/, new Map()],
+    [/no values were given/, {}], [/expected an object/, null], [/expected an object/, [1]], [/expected an object/, new Map()],
     [/Colour/, { Colour: 1 }], [/PageValues/, { PageValues: "many" }], [/not finite/, { PageValues: Infinity }],
     [/got Date/, { Month: new Date() }], [/got Array/, { Month: circle }], [/got Uint8Array/, { Month: new Uint8Array(1) }],
     [/option k/, row, { k: 3 }], [/option items/, row, { items: 0 }], [/option items/, row, { items: 1.5 }],
@@ -57,7 +57,7 @@ test("null, undefined and NaN are missing, and an unknown category warns", () =>
   for (const missing of [null, undefined, NaN]) {
     assert.deepEqual(purchase.predict({ Weekend: true, PageValues: missing }), without);
   }
-  assert.match(purchase.predict({ Month: "Smarch" }).warnings[0], /Smarch.*taken as missing/);
+  assert.match(purchase.predict({ Month: "Smarch" }).warnings[0], /Smarch.*treated as missing/);
 });
 
 test("large ids keep their digits, and rounded ones are refused", async () => {

@@ -229,7 +229,7 @@ func (p *profile) listClasses(rows int) error {
 	}
 	if few > 0 {
 		p.note = joinNotes(p.note,
-			fmt.Sprintf("all values of the label are listed, including %d rare ones", few))
+			"all values of the label are listed, including "+format.Count(few, "rare value"))
 	}
 	return nil
 }

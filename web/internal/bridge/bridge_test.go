@@ -19,7 +19,7 @@ func TestReplies(t *testing.T) {
 		{b.Load(file), `{"value":{"image":"","inputs":["pages","city"],"labels":[],"name":"visits",`},
 		{b.Predict(`{"values":`), `{"error":"read request: `},
 		{b.Predict(`{"values":{"pages":14}}`), `{"value":{"alert":true,"probability":0.88`},
-		{encodeReply(func() (any, error) { panic("index") }), `{"error":"a bug in choir`},
+		{encodeReply(func() (any, error) { panic("index") }), `{"error":"internal error in choir`},
 		{encodeReply(func() (any, error) { return math.NaN(), nil }), `{"error":"json: `},
 	} {
 		if !strings.HasPrefix(c[0], c[1]) {

@@ -60,9 +60,10 @@ func TestBackupHints(t *testing.T) {
 	}{
 		"rows": {restore(full, whole.Bytes(), unlock), "delete the imports first"},
 		"wrong key": {restore(empty, whole.Bytes(), seal.Unlock{Passphrase: "wrong"}),
-			"name the right one"},
-		"cut":            {restore(empty, whole.Bytes()[:whole.Len()-1], unlock), "use another copy"},
-		"something else": {restore(empty, other.Bytes(), unlock), "choir data backup writes one"},
+			"pass the backup's identity"},
+		"cut": {restore(empty, whole.Bytes()[:whole.Len()-1], unlock), "use another copy"},
+		"something else": {restore(empty, other.Bytes(), unlock),
+			"create a backup with choir data backup"},
 		"no identity": {restore(empty, whole.Bytes(), seal.Unlock{Identities: "age1"}),
 			"an identity file has a line"},
 		"no schema": {empty.Backup(t.Context(), io.Discard, lock, nil),

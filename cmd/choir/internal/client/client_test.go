@@ -37,7 +37,8 @@ func TestWaitingIsReported(t *testing.T) {
 			done := reportWaiting(&stopped, "127.0.0.1:7101")
 			time.Sleep(wait) // advances the fake clock
 			done()
-			if n := strings.Count(stopped.String(), "no answer from 127.0.0.1:7101 yet; waiting"); n != lines {
+			if n := strings.Count(stopped.String(), "still waiting for a response from "+
+				"127.0.0.1:7101"); n != lines {
 				t.Errorf("%v: %d lines, want %d: %s", wait, n, lines, stopped.String())
 			}
 		})
@@ -61,20 +62,20 @@ func TestUnavailableReasons(t *testing.T) {
 		addresses  []string
 		want, hint string
 	}{
-		"nobody there": {[]string{silent}, "no coordinator answers: " + silent + ": dial tcp ",
-			"check that a majority of them runs"},
+		"nobody there": {[]string{silent}, "no coordinator responds: " + silent + ": dial tcp ",
+			"check that a majority of the coordinators is running"},
 		"busy": {[]string{busy},
-			"the coordinators cannot do that now: " + busy + `: ask c2: "transport: `,
-			"a majority of them must run"},
-		"one busy": {[]string{silent, busy}, "the coordinators cannot do that now: ",
-			"a majority of them must run"},
+			"the coordinators cannot handle the request now: " + busy + `: ask c2: "transport: `,
+			"a majority of the coordinators must be running"},
+		"one busy": {[]string{silent, busy}, "the coordinators cannot handle the request now: ",
+			"a majority of the coordinators must be running"},
 		"revoked": {[]string{silent, closing}, "a coordinator closed the connection: " + silent,
 			"the credential may be revoked"},
 		"a balancer ends TLS": {[]string{endingTLS(t)}, "127.0.0.1:", "must pass TLS through"},
 		"PROXY protocol": {[]string{withProxyHeader(t, busy)},
-			"the connection ended during the TLS handshake", "without the PROXY protocol"},
+			"the connection was closed during the TLS handshake", "without the PROXY protocol"},
 		"other federation": {[]string{busy, foreign}, busy + ": ask c2",
-			"use the context of that federation"},
+			"use that federation's context"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := shop.Person(t, c.addresses)

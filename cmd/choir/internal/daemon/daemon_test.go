@@ -54,12 +54,13 @@ func TestReload(t *testing.T) {
 		said       string
 	}{
 		{"a new level", fmt.Sprintf(fileText, "debug", 16), slog.LevelDebug,
-			`msg="configuration is reloaded" level=debug`},
+			`msg="configuration reloaded" level=debug`},
 		{"a key for the next start", fmt.Sprintf(fileText, "warn", 17), slog.LevelWarn,
-			`take effect at the next start" keys=uploads`},
+			`take effect after a restart" keys=uploads`},
 		{"an unknown key", "nmae: c1\n", slog.LevelWarn,
-			`the old one stays" error="` + path + `:1: unknown key`},
-		{"an unknown level", fmt.Sprintf(fileText, "loud", 16), slog.LevelWarn, "the old one stays"},
+			`keeping the current settings" error="` + path + `:1: unknown key`},
+		{"an unknown level", fmt.Sprintf(fileText, "loud", 16), slog.LevelWarn,
+			"keeping the current settings"},
 	} {
 		said.Reset()
 		write(c.text)

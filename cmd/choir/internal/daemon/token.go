@@ -57,7 +57,7 @@ func tokenError(err error) error {
 	switch {
 	case refused && errors.Is(err, seal.ErrExpired):
 		return usererr.WithHint(err,
-			"check this machine's clock: it shows "+clock.NowText()+
+			"check this machine's clock, which shows "+clock.NowText()+
 				". If the clock is correct, ask an operator to create a new token with choir token create")
 	case errors.Is(err, seal.ErrForeign) && !rpc.HasCode(err, codes.Unavailable):
 		// The local directory, not the server, belongs to another federation.

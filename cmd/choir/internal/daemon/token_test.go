@@ -24,15 +24,16 @@ func TestEnrolHints(t *testing.T) {
 		"a directory's name": {errors.New("identity in /srv/token-box is malformed"), ""},
 		"nobody there":       {at("token.example:7100", away), ""},
 		"unfit": {usererr.WithKind(errors.New("for another role"), seal.ErrUnfitToken),
-			"ask an operator for a new token"},
+			"ask an operator to create a new token"},
 		"refused by one": {errors.Join(away,
-			at("c2:7100", status.Error(codes.PermissionDenied, "no"))), "ask an operator for a new token"},
+			at("c2:7100", status.Error(codes.PermissionDenied, "no"))),
+			"ask an operator to create a new token"},
 		"taken at one": {errors.Join(away, at("c2:7100", status.Error(codes.AlreadyExists, "no"))),
-			"another node has had this name"},
+			"another node has already used this name"},
 		"expired": {at("enrol n1", usererr.WithKind(seal.ErrExpired, seal.ErrUnfitToken)),
 			"check this machine's clock"},
 		"another directory": {foreign, "the directory belongs to another federation"},
-		"another server":    {errors.Join(away, foreign), "ask an operator for a new token"},
+		"another server":    {errors.Join(away, foreign), "ask an operator to create a new token"},
 	} {
 		hint := ""
 		if hintText := (*usererr.Hinted)(nil); errors.As(EnrolError(c.err), &hintText) {

@@ -85,7 +85,7 @@ func TestCacheFollowsTheFolder(t *testing.T) {
 	}
 	ownCaches(t)
 	_, _, err := Resolve(t.Context(), quiet, first, filepath.Dir(folder))
-	if err == nil || !strings.Contains(err.Error(), "has the digest") {
+	if err == nil || !strings.Contains(err.Error(), "has digest") {
 		t.Errorf("another encoder of that name: %v", err)
 	}
 }
@@ -122,8 +122,8 @@ func TestTheHintRepairsADamagedCache(t *testing.T) {
 	if !is {
 		t.Fatalf("got %v, want a hint", err)
 	}
-	_, path, _ := strings.Cut(hinted.Hint, " delete ")
-	if err := os.Remove(strings.TrimSuffix(path, ", and repeat the command")); err != nil {
+	_, path, _ := strings.Cut(hinted.Hint, "again, delete ")
+	if err := os.Remove(strings.TrimSuffix(path, ", then run the command again")); err != nil {
 		t.Fatal(hinted.Hint, err)
 	}
 	if got := resolved(t, given, ""); got.Digest() != want.Digest() {
@@ -151,7 +151,8 @@ func TestANameWithoutItsOwnerGetsTheFullName(t *testing.T) {
 		short, out := filepath.Base(full), t.TempDir()
 		_, _, err := Resolve(t.Context(), quiet, schemaWith(RelativeTo(out, short, ".")), out)
 		hinted, is := err.(*usererr.Hinted)
-		if !is || hinted.Hint != usererr.DidYouMean(full) || strings.Contains(err.Error(), "/") {
+		if !is || hinted.Hint != usererr.DidYouMean(full) ||
+			strings.Contains(strings.TrimSuffix(err.Error(), "OWNER/MODEL"), "/") {
 			t.Errorf("%s: got %v", short, err)
 		}
 	}

@@ -65,7 +65,8 @@ func TestErrorsNameFlagOrLine(t *testing.T) {
 // A section whose values are all zero is rejected if that would mean the default, whether it comes
 // from a file or from several flags.
 func TestSectionOfZerosIsRefused(t *testing.T) {
-	const want = "fleet.availability: 0 would mean the default, nodes that are always there: leave it out for the default, or use more than 0"
+	const want = "fleet.availability: 0 would select the default, nodes that are always available; " +
+		"omit the key to use the default, or use a value greater than 0"
 	for text, refused := range map[string]bool{
 		"{}": false, "{day: 0, night: 0.8}": false, "{night: 0.8, day: 0}": false, "{day: 0}": true,
 		"{day: 0, night: 0}": true,

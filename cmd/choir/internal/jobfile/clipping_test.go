@@ -24,17 +24,17 @@ func TestCalibratedClippingDoesNotKeepOlderMembersOut(t *testing.T) {
 		{", clip: 1}", "", "", upgraded, protocol.V3},
 		{", clipping: plain}", "", "", upgraded, protocol.V3},
 		{", clip: 2, clipping: calibrated}", "calibrated", "", upgraded, protocol.V4},
-		{"}", "", "upgrade all of them", federation{protocol: protocol.V3}, protocol.V3},
-		{"}", "", "upgrade all of them", federation{protocol: protocol.V2}, protocol.V2},
+		{"}", "", "upgrade all coordinators", federation{protocol: protocol.V3}, protocol.V3},
+		{"}", "", "upgrade all coordinators", federation{protocol: protocol.V2}, protocol.V2},
 		{"}", "", "set protocol: 4", mixed, protocol.V3},
 		{"}\nprotocol: 4", "calibrated", "", mixed, protocol.V4},
-		{"}\nprotocol: 3", "", "says protocol: 3", upgraded, protocol.V3},
-		{named, "calibrated", "cannot take part in the job: some nodes", mixed, protocol.V4},
-		{", clip: 2" + named, "calibrated", "cannot take part in the job: some", mixed, protocol.V4},
-		{named, "calibrated", "cannot take part in the job: the coordinators",
+		{"}\nprotocol: 3", "", "sets protocol: 3", upgraded, protocol.V3},
+		{named, "calibrated", "cannot participate in the job: some nodes", mixed, protocol.V4},
+		{", clip: 2" + named, "calibrated", "cannot participate in the job: some", mixed, protocol.V4},
+		{named, "calibrated", "cannot participate in the job: the coordinators",
 			federation{protocol: protocol.V3}, protocol.V4},
 		{named + "\nprotocol: 4", "calibrated", "", mixed, protocol.V4},
-		{", clipping: plain}", "", "gets no codec", mixed, protocol.V3},
+		{", clipping: plain}", "", "will not use the adaptive codec", mixed, protocol.V3},
 	} {
 		var stderr strings.Builder
 		s, err := readWindowed(t, "schema: keyed.yaml\n"+private+c.keys)
@@ -52,7 +52,7 @@ func TestCalibratedClippingDoesNotKeepOlderMembersOut(t *testing.T) {
 		}
 	}
 	_, err := readWindowed(t, "schema: keyed.yaml\n"+private+", clipping: exact}")
-	if err == nil || !strings.Contains(err.Error(), "want calibrated or plain") {
+	if err == nil || !strings.Contains(err.Error(), "expected calibrated or plain") {
 		t.Errorf("an unknown clipping: %v", err)
 	}
 }

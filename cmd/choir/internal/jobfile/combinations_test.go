@@ -48,30 +48,33 @@ var (
 	}
 )
 
-const tableHead = `# What works with what
+const tableHead = `# Compatibility of settings
 
-A job has a model family, a protection, a strategy and an encoding. Each of them offers some things, and they and the job's
-other settings need some. ` + "`choir job submit`" + ` refuses a job in which a need is not met, and says what would do.
-A number in the table names what is missing.
+Some job settings require capabilities that not every model or privacy mode has. ` +
+	"`choir job submit`" + ` rejects
+such a job and suggests a fix. Each column below is a kind of job; "private" means differential privacy and "masked"
+means secure aggregation. A number refers to the missing capability in the list under the table.
 
 `
 
 const tableFoot = `
-Frozen layers go with every setting, so a recurrent network is private if its recurrent layers are frozen.
+Frozen layers work with every setting. A recurrent network can therefore be trained with differential privacy if its
+recurrent layers are frozen.
 
-An [imported forest](imported-models.md#trees-and-linear-models) has no column, because no job trains it. It is served, evaluated and
-exported, and can teach a student.
+An [imported forest](imported-models.md#trees-and-linear-models) is not in the table, because jobs cannot train it.
+It can be served, evaluated, exported and distilled into a student.
 
-Some settings also rule each other out, whatever the model:
+These restrictions apply to all models:
 
-- ` + "`privacy.clip`" + ` does not go with scaffold, feddyn and fednova, whose updates lose their meaning when clipped.
-- [Shared noise](../explanation/differential-privacy.md#shared-noise) needs masks, one step a round, and a strategy whose nodes send plain gradients.
-- fltrust needs synchronous rounds, and a strategy that keeps no memory on nodes.
-- Asynchronous strategies, fedasync and fedbuff, run only in experiments, and not with the adaptive codec.
-- In experiments, Byzantine nodes (` + "`fleet.liars`" + `) need what robust rules need, and
-  ` + "`evaluation.personal.epochs`" + ` what fedper needs.
+- ` + "`privacy.clip`" + ` cannot be combined with scaffold, feddyn or fednova, because clipping invalidates their updates.
+- [Shared noise](../explanation/differential-privacy.md#shared-noise) requires secure aggregation, one step per round, and
+  a strategy in which nodes send unmodified gradients.
+- fltrust requires synchronous rounds and a strategy that keeps no state on nodes.
+- The asynchronous strategies, fedasync and fedbuff, run only in experiments and cannot use the adaptive codec.
+- In experiments, Byzantine nodes (` + "`fleet.liars`" + `) have the same requirements as robust aggregation rules, and
+  ` + "`evaluation.personal.epochs`" + ` has the same requirements as fedper.
 
-` + "`CHOIR_TIER=ci CHOIR_TEST_REWRITE=1 go test ./cmd/choir/internal/jobfile -run Combinations`" + ` writes this page from the answers of the code.
+<!-- Generated from the code by: CHOIR_TIER=ci CHOIR_TEST_REWRITE=1 go test ./cmd/choir/internal/jobfile -run Combinations -->
 `
 
 // TestCombinations submits each pair of settings and checks that docs/reference/combinations.md

@@ -52,7 +52,7 @@ func TestExperimentFileIsAJobFile(t *testing.T) {
 		t.Errorf("%v:\n%v\nwant\n%v", err, same, job)
 	}
 	if !strings.Contains(stderr.String(),
-		"were left out: data, partition, fleet, evaluation, cohort: draw\n") {
+		"only to simulations: data, partition, fleet, evaluation, cohort: draw\n") {
 		t.Errorf("it says %q", stderr.String())
 	}
 
@@ -72,15 +72,16 @@ func TestExperimentFileIsAJobFile(t *testing.T) {
 // Settings that a job does not support are rejected with the file, line and key.
 func TestExperimentFileThatIsNoJob(t *testing.T) {
 	for text, want := range map[string]string{
-		"data: {}\ncohort:\n  share: 0.1\n":          "x.yaml:3: cohort: share is 0.1, but a job needs cohort.nodes, the number of nodes",
-		"data: {}\ncohort: {nodes: -1}\n":            "x.yaml:2: cohort: nodes is -1, out of range",
-		"data: {}\nfleet: {over_selection: 1e9}\n":   "x.yaml:2: fleet: over_selection is 1e+11, out of range",
-		"data: {}\nfleet: {over_selection: 0.004}\n": "x.yaml:2: fleet: over_selection is 0.004, but a job needs a whole percentage: want 0 or 0.01",
-		"data: {}\nrounds: -1\n":                     "x.yaml:2: rounds is -1, want 0 to 1000000",
-		"data: {}\nfleets: {}\n":                     `x.yaml:2: unknown key "fleets"`,
-		"data: {}\ngoal: 3\n":                        `x.yaml:1: unknown key "data"`,
-		"data: {}\nlocal: {learning_rate: -1}\n":     "x.yaml:2: local: learning_rate is -1, want",
-		"seeds: [1]\nrobust: {rule: krum, f: -1}\n":  "x.yaml:2: robust: f is -1",
+		"data: {}\ncohort:\n  share: 0.1\n":        "x.yaml:3: cohort: share is 0.1, but a job needs cohort.nodes, the number of nodes",
+		"data: {}\ncohort: {nodes: -1}\n":          "x.yaml:2: cohort: nodes is -1; expected 0 to 65536",
+		"data: {}\nfleet: {over_selection: 1e9}\n": "x.yaml:2: fleet: over_selection is 1e+11; expected 0 to 65536",
+		"data: {}\nfleet: {over_selection: 0.004}\n": "x.yaml:2: fleet: over_selection is 0.004, but a " +
+			"job needs a whole percentage; use 0 or 0.01",
+		"data: {}\nrounds: -1\n":                    "x.yaml:2: rounds is -1; expected 0 to 1000000",
+		"data: {}\nfleets: {}\n":                    `x.yaml:2: unknown key "fleets"`,
+		"data: {}\ngoal: 3\n":                       `x.yaml:1: unknown key "data"`,
+		"data: {}\nlocal: {learning_rate: -1}\n":    "x.yaml:2: local: learning_rate is -1; expected",
+		"seeds: [1]\nrobust: {rule: krum, f: -1}\n": "x.yaml:2: robust: f is -1",
 	} {
 		path := written(t, "x.yaml", text)
 		if _, err := Read(path, Overrides{Schema: filepath.Join(filepath.Dir(path), "toy.yaml")},
@@ -101,7 +102,8 @@ func TestErrorsUseExperimentKeys(t *testing.T) {
 			io.Discard)
 		var told *usererr.Hinted
 		if !errors.As(err, &told) || !strings.Contains(err.Error(), want) ||
-			!strings.Contains(told.Hint, "goal is called cohort.nodes, minimum_cohort fleet.least") {
+			!strings.Contains(told.Hint, "use cohort.nodes for goal, fleet.least (default 2) for "+
+				"minimum_cohort") {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

@@ -71,10 +71,10 @@ func TestWhenAnExternalJobHasVariants(t *testing.T) {
 	}{
 		{"}", federation{protocol: 3}, ""},
 		{"}\nstart: j", federation{protocol: 3, variants: 4}, ""},
-		{"}\nstart: j", federation{protocol: 3, variants: 1}, "starts from has none"},
-		{"}", federation{protocol: 2}, "upgrade all of them"},
+		{"}\nstart: j", federation{protocol: 3, variants: 1}, "starts from has no such variants"},
+		{"}", federation{protocol: 2}, "upgrade all coordinators"},
 		{"}", federation{protocol: 3, older: 1}, "upgrade or revoke them"},
-		{"}\nprotocol: 2", federation{protocol: 3}, "its file says protocol: 2"},
+		{"}\nprotocol: 2", federation{protocol: 3}, "the job file sets protocol: 2"},
 		{", frozen: [fc.bias]}", federation{protocol: 3}, "frozen tensors"},
 	} {
 		path := filepath.Join(t.TempDir(), "job.yaml")

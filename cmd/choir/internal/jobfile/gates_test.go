@@ -16,7 +16,7 @@ func TestGatesOfAnswersAreForNewJobs(t *testing.T) {
 		var stderr strings.Builder
 		job := zonedJob(t, "every: 24h")
 		if err := job.Negotiate(t.Context(), withoutZones{*to}, &stderr); err != nil ||
-			job.Spec.GateAnswers != want || strings.Contains(stderr.String(), "metric alone") == want {
+			job.Spec.GateAnswers != want || strings.Contains(stderr.String(), "only the metric") == want {
 			t.Fatalf("%+v: %v, %v; %s", *to, job.Spec.GateAnswers, err, &stderr)
 		}
 		job.Spec.Personalise = true // minimises the difference from the newest defaults

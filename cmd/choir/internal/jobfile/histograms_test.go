@@ -34,8 +34,9 @@ func TestWhichNewJobsGetCoarseHistograms(t *testing.T) {
 			t.Errorf("%q: %+v in protocol %d", keys, settings.Compression, s.Spec.Protocol)
 		}
 	}
-	for keys, want := range map[string]string{logistic + coarseHistograms: "is for trees",
-		boosted + "compression: {histograms: rough}\n": "want coarse or exact"} {
+	for keys, want := range map[string]string{logistic + coarseHistograms: "applies only to " +
+		"tree models",
+		boosted + "compression: {histograms: rough}\n": "expected coarse or exact"} {
 		_, err := Read(jobFile(t, keys), Overrides{}, io.Discard)
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: %v, want %q", keys, err, want)
@@ -46,11 +47,11 @@ func TestWhichNewJobsGetCoarseHistograms(t *testing.T) {
 func TestCoarseHistogramsKeepOlderMembersOutOnlyByName(t *testing.T) {
 	to := federation{protocol: protocol.V3}
 	s, _, note := submitted(t, trees, to)
-	if s.Spec.Protocol != protocol.V3 || !strings.Contains(note, "histograms are exact") {
+	if s.Spec.Protocol != protocol.V3 || !strings.Contains(note, "will use exact histograms") {
 		t.Errorf("%s in protocol %d: %s", s.Spec.Algorithm, s.Spec.Protocol, note)
 	}
 	s, _, note = submitted(t, boosted+coarseHistograms, to)
-	if !isCoarse(s.Spec) || !strings.Contains(note, "older programs cannot take part") {
+	if !isCoarse(s.Spec) || !strings.Contains(note, "older versions of choir cannot participate") {
 		t.Errorf("%s: %s", s.Spec.Algorithm, note)
 	}
 }

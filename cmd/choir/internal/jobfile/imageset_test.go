@@ -51,7 +51,7 @@ func TestImageSetsFitTheirRoom(t *testing.T) {
 		}
 	}
 	if _, err := readSet(path, s, "", readers.CSV{}, 2000); err == nil ||
-		!strings.Contains(err.Error(), "of its 10 images fit") {
+		!strings.Contains(err.Error(), "of its 10 images would fit") {
 		t.Errorf("too little room: %v", err)
 	}
 	if _, err := (&lineLimitWriter{maxLines: 9}).Write([]byte(text)); err == nil {

@@ -41,7 +41,7 @@ func TestMasksAloneMakeAJob(t *testing.T) {
 func TestMaskedJobsNeverFallBack(t *testing.T) {
 	s, settings, note := submitted(t, masked+"\n", federation{protocol: protocol.V2})
 	if s.Spec.Protocol != protocol.V3 || settings.Privacy.Updates != fedavg.UpdatesMasked ||
-		!strings.Contains(note, "needs protocol 3") {
+		!strings.Contains(note, "requires protocol 3") {
 		t.Errorf("protocol %d, %+v: %s", s.Spec.Protocol, settings.Privacy, note)
 	}
 	s, _, _ = submitted(t, "privacy: {updates: plain}\n", federation{protocol: protocol.V2})
@@ -93,25 +93,25 @@ func readWide(t *testing.T, keys string) (*Submission, error) {
 func TestWhatMasksRefuse(t *testing.T) {
 	const deep = masked + "\narchitecture: {name: wide-deep}"
 	for keys, want := range map[string]string{
-		"privacy: {updates: secret}":                               "want masked or plain",
+		"privacy: {updates: secret}":                               "expected masked or plain",
 		"privacy: {hide_among: 3}":                                 "without updates: masked",
 		"privacy: {colluders: 0}":                                  "without updates: masked",
-		"privacy: {updates: masked, hide_among: 1}":                "want 2 to 64",
-		"privacy: {updates: masked, colluders: -1}":                "no number of nodes",
-		"privacy: {updates: masked, hide_among: 60, colluders: 5}": "the largest group",
-		"privacy: {updates: masked, colluders: -2}":                "want 0 to 62",
-		"privacy: {updates: masked, cipher: des}":                  "want aes or chacha20",
-		"privacy: {updates: masked, noise: loud}":                  "want own or shared",
+		"privacy: {updates: masked, hide_among: 1}":                "expected 2 to 64",
+		"privacy: {updates: masked, colluders: -1}":                "not a valid number of nodes",
+		"privacy: {updates: masked, hide_among: 60, colluders: 5}": "the maximum group size",
+		"privacy: {updates: masked, colluders: -2}":                "expected 0 to 62",
+		"privacy: {updates: masked, cipher: des}":                  "expected aes or chacha20",
+		"privacy: {updates: masked, noise: loud}":                  "expected own or shared",
 		"privacy: {updates: masked, colluders: 0}\ngoal: 2":        "at least 3 nodes; raise it",
-		masked + "\nminimum_cohort: 2":                             "want at least 3, or leave it out",
+		masked + "\nminimum_cohort: 2":                             "set it to at least 3, or remove it",
 		masked + "\ngoal: 2":                                       "at least 3 nodes; raise it",
 		masked + "\ncompression: {sparse: true}":                   "length depends on a node's rows",
-		masked + "\nrobust: {rule: median}":                        "each node's update by itself",
-		deep + "\nstrategy: {name: feddf}":                         "each node's update by itself",
+		masked + "\nrobust: {rule: median}":                        "each node's individual update",
+		deep + "\nstrategy: {name: feddf}":                         "each node's individual update",
 		deep + "\nstrategy: {name: fedbuff}":                       "synchronous rounds",
-		deep + "\nstrategy: {name: q-fedavg, q: 1}":                "report on its own rows",
-		masked + "\ncanary: 10%":                                   "report on its own rows",
-		masked + "\narchitecture: {name: wide-deep, leaf_rows: 5}": "is for name: trees",
+		deep + "\nstrategy: {name: q-fedavg, q: 1}":                "individual report on its rows",
+		masked + "\ncanary: 10%":                                   "individual report on its rows",
+		masked + "\narchitecture: {name: wide-deep, leaf_rows: 5}": "requires name: trees",
 		masked + "\narchitecture: {name: trees, leaf_rows: -1}":    "leaf_rows",
 	} {
 		if _, err := readWide(t, keys); err == nil || !strings.Contains(err.Error(), want) {
@@ -121,7 +121,7 @@ func TestWhatMasksRefuse(t *testing.T) {
 }
 
 func TestNotesAboutMasks(t *testing.T) {
-	const could, dense = "shows them only sums", "cannot leave out their zeros"
+	const could, dense = "they see only sums", "masked updates cannot be sparse"
 	for keys, want := range map[string]string{
 		"": could, trees: could, "privacy: {updates: plain}": "", "robust: {rule: median}": "",
 		"canary: 10%": "", "compression: {sparse: true}": "", "minimum_cohort: 2": "", "goal: 2": "",
@@ -139,10 +139,10 @@ func TestNotesAboutMasks(t *testing.T) {
 	s, _, _ := submitted(t,
 		masked+"\ncompression: {bits: 8}\narchitecture: {name: mlp, hidden: [300, 300]}\n",
 		federation{protocol: protocol.Current})
-	if note := s.MasksNote(); !strings.Contains(note, "about 143 kB a round, in place of 91.2 kB") {
+	if note := s.MasksNote(); !strings.Contains(note, "about 143 kB per round instead of 91.2 kB") {
 		t.Errorf("at 8 bits: %q", note)
 	}
-	notes := map[string]string{"fedavg": "about 121 kB", "fedsgd": "updates exact"}
+	notes := map[string]string{"fedavg": "about 121 kB", "fedsgd": "does not quantise updates"}
 	for strategy, want := range notes {
 		s, _, _ = submitted(t, masked+"\ncompression: {codec: adaptive}\nstrategy: {name: "+strategy+
 			"}\narchitecture: {name: mlp, hidden: [300, 300]}\n", federation{protocol: protocol.Current})

@@ -130,13 +130,13 @@ func TestOlderFederationGetsTheOldDefaults(t *testing.T) {
 		note string
 	}{
 		{"", federation{protocol: 4}, false, ""},
-		{"", federation{protocol: 3}, false, "nodes will serve the shared model"},
+		{"", federation{protocol: 3}, false, "nodes will serve the federated model"},
 		{"", federation{protocol: 3, older: 5}, true, "a, b, c and 2 more; upgrade or revoke them"},
 		{"where: tier = gold\n", federation{protocol: 3, older: 1}, true, "or set protocol: 3"},
-		{"", federation{protocol: 2}, true, "agreed on protocol 2; upgrade all of them"},
-		{"protocol: 2\n", federation{protocol: 3}, true, "its file says protocol: 2"},
+		{"", federation{protocol: 2}, true, "use protocol 2; upgrade all coordinators"},
+		{"protocol: 2\n", federation{protocol: 3}, true, "the job file sets protocol: 2"},
 		{"protocol: 3\n", federation{protocol: 4, older: 1}, false, ""},
-		{"inputs: piecewise\n", federation{protocol: 3, older: 1}, false, "needs protocol 3, but"},
+		{"inputs: piecewise\n", federation{protocol: 3, older: 1}, false, "requires protocol 3, but"},
 	} {
 		s, _, note := submitted(t, c.keys, c.to)
 		p := s.Spec
@@ -175,7 +175,7 @@ func TestStartFromAForestIsRefused(t *testing.T) {
 			Groups: 1}}}}
 	err := s.Negotiate(t.Context(), federation{protocol: protocol.Current, release: forest},
 		io.Discard)
-	if err == nil || !strings.Contains(err.Error(), "serve the release as it is") {
+	if err == nil || !strings.Contains(err.Error(), "serve the release without training it") {
 		t.Errorf("%v, want a refusal with a cure", err)
 	}
 }

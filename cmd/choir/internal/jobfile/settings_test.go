@@ -32,9 +32,11 @@ func TestSettingsForTrainers(t *testing.T) {
 		t.Errorf("written as %s: %v", text, err)
 	}
 	for settings, want := range map[string]string{
-		"{a: [1]}": "want a text, a number", "{a: ~}": "want a text, a number", "{a: .nan}": "want a number",
+		"{a: [1]}": "expected a string, a number", "{a: ~}": "expected a string, a number",
+		"{a: .nan}": "expected " +
+			"a number",
 		"{a: 9007199254740993}": "put it in quotes", "{a b: 1}": `the name "a b"`,
-		"{a: " + strings.Repeat("x", 5000) + "}": "want at most 64 in 4096",
+		"{a: " + strings.Repeat("x", 5000) + "}": "expected at most 64 values in 4096",
 		"{a: 1}":                                 "trainer",
 	} {
 		j, err := readSettings(t, "architecture: {name: mlp}\nsettings: "+settings)

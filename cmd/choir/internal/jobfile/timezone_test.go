@@ -53,11 +53,11 @@ func TestADraftedZoneDoesNotKeepOlderMembersOut(t *testing.T) {
 		needs      uint32
 	}{
 		{"", "", upgraded, protocol.V4},
-		{"", "upgrade all of them", federation{protocol: protocol.V3}, protocol.V3},
+		{"", "upgrade all coordinators", federation{protocol: protocol.V3}, protocol.V3},
 		{"", "set protocol: 4", mixed, protocol.V3},
 		{"protocol: 4", "", mixed, protocol.V4},
-		{"protocol: 3", "says protocol: 3", upgraded, protocol.V3},
-		{"protocol: 2", "says protocol: 2", upgraded, protocol.V2},
+		{"protocol: 3", "sets protocol: 3", upgraded, protocol.V3},
+		{"protocol: 2", "sets protocol: 2", upgraded, protocol.V2},
 	} {
 		var stderr strings.Builder
 		s := zonedJob(t, c.keys)
@@ -106,7 +106,8 @@ func TestAJobWithHoursButNoZoneIsWarnedOf(t *testing.T) {
 	onlyTime := &schemas.Schema{Columns: []schemas.Column{at}}
 	for _, schema := range []*schemas.Schema{hours, hours.WithZone("UTC"), onlyTime, nil} {
 		s := Submission{source: source{schema: schema}}
-		if note := s.ZoneNote(); strings.Contains(note, "column at has no zone") != (schema == hours) {
+		if note := s.ZoneNote(); strings.Contains(note, "column at has no "+
+			"time zone") != (schema == hours) {
 			t.Errorf("%v: %q", schema, note)
 		}
 	}
@@ -124,7 +125,7 @@ func TestPersonalModelsFitTheFederation(t *testing.T) {
 			err = update.NegotiateUpdate(t.Context(), withoutZones{upgraded}, job.Spec, io.Discard)
 		}
 		if err != nil || job.Spec.Personalise != want || update.Spec.Personalise != want ||
-			strings.Contains(stderr.String(), "serve the shared model") == want {
+			strings.Contains(stderr.String(), "serve the federated model") == want {
 			t.Errorf("%+v: %v, and %v after an update; %v; %s", *to, job.Spec.Personalise,
 				update.Spec.Personalise, err, &stderr)
 		}

@@ -33,12 +33,12 @@ const windowedJob = "schema: keyed.yaml; privacy: {protect: example, epsilon: 8}
 func TestWindowsAreRefusedWithTheFix(t *testing.T) {
 	for keys, want := range map[string]string{
 		windowedJob + "every: 24h":                           "add a window",
-		windowedJob + "every: 24h; window: 30d":              "public rows as validation",
-		windowedJob + "window: 720h":                         "whole days",
+		windowedJob + "every: 24h; window: 30d":              "set validation to a file of public rows",
+		windowedJob + "window: 720h":                         "expected a number of days",
 		windowedJob + "window: 367d":                         "1d to 366d",
-		windowedJob + "window: 9d; minimum_examples: 5":      "leave it out",
+		windowedJob + "window: 9d; minimum_examples: 5":      "remove minimum_examples",
 		windowedJob + "window: 9d; every: 1m; rounds: 99":    "train less often",
-		windowedJob + "window: 9d; every: 1h; release: best": "needs evaluations",
+		windowedJob + "window: 9d; every: 1h; release: best": "needs evaluation on the nodes",
 		"schema: keyed.yaml; window: 9d":                     "keep",
 		"schema: keyed.yaml; privacy: {window: 9}":           "window",
 

@@ -50,9 +50,9 @@ func TestFlagsChooseAShop(t *testing.T) {
 		{Flag{Node: "South"}, "south"},
 		{Flag{Config: "south.yaml"}, "south"},
 		{Flag{ContextFlag: own, Node: "south"}, "south"},
-		{Flag{Node: "../nodes/south"}, "no node of"},
+		{Flag{Node: "../nodes/south"}, "has no node named"},
 		{Flag{Node: "north", Config: "south.yaml"}, "cannot be used together"},
-		{Flag{ContextFlag: other, Node: "south"}, "is in none"},
+		{Flag{ContextFlag: other, Node: "south"}, "is not in such a directory"},
 	} {
 		f, err := c.flag.ReadConfig()
 		if err == nil && f.Name != c.want || err != nil && !strings.Contains(err.Error(), c.want) {

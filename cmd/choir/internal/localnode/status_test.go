@@ -20,7 +20,7 @@ func TestStatusOfANodeThatWaitsToEnrol(t *testing.T) {
 		t.Fatal(err)
 	}
 	for probeErr, want := range map[string]string{waits: waits,
-		"another daemon": "it is not enrolled"} {
+		"another daemon": "the node is not enrolled"} {
 		health := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			inference.ReplyError(w, http.StatusServiceUnavailable, errors.New(probeErr))
 		}))

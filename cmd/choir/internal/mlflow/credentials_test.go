@@ -77,7 +77,7 @@ func TestCertificatesComeFromTheirVariables(t *testing.T) {
 		{root, "", "remote error: tls: handshake failure"},
 		{root + ".missing", client, "MLFLOW_TRACKING_SERVER_CERT_PATH: open"},
 		{write(t, filepath.Join(dir, "empty.pem"), nil), client, "has no PEM certificate"},
-		{root, root, "MLFLOW_TRACKING_CLIENT_CERT_PATH: want a PEM file"},
+		{root, root, "MLFLOW_TRACKING_CLIENT_CERT_PATH: expected a PEM file"},
 	} {
 		t.Setenv("MLFLOW_TRACKING_SERVER_CERT_PATH", c.server)
 		t.Setenv("MLFLOW_TRACKING_CLIENT_CERT_PATH", c.client)

@@ -85,7 +85,7 @@ func TestAServerThatHangsDelaysNoRound(t *testing.T) {
 		100: minEndWait} {
 		synctest.Test(t, func(t *testing.T) {
 			said, took := train(t, "http://tracker.invalid", &faulty{fault: hangs}, rounds)
-			if took > limit || !strings.Contains(said, "lacks some or all") ||
+			if took > limit || !strings.Contains(said, "is missing some or all") ||
 				!strings.Contains(said, "--resume") {
 				t.Errorf("after %d rounds the end took %v: %s", rounds, took, said)
 			}

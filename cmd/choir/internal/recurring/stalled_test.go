@@ -44,7 +44,7 @@ func TestStatusNamesWhatStallsAJob(t *testing.T) {
 		alert      string
 	}{
 		"too few nodes": {3, 2, "", "cannot start a round", "stalled [shop-1 shop-2]"},
-		"too few to evaluate": {5, 3, "", "cannot release",
+		"too few to evaluate": {5, 3, "", "cannot publish a release",
 			"stalled [shop-1 shop-2 shop-3]"},
 		"no complete set": {4, 1, "privacy: {updates: masked}", "choir job regroup j",
 			"stalled [shop-1]"},
@@ -105,7 +105,7 @@ func TestContinueStartsARunAfterAnUpdateOfThePeriod(t *testing.T) {
 				}
 			}
 			must(s.t, json.Unmarshal([]byte(s.choir(seal.RoleOperator, "status", "-o", "json")), &status))
-			if before.NextRunMs != before.Update.BeginsMs || strings.Contains(before.Reason, "goes on at") ||
+			if before.NextRunMs != before.Update.BeginsMs || strings.Contains(before.Reason, "next run at") ||
 				status.Models[0].NextRun.Unix() != before.NextRunMs/1000 {
 				s.t.Errorf("every %v: next run at %d, update at %d, status has %v, and the reason is %q",
 					every, before.NextRunMs, before.Update.BeginsMs, status.Models, before.Reason)
@@ -145,7 +145,7 @@ func TestContinueAnnouncesNoRunThatCannotBegin(t *testing.T) {
 		_, err := s.Operator().SubmitJob(s.t.Context(), other)
 		must(s.t, err)
 		settle()
-		refuses(s, "has another architecture")
+		refuses(s, "has a different architecture")
 		s.SkipDay()
 		settle()
 		s.wantAlerts("stalled []")

@@ -58,7 +58,7 @@ func TestShortQuestionsThatRepeatGetTheEncoder(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c.Schema.Columns[0].Encoder != hub.Multilingual ||
-		!strings.Contains(warned.String(), "the encoder reads only 问题;") {
+		!strings.Contains(warned.String(), "the encoder is applied only to 问题;") {
 		t.Errorf("%s\n%s", c.Text, &warned)
 	}
 }

@@ -119,10 +119,10 @@ func TestATypoIsNoClass(t *testing.T) {
 	}{
 		{"yes no no", "yse", schemas.Boolean, `FILE:9: column back: "yse" is not yes or no`},
 		{"sent kept kept", "snet", schemas.Boolean, `FILE:9: column back: "snet" is not "kept" or "sent"`},
-		{"low mid high", "hihg", schemas.Category, `FILE:9: column back: "hihg", in 1 row, is a class`},
-		{"0 1", "11", schemas.Category, `FILE:9: column back: "11", in 1 row, is a class`},
-		{"yes no open", "no", schemas.Category, "leave such rows out with --missing open"},
-		{"yes no no", "", schemas.Boolean, "rows without a value of back are left out: 1 in FILE"},
+		{"low mid high", "hihg", schemas.Category, `FILE:9: column back: the value "hihg" (1 row) is treated as a separate class`},
+		{"0 1", "11", schemas.Category, `FILE:9: column back: the value "11" (1 row) is treated as a separate class`},
+		{"yes no open", "no", schemas.Category, "skip such rows with --missing open"},
+		{"yes no no", "", schemas.Boolean, "skipping rows with no value for back: 1 in FILE"},
 	} {
 		aloneAndBeside(t, file(cycle(c.words)), file(spoil(cycle(c.words), c.typo)),
 			func(d drafted, _ dialects.Options) {
@@ -177,7 +177,7 @@ func TestFilesThatDifferOrAgreeTooMuch(t *testing.T) {
 		warned, not string
 	}{
 		{files: []string{with("price", cycle("1.5 2.5")), with("Preis", cycle("1.5 2.5"))},
-			warned: `give price aliases: ["Preis"], and try again with --schema`},
+			warned: `add to price the setting aliases: ["Preis"], and try again with --schema`},
 		{files: []string{with("price", cycle("1.5 2.5")), kinds("hats bags")}, not: "aliases"},
 		{files: []string{kinds("hats bags"), kinds("Hats shoes"), kinds("帽子 鞋")},
 			warned: "c.csv: column kind has no value in common", not: "b.csv: column kind"},
@@ -185,7 +185,7 @@ func TestFilesThatDifferOrAgreeTooMuch(t *testing.T) {
 		{files: []string{orders(7000), orders(7010)}, warned: "a.csv and b.csv have 50 rows in common"},
 		{files: []string{orders(7000), orders(8000)}, not: "rows in common"},
 		{files: []string{labelled("yes no"), labelled("yes no")}, not: "rows in common"},
-		{files: []string{with("n", from("%d", 1))}, warned: `note: columns left out: "n"; schema.yaml`},
+		{files: []string{with("n", from("%d", 1))}, warned: `note: ignored columns: "n"; see schema.yaml`},
 	} {
 		d, err := draftChain(t, Flags{}, "", c.files...)
 		if err != nil || !strings.Contains(d.warned, c.warned) ||

@@ -135,9 +135,9 @@ func TestOneSchemaFitsAllFiles(t *testing.T) {
 			has: "aliases: [pay_type]"},
 		"day and month": {files: []string{with("day", day("%02d/03/2026", 28)),
 			with("day", day("03/%02d/2026", 28))}, has: "{name: day, kind: time, zone: UTC}",
-			not: "\n  - {name: day_month", warned: "zone UTC; name another with --zone"},
+			not: "\n  - {name: day_month", warned: "zone UTC; choose another with --zone"},
 		"dates that show no order": {files: []string{with("day", day("%02d/03/2026", 28)),
-			with("day", day("%02d/03/2026", 9))}, warned: "read day-first, as in a.csv",
+			with("day", day("%02d/03/2026", 9))}, warned: "assuming day-first, as in a.csv",
 			read: dialects.Options{Dates: "day-first"}},
 		"flags hold for all": {files: []string{with("day", day("2026-03-%02d", 28)),
 			with("day", day("2026-04-%02d", 28))}, flags: Flags{Zone: "Asia/Tokyo"},
@@ -159,15 +159,15 @@ func TestOneSchemaFitsAllFiles(t *testing.T) {
 			with("weight", cycle("1 2 3 4 5 6 7 8 9 10 11 ?"))}, has: "{name: weight, kind: numeric",
 			read: dialects.Options{Missing: "?"}},
 		"numbers and words": {files: []string{with("size", cycle("1.5 2.5")), with("size", cycle("S M"))},
-			not: "name: size", warned: "numbers or dates in a.csv, but words in b.csv"},
+			not: "name: size", warned: "numbers or dates in a.csv but text in b.csv"},
 		"cents": {files: []string{with("price", cycle("1.5 2.5")), with("price", cycle("150 250")),
-			with("price", cycle("3.5 2.5"))}, warned: "b.csv: column price: a typical value is 250"},
+			with("price", cycle("3.5 2.5"))}, warned: "b.csv: column price: the typical value is 250"},
 		"currencies": {files: []string{with("price", cycle("$1.5 $2.5")), with("price", cycle("€3 €4"))},
-			warned: "b.csv: column price is in €, but in $ in a.csv"},
+			warned: "b.csv: column price uses the unit € here but $ in a.csv"},
 		"names in one": {files: []string{with("memo", cycle("gift rush bulk late lost torn worn fine")),
 			with("memo", cycle("a@x.com b@x.com Nightowl"))}, has: "memo  # personal", not: "Nightowl"},
 		"row numbers are no feature": {files: []string{with("n", from("%d", 1)), with("n", from("%d", 1))},
-			has: "differs in every row", not: "\n  - {name: n,"},
+			has: "is different in every row", not: "\n  - {name: n,"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d, err := draftChain(t, c.flags, "", c.files...)
@@ -198,11 +198,11 @@ func TestLabelsOfSeveralFiles(t *testing.T) {
 		{a: "2 1 1", b: "1", kind: schemas.Category, yes: []int{20, 0}},
 		{a: "yes no no", b: "sent kept", positive: "sent", kind: schemas.Boolean, yes: []int{20, 30}},
 		{a: "0 1", b: "0 1 2", kind: schemas.Category, yes: []int{30, 60}},
-		{a: "yes no", b: "sent kept", err: "b.csv: column back has other values than yes and no"},
-		{a: "0 1", b: "1 2", err: "b.csv: column back has other values than yes and no"},
-		{a: "2 1", b: "1", positive: "2", err: `b.csv: column back: no row has the label "2"`},
-		{a: "1.5 2.5 7", b: "low high", err: "b.csv: column back holds words, but numbers in a.csv"},
-		{a: "yes no", b: "NA", err: "b.csv: column back has no value"},
+		{a: "yes no", b: "sent kept", err: "b.csv: column back contains values other than yes and no"},
+		{a: "0 1", b: "1 2", err: "b.csv: column back contains values other than yes and no"},
+		{a: "2 1", b: "1", positive: "2", err: `b.csv: column back: no row has the value "2"`},
+		{a: "1.5 2.5 7", b: "low high", err: "b.csv: column back contains text, but is numeric in a.csv"},
+		{a: "yes no", b: "NA", err: "b.csv: column back is empty"},
 	} {
 		d, err := draftChain(t, Flags{Positive: c.positive}, "", labelled(c.a), labelled(c.b))
 		if err != nil || c.err != "" {
@@ -219,8 +219,8 @@ func TestLabelsOfSeveralFiles(t *testing.T) {
 
 func TestFilesThatAreNoCommonTable(t *testing.T) {
 	for file, want := range map[string]string{
-		"total,sold\n1,2\n":               `b.csv has no column "back" among total, sold`,
-		"wind,rain,back\n1,2,no\n":        `b.csv: beside the label back, no other file has its columns`,
+		"total,sold\n1,2\n":               `b.csv has no column "back"; its columns are total, sold`,
+		"wind,rain,back\n1,2,no\n":        `b.csv: apart from the label back, none of its columns`,
 		"total,back\n":                    "b.csv has no rows",
 		"total,day,back\n1,3/4/2026,no\n": "b.csv: column day:",
 	} {
@@ -243,7 +243,7 @@ func TestFilesGetTheirFormatForAGivenSchema(t *testing.T) {
 	}
 	for file, want := range map[string]string{
 		"id,total,back\n1,500,no\n":       "b.csv:2: column total",
-		"id,total,back\n1,5,no\n1,6,no\n": "b.csv:3: the key, id, is that of line 2",
+		"id,total,back\n1,5,no\n1,6,no\n": "b.csv:3: the key (id) has the same value as in line 2",
 	} {
 		_, err := draftChain(t, Flags{}, schema, first, file)
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -258,7 +258,7 @@ func TestOneFileNeedNotFitTheKey(t *testing.T) {
   {name: total, kind: numeric, max: 99}, {name: back, kind: boolean}]}`
 	for _, file := range []string{with("id", cycle("a b")), labelled("yes no")} {
 		d, err := draftChain(t, Flags{}, schema, file)
-		if err != nil || !strings.Contains(d.warned, "warning: an import would refuse the file") {
+		if err != nil || !strings.Contains(d.warned, "warning: an import would reject the file") {
 			t.Errorf("%q, %v", d.warned, err)
 		}
 	}

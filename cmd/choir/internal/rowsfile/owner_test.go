@@ -38,28 +38,28 @@ func TestOwnerOfAChain(t *testing.T) {
 		"another name in one file": {files: []string{customers, with("Customer ID", recurring("D%d"))},
 			owner: "customer_id", has: "aliases: [Customer ID]", not: "ignore"},
 		"absent in one file": {files: []string{customers, labelled("yes no")},
-			warned: "cannot be the owner: b.csv has no column customer_id"},
+			warned: "cannot be the owner column: b.csv has no column customer_id"},
 		"guests": {files: []string{strings.Replace(customers, "C1000", "", 2)}, owner: "customer_id",
 			not: "owner: true, required", warned: "column customer_id is empty in 2 rows"},
 		"also the key": {files: []string{rows("customer_id,total,back", 120, func(i int) string {
 			return fmt.Sprintf("C%d,%d.5,%v", 7000+3*i, i%50, i%3 == 0)
 		})}, owner: "customer_id", has: "owner: true, key: true"},
-		"two candidates": {files: []string{two}, owner: "user_id", warned: `identified by "account"`},
+		"two candidates": {files: []string{two}, owner: "user_id", warned: `"account" may also identify`},
 		"one of two":     {flag: "account", files: []string{two}, owner: "account"},
 		"none": {flag: NoOwner, files: []string{customers},
 			has: "# - {name: customer_id, owner: true}"},
 		"not recognised": {files: []string{unknown}, has: "Kettlewell", warned: "--owner COLUMN"},
 		"named": {flag: "Card Ref", files: []string{unknown, unknown}, owner: "card_ref",
 			not: "Kettlewell"},
-		"an input":      {files: []string{input}, warned: "the model reads it; --owner makes it"},
+		"an input":      {files: []string{input}, warned: "is used as a model input; pass it to --owner"},
 		"a named input": {flag: "customer_id", files: []string{input}, owner: "customer_id"},
 		"a recommender": {label: "item", files: []string{log}, owner: "customer_id"},
 		"its other user": {flag: "session_user", label: "item", files: []string{log},
 			owner: "session_user", has: "by: session_user"},
 		"a recommender without": {flag: NoOwner, label: "item", files: []string{log},
-			refusal: "a recommender needs its customer as the owner"},
+			refusal: "a recommender must use its customer column"},
 		"unknown": {flag: "client", files: []string{customers},
-			refusal: `--owner: a.csv has no column "client" among customer_id, total, back`},
+			refusal: `--owner: a.csv has no column "client"; its columns are customer_id, total, back`},
 		"the label": {flag: "back", files: []string{customers}, refusal: "back is the label"},
 		"named, and absent in one file": {flag: "customer_id",
 			files: []string{customers, labelled("yes no")}, refusal: "b.csv has no column customer_id"},
@@ -70,7 +70,7 @@ func TestOwnerOfAChain(t *testing.T) {
 		"an owner that is still ignored": {files: []string{customers},
 			schema: "name: t\nunit: row\nlabel: back\nignore: [customer_id]\ncolumns:\n" +
 				"  - {name: customer_id, owner: true}\n  - {name: back, kind: boolean}\n",
-			refusal: "ignore lists it too; remove it there"},
+			refusal: "is also listed under ignore; remove it from that list"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			source := SchemaSource{Flags: &Flags{}, Owner: c.flag}

@@ -49,7 +49,7 @@ columns:
 		!slices.Equal(day.Categories, schemas.PartCategories(schemas.PartWeekday)) {
 		t.Errorf("part: %+v, want the days of the week", day)
 	}
-	for i, want := range []string{"3 ids: north south München", "texts, hashed to 1 to 5000", "",
+	for i, want := range []string{"3 ids: north south München", "text, hashed to ids 1 to 5000", "",
 		"weekday of at"} {
 		if got := ColumnValues(&s.Columns[i]); got != want {
 			t.Errorf("%s is explained as %q, want %q", s.Columns[i].Name, got, want)
@@ -61,20 +61,21 @@ func TestSchemaFileErrors(t *testing.T) {
 	const frame = "name: visits\nunit: visit\nlabel: bought\ncolumns:\n  - {name: bought, kind: boolean}\n  - {name: x, "
 	for _, c := range []struct{ column, want string }{
 		{"kind: numeric}",
-			"visits.yaml:6: schema visits: column x: range [0, 0] is empty: max, the largest value, is missing"},
-		{"kind: numeric, min: 2}", "max, the largest value, is missing"},
+			"visits.yaml:6: schema visits: column x: range [0, 0] is empty; set max to the largest " +
+				"allowed value"},
+		{"kind: numeric, min: 2}", "set max to the largest allowed value"},
 		{"kind: id, hashed: true}",
-			"visits.yaml:6: schema visits: column x: max, the largest id, is missing"},
-		{"part: second, of: at}", `part is "second", want hour, weekday or month`},
-		{"kind: category, categories: [\"\u00fc\", \"u\u0308\"]}", "categories are not distinct"},
-		{"kind: category, categories: [M\xfcnchen]}", "visits.yaml:6: the text is not UTF-8"},
+			"visits.yaml:6: schema visits: column x: max is missing; set it to the largest id"},
+		{"part: second, of: at}", `part is "second"; expected hour, weekday or month`},
+		{"kind: category, categories: [\"\u00fc\", \"u\u0308\"]}", "the categories contain duplicates"},
+		{"kind: category, categories: [M\xfcnchen]}", "visits.yaml:6: the file is not encoded as UTF-8"},
 	} {
 		_, err := schemaText(t, frame+c.column+"\n  - {name: at, kind: time}\n")
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %s", c.column, err, c.want)
 		}
 		if hint := (*usererr.Hinted)(nil); strings.Contains(c.want, "UTF-8") &&
-			(!errors.As(err, &hint) || !strings.Contains(hint.Hint, "save the file as UTF-8")) {
+			(!errors.As(err, &hint) || !strings.Contains(hint.Hint, "convert the file to UTF-8")) {
 			t.Errorf("%s: no cure with %v", c.column, err)
 		}
 	}

@@ -41,15 +41,15 @@ func TestWrongShopsAreNamed(t *testing.T) {
 		`[{name: a/b, file: a}]`: `shop 1: name "a/b"`,
 		`[{name: a}]`:            "a has no file",
 		`[{name: a, files: a}]`:  "files",
-		`[{name: a, file: a}, {name: a, file: b}]`: "two shops are called a",
-		`[{name: North, file: a}]`:                 "of a-z", // coordinators would reject this name
+		`[{name: a, file: a}, {name: a, file: b}]`: "two shops are named a",
+		`[{name: North, file: a}]`:                 "from a-z", // coordinators would reject this name
 		`[{name: a, file: a, read: {dates: odd}}]`: "odd",
 
 		`[{name: a, file: a, rows: {column: c}}]`: "needs a column and values",
 		`[{name: a, file: a, rows: {column: c, values: [x]}},
-		  {name: b, file: a, rows: {column: c, values: [x]}}]`: `"x" is listed for a and for b`,
+		  {name: b, file: a, rows: {column: c, values: [x]}}]`: `"x" is listed under both a and b`,
 		`[{name: a, file: a, rows: {column: c, values: [x]}},
-		  {name: b, file: a, rows: {column: d, values: [y]}}]`: "all must have the same",
+		  {name: b, file: a, rows: {column: d, values: [y]}}]`: "all shops must use the same column",
 	} {
 		dir := t.TempDir()
 		write(t, dir, []byte("shops: "+shops))

@@ -16,8 +16,8 @@ func TestNodesWithTheSamePeriodsShareALine(t *testing.T) {
 	}
 	var said strings.Builder
 	printNodeNotes(&said, append(rows, newNodeRow(&choirv1.NodeStatus{Name: "c", Epsilon: 1})))
-	want := "a, b: the rows of 2026-01-01 have spent epsilon 3.00, those of 2026-01-08 2.00, and " +
-		"later ones start at 1.00\n-o json lists all days of all nodes\n"
+	want := "a, b: rows from 2026-01-01 have spent epsilon 3.00, rows from 2026-01-08 have spent " +
+		"2.00, and later rows start at 1.00\nuse -o json to list every day for every node\n"
 	if said.String() != want {
 		t.Errorf("got %q, want %q", &said, want)
 	}

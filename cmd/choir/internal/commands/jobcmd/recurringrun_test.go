@@ -10,22 +10,24 @@ import (
 
 func TestRunText(t *testing.T) {
 	quarter := &choirv1.RowWindow{AtMs: 86_400_000, NewestPpm: 250_000}
-	const rows = "the newest rows"
-	const next = "|runs next at 1970-01-02T00:00:00Z"
+	const rows = "the most recent rows"
+	const next = "|the next run starts at 1970-01-02T00:00:00Z"
 	counted := &choirv1.Review{WindowRows: 240}
 	for want, s := range map[string]*choirv1.JobStatus{
 		"": {},
-		"its latest run trained anew, with new statistics|learns from and is judged on " + rows +
-			", about 240 over all nodes" + next: {NextRunMs: 86_400_000, Review: counted,
+		"the latest run trained from scratch, with new statistics|the job trains and " +
+			"validates on " + rows +
+			", about 240 across all nodes" + next: {NextRunMs: 86_400_000, Review: counted,
 			Plan: &choirv1.RunPlan{Train: quarter, Judge: quarter, Anew: true, Why: review.Due}},
-		"its latest run was a trial, and lost: rows differ" + next: {NextRunMs: 86_400_000,
+		"the latest run was a trial whose settings the job did not adopt: " +
+			"rows differ" + next: {NextRunMs: 86_400_000,
 			Review: counted, Notes: []string{review.TrialLost},
 			Plan: &choirv1.RunPlan{Train: quarter, Judge: quarter, Trial: true, Why: "rows differ"}},
-		"learns from all rows|is judged on " + rows + "|2 runs in a row failed|" +
-			"runs next at 1970-01-03T00:00:00Z": {
+		"the job trains on all rows|the job validates on " + rows +
+			"|2 runs failed in a row|the next run starts at 1970-01-03T00:00:00Z": {
 			Plan: &choirv1.RunPlan{Judge: quarter}, NextRunMs: 2 * 86_400_000, FailedRuns: 2},
-		"its latest run is a trial, and trains anew with new statistics: rows differ|" +
-			"learns from and is judged on " + rows: {Plan: &choirv1.RunPlan{Train: quarter,
+		"the latest run is a trial, and trains from scratch with new statistics: rows differ|the job " +
+			"trains and validates on " + rows: {Plan: &choirv1.RunPlan{Train: quarter,
 			Judge: quarter, Anew: true, Trial: true, Why: "rows differ"}, Review: counted},
 	} {
 		if got := strings.Join(newJobView(s).Run.text(), "|"); got != want {

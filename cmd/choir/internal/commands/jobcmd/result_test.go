@@ -32,7 +32,8 @@ func TestQualityNamesABetterRound(t *testing.T) {
 		{Name: "int8", Metrics: auc(.6)}}
 	want := []string{"AUC on validation rows: float32 0.800, int8 0.600 (withheld)",
 		"float32: accuracy 0.000, cross entropy 0.000",
-		"round 2 was better, with AUC 0.820; to publish the best model, set release: best in the job's file; to fetch this one, use choir job model j --round 2"}
+		"round 2 was better, with AUC 0.820; to publish the best model, set release: best in the job " +
+			"file; to download that round's model, run choir job model j --round 2"}
 	if got := v.qualityText(); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}

@@ -22,8 +22,8 @@ func TestWatchPrintsEachChangeOnce(t *testing.T) {
 		{State: "queued", Reason: "4 of 50 nodes"},
 		{State: "running", Rounds: []roundView{{Round: 1, Attempt: 1, State: "open"}}},
 		{State: "running", Rounds: []roundView{one}},
-		{State: "running", Rounds: []roundView{one}, LeftOut: []excludedNode{{"n3", "it has no data"}}},
-		{State: "paused", Rounds: []roundView{one}, LeftOut: []excludedNode{{"n3", "it has no data"}}},
+		{State: "running", Rounds: []roundView{one}, LeftOut: []excludedNode{{"n3", "the node has no data"}}},
+		{State: "paused", Rounds: []roundView{one}, LeftOut: []excludedNode{{"n3", "the node has no data"}}},
 		{State: "running", Rounds: []roundView{one, two}},
 		{State: "failed", Reason: "too often", Rounds: []roundView{one, two}},
 	} {
@@ -37,7 +37,7 @@ j: queued (3 of 50 nodes)
 j: queued (4 of 50 nodes)
 j: running
 j: round 1 (train) closed: 3 of 3 updates
-j: n3 is left out: it has no data
+j: n3 is excluded: the node has no data
 j: paused
 j: round 2 (train) abandoned: 1 of 3 updates, 1 rejected (too few)
 j: running
@@ -79,7 +79,7 @@ func TestWatchAndShowTellOfVoidAndWaitingRounds(t *testing.T) {
 	}
 	const want = `j: round 1 (train) void: 7 of 9 updates; 1 group, threshold 6, 7 of 9 survived (too few)
 j: running (waits for n8)
-j: round 2 is at the step confirm (1 group, threshold 6, 7 of 9 survived)
+j: round 2 is at step confirm (1 group, threshold 6, 7 of 9 survived)
 `
 	if watched.String() != want {
 		t.Errorf("job watch prints\n%swant\n%s", &watched, want)

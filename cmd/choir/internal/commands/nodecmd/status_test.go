@@ -21,7 +21,7 @@ func TestStatusListsTheLastUpdates(t *testing.T) {
 		}
 		text := out.String()
 		if strings.Count(text, " toy ") != want || !strings.Contains(text, " 1000.0 ") ||
-			strings.Contains(text, "of 1000; --all") == all || strings.Contains(text, "of 30;") == all {
+			strings.Contains(text, "of 1000; add --all") == all || strings.Contains(text, "of 30;") == all {
 			t.Errorf("all: %v; the status is %.3000s", all, text)
 		}
 	}
@@ -32,7 +32,7 @@ func TestStatusSaysThatReleasesAreNotCompared(t *testing.T) {
 	var out strings.Builder
 	printLocalEvaluations(&cli.Terminal{Out: &out},
 		[]node.LocalEvaluation{{Model: "toy", Unjudged: "no rows"}})
-	if got := out.String(); got != "takes releases of toy without comparing them: no rows\n" {
+	if got := out.String(); got != "installs releases of toy without comparing them: no rows\n" {
 		t.Error(got)
 	}
 }

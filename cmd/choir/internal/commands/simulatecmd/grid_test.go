@@ -23,7 +23,7 @@ func TestParseSeeds(t *testing.T) {
 	for _, text := range []string{"a", "-1", "2-1", "0-", "1,,2", "0-10000", "0-18446744073709551615",
 		"18446744073709551616"} {
 		if got, err := parseSeeds(text); err == nil ||
-			!strings.Contains(err.Error(), "want numbers and ranges") {
+			!strings.Contains(err.Error(), "expected numbers and ranges") {
 			t.Errorf("%q: %v, %v", text, got, err)
 		}
 	}
@@ -66,13 +66,13 @@ func TestGridCombinations(t *testing.T) {
 		want string
 	}{
 		{gridFlags{Experiments: []string{"quick"}, Grid: []string{"rounds"}},
-			`--grid "rounds", want PATH=VALUE,VALUE`},
+			`invalid --grid "rounds"; expected PATH=VALUE,VALUE`},
 		{gridFlags{Experiments: []string{"quick"}, Grid: []string{"roundz=1"}},
 			`--grid roundz: unknown key "roundz"`},
 		{gridFlags{Experiments: []string{"quick"}, Grid: []string{"cohort.share=0.1,0"}},
-			`--grid cohort.share: 0 would mean the default, the whole fleet`},
+			`--grid cohort.share: 0 would select the default, the whole fleet`},
 		{gridFlags{Experiments: []string{"quick"}, Grid: []string{"rounds=1,1"}},
-			`the sweep has quick rounds=1 with seed 0 twice`},
+			`the sweep contains quick rounds=1 with seed 0 twice`},
 		{gridFlags{Experiments: []string{"quick"},
 			Grid: []string{"settings={a: 1},{a: 2}", "settings={b: 1}"}},
 			`--grid and --grid both set settings`},
@@ -81,14 +81,14 @@ func TestGridCombinations(t *testing.T) {
 			`--list and --grid both set rounds`},
 		{gridFlags{Experiments: []string{"quick"},
 			Grid: []string{"local.epochs=1,2", "local={epochs: 3}"}},
-			`the sweep has quick epochs=2 local={epochs: 3} with seed 0 twice`},
+			`the sweep contains quick epochs=2 local={epochs: 3} with seed 0 twice`},
 		{gridFlags{Experiments: []string{"quick"}, Seeds: "1,1"},
-			`the sweep has quick  with seed 1 twice`},
+			`the sweep contains quick  with seed 1 twice`},
 		{gridFlags{Experiments: []string{"quick"}, List: []string{"rounds=1,2"}},
-			`--list "rounds=1,2", want PATH=VALUE`},
-		{gridFlags{Experiments: []string{"qu*k*k"}}, `no experiment is called "qu*k*k"`},
+			`invalid --list "rounds=1,2"; expected PATH=VALUE`},
+		{gridFlags{Experiments: []string{"qu*k*k"}}, `no experiment matches "qu*k*k"`},
 		{gridFlags{Experiments: []string{"quick"}, Seeds: "0-999",
-			Grid: []string{"rounds=" + strings.Repeat("1,", 200) + "2"}}, `the sweep has`},
+			Grid: []string{"rounds=" + strings.Repeat("1,", 200) + "2"}}, `the sweep contains`},
 	} {
 		if _, err := countCells(t, c.f); err == nil || !strings.HasPrefix(err.Error(), c.want) {
 			t.Errorf("%v, want %s", err, c.want)

@@ -25,7 +25,7 @@ func TestAReplayWarnsOfMiscalibration(t *testing.T) {
 		r.Served = replay.Metrics{"mean_ratio": ratio}
 		var out strings.Builder
 		err := printReplay(&out, r)
-		if err != nil || strings.Contains(out.String(), "times the labels") != warns {
+		if err != nil || strings.Contains(out.String(), "times the mean label") != warns {
 			t.Errorf("ratio %v: want a warning %v in %s: %v", ratio, warns, &out, err)
 		}
 	}

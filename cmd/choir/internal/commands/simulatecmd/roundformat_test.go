@@ -11,7 +11,7 @@ import (
 func TestProgressHasAnAccuracyOnlyForClasses(t *testing.T) {
 	tier.Long.Require(t)
 	for name, want := range map[string]string{
-		"quick": "accuracy 0.500, loss 0.250", "delivery-by-zone": "figures at the end",
+		"quick": "accuracy 0.500, loss 0.250", "delivery-by-zone": "metrics are shown at the end",
 	} {
 		b, _ := simulate.BuiltinNamed(name)
 		f := roundFormatter{b.Experiment, &dataset.Loader{}}

@@ -55,8 +55,8 @@ func TestWithoutALeader(t *testing.T) {
 	if err := printScreen(&screen, o, confirmed, false); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"shop has no leader\n", "critical  no leader answers",
-		"critical  coordinator c2 at there does not answer", "Not seen:\n  models"} {
+	for _, want := range []string{"shop has no leader\n", "critical  no leader is available",
+		"critical  coordinator c2 at there is not responding", "Not monitored:\n  models"} {
 		if !strings.Contains(screen.String(), want) {
 			t.Errorf("the screen lacks %q:\n%s", want, &screen)
 		}
@@ -81,10 +81,10 @@ func TestALargeFederationFitsOnAScreen(t *testing.T) {
 	if len(lines) > 36 || lines[0] != "shop has 5000 nodes: 4000 present, 900 resting, 100 away" ||
 		strings.Join(strings.Fields(lines[3]), " ") !=
 			"m29 2 3 days 2 hours ago in 5 hours AUC 0.810 AUC 0.810 on 4000 nodes 4999 of 5000" ||
-		!strings.Contains(screen.String(), "and 22 more concerns: choir status --all") {
+		!strings.Contains(screen.String(), "and 22 more alerts; run choir status --all") {
 		t.Error(screen.String())
 	}
-	if strings.Count(all.String(), "cure:") != 30 || strings.Count(all.String(), "4999") != 30 {
+	if strings.Count(all.String(), "fix:") != 30 || strings.Count(all.String(), "4999") != 30 {
 		t.Error(all.String())
 	}
 }
