@@ -20,30 +20,30 @@ type StrategySettings struct {
 	// one of Strategies; default: fedavg
 	Name string `json:"name,omitempty" yaml:"name"`
 	// server learning rate, above 0
-	ServerRate float64 `json:"server_rate,omitempty" yaml:"server_rate" usual:"the strategy's"`
+	ServerRate float64 `json:"server_rate,omitempty" yaml:"server_rate" usual:"set by the strategy"`
 	// weight all nodes equally instead of by their number of examples
 	Uniform bool `json:"uniform,omitempty" yaml:"uniform"`
 	// μ, above 0: weight of the proximal term, which keeps nodes close to the global model
 	Mu float64 `json:"mu,omitempty" yaml:"mu"`
 	// for fedavgm: the server's momentum β, in (0, 1)
-	Momentum float64 `json:"momentum,omitempty" yaml:"momentum" usual:"the strategy's"`
+	Momentum float64 `json:"momentum,omitempty" yaml:"momentum" usual:"set by the strategy"`
 	// for fedadam and fedyogi: decay of the first moment, in (0, 1)
-	Beta1 float64 `json:"beta1,omitempty" yaml:"beta1" usual:"the strategy's"`
+	Beta1 float64 `json:"beta1,omitempty" yaml:"beta1" usual:"set by the strategy"`
 	// for fedadam and fedyogi: decay of the second moment, in (0, 1)
-	Beta2 float64 `json:"beta2,omitempty" yaml:"beta2" usual:"the strategy's"`
+	Beta2 float64 `json:"beta2,omitempty" yaml:"beta2" usual:"set by the strategy"`
 	// for fedadagrad, fedadam and fedyogi: τ, above 0, which is added to the square root of the
 	// second moment
-	Tau float64 `json:"tau,omitempty" yaml:"tau" usual:"the strategy's"`
+	Tau float64 `json:"tau,omitempty" yaml:"tau" usual:"set by the strategy"`
 	// for feddyn: weight α of the dynamic regulariser, above 0
-	Alpha float64 `json:"alpha,omitempty" yaml:"alpha" usual:"the strategy's"`
+	Alpha float64 `json:"alpha,omitempty" yaml:"alpha" usual:"set by the strategy"`
 	// for q-fedavg: the fairness exponent, above 0; larger values favour nodes with a high loss
 	Q float64 `json:"q,omitempty" yaml:"q"`
 
 	// for fedbuff: number of updates per server step, above 0
-	Buffer int `json:"buffer,omitempty" yaml:"buffer" usual:"the strategy's"`
+	Buffer int `json:"buffer,omitempty" yaml:"buffer" usual:"set by the strategy"`
 	// for fedasync: weight of an arriving model when it is mixed into the global model, above 0 and
 	// at most 1
-	Mixing float64 `json:"mixing,omitempty" yaml:"mixing" usual:"the strategy's"`
+	Mixing float64 `json:"mixing,omitempty" yaml:"mixing" usual:"set by the strategy"`
 	// for fedasync: function that discounts stale updates (polynomial, hinge or constant); default:
 	// polynomial
 	Staleness Staleness `json:"staleness,omitempty" yaml:"staleness"`
@@ -55,9 +55,9 @@ type StrategySettings struct {
 	PersonalLast int `json:"personal_last,omitempty" yaml:"personal_last"`
 
 	// for feddf: number of passes over the public inputs, above 0
-	DistilEpochs int `json:"distil_epochs,omitempty" yaml:"distil_epochs" usual:"the strategy's"`
+	DistilEpochs int `json:"distil_epochs,omitempty" yaml:"distil_epochs" usual:"set by the strategy"`
 	// for feddf: learning rate of the distillation, above 0
-	DistilRate float64 `json:"distil_rate,omitempty" yaml:"distil_rate" usual:"the strategy's"`
+	DistilRate float64 `json:"distil_rate,omitempty" yaml:"distil_rate" usual:"set by the strategy"`
 }
 
 // paramDefaults maps the parameters of a strategy to their default values.

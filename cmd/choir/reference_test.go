@@ -103,7 +103,7 @@ func (r *reference) section(heading, prefix, about string, defaults reflect.Valu
 			continue
 		}
 		text, stated := splitDefault(comment)
-		text = markdown(text)
+		text = markdown(sentenceStart.ReplaceAllStringFunc(text, strings.ToLower))
 		if inner := structIn(f.Value); inner.IsValid() && r.sections[inner.Type()] == "" {
 			r.sections[inner.Type()] = key
 			about := strings.ToUpper(text[:1]) + text[1:] + "."
@@ -154,8 +154,10 @@ func (r *reference) typeName(t reflect.Type) string {
 	return t.Kind().String()
 }
 
-// statedDefault matches the end of a comment that names a default, as in "; usually 32".
-var statedDefault = regexp.MustCompile(`(?i)[;.] (?:(?:usually|default:?) ([^;]+)|(required))$`)
+// statedDefault matches the part of a comment that names a default, as in "; usually 32", and any
+// sentence or link that follows it.
+var statedDefault = regexp.MustCompile(
+	`(?i)[;.] (?:(?:usually|default:?|the default is) (.+?)|(required))((?:; see |\. ).*)?$`)
 
 // splitDefault divides a comment into the description and the default that it states.
 func splitDefault(comment string) (text, stated string) {
@@ -164,8 +166,11 @@ func splitDefault(comment string) (text, stated string) {
 	if m == nil {
 		return comment, ""
 	}
-	return strings.TrimSuffix(comment, m[0]), m[1] + m[2]
+	return strings.TrimSuffix(comment, m[0]) + m[3], m[1] + m[2]
 }
+
+// sentenceStart matches the capitalised first word of a comment that is written as a sentence.
+var sentenceStart = regexp.MustCompile(`^(A|The|For|How|One|Whether) `)
 
 // wholeUnits removes trailing zero units from a duration such as 24h0m0s.
 var wholeUnits = strings.NewReplacer("h0m0s", "h", "m0s", "m")

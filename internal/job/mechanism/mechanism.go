@@ -31,14 +31,14 @@ type Privacy struct {
 	Delta float64 `json:"delta,omitempty" yaml:"delta" usual:"1e-5"`
 	// Poisson sampling rate: the probability that a given row or user is included in a step. It
 	// replaces local.batch
-	SampleRate float64 `json:"sample_rate,omitempty" yaml:"sample_rate" usual:"0.05; with shared noise 20/rounds"`
+	SampleRate float64 `json:"sample_rate,omitempty" yaml:"sample_rate" usual:"0.05, or 20/rounds with shared noise"`
 	// number of DP-SGD steps per round. It replaces local.epochs
-	Steps           int     `json:"steps,omitempty" yaml:"steps" usual:"20; with shared noise 1"`
-	NoiseMultiplier float64 `json:"noise_multiplier,omitempty" yaml:"noise_multiplier" usual:"what epsilon needs"` // standard deviation of the noise on gradients, as a multiple of their sensitivity
-	StatisticsNoise float64 `json:"statistics_noise,omitempty" yaml:"statistics_noise" usual:"what epsilon needs"` // standard deviation of the noise on statistics, as a multiple of their sensitivity
+	Steps           int     `json:"steps,omitempty" yaml:"steps" usual:"20, or 1 with shared noise"`
+	NoiseMultiplier float64 `json:"noise_multiplier,omitempty" yaml:"noise_multiplier" usual:"derived from epsilon"` // standard deviation of the noise on gradients, as a multiple of their sensitivity
+	StatisticsNoise float64 `json:"statistics_noise,omitempty" yaml:"statistics_noise" usual:"derived from epsilon"` // standard deviation of the noise on statistics, as a multiple of their sensitivity
 	// calibrated avoids the bias that clipping adds to probabilities and means; plain simply scales
 	// each gradient down to clip, which underestimates rare classes and large values
-	Clipping string `json:"clipping,omitempty" yaml:"clipping" usual:"calibrated; with clip plain"`
+	Clipping string `json:"clipping,omitempty" yaml:"clipping" usual:"calibrated, or plain if clip is set"`
 	// own: each node adds the full noise; shared: each node in a masked sum adds a share of it;
 	// default: own
 	Noise string `json:"noise,omitempty" yaml:"noise"`

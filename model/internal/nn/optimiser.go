@@ -27,7 +27,7 @@ type Optimiser struct {
 	Beta1 float64 `json:"beta1,omitempty" yaml:"beta1" usual:"0.9"`
 	// The decay rate of the second moment. The default is 0.999 for adam and adamw, and 0.99 for
 	// rmsprop.
-	Beta2 float64 `json:"beta2,omitempty" yaml:"beta2" usual:"0.999 of adam and 0.99 of rmsprop"`
+	Beta2 float64 `json:"beta2,omitempty" yaml:"beta2" usual:"0.999, or 0.99 for rmsprop"`
 	// A constant added to the square root of the second moment for numerical stability. The default
 	// is 1e-8.
 	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon" usual:"1e-8"`

@@ -29,7 +29,8 @@ type File struct {
 	// host:port that nodes, users and other coordinators connect to. It cannot change later;
 	// CHOIR_ADDRESS overrides it; required
 	Address string `yaml:"address"`
-	// host:port to listen on, for a coordinator behind NAT or in a container; default: address
+	// host:port to listen on, for a coordinator behind NAT or in a container; default: same as
+	// address
 	Listen string `yaml:"listen"`
 	// directory for keys, the Raft log and models; only one process may use it; required
 	Dir    string `yaml:"dir"`
