@@ -122,7 +122,7 @@ def train_and_ask(f: Federation, banking: Path, encoder: str, memory: str, rows:
         f.write(config[1], {"name": node, "dir": node, "http": free_address(), "memory": memory})
         save(f.work / f"{node}.csv", [["text", "intent"], *train[i * rows : (i + 1) * rows]])
         f.start("node", "--join-file", f"n-{i + 1}.token", *config)
-        f.run("node", "status", *config, until="bank runs")
+        f.run("node", "status", *config, until="bank is running")
         f.run("data", "schema", "schema.yaml", *config)
         f.run("data", "import", f"{node}.csv", *config)
     f.run("job", "submit", "job.yaml")

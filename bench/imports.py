@@ -259,7 +259,7 @@ def verdict(choir: str, c: Case, *flags: str) -> tuple[str, str]:
     said = [line for line in done.stderr.splitlines() if line.startswith("warning:")]
     if difference(choir, c) <= 1:
         return "right, with a warning" if said else "right", ""
-    suspects = c.suspects | {name for name in NUMBERS if any("a scaler before trees" in line for line in said)}
+    suspects = c.suspects | {name for name in NUMBERS if any("scaler before the trees" in line for line in said)}
     if not c.loses_link and any(name in line.split(": ")[1] for line in said for name in suspects):
         return "wrong, and the column is named", ""
     if any("no better than chance" in line for line in said):

@@ -190,7 +190,7 @@ def main() -> None:
             took, answer = time.monotonic() - began, json.loads(done.stdout, parse_float=Decimal)
             assert answer["nodes"] == len(files), answer["not_answered"]
             cells, worst = check(answer, select(pooled))
-            rounds = 1 + done.stderr.count("asking again")
+            rounds = 1 + done.stderr.count("repeating the query")
             print(f"equal: {cells} cells, rank within {worst:.2%}, rounds: {rounds}, {took:.1f} s: {flags}")
 
 

@@ -106,8 +106,8 @@ func TestTrainerSharesErrors(t *testing.T) {
 	for _, c := range coordinators {
 		s.ready(c)
 	}
-	lacks("job show after a restart", s.prints("job show plain", "the node's "+
-		"trainer failed"), secret...)
+	lacks("job show after a restart",
+		s.prints("job show plain", "the node's trainer failed"), secret...)
 
 	fail("again")
 	s.prints("job show again", "customer-n1")

@@ -159,8 +159,8 @@ func sharesMakeAll(t *testing.T, out string, shares int, command func(i int) *ex
 			t.Fatalf("share %d: %v\n%s", i, err, said)
 		}
 		var mine, all int
-		if _, err := fmt.Sscanf(string(said), fmt.Sprintf("%d/%d: %%d of %%d cells", i, shares), &mine,
-			&all); err != nil || all != 12 {
+		line := fmt.Sprintf("shard %d/%d: %%d of %%d cells", i, shares)
+		if _, err := fmt.Sscanf(string(said), line, &mine, &all); err != nil || all != 12 {
 			t.Errorf("share %d of %d: %v\n%s", i, shares, err, said)
 		}
 		if cells += mine; len(results(t, out)) != cells {

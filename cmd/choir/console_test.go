@@ -395,7 +395,7 @@ func testOutlives(t *testing.T, s *consoleSite) {
 		t.Errorf("with nobody alive: %s, %q", reply.Status, body)
 	}
 	_, errs, code := choir(t, "console", "--no-browser", "--context", dir)
-	if code != exitFail || !strings.Contains(errs, "no coordinator responded") ||
+	if code != exitFail || !strings.Contains(errs, "no coordinator responds") ||
 		!strings.Contains(errs, "hint: ") {
 		t.Errorf("choir console with nobody alive: %d, %q", code, errs)
 	}

@@ -51,7 +51,7 @@ func (d *daily) runWithEncoder() {
 		"rounds: 4\nprivacy: {protect: example, epsilon: 8}\n"
 	d.write("job.yaml", job)
 	_, messages, ok := d.command("job submit ./job.yaml")
-	if ok || !strings.Contains(messages, "public rows under validation") {
+	if ok || !strings.Contains(messages, "set validation to a file of public rows") {
 		d.failf(ruleWorks, "without public texts, job submit says: %s", messages)
 	}
 	for day := range 2 {

@@ -90,11 +90,11 @@ func TestOtherWaysToAskForHelp(t *testing.T) {
 		}
 	}
 	for typed, hint := range map[string]string{
-		"help sing": "choir --help", "job": "choir job --help", "job sing": "choir job --help",
+		"help sing": "run choir --help", "job": "choir job --help", "job sing": "choir job --help",
 		"node --sing": "choir node --help", "data import": "choir data import --help",
 	} {
 		if _, errs, code := choir(t, strings.Fields(typed)...); code != exitUsage ||
-			!strings.Contains(errs, "hint: run "+hint) {
+			!strings.Contains(errs, "hint: "+hint) {
 			t.Errorf("choir %s: exit code %d: %s", typed, code, errs)
 		}
 	}

@@ -342,8 +342,7 @@ func (l *life) checkShop(s *lifeShop, told view.Delivery) {
 	case r.Version > 0 && !strings.Contains(fmt.Sprint(r.Variants), served.Digest):
 		l.failf(ruleServes, "%s serves another file than those of release %d", s.name, r.Version)
 	case served.Version == told.Due:
-	case strings.Contains(told.Reason, "was lost when a backup was restored; run choir "+
-		"model recall") && l.restores > 0:
+	case strings.Contains(told.Reason, "lost when a backup was restored") && l.restores > 0:
 	case served.Version > told.Due && told.State == "withdrawn" && !r.isLive():
 	case told.Reason == "":
 		l.failf(ruleServes, "%s serves release %d instead of %d", s.name, served.Version, told.Due)

@@ -51,7 +51,7 @@ func TestModelsAreComparedOnRowsThatCameAfterThem(t *testing.T) {
 		odd.imports = append(odd.imports, lifeImport{done.Import.ID, rows})
 		l.switchOn(odd)
 		want("after an import into the stopped node")
-		l.expect(l.personalStatus(odd), "adapted to 760 rows")
+		l.expect(l.personalStatus(odd), "trained on 760 rows")
 		l.releaseDefault("j3", "")
 		want("after the next release")
 		l.owned(odd, "erase", 1<<40)

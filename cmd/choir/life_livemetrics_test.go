@@ -53,13 +53,13 @@ func TestANodeMeasuresWhatItServes(t *testing.T) {
 
 		l.importRows(s, store.Train, 108, false)
 		q, told = l.live(s)
-		l.expect(told, fmt.Sprintf("model m, shared auc: %s0 on 150 rows (",
-			fmt.Sprintf("%.2f", math.Round(*q.Days[0].Shared*100)/100)[1:]))
+		l.expect(told, fmt.Sprintf("model m, live auc of the federated model: %.2f0 on 150 rows (",
+			math.Round(*q.Days[0].Shared*100)/100))
 		l.expect(strings.Join(q.Lines(false), "\n"),
 			"156 new rows up to 2040-01-01: no column has drifted")
 		l.importRows(s, store.Train, 60, true)
 		if _, again := l.live(s); !strings.HasSuffix(again, told[strings.Index(told, "model m"):]) {
-			l.failf(rulePrinted, "a second figure on one day: %s", again)
+			l.failf(rulePrinted, "a second metric on one day: %s", again)
 		}
 
 		l.reconfigure(s, "") // the restart discards the requests so far
@@ -122,7 +122,7 @@ func TestProtectionStopsLiveMetrics(t *testing.T) {
 			liveStory(t, "", func(l *life, s *lifeShop) {
 				l.importRows(s, store.Train, 100, false)
 				_, told := l.live(s)
-				l.expect(told, "model m, shared auc")
+				l.expect(told, "model m, live auc of the federated model")
 				c.protect(l, s)
 				q, told := l.live(s)
 				l.expect(told, c.told)
@@ -195,7 +195,7 @@ func TestOnlyTheSharedMetricLeaves(t *testing.T) {
 		if *q.Days[0].Personal < .7 || shared > 40 {
 			l.failf(rulePrinted, "%v", q.Lines(false))
 		}
-		l.expect(told, fmt.Sprintf("shared auc: .%02.0f0 on 200 rows", shared))
-		l.expect(l.choir("status"), fmt.Sprintf("AUC .%02.0f0 on 1 node", shared))
+		l.expect(told, fmt.Sprintf("auc of the federated model: 0.%02.0f0 on 200 rows", shared))
+		l.expect(l.choir("status"), fmt.Sprintf("AUC 0.%02.0f0 on 1 node", shared))
 	})
 }

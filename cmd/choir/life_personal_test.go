@@ -101,7 +101,7 @@ func TestAShopThatDiffersServesItsOwnRule(t *testing.T) {
 				l.expect(l.personalStatus(odd), "serving a personal model, trained on 160 rows")
 				l.importRows(odd, store.Train, 40, true)
 				time.Sleep(2 * time.Minute)
-				l.expect(l.personalStatus(odd), "adapted to 200 rows")
+				l.expect(l.personalStatus(odd), "trained on 200 rows")
 			})
 		})
 	}

@@ -88,8 +88,8 @@ func TestPartialErasuresAreFixed(t *testing.T) {
 		l.must(err)
 		list, messages, _ := l.command("privacy erasures")
 		for _, text := range []string{told, string(report), list + messages} {
-			l.expect(text, "n1 (partial: some rows have no owner), "+
-				"n2 (partial: the trainer may read data of its own)")
+			l.expect(text, "n1 (partial: some rows have no customer id), "+
+				"n2 (partial: the external trainer may read its own data)")
 			l.expect(text, "choir data erase --ownerless --yes")
 			l.expect(text, "tables_only: true")
 		}
@@ -97,8 +97,8 @@ func TestPartialErasuresAreFixed(t *testing.T) {
 		l.switchOff(late)
 		l.switchOff(trainer)
 		l.expect(l.choir("data import --config ./n1.yaml --table late ./late.csv"),
-			"1 matched to stored rows without a customer, 1 row of erased customers blocked, 1 stored row "+
-				"of these customers erased")
+			"1 matched to stored rows without a customer, 1 row of erased customers blocked, "+
+				"1 stored row of these customers erased")
 		l.expect(l.choir("data erase --config ./n1.yaml --ownerless --yes"), "erased 0 rows without")
 		l.write("n2.yaml", "%s\ntrainer: {command: [train], tables_only: true}\n", config)
 		l.switchOn(late)

@@ -222,7 +222,7 @@ func TestRecallAndJobs(t *testing.T) {
 		l.trainJob("first", 1, "")
 		l.trainJob("canary", 2, "canary: 50%")
 		l.expect(l.recalled(2, ""), "serves 3")
-		l.refuses("model promote m --force", "no canary")
+		l.refuses("model promote m --force", "not the current canary")
 		l.allServe(3)
 
 		l.trainJob("second", 4, "")

@@ -27,8 +27,8 @@ func TestPagesInABrowser(t *testing.T) {
 	b := openTab(t)
 	for page, want := range map[string][]string{
 		"run": {"20 nodes trained a federated model for 20 rounds", "accuracy 0.880",
-			"AUC: 0.5 is guessing, 1 is perfect 0.9",
-			"Always answering “Revenue: no” has an accuracy of about 0.845"},
+			"AUC (0.5 is guessing, 1 is perfect) 0.9",
+			"Always predicting “Revenue: no” gives an accuracy of about 0.845"},
 		"sweep": {"12 runs",
 			"is the accuracy of the best setup: quick learning_rate=0.03 server_rate=1"},
 	} {

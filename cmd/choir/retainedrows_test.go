@@ -30,7 +30,7 @@ func TestKeptRowsKeepWhatTheyHaveSpent(t *testing.T) {
 			m.train(2, "", shops(n1), n1)
 			n3 := m.comeBack(m.comeBack(n1, "n2"), "n3")
 			m.wantSpent(n3, 2, 0)
-			m.wantText(m.choir("audit report -o json"), "node n3 succeeded n2")
+			m.wantText(m.choir("audit report -o json"), "node n3 took over from n2")
 			m.train(2.5, "", shops(n3))
 			m.train(1.5, "", shops(n3), n3)
 		})

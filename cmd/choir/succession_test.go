@@ -176,7 +176,7 @@ func TestFinalLedgerPassesWhatIsLeftToOneSuccessor(t *testing.T) {
 
 		spent := m.status(n2).Spent.Epsilon // neither the backup nor the final ledger may reduce this
 		m.on(n2, true, "", "data drop visits --yes")
-		m.on(n2, true, "has succeeded n1", "data restore ./early --final-ledger ./final")
+		m.on(n2, true, "is the successor of n1", "data restore ./early --final-ledger ./final")
 		m.wantSpent(n2, spent, 0)
 	})
 }

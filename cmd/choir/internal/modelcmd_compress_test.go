@@ -87,8 +87,8 @@ func TestCompressImages(t *testing.T) {
 	for _, want := range []struct {
 		public, student, note string
 		rows, variants        int
-	}{{"", "", "learns from 200 validation rows", 200, 5},
-		{c.Validation, "", "learns from 200 validation rows", 200, 5},
+	}{{"", "", "trains on 200 validation rows", 200, 5},
+		{c.Validation, "", "trains on 200 validation rows", 200, 5},
 		{csv(others), "8", "400 of 400 distinct validation rows are also public", 400, 5},
 		{csv(rows), "", "", 400, 5}, {"", "none", "", 400, 3}} {
 		c.Public, c.Student, c.Out = want.public, want.student, t.TempDir()

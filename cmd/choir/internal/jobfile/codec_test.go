@@ -95,8 +95,8 @@ func TestCodecNoneIsTheJobOfOlderPrograms(t *testing.T) {
 
 func TestTheDefaultCodecKeepsNoOlderMemberOut(t *testing.T) {
 	for _, to := range []federation{{protocol: protocol.V2}, {protocol: protocol.Current, older: 1}} {
-		for keys, want := range map[string]string{"": "weaker defaults", logistic: "will not use the " +
-			"adaptive codec"} {
+		for keys, want := range map[string]string{"": "weaker defaults",
+			logistic: "will not use the adaptive codec"} {
 			s, settings, note := submitted(t, keys, to)
 			if job.HasCodec(settings) || s.Spec.Protocol > protocol.V2 || !strings.Contains(note, want) {
 				t.Errorf("%q, %+v: %+v in protocol %d: %s", keys, to, settings.Compression,
@@ -115,8 +115,8 @@ func TestAPrivateJobGetsTheCodecOnlyWithProtocolFour(t *testing.T) {
 		private + "compression: {codec: adaptive}\n": true,
 	} {
 		_, settings, note := submitted(t, keys, federation{protocol: protocol.V3})
-		if job.HasCodec(settings) != want || strings.Contains(note, "will not use the "+
-			"adaptive codec") == want {
+		if job.HasCodec(settings) != want ||
+			strings.Contains(note, "will not use the adaptive codec") == want {
 			t.Errorf("%q: %+v: %s", keys, settings.Compression, note)
 		}
 	}

@@ -34,8 +34,8 @@ func TestWhichNewJobsGetCoarseHistograms(t *testing.T) {
 			t.Errorf("%q: %+v in protocol %d", keys, settings.Compression, s.Spec.Protocol)
 		}
 	}
-	for keys, want := range map[string]string{logistic + coarseHistograms: "applies only to " +
-		"tree models",
+	for keys, want := range map[string]string{
+		logistic + coarseHistograms:                    "applies only to tree models",
 		boosted + "compression: {histograms: rough}\n": "expected coarse or exact"} {
 		_, err := Read(jobFile(t, keys), Overrides{}, io.Discard)
 		if !strings.Contains(fmt.Sprint(err), want) {

@@ -106,8 +106,8 @@ func TestAJobWithHoursButNoZoneIsWarnedOf(t *testing.T) {
 	onlyTime := &schemas.Schema{Columns: []schemas.Column{at}}
 	for _, schema := range []*schemas.Schema{hours, hours.WithZone("UTC"), onlyTime, nil} {
 		s := Submission{source: source{schema: schema}}
-		if note := s.ZoneNote(); strings.Contains(note, "column at has no "+
-			"time zone") != (schema == hours) {
+		note := s.ZoneNote()
+		if strings.Contains(note, "column at has no time zone") != (schema == hours) {
 			t.Errorf("%v: %q", schema, note)
 		}
 	}

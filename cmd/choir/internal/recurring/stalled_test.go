@@ -105,7 +105,8 @@ func TestContinueStartsARunAfterAnUpdateOfThePeriod(t *testing.T) {
 				}
 			}
 			must(s.t, json.Unmarshal([]byte(s.choir(seal.RoleOperator, "status", "-o", "json")), &status))
-			if before.NextRunMs != before.Update.BeginsMs || strings.Contains(before.Reason, "next run at") ||
+			if before.NextRunMs != before.Update.BeginsMs ||
+				strings.Contains(before.Reason, "next run at") ||
 				status.Models[0].NextRun.Unix() != before.NextRunMs/1000 {
 				s.t.Errorf("every %v: next run at %d, update at %d, status has %v, and the reason is %q",
 					every, before.NextRunMs, before.Update.BeginsMs, status.Models, before.Reason)
@@ -145,7 +146,7 @@ func TestContinueAnnouncesNoRunThatCannotBegin(t *testing.T) {
 		_, err := s.Operator().SubmitJob(s.t.Context(), other)
 		must(s.t, err)
 		settle()
-		refuses(s, "has a different architecture")
+		refuses(s, "has another architecture")
 		s.SkipDay()
 		settle()
 		s.wantAlerts("stalled []")

@@ -119,8 +119,10 @@ func TestATypoIsNoClass(t *testing.T) {
 	}{
 		{"yes no no", "yse", schemas.Boolean, `FILE:9: column back: "yse" is not yes or no`},
 		{"sent kept kept", "snet", schemas.Boolean, `FILE:9: column back: "snet" is not "kept" or "sent"`},
-		{"low mid high", "hihg", schemas.Category, `FILE:9: column back: the value "hihg" (1 row) is treated as a separate class`},
-		{"0 1", "11", schemas.Category, `FILE:9: column back: the value "11" (1 row) is treated as a separate class`},
+		{"low mid high", "hihg", schemas.Category,
+			`FILE:9: column back: the value "hihg" (1 row) is treated as a separate class`},
+		{"0 1", "11", schemas.Category,
+			`FILE:9: column back: the value "11" (1 row) is treated as a separate class`},
 		{"yes no open", "no", schemas.Category, "skip such rows with --missing open"},
 		{"yes no no", "", schemas.Boolean, "skipping rows with no value for back: 1 in FILE"},
 	} {
@@ -185,7 +187,8 @@ func TestFilesThatDifferOrAgreeTooMuch(t *testing.T) {
 		{files: []string{orders(7000), orders(7010)}, warned: "a.csv and b.csv have 50 rows in common"},
 		{files: []string{orders(7000), orders(8000)}, not: "rows in common"},
 		{files: []string{labelled("yes no"), labelled("yes no")}, not: "rows in common"},
-		{files: []string{with("n", from("%d", 1))}, warned: `note: ignored columns: "n"; see schema.yaml`},
+		{files: []string{with("n", from("%d", 1))},
+			warned: `note: ignored columns: "n"; see schema.yaml`},
 	} {
 		d, err := draftChain(t, Flags{}, "", c.files...)
 		if err != nil || !strings.Contains(d.warned, c.warned) ||

@@ -201,7 +201,8 @@ func TestLabelsOfSeveralFiles(t *testing.T) {
 		{a: "yes no", b: "sent kept", err: "b.csv: column back contains values other than yes and no"},
 		{a: "0 1", b: "1 2", err: "b.csv: column back contains values other than yes and no"},
 		{a: "2 1", b: "1", positive: "2", err: `b.csv: column back: no row has the value "2"`},
-		{a: "1.5 2.5 7", b: "low high", err: "b.csv: column back contains text, but is numeric in a.csv"},
+		{a: "1.5 2.5 7", b: "low high",
+			err: "b.csv: column back contains text, but is numeric in a.csv"},
 		{a: "yes no", b: "NA", err: "b.csv: column back is empty"},
 	} {
 		d, err := draftChain(t, Flags{Positive: c.positive}, "", labelled(c.a), labelled(c.b))

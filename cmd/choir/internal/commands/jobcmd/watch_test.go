@@ -22,8 +22,10 @@ func TestWatchPrintsEachChangeOnce(t *testing.T) {
 		{State: "queued", Reason: "4 of 50 nodes"},
 		{State: "running", Rounds: []roundView{{Round: 1, Attempt: 1, State: "open"}}},
 		{State: "running", Rounds: []roundView{one}},
-		{State: "running", Rounds: []roundView{one}, LeftOut: []excludedNode{{"n3", "the node has no data"}}},
-		{State: "paused", Rounds: []roundView{one}, LeftOut: []excludedNode{{"n3", "the node has no data"}}},
+		{State: "running", Rounds: []roundView{one},
+			LeftOut: []excludedNode{{"n3", "the node has no data"}}},
+		{State: "paused", Rounds: []roundView{one},
+			LeftOut: []excludedNode{{"n3", "the node has no data"}}},
 		{State: "running", Rounds: []roundView{one, two}},
 		{State: "failed", Reason: "too often", Rounds: []roundView{one, two}},
 	} {

@@ -21,7 +21,8 @@ func TestStatusListsTheLastUpdates(t *testing.T) {
 		}
 		text := out.String()
 		if strings.Count(text, " toy ") != want || !strings.Contains(text, " 1000.0 ") ||
-			strings.Contains(text, "of 1000; add --all") == all || strings.Contains(text, "of 30;") == all {
+			strings.Contains(text, "of 1000; add --all") == all ||
+			strings.Contains(text, "of 30;") == all {
 			t.Errorf("all: %v; the status is %.3000s", all, text)
 		}
 	}

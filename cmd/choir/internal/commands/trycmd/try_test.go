@@ -90,7 +90,7 @@ func TestSeriesArePrinted(t *testing.T) {
 		func(node, i int) string {
 			return fmt.Sprintf("%s,%v,i%d,%d", day(i/6), i%5 == 0, i%6, 100*node+10*(i%6)+i/6)
 		})
-	wantPrinted(t, r, "the newest: at from "+day(40), "series by file and item",
+	wantPrinted(t, r, "the newest rows, with at from "+day(40), "series by file and item",
 		"(the recent mean of each series)", "No model is better than the baseline.",
 		"does not create lag features")
 }
