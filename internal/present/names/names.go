@@ -9,10 +9,12 @@ package names
 
 import (
 	"fmt"
+	"hash/crc32"
 	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"golang.org/x/net/idna"
 	"golang.org/x/text/unicode/norm"
@@ -31,31 +33,39 @@ var (
 	// codePoints matches two or more code points, because a single one, such as u1234, is more
 	// likely a user's own identifier.
 	codePoints = regexp.MustCompile(`\bu[0-9a-f]{4,5}(-u[0-9a-f]{4,5})+\b`)
-	// A word that mixes these scripts could imitate another node's name.
-	lookalike = regexp.MustCompile(`[a-z][\p{Cyrillic}\p{Greek}]|[\p{Cyrillic}\p{Greek}][a-z]`)
 	// A word includes the characters of paths, URLs and KEY=VALUE pairs, so that Show skips those.
 	// It also includes a preceding YAML key, because configuration files need identifiers.
-	word     = regexp.MustCompile(`(\b(name|model): )?[\pL\pN_./\\=%-]*[\pL\pN_/\\=%-]`)
+	word     = regexp.MustCompile(`(\b(name|model|start): )?[\pL\pN_./\\=%-]*[\pL\pN_/\\=%-]`)
 	htmlPart = regexp.MustCompile(`(?s)<pre\b.*?</pre>|<[^>]*>|[^<]+`)
 )
 
-// ID returns the identifier for a name, or "" if the name has no letters or digits. It truncates
-// long names, so different names can have the same identifier.
+// ID returns the identifier for a name, or "" if the name has no letters or digits. Long names
+// are truncated. A truncated name with non-Latin letters ends in a checksum of the whole name.
 func ID(name string) string {
 	plain, slug := simplify(name), Slug(name)
 	if isASCII(plain) || decodeCodePoints(slug) == plain {
 		return slug
 	}
+	if id, ok := punycode(plain); ok {
+		return id
+	}
+	checksum := fmt.Sprintf("-%04x", uint16(crc32.ChecksumIEEE([]byte(plain))))
 	runes := []rune(plain)
-	runes = runes[:min(len(runes), maxPunycodeLength)]
-	id, err := idna.Punycode.ToASCII(string(runes))
-	if err != nil {
-		return slug
+	for n := min(len(runes), maxPunycodeLength); n > 0; n-- {
+		if id, ok := punycode(tidy(string(runes[:n]) + checksum)); ok {
+			return id
+		}
 	}
-	if len(id) > maxPunycodeLength || len(string(runes)) < len(plain) {
-		return ID(string(runes[:len(runes)-1]))
+	return slug
+}
+
+// punycode encodes a simplified name. ok is false if the result is too long for an identifier.
+func punycode(plain string) (id string, ok bool) {
+	if utf8.RuneCountInString(plain) > maxPunycodeLength {
+		return "", false
 	}
-	return id
+	id, err := idna.Punycode.ToASCII(plain)
+	return id, err == nil && len(id) <= maxPunycodeLength
 }
 
 // Slug returns a name with its non-Latin letters as code points, truncated to 40 characters.
@@ -96,7 +106,7 @@ func Display(id string) string {
 	if strings.HasPrefix(id, "xn--") {
 		name, _ = idna.Punycode.ToUnicode(id) // the checks below reject a failed conversion
 	}
-	if name == id || name != simplify(name) || Resolve(name) != id || lookalike.MatchString(name) {
+	if name == id || name != simplify(name) || Resolve(name) != id || imitatesLatin(name) {
 		return id
 	}
 	return name
@@ -133,7 +143,7 @@ func simplify(name string) string {
 		case base <= unicode.MaxASCII,
 			unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector):
 			last = '-'
-		case unicode.IsLetter(r), unicode.IsMark(r) && last > unicode.MaxASCII:
+		case unicode.IsLetter(r), unicode.IsDigit(r), unicode.IsMark(r) && last > unicode.MaxASCII:
 			last = r
 		default:
 			last = '-'

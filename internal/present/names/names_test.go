@@ -12,6 +12,7 @@ func TestNamesSurviveTheirIdentifiers(t *testing.T) {
 	for name, want := range map[string]string{
 		"订单状态": "订单状态", "店": "店", "1号店": "1号店", "上海 2026": "上海-2026", "北京 店": "北京-店",
 		"北京市朝阳区建国路旗舰店": "北京市朝阳区建国路旗舰店", "Екатеринбург": "екатеринбург", "दिल्ली": "दिल्ली",
+		"kfc北京店": "kfc北京店", "Shop Москва": "shop-москва", "スーパー": "スーパー",
 		"München": "munchen", "北\u202e京\x1b": "北-京", "北京\u3164": "北京",
 	} {
 		id := names.ID(name)
@@ -28,8 +29,29 @@ func TestLongNamesAreTruncatedBetweenLetters(t *testing.T) {
 	name := strings.Repeat("北京市朝阳区建国路旗舰店", 500)
 	id := names.ID(name)
 	shown := names.Display(id)
-	if setting.CheckName(id) != nil || !strings.HasPrefix(name, shown) || names.Resolve(shown) != id {
+	start, _, _ := strings.Cut(shown, "-")
+	if setting.CheckName(id) != nil || !strings.HasPrefix(name, start) || names.Resolve(shown) != id {
 		t.Errorf("identifier %s is displayed as %q", id, shown)
+	}
+}
+
+func TestSimilarNamesHaveDifferentIdentifiers(t *testing.T) {
+	const long = "北京市朝阳区建国门外大街国贸商城旗舰店"
+	for a, b := range map[string]string{
+		long + "一号": long + "二号", "متجر ١": "متجر ٢", "दुकान १": "दुकान २",
+	} {
+		if id := names.Resolve(a); id == names.Resolve(b) {
+			t.Errorf("%s and %s both have the identifier %s", a, b, id)
+		}
+	}
+}
+
+func TestImitationsOfLatinNamesStayEncoded(t *testing.T) {
+	for _, name := range []string{"n\u043erth", "n\u0585rth", "n\u0251me", "north-\u0455",
+		"\u0441\u043e\u0441\u043e", "n\u0665rth"} {
+		if id := names.ID(name); names.Display(id) != id {
+			t.Errorf("%s is displayed as %+q", id, names.Display(id))
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -22,6 +23,11 @@ type Group struct {
 	Values []string
 }
 
+// unscreened matches a letter of a script in which choir cannot recognise a column of people. Node
+// names stay in the audit log permanently, so Split does not name shops after such values.
+var unscreened = regexp.MustCompile(
+	`[^\PL\p{Latin}\p{Cyrillic}\p{Han}\p{Hiragana}\p{Katakana}\p{Hangul}ー]`)
+
 // Split returns one shop for each group. All shops share the file and read options of all, and
 // select their rows by column. If the names of several groups map to the same node name, those
 // shops get numbered names instead.
@@ -30,7 +36,9 @@ func Split(all Shop, column string, groups []Group) []Shop {
 	for i, g := range groups {
 		shops[i] = Shop{File: all.File, Read: all.Read,
 			Rows: &readers.Filter{Column: column, Values: g.Values}}
-		shops[i].Name = names.ID(g.Name)
+		if !unscreened.MatchString(g.Name) {
+			shops[i].Name = names.ID(g.Name)
+		}
 		count[shops[i].Name]++
 	}
 	for i, g := range groups {

@@ -10,7 +10,7 @@ func TestSplitKeepsAwkwardValuesApart(t *testing.T) {
 	t.Chdir(t.TempDir())
 	var groups []Group
 	for _, value := range []string{"North", "north", "München", "北京", "shop-1", "007", "null", "?",
-		"a: [b], #c", "St. Gallen", "St Gallen"} {
+		"a: [b], #c", "St. Gallen", "St Gallen", "محمد علي"} {
 		groups = append(groups, Group{value, []string{value}})
 	}
 	shops := Split(Shop{Name: "all", File: "all.csv"}, "Shop Name", groups)
@@ -18,7 +18,7 @@ func TestSplitKeepsAwkwardValuesApart(t *testing.T) {
 	for _, s := range shops {
 		names = append(names, s.Name)
 	}
-	want := "shop-2 north munchen u5317-u4eac shop-1 007 null shop-8 a-b-c shop-10 shop-11"
+	want := "shop-2 north munchen u5317-u4eac shop-1 007 null shop-8 a-b-c shop-10 shop-11 shop-12"
 	if got := strings.Join(names, " "); got != want {
 		t.Errorf("names %s, want %s", got, want)
 	}

@@ -153,6 +153,9 @@ func printShopNames(t *cli.Terminal, shops []shopsfile.Shop) {
 			len(shops), shopsfile.Name)
 		return
 	}
+	fmt.Fprintf(t.Err, "note: the audit log keeps node names permanently; if the values of column %s "+
+		"identify people, rename the shops in %s before you run choir up\n", shops[0].Rows.Column,
+		shopsfile.Name)
 	for _, s := range shops {
 		if value := s.Rows.Values[0]; !strings.EqualFold(value, names.Display(s.Name)) {
 			fmt.Fprintf(t.Err, "shop %s: the rows with %s %q\n", s.Name, s.Rows.Column, value)

@@ -1,0 +1,31 @@
+package names
+
+import (
+	"regexp"
+	"strings"
+)
+
+// latinLookalikes are Cyrillic, Greek and Armenian letters that resemble letters from a to z.
+const latinLookalikes = "аеорсухѕіјԁԛԝһӏѵѡ" + "αικνορυχγϳ" + "օոսհզց"
+
+var (
+	// alphabetic matches a run of characters that are neither separators nor Chinese, Japanese or
+	// Korean. Those scripts are often written next to Latin letters, but do not resemble them.
+	alphabetic = regexp.MustCompile(`[^\p{Han}\p{Hiragana}\p{Katakana}\p{Hangul}ー_-]+`)
+	latin      = regexp.MustCompile(`\p{Latin}`)
+)
+
+// imitatesLatin reports whether a simplified name could be mistaken for an ASCII identifier, which
+// would let one node pose as another. That is the case if a word mixes Latin letters with non-ASCII
+// characters, or if all of its letters resemble Latin ones.
+func imitatesLatin(name string) bool {
+	for _, word := range alphabetic.FindAllString(name, -1) {
+		if isASCII(word) {
+			continue
+		}
+		if latin.MatchString(word) || strings.Trim(word, latinLookalikes+"0123456789") == "" {
+			return true
+		}
+	}
+	return false
+}
