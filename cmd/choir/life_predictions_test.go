@@ -72,7 +72,7 @@ func TestPartialErasuresAreFixed(t *testing.T) {
 		l.switchOff(late)
 		l.switchOff(trainer)
 		l.choir("data import --config ./n1.yaml --schema ./old.yaml ./late.csv")
-		l.refuses("data erase --config ./n1.yaml --owner u9 --yes", "a table has no customer column")
+		l.refuses("data erase --config ./n1.yaml --owner u9 --yes", "a table has no owner column")
 		l.choir("data schema --config ./n1.yaml ./new.yaml")
 		_, messages, ok := l.command("data erase --config ./n1.yaml --owner u9 --yes")
 		if !ok || !strings.Contains(messages, "warning: the erasure is partial") {

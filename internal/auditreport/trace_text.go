@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"choir.example/privacy/audit"
 )
 
 // String formats the trace as human-readable lines.
@@ -107,7 +109,11 @@ func (j JobTrace) write(b *strings.Builder) {
 		if d.OtherTerms {
 			b.WriteString("for other terms: ")
 		}
-		fmt.Fprintf(b, "%s by %q at %s", d.Action, d.Officer, d.Time.Format(time.RFC3339))
+		action := "approved"
+		if d.Action == audit.DecideHalt {
+			action = "halted"
+		}
+		fmt.Fprintf(b, "%s by %q at %s", action, d.Officer, d.Time.Format(time.RFC3339))
 		if d.Until != "" {
 			fmt.Fprintf(b, ", until %s", d.Until)
 		}

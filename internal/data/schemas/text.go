@@ -224,7 +224,7 @@ func (c *Column) hash(text string, into []float64) error {
 		n++
 	}
 	if n == 0 && c.Required && strings.TrimSpace(text) != "" { // real input can be just "???"
-		return &unseenError{why: "the value is missing: " + Quoted(text) + " contains no words",
+		return &unseenError{why: "the value " + Quoted(text) + " contains no words",
 			instead: []float64{}}
 	}
 	if n == 0 {

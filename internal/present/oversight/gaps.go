@@ -19,16 +19,16 @@ type Gap struct {
 // [audit.Gaps].
 func GapOf(name string) Gap {
 	return cmp.Or(map[string]Gap{
-		audit.GapColumn: {"a table has no customer column",
+		audit.GapColumn: {"a table has no owner column",
 			"add a column with owner: true to the table's schema and import its files again, or drop " +
 				"the table"},
-		audit.GapCollisions: {"a customer column cannot distinguish all customers",
+		audit.GapCollisions: {"an owner column cannot distinguish all customers",
 			"drop the table, remove min and max from that column, and import the files again"},
 		audit.GapRows: {"some rows have no customer id",
-			"import those rows' files again with the customer column, and then destroy the remaining rows " +
+			"import those rows' files again with the owner column, and then destroy the remaining rows " +
 				"with choir data erase --ownerless --yes"},
 		audit.GapPredictions: {"stored predictions have no customer id",
-			"send the customer column with every prediction request; earlier predictions are dropped " +
+			"send the owner column with every prediction request; earlier predictions are dropped " +
 				"after 24 hours or when the node restarts"},
 		audit.GapTrainer: {"the external trainer may read its own data",
 			"erase the customer from the trainer's data manually; only a node without a trainer, or with " +

@@ -8,6 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/backupfile"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/coordinator"
+	"choir.example/internal/present/format"
 	"choir.example/privacy/seal"
 )
 
@@ -48,7 +49,8 @@ func (c *verifyBackupCommand) Run(t *cli.Terminal) error {
 	}
 	return c.PrintResult(t, t.Out, map[string]any{"file": c.File, "cluster": b.Cluster, "root": b.Root,
 		"records": b.Records, "nodes": b.Nodes, "jobs": b.Jobs, "blobs": b.Blobs},
-		"%s is intact: federation %s, %d records, %d nodes, %d jobs, %d blobs\nrestoring it requires "+
+		"%s is intact: federation %s, %s, %s, %s, %s\nrestoring it requires "+
 			"the root key with fingerprint %s",
-		c.File, b.Cluster, b.Records, b.Nodes, b.Jobs, b.Blobs, b.Root)
+		c.File, b.Cluster, format.Count(b.Records, "record"), format.Count(b.Nodes, "node"),
+		format.Count(b.Jobs, "job"), format.Count(b.Blobs, "blob"), b.Root)
 }

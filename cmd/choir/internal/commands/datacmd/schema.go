@@ -113,7 +113,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	unit := ""
 	if schema.Unit != "row" {
-		unit = "each row is a " + schema.Unit + "; "
+		unit = "each row is one " + schema.Unit + "; "
 	}
 	fmt.Fprintf(t.Out, "schema %s: %sthe label is %s; digest %x\n", schema.Name, unit, schema.Label,
 		schema.Digest())

@@ -18,7 +18,7 @@ import (
 
 // suppressionNote is printed with every query result.
 const suppressionNote = "totals may be incomplete: each node suppresses groups with fewer than " +
-	"10 customers, or fewer than 10 rows if its table has no customer column"
+	"10 customers, or fewer than 10 rows if its table has no owner column"
 
 func (c *Command) print(t *cli.Terminal, r *result) (err error) {
 	hint := "query fewer groups to get finer bins"

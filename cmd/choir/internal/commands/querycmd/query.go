@@ -46,7 +46,7 @@ any statistic, it summarises all columns. Sums are exact, and quantiles have a r
 
 A node responds only if its owner has set queries: exact in node.yaml, and never if it protects its
 rows with secure aggregation or differential privacy. Each node suppresses groups with fewer than 10
-customers (or fewer than 10 rows, in a table without a customer column), so totals may be
+customers (or fewer than 10 rows, in a table without an owner column), so totals may be
 incomplete. Queries cannot read key, customer, id or text columns.
 
 The query is recorded in the audit log, and may require an officer's approval. Differences between
