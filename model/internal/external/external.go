@@ -23,10 +23,11 @@ import (
 
 // External describes the parameters of an external model and holds the model's other tensors.
 type External struct {
-	// job name under which nodes store personal tensors
+	// Job is the name of the job. Nodes store their personal tensors under this name.
 	Job      string   `json:"job,omitempty"`
 	Personal []string `json:"personal,omitempty"` // tensors that each node trains for itself
-	// SHA-256 of each frozen tensor; only trainers have the data
+	// Frozen maps the name of each frozen tensor to its SHA-256. Only the trainers have the values
+	// of these tensors.
 	Frozen map[string]string `json:"frozen,omitempty"`
 	// Types holds the original type of each trained tensor that was not float32. Rounds always use
 	// float32, so that small updates are not lost to rounding.
@@ -43,8 +44,8 @@ type External struct {
 }
 
 // partition classifies the tensors as frozen, personal or trained, and returns the values of the
-// trained tensors. Tensors in untrained are frozen even if no frozen pattern matches them, unless
-// they are personal.
+// trained tensors. The personal and frozen arguments are name patterns. A tensor in the untrained
+// set is also frozen, unless it matches a personal pattern.
 func (e *External) partition(
 	all []safetensors.Tensor, tied tiedTensors, untrained map[string]bool, personal, frozen []string,
 ) (params []float32, err error) {
@@ -106,8 +107,9 @@ func checkPatterns(
 	return nil
 }
 
-// CheckFinite returns an error that names the tensor of the first non-finite value in params, or
-// nil if all values are finite. at is the offset of params within the model's parameters.
+// CheckFinite returns an error if params contains a NaN or an infinity. The error names the tensor
+// that holds the first such value. params may be a part of the model's parameters; the at argument
+// is the offset at which that part starts.
 func (e *External) CheckFinite(at int, params []float32) error {
 	i := flat.IndexNonFinite(params)
 	if i < 0 {

@@ -24,14 +24,15 @@ const (
 )
 
 // counts is the model family that predicts the next item of a history from how often items followed
-// each other. For each item it stores the most frequent neighbours and their relative frequencies
-// (shares). Each item in a history votes for its neighbours with these shares, and newer items have
-// more weight. The remaining probability is spread according to a base distribution: the scores of
-// a network if there is one, and item popularity otherwise. The outputs are log probabilities.
+// each other. For each item it stores the items that most often occur near it (its neighbours) and
+// their relative frequencies (shares). Each item in a history votes for its neighbours with these
+// shares, and newer items have more weight. The remaining probability is spread according to a base
+// distribution: the scores of a network if there is one, and item popularity otherwise. The outputs
+// are log probabilities.
 //
-// One round collects the counts (see pairTally). If there is a network, the other rounds train it
-// without the counts. The counts include the network's own training examples, so it would learn to
-// rely on them too much.
+// One round collects the counts (see pairTally). If there is a network, the other rounds train the
+// network without the counts. The counts include the network's own training examples, so a network
+// that was trained with them would rely on them too much.
 type counts struct {
 	name                 string
 	items, maxNeighbours int
@@ -55,8 +56,8 @@ const (
 	// MaxCountedItems is the maximum number of items in a counts model. The limit exists because
 	// nodes send a count for every pair of items.
 	MaxCountedItems = 5000
-	// Maximum share of the probability that the neighbours' votes receive, without and with a
-	// network.
+	// The neighbours' votes receive at most this fraction of the total probability:
+	// standaloneWeight if the model has no network, and mixedWeight if it has one.
 	standaloneWeight = .99
 	mixedWeight      = .75
 	// minProbability is a lower bound on probabilities that keeps their logarithms finite.
@@ -77,7 +78,7 @@ func compileCounts(s nn.Spec) (*Compiled, error) {
 		}
 		if !slices.Equal(c.Trained.Output, []int{f.items}) {
 			return nil, s.LayerError(last,
-				fmt.Errorf("the scores have shape %v; expected one score for each of %d ids",
+				fmt.Errorf("the previous layer's output has shape %v; expected one score for each of %d ids",
 					c.Trained.Output, f.items))
 		}
 		c.Net, c.Tensors, c.Layers = c.Trained.Net, c.Trained.Tensors, c.Trained.Layers
@@ -128,8 +129,9 @@ func (c *counts) Init(params []float32, seed uint64) {
 	}
 }
 
-// Tally returns the pair tally in rounds that collect counts, and nil in other rounds. Counts are
-// collected in the first round of each period, or in every round if there is no network.
+// Tally returns a pairTally if the round collects counts, and nil otherwise. A model without a
+// network collects counts in every round. A model with a network does so only in the first round of
+// each run (see family.Recounts).
 func (c *counts) Tally(round, period uint64) family.Tally {
 	if c.base == nil || family.Recounts(round, period) {
 		return pairTally{c}
@@ -141,7 +143,8 @@ func (c *counts) checkTables(s *schemas.Schema) error {
 	columns := s.FeatureColumns()
 	for _, col := range columns {
 		if col.Of != s.Label || col.Name != columns[0].Name {
-			return fmt.Errorf("a counts model reads only one history of label %s and cannot use column %s",
+			return fmt.Errorf("the only input of a counts model must be one history of the label %s; it "+
+				"cannot use column %s",
 				s.Label, col.Name)
 		}
 	}

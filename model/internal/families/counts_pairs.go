@@ -17,8 +17,8 @@ const (
 	// maxPair is the maximum count that one node reports for a pair. It is small enough to fit in
 	// an update.
 	maxPair = 1<<23 - 1
-	// countSmoothing is added to the sum of an item's counts, so that rare items have weak votes.
-	// It corresponds to about ten purchases.
+	// countSmoothing is added to the sum of an item's counts, so that a rare item has little
+	// influence on predictions. It equals the counts from about ten purchases of the item.
 	countSmoothing = 800
 )
 

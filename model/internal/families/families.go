@@ -92,8 +92,9 @@ type Compiled struct {
 	// Trained is the part of the model that is trained with gradients; its parameters come first.
 	// It points to this Compiled if the whole model is trained that way, and is nil if no part is.
 	Trained *Compiled
-	Net     *nn.Network // network of Trained; nil if choir does not run one
-	runBy   error       // non-nil if another program must run the model
+	// the neural network in Trained; nil if there is none or an external trainer runs it
+	Net   *nn.Network
+	runBy error // non-nil if another program must run the model
 
 	// Compile sets the fields below.
 	Spec nn.Spec
@@ -194,10 +195,11 @@ type (
 // the schema allows an id that is outside the model's tables.
 func (c *Compiled) CheckTables(s *schemas.Schema) error {
 	if c.Spec.Repeats() && s.LabelColumn().Kind != schemas.ID {
-		return fmt.Errorf("the last layer sets repeats, but label %s is not an id column", s.Label)
+		return fmt.Errorf("the last layer sets repeats, which requires the label to be an id column, "+
+			"but label %s is not one", s.Label)
 	}
 	if s.Inputs() == textvalue.Inputs && !c.Part.Has(capability.Trainer) {
-		return fmt.Errorf("inputs: %s requires an external trainer; remove the inputs setting",
+		return fmt.Errorf("the setting inputs: %s requires an external trainer; remove the setting",
 			s.Inputs())
 	}
 	if f, ok := c.Family.(columnReader); ok {
@@ -266,8 +268,9 @@ func (c *Compiled) unsupported(what string) error {
 	return cmp.Or(c.runBy, fmt.Errorf("%s %s", c.Part.Name, what))
 }
 
-// PredictorBytes estimates a predictor's memory use in bytes. copies is the size of its copies of
-// the parameters, and workspace is the size of the buffers for each concurrent prediction.
+// PredictorBytes estimates a predictor's memory use in bytes. The first result covers the copies
+// that the predictor makes of the parameters. The second covers the buffers that each concurrent
+// prediction needs.
 func (c *Compiled) PredictorBytes(int8 bool) (copies, workspace int64) {
 	rest := int64(c.Size)
 	if c.Net != nil {

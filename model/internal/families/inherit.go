@@ -40,7 +40,8 @@ func (c *Compiled) itemTable(params []float32) (itemTable, bool) {
 // word embeddings for pretrained language models", 2021).
 func (c *Compiled) Inherit(old *Compiled, oldParams []float32, ids []int) ([]float32, error) {
 	if !reflect.DeepEqual(c.withoutItems(), old.withoutItems()) {
-		return nil, errors.New("the layers differ in more than the number of items")
+		return nil, errors.New("the old and new models must have the same layers, apart from the " +
+			"number of items")
 	}
 	params := make([]float32, c.Size)
 	if c.Trained != nil {
@@ -77,7 +78,7 @@ func (c *Compiled) inheritTrained(
 	params []float32, old *Compiled, from []float32, ids []int,
 ) error {
 	if c.Net == nil || c.Spec.Layers[len(c.Spec.Layers)-1].Kind != "dense" {
-		return errors.New("the item scores do not come from a dense layer")
+		return errors.New("the network must end in a dense layer that scores the items")
 	}
 	scores := len(c.Tensors) - 2 // the last layer's weight and bias
 	for i, t := range c.Tensors {

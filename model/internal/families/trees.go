@@ -26,15 +26,16 @@ var treesPart = capability.Part{Role: capability.Family, Key: "architecture", Na
 	Inputs: schemas.InputsBins, Sparse: true, FixedGroups: true, UsualRounds: 400, Patience: 20,
 	Instead: "use a neural network"}
 
-// Defaults and limits for boosted trees. Unused capacity for trees takes memory, but no space in
-// model files.
+// Defaults and limits for boosted trees. Space for the full number of trees is reserved in memory,
+// but trees that have not been grown yet take no space in model files.
 const (
-	defaultTrees      = 1000
-	defaultDepth      = 6
-	defaultBins       = 32
-	defaultRate       = .12
-	maxTrees          = 10_000
-	defaultLeafValues = 1 << 22 // total leaf values; lowers the default tree count for many classes
+	defaultTrees = 1000
+	defaultDepth = 6
+	defaultBins  = 32
+	defaultRate  = .12
+	maxTrees     = 10_000
+	// with many classes, the default number of trees is lowered to stay within this total
+	defaultLeafValues = 1 << 22
 	maxLeaves         = 1 << 24
 )
 
@@ -111,8 +112,8 @@ func treesShape(s nn.Spec, l nn.LayerSpec) (shape trees.Shape, err error) {
 	}
 	if l.Trees == 0 || l.Depth == 0 || l.Bins == 0 || l.Rate == 0 ||
 		!slices.Equal(s.Input, []int{len(l.Rows)}) {
-		return shape, errors.New("the settings of this layer are derived from a schema; use " +
-			"architecture: {name: trees}")
+		return shape, errors.New("a trees layer needs settings that choir derives from the schema; use " +
+			"architecture: {name: trees} instead of listing the layer")
 	}
 	if shape.Objective, err = treesObjective(s.Loss, l.Units); err != nil {
 		return shape, err
@@ -175,7 +176,7 @@ func (b boostedTrees) checkTables(s *schemas.Schema) error {
 			"architecture setting",
 			s.Label)
 	case !slices.Equal(counts, b.layer.Rows) || !slices.Equal(categories, b.layer.Columns):
-		return errors.New("the trees were built for columns that differ from the schema's")
+		return errors.New("the schema's columns do not match the columns that the trees were built for")
 	}
 	return nil
 }

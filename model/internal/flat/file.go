@@ -16,8 +16,9 @@ import (
 // tensors stay float32. Weight tensors are stored with the output axis first, as in other
 // frameworks.
 
-// Encode returns a safetensors file that holds params, or quantised if that is not nil. It makes no
-// copy of the parameters other than the file itself.
+// Encode returns the model as a safetensors file. The file holds the quantised tensors if they are
+// not nil, and the float32 params otherwise. Encode makes no copy of the parameters other than the
+// file itself.
 func (l Layout) Encode(
 	description string, params []float32, quantised []Int8Tensor,
 ) ([]byte, error) {
@@ -81,9 +82,9 @@ func (q Int8Tensor) fileTensors(t Tensor) []safetensors.Tensor {
 	return []safetensors.Tensor{scales, storedTensor(t.Name, "I8", FileShape(t), raw.Bytes(q.Weights))}
 }
 
-// FromFile reads the network's parameters from the tensors of a file. It returns params for a
-// float32 file and quantised for an int8 file. The file must contain exactly the tensors of the
-// layout.
+// FromFile reads the network's parameters from the tensors of a file. A float32 file is returned in
+// the first result, and an int8 file in the second. The file must contain exactly the tensors of
+// the layout.
 func (l Layout) FromFile(
 	file map[string]safetensors.Tensor,
 ) (params []float32, quantised []Int8Tensor, err error) {
@@ -101,8 +102,10 @@ func (l Layout) FromFile(
 	if len(file) != want {
 		return nil, nil, fmt.Errorf("found %d tensors; expected %d", len(file), want)
 	}
-	// Check all tensors before allocating. Every weight takes at least one mask bit in the file, so
-	// the allocation is at most eight times the file size, plus the capacity of growable tensors.
+	// Check all tensors before allocating, so that a small file cannot cause a large allocation.
+	// Even a sparse tensor takes one bit per weight in the file, so the allocation is at most eight
+	// times the file size. Only tensors marked Grows, whose trailing zeros are omitted, add to
+	// that.
 	for _, t := range l {
 		if err := t.checkFile(file, int8 && t.numScales() > 0); err != nil {
 			return nil, nil, err

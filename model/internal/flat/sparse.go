@@ -13,8 +13,9 @@ import (
 // maskLen is the length in bytes of the mask of n weights.
 func maskLen(n int) int { return (n + 7) / 8 }
 
-// sparseIsSmaller reports whether storing kept weights and a mask takes less space than storing all
-// n weights. It is false if kept is 0, because some readers reject empty tensors.
+// sparseIsSmaller reports whether a tensor of n weights is smaller in sparse form than in dense
+// form. The kept argument is the number of non-zero weights. If there are none, the result is
+// false, because some readers reject empty tensors.
 func sparseIsSmaller(kept, n int) bool { return kept > 0 && kept+maskLen(n) < n }
 
 // PackSparse returns the non-zero weights and a bit mask of their positions.
@@ -41,7 +42,7 @@ func unpackSparse(kept, mask []byte, n int) ([]int8, error) {
 		return nil, fmt.Errorf("the mask has bits set beyond the tensor's %d weights", n)
 	case !sparseIsSmaller(len(kept), n):
 		return nil, fmt.Errorf("the tensor stores %d of %d weights in sparse form, which is no smaller "+
-			"than the dense form", len(kept), n)
+			"than the dense form; expected the dense form", len(kept), n)
 	}
 	weights := make([]int8, n)
 	for i := range weights {
@@ -49,7 +50,7 @@ func unpackSparse(kept, mask []byte, n int) ([]int8, error) {
 			continue
 		}
 		if kept[0] == 0 {
-			return nil, fmt.Errorf("a stored weight of a sparse tensor is 0")
+			return nil, fmt.Errorf("a stored weight of a sparse tensor is 0; expected only non-zero weights")
 		}
 		weights[i], kept = int8(kept[0]), kept[1:]
 	}

@@ -23,7 +23,8 @@ const (
 	maxTrees = 1 << 17
 	MaxSums  = 1 << 10
 	MaxDepth = 1 << 12
-	// work per prediction: the total depth of all trees, or the number of leaf values added
+	// maxSteps limits the work per prediction. It applies both to the total depth of all trees and
+	// to the number of leaf values that are added.
 	maxSteps = 1 << 24
 )
 
@@ -41,13 +42,14 @@ type Shape struct {
 type Forest struct {
 	Shape
 	Roots   []float32 // the root node of each tree
-	Targets []float32 // for each tree, the first sum that its leaves add to
+	Targets []float32 // for each tree, the index of the first sum to which its leaf values are added
 	// Children holds the offset from each node to its left child, or 0 for a leaf. The right child
 	// directly follows the left child. Children come after their parents, so there are no cycles.
 	// Nodes may share children.
 	Children []float32
-	// SplitInputs holds, for each split, twice the index of the input that it tests, plus 1 if a
-	// missing value (NaN) goes right. For a leaf, it holds the leaf's row in Values.
+	// SplitInputs has one entry per node. For a split that tests input i, the entry is 2i if a
+	// missing value (NaN) goes left, and 2i+1 if it goes right. For a leaf, the entry is the leaf's
+	// row in Values.
 	SplitInputs []float32
 	Thresholds  []float32 // each node's threshold; greater values go right
 	Values      []float32 // leaf values, Leaves × Width

@@ -32,7 +32,8 @@ type link struct {
 }
 
 var links = map[string]link{
-	MeanLogit: {func(x float64) float64 { return 1 / (1 + math.Exp(-x)) }, // followed by meanLogit
+	// the predictor then calls meanLogit on the results
+	MeanLogit: {func(x float64) float64 { return 1 / (1 + math.Exp(-x)) },
 		func(g *onnx.Graph, x string) string {
 			p := g.Op("ReduceMean", []string{g.Unary("Sigmoid", x)}, onnx.IntsAttribute("axes", 1))
 			return g.Binary("Add", onnxLogit(g, p), g.Binary("Mul", x, g.Scalar(0)))

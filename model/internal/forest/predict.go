@@ -18,9 +18,12 @@ type Predictor struct {
 	workspaces sync.Pool // of *workspace
 }
 
-// node is a tree node prepared for branchless traversal. A row moves to node left, or to left+1 if
-// the row's entry keys[key] exceeds threshold. A leaf reads key 0, which holds the minimum value,
-// and is its own left child, so rows stay there. A leaf's threshold is the offset of its values.
+// node is a tree node prepared for branchless traversal. Its key field is an index into
+// workspace.keys. If that entry exceeds the threshold, the traversal continues at index left+1, and
+// otherwise at index left.
+//
+// A leaf is its own left child and tests keys[0], which never exceeds a threshold, so the traversal
+// stays at the leaf. In a leaf, the threshold field holds the offset of the leaf's values.
 type node struct {
 	threshold int32
 	key, left uint32
@@ -40,8 +43,9 @@ type treeGroup struct {
 
 // workspace is the scratch memory for one prediction.
 type workspace struct {
-	// keys holds the minimum key, followed by two copies of the SortKey of each input. For a
-	// missing input, the first copy is the minimum key and the second is the maximum.
+	// keys holds the inputs as integers (see SortKey). Entry 0 is the smallest possible key. Each
+	// input then has two entries, which are normally equal. For a missing input, the first is the
+	// smallest possible key and the second the largest, so that a split can send it either way.
 	keys []int32
 	sums []float64
 }
@@ -121,7 +125,8 @@ func (s *workspace) read(row []float32) {
 	}
 }
 
-// walk moves each lane down to its leaf.
+// walk advances each tree of a group to a leaf. The at argument holds the current node of each
+// tree.
 func walk(nodes []node, keys []int32, at *[lanes]uint32, depth int32) {
 	step := func(k int) (key uint32) {
 		n := &nodes[at[k]]
@@ -130,7 +135,7 @@ func walk(nodes []node, keys []int32, at *[lanes]uint32, depth int32) {
 	}
 	for range depth {
 		if step(0)|step(1)|step(2)|step(3)|step(4)|step(5)|step(6)|step(7) == 0 {
-			return // only leaves read key 0
+			return // every tree has reached a leaf, because only leaves use key 0
 		}
 	}
 }

@@ -80,11 +80,11 @@ func clip(f *formula, c *call) value {
 	return x.withTypeOf(c.args[0])
 }
 
-// softmax imports Softmax and LogSoftmax. If the operator spans all values of a row, it adds a
-// placeholder layer of a kind that package nn does not have. finish later removes the placeholder
-// or replaces it with supported layers.
+// softmax imports Softmax and LogSoftmax. If the operator spans all values of a row, softmax adds a
+// placeholder layer, whose kind does not exist in package nn. The finish method later removes the
+// placeholder or replaces it with supported layers.
 func softmax(f *formula, c *call, x value) value {
-	// before opset 13, softmax spans all axes from axis on
+	// Before opset 13, softmax spans the given axis and all later axes.
 	old, absent := c.graph.Opsets[""] < 13, int64(-1)
 	if old {
 		absent = 1
@@ -110,8 +110,8 @@ func softmax(f *formula, c *call, x value) value {
 	return x.viewOn(nn.LayerSpec{Kind: strings.ToLower(c.Op)})
 }
 
-// composeSoftmaxes replaces each softmax placeholder that last depends on with an equivalent
-// sequence of supported layers.
+// composeSoftmaxes replaces each softmax placeholder in the network with an equivalent sequence of
+// supported layers. The last argument is the network's output layer.
 func (b *builder) composeSoftmaxes(last *layer) error {
 	layers, _ := topologicalOrder(last)
 	f := &formula{builder: b}

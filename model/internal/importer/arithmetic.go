@@ -36,8 +36,8 @@ func arithmetic(c *call) (value, error) {
 }
 
 // sameLayoutArithmetic handles the cases that need no general broadcasting. One operand must have
-// the shape of the result. The other must be a constant, have the same layout, or be a per-channel
-// factor.
+// the shape of the result. The other must be a constant, a per-channel factor, or a value with the
+// same layout as the first.
 func (c *call) sameLayoutArithmetic(a, b value) (value, error) {
 	shape, rows, err := broadcastShape(a, b)
 	if err != nil {
@@ -81,7 +81,8 @@ func (c *call) withConstant(x, k value, swapped bool) (value, error) {
 	return c.scaled(x, k.shape, factor, shift)
 }
 
-// combineViews adds, subtracts or multiplies two views. The result has the shape of a.
+// combineViews adds, subtracts or multiplies two computed values (views of layer outputs). The
+// result has the shape of the first operand.
 func (c *call) combineViews(a, b value) (value, error) {
 	a, err := c.makeBijective(a)
 	if err != nil {

@@ -21,9 +21,9 @@ func (i interval) isInUnit() bool {
 	return i.low >= -probabilityTolerance && i.high <= 1+probabilityTolerance
 }
 
-// outputBounds returns an interval that contains the outputs of last for every input. It uses
-// interval arithmetic to propagate bounds, such as those of a sigmoid, through products, sums and
-// selections. It must run before layers are fused.
+// outputBounds returns an interval that contains the outputs of the given layer for every input. It
+// uses interval arithmetic to propagate bounds, such as those of a sigmoid, through products, sums
+// and selections. It must run before layers are fused.
 func outputBounds(last *layer) interval {
 	layers, _ := topologicalOrder(last)
 	known, out := map[*layer]interval{}, unboundedInterval
@@ -79,8 +79,8 @@ func (l *layer) bounds(in []interval) interval {
 	return interval{slices.Min(ends), slices.Max(ends)}
 }
 
-// multiplyIntervals multiplies two interval endpoints. An infinite endpoint only bounds finite
-// values, so 0 times infinity is 0.
+// multiplyIntervals multiplies two interval endpoints. It treats 0 times infinity as 0, because the
+// values within an unbounded interval are still finite.
 func multiplyIntervals(a, b float64) float64 {
 	if a == 0 || b == 0 {
 		return 0

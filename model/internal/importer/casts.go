@@ -38,13 +38,13 @@ func (b *builder) castToBool(v value) (value, error) {
 }
 
 func castLike(c *call) (value, error) {
-	if !c.args[1].float { // a value does not record its integer type
+	if !c.args[1].float { // the importer does not track which integer type a tensor has
 		return value{}, unsupported("a cast to an integer type")
 	}
 	return c.castValue(c.args[0], onnxfile.Float)
 }
 
-// castValue casts v to the type to. All floating-point types are treated as float32.
+// castValue casts v to the given type. All floating-point types are treated as float32.
 func (b *builder) castValue(v value, to onnxfile.Type) (value, error) {
 	if !to.IsFloat() && to != onnxfile.Int64 && to != onnxfile.Int32 {
 		return value{}, unsupported("a cast to ONNX type %d", to)

@@ -28,8 +28,8 @@ func importClassic(g *onnxfile.Graph, in Input) (Result, error) {
 }
 
 // importAny is like Import, but first tries package classic for every graph produced by skl2onnx.
-// An MLPRegressor uses only neural network operators, but may still read numeric category codes or
-// use the column names that skl2onnx has sanitised.
+// This matters for an MLPRegressor. Its graph has only neural network operators, but it may need
+// package classic to handle numeric category codes, or column names that skl2onnx has sanitised.
 func importAny(g *onnxfile.Graph, in Input) (Result, error) {
 	if g.Producer == "skl2onnx" && !classic.Supports(g) {
 		if r, err := importClassic(g, in); err == nil {
@@ -67,8 +67,9 @@ func ReadBooster(file []byte, s *schemas.Schema) (*onnxfile.Graph, error) {
 }
 
 // boosterClasses returns class names for a binary XGBoost or LightGBM model, whose file does not
-// store them. The libraries sort the classes, so a positive label such as "0" or "no" is the first
-// class. In all other cases it returns nil, and the second class is the positive one.
+// store them. The second class is normally the positive one, and the result is then nil. However,
+// the libraries sort the classes, so a positive class named "0" or "no" comes first. For such a
+// name, the result lists the positive class first.
 func boosterClasses(positive string) []string {
 	yes, err := schemas.ParseBoolean(positive)
 	if positive == "" || err != nil || yes {
@@ -77,7 +78,7 @@ func boosterClasses(positive string) []string {
 	return []string{positive, ""}
 }
 
-// mapForest replaces the n outputs of a forest with the outputs described by to.
+// mapForest replaces the n outputs of a forest with one new output for each of the given mappings.
 func (r Result) mapForest(n int, to []outputMapping) (Result, error) {
 	if len(to) > forest.MaxSums {
 		return r, fmt.Errorf("the label has %d classes, but a forest supports at most %d; reduce the "+

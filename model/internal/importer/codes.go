@@ -9,9 +9,9 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// withCodes returns a view of the input in which each category index is replaced with the numeric
-// code that the graph expects. Embeddings bypass the layers that this adds, so the layers remain in
-// the network only where a code is used as a number.
+// withCodes adds layers that replace each category index in the input with the numeric code that
+// the graph expects, and returns their output. Embedding layers read the input directly instead.
+// The added layers therefore remain in the network only if the graph uses a code as a number.
 func (b *builder) withCodes(v value) (value, error) {
 	var columns []*Column
 	var sources []int32
@@ -75,8 +75,9 @@ func codeStatistics(columns []*Column) (all []schemas.Spread) {
 	return all
 }
 
-// An origin describes a value as factor·x + shift, where x is the input at index, or that input's
-// category code if coded is true.
+// An origin describes how a value derives from one input of the network: the value is factor·x +
+// shift. The index field selects the input. x is the input's category code if the coded field is
+// true, and the input itself otherwise.
 type origin struct {
 	index         int
 	coded         bool
@@ -85,8 +86,9 @@ type origin struct {
 
 func (o origin) isInput() bool { return !o.coded && o.factor == 1 && o.shift == 0 }
 
-// originOf traces element place of l's output back to the network's input. ok is false if the
-// element is not an integer affine function of a single input.
+// originOf traces one element of l's output back to the network's input. The place argument is the
+// index of the element. The boolean result is false unless the element is an integer affine
+// function of a single input.
 func (b *builder) originOf(l *layer, place int) (o origin, ok bool) {
 	for o.factor = 1; chargeBudget(&b.indexBudget, 1+len(l.from)+len(l.Spans)) == nil; {
 		position, channel := place/l.channels(), place%l.channels()
@@ -166,7 +168,8 @@ func (b *builder) embeddingRows(o origin, n int) ([]int, error) {
 	count := max(c.Largest+1, len(c.Categories))
 	if c.IDs && c.Largest == 0 { // the largest id is unknown; cover all ids that fall within the table
 		if o.factor < 1 || math.Abs(o.shift) > maxExact {
-			return nil, unsupported("an embedding lookup with this transformation of the ids")
+			return nil, unsupported("an embedding lookup that multiplies the ids by a factor below 1 or " +
+				"adds too large an offset")
 		}
 		count = max(1, int(math.Ceil((float64(n)-o.shift)/o.factor)))
 	}

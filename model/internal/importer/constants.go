@@ -142,7 +142,8 @@ func compute[T float32 | int64](op string, x, y T) T {
 	return 0
 }
 
-// computeLength is like compute for integers, where an operand may be the dynamicBatch placeholder.
+// computeLength is like the compute function, but for integers that may be axis lengths. An operand
+// may be dynamicBatch, the placeholder for the batch size.
 func computeLength(op string, x, y int64) (int64, error) {
 	switch {
 	case op == "Div" && y == 0:

@@ -7,14 +7,15 @@ import (
 )
 
 // dequantisedGraph returns the float32 equivalent of an int8 graph exported by choir. It
-// dequantises the weights and bypasses the operators that quantise each layer's inputs. It is
-// needed for image models exported by version 2, which lack the metadata from which other exports
-// are restored.
+// dequantises the weights and bypasses the operators that quantise each layer's inputs. Most
+// exports are restored from their metadata instead, but image models exported by version 2 of choir
+// lack that metadata.
 func dequantisedGraph(g *onnxfile.Graph) *onnxfile.Graph {
 	plain, makers := *g, map[string]onnxfile.Node{}
 	plain.Nodes, plain.Constants = nil, maps.Clone(g.Constants)
-	// source follows first inputs backwards from name through the given sequence of operators, and
-	// returns the name that it reaches. It returns "" if the operators do not match.
+	// source walks backwards through the graph from the named tensor, always following the first
+	// input of an operator. If it passes exactly the operators in ops, it returns the name of the
+	// tensor that it reaches. Otherwise it returns "".
 	source := func(name string, ops ...string) string {
 		for _, op := range ops {
 			if n := makers[name]; n.Op != op || len(n.Inputs) == 0 {

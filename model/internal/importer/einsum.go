@@ -53,8 +53,8 @@ func repeatsLetter(letters string) bool {
 		func(r rune) bool { return strings.Count(letters, string(r)) > 1 })
 }
 
-// filterLetters returns the letters that occur in others if wanted is true, and the letters that do
-// not occur there if wanted is false.
+// filterLetters filters its first argument. If the wanted argument is true, it keeps the letters
+// that also occur in the second argument. Otherwise it keeps the letters that do not.
 func filterLetters(letters, others string, wanted bool) string {
 	return strings.Map(func(r rune) rune {
 		if strings.ContainsRune(others, r) != wanted {
@@ -105,8 +105,8 @@ func (l axisLengths) of(letters string) (shape []int) {
 	return shape
 }
 
-// axisLengthsOf returns the length of each axis of the factors, and the position of the batch axis
-// in out.
+// axisLengthsOf returns the length of each axis of the operands, and the position of the batch axis
+// in the result. The out argument holds the letters of the result's axes.
 func axisLengthsOf(out string, factors ...einsumOperand) (all axisLengths, rows int, err error) {
 	all, rows = axisLengths{}, noAxis
 	for _, x := range factors {
@@ -138,8 +138,8 @@ func indicesOf(letters, in string) (places []int) {
 	return places
 }
 
-// stack returns a layer that holds the values of x, rearranged so that each group of letters
-// becomes one axis.
+// stack returns a layer that holds the values of x, rearranged to have one axis per group. Each
+// group is a string of axis letters, and names the axes that are merged.
 func (b *builder) stack(x einsumOperand, all axisLengths, groups ...string) (*layer, error) {
 	want := strings.Join(groups, "")
 	have := filterLetters(want, x.letters, false) + x.letters

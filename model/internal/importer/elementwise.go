@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// unaryFloatOp adapts an operator whose first input must be a float tensor and is the only computed
-// input.
+// unaryFloatOp turns build into an operator implementation. The operator's first input must be a
+// float tensor, and any other inputs must be constants.
 func unaryFloatOp(build func(f *formula, c *call, x value) value) func(c *call) ([]value, error) {
 	return formulaOp(func(f *formula, c *call) value {
 		x := c.args[0]
 		if !x.float {
-			return f.fail(unsupported("an integer tensor as input 1"))
+			return f.fail(unsupported("an integer tensor as the first input"))
 		}
 		return build(f, c, x)
 	})
@@ -24,8 +24,8 @@ func activationOp(name string, compute func(float64) float64) func(c *call) ([]v
 		if x.layer == nil {
 			return f.try(func() (value, error) { return f.mappedConstant(x, compute) })
 		}
-		// Exp of a log-softmax is a softmax, and Log of a softmax is a log-softmax. Keeping them as
-		// one layer lets finish remove it.
+		// Exp of a log-softmax is a softmax, and Log of a softmax is a log-softmax. Merge the two
+		// operators into one softmax layer, which the finish method can then remove.
 		other := map[[2]string]string{{"exp", "logsoftmax"}: "softmax", {"log", "softmax"}: "logsoftmax"}
 		if kind := other[[2]string{name, x.layer.Kind}]; kind != "" {
 			turned := *x.layer
@@ -128,8 +128,8 @@ func compare(f *formula, c *call) value {
 		return f.try(func() (value, error) { return foldConstants(c) })
 	}
 	if f.roundsInputs(a) || f.roundsInputs(b) {
-		return f.fail(unsupported("comparing a quotient or other function of the inputs, which choir " +
-			"may round differently, instead of the inputs themselves"))
+		return f.fail(unsupported("comparing a quotient or other function of the inputs (which choir " +
+			"may round differently)"))
 	}
 	if c.Op == "Less" || c.Op == "GreaterOrEqual" {
 		a, b = b, a
@@ -153,9 +153,10 @@ func (f *formula) mask(x value, above, otherwise float32) value {
 	return y
 }
 
-// roundsInputs reports whether v is computed from the inputs alone, using steps that choir may
-// round differently from the graph. This matters in comparisons, because raw inputs often lie
-// exactly on a threshold, whereas weighted sums do not.
+// roundsInputs reports whether v is a function of the inputs that involves no weight matrix and
+// that choir may round differently from the graph. Such rounding can change the result of a
+// comparison, because raw inputs often lie exactly on a threshold. Weighted sums rarely do, so they
+// are not reported.
 func (f *formula) roundsInputs(v value) (rounds bool) {
 	if v.layer == nil || f.err != nil {
 		return false

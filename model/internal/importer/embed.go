@@ -6,9 +6,9 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// embed imports an embedding lookup of input ids in a constant table. The embedding layer reads the
-// network's input directly, so category codes and offsets that the graph adds to the ids are
-// applied at import time by rearranging the table's rows.
+// embed imports an embedding lookup of input ids in a constant table. The graph may first map
+// categories to codes or add offsets to the ids, but choir's embedding layer reads the network's
+// input directly. embed therefore rearranges the table's rows to have the same effect.
 func (c *call) embed(ids value) (value, error) {
 	table, err := c.constantInput(0, len(c.args[0].shape))
 	if err != nil {
@@ -21,8 +21,8 @@ func (c *call) embed(ids value) (value, error) {
 	for i, place := range ids.indices {
 		var ok bool
 		if origins[i], ok = c.originOf(ids.layer, int(place)); !ok || len(c.in.Shape) != 1 || ids.float {
-			return value{}, unsupported("an embedding lookup of anything other than the ids in a " +
-				"table's columns")
+			return value{}, unsupported("an embedding lookup whose indices are not ids from the " +
+				"input columns")
 		}
 		spec.Columns = append(spec.Columns, origins[i].index)
 	}

@@ -16,7 +16,8 @@ type formula struct {
 	err error
 }
 
-// formulaOp adapts an operator that is implemented with a formula.
+// formulaOp turns build, which composes an operator from simple layers (see formula), into an
+// operator implementation.
 func formulaOp(build func(f *formula, c *call) value) func(c *call) ([]value, error) {
 	return singleOutput(func(c *call) (value, error) {
 		f := &formula{builder: c.builder}
@@ -65,8 +66,8 @@ func (f *formula) asFloats(v value) value {
 	})
 }
 
-// asView returns v as a view of a layer. A constant becomes a frozen scale layer with a factor of
-// zero and the constant as its shift.
+// asView returns v as a view of a layer's output. If v is a constant, asView adds a frozen scale
+// layer that outputs the constant: the layer multiplies by zero and then adds the constant.
 func (f *formula) asView(v value) value {
 	if v = f.asFloats(v); v.layer != nil {
 		return v
@@ -156,7 +157,8 @@ func (f *formula) sub(a, b value) value {
 	return f.add(a, f.neg(b))
 }
 
-// where selects yes where condition is positive, and no elsewhere.
+// where selects elementwise between two values. It takes the second argument where the condition is
+// positive, and the third argument elsewhere.
 func (f *formula) where(condition, yes, no value) value {
 	return f.join("where", condition, yes, no)
 }
@@ -179,8 +181,8 @@ func (f *formula) min(a, b value) value {
 
 func (f *formula) abs(x value) value { return f.setBounds(f.where(x, x, f.neg(x)), 0, math.Inf(1)) }
 
-// setBounds records bounds on the outputs of v's new layer that interval arithmetic could not
-// derive.
+// setBounds records known bounds on the outputs of v's layer, which must be newly created. Use it
+// for bounds that outputBounds cannot derive by interval arithmetic.
 func (f *formula) setBounds(v value, low, high float64) value {
 	if f.err == nil {
 		v.layer.knownBounds = &interval{low, high}

@@ -46,7 +46,8 @@ func (c *call) slidingWindow(
 			return value{}, unsupported("a kernel larger than the image size %v", x.shape[1:3])
 		}
 		if c.Int("ceil_mode", 0) == 1 && rest%spec.Stride != 0 {
-			return value{}, unsupported("ceil_mode with a partial window")
+			return value{}, unsupported("ceil_mode with a last window that extends past the edge of " +
+				"the image")
 		}
 		shape[i] = rest/spec.Stride + 1
 	}
@@ -98,7 +99,7 @@ func uniformAttr(attribute string, list []int64, n, absent int) (int, error) {
 		return absent, nil
 	}
 	if len(list) != n || slices.Min(list) != slices.Max(list) || list[0] < 0 || list[0] > 1<<16 {
-		return 0, unsupported("%s %v, which is not the same for all sides of an image,", attribute,
+		return 0, unsupported("%s %v, whose entries are not the same in every direction,", attribute,
 			list[:min(len(list), maxRank)])
 	}
 	return int(list[0]), nil
@@ -146,9 +147,9 @@ var errSharedBias = errors.New("the exporter gave this convolution the bias of a
 	"optimize=False or dynamo=False")
 
 // convBias returns a convolution's bias, and detects a bug in onnxscript. When onnxscript folds a
-// BatchNorm, it may name the bias after the convolution's input. If two convolutions share that
-// input, one bias overwrites the other. This is harmless only in an untrained model, where both
-// biases are zero.
+// BatchNorm into a convolution, it may name the bias after the convolution's input. If two
+// convolutions share that input, one bias overwrites the other, and convBias returns errSharedBias.
+// A bias of zeros is accepted, because in an untrained model both biases are zero.
 func (c *call) convBias(filters int) ([]float32, error) {
 	if len(c.Inputs) == 3 && c.Inputs[2] == c.Inputs[0]+"_bias" {
 		if zero, err := c.isZero(c.args[2]); zero || err != nil {
@@ -226,7 +227,7 @@ func (b *builder) pooled(x value, axes []int) (_ value, err error) {
 		axis = slices.Index(x.shape, 1)
 	}
 	if axis < 0 {
-		return value{}, unsupported("a mean whose result has axes other than the channel axis")
+		return value{}, unsupported("a mean that leaves more than one axis (the channels) unreduced")
 	}
 	if x, err = b.channelsAt(x, axis); err != nil {
 		return value{}, err

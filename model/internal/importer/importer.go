@@ -22,7 +22,7 @@ import (
 type Input struct {
 	Shape   []int    // the network's input shape: [features] or [height, width, channels]
 	Columns []Column // nil if the features have no named columns
-	Numbers bool     // whether the outputs are regression values, so that a final sigmoid is kept
+	Numbers bool     // true for regression; a final sigmoid is then not removed
 }
 
 // A Column is a named range of Width features in a row, starting at index At.
@@ -44,7 +44,7 @@ type Result struct {
 	Classes []string // the class labels stored in the graph, if any
 	// the final "sigmoid", "softmax" or "logsoftmax" that was removed, if any
 	Removed       string
-	MissingInputs map[string]float32 // the input for a missing value, by column; see schemas.WithGaps
+	MissingInputs map[string]float32 // fill value for missing data, by column; see schemas.WithGaps
 
 	Unmatched []modelimport.UnmatchedCategories
 
@@ -71,7 +71,7 @@ type builder struct {
 // Limits on memory and time. MobileNet v2 at 224 × 224 pixels uses a tenth of maxIndices.
 const (
 	maxIndices           = 1 << 27
-	baseConstantBudget   = 1 << 20 // plus constantBudgetFactor per constant element in the file
+	baseConstantBudget   = 1 << 20 // each constant element in the file adds constantBudgetFactor
 	constantBudgetFactor = 8
 )
 
@@ -144,14 +144,14 @@ func (b *builder) run(n *onnxfile.Node) error {
 	op := operators[qualifiedName(n)]
 	if len(n.Inputs) < op.minInputs || len(n.Inputs) > max(op.maxInputs, op.minInputs) &&
 		op.maxInputs != variadic {
-		return malformed("the operator cannot have %d inputs", len(n.Inputs))
+		return malformed("the operator has the wrong number of inputs (%d)", len(n.Inputs))
 	}
 	c := &call{builder: b, Node: n, args: make([]value, max(len(n.Inputs), op.maxInputs))}
 	for i, name := range n.Inputs {
 		c.args[i] = b.values[name]
 		if !c.args[i].present && (name != "" || i < op.minInputs || op.maxInputs == variadic) {
-			return fmt.Errorf("input %.80q is a string tensor, a recurrent cell's state, or missing from "+
-				"the file; export the model without this input", name)
+			return fmt.Errorf("input %.80q cannot be read because it is a string tensor, is a recurrent "+
+				"cell's state, or is missing from the file; export the model without this input", name)
 		}
 		if (c.args[i].sequence != nil) != (n.Op == "SequenceAt" && i == 0) {
 			return malformed("the operator receives a sequence where it expects a tensor, or vice versa")
@@ -171,7 +171,8 @@ func (b *builder) run(n *onnxfile.Node) error {
 	return nil
 }
 
-// finish removes a final sigmoid or softmax, and builds the network that computes out.
+// finish builds the network that computes the graph's output (out). Unless the outputs are
+// regression values, it first removes a final sigmoid or softmax.
 func (b *builder) finish(out value) (Result, error) {
 	if out.layer == nil {
 		return Result{}, malformed("its output does not depend on its inputs")

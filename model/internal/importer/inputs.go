@@ -43,9 +43,9 @@ func (b *builder) bindInputs() error {
 			next += c.Width
 			misplaced := own.Width > 0 && own.At != c.At || next > width || c.Width == 0
 			if misplaced && strangers != nil && len(strangers) < len(inputs) {
-				return fmt.Errorf("the schema has no columns for the model's inputs %.80q; add a column for "+
-					"each of them that is not a key or owner and not listed under ignore, or name all of the "+
-					"graph's inputs after columns", strangers[:min(len(strangers), 20)])
+				return fmt.Errorf("the schema has no columns for the model's inputs %.80q; add a feature "+
+					"column (not a key, an owner or an ignored column) for each of these inputs, or name all of "+
+					"the graph's inputs after columns", strangers[:min(len(strangers), 20)])
 			}
 		}
 		if err := b.bind(in, c); err != nil {
@@ -60,8 +60,8 @@ func (b *builder) bindInputs() error {
 	return nil
 }
 
-// widthAt returns the number of values that a graph input reads if it starts at index at of the
-// row.
+// widthAt returns the number of values that a graph input reads from a row. The at argument is the
+// index in the row where the input starts.
 func (b *builder) widthAt(at int, in onnxfile.Value) int {
 	if len(in.Shape) > 0 && !slices.Contains(in.Shape[1:], onnxfile.DynamicDim) {
 		room := maxIndices
@@ -77,7 +77,7 @@ func (b *builder) widthAt(at int, in onnxfile.Value) int {
 	return size(b.in.Shape) - at
 }
 
-// bind defines a graph input as a view of the part of the row that c covers.
+// bind maps a graph input to the range of the input row that column c covers.
 func (b *builder) bind(in onnxfile.Value, c Column) error {
 	if len(in.Shape) == 0 || in.Shape[0] == 0 || in.Type == 0 || in.Type == onnxfile.String {
 		return unsupported("a string input, or an input without a batch axis,")
@@ -126,8 +126,9 @@ func (b *builder) batchAxis(in onnxfile.Value) (axis int, err error) {
 	return 0, nil
 }
 
-// shapeOf matches the per-row shape that the graph declares for an input against width values of
-// the row. It returns the shape in the row's memory order, or nil if they do not match.
+// shapeOf checks the shape that the graph declares for an input, without the batch axis. The width
+// argument is the number of values that the row supplies for this input. shapeOf returns the shape
+// in the row's memory order, or nil if the declared shape does not fit these values.
 func (b *builder) shapeOf(declared []int, width int) (shape []int, channelsFirst bool) {
 	fits := func(shape ...int) bool {
 		return size(shape) == width && slices.EqualFunc(declared, shape, func(want, have int) bool {

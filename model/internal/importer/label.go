@@ -12,8 +12,8 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// An outputMapping defines a new output in terms of the graph's outputs old, as (old[plus] -
-// old[minus])·scale + shift. An index of -1 selects zero.
+// An outputMapping defines a new output as (old[plus] - old[minus])·scale + shift, where old is the
+// vector of the graph's outputs. An index of -1 selects zero.
 type outputMapping struct {
 	plus, minus  int
 	scale, shift float32
@@ -91,8 +91,10 @@ func firstOutputs(n int) (to []outputMapping) {
 	return to
 }
 
-// forBoolean returns the mapping that outputs the logit of true. The second of two classes means
-// true, unless the class names or positive select the first.
+// forBoolean returns the mapping that outputs the logit of a boolean label being true. Of two
+// classes, the second normally means true. The first means true if the positive argument names it.
+// It also means true if its own name parses as true and the positive argument does not name the
+// second.
 func forBoolean(n int, classes []string, positive string) ([]outputMapping, error) {
 	if n > 2 {
 		return nil, fmt.Errorf("the label is a boolean, but the graph has %d outputs; export the graph "+
@@ -122,8 +124,8 @@ func forNumber(n int, classes []string, t *schemas.Statistics) ([]outputMapping,
 		return nil, fmt.Errorf("the label is numeric, but the graph has %d outputs; export the graph "+
 			"with 1 output, or make the label a category", n)
 	case schemas.TargetOf(t.Schema()).LongTail:
-		return nil, fmt.Errorf("an imported image model does not predict the logarithm of the label; " +
-			"remove longTail from the schema")
+		return nil, fmt.Errorf("the label sets longTail, but an imported image model cannot predict " +
+			"the label's logarithm; remove longTail from the schema")
 	}
 	shift, scale := t.TargetScale()
 	return []outputMapping{{0, -1, float32(1 / scale), float32(-shift / scale)}}, nil
@@ -151,7 +153,8 @@ func forClasses(n int, classes []string, label *schemas.Column) ([]outputMapping
 	case label.Kind == schemas.ID && label.Min > 0 && len(from) == len(names)-1:
 		return append([]outputMapping{absentLogit}, from...), nil
 	case label.Kind == schemas.ID:
-		return nil, fmt.Errorf("the graph has %d outputs; expected %d, one for each id from 0 to max",
+		return nil, fmt.Errorf("the graph has %d outputs; expected %d, one for each id from 0 to the "+
+			"label's max",
 			n, len(names))
 	}
 	return nil, fmt.Errorf("the graph has %d outputs; expected %d, one for each category in the "+
@@ -175,8 +178,9 @@ func classNames(label *schemas.Column) []string {
 	return names
 }
 
-// byName reorders the outputs for classes to match the order of names. It also returns the classes
-// that are not in names.
+// byName reorders the graph's outputs to match the schema. The classes argument holds the graph's
+// class names, and the names argument holds the schema's. byName also returns the graph's classes
+// that the schema does not have.
 func byName(from []outputMapping, classes, names []string) (to []outputMapping, unknown []string) {
 	places := map[string]int{}
 	for i, name := range names {
@@ -212,14 +216,16 @@ func quoteFirst(words []string) string {
 	return text
 }
 
-// remapOutputs returns the model with its n outputs replaced by the outputs described by to.
+// remapOutputs returns the model with its n outputs replaced by one new output for each of the
+// given mappings.
 func (r Result) remapOutputs(n int, to []outputMapping) (Result, error) {
 	r.Spec.Layers = slices.Clone(r.Spec.Layers)
 	last := r.Spec.Layers[len(r.Spec.Layers)-1]
 	switch number := len(to) == 1 && n == 1; {
 	case last.Kind == families.ForestKind:
 		return r.mapForest(n, to)
-	// use a separate layer, so that the previous layer keeps its weights and step size in training
+	// Rescale a numeric prediction in a separate layer. Folding the scale into the previous layer
+	// would change that layer's weights, and with them its effective learning rate.
 	case number:
 		r.Spec.Layers = append(r.Spec.Layers,
 			nn.LayerSpec{Name: r.freeName("label"), Kind: "scale", Frozen: true})

@@ -15,7 +15,7 @@ type layer struct {
 	tensors [][]float32 // the layer's parameters, in the order of the flat parameters
 
 	indices     []int32   // for a gather layer, the indices that it selects
-	asGather    *layer    // for a concat of selections, an equivalent single gather layer
+	asGather    *layer    // for a concat of select layers, one gather layer with the same output
 	codes       []*Column // the columns whose category codes the layer outputs
 	knownBounds *interval // bounds on the outputs, if a formula has set them
 	mask        bool      // whether the outputs are booleans
@@ -39,8 +39,8 @@ func (l *layer) flattened() *layer {
 	return newLayer(nn.LayerSpec{Kind: "flatten"}, []int{size(l.shape)}, l)
 }
 
-// gathered returns a gather layer with the given shape that selects the elements of l's output at
-// the indices in places.
+// gathered returns a gather layer with the given shape. The places argument lists the indices of
+// the elements that it selects from l's output.
 func (l *layer) gathered(places []int32, shape []int) *layer {
 	g := newLayer(nn.LayerSpec{Kind: "gather", Runs: nn.RunsOf(places), Shape: shape}, shape, l)
 	g.indices = places
@@ -62,9 +62,9 @@ func (l *layer) arranged(places []int32, shape []int) *layer {
 	return l.gathered(places, shape)
 }
 
-// arrangePortably is like arranged, but prefers layers that every protocol version with model
-// import supports. These layers flatten, and select or reorder channels. It returns an error if a
-// transpose would be needed.
+// arrangePortably is like arranged, but avoids gather layers where it can, because they need a
+// newer protocol version than model import itself. It uses layers that flatten, or that select or
+// reorder channels. It returns an error if a transpose would be needed.
 func (b *builder) arrangePortably(l *layer, places []int32, shape []int) (*layer, error) {
 	if err := chargeBudget(&b.indexBudget, len(places)); err != nil {
 		return nil, err
@@ -82,8 +82,8 @@ func (b *builder) arrangePortably(l *layer, places []int32, shape []int) (*layer
 	return l.selectChannels(places[:channels])
 }
 
-// sameChannelsEverywhere reports whether places selects the same n channels at every position of l,
-// with the positions in order.
+// sameChannelsEverywhere reports whether the given indices into l's output select the same n
+// channels at every position (pixel or time step), and visit the positions in order.
 func (l *layer) sameChannelsEverywhere(places []int32, n int) bool {
 	if len(places) != size(l.positions())*n || int(slices.Max(places[:n])) >= l.channels() {
 		return false
@@ -112,7 +112,7 @@ func (l *layer) selectChannels(channels []int32) (*layer, error) {
 				if len(l.shape) == 1 {
 					return l.gathered(channels, []int{len(channels)}), nil
 				}
-				return nil, unsupported("this reordering of %d values", len(channels))
+				return nil, unsupported("an irregular reordering of %d channels", len(channels))
 			}
 		}
 	}
@@ -198,8 +198,8 @@ func (b *builder) makeBijective(v value) (value, error) {
 	return laid, err
 }
 
-// channelsAt returns v as a view of a layer whose channels correspond to the given axis of v, in
-// order, and whose positions correspond to the other axes.
+// channelsAt returns v as a view of a layer that has the given axis of v as its channel axis, with
+// the channels in order. The other axes of v become the layer's positions (pixels or time steps).
 func (b *builder) channelsAt(v value, axis int) (value, error) {
 	last := len(v.shape) - 1
 	turned, err := b.moveAxis(v, axis, last)

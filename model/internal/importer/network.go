@@ -11,7 +11,8 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// network fuses and names the layers that last depends on, and returns them as a validated model.
+// network fuses and names the layers, and returns them as a validated model. The last argument is
+// the output layer.
 func (b *builder) network(last *layer) (Result, error) {
 	freezeFormulas(last)
 	layers := b.fuse(last)
@@ -46,9 +47,9 @@ func (b *builder) network(last *layer) (Result, error) {
 	return r, nil
 }
 
-// freezeFormulas freezes the constants in formulas. If the network already requires the protocol
-// version that has gather layers, it also replaces each concat of selections with a single gather
-// layer.
+// freezeFormulas freezes the constants that lead into a logarithm, a square root or a reciprocal.
+// It also replaces each concat of select layers with a single gather layer, but only if the network
+// already requires a protocol version that supports gather layers.
 func freezeFormulas(last *layer) {
 	layers, _ := topologicalOrder(last)
 	specs, seen := make([]nn.LayerSpec, len(layers)), map[*layer]bool{}
@@ -68,9 +69,9 @@ func freezeFormulas(last *layer) {
 	}
 }
 
-// freezeConstants freezes the scale layers between l and the nearest preceding weights or sigmoids.
-// Training must not change constants such as the 1 in 1 - p, or push the epsilon of a norm below
-// zero.
+// freezeConstants walks backwards from l and freezes the scale layers that it passes. It stops at a
+// sigmoid or at any other layer with weights. These scale layers hold constants, and training must
+// not change the 1 in 1 - p, for example, or push the epsilon of a normalisation below zero.
 func (l *layer) freezeConstants(seen map[*layer]bool) {
 	if seen[l] || l.Activation == "sigmoid" || l.tensors != nil && l.Kind != "scale" {
 		return
@@ -123,8 +124,9 @@ func checkLayers(spec nn.Spec, layers []*layer) error {
 var errMismatch = errors.New("the imported layer's shape differs from the shape in the graph; " +
 	"please report this as a bug")
 
-// topologicalOrder returns last and all layers that it depends on, each after its inputs. The
-// network's input is omitted. readers counts how often each layer's output is read.
+// topologicalOrder returns the given layer and all layers that it depends on, each after its
+// inputs. The network's input is omitted. The second result counts how often each layer's output is
+// read.
 func topologicalOrder(last *layer) (layers []*layer, readers map[*layer]int) {
 	readers = map[*layer]int{}
 	var visit func(l *layer)
@@ -141,8 +143,8 @@ func topologicalOrder(last *layer) (layers []*layer, readers map[*layer]int) {
 	return layers, readers
 }
 
-// fuse merges each layer into its input layer if possible and if no other layer reads that input.
-// It returns the remaining layers.
+// fuse merges each layer into the layer that it reads, where possible. Two layers are not merged if
+// another layer also reads the earlier one. fuse returns the remaining layers.
 func (b *builder) fuse(last *layer) []*layer {
 	layers, readers := topologicalOrder(last)
 	for _, l := range layers {
@@ -160,8 +162,9 @@ func (b *builder) fuse(last *layer) []*layer {
 	return layers
 }
 
-// fuseNext folds next, an activation or scale layer, into l and reports whether it succeeded.
-// Folding a scale layer is charged to the budget room.
+// fuseNext folds the next layer, an activation or scale layer, into l and reports whether it
+// succeeded. Folding a scale layer subtracts the number of l's weights from the remaining budget,
+// *room.
 func (l *layer) fuseNext(next *layer, room *int) bool {
 	if l.Activation != "" || !slices.Contains([]string{"dense", "conv", "scale"}, l.Kind) {
 		return false

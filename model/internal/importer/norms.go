@@ -75,8 +75,8 @@ func (c *call) scaled(x value, shape []int, factor, shift []float32) (value, err
 	if err != nil {
 		return value{}, err
 	}
-	// Build the constants' indices as a view, so that they are charged to the index budget like
-	// those of x.
+	// Find the constant that applies to each element of x by broadcasting the constants' indices.
+	// Using a view for the indices makes them count against indexBudget.
 	index, err := c.viewOf(x.layer, shape, noAxis)
 	if err == nil {
 		index, err = c.broadcast(index, x.shape)
@@ -101,8 +101,8 @@ func (c *call) scaled(x value, shape []int, factor, shift []float32) (value, err
 	return x.viewOn(spec, weight, bias), nil
 }
 
-// perChannel reduces numbers, which has one entry per element of the bijective view x, to one entry
-// per channel of x's layer. It returns nil if the entries within a channel differ.
+// perChannel takes one number per element of x and returns one number per channel of x's layer. It
+// returns nil if the numbers within a channel differ. x must be bijective (see isBijective).
 func perChannel(x value, numbers []int32) []int32 {
 	own := slices.Repeat([]int32{-1}, x.layer.channels())
 	for i, place := range x.indices {

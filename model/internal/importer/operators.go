@@ -12,7 +12,7 @@ import (
 // An operator describes a supported ONNX operator: its inputs, its attributes and the function that
 // imports it.
 type operator struct {
-	minInputs, maxInputs int // maxInputs is 0 if it equals minInputs
+	minInputs, maxInputs int // a maxInputs of 0 means exactly minInputs
 	attributes           attributes
 	apply                func(c *call) ([]value, error)
 }

@@ -11,7 +11,8 @@ import (
 
 var (
 	errProbabilities = errors.New("the graph's outputs are probabilities that do not add up to 1; " +
-		"export it with only the probability of true, or with one probability per class")
+		"export it with a single output (the probability that the label is true), or with one " +
+		"probability per class")
 	errAmbiguousOutputs = errors.New("the graph's output looks like a probability or " +
 		"log-probability, but would be interpreted as a logit; export the logit instead, or end the " +
 		"graph by clipping the probability to between 0 and 1")
@@ -20,10 +21,10 @@ var (
 // withLogits converts outputs that are probabilities to logits. Otherwise a second sigmoid would be
 // applied, and 0.013 would be served as 0.503.
 //
-// The output bounds prove that the outputs are probabilities, and synthetic rows show whether
-// several outputs add up to 1. Only a formula with an exponential or a division can produce
-// probabilities that the bounds do not prove, so such formulas are also tested on the synthetic
-// rows.
+// The outputs count as probabilities if their bounds (outputBounds) lie between 0 and 1. Running
+// the network on synthetic rows then shows whether several outputs add up to 1. A network with an
+// exponential or a division can output probabilities even though its bounds are wider, so such a
+// network is also tested on the synthetic rows.
 func (r Result) withLogits(t *schemas.Statistics) (Result, error) {
 	if r.Removed != "" || r.outputBounds == nil {
 		return r, nil

@@ -7,8 +7,8 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// reduction returns an operator that reduces the selected axes to length 1 with reduce, and removes
-// them unless keepdims is set.
+// reduction returns an operator such as ReduceSum. The operator calls the given function to reduce
+// the selected axes to length 1, and then removes these axes unless the keepdims attribute is set.
 func reduction(reduce func(f *formula, x value, axes []int) value) operator {
 	all := attributes{"axes": intsAttr, "keepdims": boolAttr, "noop_with_empty_axes": falseAttr}
 	return operator{1, 2, all, formulaOp(func(f *formula, c *call) value {
@@ -25,7 +25,7 @@ func reduction(reduce func(f *formula, x value, axes []int) value) operator {
 			axes = indexRange(len(x.shape))
 		}
 		if !x.float && (c.Op == "ReduceMean" || c.Op == "ReduceL2") {
-			return f.fail(unsupported("an integer input, whose result would be rounded,"))
+			return f.fail(unsupported("a mean or L2 norm of integers, whose result would be rounded,"))
 		}
 		y := reduce(f, x, axes).withTypeOf(x)
 		if f.err == nil && c.Int("keepdims", 1) == 0 {

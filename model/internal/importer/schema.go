@@ -36,9 +36,11 @@ func treeInputSchema(s *schemas.Schema) (*schemas.Schema, error) {
 }
 
 // ForSchema imports a graph that reads a schema's raw values and predicts its label. t must hold
-// statistics for the schema that RawInputSchema returns. positive names the graph's class that
-// means true, and may be empty. codes names the columns whose categories are passed to the graph as
-// numbers parsed from their names, rather than as indices.
+// statistics for the schema that RawInputSchema returns. The positive argument names the graph's
+// class that means true, and may be empty.
+//
+// The graph normally receives each category as an index. For the columns listed in the codes
+// argument, it instead receives the category's name parsed as a number.
 func ForSchema(
 	g *onnxfile.Graph, t *schemas.Statistics, positive string, codes ...string,
 ) (Result, error) {

@@ -57,7 +57,8 @@ func (c *call) reshaped(v value, list []int64) (value, error) {
 	return v, nil
 }
 
-// batchAxisIn returns the axis of the target shape list that becomes the batch axis of v.
+// batchAxisIn returns the index of the batch axis after v has been reshaped. The list argument is
+// the target shape.
 func (c *call) batchAxisIn(v value, list []int64) int {
 	if v.batchAxis == noAxis {
 		return noAxis
@@ -75,8 +76,8 @@ func (c *call) batchAxisIn(v value, list []int64) int {
 	return slices.Index(list, -1)
 }
 
-// shuffled adds a shuffle layer if v is a channel shuffle of an image. Otherwise a later layer that
-// reads half of the shuffled channels would need several layers to select them.
+// shuffled adds a shuffle layer if v is an image whose channels have been shuffled. Without the
+// shuffle layer, selecting half of the shuffled channels later would take several layers.
 func (b *builder) shuffled(v value) (value, error) {
 	l := v.layer
 	if len(v.shape) != 4 || len(l.shape) != 3 || v.shape[1] != l.channels() ||

@@ -112,7 +112,8 @@ func slice(c *call) (v value, err error) {
 		steps = slices.Repeat([]int64{1}, len(axes))
 	}
 	if err != nil || len(starts) != len(axes) || len(ends) != len(axes) || len(steps) != len(axes) {
-		return value{}, cmp.Or(err, malformed("starts, ends, axes and steps differ in length"))
+		return value{}, cmp.Or(err, malformed("the starts, ends, axes and steps inputs must have the "+
+			"same length"))
 	}
 	for i, axis := range axes {
 		if v, err = c.sliced(v, axis, starts[i], ends[i], steps[i]); err != nil {
@@ -160,7 +161,8 @@ func split(c *call) (parts []value, err error) {
 		lengths = append(slices.Repeat([]int64{each}, int(count-1)), n-each*(count-1))
 	}
 	if int64(len(lengths)) != count || c.Int("num_outputs", count) != count {
-		return nil, malformed("the split has %d parts for %d outputs", len(lengths), count)
+		return nil, malformed("the tensor is split into %d parts, but the operator has %d outputs",
+			len(lengths), count)
 	}
 	return c.splitAxis(v, axis, lengths)
 }
@@ -182,7 +184,7 @@ func (b *builder) splitAxis(v value, axis int, lengths []int64) (parts []value, 
 		parts, at = append(parts, part), at+length
 	}
 	if at != n || len(parts) != len(lengths) || len(parts) == 0 {
-		return nil, malformed("the lengths of the parts do not add up to %d", n)
+		return nil, malformed("the lengths of the parts do not add up to the length of the axis (%d)", n)
 	}
 	return parts, nil
 }

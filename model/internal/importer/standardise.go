@@ -9,12 +9,12 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// standardised returns an equivalent model in which no dense layer reads raw values, or large
-// activations computed from raw values. It inserts a frozen scale layer that standardises such
-// values, and adjusts the dense layer's weights to compensate.
+// standardised returns an equivalent model in which no dense layer reads raw (unscaled) column
+// values, or large activations computed from them. It inserts a frozen scale layer that
+// standardises such values, and adjusts the dense layer's weights to compensate.
 //
 // Raw values can differ in magnitude by a factor of millions. Without this step, no learning rate
-// would suit all weights, and int8 quantisation would lose the small ones.
+// would suit all weights, and int8 quantisation would lose the small weights.
 func (r Result) standardised(t *schemas.Statistics) (Result, error) {
 	net, err := r.Spec.Compile()
 	if err != nil {
@@ -45,9 +45,10 @@ func (r Result) standardised(t *schemas.Statistics) (Result, error) {
 
 func isRaw(s schemas.Spread) bool { return s.Deviation > 0 }
 
-// rawOutputSpreads returns the mean and standard deviation of each output of a layer that is a raw
-// value, and zero for all other outputs. It returns nil unless the output is a vector. raw holds
-// the results for the preceding layers.
+// rawOutputSpreads finds the outputs of a layer that are still raw (unscaled) values. It returns
+// the mean and standard deviation of each such output, and zero for all other outputs. It returns
+// nil unless the layer outputs a vector. The raw argument holds the results for the preceding
+// layers, by name.
 func rawOutputSpreads(
 	l nn.LayerSpec, info nn.LayerInfo, raw map[string][]schemas.Spread,
 ) (out []schemas.Spread) {
@@ -104,8 +105,9 @@ func outputMagnitudes(in []schemas.Spread, dense []float32) []schemas.Spread {
 	return out
 }
 
-// standardise returns the parameters of a scale layer that standardises the raw inputs. It adjusts
-// dense, the parameters of the following dense layer, in place to compensate.
+// standardise returns the parameters of a scale layer that standardises the raw inputs. The dense
+// argument holds the parameters of the dense layer that follows; standardise adjusts them in place
+// to compensate.
 func standardise(in []schemas.Spread, dense []float32) (scale []float32) {
 	units := len(dense) / (len(in) + 1)
 	scale, shift := make([]float32, 2*len(in)), make([]float64, units)

@@ -28,9 +28,10 @@ const unsupportedHint = "change the model, or distil a student from its predicti
 // them.
 type unsupportedReport struct {
 	operators map[string]int // number of nodes with each unsupported operator or attribute
-	uses      []string       // unsupported uses of supported operators, each with its first node
-	seen      map[string]bool
-	loops     bool // whether the graph has a Loop, which is how PyTorch exports an EmbeddingBag
+	// unsupported uses of supported operators; each names the first affected node
+	uses  []string
+	seen  map[string]bool
+	loops bool // whether the graph has a Loop, which is how PyTorch exports an EmbeddingBag
 }
 
 // runAll imports the nodes in order. It continues after an unsupported node, so that one error can

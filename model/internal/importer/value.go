@@ -15,10 +15,10 @@ type value struct {
 	batchAxis int
 	float     bool // false if the elements are integers or booleans
 
-	floats []float32 // floats or ints holds the elements of a constant
+	floats []float32 // a constant's elements are in either this field or ints
 	ints   []int64
 
-	layer   *layer // layer and indices define a view
+	layer   *layer // for a view, the layer into whose output the indices point
 	indices []int32
 
 	sequence []value // set for a sequence of tensors, which uses no other data fields
@@ -41,8 +41,8 @@ func size(shape []int) int {
 	return n
 }
 
-// chargeBudget subtracts the number of elements in shape from the budget room, and returns an error
-// if the budget is exceeded. Call it before allocating the elements.
+// chargeBudget subtracts the number of elements in shape from the remaining budget, *room. It
+// returns an error if the budget is exceeded. Call it before allocating the elements.
 func chargeBudget(room *int, shape ...int) error {
 	n := int64(1)
 	for _, length := range shape {
@@ -58,8 +58,8 @@ func chargeBudget(room *int, shape ...int) error {
 	return nil
 }
 
-// chargeBudgetLike charges for a new value of the given shape. It uses the constant budget if v is
-// a constant, and the index budget if v is a view.
+// chargeBudgetLike calls chargeBudget for a new value of the given shape. It uses constantBudget if
+// v is a constant, and indexBudget if v is a view.
 func (b *builder) chargeBudgetLike(v value, shape []int) error {
 	if v.layer == nil {
 		return chargeBudget(&b.constantBudget, shape...)
@@ -74,8 +74,8 @@ func integers(shape []int, list ...int64) value {
 	return value{present: true, shape: shape, batchAxis: noAxis, ints: list}
 }
 
-// viewOf returns a view of l's output, in memory order, with the given shape. rows is the batch
-// axis.
+// viewOf returns a view of l's output, in memory order, with the given shape. The rows argument is
+// the index of the batch axis.
 func (b *builder) viewOf(l *layer, shape []int, rows int) (value, error) {
 	v := value{present: true, shape: shape, batchAxis: rows, float: true, layer: l}
 	if err := b.chargeBudgetLike(v, shape); err != nil {
@@ -169,7 +169,7 @@ func (b *builder) transposed(v value, order ...int) (value, error) {
 	return b.take(v, w)
 }
 
-// moveAxis returns v with the axis at position from moved to position to.
+// moveAxis returns v with one axis moved from one position to another.
 func (b *builder) moveAxis(v value, from, to int) (value, error) {
 	if from == to {
 		return v, nil

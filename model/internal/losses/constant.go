@@ -3,11 +3,11 @@ package losses
 import "math"
 
 // BestConstant returns the constant outputs that minimise the named loss. It returns nil if the
-// best outputs are zeros or are not known for the loss. shares holds the frequency of each class,
-// measured on the given number of rows. shares is nil for a numeric label, which is standardised
-// and assumed to be normally distributed.
+// best outputs are zeros or are not known for the loss. The shares argument holds the relative
+// frequency of each class, measured on the given number of rows. It is nil for a numeric label,
+// which is standardised and assumed to be normally distributed.
 //
-// Each class count is smoothed by half a row, so that an unseen class is unlikely but can still be
+// Half a row is added to each class count, so that an unseen class is unlikely but can still be
 // learnt.
 func BestConstant(name string, outputs int, shares []float64, rows int64) (out []float64) {
 	logShare := func(class int) float64 { return math.Log(shares[class] + .5/float64(rows)) }

@@ -43,8 +43,8 @@ func (a add) backward(p *pass) {
 	}
 }
 
-// giveInput writes the complete gradient of input i, or adds it if the input's gradient is being
-// accumulated.
+// giveInput stores the given gradient as the gradient of input i. If another layer has already
+// written a gradient for that input, giveInput adds to it instead.
 func (p *pass) giveInput(i int, gradient []float32) {
 	switch din := p.din[i]; {
 	case din == nil:

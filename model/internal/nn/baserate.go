@@ -29,9 +29,9 @@ func (n *Network) StartAtBaseRate(params []float32, t *schemas.Statistics) {
 	last := n.last()
 	own := last.paramsOf(params)
 	weights, bias := own[:len(own)-last.width], own[len(own)-last.width:]
-	// Keep the weights that read zero-initialised embeddings: if both were zero, neither would get
-	// a gradient. Rescale these weights from the Glorot bound to a norm of about 1 for each pair of
-	// embedding and output.
+	// Do not zero the weights that read zero-initialised embeddings: if both were zero, neither
+	// would get a gradient. Instead, rescale these weights from their Glorot initialisation, so
+	// that the weights between one embedding and one output have a norm of about 1.
 	for i, dim := range n.zeroTables(last.inputs[0]) {
 		row := weights[i*last.width:][:last.width]
 		if dim == 0 {

@@ -65,7 +65,8 @@ func (n *Network) CheckTables(s *schemas.Schema) (err error) {
 					"holds no ids",
 					n.nodes[i].name, c.Name, c.Kind)
 			case greatest >= rows:
-				err = fmt.Errorf("layer %s has %d rows for column %s; expected at least %d",
+				err = fmt.Errorf("the embedding table of layer %s has %d rows for column %s; expected at "+
+					"least %d",
 					n.nodes[i].name, rows, c.Name, greatest+1)
 			}
 		})

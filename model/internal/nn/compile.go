@@ -36,13 +36,14 @@ type node struct {
 	widths      []int // number of values per example in each input
 	width       int   // number of values per example in the output
 	paramOffset int   // index of its first parameter
-	// root is the index of the node that owns the output's memory: this node, the underlying node
-	// if this one only reshapes it, or -1 for the network's input.
+	// root is the index of the node that owns the memory of this node's output. A node normally
+	// owns its output, but a node that only reshapes its input shares the input's root. The
+	// network's input is -1.
 	root       int
 	table      lookup // the layer if it implements lookup, otherwise nil
 	frozen     bool   // whether training leaves the parameters unchanged
 	needsGrad  bool   // whether this layer or any layer that feeds it is trained
-	accumulate []bool // per input: add to its gradient, which another node wrote first
+	accumulate []bool // per input, true if the backward pass adds to an existing gradient
 }
 
 // SpecError describes an invalid architecture and identifies the invalid part.
@@ -156,7 +157,8 @@ func (c *compiler) layer(l LayerSpec) error {
 	return nil
 }
 
-// inputs resolves the names in l.From, records the inputs in at, and returns their shapes.
+// inputs resolves the names in l.From, records the inputs in the given node, and returns their
+// shapes.
 func (c *compiler) inputs(l LayerSpec, at *node) (shapes [][]int, err error) {
 	if l.From == nil {
 		at.inputs = []int{len(c.network.nodes) - 1}
@@ -164,7 +166,8 @@ func (c *compiler) inputs(l LayerSpec, at *node) (shapes [][]int, err error) {
 	for _, name := range l.From {
 		i, ok := c.nodeByName[name]
 		if !ok {
-			return nil, fmt.Errorf("from lists %.40q, which is neither input nor an earlier layer", name)
+			return nil, fmt.Errorf("from lists %.40q, which is neither \"input\" nor the name of an "+
+				"earlier layer", name)
 		}
 		at.inputs = append(at.inputs, i)
 	}
@@ -189,7 +192,7 @@ func (c *compiler) checkUsed() error {
 	last := len(c.consumed) - 1
 	if i := slices.Index(c.consumed[:last], false); i >= 0 {
 		return c.network.spec.LayerError(i, errors.New(
-			"no layer reads this layer's output, and it is not the last layer"))
+			"no layer reads this layer's output, and it is not the last layer; connect or remove it"))
 	}
 	return nil
 }
@@ -397,8 +400,8 @@ func (n *Network) widestOutput() int {
 	return widest
 }
 
-// CheckRows returns an error if the batch size rows is out of range or needs too much memory.
-// widest is the number of values per example in the widest layer.
+// CheckRows returns an error if a batch size is out of range or needs too much memory. The widest
+// argument is the number of values per example in the widest layer.
 func CheckRows(rows, widest int) error {
 	if rows < 1 || rows > 1<<16 {
 		return fmt.Errorf("the batch size is %d; expected 1 to 2^16", rows)

@@ -204,7 +204,7 @@ func (c *conv) backward(p *pass) {
 		clear(wide)
 	}
 	in, out := c.height*c.width*c.channels, c.rows*c.columns*c.filters
-	var sparse []float32 // transposed weight gradient of the images whose gradient is mostly zero
+	var sparse []float32 // transposed weight gradient, for images whose output gradient is mostly zero
 	for i := range p.n {
 		dout := p.dout[i*out:][:out]
 		kernel.ActivationGrad(dout, p.out[i*out:][:out], c.act)

@@ -10,7 +10,8 @@ import (
 // copy is cheap because each value is one byte.
 type convInt8 struct {
 	*conv
-	// per group; ordered by kernel row, column and channel to match the image
+	// groupWeights holds one weight matrix per group. Its inputs are ordered by kernel row, column
+	// and channel, as in the image.
 	groupWeights []int8Matrix
 	bias         []float32
 }
@@ -39,8 +40,9 @@ func (c *convInt8) paddedSize() int {
 	return (c.height + 2*c.padding) * (c.width + 2*c.padding) * (c.channels / c.groups)
 }
 
-// band returns the number of windows per matrix product. For small windows, a band fits in the L1
-// cache. For large windows, a band has enough of them to amortise a pass over the weights.
+// band returns the number of windows that one matrix product processes (a band). If windows are
+// small, the band is sized to fit in the L1 cache. If they are large, the band has enough windows
+// to amortise the cost of reading the weights.
 func (c *convInt8) band() int {
 	stride := c.groupWeights[0].stride()
 	return min(c.rows*c.columns, max(1<<14/stride, min(64, 1<<19/stride))&^3)
@@ -67,7 +69,8 @@ func (c *convInt8) forward(p *pass) {
 	}
 }
 
-// convolveGroup applies one group's filters to the quantised image and scales in p's work buffers.
+// convolveGroup applies one group's filters to the quantised image. The image and its scales are in
+// p's work buffers.
 func (c *convInt8) convolveGroup(out []float32, group int, p *pass) {
 	m, all, band := &c.groupWeights[group], c.rows*c.columns, c.band()
 	image, spare := p.int8Work[:c.imageSize()], p.int8Work[c.imageSize():]
@@ -104,8 +107,8 @@ func (c *convInt8) pad(dst, image []int8, group int) {
 	}
 }
 
-// windows fills dst with the windows of a padded image, one per matrix row, starting at window
-// number first.
+// windows fills dst with the windows of a padded image, one per matrix row. It starts from the
+// window with the given index.
 func (c *convInt8) windows(dst, padded []int8, first int) {
 	seen, stride := c.channels/c.groups, c.groupWeights[0].stride()
 	run, line := c.kernel*seen, (c.width+2*c.padding)*seen
@@ -114,7 +117,8 @@ func (c *convInt8) windows(dst, padded []int8, first int) {
 		for k := range c.kernel {
 			copy(dst[k*run:][:run], from[k*line:])
 		}
-		clear(dst[c.kernel*run : stride]) // a leftover negative byte would slow down the product
+		// zero the row's padding; negative bytes there would slow the product
+		clear(dst[c.kernel*run : stride])
 		x++
 		if x == c.columns {
 			x, y = 0, y+1

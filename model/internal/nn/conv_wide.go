@@ -55,8 +55,8 @@ func (c *conv) addWide(grad, wide []float32) {
 	}
 }
 
-// narrowWeights returns views of the layer's own weights and of their copy for window i within the
-// wide weights.
+// narrowWeights returns two views: one of the layer's own weights, and one of the copy that the
+// wide weights hold for window i.
 func (c *conv) narrowWeights(weights, wide []float32, i int) (own, at kernel.Grid) {
 	first := i * c.stride * c.kernel * c.channels // index of the first value that window i covers
 	return kernel.Grid{Data: weights, Row: c.filters},

@@ -34,8 +34,9 @@ func (d *depthwise) tileWeights(dst, w []float32, rows int) {
 	}
 }
 
-// tapRange returns the output columns [from, to) for which the kernel position tap lies inside the
-// image. at is the input column that tap reads for output column from.
+// tapRange returns the output columns [from, to) for which a kernel position (tap) lies inside the
+// image. The third result is the input column that the tap reads for the first of these output
+// columns.
 func (d *depthwise) tapRange(tap int) (from, to, at int) {
 	shift := tap/d.kernel - d.padding
 	from = max(0, (d.stride-1-shift)/d.stride)
@@ -43,16 +44,16 @@ func (d *depthwise) tapRange(tap int) (from, to, at int) {
 	return from, max(from, to), from*d.stride + shift
 }
 
-// inputRow returns the image row that the kernel position tap reads for output row y. ok is false
+// inputRow returns the image row that a kernel position (tap) reads for output row y. ok is false
 // if that row is outside the image.
 func (d *depthwise) inputRow(tap, y int) (row int, ok bool) {
 	row = y*d.stride + tap%d.kernel - d.padding
 	return row, row >= 0 && row < d.height
 }
 
-// eachTap calls f for every output row and every kernel position (tap) that contributes to it. out
-// is the offset of the output row, [lo, hi) is the affected range within that row, and in is the
-// offset of the first input value.
+// eachTap calls f for every output row and every kernel position (tap) that contributes to that
+// row. The arguments of f are the tap, the offset of the output row (out), the affected range [lo,
+// hi) within that row, and the offset of the first input value (in).
 func (d *depthwise) eachTap(n int, f func(tap, out, lo, hi, in int)) {
 	for i := range n * d.rows {
 		for tap := range d.taps() {
@@ -92,8 +93,8 @@ func (d *depthwise) convolveFrom(p *pass, i, x int) int {
 	return t.Windows
 }
 
-// gather returns n values taken from every stride-th pixel of x. It copies them to spare unless the
-// stride is 1.
+// gather returns n values of x, stepping through the pixels by the layer's stride. If the stride is
+// 1, it returns a slice of x. Otherwise it copies the values to the spare buffer.
 func (d *depthwise) gather(spare, x []float32, n int) []float32 {
 	if d.stride == 1 {
 		return x[:n]

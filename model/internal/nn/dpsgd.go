@@ -16,8 +16,8 @@ import (
 // only after Noise has been applied.
 //
 // Whether training returns an error never depends on the examples, and the data set may be empty. A
-// unit contributes nothing if one of its targets or ids is out of range, or if an input, a loss or
-// its squared gradient norm is not finite.
+// unit contributes nothing if one of its targets or ids is out of range. It also contributes
+// nothing if one of its inputs, one of its losses or its squared gradient norm is not finite.
 //
 // Dropout is disabled, and Training.Loss stays 0. Epochs, Seed and the trainer's batch size are
 // ignored. A learning rate schedule treats each step as an epoch.
@@ -35,13 +35,14 @@ type Private struct {
 	// may be none. Train does not modify the slice.
 	Sample func(units int) []int32
 	// Draw replaces Sample, Units and the examples when the data does not fit in memory. It samples
-	// the units for the next step and passes them to add, one or more complete units per call. The
-	// units argument has the same format as Units. If Draw returns an error, training stops.
+	// the units for the next step and passes them to the add callback, one or more complete units
+	// per call. The callback's units argument has the same format as the Units field. If Draw
+	// returns an error, training stops.
 	Draw func(add func(x, y []float32, units [][]int32)) error
 	// Noise adds noise in place to the sum of the clipped gradients, which has one value per
 	// parameter.
 	Noise   func(sum []float32)
-	Divisor float64 // must be a public value; the step's gradient is sum/Divisor
+	Divisor float64 // divides the noised sum to give the step's gradient; must be a public value
 }
 
 // validate returns an error if a field of p is out of range or incompatible with the rest of cfg.
@@ -52,11 +53,13 @@ func (p *Private) validate(cfg *TrainConfig) error {
 	case p.Steps < 0:
 		return fmt.Errorf("the number of private steps is %d; expected at least 0", p.Steps)
 	case !(p.Clip >= lowerLimit && p.Clip <= limit):
-		return fmt.Errorf("the private clipping norm is %v; expected %v to %v", p.Clip, lowerLimit, limit)
+		return fmt.Errorf("the clipping norm for private training is %v; expected %v to %v",
+			p.Clip, lowerLimit, limit)
 	case !(p.Divisor >= lowerLimit && p.Divisor <= limit):
-		return fmt.Errorf("the private divisor is %v; expected %v to %v", p.Divisor, lowerLimit, limit)
+		return fmt.Errorf("the gradient divisor for private training is %v; expected %v to %v",
+			p.Divisor, lowerLimit, limit)
 	case p.Sample == nil && p.Draw == nil || p.Noise == nil:
-		return errors.New("private training needs Sample and Noise")
+		return errors.New("private training requires a Noise function, and a Sample or Draw function")
 	case cfg.LogitAdjustment:
 		return setting.Errorf("logit_adjustment", " cannot be used with differential privacy, because "+
 			"it counts the classes of all examples")
@@ -158,15 +161,15 @@ func blockDot(x, y []float32) (sum float64) {
 	return sum + float64(kernel.Dot(x, y[:len(x)]))
 }
 
-// squaredNorm returns Σ x² plus an upper bound on what underflow may have lost. It returns +Inf if
+// squaredNorm returns Σ x², plus an upper bound on the amount lost to underflow. It returns +Inf if
 // the squares overflow.
 func squaredNorm(x []float32) float64 {
 	return blockDot(x, x) + float64(len(x))*math.SmallestNonzeroFloat32
 }
 
-// clipFactor returns the factor that scales a gradient with the given squared norm to a norm of at
-// most clip. It returns 0 if the norm is not finite, or is so large that the factor would lose
-// precision.
+// clipFactor takes the squared norm of a gradient and returns the factor that scales the gradient
+// down to at most the clipping norm. It returns 0 if the norm is not finite, or is so large that
+// the factor would lose precision.
 func clipFactor(squares, clip float64) float32 {
 	if factor := min(1, clip/math.Sqrt(squares)); factor >= 0x1p-126 {
 		return float32(factor)

@@ -14,31 +14,34 @@ import (
 //
 // For classification, an example's gradient is scaled by the factor that would clip the largest
 // gradient among all possible labels. This factor does not depend on the example's actual label, so
-// the expected gradient is zero when the model predicts the true probabilities. The unit is then
-// clipped as usual, so the bound on its gradient does not depend on this scaling.
+// the expected gradient is zero when the model predicts the true probabilities. The gradient of the
+// privacy unit (an example or a user) is then clipped as usual, so its bound does not depend on
+// this scaling.
 //
-// For regression, the residual is unbounded, and a factor small enough for distant labels would
-// drown nearby labels in noise. Therefore only the last layer's bias, called the offset, learns
-// from the full residual. All other parameters learn from clipped gradients of the output without
-// the offset. If their gradients included the offset, they would pull predictions back towards the
-// median, and they and the offset would drift in opposite directions.
+// For regression, the residual is unbounded. A factor small enough for labels far from the
+// prediction would drown the gradients of the other labels in noise. Therefore only the last
+// layer's bias, called the offset, learns from the full residual. All other parameters learn from
+// clipped gradients that are computed with the offset subtracted from the output. If the offset
+// were included, these parameters would pull predictions back towards the median, while the offset
+// would drift ever further in the opposite direction.
 //
-// Each unit divides the clipping norm according to its own residual: the offset gets the share that
-// it needs, and the other parameters' gradient is clipped to the remainder. A fixed share would
-// either truncate large residuals, which carry all the information in a label that is mostly 0, or
-// shrink every residual while the noise stays the same.
+// The clipping norm is divided separately for each unit, according to the unit's residual. The
+// offset gets the share that it needs, and the other parameters' gradient is clipped to the
+// remainder. A fixed share would have one of two drawbacks. It would either truncate large
+// residuals, which carry all the information in a label that is mostly 0, or shrink every residual
+// while the noise stays the same.
 
 const (
-	// offsetSlope is the fraction of the clipping norm that the offset uses when the residual is
-	// one standard deviation of the label.
+	// offsetSlope is the fraction of the clipping norm that goes to the output bias (the offset)
+	// when the residual is one standard deviation of the label.
 	offsetSlope = .1
 	// maxOffsetShare is the largest fraction of the clipping norm that the offset may use.
 	// Residuals of up to 9.5 standard deviations therefore count in full, and the other parameters
 	// keep at least √(1 − 0.95²), or 31%, of the norm.
 	maxOffsetShare = .95
-	// offsetGain scales up the offset's steps, which offsetSlope makes small. Without it, the
-	// offset would lag behind the other parameters during the two rounds of a recurring job's first
-	// run.
+	// offsetGain multiplies the gradient of the output bias (the offset), which offsetSlope makes
+	// small. Without it, the offset would learn more slowly than the other parameters. That matters
+	// in the first run of a recurring job, which has only two rounds.
 	offsetGain = 2
 )
 
@@ -67,9 +70,10 @@ func newBiasOffset(n *Network, params []float32, p *Private) (o biasOffset, rest
 	return biasOffset{index: at, value: &params[at], clip: p.Clip}, p.Clip
 }
 
-// reserve records the summed residual of the next part examples of a unit, whose total size is
-// examples. Once the whole unit has been recorded, the offset's share of the clipping norm is
-// reserved, and the result is the clipping norm left for the other parameters.
+// reserve records the summed residual of some of a unit's examples. The part argument is the number
+// of these examples, and the examples argument is the size of the whole unit. Once the whole unit
+// has been recorded, the offset's share of the clipping norm is reserved, and the result is the
+// clipping norm left for the other parameters.
 func (o *biasOffset) reserve(residual float64, part, examples int) (rest float64) {
 	if o.seen == 0 {
 		o.residual = 0
@@ -79,8 +83,9 @@ func (o *biasOffset) reserve(residual float64, part, examples int) (rest float64
 	return o.clip * math.Sqrt(1-o.reserved*o.reserved)
 }
 
-// add adds a unit's offset gradient, given its summed residual and its number of examples. It never
-// uses more of the clipping norm than reserve set aside.
+// add adds a unit's gradient for the offset, given the unit's summed residual and number of
+// examples. The gradient is limited to the share of the clipping norm that the reserve method set
+// aside.
 func (o *biasOffset) add(residual float64, examples int) {
 	o.sum += o.clip * offsetPart(residual, examples, o.reserved)
 }
@@ -110,19 +115,22 @@ func (o *biasOffset) applyGain(noised []float32) {
 	}
 }
 
-// exampleWeight returns the weight of each example in a unit with the given number of examples. All
-// of a user's examples may have the same label. With a larger weight, their summed gradient would
-// then be clipped, and more strongly for an unlikely label.
+// exampleWeight returns the weight of each example in a unit with the given number of examples. The
+// weights add up to 1, because all of a user's examples may have the same label. With larger
+// weights, the summed gradient of such a user would be clipped. It would be clipped more for an
+// unlikely label, which would bias the predictions again.
 func exampleWeight(examples int) float64 { return 1 / float64(examples) }
 
-// maxProbes is the maximum number of labels that are tried for each example. Each label costs one
-// backward pass.
+// maxProbes is the maximum number of labels that are tried for each example, to find the label with
+// the largest gradient. Each label costs one backward pass.
 const maxProbes = 32
 
-// probes returns the number of labels to try for each example: all labels, only the least likely
-// one, or none. With two classes, the less likely label always has the larger gradient. With more
-// classes, the least likely label has approximately the largest gradient, and that approximation is
-// used when backward passes are expensive.
+// probes returns how many labels are tried for each example, to find the label with the largest
+// gradient. It returns 0 unless the model is a classifier and p.Calibrated is set.
+//
+// Normally all labels are tried. With two classes, only the less likely label is tried, because it
+// always has the larger gradient. If there are many classes or backward passes are expensive, only
+// the least likely label is tried, because its gradient is approximately the largest.
 func (c *clipper) probes(p *Private) int {
 	classes := losses.NumClasses(c.chunk.network.loss)
 	expensive := func(l clippedLayer) bool {
@@ -137,8 +145,8 @@ func (c *clipper) probes(p *Private) int {
 	return classes
 }
 
-// probe finds, for each of n examples, the largest squared gradient norm among the labels that it
-// tries. It must be called after the forward pass.
+// probe tries the candidate labels (see probes) on each of n examples, and records each example's
+// largest squared gradient norm. It must be called after the forward pass.
 func (c *clipper) probe(n, padded int) {
 	t := c.chunk
 	top, w := &t.passes[len(t.passes)-1], t.network.Outputs()
@@ -176,9 +184,10 @@ func argmin(logits []float32) float32 {
 	return float32(max(slices.Index(logits, slices.Min(logits)), 0))
 }
 
-// setUnitWeights prepares rows [from, to) of the chunk for clipping. They belong to a unit with the
-// given total number of examples. For regression it divides the clipping norm between the offset
-// and the other parameters; for classification it scales the deltas.
+// setUnitWeights prepares rows [from, to) of the chunk for clipping. These rows belong to one unit,
+// and the examples argument is the size of that whole unit. For regression, setUnitWeights divides
+// the clipping norm between the offset and the other parameters. For classification, it scales each
+// layer's output gradients.
 func (c *clipper) setUnitWeights(from, to, examples int) {
 	if c.offset.index >= 0 {
 		c.clip = c.offset.reserve(c.residual(from, to), to-from, examples)

@@ -17,7 +17,7 @@ import (
 // the whole gradient.
 type clipper struct {
 	chunk   *Trainer        // provides the buffers for one chunk
-	layers  []clippedLayer  // one for each node that owns its output
+	layers  []clippedLayer  // one per node, except nodes that only reshape their input
 	trained []*clippedLayer // the layers whose gradients are summed
 	clip    float64
 	units   int    // number of units in the training data
@@ -28,7 +28,7 @@ type clipper struct {
 	nonFinite     []bool    // per example in the chunk: whether its loss is NaN or infinite
 	unitGrad      []float32 // gradient of one unit; zero outside writtenRanges
 	writtenRanges []flat.Range
-	total         []float64 // sum of the units already flushed from the float32 sum
+	total         []float64 // running sum of the clipped gradients; see flushEvery
 
 	// State for Private.Calibrated:
 	numProbes int        // number of labels tried per example; see probes
@@ -73,7 +73,7 @@ func (c *clipper) begin(params []float32, examples int, p *Private) error {
 		c.units = len(p.Units)
 	}
 	if !c.distinct(examples, p.Units...) {
-		return errors.New("the units list an example that is duplicated or does not exist")
+		return errors.New("Private.Units lists an example twice, or lists an example that does not exist")
 	}
 	for i := range c.layers {
 		c.layers[i].all.params = c.layers[i].paramsOf(params)
@@ -105,7 +105,7 @@ func (c *clipper) step(sum, x, y []float32, p *Private) error {
 	}
 	sample := p.Sample(c.units)
 	if !c.distinct(c.units, sample) {
-		return errors.New("a sampled unit is duplicated or does not exist")
+		return errors.New("a sampled unit from Private.Sample occurs twice or does not exist")
 	}
 	c.sum(sum, x, y, sample, p.Units)
 	return nil
@@ -128,14 +128,15 @@ func (c *clipper) sumDrawn(sum []float32, p *Private) error {
 		c.flushToTotal(sum, x, y, all, units)
 	})
 	if !valid {
-		return errors.New("a sampled example is duplicated, does not exist or has no target")
+		return errors.New("Private.Draw supplied an example that is listed twice, does not exist or " +
+			"has no target")
 	}
 	c.writeTotal(sum)
 	return err
 }
 
-// sum writes the sum of the sampled units' clipped gradients. units has the format of
-// Private.Units.
+// sum writes the sum of the sampled units' clipped gradients to its first argument. The units
+// argument has the format of Private.Units.
 func (c *clipper) sum(sum, x, y []float32, sample []int32, units [][]int32) {
 	c.reset(sum)
 	if len(sample) <= flushEvery {
@@ -155,8 +156,8 @@ func (c *clipper) reset(sum []float32) {
 	clear(sum)
 }
 
-// flushToTotal adds the sampled units' clipped gradients to c.total. It uses sum as scratch space,
-// which must be zero on entry and is zero on return.
+// flushToTotal adds the sampled units' clipped gradients to c.total. The sum argument is scratch
+// space; it must be zero on entry and is zero on return.
 func (c *clipper) flushToTotal(sum, x, y []float32, sample []int32, units [][]int32) {
 	total := c.total[:len(sum)]
 	for part := range slices.Chunk(sample, flushEvery) {
@@ -247,9 +248,9 @@ func (c *clipper) addUnit(sum []float32, from, to int) {
 	}
 }
 
-// squaredNorm returns the squared gradient norm of examples [from, to) in the layers that use ghost
-// clipping, which do not materialise their gradient. For all other layers it adds the gradient to
-// c.unitGrad.
+// squaredNorm returns the squared gradient norm of examples [from, to), summed over the layers that
+// can compute the norm without computing the gradient (ghost clipping). The gradients of all other
+// layers are added to c.unitGrad instead.
 func (c *clipper) squaredNorm(from, to int) (squares float64) {
 	for _, l := range c.trained {
 		var ghost float64
@@ -280,8 +281,11 @@ func (c *clipper) addLarge(sum, x, y []float32, rows []int32) {
 }
 
 // addMaterialised clips the gradient in c.unitGrad, adds it to sum if ok is true, and clears
-// c.unitGrad. squares is the unit's squared gradient norm in the ghost clipping layers. The caller
-// must scale those layers by the returned factor.
+// c.unitGrad. It returns the clipping factor.
+//
+// c.unitGrad does not include the layers that use ghost clipping (see squaredNorm). The squares
+// argument is the unit's squared gradient norm in those layers, and the caller must scale their
+// gradients by the returned factor.
 func (c *clipper) addMaterialised(sum []float32, squares float64, ok bool) (factor float32) {
 	if factor = clipFactor(c.materialisedSquaredNorm(squares), c.clip); ok && factor > 0 {
 		for _, r := range c.writtenRanges {
@@ -292,8 +296,8 @@ func (c *clipper) addMaterialised(sum []float32, squares float64, ok bool) (fact
 	return factor
 }
 
-// materialisedSquaredNorm returns squares plus the squared norm of c.unitGrad. It records the
-// written ranges of c.unitGrad in c.writtenRanges.
+// materialisedSquaredNorm adds the squared norm of c.unitGrad to its argument and returns the
+// total. It records in c.writtenRanges which ranges of c.unitGrad have been written.
 func (c *clipper) materialisedSquaredNorm(squares float64) float64 {
 	c.writtenRanges = c.writtenRanges[:0]
 	for _, l := range c.trained {

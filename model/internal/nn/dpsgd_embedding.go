@@ -2,10 +2,11 @@ package nn
 
 import "choir.example/model/kernel"
 
-// tableReads records which rows of an embedding table one unit reads. The inputs are effectively
-// one-hot, so only deltas with the same id interact in the gradient norm (Li et al. 2022, §4). An
-// id that occurs once contributes the norm of its delta, and a repeated id contributes the norm of
-// the sum of its deltas.
+// tableReads records which rows of an embedding table are read by the examples of one privacy unit.
+// Each read has a delta, the gradient with respect to the row that was read. The inputs are
+// effectively one-hot, so only deltas with the same id interact in the gradient norm (Li et al.
+// 2022, §4). An id that occurs once contributes the norm of its delta, and a repeated id
+// contributes the norm of the sum of its deltas.
 type tableReads struct {
 	layer  embedder
 	deltas []float32
@@ -48,8 +49,9 @@ func (t *tableReads) norm(p *pass) (squares float64) {
 	return squares
 }
 
-// add adds the gradient that norm last measured, multiplied by factor, to table. It adds exactly
-// the values that norm measured, so the clipping bound holds even if deltas cancel each other.
+// add multiplies the gradient by factor and adds it to the table. It uses exactly the values that
+// the last call of the norm method measured, so the clipping bound holds even if deltas cancel each
+// other.
 func (t *tableReads) add(table []float32, factor float32) {
 	t.eachRow(func(row int, weight float32, d []float32) {
 		kernel.Axpy(table[row*len(d):][:len(d)], factor*weight, d)

@@ -80,7 +80,7 @@ func (c *conv) appendWindows(to []float32, p *pass, group int) []float32 {
 // rows' gradients largely cancel each other, or if a row of deltas is so small that its products
 // may lose precision.
 func (g gram) norm(a []float32, d kernel.Matrix) (squares float64, ok bool) {
-	const cancellation = 64 // limit on lengths²/squares; n orthogonal rows give at most n
+	const cancellation = 64 // limit on lengths²/squares, which is at most n for n orthogonal rows
 	lengths := 0.0          // sum of the rows' gradient norms
 	for i := range g.rows {
 		ai, di := a[i*g.inputs:][:g.inputs], d.Data[i*d.Stride:][:g.outputs]

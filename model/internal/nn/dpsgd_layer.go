@@ -17,7 +17,7 @@ type clippedLayer struct {
 	transposed []float32   // weights as outputs × inputs, if backwardDeltas needs them
 	reads      *tableReads // rows that the current unit reads, for embeddings
 	windows    []float32   // windows of the current unit, for convolutions
-	saved      []float32   // per-example scratch, for frozen layers that cannot be clipped
+	saved      []float32   // values saved by the forward pass of a frozen, unclippable layer
 	ghost      bool        // whether ghostNorm measured the current unit's norm
 	scaled     flat.Range  // examples whose deltas are clipped but not yet added to the sum
 }
@@ -89,9 +89,10 @@ func (l *clippedLayer) examples(from, to int) *pass {
 	return p
 }
 
-// each calls f with passes that together cover n examples, chosen so that floating-point rounding
-// is the same for every example. A matrix product with one row per example runs once, on the padded
-// number of rows (see kernel.EvenRows). Other matrix products run on one example at a time.
+// each calls f with one or more passes that together cover n examples. It divides the examples so
+// that floating-point rounding is the same for every example. If the layer's matrix product has one
+// row per example, there is a single pass, padded to the given number of rows (see
+// kernel.EvenRows). Other matrix products get one pass per example.
 func (l *clippedLayer) each(n, padded int, f func(*pass)) {
 	switch {
 	case l.size() == 0 || l.table != nil:
@@ -183,9 +184,9 @@ func (l *clippedLayer) ghostNorm(from, to int) (squares float64, ok bool) {
 	return 0, false
 }
 
-// scale applies the clipping factor to the unit that ghostNorm measured. An embedding adds the
-// unit's gradient to sum immediately. Other layers collect consecutive units, which addScaled then
-// adds in one operation.
+// scale applies the clipping factor to the unit whose norm ghostNorm computed. For an embedding, it
+// adds the unit's gradient to sum immediately. For other layers, it collects consecutive units, and
+// addScaled later adds them in one operation.
 func (l *clippedLayer) scale(sum []float32, from, to int, factor float32) {
 	if l.reads != nil {
 		l.reads.add(l.paramsOf(sum), factor)

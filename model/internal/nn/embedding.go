@@ -148,7 +148,8 @@ func (e *embedding) table(j int) int {
 	return e.tables[0]
 }
 
-// row returns the row for the id in column j of a position, or -1 if the id is out of range.
+// row returns the table row for the j-th id column, or -1 if the id is out of range. The position
+// argument holds one vector along the input's last axis.
 func (e *embedding) row(position []float32, j int) int {
 	r := ID(position[e.columns[j]], e.table(j))
 	if r < 0 {

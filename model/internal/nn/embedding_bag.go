@@ -17,9 +17,10 @@ import (
 // ignored, and an empty bag gives zeros. If Recency is set, later positions have more weight.
 //
 // With mean pooling, two n-grams produce as large an output as a whole sentence, so the model is
-// overconfident about a short text such as "hi". With sqrt pooling, similar rows reinforce each
-// other and unrelated rows do not. Sqrt pooling also treats every bag as at least a quarter full,
-// so that a word on its own has little more influence than it has in a sentence.
+// overconfident about a short text such as "hi". Sqrt pooling divides the sum by the square root of
+// the number of ids instead, so similar rows reinforce each other and unrelated rows do not. It
+// also treats every bag as at least a quarter full, so that a word on its own has little more
+// influence than it has in a sentence.
 type embeddingBag struct {
 	shape           []int
 	width           int // length of the input's last axis

@@ -14,9 +14,9 @@ var formulaFuncs = map[string]elementwiseFunc{
 	"erf":        newElementwiseFunc(math.Erf, erfSlope, operator("Erf")),
 }
 
-// newElementwiseFunc builds an elementwiseFunc from a float64 function f and its derivative, slope.
-// A zero gradient stays zero even if the derivative is not finite, as can happen in the branch that
-// a where layer did not select.
+// newElementwiseFunc builds an elementwiseFunc from a float64 function (f) and its derivative
+// (slope). A zero gradient stays zero even if the derivative is not finite. This can happen for
+// values that a later layer of kind where does not select.
 func newElementwiseFunc(
 	f, slope func(float64) float64, export func(*onnx.Graph, string) string,
 ) elementwiseFunc {

@@ -24,8 +24,9 @@ func newGather(l LayerSpec, in [][]int) (layer, error) {
 	left := g.out
 	for _, r := range l.Runs {
 		if len(r) != 3 || r[1] < 1 || r[1] > left || !isRunWithin(r[0], r[1], r[2], g.in) {
-			return nil, setting.Errorf("runs", " contains %v; each run must be [first, count, step] "+
-				"within the %d input values, and the counts must add up to %d", r[:min(len(r), 4)], g.in, g.out)
+			return nil, setting.Errorf("runs", " contains %v; each entry must be [first, count, step] and "+
+				"stay within the %d input values, and the counts must add up to %d",
+				r[:min(len(r), 4)], g.in, g.out)
 		}
 		left -= r[1]
 	}

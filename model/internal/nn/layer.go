@@ -56,9 +56,10 @@ type pass struct {
 	rng       *rand.Rand // random source for dropout; nil unless train is set
 }
 
-// gradTarget returns the destination for the gradient of params[from:to], which the caller updates
-// as dst = beta·dst + alpha·gradient. If there is no gradient buffer, this update is an SGD step on
-// the parameters themselves, which saves a separate pass over them.
+// gradTarget returns the destination (dst) for the gradient of params[from:to]. The caller must
+// compute dst = beta·dst + alpha·gradient. If there is no gradient buffer, dst is the parameters
+// themselves and this formula performs an SGD step, which saves a separate pass over the
+// parameters.
 func (p *pass) gradTarget(from, to int) (dst []float32, alpha, beta float32) {
 	if p.grad != nil {
 		return p.grad[from:to], 1, 0

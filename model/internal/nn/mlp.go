@@ -49,8 +49,8 @@ func CheckMLP(inputs int, hidden []int) error {
 	return nil
 }
 
-// CheckMLPBatch returns an error if the batch size rows is invalid for an MLP. inputs and hidden
-// must already have passed CheckMLP.
+// CheckMLPBatch returns an error if a batch of the given number of rows is invalid for an MLP. The
+// inputs and hidden arguments must already have passed CheckMLP.
 func CheckMLPBatch(inputs int, hidden []int, rows int) error {
 	return CheckRows(rows, max(inputs, slices.Max(hidden)))
 }

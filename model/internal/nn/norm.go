@@ -22,8 +22,9 @@ import (
 // Finally, batch norm couples the examples in a batch, which rules out per-example gradient
 // clipping.
 type norm struct {
-	shape     []int
-	outer     int // number of separately normalised parts per example
+	shape []int
+	// parts per example, each normalised separately: 1, or one per position in layer norm
+	outer     int
 	rows      int // rows per part; a row has width values, cycling through the channels
 	width     int
 	channels  int
@@ -76,14 +77,14 @@ func (n *norm) init(params []float32, _ *rand.Rand) {
 	}
 }
 
-// scratch returns the space needed to save the normalised values and the inverse standard deviation
-// of each group in each part.
+// scratch returns the space needed to save the normalised values, and the inverse standard
+// deviation of every group that is normalised.
 func (n *norm) scratch(batch int) int {
 	return batch * (flat.NumElements(n.shape) + n.outer*n.groups)
 }
 
-// work returns the size of the temporary buffer, which holds three rows, one part and per-channel
-// sums.
+// work returns the size of the temporary buffer. It holds three rows, one separately normalised
+// part of an example, and per-channel sums.
 func (n *norm) work(int) int { return 3*n.width + n.rows*n.width + 4*n.channels }
 
 // groupSize returns the number of values in one separately normalised part of an example.
@@ -103,7 +104,7 @@ func (n *norm) forward(p *pass) {
 }
 
 // normalise standardises each group of x to mean 0 and standard deviation 1, and writes the result
-// to hat. It writes each group's inverse standard deviation to inverse.
+// to the hat argument. It writes 1/σ of each group to the inverse argument.
 func (n *norm) normalise(hat, inverse, x, tiles, sums []float32) {
 	c, perGroup := n.channels, float32(n.positions*n.channels/n.groups)
 	shift, squares := sums[:c], tiles[n.width:][:n.width]
@@ -131,8 +132,8 @@ func (n *norm) normalise(hat, inverse, x, tiles, sums []float32) {
 	}
 }
 
-// reduceGroups replaces each channel's value in v with the sum over its group. If the function of
-// is not nil, it is applied to each sum first.
+// reduceGroups replaces each channel's value in v with the sum over the channel's group. If the
+// callback is not nil, it is applied to each sum first.
 func (n *norm) reduceGroups(v []float32, of func(group int, sum float32) float32) {
 	size := n.channels / n.groups
 	for g := range n.groups {
@@ -183,8 +184,9 @@ func (n *norm) backward(p *pass) {
 	p.biasGrad(0, 2*c, totals, 1)
 }
 
-// backwardInput computes the input gradient of one part. sums holds the per-channel sums of
-// dout·hat, followed by those of dout.
+// backwardInput computes the input gradient for one separately normalised part of an example. The
+// sums argument holds two sets of per-channel sums: first of the output gradient times the
+// normalised values, and then of the output gradient alone.
 func (n *norm) backwardInput(p *pass, part int, sums, inverse []float32) {
 	c, size, perGroup := n.channels, n.groupSize(), float32(n.positions*n.channels/n.groups)
 	fromDout, fromHat, constant := p.work[:n.width], p.work[n.width:][:n.width],

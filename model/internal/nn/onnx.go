@@ -33,8 +33,8 @@ func (n *Network) ReadsIDs() bool {
 	})
 }
 
-// affine adds operators that scale and shift each channel of x. shape is the shape in which the
-// gain and bias broadcast along x's channel axis.
+// affine adds operators that scale and shift each channel of x. The gain and bias are reshaped to
+// the given shape, which must broadcast along x's channel axis.
 func affine(g *onnx.Graph, x string, shape ...int) string {
 	gain, bias := g.LayerWeights[0], g.LayerWeights[1]
 	gain.Shape, bias.Shape = shape, shape

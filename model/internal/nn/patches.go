@@ -40,8 +40,8 @@ func (v patchGrid) size() int {
 	return (v.width + 2*v.padding) * v.column()
 }
 
-// view returns a columnMajorImage backed by dst, or by image itself if the windows are single
-// pixels. It copies nothing.
+// view returns a columnMajorImage that uses dst as its memory. If each window is a single pixel, it
+// uses the memory of the original image instead. It copies nothing.
 func (v patchGrid) view(dst, image []float32) columnMajorImage {
 	if v.isPointwise() {
 		return columnMajorImage{image[v.firstChannel:], v.channels, v.width * v.channels}
@@ -79,8 +79,8 @@ func (v patchGrid) toColumnMajor(dst, image []float32) columnMajorImage {
 	return t
 }
 
-// fromColumnMajor copies the column-major gradient t to image in the normal layout. If add is true,
-// it adds to image instead.
+// fromColumnMajor copies the column-major gradient t to the image argument, which has the normal
+// layout. If the add argument is true, it adds to the existing values instead.
 func (v patchGrid) fromColumnMajor(image []float32, t columnMajorImage, add bool) {
 	kernel.Move(v.slice(image), v.inner(t.data), v.height, v.width, v.numChannels, add)
 }
@@ -103,8 +103,8 @@ func (v patchGrid) all(t columnMajorImage, rows, columns int) kernel.Windows {
 		Right: v.stride * t.column, Blocks: v.kernel, Block: v.block(), Jump: t.column}
 }
 
-// values returns one kernel column of all windows as a matrix. The matrix has a row for each value
-// in that kernel column and a column for each window.
+// values returns the input values that one column of the kernel reads, as a matrix. The matrix has
+// a column for each window, which holds the values from that window.
 func (v patchGrid) values(t columnMajorImage, column, columns int) kernel.Strided {
 	return kernel.Strided{Data: t.data[column*t.column:], Row: 1,
 		Column: v.perRow * v.stride * t.column, Block: columns, Jump: v.stride * t.row}

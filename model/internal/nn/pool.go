@@ -46,8 +46,8 @@ func (p pool) flops() int64 {
 	return int64(p.rows) * int64(p.columns) * int64(p.channels) * int64(p.kernel*p.kernel)
 }
 
-// each calls f for every pixel of every window of an image. out and in are the offsets of the
-// output pixel and the input pixel.
+// each calls f for every pixel of every window of an image. f receives the offset of the output
+// pixel and the offset of the input pixel.
 func (p pool) each(image int, f func(out, in int)) {
 	for i := range p.rows * p.columns {
 		top, left := i/p.columns*p.stride-p.padding, i%p.columns*p.stride-p.padding
@@ -93,8 +93,8 @@ func (m maxPool) row() kernel.Pool {
 		Step: m.stride * m.channels, Width: m.line()}
 }
 
-// eachRow calls f for each row of windows in an image. out is the row's offset in the batch's
-// output, and in is its offset in the padded image.
+// eachRow calls f for each row of windows in an image. f receives the row's offset in the batch's
+// output and the row's offset in the padded image.
 func (m maxPool) eachRow(image int, f func(out, in int)) {
 	for y := range m.rows {
 		f((image*m.rows+y)*m.columns*m.channels, y*m.stride*m.line())

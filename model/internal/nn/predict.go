@@ -128,7 +128,7 @@ func (c winogradConv) forward(p *pass) {
 type workspace struct {
 	batch  int
 	passes []pass
-	input  []*[]float32 // the pass inputs that Predict points at the caller's examples
+	input  []*[]float32 // layer inputs that read the network's input; Predict sets them to x
 }
 
 func (n *Network) predictBatch() int {

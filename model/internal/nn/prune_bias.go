@@ -27,9 +27,10 @@ func (d *depthwise) withoutActivation() layer {
 	return &l
 }
 
-// CorrectBiases compensates for pruning. It adds to each bias in pruned the mean contribution that
-// the removed weights made to that output on the examples x. Each layer's inputs are computed with
-// the unpruned parameters, params.
+// CorrectBiases compensates for pruning. params holds the parameters before pruning, and the pruned
+// argument holds them afterwards. For each output, CorrectBiases measures the mean contribution of
+// the removed weights on the examples x, and adds it to that output's bias in the pruned
+// parameters. Each layer's inputs are computed with the unpruned parameters.
 func (n *Network) CorrectBiases(params, pruned, x []float32) {
 	missing := make([]float32, len(params))
 	for i := range missing {
@@ -57,8 +58,8 @@ func (n *Network) CorrectBiases(params, pruned, x []float32) {
 	}
 }
 
-// walk runs the network on x and calls see for each layer and batch, just before the layer's
-// forward pass.
+// walk runs the network on x. For each layer and batch, it calls the callback just before the
+// layer's forward pass.
 func (n *Network) walk(params, x []float32, see func(node int, p pass)) {
 	p := NewPredictor(n, params)
 	w := p.workspace()

@@ -27,9 +27,10 @@ type recurrent struct {
 	sequence bool // whether to output every time step instead of only the final one
 }
 
-// cell defines what one kind of recurrent layer computes in a time step. Each unit has several
-// pre-activation sums, for its gates and its candidate. The first inputGates sums depend on the
-// input. The sums from index firstRecurrentGate onwards depend on the previous step's output.
+// cell defines what one kind of recurrent layer computes in a time step. Each hidden unit has
+// several pre-activation sums: one per gate, and those for its candidate state. The inputGates
+// field counts the leading sums that depend on the input. The sums from index firstRecurrentGate
+// onwards depend on the previous step's output.
 type cell struct {
 	sums               int
 	inputGates         int // number of sums that depend on the input
@@ -178,9 +179,9 @@ type layerBuffers struct {
 	train bool
 }
 
-// chunk returns the number of time steps whose input contribution is computed in one matrix
-// product. It is the number that fits in the innermost caches, raised if necessary so that the
-// product has enough rows to be efficient.
+// chunk returns the number of time steps whose inputs are multiplied by the input weights in one
+// matrix product. Normally these are as many steps as fit in the CPU's fastest caches. With a small
+// batch there may be more, so that the product has enough rows to be efficient.
 func (r *recurrent) chunk(rows int) int {
 	const near, lowerLimit = 1 << 15, 32
 	return min(r.steps, max(near/(rows*r.sums*r.units), (lowerLimit+rows-1)/rows))

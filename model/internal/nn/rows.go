@@ -23,8 +23,8 @@ type lookup interface {
 	badID(in []float32) (at, rows int)
 	// markRows adds to the set all table rows that the given examples read.
 	markRows(in []float32, rows *rowSet)
-	// reads calls each for every input column that the layer reads, passing the column's index
-	// along the last axis and the number of rows in its table.
+	// reads calls the callback for every input column that the layer reads. It passes the column's
+	// index along the last axis and the number of rows in the column's table.
 	reads(each func(column, rows int))
 }
 
@@ -43,7 +43,7 @@ func ID(v float32, rows int) int {
 
 // rowSet is a set of row indices that remembers insertion order. Clearing it takes constant time.
 type rowSet struct {
-	mark  []uint32 // for each row, the value of round when it was last added
+	mark  []uint32 // a row is in the set if its mark equals the round field
 	round uint32
 	list  []int32
 }
@@ -104,7 +104,8 @@ func (t *Trainer) checkIDs(first int, x []float32) error {
 }
 
 // findTouched sets t.touched to the parameter ranges that training on x may change. It excludes
-// frozen layers. It also excludes embedding rows that x does not read, unless every is true.
+// frozen layers. Unless the every argument is true, it also excludes embedding rows that x does not
+// read.
 func (t *Trainer) findTouched(x []float32, every bool) {
 	for i := range t.network.nodes {
 		if l := t.network.nodes[i].table; l != nil {

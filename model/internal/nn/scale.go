@@ -15,7 +15,7 @@ import (
 type scale struct {
 	shape    []int
 	channels int
-	row      int // values processed at once: one image row, otherwise the channels
+	row      int // values processed at once: one row of an image, or else one value per channel
 	act      kernel.Activation
 }
 

@@ -39,8 +39,8 @@ func (s Schedule) Validate() error {
 	return nil
 }
 
-// at returns the factor for the learning rate at the given step, counted from 0. all is the total
-// number of steps, and perEpoch is the number of steps per epoch.
+// at returns the factor for the learning rate at the given step, counted from 0. The other
+// arguments are the total number of steps and the number of steps per epoch.
 func (s Schedule) at(step, all, perEpoch int) float64 {
 	factor := 1.0
 	switch s.Kind {

@@ -90,8 +90,8 @@ type LayerSpec struct {
 	// The input values that a gather layer outputs, as runs of [first, count, step].
 	Runs  [][]int `json:"runs,omitempty" yaml:"runs"`
 	Shape []int   `json:"shape,omitempty" yaml:"shape"` // The output shape of a gather layer.
-	// A factor for an embedding bag's output. With SGD, it multiplies the bag's effective learning
-	// rate by its square. The default is 1.
+	// A factor for an embedding bag's output. With SGD, the bag's effective learning rate is
+	// multiplied by the square of this factor. The default is 1.
 	Gain float64 `json:"gain,omitempty" yaml:"gain"`
 	// Whether an embedding is initialised to zero, so that ids never seen in training have no
 	// effect on predictions.
@@ -125,8 +125,8 @@ func Protocol(layers []LayerSpec) uint32 {
 // Limits that prevent an architecture from an untrusted source from causing excessive allocations.
 const (
 	maxLayers = 256
-	// MaxWidth is the maximum length of an axis. A dot product of this many int8 values, with terms
-	// of at most 128·127, stays below 2^31.
+	// MaxWidth is the maximum length of an axis. It keeps int8 dot products from overflowing an
+	// int32, because each term is at most 128·127.
 	MaxWidth      = 1 << 17
 	maxExample    = 1 << 24 // values per example in one layer
 	MaxParameters = 1 << 28

@@ -9,10 +9,11 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// ChannelsLast converts the weights in file from PyTorch's channels-first image layout to choir's
-// channels-last layout. The network must be a simple chain of layers.
+// ChannelsLast converts the given tensors in place, from PyTorch's channels-first image layout to
+// choir's channels-last layout. The network must be a simple chain of layers.
 func (n *Network) ChannelsLast(file map[string]safetensors.Tensor) error {
-	// image is the shape before flattening, until a dense layer reads it
+	// After a flatten layer, the image variable holds the shape before flattening. It is reset once
+	// a dense layer has read the flattened image.
 	in, image := n.spec.Input, []int(nil)
 	for i := range n.nodes {
 		at := &n.nodes[i]
@@ -32,7 +33,8 @@ func (n *Network) ChannelsLast(file map[string]safetensors.Tensor) error {
 			reorder(s, 0, 3, 2, 1) // choir stores filters column by column
 		case at.kind == "dense" && len(in) == 3:
 			if len(s) != 2 || s[1] != flat.NumElements(in) {
-				return fmt.Errorf("layer %s is applied to each row of an image instead of the flattened image",
+				return fmt.Errorf("layer %s is applied to each row of an image; expected a dense layer that "+
+					"reads the whole flattened image",
 					at.name)
 			}
 			image = in // treat the layer's input as a flattened image
@@ -42,13 +44,14 @@ func (n *Network) ChannelsLast(file map[string]safetensors.Tensor) error {
 			image = nil
 		case image != nil && image[0]*image[1] > 1 &&
 			(at.size() > 0 || at.width != flat.NumElements(image)):
-			return fmt.Errorf("layer %s reads a flattened image, which PyTorch orders differently; only a "+
-				"dense layer is supported here", at.name)
+			return fmt.Errorf("layer %s reads a flattened image, whose values PyTorch orders differently "+
+				"from choir; only a dense layer may read a flattened image", at.name)
 		}
 		in = at.output()
 	}
 	if image != nil && image[0]*image[1] > 1 {
-		return fmt.Errorf("the model's output is an image")
+		return fmt.Errorf("the model's output is a flattened image, whose values PyTorch orders " +
+			"differently from choir; expected a dense layer after the flatten layer")
 	}
 	return nil
 }

@@ -34,21 +34,21 @@ type TrainConfig struct {
 	// means that all outputs are computed. See Network.CheckNegatives.
 	Negatives int
 	// Adjust, if not nil, may modify a batch's mean gradient before clipping, for example to add
-	// FedProx's proximal term or SCAFFOLD's correction. It is called once per range of parameters,
-	// with at set to the range's offset in the flat parameters.
+	// FedProx's proximal term or SCAFFOLD's correction. It is called once per range of parameters.
+	// Its first argument is the range's offset in the flat parameters.
 	Adjust func(at int, params, grad []float32)
 	// Pause, if not nil, is called on the training goroutine before each step. It may block to
 	// yield the CPU to other work.
 	Pause func()
 	// Redraw, if not nil, is called on the training goroutine before each epoch, with epochs
 	// counted from 0. It may write new ids to the examples (see DrawNegatives). Because these ids
-	// are not known in advance, every embedding row then counts as touched.
+	// are not known in advance, the trainer then assumes that any embedding row may change.
 	Redraw func(epoch int)
 	// Private, if not nil, enables differentially private training.
 	Private *Private
-	// Start is an optional copy of the initial parameters that must not change during training. The
-	// trainer uses it to restore the parameters after an error, instead of making its own backup.
-	// Start is ignored if it differs from the parameters.
+	// Start is an optional copy of the initial parameters. The caller must not change this copy
+	// during training. The trainer uses it to restore the parameters after an error, instead of
+	// making its own backup. Start is ignored if it differs from the parameters.
 	Start []float32
 }
 
@@ -99,8 +99,8 @@ type Trainer struct {
 	tables  []*tableRowSets // one per node; nil for nodes that are not lookup layers
 	touched []flat.Range    // parameters that the current training run may change
 	stepped []flat.Range    // parameters with a gradient in this step
-	// backup holds the values that the touched parameters had before training, so that they can be
-	// restored after an error.
+	// backup holds the initial values of the parameters that training may change, so that they can
+	// be restored after an error.
 	backup         []float32
 	backupBuffer   []float32    // storage for backup if TrainConfig.Start cannot be used
 	matrix         memorySource // the examples passed to Train
@@ -158,7 +158,7 @@ func (t *Trainer) connect(i int) {
 	}
 	p.frozen = n.frozen
 	if n.frozen && n.needsGrad {
-		p.grad = make([]float32, n.size()) // discarded, but some layers always compute it along with din
+		p.grad = make([]float32, n.size()) // unused, but some layers compute it anyway
 	}
 	for _, from := range n.inputs {
 		in, din := t.x, []float32(nil)
@@ -200,8 +200,8 @@ func (t *Trainer) Train(
 	return t.run(ctx, params, t.matrix.of(t.network, x, y), x, &cfg)
 }
 
-// run runs the training that begin prepared, and restores params if it fails. x holds the examples
-// if they are all in memory, and is nil otherwise.
+// run performs the training that the begin method prepared, and restores params if it fails. x
+// holds the examples if they are all in memory, and is nil otherwise.
 func (t *Trainer) run(
 	ctx context.Context, params []float32, from family.Source, x []float32, cfg *TrainConfig,
 ) (Training, error) {
@@ -218,8 +218,9 @@ func (t *Trainer) run(
 	return done, nil
 }
 
-// saveBackup sets t.backup for one training run. It uses start if that is a separate, identical
-// copy of params, and copies the touched parameters otherwise.
+// saveBackup sets t.backup for one training run. If the start argument is a separate, identical
+// copy of params, it serves as the backup. Otherwise saveBackup copies the parameters that training
+// may change.
 func (t *Trainer) saveBackup(params, start []float32) {
 	differs := func(r flat.Range) bool {
 		return !bytes.Equal(raw.Bytes(params[r.From:r.To]), raw.Bytes(start[r.From:r.To]))
@@ -325,9 +326,9 @@ func (t *Trainer) read(from family.Source, n int) error {
 	return from.Read(t.x[:n*t.network.Inputs()], t.y[:n*t.network.Targets()])
 }
 
-// step trains on the next rows examples and returns their mean loss. Plain SGD updates the
-// parameters during the backward pass. Otherwise the optimiser updates them once the gradient is
-// complete.
+// step trains on the given number of examples from the source, and returns their mean loss. Plain
+// SGD updates the parameters during the backward pass. Otherwise the optimiser updates them once
+// the gradient is complete.
 func (t *Trainer) step(
 	params []float32, from family.Source, rows int, rate float64, number int, cfg *TrainConfig,
 ) (loss float64, err error) {

@@ -83,9 +83,10 @@ func (t *Trainer) checkShapes(params, x, y []float32) (examples int, err error) 
 	return examples, nil
 }
 
-// diagnose explains why training failed with err or produced non-finite parameters. If an initial
-// parameter or an input was already non-finite, it reports that instead of divergence. It returns
-// nil if err is nil and all touched parameters are finite.
+// diagnose returns the error to report after training has failed with err or has produced
+// non-finite parameters. If an initial parameter or an input was already non-finite, the error
+// names that value instead of reporting divergence. diagnose returns nil if err is nil and all
+// parameters that training may have changed are finite.
 func (t *Trainer) diagnose(err error, params, x []float32, done Training) error {
 	if err == nil && t.firstNonFinite(params) < 0 {
 		return nil
@@ -106,7 +107,8 @@ func (t *Trainer) diagnose(err error, params, x []float32, done Training) error 
 		t.network.Tensors().Parameter(i), params[i], done.Steps)}
 }
 
-// firstNonFinite returns the index of the first touched parameter that is NaN or infinite, or -1.
+// firstNonFinite returns the index of the first parameter in t.touched that is NaN or infinite, or
+// -1 if there is none.
 func (t *Trainer) firstNonFinite(params []float32) int {
 	for _, r := range t.touched {
 		if i := flat.IndexNonFinite(params[r.From:r.To]); i >= 0 {

@@ -10,10 +10,11 @@ import (
 )
 
 // sampledOutput implements sampled softmax for an output layer with many classes. Each step trains
-// only on the batch's target classes and some uniformly sampled others, which together form a
-// narrow copy of the layer. The log probability that a class is chosen is subtracted from its
-// logit, so that the model learns the probabilities of the full softmax (Jean et al. 2015, "On
-// Using Very Large Target Vocabulary for Neural Machine Translation").
+// only on the batch's target classes and on some other classes that are sampled uniformly. The
+// weights of these classes are copied to a smaller layer, the narrow layer. Each class's logit is
+// reduced by the log of the class's probability of being chosen, so that the model learns the
+// probabilities of the full softmax (Jean et al. 2015, "On Using Very Large Target Vocabulary for
+// Neural Machine Translation").
 type sampledOutput struct {
 	whole       *dense
 	negatives   int
@@ -26,7 +27,7 @@ type sampledOutput struct {
 
 // ErrNegatives is returned for a model that does not support TrainConfig.Negatives.
 var ErrNegatives = errors.New(
-	"negatives requires the softmax loss and a final dense layer with no activation")
+	"the negatives setting requires the softmax loss and a final dense layer with no activation")
 
 // CheckNegatives returns an error if the network cannot train with TrainConfig.Negatives.
 func (n *Network) CheckNegatives() error {
@@ -38,8 +39,8 @@ func (n *Network) CheckNegatives() error {
 	return nil
 }
 
-// newSampledOutput prepares sampled softmax for the output layer whole. examples is the size of the
-// data set, and counts holds the number of examples of each class.
+// newSampledOutput prepares sampled softmax for the given output layer. The examples argument is
+// the size of the data set, and counts holds the number of examples of each class.
 func newSampledOutput(whole *dense, negatives, batch, examples int, counts []int) *sampledOutput {
 	classes := whole.outputs
 	size := (whole.inputs + 1) * min(classes, batch+negatives)

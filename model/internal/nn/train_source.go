@@ -65,7 +65,8 @@ type checkedSource struct {
 	t    *Trainer
 	read int // number of examples read in the current pass
 	// touching is true during the first epoch, while Read is still collecting the embedding rows
-	// that the examples use. Until that epoch ends, all trainable parameters count as touched.
+	// that the examples use. Until that epoch ends, the trainer assumes that any trainable
+	// parameter may change.
 	touching bool
 }
 

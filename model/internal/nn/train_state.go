@@ -39,9 +39,9 @@ func zero(x []float32, ranges []flat.Range) {
 	}
 }
 
-// gradient reads the next rows examples, writes their mean gradient to t.grad and returns their
-// mean loss. It sets t.stepped to the parameter ranges that have a gradient. If rows exceeds the
-// batch size, it accumulates the gradient over several chunks.
+// gradient reads the given number of examples, writes their mean gradient to t.grad and returns
+// their mean loss. It sets t.stepped to the parameter ranges that have a gradient. If there are
+// more examples than fit in one batch, it accumulates the gradient over several chunks.
 func (t *Trainer) gradient(from family.Source, rows int) (loss float64, err error) {
 	if rows <= t.batch {
 		if err := t.read(from, rows); err != nil {

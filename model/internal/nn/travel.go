@@ -12,10 +12,12 @@ import (
 var travelOptimisers = []string{"", "sgd", "gd", "momentum", "nesterov"}
 
 // Travel returns how far training with cfg would move a parameter whose gradient is always 1. This
-// is the sum of the learning rates of all steps, amplified by momentum. If pull is above 0, each
-// step's gradient is reduced by pull times the distance travelled so far, like FedProx's proximal
-// term. steps is the value of Training.Steps after cfg.Epochs epochs. Weight decay and clipping are
-// ignored.
+// distance is the sum of the learning rates of all steps, amplified by momentum. Weight decay and
+// clipping are ignored.
+//
+// The steps argument is the value of Training.Steps after cfg.Epochs epochs. The pull argument is
+// the coefficient of a proximal term, as in FedProx: each step's gradient is reduced by this
+// coefficient times the distance travelled so far.
 //
 // Divided by cfg.Rate, the result is ‖a‖₁ from Wang et al. 2020 (FedNova, §4.1 and Table 1),
 // extended to learning rate schedules. It is undefined for adaptive optimisers, which scale each
@@ -24,8 +26,8 @@ func (cfg *TrainConfig) Travel(steps int, pull float64) (float64, error) {
 	o := cfg.Optimiser
 	if !slices.Contains(travelOptimisers, o.Kind) {
 		return 0, setting.At("optimiser.kind",
-			fmt.Errorf("optimiser %s adapts its step size to the gradients; use sgd, gd, momentum or "+
-				"nesterov", o.Kind))
+			fmt.Errorf("optimiser %s adapts its step size to the gradients, which this strategy does not "+
+				"support; use sgd, gd, momentum or nesterov", o.Kind))
 	}
 	keep := 0.
 	if o.Kind == "momentum" || o.Kind == "nesterov" {

@@ -87,7 +87,8 @@ func (g *Graph) maskUnknownIDs(c *schemas.Column) string {
 	case c.Kind == schemas.Sequence:
 		low = 1
 	case c.Kind == schemas.Text || low == 0:
-		// Hashed ids are always in range. If ids start at 0, then 0 cannot represent a missing id.
+		// There is nothing to replace: the hashed ids of a text are always in range, and a column
+		// whose ids start at 0 has no id that means missing.
 		return c.Name
 	}
 	known := g.Binary("And", g.Binary("Greater", c.Name, g.Ints(low-1)),

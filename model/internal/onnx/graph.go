@@ -210,8 +210,8 @@ func (g *Graph) file(description string) ([]byte, error) {
 const maxONNX = 1<<31 - 1<<24
 
 // AlignLayouts converts the values to a common axis order and returns their names. The order is
-// channels-first if any value is channels-first. like holds the shape and axis order of a result
-// computed from them.
+// channels-first if any value is channels-first. The second result holds the shape and axis order
+// for a value that is computed elementwise from them.
 func (g *Graph) AlignLayouts(in []Value) (names []string, like Value) {
 	order := g.ToChannelsLast
 	for _, v := range in {

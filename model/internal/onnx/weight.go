@@ -126,8 +126,8 @@ func (g *Graph) addInt8Weight(w Weight) (q, scales string) {
 		raw.Bytes(w.scales))
 }
 
-// Weights returns a model's tensors for export. It uses quantised if that is not nil, and params
-// otherwise.
+// Weights returns a model's tensors for export. It uses the quantised tensors if they are not nil,
+// and the float32 params otherwise.
 func Weights(l flat.Layout, params []float32, quantised []flat.Int8Tensor) []Weight {
 	all := make([]Weight, len(l))
 	for i, t := range l {

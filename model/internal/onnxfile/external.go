@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// external reads size bytes of tensor data from the external file described by where.
+// external reads the given number of bytes of tensor data from an external file. The map holds the
+// tensor's external_data entries, such as the location of the file.
 func (r *reader) external(where map[string]string, size int64) []byte {
 	name := strings.TrimPrefix(where["location"], "./")
 	raw, err := r.readExternal(name, where, size)
@@ -21,8 +22,8 @@ func (r *reader) external(where map[string]string, size int64) []byte {
 
 func (r *reader) readExternal(name string, where map[string]string, size int64) ([]byte, error) {
 	if r.dir == nil {
-		return nil, errors.New("external data files are not supported here; export the model with " +
-			"external_data=False")
+		return nil, errors.New("the model has external data files, but only a single file can be read " +
+			"here; export the model with external_data=False")
 	}
 	if !fs.ValidPath(name) || strings.ContainsAny(name, `\:`) {
 		return nil, errors.New("the path is outside the model's directory; export the model again, " +

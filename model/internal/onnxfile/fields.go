@@ -95,7 +95,8 @@ func (r *reader) int(f field) int64 {
 	return int64(n)
 }
 
-// reserve charges n words of memory to the list budget, and reports whether reading can continue.
+// reserve subtracts n from r.listBudget, which limits the memory used for lists. It reports whether
+// reading can continue.
 func (r *reader) reserve(n int) bool {
 	if r.listBudget -= n; r.listBudget < 0 {
 		r.fail(errTooLarge)

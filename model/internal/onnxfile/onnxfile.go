@@ -20,8 +20,10 @@ const (
 	// MaxBytes is the maximum combined size of an ONNX file and its external data.
 	MaxBytes = 512 << 20
 
-	maxEntries = 1 << 16 // maximum nodes, constants, inputs and outputs per graph, or inputs per node
-	maxList    = 1 << 26 // maximum integers and strings per file; each can grow eightfold in memory
+	// limit on the length of a graph's lists (nodes, constants, inputs, outputs) and on a node's
+	// inputs
+	maxEntries = 1 << 16
+	maxList    = 1 << 26 // limit on integers and strings per file; decoding can enlarge each eightfold
 	maxRank    = 16
 )
 

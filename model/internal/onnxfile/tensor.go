@@ -124,7 +124,8 @@ func (r *reader) count(t *Tensor, dims []int64) int {
 		r.fail(errMalformed)
 		return 0
 	}
-	// bound ignores zero-length axes, so the axes of an empty tensor are limited too
+	// The bound variable counts a zero-length axis as 1, so that the size limit also applies to the
+	// other axes of an empty tensor.
 	count, bound := 1, 1
 	for _, n := range dims {
 		length := r.checkDim(n)

@@ -9,9 +9,10 @@ import "choir.example/model/kernel"
 const (
 	// smallMatrix is the number of weights up to which a matrix stays in the cache in any layout.
 	smallMatrix = 1 << 15
-	// A band is a group of input rows that is multiplied with all panels together. Its inputs and
-	// outputs should fit in the L2 cache (bandValues). It also has a minimum number of rows
-	// (bandRows), because every band reads all the weights again.
+	// Input rows are processed in groups called bands. Each band is multiplied by all weight panels
+	// before the next band starts. A band's inputs and outputs should fit in the L2 cache
+	// (bandValues). A band also has a minimum number of rows (bandRows), because every band reads
+	// all the weights again.
 	bandValues, bandRows = 1 << 15, 96
 )
 
@@ -22,9 +23,9 @@ type Matrix struct {
 	panels         kernel.Panels
 }
 
-// NewMatrix packs a row-major weight matrix of shape depth × columns. It keeps a reference to
-// weights instead if the matrix is small, or if the pure Go kernels are in use, because they read
-// whole rows.
+// NewMatrix packs a row-major weight matrix of shape depth × columns. It does not pack a small
+// matrix. Nor does it pack for the pure Go kernels, which read whole rows. In both cases it keeps a
+// reference to the weights instead.
 func NewMatrix(weights []float32, depth, columns int) Matrix {
 	if depth*columns <= smallMatrix || kernel.Width() == 1 {
 		return Matrix{depth: depth, columns: columns, unpacked: weights}
@@ -44,8 +45,9 @@ func (w *Matrix) MultiplyRows(dst, x []float32, rows int, e kernel.Epilogue) {
 }
 
 // MultiplyWindows is like MultiplyRows, but its input rows are the convolution windows of an image.
-// The output image has the given number of lines, with rows windows each. a describes the windows
-// of the first line, and each following line starts down values later.
+// The lines argument is the height of the output image, and the rows argument is the number of
+// windows in each line. The matrix a describes the windows of the first line. The down argument is
+// the distance in the input from one line to the next.
 func (w *Matrix) MultiplyWindows(
 	dst []float32, a kernel.Strided, rows, lines, down int, e kernel.Epilogue,
 ) {

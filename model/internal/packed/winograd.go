@@ -21,8 +21,8 @@ func (c Conv) outputs(axis int) int { return axis + 2*c.Padding - c.Kernel + 1 }
 func (c Conv) tiles(axis int) int   { return (c.outputs(axis) + c.step() - 1) / c.step() }
 
 // WinogradIsFaster reports whether Winograd's algorithm supports the convolution and would be
-// faster. Its transformed weights are larger, so with few tiles, reading them takes as long as the
-// multiplications that they save.
+// faster. The algorithm saves multiplications, but has to read larger weights. For an image with
+// few tiles, the extra reading cancels out the saving.
 func (c Conv) WinogradIsFaster() bool {
 	return (c.Kernel == 3 || c.Kernel == 5) && c.tiles(c.Height)*c.tiles(c.Width) >= 32 &&
 		c.Channels%kernel.WinogradLanes == 0 && c.Filters%kernel.WinogradLanes == 0
@@ -63,9 +63,9 @@ func NewWinograd(c Conv, weights []float32) *Winograd {
 	return w
 }
 
-// factor returns an element of the filter transform matrix G: the interpolation point raised to the
-// power tap, divided by the product of its differences from the other points. The last point is
-// infinity.
+// factor returns an element of the filter transform matrix G, for the given interpolation point and
+// kernel position (tap). For the point p, the element is p^tap divided by the product of p's
+// differences from the other points. The last point is infinity.
 func (c Conv) factor(point, tap int) float64 {
 	if point == tileSide-1 {
 		if tap == c.Kernel-1 {
@@ -83,8 +83,9 @@ func (c Conv) factor(point, tap int) float64 {
 // line returns the width in pixels of the padded input that a row of tiles covers.
 func (w *Winograd) line() int { return w.tileCols*w.step() + w.Kernel - 1 }
 
-// plane returns the stride between the 36 transformed points in a band's buffer, given n values per
-// tile. It adds one cache line so that the points map to different cache sets.
+// plane returns the distance between two planes of a work buffer. A plane holds one of the 36
+// transformed points for all tiles that are processed together, with n values per tile. The
+// distance includes one extra cache line, so that the planes map to different cache sets.
 func (w *Winograd) plane(n int) int { return w.band*w.tileCols*n + 16 }
 
 // strip returns the size of a buffer for the pixels that one row of tiles covers.

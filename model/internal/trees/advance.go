@@ -6,12 +6,12 @@ import "math"
 const maxLeaf = 1 << 10
 
 // shrinkage returns the regularisation weight that pulls a tree node's Newton step towards its
-// parent's step. all is the total Hessian of all rows. The weight is smaller for small tables and
-// rare labels, whose signal it would otherwise overwhelm.
+// parent's step. The argument is the total Hessian of all rows. The weight is smaller for small
+// tables and rare labels, because a large weight would overwhelm the little signal that they have.
 func shrinkage(all float64) float64 { return min(1+math.Sqrt(all), 100) }
 
-// Advance performs one training step. It updates params from sum, the sum of the vectors that
-// Contribute returned on all nodes. It tolerates arbitrary values in sum.
+// Advance performs one training step. It updates params from the sum of the vectors that Contribute
+// returned on all nodes. It tolerates arbitrary values in that sum.
 func (e *Ensemble) Advance(params []float32, sum []int64) {
 	m, t := e.model(params), summedVector(sum)
 	s := &splitSearch{paramView: m, stepPlan: m.plan(), summedVector: t, minWeight: e.minChildWeight()}
@@ -39,10 +39,10 @@ func (e *Ensemble) Advance(params []float32, sum []int64) {
 	}
 }
 
-// fitLeaves adds a Newton step to the leaves of the tree that this step finishes, and returns the
-// sum of all Hessians. Each tree node's step is shrunk towards its parent's step, the more so the
-// fewer rows it has (Agarwal et al. 2022, "Hierarchical Shrinkage"). A leaf without rows gets its
-// parent's step.
+// fitLeaves adds a Newton step to the leaves of the tree that this training step finishes, and
+// returns the sum of all Hessians. Each tree node's Newton step is shrunk towards that of its
+// parent. The fewer rows a tree node has, the stronger the shrinkage (Agarwal et al. 2022,
+// "Hierarchical Shrinkage"). A leaf without rows gets its parent's Newton step.
 func (m *paramView) fitLeaves(t summedVector) (weight float64) {
 	k, first := m.outputs, 1<<m.Depth
 	// indexed by tree node, then by output

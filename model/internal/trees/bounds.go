@@ -16,9 +16,9 @@ func (e *Ensemble) Bounds(rows int64) []family.Span {
 		span(at+1, cells, 2, 0, int64(e.units.maxPerRow.h))}
 }
 
-// Examples returns the number of rows that contributed to a vector. It adds up the bin range counts
-// of an input whose bins are grouped, in which every row is counted once. If there is no such
-// input, the number is unknown and Examples returns 0.
+// Examples returns the number of rows that contributed to a vector. Inputs whose bins are grouped
+// (see cells) have a row count for each range of bins, and these counts add up to the number of
+// rows. If no input is grouped, the number is unknown and Examples returns 0.
 func (e *Ensemble) Examples(vector []int32) (rows int64) {
 	for input := 0; input < len(e.Inputs) && rows == 0; input++ {
 		for at := binRangesOffset + input*numBinRanges; at < binRangesOffset+(input+1)*numBinRanges; at++ {
@@ -28,9 +28,9 @@ func (e *Ensemble) Examples(vector []int32) (rows int64) {
 	return rows
 }
 
-// minChildWeight returns the minimum sum of Hessians on each side of a split. Histograms do not
-// count rows, so LeafRows is enforced by requiring the largest Hessian sum that LeafRows rows can
-// have.
+// minChildWeight returns the minimum sum of Hessians on each side of a split. This minimum enforces
+// LeafRows, because histograms do not count rows. It is LeafRows times the largest Hessian that one
+// row can have, so fewer rows cannot reach it.
 func (e *Ensemble) minChildWeight() float64 {
 	row := e.Objective.maxHessianSum()
 	if u := e.units; u.dithered {

@@ -2,14 +2,14 @@ package trees
 
 import "math"
 
-// Coarse returns an ensemble with the same model format whose histograms need far fewer bits. It
-// stochastically rounds each row's gradient and Hessian to a few levels, as in Shi et al. 2022,
-// "Quantized Training of Gradient Boosting Decision Trees", and compares fewer thresholds at deep
-// levels. Leaves are still fitted at full precision.
+// Coarse returns an ensemble that has the same model format but needs far fewer bits for its
+// histograms. It stochastically rounds each row's gradient and Hessian to a few values, as in Shi
+// et al. 2022, "Quantized Training of Gradient Boosting Decision Trees". It also compares fewer
+// thresholds at deep tree levels. Leaves are still fitted at full precision.
 //
-// Unlike in the paper, the quantisation units are fixed, and a row's dither is a hash of the row
-// and the step. The model therefore remains independent of how the rows are distributed among
-// nodes.
+// Unlike in the paper, the quantisation units are fixed, and the random number for rounding a row
+// (its dither) is a hash of the row and the step. The model therefore remains independent of how
+// the rows are distributed among nodes.
 func (e *Ensemble) Coarse() *Ensemble { return newEnsemble(e.Shape, true) }
 
 // histogramUnits describes how histograms quantise derivatives. g and h are the numbers of low bits
@@ -20,9 +20,10 @@ type histogramUnits struct {
 	maxPerRow gradPair // the largest magnitudes that one row contributes, in histogram units
 }
 
-// histogramUnitsOf returns the units of an ensemble's histograms. Identical rows get the same
-// dither, so their rounding errors do not average out. If the inputs allow only a few distinct
-// rows, even a coarse ensemble therefore keeps the fine units.
+// histogramUnitsOf returns the quantisation units of an ensemble's histograms. If the inputs allow
+// only a few distinct rows, even a coarse ensemble (see Coarse) keeps the fine units. This is
+// because identical rows are always rounded in the same direction, so their rounding errors do not
+// average out.
 func histogramUnitsOf(e *Ensemble) histogramUnits {
 	row := e.Objective.maxMagnitude()
 	if !e.coarse || e.hasFewDistinctRows() {
@@ -50,9 +51,9 @@ func (w *workspace) hashRows(e *Ensemble, b binBlock, y []float32, salt uint64) 
 	}
 }
 
-// dither applies unbiased stochastic rounding, in place, to the derivatives of a row that are used
-// in the split search. Each remainder is carried over to the next derivative, so their sum
-// increases by less than one unit.
+// dither applies unbiased stochastic rounding, in place, to the gradients and Hessians that one row
+// contributes to the split search. The remainder from rounding each value is carried over to the
+// next value, so rounding increases their sum by less than one unit.
 func (u *histogramUnits) dither(row []gradPair, hash uint64) {
 	gMask, hMask := int32(1)<<u.g-1, int32(1)<<u.h-1
 	g, h := int32(hash)&gMask, int32(hash>>32)&hMask
@@ -62,9 +63,10 @@ func (u *histogramUnits) dither(row []gradPair, hash uint64) {
 	}
 }
 
-// mergeFactor returns how many adjacent histogram cells of a grouped input are merged into one
-// before sending, at the given tree level. Deeper levels merge more, because each level has twice
-// as many tree nodes as the previous one, each with half the rows.
+// mergeFactor returns how many adjacent histogram cells are merged into one before sending, at the
+// given tree level. Only inputs whose bins are grouped (see cells) are merged. Deeper levels merge
+// more, because each level has twice as many tree nodes as the previous one, each with half the
+// rows.
 func (e *Ensemble) mergeFactor(level int) int {
 	if !e.coarse {
 		return 1
@@ -77,8 +79,9 @@ const (
 	minBins   = 4 // minimum number of thresholds that a level compares
 )
 
-// sentCells returns the number of cells that an input's histogram has in a vector. Merging starts
-// at a random offset, which requires one extra cell.
+// sentCells returns the number of cells that a node sends for an input's histogram, after adjacent
+// cells have been merged (see mergeFactor). Merging starts at a random offset, which requires one
+// extra cell.
 func (e *Ensemble) sentCells(input, level int) int {
 	cells, n := e.cells(input), e.mergeFactor(level)
 	if n == 1 || cells > e.Inputs[input].Bins {

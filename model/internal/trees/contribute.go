@@ -2,9 +2,9 @@ package trees
 
 import "math/bits"
 
-// Histograms are used only to choose splits, so they drop histogramShift low bits that the leaf
-// sums keep. A histogram cell packs the gradient and the Hessian into one int64, with the Hessian
-// in the low bits, so one addition updates both.
+// Histograms are used only to choose splits, so they need less precision than the leaf sums.
+// histogramShift is the number of low bits that they drop. A histogram cell packs the gradient and
+// the Hessian into one int64, with the Hessian in the low bits, so one addition updates both.
 const (
 	histogramShift = 4
 	// packedBlocks is the number of blocks (2^18 rows) that packed histograms can accumulate
@@ -24,7 +24,7 @@ type workspace struct {
 	router      router
 	derivatives []gradPair
 	hashes      []uint64 // per-row hashes, used for dithering
-	pairs       []int64  // packed gradient and Hessian, indexed by split gradient, then by row
+	pairs       []int64  // packed gradient and Hessian, by gradient (see maxSplitGradients) and row
 	cells       binBlock // the histogram cell of each bin in the current block
 	cellOf      []uint16 // maps each bin of a grouped input to its histogram cell
 	histograms  []int64  // packed gradient and Hessian sums
@@ -150,8 +150,9 @@ func (w *workspace) addLeaves(outputs int, leafOf []uint8) {
 	}
 }
 
-// pack fills w.pairs from w.derivatives, which it may overwrite. It returns the sum of the squared
-// gradients as a fractional part and an integer part.
+// pack packs each gradient and Hessian in w.derivatives into one integer in w.pairs. It may
+// overwrite w.derivatives. It returns the sum of the squared gradients as a fractional part and an
+// integer part.
 func (w *workspace) pack(e *Ensemble, p stepPlan, rows int) (fractions, wholes int64) {
 	w.pairs = resize(w.pairs, e.splitGradients*rows)
 	all, hessianBits, u := w.derivatives, e.hessianBits(), e.units
@@ -195,8 +196,8 @@ func (w *workspace) group(e *Ensemble, b binBlock) {
 	}
 }
 
-// addLevel adds the current block to the histograms of one tree level. places holds the index of
-// each row's tree node within the level.
+// addLevel adds the current block of rows to the histograms of one tree level. The places argument
+// holds the index of each row's tree node within the level.
 func (w *workspace) addLevel(e *Ensemble, level int, histograms []histogramLayout, places []uint8) {
 	for k := range e.splitGradients {
 		pairs := w.pairs[k*len(places):][:len(places)]

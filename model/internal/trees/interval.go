@@ -56,8 +56,8 @@ func (w intervalObjective) base(all []gradSums, leaf []float64) {
 	}
 }
 
-// step moves both interval ends by the step of the predicted value, plus their own Newton step at
-// half the learning rate.
+// step computes the leaf values. Each end of the interval moves by the same amount as the predicted
+// value, plus that end's own Newton step at half the learning rate.
 func (w intervalObjective) step(leaf []float64, rate float64) {
 	w.Squared.step(leaf, rate)
 	for k, deviation := range w.deviations {
@@ -65,9 +65,12 @@ func (w intervalObjective) step(leaf []float64, rate float64) {
 	}
 }
 
-// calibrate replaces the root's component of each interval end's step with the step computed from
-// the calibration rows, or from all rows if there are none. The step is lengthened, so that the
-// ends have converged by the time early stopping finds the best predicted value.
+// calibrate adjusts a leaf's Newton step for each end of the interval. It subtracts the root's
+// step, which all leaves share, and adds a step computed from the calibration rows instead. Without
+// calibration rows, that step is computed from all rows.
+//
+// The added step is scaled up, so that the ends have converged by the time early stopping finds the
+// best predicted value.
 func (intervalObjective) calibrate(leaf, root []float64, held []gradSums, rate float64) {
 	for k := 1; k < len(leaf); k++ {
 		shared := root[k]
@@ -85,9 +88,9 @@ type calibrator interface {
 	calibrate(leaf, root []float64, held []gradSums, rate float64)
 }
 
-// maxDistinctWithoutHoldOut is the number of possible distinct input rows up to which no rows are
-// held out for calibration. Identical rows are always held out together, which would bias the
-// predicted value if there were only a few distinct rows.
+// maxDistinctWithoutHoldOut is a threshold on the number of distinct rows that the inputs allow. Up
+// to this number, no rows are held out for calibration. Identical rows are always held out
+// together, which would bias the predicted value if there were only a few distinct rows.
 const maxDistinctWithoutHoldOut = 1 << 12
 
 func (e *Ensemble) hasFewDistinctRows() bool {

@@ -13,8 +13,8 @@ type Objective interface {
 	// 1/fixedPointOne and 1/hessianUnit. Gradients are within ±maxGradient.
 	gradients(outputs, y []float32, d []gradPair)
 	hessianUnit() float64
-	// maxMagnitude returns an upper bound on the magnitudes that gradients writes. The bound also
-	// holds for the sum over any group of a row's outputs in the split search.
+	// maxMagnitude returns an upper bound on the magnitudes that the gradients method writes. The
+	// bound also holds when the split search adds up the values of several outputs of a row.
 	maxMagnitude() gradPair
 	// maxHessianSum returns an upper bound on the total Hessian that one row adds to the histograms
 	// of an input.
@@ -51,8 +51,8 @@ func (Logistic) hessianUnit() float64   { return fixedPointOne }
 func (Logistic) maxMagnitude() gradPair { return gradPair{fixedPointOne, fixedPointOne/4 + 1} }
 func (Logistic) maxHessianSum() float64 { return .25 + maxHessianRounding }
 
-// droppedBits rounds gradients to sixteenths. This increases their variance by at most a sixteenth,
-// however rare the label is.
+// droppedBits makes coarse histograms round gradients to multiples of 1/16. This increases the
+// variance of the gradients by at most a sixteenth, however rare the label is.
 func (Logistic) droppedBits() (g, h uint) { return 12, 11 }
 
 // maxHessianRounding is the maximum amount by which histogram rounding increases the Hessian of a
@@ -90,7 +90,7 @@ func (s Softmax) Outputs() int           { return int(s) }
 func (Softmax) hessianUnit() float64     { return fixedPointOne }
 func (Softmax) droppedBits() (g, h uint) { return Logistic{}.droppedBits() }
 
-// maxMagnitude allows for rounding, which adds at most 1 per class.
+// maxMagnitude returns a bound of 1 in fixed point, plus one unit per class for rounding errors.
 func (s Softmax) maxMagnitude() gradPair {
 	return gradPair{fixedPointOne + int32(s), fixedPointOne + int32(s)}
 }
@@ -158,8 +158,8 @@ func (Squared) hessianUnit() float64   { return countUnit }
 func (Squared) maxMagnitude() gradPair { return gradPair{maxGradient * fixedPointOne, countUnit} }
 func (Squared) maxHessianSum() float64 { return 1 }
 
-// droppedBits rounds gradients to 1/64 of the label's standard deviation, because residuals may
-// become much smaller than one deviation.
+// droppedBits makes coarse histograms round gradients to multiples of 1/64 of the label's standard
+// deviation. This fine unit is needed because residuals may become much smaller than one deviation.
 func (Squared) droppedBits() (g, h uint) { return 10, histogramShift }
 
 func (Squared) gradients(outputs, y []float32, d []gradPair) {

@@ -11,7 +11,7 @@ import "choir.example/model/internal/onnx"
 func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, name string, input onnx.Value) onnx.Value {
 	m := e.model(params)
 	count, nodes := max(m.numFinished(), 1), 1<<e.Depth
-	var roots, inputs, starts []int // inputs and starts are indexed by tree and node; node 0 is unused
+	var roots, inputs, starts []int // inputs and starts have an entry per tree node, from 1
 	var tables []byte
 	known := map[string]int{}
 	for tree := range count {

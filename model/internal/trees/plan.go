@@ -10,14 +10,14 @@ const (
 	// level. Without column sampling, the trees that grow concurrently would all choose the same
 	// splits.
 	colSampleTenths = 7
-	// levelHistograms bounds the size of an update, regardless of the number of inputs. The
-	// histograms of all tree nodes in a level have at most as many cells as this number of ordered
-	// inputs would need.
+	// levelHistograms bounds the size of an update, regardless of the number of inputs. One tree
+	// level may use at most as many histogram cells as this number of full-size histograms of
+	// ordered inputs.
 	levelHistograms = 1 << 10
-	// maxSplitGradients is the maximum number of gradients per row that are used to choose splits
-	// (the split gradients). If there are more classes, they are assigned at random to this many
-	// groups, a sketch as in Iosipoi and Vakhrushev 2022, "SketchBoost". Leaves still have a value
-	// for every class.
+	// maxSplitGradients is the maximum number of gradients per row that are used to choose splits.
+	// These are called the split gradients. If there are more classes, the classes are assigned at
+	// random to this many groups, and the gradients within each group are summed. This is a sketch
+	// as in Iosipoi and Vakhrushev 2022, "SketchBoost". Leaves still have a value for every class.
 	maxSplitGradients = 4
 	// numBinRanges is the number of ranges into which the bins of an ordered input are divided to
 	// detect unused bins. See stride.
@@ -54,9 +54,10 @@ func (e *Ensemble) maxCellsByLevel() (room []int) {
 	return room
 }
 
-// maxSentCells returns the maximum number of cells that the histograms of one tree node take in a
-// vector. Merging shortens only the histograms of grouped inputs, so the maximum is reached when
-// ungrouped inputs use up the cell limit first.
+// maxSentCells returns the maximum number of histogram cells that are sent for one tree node at the
+// given level. Merging cells before sending (see mergeFactor) shortens only the histograms of
+// grouped inputs. The worst case is therefore a sample in which the ungrouped inputs take as much
+// of the level's cell limit as they can.
 func (e *Ensemble) maxSentCells(level int) (limit int) {
 	var sent []int
 	left, grouped := e.maxCells[level], 2+e.Bins
@@ -105,11 +106,11 @@ type stepPlan struct {
 	levels   [][]histogramLayout
 	grouping []grouping // indexed by input
 	salt     uint64     // salt for the row hashes used in dithering
-	groups   []int      // for each output, the split gradient that it adds to
+	groups   []int      // for each output, the index of its group; see maxSplitGradients
 }
 
-// histogramLayout locates the histogram cells of one input. The cells are ordered by split
-// gradient, then by tree node.
+// histogramLayout locates the histogram cells of one input. The cells are ordered by gradient (see
+// maxSplitGradients), then by tree node.
 type histogramLayout struct {
 	input                 int
 	cells, offset         int      // size and position in the local workspace
@@ -117,8 +118,9 @@ type histogramLayout struct {
 	sentCells, sentOffset int      // size and position in the vector
 }
 
-// grouping maps bins to histogram cells. Bins 0 and 1 have their own cells. Higher bins are offset
-// by shift and grouped stride at a time, up to the cell last.
+// grouping maps bins to histogram cells. Bins 0 and 1 have their own cells. The higher bins are
+// combined into groups, with one cell per group. The stride field is the number of bins per group,
+// the shift field moves the group boundaries, and the last field is the highest cell.
 type grouping struct{ stride, shift, last int }
 
 func (g grouping) cell(bin int) int {

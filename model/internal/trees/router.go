@@ -30,8 +30,8 @@ func (r *router) load(m *paramView, codes []float32) {
 	}
 }
 
-// descend moves the rows of a block one level down the tree. It updates places, which holds the
-// index of each row's tree node within the level.
+// descend moves the rows of a block one level down the tree. It updates the places argument, which
+// holds the index of each row's tree node within the level.
 //
 //go:noinline
 func (r *router) descend(bins []uint16, places []uint8) {

@@ -21,9 +21,9 @@ type Rows struct {
 	scoreCache
 }
 
-// scoreCache caches the summed outputs of a model's first trees for a set of rows. digest detects
-// whether a later model still contains the same trees, because a job may roll back and leaves may
-// be refitted.
+// scoreCache caches the summed outputs of a model's first trees for a set of rows. A later model
+// may no longer contain the same trees, because a job may roll back and leaves may be refitted. The
+// digest field detects this.
 type scoreCache struct {
 	outputs         []float32
 	trees, setWords int
@@ -49,8 +49,8 @@ func (e *Ensemble) newRows() *Rows {
 		descents: make([]descent, e.Depth+1), seed: maphash.MakeSeed()}
 }
 
-// fill replaces the examples, but keeps the cached outputs. Error messages number the examples
-// starting at first.
+// fill replaces the examples, but keeps the cached outputs. The first argument is the index of the
+// first example, for use in error messages.
 func (r *Rows) fill(first int, x, y []float32) error {
 	e, width := r.ensemble, len(r.ensemble.Inputs)
 	if len(x) != len(y)*width {
@@ -135,9 +135,9 @@ func (r *Rows) resetDescents() {
 	}
 }
 
-// nodeIndices returns the index of each row's node within a level of a tree. The results for all
-// trees of a step stay valid until the next step, which only needs to route the rows one level
-// further.
+// nodeIndices returns, for each row, the index of its tree node within the given level of a tree.
+// The result for each tree stays valid until the next training step. That step reuses it, and only
+// has to route the rows one level further.
 func (r *Rows) nodeIndices(m *paramView, router *router, tree, level int) []uint8 {
 	d, codes := &r.descents[tree%len(r.descents)], m.splitsOf(tree)[:1<<level-1]
 	if len(d.codes) == 0 || len(d.codes) > len(codes) || !slices.Equal(d.codes, codes[:len(d.codes)]) {

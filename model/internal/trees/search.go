@@ -13,9 +13,9 @@ const (
 	minChildHessian = 1
 	// smoothing is added to the weight of a category before categories are sorted.
 	smoothing = 10
-	// categoryPenalty is the expected gain per category of the best categorical split if the label
-	// is independent of the category. It is (E|z|)² for a standard normal z, in units of the
-	// gradient variance.
+	// categoryPenalty is the gain per category that the best categorical split achieves by chance,
+	// on average, when the label is independent of the category. It is (E|z|)² for a standard
+	// normal z, in units of the gradient variance.
 	categoryPenalty = 2 / math.Pi
 )
 
@@ -36,7 +36,8 @@ type splitSearch struct {
 	ratio []float64
 }
 
-// sideSums holds the sums for each split gradient over the cells on one side of a split.
+// sideSums holds the sums over the cells on one side of a split. It has one entry for each gradient
+// that is used to choose splits (see maxSplitGradients).
 type sideSums [maxSplitGradients]gradSums
 
 // bestSplit returns the split of a tree node with the highest gain, or the zero split if no split
@@ -182,8 +183,8 @@ func (s *splitSearch) bestSubset(h histogramLayout, limit float64) (best split, 
 	return best, limit
 }
 
-// setOf returns the bit set of the cells that go right. These are the cells in order[cut:] and, if
-// others is true, all cells that are not in order.
+// setOf returns the bit set of the cells that go right. Of the cells listed in the order argument,
+// those from index cut onwards go right. Unlisted cells go right if the others argument is true.
 func setOf(cells int, order []int, cut int, others bool) []float32 {
 	right := slices.Repeat([]bool{others}, cells)
 	for i, cell := range order {

@@ -5,8 +5,11 @@ package trees
 //
 // A split is encoded in one parameter, called its code. For an ordered input, the code holds, from
 // the highest bit: 12 bits for the input, 3 for rightEighths, 1 for missingRight and 8 for the
-// threshold. For an unordered input, the code is -1-n, where n is a word offset into the category
-// sets. The entry there holds a code without a threshold, followed by one bit per bin.
+// threshold.
+//
+// For an unordered input, the code is -1-n, where n is an index into the section of the parameters
+// that holds the category sets. At that index is a code in the first format, without a threshold.
+// It is followed by one bit per bin.
 type split struct {
 	input int
 	// rightEighths is the fraction of the training rows that went right, in eighths, rounded down.

@@ -45,8 +45,9 @@ type summedVector []int64
 
 func (t summedVector) at(i int) float64 { return float64(t[len(t)/2+i]<<digitBits + t[i]) }
 
-// read fills to with the gradient and Hessian sums that start at index from, divided by the units g
-// and h. Negative Hessians, which only a Byzantine node can cause, are clamped to 0.
+// read fills its first argument with the gradient and Hessian sums that start at the given index.
+// It divides the gradients by g and the Hessians by h. Negative Hessians, which only a Byzantine
+// node can cause, are clamped to 0.
 func (t summedVector) read(to []gradSums, from int, g, h float64) []gradSums {
 	for i := range to {
 		to[i] = gradSums{t.at(from+2*i) / g, max(t.at(from+2*i+1), 0) / h}
