@@ -43,9 +43,9 @@ func (b *builder) bindInputs() error {
 			next += c.Width
 			misplaced := own.Width > 0 && own.At != c.At || next > width || c.Width == 0
 			if misplaced && strangers != nil && len(strangers) < len(inputs) {
-				return fmt.Errorf("the schema has no columns for the model's inputs %.80q; add a feature "+
-					"column (not a key, an owner or an ignored column) for each of these inputs, or name all of "+
-					"the graph's inputs after columns", strangers[:min(len(strangers), 20)])
+				return fmt.Errorf("the schema has no columns for the model's inputs %.80q; add a column "+
+					"for each (keys, owners and ignored columns do not count), or name all of the "+
+					"graph's inputs after columns", strangers[:min(len(strangers), 20)])
 			}
 		}
 		if err := b.bind(in, c); err != nil {
