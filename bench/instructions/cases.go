@@ -9,11 +9,11 @@ import (
 	"choir.example/model/kernel"
 )
 
-// benchCase is a workload whose instructions are counted. prepare sets the workload up and returns
-// the function to measure. The setup is not counted.
+// benchCase is a workload whose instructions are counted. Its prepare function sets the workload up
+// and returns the function to measure. The setup is not counted.
 type benchCase struct {
 	name         string
-	multiplyAdds int // 0 unless the case is a single matrix product
+	multiplyAdds int // number of multiply-adds if the case is a single matrix product, else 0
 	prepare      func() (work func() error, err error)
 }
 
@@ -63,14 +63,15 @@ func randomValues(n int) []float32 {
 	for i := range min(n, period) {
 		x[i] = float32(i*37%period-period/2) / 1000
 	}
-	for i := period; i < n; i *= 2 { // setting each element in a loop would flood qemu's log
+	for i := period; i < n; i *= 2 { // copy in blocks; a loop over elements would flood qemu's log
 		copy(x[i:], x[:i])
 	}
 	return x
 }
 
-// matmulCase returns a case that multiplies an m×k matrix by a k×n matrix, with the same epilogue
-// (such as bias and activation) as in training.
+// matmulCase returns a case that multiplies an m×k matrix by a k×n matrix. The order argument
+// ("NN", "TN" or "NT") selects which operand is transposed. The kernel applies the same final steps
+// as in training, such as bias and activation.
 func matmulCase(order string, m, n, k int) benchCase {
 	return benchCase{fmt.Sprintf("%s/%dx%dx%d", order, m, n, k), m * n * k,
 		func() (func() error, error) {

@@ -10,8 +10,8 @@ import (
 	"os/exec"
 )
 
-// trace runs a program under qemu with the kernel implementation named by path ("go" or "neon"),
-// and returns the instruction count of each case.
+// trace runs a program under qemu and returns the instruction count of each case. The path argument
+// selects the kernel implementation: "go" or "neon".
 func trace(path string, program ...string) ([]int, error) {
 	options := []string{"-cpu", "cortex-a53", "-d", "in_asm,exec,nochain", "-D", "/dev/stdout"}
 	qemu := exec.Command("qemu-aarch64", append(options, program...)...)
@@ -26,7 +26,7 @@ func trace(path string, program ...string) ([]int, error) {
 	}
 	counts, err := count(log)
 	if err != nil {
-		_ = qemu.Process.Kill() // qemu's log is no longer being read
+		_ = qemu.Process.Kill() // stop qemu, because nothing reads its log any more
 	}
 	return counts, errors.Join(err, qemu.Wait())
 }
@@ -41,7 +41,7 @@ type counter struct {
 	sizes     map[string]int // instruction count by block address (without leading zeros)
 	block     string         // address of the block that qemu is currently listing
 	thread    string         // the thread that is being counted, if any
-	preempted bool           // the thread is in Go's scheduler (timing-dependent, not counted)
+	preempted bool           // true while the thread runs Go's scheduler, which is not counted
 	counts    []int
 }
 

@@ -1,8 +1,9 @@
 //go:build unix
 
-// Command int8 benchmarks int8 inference on one core. It compares choir's int8 all-MiniLM-L6-v2
-// with onnxruntime's int8 version. It also compares int8 with choir's own float32 for that encoder,
-// ResNet-18 and MobileNet v2. It exits with status 1 if a speedup is below its goal.
+// Command int8 benchmarks int8 inference on one core. For the text encoder all-MiniLM-L6-v2, it
+// compares choir's int8 implementation with onnxruntime's. It also compares choir's int8 and
+// float32 implementations of that encoder, of ResNet-18 and of MobileNet v2. It exits with status 1
+// if a speedup is below its goal.
 //
 //	go run ./bench/int8 -python python3 -questions banking77/test.csv
 //

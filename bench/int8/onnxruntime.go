@@ -15,7 +15,8 @@ import (
 //go:embed rival.py
 var onnxRuntimeScript string
 
-// onnxRuntime is a running rival.py process. It records the first error in err.
+// onnxRuntime is a running Python process that encodes texts with onnxruntime (the script
+// rival.py). The err field holds the first error that occurred.
 type onnxRuntime struct {
 	Folder  string // directory of the encoder, in sentence-transformers format
 	Version string // onnxruntime version

@@ -55,10 +55,12 @@ type commandLine struct {
 	Manual      manualCommand              `cmd:"" help:"Print the man page."`
 }
 
-// parserCommands returns the part of commandLine that is needed to parse args: the command named by
-// the first argument, or all commands if it names none. Building the parser for all commands takes
-// longer than most commands take to run. The completion and manual commands get all commands,
-// because they print the whole tree.
+// parserCommands returns the part of commandLine that is needed to parse args. This saves time,
+// because building the parser for all commands takes longer than most commands take to run.
+//
+// If the first argument names a command, the result holds only that command. Otherwise it holds all
+// commands. It also holds all commands for "completion" and "manual", which print the whole command
+// tree.
 func parserCommands(args []string) any {
 	if len(args) == 0 || args[0] == "completion" || args[0] == "manual" {
 		return &commandLine{}

@@ -34,8 +34,8 @@ func (c *completionCommand) Run(k *kong.Kong, t *cli.Terminal) error {
 	return fishCompletion(t.Out, k.Model.Node)
 }
 
-// completions holds the words that may follow a command. path is the command without the leading
-// "choir".
+// completions holds the words that may follow a command. The path field is the command without the
+// leading "choir".
 type completions struct {
 	path  string
 	words []string

@@ -11,8 +11,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// expandAliases rewrites "help ..." and an empty command line to use --help, and --version to the
-// version command.
+// expandAliases rewrites alternative spellings of a command line. An empty command line and "help
+// ..." become --help, and --version becomes the version command.
 func expandAliases(args []string) []string {
 	switch {
 	case len(args) == 0:

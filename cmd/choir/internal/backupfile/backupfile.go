@@ -20,15 +20,16 @@ func WithHint(err error) error {
 		{node.ErrHoldsRows,
 			"delete the imports first (choir data list shows them), or restore into the directory of a " +
 				"new node"},
-		{seal.ErrRecipient, "pass the backup's identity with --identity, or its passphrase with " +
-			"--passphrase-file"},
+		{seal.ErrRecipient, "pass the age identity file that decrypts the backup with --identity, or " +
+			"the backup's passphrase with --passphrase-file"},
 		{node.ErrDamagedBackup,
 			"use another copy of the backup, or create a new backup with choir data backup on the node " +
 				"that has the rows"},
 		{node.ErrNoBackup, "create a backup with choir data backup"},
 		{node.ErrNoSchema, "there is nothing to back up; import rows with choir data import"},
 		{seal.ErrBadRecipient,
-			"a recipient starts with age1; run age-keygen to create an identity and its recipient"},
+			"an age recipient (public key) starts with age1; run age-keygen to create an identity and its " +
+				"recipient"},
 		{seal.ErrBadIdentity,
 			"an identity file has a line that starts with AGE-SECRET-KEY-1; create an identity file with " +
 				"age-keygen"},

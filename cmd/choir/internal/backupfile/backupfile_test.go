@@ -60,7 +60,7 @@ func TestBackupHints(t *testing.T) {
 	}{
 		"rows": {restore(full, whole.Bytes(), unlock), "delete the imports first"},
 		"wrong key": {restore(empty, whole.Bytes(), seal.Unlock{Passphrase: "wrong"}),
-			"pass the backup's identity"},
+			"pass the age identity file"},
 		"cut": {restore(empty, whole.Bytes()[:whole.Len()-1], unlock), "use another copy"},
 		"something else": {restore(empty, other.Bytes(), unlock),
 			"create a backup with choir data backup"},
@@ -69,7 +69,7 @@ func TestBackupHints(t *testing.T) {
 		"no schema": {empty.Backup(t.Context(), io.Discard, lock, nil),
 			"there is nothing to back up"},
 		"no recipient": {full.Backup(t.Context(), io.Discard, seal.Lock{Recipients: []string{"bob"}},
-			nil), "a recipient starts with age1"},
+			nil), "an age recipient (public key) starts with age1"},
 		"something wrong": {errors.New("restore recipient-identity/store.db: input/output error"), ""},
 	} {
 		hint := ""

@@ -7,7 +7,8 @@ import (
 )
 
 // ShowNames returns a writer that replaces generated identifiers with the names that users chose;
-// see names.Show. Each write must consist of whole words.
+// see names.Show. Callers must not split a word across two writes, because each write is processed
+// separately.
 func ShowNames(w io.Writer) io.Writer { return nameWriter{w} }
 
 type nameWriter struct{ w io.Writer }

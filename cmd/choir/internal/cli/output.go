@@ -25,8 +25,8 @@ type OutputFlag struct {
 // JSON reports whether the user selected JSON output.
 func (o OutputFlag) JSON() bool { return o.Output == "json" }
 
-// PrintResult prints a command's result. With JSON output it prints object to t.Out. Otherwise it
-// prints the formatted line to w.
+// PrintResult prints a command's result. With JSON output, it prints the object argument to t.Out.
+// Otherwise it formats a line as fmt.Printf does and prints it to w.
 func (o OutputFlag) PrintResult(
 	t *Terminal, w io.Writer, object map[string]any, format string, args ...any,
 ) error {
@@ -67,7 +67,8 @@ func (t *Table) Add(cells ...any) {
 	t.rows = append(t.rows, row)
 }
 
-// Print writes the table to w. If the table has no rows, it prints the message none instead.
+// Print writes the table to w. If the table has no rows, it prints the text of the none argument
+// instead.
 func (t *Table) Print(w io.Writer, none string) error {
 	if len(t.rows) == 0 {
 		_, err := fmt.Fprintln(w, none)

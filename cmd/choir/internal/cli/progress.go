@@ -45,7 +45,8 @@ func (m *Meter) due() bool {
 	return true
 }
 
-// Bytes reports that done out of total bytes have been processed. A total of 0 means unknown.
+// Bytes updates the meter with the number of bytes processed (done) and their total. A total of 0
+// means unknown.
 func (m *Meter) Bytes(done, total uint64) {
 	switch {
 	case !m.due():
@@ -58,7 +59,8 @@ func (m *Meter) Bytes(done, total uint64) {
 	}
 }
 
-// Count reports that done out of total items have been processed. A total of 0 means unknown.
+// Count updates the meter with the number of items processed (done) and their total. A total of 0
+// means unknown.
 func (m *Meter) Count(done, total int64, unit string) {
 	switch {
 	case !m.due():
@@ -71,9 +73,10 @@ func (m *Meter) Count(done, total int64, unit string) {
 	}
 }
 
-// Rounds reports that done out of total rounds have finished. It also shows detail, which describes
-// the latest round, and an estimate of the remaining time. The estimate assumes that round first
-// began when the meter was created.
+// Rounds reports progress in rounds: done is the number of finished rounds, and total is the number
+// of all rounds. The detail argument describes the latest round. Rounds also shows an estimate of
+// the remaining time, for which it needs first: the number of the round that started when the meter
+// was created.
 func (m *Meter) Rounds(first, done, total int, detail string) {
 	if !m.due() {
 		return
@@ -210,7 +213,7 @@ func NewStatusLine(w io.Writer) *StatusLine {
 	return s
 }
 
-// Show replaces the status text and sets the progress bar to done out of total.
+// Show replaces the status text and sets the progress bar to the fraction done/total.
 func (s *StatusLine) Show(done, total int64, text string) {
 	if s.bar != nil {
 		s.bar.ChangeMax64(total)

@@ -2,8 +2,9 @@ package cli
 
 import "io"
 
-// progressReader reports to a meter how much of a file was read. The file is not embedded, because
-// io.Copy would then use its WriteTo and bypass Read.
+// progressReader reports to a meter how much of a file was read. The file is a named field rather
+// than an embedded one, because io.Copy would otherwise call the file's WriteTo method and bypass
+// Read.
 type progressReader struct {
 	file  io.ReadSeeker
 	meter *Meter

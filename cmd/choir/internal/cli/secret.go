@@ -18,7 +18,7 @@ import (
 const MaxSecretBytes = 64 << 10
 
 // ReadSecret reads a secret from a file, which must be readable only by its owner. The path "-"
-// means standard input. label names the secret in error messages.
+// means standard input. The label argument names the secret in error messages.
 func ReadSecret(label, path string) ([]byte, error) {
 	if path == "-" {
 		b, err := io.ReadAll(io.LimitReader(os.Stdin, MaxSecretBytes))
@@ -63,8 +63,8 @@ func ReadSecretLine(label, path string) (string, error) {
 	return line, nil
 }
 
-// AskPassphrase prompts for a passphrase on the terminal without echoing it. If fresh is true, the
-// passphrase is new and must be entered twice.
+// AskPassphrase prompts for a passphrase on the terminal without echoing it. Set the fresh argument
+// for a new passphrase, which the user must enter twice.
 func AskPassphrase(t *Terminal, prompt string, fresh bool) (string, error) {
 	fd := int(os.Stdin.Fd())
 	if !term.IsTerminal(fd) {
@@ -88,7 +88,8 @@ func AskPassphrase(t *Terminal, prompt string, fresh bool) (string, error) {
 	return first, err
 }
 
-// BackupPassphrase reads a backup's passphrase from file, or prompts for it if file is empty.
+// BackupPassphrase reads a backup's passphrase from the named file. If the file name is "", it
+// prompts for the passphrase.
 func BackupPassphrase(t *Terminal, file string, fresh bool) (string, error) {
 	if file != "" {
 		return ReadSecretLine("passphrase file", file)
@@ -99,8 +100,8 @@ func BackupPassphrase(t *Terminal, file string, fresh bool) (string, error) {
 // errDeclined is returned when the user does not confirm a prompt.
 var errDeclined = errors.New("cancelled; nothing was changed")
 
-// Confirm asks a yes-or-no question on the terminal, unless yes is true. It returns an error if the
-// answer is no.
+// Confirm asks a yes-or-no question on the terminal, and returns an error if the answer is no. If
+// the yes argument is true (the --yes flag), it returns nil without asking.
 func Confirm(t *Terminal, yes bool, question string) error {
 	if yes {
 		return nil

@@ -11,8 +11,8 @@ type WaitFlag struct {
 	Wait time.Duration `help:"Keep trying for this long, such as 30s." placeholder:"DURATION"`
 }
 
-// Retry calls do until it succeeds or the --wait duration has passed. It returns the result of the
-// last call.
+// Retry calls the given function until it succeeds or the --wait duration has passed. It returns
+// the result of the last call.
 func (w WaitFlag) Retry(ctx context.Context, do func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, w.Wait)
 	defer cancel()

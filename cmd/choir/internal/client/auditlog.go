@@ -62,8 +62,8 @@ func FetchAuditLogFrom(ctx context.Context, t *cli.Terminal, f *Federation) (*Au
 	return VerifyAuditLog("the coordinator's audit log", b, f.Root)
 }
 
-// VerifyAuditLog verifies and decodes an audit bundle. name identifies the bundle in error
-// messages.
+// VerifyAuditLog verifies and decodes an audit bundle. The name argument identifies the bundle in
+// error messages.
 func VerifyAuditLog(name string, b []byte, root string) (*AuditLog, error) {
 	r := audit.Verify(b, root, clock.Now())
 	if !r.OK {

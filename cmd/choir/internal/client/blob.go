@@ -62,8 +62,9 @@ func ReadBlob(
 }
 
 // Backup opens a stream with a backup of a coordinator's state. Cancelling ctx closes the stream.
-// If no coordinator can confirm that its state is up to date and unconfirmed is true, Backup uses
-// the first coordinator that responds.
+//
+// Backup normally fails if no coordinator can confirm that its state is up to date. If the
+// unconfirmed argument is true, it then falls back to the first coordinator that responds.
 func (f *Federation) Backup(ctx context.Context, unconfirmed bool) (*BackupStream, error) {
 	s, err := f.openBackup(ctx, false)
 	if status.Code(err) == codes.Unavailable && isServerError(err) {

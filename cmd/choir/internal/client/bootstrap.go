@@ -11,8 +11,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// CreateContext writes the context directory for a federation's first operator. If operator is
-// empty, the name is derived from the current user's name.
+// CreateContext writes the context directory for a federation's first operator. If the operator
+// argument is empty, the operator's name is derived from the current user's name.
 func CreateContext(dir, operator, cluster, address string, root *seal.Root, at time.Time) error {
 	key, err := seal.NewKey(rand.Reader)
 	if err != nil {
@@ -34,8 +34,8 @@ func CreateContext(dir, operator, cluster, address string, root *seal.Root, at t
 		Addresses: []string{address}}, seal.LineageFrom(root.Certificate()))
 }
 
-// operatorName returns given if it is not empty. Otherwise it returns the current user's name,
-// without the characters that certificates do not allow.
+// operatorName returns its argument if that is not empty. Otherwise it returns the current user's
+// name, without the characters that certificates do not allow.
 func operatorName(given string) string {
 	if given != "" {
 		return given

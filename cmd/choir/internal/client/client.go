@@ -104,8 +104,9 @@ func (a *failoverConn) tryAll(ctx context.Context, f func(conn *grpc.ClientConn)
 	return err
 }
 
-// tryFrom is like tryAll but starts at attempt i. failed holds the errors of the earlier attempts.
-// It returns the number of the attempt that got a response.
+// tryFrom is like tryAll but starts at connection attempt i (see addressForAttempt). The failed
+// argument holds the errors of the earlier attempts. tryFrom returns the number of the attempt that
+// got a response.
 func (a *failoverConn) tryFrom(
 	ctx context.Context, i int, failed unavailableError, f func(conn *grpc.ClientConn) error,
 ) (int, error) {
@@ -147,9 +148,10 @@ func (a *failoverConn) connect(
 	return conn, nil
 }
 
-// addressForAttempt returns the address to try in attempt i. The first pass tries all addresses in
-// order. The second pass retries the unresponsive addresses, because they may only be slow. due is
-// false if this attempt should be skipped.
+// addressForAttempt returns the address to try in connection attempt i. The attempts make two
+// passes over the addresses. The first pass tries the addresses in order. The second pass retries
+// the unresponsive addresses, because they may only be slow. The due result is false if the caller
+// should skip this attempt.
 func (f *Federation) addressForAttempt(i int) (address string, waitLonger, due bool) {
 	n := len(f.Addresses)
 	address, waitLonger = f.Addresses[i%n], i >= n
@@ -162,10 +164,10 @@ const probeTimeout = 1500 * time.Millisecond
 
 var errNoResponse = errors.New("no response")
 
-// probe makes a call that coordinators of every version respond to immediately, if only with an
-// error. Without the probe, the real call would hang on a suspended process, which still accepts
-// connections. probe returns errNoResponse on a timeout, or the connection error if it cannot
-// connect.
+// probe checks that a coordinator responds, using a call that every version handles immediately. An
+// error from the coordinator counts as a response. Without the probe, the real call would hang on a
+// suspended process, which still accepts connections. probe returns errNoResponse on a timeout, or
+// the connection error if it cannot connect.
 func probe(ctx context.Context, conn *grpc.ClientConn) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -191,7 +193,7 @@ func (a *failoverConn) Invoke(
 }
 
 // reportWaiting prints a "still waiting" message after two seconds, and then every ten seconds.
-// Call done when the response arrives.
+// Call the returned function when the response arrives.
 func reportWaiting(w io.Writer, address string) (done func()) {
 	answered, stopped := make(chan struct{}), make(chan struct{})
 	go func() {

@@ -24,7 +24,7 @@ import (
 
 // ContextFlag adds the --context flag, which selects the context directory, to a command.
 type ContextFlag struct {
-	Context string `help:"Directory with the coordinators' addresses and your credential. Default: ~/.config/choir, or the federation's own context when run inside a choir up directory." placeholder:"DIR" env:"CHOIR_CONTEXT"`
+	Context string `help:"Directory with the coordinators' addresses and your credential. Default: ~/.config/choir. Inside a directory that choir up runs, the default is that federation's context." placeholder:"DIR" env:"CHOIR_CONTEXT"`
 }
 
 // Dir returns the context directory.
@@ -87,8 +87,8 @@ type Federation struct {
 }
 
 const contextHint = "specify a context directory with --context DIR or CHOIR_CONTEXT, or copy " +
-	"one here; choir coordinator --bootstrap creates the first context. If you use choir up, change " +
-	"to its directory"
+	"one to this machine; choir coordinator --bootstrap creates the first context. If you use choir " +
+	"up, change to the federation's directory"
 
 // Open reads a context without its credential.
 func Open(dir string) (*Federation, error) {
@@ -122,7 +122,7 @@ func Open(dir string) (*Federation, error) {
 	f.RootCertificate = f.Roots.Present()
 	got := seal.Fingerprint(f.RootCertificate.Raw)
 	if _, ok := f.Roots.Find(strings.ToLower(f.Root)); ok {
-		f.Root = got // Save may have been interrupted after writing root.crt but before context.yaml
+		f.Root = got // an interrupted Save can leave an older root in context.yaml
 	}
 	if !strings.EqualFold(got, f.Root) {
 		return nil, usererr.WithHint(fmt.Errorf("%s contains root certificate %s, but context.yaml "+
@@ -182,8 +182,8 @@ func CredentialHint(err error, role seal.Role) string {
 	return ""
 }
 
-// ExpiryWarningPeriod is how long before a certificate expires that commands start to warn about
-// it.
+// ExpiryWarningPeriod is the remaining validity below which commands warn that a certificate will
+// expire.
 const ExpiryWarningPeriod = 30 * 24 * time.Hour
 
 // warnAboutExpiry prints a warning if the credential expires soon.

@@ -36,7 +36,7 @@ func Explain(err error) error {
 	case codes.Canceled:
 		return errors.New("interrupted")
 	}
-	return text // text preserves the gRPC code and reason
+	return text // this error still carries the gRPC code and reason
 }
 
 // unavailableHint adds a hint to an error with code Unavailable.

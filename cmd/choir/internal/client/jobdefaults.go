@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// NodesBelowProtocol returns the federation's status, including the nodes whose protocol version is
-// older than version.
+// NodesBelowProtocol returns the federation's status. The reply also lists the nodes that use a
+// protocol version older than the given one.
 func (f *Federation) NodesBelowProtocol(
 	ctx context.Context, version uint32,
 ) (*choirv1.StatusReply, error) {

@@ -17,8 +17,8 @@ import (
 // with many labels can take several KiB.
 const pageSize = 500
 
-// allPages fetches all pages of a list and concatenates them. get fetches the page for a page
-// token. The token of the first page is empty.
+// allPages fetches all pages of a list and concatenates them. The get callback fetches the page for
+// a page token. The token of the first page is empty.
 func allPages[T any](
 	get func(token string) (page []T, next string, err error),
 ) (all []T, err error) {
@@ -98,8 +98,8 @@ func (f *Federation) Status(ctx context.Context) (*choirv1.StatusReply, error) {
 }
 
 // RefreshAddresses updates the coordinator addresses in an officer's or auditor's context, ignoring
-// errors. These users rarely request the status, so they would otherwise lose access when the only
-// coordinator in their context fails.
+// errors. The addresses are normally updated by status requests, which these users rarely make.
+// With an outdated list, they would lose access when the only coordinator on the list fails.
 func (f *Federation) RefreshAddresses(ctx context.Context) {
 	if f.Role != seal.RoleOperator {
 		_, _ = f.Status(ctx)

@@ -12,15 +12,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Officer is a Federation together with its current privacy policy. An Officer value can sign only
-// one decision, because the policy that it fetched holds the sequence number of the next decision.
+// Officer is the client that a privacy officer uses: a Federation plus the current privacy policy.
+// The fetched policy holds the sequence number for the next decision, so each Officer value can
+// sign only one decision.
 type Officer struct {
 	*Federation
 	Policy *choirv1.Policy // the policy currently in force
 }
 
-// OpenPolicy opens a context and fetches the privacy policy. If decides is true, the context must
-// belong to a privacy officer.
+// OpenPolicy opens a context and fetches the privacy policy. Set the decides argument if the
+// command will sign a decision; the context must then belong to a privacy officer.
 func OpenPolicy(
 	ctx context.Context, t *cli.Terminal, c ContextFlag, decides bool,
 ) (o Officer, err error) {

@@ -12,7 +12,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// ReadPEM reads all PEM blocks from a file. Every block must have the type kind.
+// ReadPEM reads all PEM blocks from a file. Every block must have the PEM type given by the kind
+// argument.
 func ReadPEM(path, kind string) ([][]byte, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -35,7 +36,7 @@ func parsePEM(path, kind string, b []byte) ([][]byte, error) {
 	return out, nil
 }
 
-// WritePEM writes PEM blocks of the type kind to a file with mode 0600.
+// WritePEM writes PEM blocks to a file with mode 0600. The kind argument is their PEM type.
 func WritePEM(path, kind string, blocks ...[]byte) error {
 	var b []byte
 	for _, body := range blocks {

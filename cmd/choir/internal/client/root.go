@@ -116,8 +116,8 @@ func (f *Federation) Certificates(ctx context.Context) (*choirv1.ListCertificate
 	}
 	var certs []*x509.Certificate
 	for _, r := range reply.Roots {
-		// A coordinator that has not switched to a new root yet reports it only in this reply, not
-		// in the TLS handshake.
+		// During a root rotation, a coordinator may still present the old root in the TLS
+		// handshake. This reply is then the only source of the new root certificate.
 		for _, der := range [][]byte{r.Certificate, r.Cross} {
 			if cert, err := x509.ParseCertificate(der); err == nil {
 				certs = append(certs, cert)

@@ -20,8 +20,8 @@ type logCommand struct {
 // Help returns the detailed text for --help.
 func (logCommand) Help() string {
 	return `Verifies the audit log and lists each user action, with the user and the time in UTC. Actions
-recorded before protocol 3 have no timestamp and often no user; they show the latest date that
-precedes them in the log.
+recorded before protocol version 3 have no timestamp and often no user. For such an action, the
+list shows the most recent date found in earlier records.
 
 Example: choir audit log --from 2026-01-01 --to 2026-03-31`
 }

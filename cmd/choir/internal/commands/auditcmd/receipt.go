@@ -13,8 +13,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// readReceipt reads the file at path and reports whether it is a withdrawal receipt. It reads only
-// regular files, so that it does not consume a pipe.
+// readReceipt reads the file at path and reports whether it is a withdrawal receipt from choir node
+// leave. It reads only regular files, because the caller could not read a pipe a second time.
 func readReceipt(path string) (file []byte, ok bool) {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil, false
@@ -24,7 +24,7 @@ func readReceipt(path string) (file []byte, ok bool) {
 		return nil, false
 	}
 	defer f.Close()
-	file, _ = io.ReadAll(io.LimitReader(f, 1<<20)) // a truncated file fails to decode later
+	file, _ = io.ReadAll(io.LimitReader(f, 1<<20)) // a read error shows up later as a decoding error
 	return file, strings.HasPrefix(string(file), audit.WithdrawalMagic)
 }
 

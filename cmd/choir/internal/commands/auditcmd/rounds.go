@@ -47,8 +47,8 @@ type roundAttempt struct {
 	Masking *groups.Attempt `json:"masking,omitempty"`
 }
 
-// collectAttempts returns the attempts of job, or of all jobs if job is empty, in the order in
-// which they were opened.
+// collectAttempts returns the attempts of the named job, in the order in which they were opened. An
+// empty name selects all jobs.
 func collectAttempts(records []audit.Record, job string) []*roundAttempt {
 	out := []*roundAttempt{}
 	find := func(job string, round uint64, attempt uint32) *roundAttempt {

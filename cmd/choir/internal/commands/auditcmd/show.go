@@ -101,7 +101,7 @@ func (c *showCommand) jobOfRound(all []*roundAttempt) (string, error) {
 	case 1:
 		return jobs[0], nil
 	}
-	return "", usererr.Usage(fmt.Sprintf("jobs %s each have a round %d",
+	return "", usererr.Usage(fmt.Sprintf("several jobs (%s) have a round %d",
 		strings.Join(jobs, ", "), c.Round),
 		"select one with --job")
 }
@@ -146,8 +146,8 @@ func readableRecord(r audit.Record, m *auditreport.Masking) map[string]any {
 	return out
 }
 
-// nameSets sets out["sets"] to the fixed sets of all groups in a record, with each set as a list of
-// node names. It removes the entry if there are no sets.
+// nameSets converts the fixed sets of all groups in a record to lists of node names, and stores the
+// lists in out["sets"]. It removes that entry if there are no fixed sets.
 func nameSets(out map[string]any, sets [][]uint64, members func(group int) []string) {
 	var names [][]string
 	for i, within := range sets {

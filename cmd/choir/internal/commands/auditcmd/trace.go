@@ -30,7 +30,8 @@ Example: choir audit trace purchase@3 --bundle run.bundle --root $(cat root.fing
 // Run prints a trace.
 func (c *traceCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if (c.What == "") == (c.Node == "") {
-		return usererr.Usage("specify exactly one of a prediction id, a release, or a node with --node",
+		return usererr.Usage("specify exactly one thing to trace: a prediction id, a release, or a "+
+			"node (with --node)",
 			"")
 	}
 	log, err := c.load(ctx, t)
@@ -43,8 +44,8 @@ func (c *traceCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	releases, err := auditreport.NewTracer(log.Records).Releases(c.What)
 	if err != nil {
 		return usererr.WithHint(err, "run choir model list to see the releases. Prediction ids from "+
-			"nodes older than protocol 3 do not identify a release; use model_name and model_version from "+
-			"the prediction response instead")
+			"nodes older than protocol version 3 do not identify a release; use model_name and "+
+			"model_version from the prediction response instead")
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"releases": releases})

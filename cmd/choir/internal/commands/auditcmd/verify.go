@@ -21,7 +21,7 @@ import (
 type verifyCommand struct {
 	Bundle string   `arg:"" help:"An audit bundle, or a receipt from choir node leave." type:"path"`
 	Root   string   `help:"Fingerprint of the federation's root certificate: 64 hex digits. Without it, the command checks only that the bundle is self-consistent." placeholder:"FINGERPRINT"`
-	Since  []string `help:"Check that the bundle extends this older bundle, or this file from choir node head. Can be repeated." placeholder:"OLD" type:"path" sep:"none"`
+	Since  []string `help:"An older bundle, or a file from choir node head. The command checks that the bundle's log extends the log in this file. Can be repeated." placeholder:"OLD" type:"path" sep:"none"`
 	Output string   `short:"o" help:"Output format: ${enum}." enum:"table,json" default:"table"`
 }
 
@@ -78,7 +78,7 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 			fmt.Errorf("%s and %s show a fork of the audit log", c.Bundle, failed[audit.VerdictFork]),
 			"keep both files: they prove that coordinators signed two conflicting histories")
 	case failed[audit.VerdictBehind] != "":
-		return usererr.WithHint(fmt.Errorf("%s does not extend %s", c.Bundle,
+		return usererr.WithHint(fmt.Errorf("the log in %s does not extend the log in %s", c.Bundle,
 			failed[audit.VerdictBehind]),
 			"pass the older of the two files to --since; if a fresh export also fails this check, records "+
 				"were removed from the log")
@@ -101,8 +101,9 @@ func (c *verifyCommand) verify(root string) (audit.Report, error) {
 	return audit.VerifyFile(file, root, clock.Now())
 }
 
-// compareHeads adds a check to r for each log head in the --since files. It does nothing if the
-// bundle itself failed verification. failed maps each failing verdict to a file that produced it.
+// compareHeads adds a check to the report r for each log head in the --since files. It does nothing
+// if the bundle itself failed verification. For each kind of failure (such as a fork), the returned
+// map holds the path of a file that failed in that way.
 func (c *verifyCommand) compareHeads(
 	r *audit.Report,
 ) (all []audit.Comparison, failed map[string]string, _ error) {

@@ -65,9 +65,9 @@ func (c *backupCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	})
 }
 
-// copyVerified copies a cluster backup to w and verifies it while copying. It cannot be verified
-// afterwards, because the command cannot decrypt a file that it encrypted to a recipient's public
-// key.
+// copyVerified copies a cluster backup to w and verifies it while copying. Verifying the file
+// afterwards is not possible: it may be encrypted to a recipient's public key, and the command does
+// not have the private key.
 func copyVerified(w io.Writer, backup io.Reader, warnings io.Writer) error {
 	copied := &errTrackingReader{r: io.TeeReader(backup, w)}
 	_, err := coordinator.VerifyBackup(copied)

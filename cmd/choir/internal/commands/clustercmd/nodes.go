@@ -25,7 +25,7 @@ func (nodesCommand) Help() string {
 that it serves. Notes below the table explain why a node is missing a release, and report damaged
 files. The state "resting" means that a node is connected but accepts no tasks, because it is
 outside its training hours, on battery or paused. An offline node is shown with its last report.
-Nodes older than protocol 3 send no reports.
+Nodes older than protocol version 3 send no reports.
 
 Example: choir cluster nodes -o json`
 }
@@ -38,11 +38,12 @@ type nodeRow struct {
 	Key     string            `json:"key"`
 	Spent   uint32            `json:"spent"`
 	Epsilon float64           `json:"epsilon"` // total charged by all private jobs
-	// NewRows and Periods have the same meaning as in view.Spending.
+	// Periods lists the epsilon spent on rows by their days of arrival. NewRows is the epsilon that
+	// applies to new rows and to all days that Periods does not list.
 	NewRows float64            `json:"epsilon_of_new_rows"`
 	Periods []node.SpentPeriod `json:"periods,omitempty"`
 
-	Protocol uint32         `json:"protocol"`  // newest protocol version it supports; 0 if offline
+	Protocol uint32         `json:"protocol"`  // the node's newest protocol version; 0 if offline
 	TookPart uint64         `json:"took_part"` // training rounds that included the node's update
 	Rounds   uint64         `json:"rounds"`    // training rounds that the node was eligible for
 	LeftOut  []jobExclusion `json:"left_out,omitempty"`

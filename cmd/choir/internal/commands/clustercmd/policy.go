@@ -27,8 +27,8 @@ type policyCommand struct {
 	Delta   string `help:"Delta for the epsilon cap. Initially 1e-5." placeholder:"D"`
 
 	Masks     string  `help:"Whether every round must use secure aggregation: required or optional." placeholder:"RULE"`
-	HideAmong *uint32 `help:"Minimum hide_among for jobs when secure aggregation is required. Initially 2." placeholder:"N"`
-	Colluders *uint32 `help:"Minimum colluders for jobs when secure aggregation is required. Initially 1." placeholder:"N"`
+	HideAmong *uint32 `help:"When secure aggregation is required: the lowest hide_among (honest nodes in each sum) that a job may set. Initially 2." placeholder:"N"`
+	Colluders *uint32 `help:"When secure aggregation is required: the lowest number of colluders that a job must tolerate. Initially 1." placeholder:"N"`
 }
 
 // Help returns the detailed text for --help.
@@ -36,8 +36,9 @@ func (policyCommand) Help() string {
 	return `Without flags, shows the privacy policy. Only a privacy officer can change it, and settings that you
 do not specify stay as they are. The epsilon cap applies to the total ever spent on a row; -o json
 lists the spending by node and day. While a cap is set, a job without differential privacy always
-needs approval. While secure aggregation is required, a job with unmasked updates or lower
-thresholds is rejected; if such a job is already running, it starts no more rounds.
+needs approval. While secure aggregation is required, a job is rejected if its updates are unmasked,
+or if its hide_among or colluders setting is below the policy's minimum. If such a job is already
+running, it starts no more rounds.
 
 Example: choir cluster policy --officer required --epsilon 8 --masks required --context olga`
 }
@@ -84,9 +85,9 @@ func (c *policyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.PrintResult(t, t.Out, all, "%s", text)
 }
 
-// applyMaskFlags sets the decision's secure aggregation requirement to the current one (old), as
-// modified by the flags. If secure aggregation is required neither before nor after the change, it
-// sets nothing, because older coordinators cannot read those fields.
+// applyMaskFlags sets the secure aggregation requirement in the decision d. It starts from the
+// current requirement (old) and applies the flags. If secure aggregation is optional and stays
+// optional, it leaves the decision unchanged, because older coordinators cannot read those fields.
 func (c *policyCommand) applyMaskFlags(d *audit.Decision, old audit.Masks) error {
 	hadMasks := old != audit.Masks{}
 	switch {

@@ -16,7 +16,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// certifyCoordinator issues new certificates for a coordinator's existing keys, signed by root.
+// certifyCoordinator issues new certificates for a coordinator's existing keys, and signs them with
+// the root key.
 func certifyCoordinator(
 	root *seal.Root, c *choirv1.CertifiedCoordinator, now time.Time,
 ) (*choirv1.CertifiedCoordinator, error) {
@@ -26,7 +27,8 @@ func certifyCoordinator(
 	}
 	if len(keys.Issuer) == 0 {
 		return nil, usererr.WithHint(fmt.Errorf("coordinator %s is not responding, and no other "+
-			"coordinator has a record of its issuing key", c.Name), "start that coordinator and try again")
+			"coordinator has a record of its public key for issuing node certificates",
+			c.Name), "start that coordinator and try again")
 	}
 	out := &choirv1.CertifiedCoordinator{Name: c.Name}
 	if out.Chain, err = root.Certify(seal.RoleCoordinator, c.Name, ed25519.PublicKey(keys.Key), now,

@@ -30,7 +30,7 @@ type restoreCommand struct {
 	Config   string `help:"YAML configuration file of the new coordinator. The directory in its dir setting must be empty." required:"" placeholder:"FILE" type:"path"`
 	Identity string `help:"File with mode 0600 that holds the age identity for decrypting the backup." placeholder:"FILE" xor:"unlock"`
 	Opens    string `name:"backup-passphrase-file" help:"File with mode 0600 whose first line is the backup's passphrase. Without this flag or --identity, you are prompted." placeholder:"FILE" xor:"unlock"`
-	Number   uint64 `help:"Sequence number of this restore. Default: one more than the last restore recorded in the backup. Required if you have already restored this backup or an older one." placeholder:"N"`
+	Number   uint64 `help:"Sequence number of this restore, which distinguishes it from earlier restores. Default: one more than the last restore recorded in the backup. Required if you have already restored this backup or an older one." placeholder:"N"`
 	Operator string `help:"Name of the operator to create a credential for if no context exists yet. Default: your user name." placeholder:"NAME"`
 }
 
@@ -85,7 +85,7 @@ func (c *restoreCommand) Run(t *cli.Terminal, version cli.Version) error {
 	if !r.Known {
 		fmt.Fprintf(t.Err,
 			"choir: warning: no coordinator in the backup had the address %s; redirect a lost "+
-				"coordinator's address to it, or running nodes will not find the new coordinator\n",
+				"coordinator's address to this address, or running nodes will not find the new coordinator\n",
 			cfg.Address)
 	}
 	fmt.Fprintln(t.Err, "repeat every recall and erasure that was ordered after the backup was "+

@@ -62,13 +62,14 @@ func (c *rotateRootCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	list, err := f.Certificates(ctx)
 	switch done := bytes.Equal(f.RootCertificate.Raw, next.Certificate().Raw); {
 	case done:
-		// Ignore err: the coordinators may reject this context's certificate, because the old root
-		// issued it.
+		// The rotation has already happened, so ignore the error from f.Certificates. The
+		// coordinators may reject this context's certificate, because the old root issued it.
 		fmt.Fprintf(t.Err, "%s is already the federation's root key\n", c.New)
 	case err != nil:
 		return err
 	case f.IsEarlierRoot(next.Certificate()):
-		return usererr.WithHint(fmt.Errorf("%s is a previous root key of the federation", c.New),
+		return usererr.WithHint(fmt.Errorf("%s is a previous root key of the federation and cannot "+
+			"be reused", c.New),
 			"pass --new-root-key a file that does not exist yet")
 	default:
 		if err := c.rotateRoot(ctx, t, f, next, list); err != nil {
@@ -84,7 +85,7 @@ func (c *rotateRootCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			"all copies of the old key)\n  fingerprint  %s", f.Cluster, c.New, next.Fingerprint())
 }
 
-// rotateRoot makes next the federation's root key.
+// rotateRoot makes the given key (next) the federation's root key.
 func (c *rotateRootCommand) rotateRoot(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, next *seal.Root,
 	list *choirv1.ListCertificatesReply,
@@ -134,7 +135,7 @@ func (c *rotateRootCommand) openNewRoot(t *cli.Terminal, f *client.Federation) (
 	if _, err := os.Lstat(c.New); err == nil {
 		root, err := flags.ReadKey(t)
 		if err == nil && root.Certificate().Subject.CommonName != f.Cluster {
-			err = fmt.Errorf("%s is the root key of federation %s", c.New,
+			err = fmt.Errorf("%s is the root key of another federation (%s)", c.New,
 				root.Certificate().Subject.CommonName)
 		}
 		if err != nil {

@@ -100,8 +100,8 @@ type replicaStatus struct {
 	Expires string `json:"certificate_expires"`
 
 	Version  string `json:"version"`           // empty if unknown
-	Protocol uint32 `json:"protocol"`          // newest protocol version it supports; 0 if unreachable
-	Trouble  string `json:"trouble,omitempty"` // why it is not ready, or a disk problem it has had
+	Protocol uint32 `json:"protocol"`          // newest supported protocol version; 0 if unreachable
+	Trouble  string `json:"trouble,omitempty"` // why the coordinator is not ready, or a disk problem
 
 	DiskBytes uint64 `json:"disk_bytes,omitempty"` // size of the coordinator's data directory
 }

@@ -43,7 +43,7 @@ func (c *verifyBackupCommand) Run(t *cli.Terminal) error {
 	}
 	meter.Finish()
 	if errors.Is(err, seal.ErrRecipient) {
-		return backupfile.WithHint(err) // restoreHint would name the passphrase flag of restore
+		return backupfile.WithHint(err) // restoreHint would name a flag that this command lacks
 	} else if err != nil {
 		return restoreHint(fmt.Errorf("verify %s: %w", c.File, err))
 	}

@@ -39,7 +39,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	if f.Role == seal.RoleOperator {
-		// Status saves new coordinator addresses. Only operators make this call here.
+		// For operators, request the status, because that saves new coordinator addresses in the
+		// context.
 		if _, err := f.Status(ctx); err != nil {
 			return err
 		}

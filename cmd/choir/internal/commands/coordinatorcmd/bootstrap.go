@@ -69,7 +69,8 @@ func (c *runCommand) certifyOfficers(
 			return nil, err
 		}
 		fingerprint := seal.KeyFingerprint(key)
-		fmt.Fprintf(t.Err, "officer %s: certificate %s; fingerprint of the pinned key: %x\n", name, out,
+		fmt.Fprintf(t.Err, "officer %s: certificate %s; fingerprint of the registered key: %x\n",
+			name, out,
 			fingerprint)
 		fingerprints = append(fingerprints, fingerprint[:])
 	}

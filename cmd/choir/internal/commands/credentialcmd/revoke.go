@@ -42,8 +42,8 @@ func (c *revokeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	certificate := client.FindCertificate(f.Dir, fingerprint)
 	if certificate == nil {
 		fmt.Fprintln(t.Err,
-			"no certificate with this fingerprint was issued from this context; check it for typos, "+
-				"because revoking an unknown fingerprint does not fail")
+			"no certificate with this fingerprint was issued from this context; check the fingerprint for "+
+				"typos, because the command also succeeds for an unknown fingerprint")
 	}
 	if err := cli.Confirm(t, c.Yes, "revoke the certificate "+fingerprint+" permanently?"); err != nil {
 		return err

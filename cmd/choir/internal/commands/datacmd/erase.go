@@ -20,7 +20,7 @@ type eraseCommand struct {
 	localnode.Flag
 	cli.OutputFlag
 	Owner     string `xor:"who" required:"" help:"The customer's id, as it appears in the column marked owner: true." placeholder:"ID"`
-	Ownerless bool   `xor:"who" required:"" help:"Erase all rows whose owner column is empty. Erasing a customer never finds these rows."`
+	Ownerless bool   `xor:"who" required:"" help:"Erase all rows whose owner column is empty. An erasure with --owner never finds these rows."`
 	Yes       bool   `help:"Perform the erasure. Without this flag, the command only shows what would be erased."`
 }
 
@@ -81,8 +81,8 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if len(o.Unowned)+len(o.Colliding) > 0 {
 		return usererr.WithHint(errors.New(partial), hints[0])
 	}
-	// The remaining kinds of gap, such as rows of guest customers, are routine. Only warn about
-	// them, so that scripts do not fail.
+	// The other reasons for a partial erasure, such as rows of guest customers that have no id, are
+	// routine. Only warn about them, so that scripts do not fail.
 	fmt.Fprintln(t.Err, "warning: "+partial)
 	return nil
 }

@@ -21,8 +21,8 @@ type tableImport struct {
 	Table string `json:"table"`
 }
 
-// listData returns all tables and their imports. If only is not empty, it returns just that table
-// and its imports.
+// listData returns all tables and their imports. If the last argument names a table, it returns
+// just that table and its imports.
 func listData(
 	ctx context.Context, h localnode.Data, only string,
 ) ([]store.Table, []tableImport, error) {
@@ -34,7 +34,7 @@ func listData(
 	tables = slices.DeleteFunc(tables,
 		func(t store.Table) bool { return only != "" && t.Name != only })
 	if only != "" && len(tables) == 0 {
-		_, err := h.WithTable(only).List(ctx) // called for its error, which lists the existing tables
+		_, err := h.WithTable(only).List(ctx) // fails with an error that lists the existing tables
 		return nil, nil, tableimport.TableHint(err)
 	}
 	for _, table := range tables {
@@ -54,8 +54,10 @@ func listData(
 }
 
 // tableOfImport returns the name of the table that has an import with exactly this id. It returns
-// "" if the node has fewer than two tables, if the id does not match exactly one import, or if the
-// id is that of feedback, which every table may have.
+// "" in these cases:
+//   - The node has fewer than two tables.
+//   - No import, or more than one import, has the id.
+//   - The id is the fixed id of feedback rows, which every table may have.
 func tableOfImport(ctx context.Context, h localnode.Data, id string) string {
 	tables, imports, _ := listData(ctx, h, "") // the deletion that follows reports any error
 	imports = slices.DeleteFunc(imports, func(i tableImport) bool { return i.ID != id })

@@ -16,10 +16,12 @@ import (
 	"choir.example/node/store"
 )
 
-// checkOtherShops returns an error if the command runs in a choir up directory without --node, and
-// a shop other than the first holds the id or cannot be searched. The same id may belong to a
-// different customer in each shop, so the user must choose the shop. The hint repeats command with
-// --node added. checkOtherShops does not modify any data.
+// checkOtherShops makes the user choose a shop if a customer id is ambiguous, because the same id
+// may belong to a different customer in each shop. It applies only in a choir up directory without
+// --node, where commands act on the first shop.
+//
+// It returns an error if another shop holds the id or cannot be searched. The error's hint repeats
+// the given command line with --node added. checkOtherShops does not modify any data.
 func checkOtherShops(
 	ctx context.Context, t *cli.Terminal, flag localnode.Flag, id, command string,
 ) error {
@@ -41,7 +43,8 @@ func checkOtherShops(
 		case found.err != nil:
 			findings = append(findings,
 				fmt.Sprintf("shop %s cannot be searched: %v", shop.Name, found.err))
-		// If the first shop has the id, rows without a customer id are probably guests' rows.
+		// Report rows without a customer id only if the first shop does not hold the id. Otherwise
+		// such rows probably belong to guest customers.
 		case found.ownerless && own.found == "":
 			findings = append(findings, fmt.Sprintf("shop %s has rows without a customer id, which may "+
 				"belong to this customer", shop.Name))

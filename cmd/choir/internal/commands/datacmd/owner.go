@@ -25,8 +25,9 @@ type ownerFlags struct {
 // ownerQuery is a call to the node that finds or erases a customer's rows.
 type ownerQuery func(localnode.Eraser) (*store.Owned, error)
 
-// runOwnerQuery runs do on the node and returns the node's name and the result. With -o json it
-// also prints the result, which includes the rows only if values is true.
+// runOwnerQuery runs the given query on the node and returns the node's name and the result. With
+// -o json it also prints the result. The printed result includes the rows only if the values
+// argument is true.
 func runOwnerQuery(
 	ctx context.Context, t *cli.Terminal, node localnode.Flag, out cli.OutputFlag, do ownerQuery,
 	erases, values bool,
@@ -57,8 +58,9 @@ func runOwnerQuery(
 	}{name, erases, o.Gaps(), o})
 }
 
-// printLimits prints which rows could not be searched and how to fix that, and which rows the
-// customer's tombstone blocks from imports. shop is the value of --node.
+// printLimits prints which rows could not be searched, with a fix for each cause. If the customer
+// has a tombstone, it also prints which rows are blocked from imports. The shop argument is the
+// value of --node.
 func printLimits(w io.Writer, o *store.Owned, shop string) {
 	for _, gap := range o.Gaps() {
 		fmt.Fprintf(w, "%s\n  fix: %s\n", gapText(gap, o), gapHint(gap, shop))
@@ -68,8 +70,8 @@ func printLimits(w io.Writer, o *store.Owned, shop string) {
 	}
 }
 
-// gapHint returns the fix for a gap, which is a reason why some data could not be searched. If the
-// fix ends in a command, gapHint appends --node, because the command would otherwise act on the
+// gapHint returns the suggested fix for a gap (a reason why some data could not be searched). If
+// the fix ends in a command, gapHint appends --node, because the command would otherwise act on the
 // first shop.
 func gapHint(gap, shop string) string {
 	fix := oversight.GapOf(gap).Fix
@@ -79,15 +81,16 @@ func gapHint(gap, shop string) string {
 	return fix
 }
 
-// gapText describes a gap for the node owner, in more detail than privacy officers receive.
+// gapText explains to the node owner why some data could not be searched. It gives more detail than
+// privacy officers receive.
 func gapText(gap string, o *store.Owned) string {
 	switch gap {
 	case audit.GapColumn:
 		return "tables not searched, because they have no column marked owner: true: " +
 			strings.Join(o.Unowned, ", ")
 	case audit.GapCollisions:
-		return "tables not searched, because a min or max on the owner column maps different customers " +
-			"to the same value: " + strings.Join(o.Colliding, ", ")
+		return "tables not searched, because the owner column's min or max setting maps different " +
+			"customer ids to the same value: " + strings.Join(o.Colliding, ", ")
 	case audit.GapRows:
 		var lines []string
 		for _, table := range o.Tables {

@@ -69,7 +69,7 @@ func (c *restoreCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return usererr.WithHint(err,
 			"the rows were restored, but their privacy budget counts as fully spent; run choir node "+
 				"succeed to finish")
-	} else if err != nil { // the running node is an older version
+	} else if err != nil { // the running node is an older version of choir
 		fmt.Fprintf(t.Err, "choir: warning: the privacy ledger may not have been restored: %v\n", err)
 	}
 	return c.print(ctx, t, h, spent)

@@ -25,7 +25,7 @@ type schemaCommand struct {
 	cli.OutputFlag
 	File string `arg:"" optional:"" help:"A YAML or JSON schema to set. If the table already has rows, the new schema may only extend the old one." type:"path"`
 	tableimport.TableFlag
-	All    bool   `help:"Also show the rare and personal values that a table with grow: true has collected from its rows."`
+	All    bool   `help:"Also show rare values and values that look like personal data. A table with grow: true collects such values from its rows."`
 	Draft  string `help:"Infer and print a draft schema for a CSV, JSON Lines, Parquet or .xlsx file, or for a directory of Parquet files or images. No node is needed." placeholder:"FILE" type:"path"`
 	Format string `help:"Format of the --draft file: csv or jsonl. Default: detected automatically." enum:"csv,jsonl," default:""`
 
@@ -77,7 +77,8 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		}
 		return err
 	case c.Format != "" || c.Label != "" || c.NodesBy != "" || c.Flags != rowsfile.Flags{Zone: c.Zone}:
-		return usererr.Usage("flags that describe a data file require --draft", "")
+		return usererr.Usage("flags that describe a data file, such as --format and --label, "+
+			"require --draft", "")
 	}
 	if _, err := timezone.Load(cmp.Or(c.Zone, "UTC")); err != nil {
 		return usererr.Usage(fmt.Sprintf("--zone is %q, %v", c.Zone, err), "")
@@ -99,7 +100,8 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			"set one with choir data schema FILE or choir data import --schema FILE")
 	}
 	noRows := func(func(schemas.Row)) error { return nil }
-	// With these arguments, ToShare drops only the placeholders of removed values.
+	// Values that were removed from the schema leave placeholders, which should not be shown.
+	// Passing the schema twice makes ToShare drop those placeholders and nothing else.
 	if schema, err = infer.ToShare(schema, schema, noRows); err != nil {
 		return err
 	}

@@ -24,8 +24,8 @@ func printTrainedModels(w io.Writer, node string, o *store.Owned) {
 			"replace them, recall them and retrain\n", releaseNames(o.Releases))
 	}
 	if len(o.DoubtfulReleases) > 0 {
-		fmt.Fprintf(w, "releases that may have been trained on these rows, because they may be copies "+
-			"of older models whose weights the audit log does not record: %s\n",
+		fmt.Fprintf(w, "releases that may have been trained on these rows (they may be copies of older "+
+			"models, and the audit log does not record the weights of those models): %s\n",
 			releaseNames(o.DoubtfulReleases))
 	}
 	if len(o.Jobs) > 0 {

@@ -27,7 +27,7 @@ type Command struct {
 	Output       string   `short:"o" help:"Output format: ${enum}." enum:"table,json" default:"table"`
 	Rounds       *uint64  `help:"Number of training rounds. Default: 20 for purchase; for the other demos, enough to run for about a minute."`
 	Seed         uint64   `help:"Random seed. The same seed produces the same model, although keys and timings differ." default:"0"`
-	Nodes        *int     `help:"Number of nodes. Default: one per data owner, such as a region. With fewer nodes, owners are merged; with more, the largest are split."`
+	Nodes        *int     `help:"Number of nodes. Default: one per source in the data set, such as a region. With fewer nodes, sources are merged; with more, the largest sources are split."`
 	Coordinators int      `help:"Number of coordinators. Fewer than three requires --no-kill." default:"3"`
 	Epsilon      *float64 `help:"Train the purchase demo with differential privacy at this epsilon, and show the cost in model quality." placeholder:"E"`
 	Masked       bool     `help:"Use secure aggregation, and kill the leader after the updates are collected but before their sum is unmasked."`
@@ -154,8 +154,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) (err error) {
 }
 
 // workDir returns the demo's working directory, which is either --keep or a temporary directory,
-// and the path of the HTML report. cleanup removes the temporary directory. It keeps the report if
-// made is true.
+// and the path of the HTML report. The cleanup function removes the temporary directory. Pass true
+// to it if the report was written and should be kept.
 func (c *Command) workDir() (dir, report string, cleanup func(made bool) error, err error) {
 	if c.Keep != "" {
 		if entries, err := os.ReadDir(c.Keep); err == nil && len(entries) > 0 {

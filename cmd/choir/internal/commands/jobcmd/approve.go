@@ -86,15 +86,16 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		"approved job %s", c.Name)
 }
 
-// limits returns the approval's end date and the number of added rounds that it covers. It returns
-// no limits if the coordinators' protocol version does not support them.
+// limits returns the limits of the approval: its end date, and how many of the rounds added by
+// operators it covers. It returns no limits if the coordinators' protocol version does not support
+// them.
 func (c *approveCommand) limits(
 	terms *oversight.Terms, protocolVersion uint32, now time.Time,
 ) (audit.Limits, error) {
 	if !protocol.ScopedApprovals.In(protocolVersion) {
 		if c.Until != "" && c.Until != "never" {
 			return audit.Limits{}, usererr.WithHint(
-				fmt.Errorf("an end date requires protocol %d", protocol.ScopedApprovals.Version()),
+				fmt.Errorf("an end date requires protocol version %d", protocol.ScopedApprovals.Version()),
 				"upgrade all coordinators, or approve without --until")
 		}
 		return audit.Limits{}, nil
@@ -103,7 +104,8 @@ func (c *approveCommand) limits(
 	until := c.Until
 	switch {
 	case until != "":
-	// A job from an older version has incomplete terms and may be recurring.
+	// The terms of a job submitted by an older version are incomplete and do not show whether the
+	// job recurs. Treat such a job as recurring.
 	case terms.EveryRounds > 0 || !terms.Complete:
 		until = now.UTC().AddDate(1, 0, 0).Format(time.DateOnly)
 	case terms.Until >= today:

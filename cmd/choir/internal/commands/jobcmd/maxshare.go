@@ -7,14 +7,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maxShareView describes the largest share of a masked sum that a single node can contribute, over
-// the rounds that are shown.
+// maxShareView describes the node that can contribute the largest fraction of a masked sum in the
+// rounds that are shown. Secure aggregation hides little about a node that dominates the sum.
 type maxShareView struct {
 	Node  string  `json:"node"`
 	Share float64 `json:"share"`
 	Round uint64  `json:"round"` // the last round with that share
-	// Unknown is true if the node has at least weight_cap rows and the cap did not apply to that
-	// sum. Share is then 1.
+	// Unknown is true if the node's share cannot be determined, because the node has at least
+	// weight_cap rows and the cap did not apply to that sum. Share is then 1.
 	Unknown bool `json:"unknown,omitempty"`
 	Left    bool `json:"left,omitempty"` // the node left that round and is not in its sum
 }
@@ -41,13 +41,13 @@ func (v *maxShareView) text() []string {
 	if v == nil {
 		return nil
 	}
-	const uncapped = "weight_cap limits a node's share of evaluations, statistics, counts and trees " +
-		"only if the node sets policy.max_share"
+	const uncapped = "in sums of evaluations, statistics, counts and tree histograms, weight_cap " +
+		"limits a node's share only if the node sets policy.max_share"
 	percent := weight.Percent(v.Share)
 	switch {
 	case v.Unknown:
 		return []string{fmt.Sprintf("%s has at least weight_cap rows, so its share of the masked sum "+
-			"in round %d is unknown; raise weight_cap to see the share, or limit it on the node",
+			"in round %d is unknown; raise weight_cap to see the share, or limit the share on the node",
 			v.Node, v.Round), uncapped}
 	case v.Share <= weight.DominantShare:
 		return []string{fmt.Sprintf("a node with at most weight_cap rows contributes at most %d %% of "+

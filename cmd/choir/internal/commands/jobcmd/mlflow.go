@@ -13,12 +13,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// tracker reports a job's progress to MLflow. It does nothing if server is nil.
+// tracker reports a job's progress to MLflow. It does nothing if its server field is nil.
 type tracker struct {
 	server  *mlflow.Server
 	stderr  io.Writer
 	cluster string
-	root    string // distinguishes federations with the same name
+	root    string // root fingerprint; distinguishes federations with the same name
 
 	run    *mlflow.Run // nil before the first status
 	round  uint64      // the last round that was reported
@@ -37,12 +37,13 @@ func (t *tracker) reportStatus(s *choirv1.JobStatus) {
 		t.run = t.server.Start(s.Name, t.root+" "+s.Name, t.stderr)
 	}
 	if plan := newPlanView(s); plan != nil {
-		plan.LastRound = plan.Rounds // logged settings must not change from run to run
+		plan.LastRound = plan.Rounds // LastRound varies, but logged settings must stay constant
 		t.run.Settings(plan)
 	}
 	t.reportRounds(s.Rounds)
-	// MLflow keeps a tag until it is overwritten, so always set release together with model_digest.
-	// Release 0 means that the model is not released.
+	// Always set the release tag together with model_digest. MLflow keeps a tag until it is
+	// overwritten, so an old release number would otherwise appear next to a newer model. Release 0
+	// means that the model is not released.
 	tags := map[string]any{"federation": t.cluster, "job": s.Name, "state": s.State,
 		"release": 0, "model_digest": hex.EncodeToString(t.model)}
 	if s.Epsilon > 0 {

@@ -68,8 +68,8 @@ func (c *modelCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// findRoundWithModel returns the closed training round with the given number, or the latest one if
-// number is 0.
+// findRoundWithModel returns the closed training round with the given number. The number 0 selects
+// the latest such round.
 func findRoundWithModel(s *choirv1.JobStatus, number uint64) (*choirv1.RoundStatus, error) {
 	for _, r := range slices.Backward(s.Rounds) {
 		if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.State != "closed" || number != 0 &&

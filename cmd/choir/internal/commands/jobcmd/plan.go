@@ -20,8 +20,9 @@ type planView struct {
 	fedavg.Settings
 	Personalise bool `json:"personalise,omitempty" yaml:"personalise"`
 
-	Rounds    uint64        `json:"-" yaml:"rounds"` // see configuredRounds
-	LastRound uint64        `json:"rounds" yaml:"-"` // the last round as currently planned
+	Rounds uint64 `json:"-" yaml:"rounds"` // see configuredRounds
+	// number of the last round that is currently planned
+	LastRound uint64        `json:"rounds" yaml:"-"`
 	StopEarly job.StopEarly `json:"stop_early,omitzero" yaml:"stop_early"`
 	Release   string        `json:"release,omitempty" yaml:"release"`
 }
@@ -34,8 +35,8 @@ func newPlanView(s *choirv1.JobStatus) *planView {
 	if json.Unmarshal(s.Algorithm, &p.Settings) != nil {
 		return nil
 	}
-	// Set these explicitly, because a job file that omits them gets compression and coarse
-	// histograms by default.
+	// Name the codec and the exact histograms explicitly. If these settings were copied to a job
+	// file without them, the new job would default to compression and coarse histograms.
 	p.Compression.Codec = cmp.Or(p.Compression.Codec, job.NoCodec)
 	job.SetExactHistograms(&p.Settings)
 	if s.ReleasesBest {
@@ -44,10 +45,12 @@ func newPlanView(s *choirv1.JobStatus) *planView {
 	return p
 }
 
-// configuredRounds returns the value of rounds for a job's file. For a recurring job, it is the
-// number of rounds per run. For other jobs, it includes the rounds that operators added.
-// s.LastRound changes with every run and with early stopping, so it is only a fallback for a status
-// without job terms.
+// configuredRounds returns the rounds setting as it would appear in the job file. For a recurring
+// job, this is the number of rounds per run. For other jobs, it includes the rounds that operators
+// added.
+//
+// If the status has no job terms, configuredRounds falls back to s.LastRound. That value is less
+// suitable, because it changes with every run and with early stopping.
 func configuredRounds(s *choirv1.JobStatus) uint64 {
 	t, err := termsOf(s)
 	if err != nil || t == nil || t.Rounds == 0 {
@@ -73,9 +76,9 @@ type termsCache struct {
 	cached *choirv1.JobStatus // nil until the first successful fetch
 }
 
-// addTo adds the job terms to s. It fetches them again whenever the job's last round or settings
-// have changed. Until a fetch has succeeded, it clears the settings in s, because they would show
-// the wrong number of rounds.
+// addTo adds the job terms to the status s. It fetches the terms again whenever the job's last
+// round or settings have changed. If no fetch has succeeded yet, it removes the settings from s,
+// because the number of rounds would be wrong without the terms.
 func (w *termsCache) addTo(ctx context.Context, s *choirv1.JobStatus) {
 	if w.cached == nil || w.cached.LastRound != s.LastRound ||
 		!bytes.Equal(w.cached.Algorithm, s.Algorithm) {

@@ -18,18 +18,21 @@ type runView struct {
 	FromScratch bool `json:"anew,omitempty"`
 	// Trial is true if the run is a trial, which directly follows another run.
 	Trial bool `json:"trial,omitempty"`
-	// Lost is true if the run was a trial whose windows the job did not adopt.
+	// Lost is true if the run was a trial and the job did not adopt the windows of rows that the
+	// trial tested.
 	Lost bool   `json:"lost,omitempty"`
 	Why  string `json:"why,omitempty"`
-	// Rows is the number of rows in Train across all nodes. It is set once the run has ended.
+	// Rows is the number of rows in the Train window, summed over all nodes. It is set once the run
+	// has ended.
 	Rows int64 `json:"train_rows,omitempty"`
 
 	Next   time.Time `json:"next,omitzero"`
 	Failed uint32    `json:"failed,omitempty"` // number of consecutive failed runs
 }
 
-// windowView describes a window of recent rows: the newest fraction Share of the rows that each
-// node had at time At, plus all rows added since.
+// windowView describes a window of recent rows. Share is the fraction of each node's rows that the
+// window covered at the time At, counted from the newest row. The window also includes all rows
+// added since then.
 type windowView struct {
 	Share float64   `json:"share"`
 	At    time.Time `json:"at"`
@@ -45,7 +48,7 @@ func newRunView(s *choirv1.JobStatus) *runView {
 	if p.Why != review.Due {
 		v.Why = p.Why
 	}
-	if s.NextRunMs > 0 && s.FailedRuns == 0 { // otherwise s.Review may describe an earlier run
+	if s.NextRunMs > 0 && s.FailedRuns == 0 { // Review is current only after a successful run
 		v.Rows = s.Review.GetWindowRows()
 	}
 	if s.NextRunMs > 0 {
@@ -64,8 +67,9 @@ func newWindowView(w review.Window) *windowView {
 	return &windowView{float64(w.Newest) / review.WholePPM, time.UnixMilli(w.At).UTC()}
 }
 
-// text describes the window by its number of rows; rows is 0 if unknown. Printing Share would be
-// misleading, because the window has grown since At, and nodes widen a window that is too small.
+// text describes the window by its number of rows. Pass 0 if that number is unknown. Printing the
+// Share field would be misleading, because the window has grown since it was chosen, and nodes
+// widen a window that is too small.
 func (w *windowView) text(rows int64) string {
 	switch {
 	case w == nil:

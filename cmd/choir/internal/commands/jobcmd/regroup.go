@@ -15,8 +15,8 @@ the exact label totals, evaluations and statistics of any node that has left or 
 same applies to that node's tree histograms and recommender item counts, which can reveal individual
 rows. Anyone who reads the audit log can compute some of this too. Regrouping cannot be undone.
 An unmasked report is a sum over a single node, so it can be subtracted in the same way. Nodes that
-have never sent one therefore get a set only if there are enough of them to hide each other. Until
-then, their rows are excluded from evaluations, statistics and trees.
+have never sent an unmasked report therefore get a set only if there are enough such nodes to hide
+each other. Until then, their rows are excluded from evaluations, statistics and trees.
 Regrouping also cancels an officer's approval: a job that requires approval waits for a new one.`
 
 // regroupCommand implements `choir job regroup`.

@@ -13,8 +13,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// endText returns lines that explain how training ended. If the job sets min_gain, the
-// coordinator's notes already give the reason for stopping early.
+// endText returns lines that explain how training ended. It adds a line about early stopping unless
+// the job sets min_gain, in which case the coordinator's notes already give the reason.
 func (v *jobView) endText() []string {
 	if v.EarlyRound == 0 || v.Plan != nil && v.Plan.StopEarly.MinGain > 0 {
 		return v.Notes

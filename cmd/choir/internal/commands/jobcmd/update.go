@@ -24,7 +24,7 @@ type updateCommand struct {
 	Name string `arg:"" help:"The job's name." identifier:""`
 	File string `arg:"" help:"The changed YAML job file." type:"path"`
 
-	RenewStatistics bool `help:"Request job terms that let a masked or private job recompute its statistics, and that let a masked job use windows of recent rows and trial runs. An update that retrains from scratch always requests these terms."`
+	RenewStatistics bool `help:"Request job terms that let a masked or private job recompute its statistics. The terms also let a masked job use windows of recent rows and trial runs. An update that retrains from scratch always requests these terms."`
 	Narrow          bool `help:"Allow a schema that removes columns or values from the job's schema, or narrows a range."`
 }
 

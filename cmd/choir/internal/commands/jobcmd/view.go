@@ -26,7 +26,7 @@ type jobView struct {
 	Rounds  []roundView    `json:"rounds"`
 	LeftOut []excludedNode `json:"left_out,omitempty"`
 
-	Slow []straggler `json:"slow,omitempty"` // the nodes that are furthest behind
+	Slow []straggler `json:"slow,omitempty"` // the slowest nodes of the open round
 	// SlowNodes is the number of nodes that the open round is waiting for.
 	SlowNodes uint32 `json:"slow_nodes,omitempty"`
 
@@ -36,7 +36,8 @@ type jobView struct {
 	ReleasedRound uint64 `json:"released_round,omitempty"` // round of the published model
 	releasesBest  bool
 
-	// ReleaseRecalled is true if the release was recalled. Reason then explains what nodes serve.
+	// ReleaseRecalled is true if the release was recalled. The Reason field then explains which
+	// model the nodes serve.
 	ReleaseRecalled bool `json:"release_recalled,omitempty"`
 
 	Terms *oversight.Terms `json:"terms,omitempty"` // nil with older coordinators
@@ -44,8 +45,8 @@ type jobView struct {
 	Purpose    string  `json:"purpose,omitempty"`
 	ApprovedBy string  `json:"approved_by,omitempty"`
 	Epsilon    float64 `json:"epsilon,omitempty"` // the maximum that any node has spent in this job
-	// HonestPeers is the epsilon of a job with shared noise, assuming that the other nodes are
-	// honest.
+	// HonestPeers is set for jobs in which the nodes each add a share of the privacy noise. It is
+	// the epsilon that holds if the other nodes are honest.
 	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
 
 	Plan   *planView   `json:"plan,omitempty"`   // nil with older coordinators
@@ -53,7 +54,8 @@ type jobView struct {
 	Notes  []string    `json:"notes,omitempty"`  // how training ended, and suggested next steps
 
 	Run *runView `json:"run,omitempty"` // set only for recurring jobs
-	// Fit is nil if all rows fit the schema. Otherwise Notes also describes the mismatch.
+	// Fit describes the nodes' rows that do not fit the schema, and is nil if all rows fit. Notes
+	// describes the same mismatch in words.
 	Fit *schemafit.Job `json:"fit,omitempty"`
 
 	TrainerFailures []trainerFailure `json:"trainer_failures,omitempty"` // sent only to operators

@@ -64,7 +64,7 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: c.Name, Last: 1})
 	}}
 	last, err := watchJob(ctx, f, c.Name, func(s *choirv1.JobStatus) error {
-		if server != nil { // only MLflow needs the configured number of rounds
+		if server != nil { // only MLflow needs the terms, to log the number of rounds
 			terms.addTo(ctx, s)
 		}
 		track.reportStatus(s)
@@ -186,8 +186,8 @@ func (w *watcher) print(v jobView) error {
 	return nil
 }
 
-// clippedShareThreshold is the fraction of clipped coordinates at which a model is harmed. It is
-// small because clipping affects the largest coordinates.
+// clippedShareThreshold is the fraction of clipped coordinates from which clipping harms the model,
+// and choir job watch warns. It is small because clipping affects the largest coordinates.
 const clippedShareThreshold = .001
 
 // quantisationWarning returns a warning if quantisation degraded the round's updates, and ""
@@ -210,9 +210,9 @@ func (r roundView) zeroedText() string {
 		"stochastic", r.Round, 100*r.Erased)
 }
 
-// watchJob calls each with every status of a job until the job ends, and returns the last status.
-// If a coordinator fails, watchJob switches to another one. It gives up after a minute without a
-// response.
+// watchJob passes every status of a job to the callback until the job ends, and returns the last
+// status. If a coordinator fails, watchJob switches to another one. It gives up after a minute
+// without a response.
 func watchJob(
 	ctx context.Context, f *client.Federation, name string, each func(*choirv1.JobStatus) error,
 ) (*choirv1.JobStatus, error) {

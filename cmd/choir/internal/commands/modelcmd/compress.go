@@ -19,7 +19,7 @@ import (
 // compressCommand is `choir model compress`.
 type compressCommand struct {
 	cli.OutputFlag
-	File       string      `arg:"" optional:"" help:"A float32 model: an .onnx file, an XGBoost or LightGBM model, or a .safetensors file written by choir. Omit it with --teacher-outputs." type:"path"`
+	File       string      `arg:"" optional:"" help:"A float32 model: an .onnx file, an XGBoost or LightGBM model, or a .safetensors file written by choir. Omit it if you pass --teacher-outputs." type:"path"`
 	Schema     string      `help:"The schema of the rows. Required for an .onnx file from another program and for --teacher-outputs." placeholder:"FILE" type:"path"`
 	Validation string      `help:"Labelled rows to evaluate the variants on." placeholder:"FILE" type:"path"`
 	Prune      cli.Percent `help:"Share of the weights to remove in pruned-int8; 0% skips this variant." default:"50%"`

@@ -22,8 +22,8 @@ import (
 	"choir.example/model/task"
 )
 
-// compressConfig loads the teacher and the data files given by the flags. The teacher is either the
-// model file at path or the recorded predictions in --teacher-outputs.
+// compressConfig loads the teacher (the model to compress) and the data files given by the flags.
+// The teacher is either the model file at path or the recorded predictions in --teacher-outputs.
 func (f *StudentFlags) compressConfig(
 	ctx context.Context, t *cli.Terminal, source modelfile.Source, path string,
 ) (cfg modelcompress.Config, err error) {
@@ -64,9 +64,10 @@ func isColumnMismatch(err error) bool {
 	return errors.Is(err, validate.ErrMissingColumn) || errors.Is(err, validate.ErrUnknownColumn)
 }
 
-// readPublicTexts reads only the text columns of --public. It is the fallback after reading all
-// columns failed with the error mismatch. The other columns are filled in by cycling through the
-// validation rows, so that the student sees typical values in them.
+// readPublicTexts reads only the text columns of --public. It is the fallback for a file that lacks
+// some columns; the mismatch argument is the error from trying to read all of them. The other
+// columns are filled in by cycling through the validation rows, so that the student sees typical
+// values in them.
 func (f *StudentFlags) readPublicTexts(
 	t *cli.Terminal, source modelfile.Source, s *schemas.Schema, validation []schemas.Row,
 	mismatch error,
@@ -100,8 +101,8 @@ func (f *StudentFlags) readPublicTexts(
 			copy(rows[i][at:], read[from:to])
 		}
 	}
-	fmt.Fprintf(t.Err, "note: %s is missing some columns, so distillation uses only %s from it and "+
-		"takes the other inputs from the validation rows\n", filepath.Base(f.Public), names)
+	fmt.Fprintf(t.Err, "note: %s is missing some columns, so distillation reads only %s from this "+
+		"file and takes the other inputs from the validation rows\n", filepath.Base(f.Public), names)
 	return rows, nil
 }
 
@@ -109,7 +110,8 @@ func (f *StudentFlags) readRecordedTeacher(
 	ctx context.Context, t *cli.Terminal, source modelfile.Source,
 ) (cfg modelcompress.Config, err error) {
 	if source.Given() {
-		return cfg, usererr.Usage("--teacher-outputs replaces the model file",
+		return cfg, usererr.Usage("--teacher-outputs replaces the model file, so flags that describe a "+
+			"model file do not apply",
 			"omit --answers and --codes")
 	}
 	path := cmp.Or(f.Public, source.Validation)

@@ -35,7 +35,7 @@ func onnxInputWarnings(m *model.Model, missingBooleans bool) (lines []string) {
 			lines = append(lines, fmt.Sprintf(format, strings.Join(names, ", ")))
 		}
 	}
-	warn(booleans, "warning: the model distinguishes a missing value of %s from false, but the "+
+	warn(booleans, "warning: the model distinguishes a missing value of %s from false, but the ONNX "+
 		"graph accepts only true or false\nhint: add --missing-booleans")
 	warn(imprecise, "warning: float32 is not precise enough for the range of %s, so the graph's "+
 		"predictions differ from a node's\nhint: subtract a constant from each such column and retrain")
@@ -45,14 +45,15 @@ func onnxInputWarnings(m *model.Model, missingBooleans bool) (lines []string) {
 	return lines
 }
 
-// exceedsFloat32 reports whether float32 has fewer than about 10,000 values in a column's range.
+// exceedsFloat32 reports whether float32 is too imprecise for a column. This is the case if float32
+// can represent fewer than about 10,000 distinct values in the column's range.
 func exceedsFloat32(c schemas.Column) bool {
 	return (c.Max-c.Min)/max(math.Abs(c.Min), math.Abs(c.Max)) < 1e4*0x1p-23
 }
 
 // distinguishesMissing reports whether a model treats a missing value in a boolean column
-// differently from false. For a model with raw inputs, this happens only if it was imported with an
-// imputer.
+// differently from false. A model that takes raw (unstandardised) inputs does so only if it was
+// imported with an imputer, which fills in missing values.
 func distinguishesMissing(m *model.Model, column string) bool {
 	s := m.Schema
 	if s.Inputs() != schemas.InputsRaw {

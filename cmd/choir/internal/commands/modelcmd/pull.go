@@ -64,12 +64,13 @@ func (c *pullCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// withEncoders returns the model file head with the text encoders of its schema embedded.
+// withEncoders takes the bytes of a model file (head) and returns them with the text encoders of
+// the model's schema embedded.
 func withEncoders(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, head []byte,
 ) ([]byte, error) {
 	m, unknown := model.DecodeAny(head)
-	if unknown != nil { // a newer version of choir may be able to read the file
+	if unknown != nil { // keep the file as it is; a newer choir may be able to read it
 		return head, nil
 	}
 	var files encoderloader.Files
@@ -79,8 +80,8 @@ func withEncoders(
 	return files.Attach(head, m.Schema)
 }
 
-// fetchEncoders downloads the text encoders that s uses from the coordinators and adds them to
-// files.
+// fetchEncoders downloads the schema's text encoders from the coordinators and adds them to the
+// files argument.
 func fetchEncoders(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, s *schemas.Schema,
 	files *encoderloader.Files,
@@ -94,8 +95,8 @@ func fetchEncoders(
 	})
 }
 
-// defaultVariant returns the first published variant in this order: int8, float32 (the order that
-// nodes prefer), then any other.
+// defaultVariant returns the variant to download if the user names none. Like nodes, it prefers
+// int8 to float32. If neither is published, it returns the first published variant.
 func defaultVariant(r *choirv1.Release) string {
 	var published []string
 	for _, v := range r.Variants {
@@ -108,5 +109,5 @@ func defaultVariant(r *choirv1.Release) string {
 			return name
 		}
 	}
-	return model.VariantFloat32 // always built, so fetching it reports why it was withheld
+	return model.VariantFloat32 // nothing is published; fetching float32 reports why
 }

@@ -41,8 +41,8 @@ type pushCommand struct {
 	Schema     string       `help:"For an imported model or --teacher-outputs: the schema of the model's input rows. An ONNX graph also requires --validation." placeholder:"FILE" type:"path"`
 	Validation string       `help:"Public rows to evaluate the variants on. Default: nodes evaluate the variants on their own rows." placeholder:"FILE" type:"path"`
 	Canary     cli.Percent  `help:"Roll out to this share of the nodes first, such as 10%. Default: all nodes." placeholder:"SHARE"`
-	Alert      *float64     `help:"Flag a prediction as an alert at or above this probability; 0 disables this. Default: the value in the file, or else in the served release." placeholder:"P"`
-	Unsure     *float64     `help:"Predict no class if the highest probability is below this value; 0 disables this. Default: the value in the file, or else in the served release." placeholder:"P"`
+	Alert      *float64     `help:"Flag a prediction as an alert at or above this probability; 0 disables alerts. Default: the value in the model file, or else the value of the served release." placeholder:"P"`
+	Unsure     *float64     `help:"Predict no class if the highest probability is below this value; 0 always predicts a class. Default: the value in the model file, or else the value of the served release." placeholder:"P"`
 	Prune      *cli.Percent `help:"Also release pruned-int8 with this share of the weights removed; 0% skips it. Default: as in the served release, or 50% for the first release of an .onnx file." placeholder:"SHARE"`
 	modelfile.ParityFlags
 	StudentFlags
@@ -167,13 +167,14 @@ func (c *pushCommand) sendEncoders(
 	}, t.Err)
 }
 
-// printParityNote prints a note if nodes will serve int8 although --answers checked only float32.
+// printParityNote prints a note if --answers was used and the release has an int8 variant. The
+// check against the original model's predictions covers only float32, but nodes serve int8.
 func (c *pushCommand) printParityNote(w io.Writer, r *choirv1.Release) {
 	for _, v := range r.Variants {
 		if c.Answers != "" && v.Published && v.Name == model.VariantInt8 {
-			fmt.Fprintln(w, "note: the original model was compared with float32, but nodes serve int8 by "+
-				"default, whose predictions differ slightly\nhint: to get the original's predictions, set "+
-				"variant: float32 in each node's configuration")
+			fmt.Fprintln(w, "note: the original model was compared with the float32 variant, but nodes "+
+				"serve the int8 variant by default, and its predictions differ slightly\nhint: to get the "+
+				"original's predictions, set variant: float32 in each node's configuration")
 		}
 	}
 }
@@ -235,16 +236,16 @@ func servedRelease(
 	return served, client.Explain(err)
 }
 
-// resolveSettings sets the thresholds and the pruning share. Flags take precedence over the model
-// file, which takes precedence over the served release. served may be nil.
+// resolveSettings sets the prediction thresholds and the pruning share. Flags take precedence over
+// the model file, which takes precedence over the served release. The served release may be nil.
 func (c *pushCommand) resolveSettings(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, p *jobfile.Pushed,
 	served *choirv1.Release,
 ) error {
 	m := p.Model
 	if served.GetDeleted() {
-		fmt.Fprintf(t.Err, "warning: the files of release %d were deleted, so its settings alert, "+
-			"unsure and unseen are not carried over\n",
+		fmt.Fprintf(t.Err, "warning: the files of release %d were deleted, so the new release does not "+
+			"inherit its alert, unsure and unseen settings\n",
 			served.Version)
 	} else if served != nil {
 		old, err := fetchFloat32(ctx, t, f, served)

@@ -18,8 +18,8 @@ func (c *pushCommand) source() modelfile.Source {
 		ParityFlags: c.ParityFlags, Flags: c.Flags, Encoders: &c.encoders}
 }
 
-// loadImported reads an ONNX file, or any model file that must be checked against the original's
-// predictions.
+// loadImported reads a model from another program, such as an ONNX file. It also reads any model
+// file for which the user passed --schema, --answers or --codes.
 func (c *pushCommand) loadImported(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
 	if c.Like != "" {
 		return nil, usererr.Usage("--like applies only to a .safetensors file; use --schema for an "+
@@ -121,8 +121,8 @@ func (c *pushCommand) distil(ctx context.Context, t *cli.Terminal) (*model.Model
 		return nil, err
 	}
 	if passes := r.Variants[1].Passes; passes != nil && !*passes {
-		fmt.Fprintln(t.Err, "warning: the student is being released although it falls further behind "+
-			"its teacher than the quality gate allows; more rows or a larger --student may help")
+		fmt.Fprintln(t.Err, "warning: the student is being released although its gap to the teacher is "+
+			"larger than the quality gate allows; more rows or a larger --student may help")
 	}
 	student.Variant = model.VariantFloat32
 	return student, nil

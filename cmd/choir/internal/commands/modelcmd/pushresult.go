@@ -68,8 +68,8 @@ func (c *pushCommand) printRollout(w io.Writer, r *choirv1.Release) {
 // Releases are often evaluated on different rows, so smaller differences are not meaningful.
 const minDegradation = 0.01
 
-// warnOfRegression warns if the pushed release r scores clearly worse than the served release or
-// lacks one of its variants. served may be nil.
+// warnOfRegression warns if the pushed release r scores clearly worse than the served release, or
+// lacks a variant that the served release has. The served release may be nil.
 func warnOfRegression(w io.Writer, r, served *choirv1.Release) {
 	if served == nil {
 		return

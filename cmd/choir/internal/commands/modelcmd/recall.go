@@ -47,7 +47,8 @@ Example: choir model recall purchase --version 3 --reason no-consent --yes`
 // Run recalls the release, unless it is already recalled, and shows the progress of the recall.
 func (c *recallCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Version == 0 {
-		return usererr.Usage("there is no release 0", "run choir model list to see the releases")
+		return usererr.Usage("there is no release 0; versions start at 1",
+			"run choir model list to see the releases")
 	}
 	f, err := c.Open(t)
 	if err != nil {
@@ -105,10 +106,12 @@ func variantBlobs(r *choirv1.Release) (blobs [][32]byte) {
 	return blobs
 }
 
-// issueOrders submits the recall order o if due is true. If --reason is given, it also recalls the
-// release's copies (releases with the same weights). Nodes identify models only by their files, so
-// each copy needs its own order. Because a new copy may be released concurrently, issueOrders
-// rereads the audit log until no copy is left, and returns the last log that it read.
+// issueOrders submits the recall order o, unless the due argument is false. If --reason is given,
+// it also recalls the release's copies (releases with the same weights). Each copy needs its own
+// order, because nodes identify models only by their files.
+//
+// A new copy may be released concurrently, so issueOrders rereads the audit log until all copies
+// are recalled. It returns the last log that it read.
 func (c *recallCommand) issueOrders(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order, due bool,
 ) (log *recallLog, issued bool, _ error) {
@@ -147,8 +150,8 @@ func recallQuestion(orders []*audit.Order) string {
 	return "permanently recall " + strings.Join(names, " and its copy ") + " from all nodes?"
 }
 
-// await returns the progress of the recall. If wait is true, it first waits up to --wait for the
-// nodes to confirm.
+// await returns the progress of the recall. If its wait argument is true, it first waits for the
+// nodes to confirm, for at most the duration of --wait.
 func (c *recallCommand) await(
 	ctx context.Context, f *client.Federation, wait bool, o *audit.Order, copies []*audit.Order,
 ) (*recallView, error) {
@@ -166,7 +169,8 @@ func (c *recallCommand) await(
 }
 
 // findRecall returns the progress of the recall of the given release, or nil if the release is not
-// recalled. A node counts as outstanding until it has also confirmed the orders for the copies.
+// recalled. A node counts as unconfirmed until it has also confirmed the recall of the release's
+// copies (releases with the same weights).
 func findRecall(
 	ctx context.Context, f *client.Federation, release *audit.Order, copies ...*audit.Order,
 ) (view *recallView, _ error) {
@@ -198,13 +202,14 @@ func findRecall(
 	return view, nil
 }
 
-// recallLog holds the information about a release and its copies from the verified audit log.
+// recallLog holds what the verified audit log records about a release and its copies (releases with
+// the same weights).
 type recallLog struct {
 	audit.Reach
 	records []audit.Record
 	orders  audit.Orders
 	lost    bool  // the release is missing from the log
-	err     error // why the log could not be read; this must not block a recall
+	err     error // error from reading the log; it must not block a recall
 }
 
 func readRecallLog(
@@ -228,12 +233,12 @@ func (l *recallLog) copies() (all []*audit.Order) {
 	return all
 }
 
-// addPendingCopies appends a recall order for each copy that has a file not yet covered by any
-// order.
+// addPendingCopies appends recall orders for the release's copies (releases with the same weights).
+// It skips a copy if other orders already cover all its files.
 func (l *recallLog) addPendingCopies(orders []*audit.Order, reason string) []*audit.Order {
 	isWeights := func(r audit.Record) bool { return r.Kind() == audit.KindWeights }
 	if !slices.ContainsFunc(l.records, isWeights) {
-		return orders // before protocol 4, copies share one file, so they get only one order
+		return orders // before protocol version 4, copies share a file and an order
 	}
 	named := l.orders.RecalledBlobs()
 	name := func(o *audit.Order) {

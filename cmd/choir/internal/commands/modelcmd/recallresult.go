@@ -41,7 +41,7 @@ type descendantView struct {
 	ParentVersion uint64 `json:"parent_version"`
 	Same          bool   `json:"same_model"` // has the same weights as its parent
 	Recalled      bool   `json:"recalled"`
-	Copy          bool   `json:"copy"` // has weights of the recalled release or one of its copies
+	Copy          bool   `json:"copy"` // same weights as the recalled release or a copy of it
 	// Round is set if the release was derived from an intermediate round of its parent's job.
 	Round uint64 `json:"parent_round,omitempty"`
 }
@@ -64,12 +64,13 @@ type recallResult struct {
 	Model   string `json:"model"`
 	Version uint64 `json:"version"`
 	*recallView
-	// release that nodes get now; 0 if none
-	Serves      uint64           `json:"serves"`
-	ServesFrom  uint64           `json:"serves_from,omitempty"` // earlier release that Serves restores
+	// Serves is the release that nodes now get, or 0 if there is none.
+	Serves uint64 `json:"serves"`
+	// set if Serves is a rollback to this release
+	ServesFrom  uint64           `json:"serves_from,omitempty"`
 	Descendants []descendantView `json:"descendants"`
 	Uncertain   []uncertainView  `json:"doubtful"`
-	Lost        bool             `json:"lost,omitempty"` // not in the log; descendants unknown
+	Lost        bool             `json:"lost,omitempty"` // the release is missing from the audit log
 	Jobs        []keptJobView    `json:"jobs"`
 }
 

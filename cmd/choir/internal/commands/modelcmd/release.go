@@ -67,8 +67,8 @@ func (n releaseName) get(
 	return n.fetch(ctx, t, false)
 }
 
-// fetch gets the release from the coordinators. If fleet is true, the result also lists which
-// releases the nodes serve.
+// fetch gets the release from the coordinators. If the fleet argument is true, the result also
+// lists which releases the nodes serve.
 func (n releaseName) fetch(
 	ctx context.Context, t *cli.Terminal, fleet bool,
 ) (*client.Federation, *choirv1.Release, error) {

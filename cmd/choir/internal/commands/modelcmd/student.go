@@ -20,7 +20,7 @@ type StudentFlags struct {
 	Student        string `help:"The student's architecture: hidden layer widths such as 64,32, a name such as mobile, a YAML file in the format of a job file's student section, or none. Default: chosen from the schema." placeholder:"ARCHITECTURE"`
 	StudentEpochs  uint32 `help:"Number of epochs to train the student. Default: 15; with --teacher-outputs, more for a small data set and fewer for a recommender with many rows." placeholder:"N"`
 	Public         string `help:"Rows to distil the student on. They need no labels." placeholder:"FILE" type:"path"`
-	TeacherOutputs string `help:"A CSV or .npy file with any model's predictions for each row of --public (or of --validation, without --public). Use it instead of a model file." placeholder:"FILE" type:"path"`
+	TeacherOutputs string `help:"A CSV or .npy file with the predictions of the teacher, which can be any model, for each row of --public (or of --validation, without --public). Use it instead of a model file." placeholder:"FILE" type:"path"`
 	TeacherGives   string `help:"What --teacher-outputs contains, for a label with classes or items: logits or probabilities. Default: detected from the values." enum:"logits,probabilities," default:""`
 }
 
@@ -30,8 +30,8 @@ const noStudent = "none"
 // maxEpochs is the maximum for --student-epochs, the same as for student_epochs in a job file.
 const maxEpochs = 1000
 
-// check rejects flags that conflict with each other or with the model file argument. file is empty
-// if no model file was given.
+// check rejects flags that conflict with each other or with the model file. The file argument is
+// empty if the user gave no model file.
 func (f *StudentFlags) check(file string) error {
 	switch {
 	case file == "" && f.TeacherOutputs == "":
@@ -51,8 +51,8 @@ func (f *StudentFlags) check(file string) error {
 	return nil
 }
 
-// applyToPush copies the flags into p, whose Model must already be set. An imported model gets a
-// student even without public rows.
+// applyToPush copies the flags into p, whose Model must already be set. For a model that was
+// imported from another program, it requests a student by default, even without --public.
 func (f *StudentFlags) applyToPush(p *jobfile.Pushed, imported bool) (err error) {
 	switch {
 	case f.TeacherOutputs != "": // the pushed model is already the student
@@ -62,7 +62,7 @@ func (f *StudentFlags) applyToPush(p *jobfile.Pushed, imported bool) (err error)
 		}
 		return nil
 	case f.Student == noStudent && compress.Synthesises(p.Model.Schema):
-		p.Student.Name = jobspec.NoStudent // only needed if synthetic rows can train a student
+		p.Student.Name = jobspec.NoStudent // do not train a student on synthetic rows
 		return nil
 	}
 	p.Public = f.Public

@@ -72,7 +72,7 @@ func destructionTime(e node.Erasure) string {
 	case e.Failure != "":
 		return "once this error is fixed: " + e.Failure
 	case e.OverLimit:
-		return text + ", because of the daily limit"
+		return text + ", because of the daily limit on erasures"
 	}
 	return text
 }

@@ -84,8 +84,8 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	return nil
 }
 
-// notEnrolledHint adds a hint to a "not enrolled" error. If --join-file was given, it returns the
-// error from reading that file instead, because Enrol ignores a missing token file when the node
+// notEnrolledHint adds a hint to a "not enrolled" error. If --join-file was given but cannot be
+// read, it returns the read error instead. Enrol does not report a missing token file if the node
 // appears to be enrolled.
 func (c *runCommand) notEnrolledHint(err error) error {
 	if _, missing := daemon.ReadToken(c.Join); c.Join != "" && missing != nil {

@@ -194,7 +194,8 @@ func printMasks(out io.Writer, s *node.Status) {
 	printShares(out, s.Sent)
 }
 
-// printShares warns about each job in which the node's last masked update could dominate the sum.
+// printShares prints a warning for each job in which the node's last update could make up most of
+// the masked sum.
 func printShares(out io.Writer, sent []node.Sent) {
 	last := map[string]float64{}
 	for _, x := range sent {
@@ -234,8 +235,8 @@ func (c *statusCommand) printSent(t *cli.Terminal, s *node.Status) error {
 		}
 	}
 	if slices.ContainsFunc(s.Sent, func(x node.Sent) bool { return x.Kind == "evaluate" }) {
-		fmt.Fprintln(t.Out, "an evaluation contains the models' metrics, and may contain their losses "+
-			"by row age, and row counts by age and by column")
+		fmt.Fprintln(t.Out, "an evaluation contains the models' metrics; it may also contain the "+
+			"models' losses by age of the rows, and the number of rows by age and by column")
 	}
 	if len(s.Declined) == 0 {
 		return nil
@@ -249,8 +250,8 @@ func (c *statusCommand) printSent(t *cli.Terminal, s *node.Status) error {
 	return tab.Print(t.Out, "nothing")
 }
 
-// skipOldest returns the number of oldest lines to omit from a list. If it omits any, it prints how
-// to see them.
+// skipOldest returns how many of a list's oldest lines to omit. If any lines are omitted, it prints
+// a note that --all shows them.
 func (c *statusCommand) skipOldest(out io.Writer, lines int) int {
 	if c.All || lines <= maxRecentLines {
 		return 0
@@ -283,8 +284,8 @@ func printLocalEvaluations(t *cli.Terminal, all []node.LocalEvaluation) {
 	}
 }
 
-// printSpent prints the epsilon that the node has spent in private jobs, and what that epsilon does
-// not cover.
+// printSpent prints the epsilon that the node has spent in private jobs. It also lists the jobs and
+// queries to which that guarantee does not apply.
 func printSpent(t *cli.Terminal, p *node.Spent) {
 	if p.Standing != nil && slices.ContainsFunc(p.Standing.Holds, isLost) {
 		fmt.Fprint(t.Out, "has spent an unknown epsilon")
@@ -309,7 +310,7 @@ func printSpent(t *cli.Terminal, p *node.Spent) {
 			format.Count(p.Unprotected, "job"))
 	}
 	if p.Queries > 0 {
-		fmt.Fprintf(t.Out, "; no epsilon covers its exact results for %s",
+		fmt.Fprintf(t.Out, "; no epsilon covers the node's exact results for %s",
 			format.Plural(fmt.Sprint(p.Queries), "query", "queries"))
 	}
 	if p.OtherUnit > 0 {
@@ -320,8 +321,9 @@ func printSpent(t *cli.Terminal, p *node.Spent) {
 	fmt.Fprintln(t.Out)
 	if d := p.Days; d != nil {
 		last := d.Periods[len(d.Periods)-1]
-		fmt.Fprintf(t.Out, "this is the maximum over the days on which rows arrived: rows from %s have "+
-			"spent %.2f, and later rows start at %.2f; -o json lists all days\n",
+		fmt.Fprintf(t.Out, "spending differs by the day on which rows arrived, and the value above is "+
+			"the maximum: rows from %s have spent %.2f, and later rows start at %.2f; -o json lists "+
+			"all days\n",
 			last.Last, last.Epsilon, d.NewRows)
 	}
 	view.WarnIfWeak(t.Err, p.Epsilon, p.Delta)

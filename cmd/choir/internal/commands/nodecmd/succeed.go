@@ -48,7 +48,7 @@ func (c *succeedCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		case c.JSON():
 			return cli.PrintJSON(t.Out, map[string]any{"spent": spent})
 		case spent == nil || spent.Standing == nil:
-			fmt.Fprintln(t.Out, "no rows have their privacy budget blocked by a restore")
+			fmt.Fprintln(t.Out, "nothing to take over: no restored rows have a blocked privacy budget")
 		}
 		view.PrintBudget(t.Out, spent)
 		return nil

@@ -33,13 +33,13 @@ type batch struct {
 }
 
 const (
-	maxBatchBytes   = 256 << 10 // a batch is full at this cell size, regardless of its row count
+	maxBatchBytes   = 256 << 10 // maximum total size of the cells in a batch
 	cellOverhead    = 16        // bytes of memory used by an empty cell
 	maxBadRowsShown = 20        // maximum number of bad rows listed on standard error
 )
 
-// batcher splits an input file into batches. Its Take method also receives the rows that fail
-// validation.
+// batcher splits an input file into batches. The file reader passes rows that fail validation to
+// its Take method.
 type batcher struct {
 	t          *cli.Terminal
 	path       string
@@ -59,8 +59,8 @@ type batcher struct {
 	unknownValues []unknownValue // the first unknown value of each column
 }
 
-// unknownValue records the first value in a column that is unknown to the model, and the number of
-// rows with such values.
+// unknownValue describes the values in one column that are unknown to the model. It records the
+// first such value, and the number of affected rows.
 type unknownValue struct {
 	column, reason, treatedAs string
 	line, rows                int

@@ -46,8 +46,8 @@ func isRowsFile(word string) bool {
 	return !bytes.HasPrefix(head, []byte("\x89PNG")) && !bytes.HasPrefix(head, []byte("\xff\xd8\xff"))
 }
 
-// hasTableExtension reports whether word names an existing file with a data file extension, such as
-// .csv.
+// hasTableExtension reports whether a command-line argument names an existing file with a data file
+// extension, such as .csv.
 func hasTableExtension(word string) bool {
 	extension := filepath.Ext(strings.TrimSuffix(strings.ToLower(word), ".gz"))
 	return cli.Exists(word) && slices.Contains(
@@ -152,8 +152,8 @@ func (c *Command) scorer(ctx context.Context, t *cli.Terminal) (*scorer, error) 
 }
 
 // rememberedDialect returns the format options of previously imported files. It never returns the
-// zero value, which denotes a table without imports and would make the reader reject even an
-// unambiguous decimal comma.
+// zero value. The reader would take that to mean a table without imports, and would then reject
+// even an unambiguous decimal comma.
 func rememberedDialect(remembered *dialects.Dialect) *dialects.Dialect {
 	d := *cmp.Or(remembered, &dialects.Dialect{ArrowZones: true})
 	if d == (dialects.Dialect{}) {
@@ -239,7 +239,7 @@ type predictionWriter struct {
 	last           batch               // layout of the last batch, without its rows
 	predictions    scoring.Predictions // predictions for the last batch
 	pending        []byte              // output not yet written
-	pendingRows    int                 // number of rows in pending
+	pendingRows    int                 // number of rows in the pending output
 	writtenRows    int                 // number of rows already written
 	started        bool                // whether any bytes were written
 	unknownOwners  int
@@ -298,7 +298,7 @@ func (o *predictionWriter) writeAbortRow(err error) error {
 	if !errors.Is(err, errWrite) {
 		last := predictionfile.Row{Error: "choir predict failed here; do not use this file: " +
 			err.Error()}
-		// Ignore write errors, because err is more important.
+		// Ignore write errors, because the original error is more important.
 		_, _ = o.w.Write(o.format.Append(nil, o.last.layout, []predictionfile.Row{last},
 			o.predictions.Outputs))
 	}

@@ -36,7 +36,8 @@ If the node no longer has the prediction, pass the inputs again.
 Example: choir feedback 2c09d30a2378d684816958b10c68cc7a yes`
 }
 
-// ChooseNode selects the node of the shop that is named in the inputs.
+// ChooseNode selects the node that receives the feedback, using the shop's name if the KEY=VALUE
+// inputs contain one.
 func (c *FeedbackCommand) ChooseNode(t *cli.Terminal) error {
 	if c.URL != "" { // --url already identifies the node
 		return c.ChooseNodeBy(t, c.Values)
@@ -74,7 +75,7 @@ func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		summary += fmt.Sprintf(", %d corrected", taken.Corrected)
 	}
 	if taken.Expired > 0 {
-		summary += fmt.Sprintf(", %d skipped (older than the keep period)", taken.Expired)
+		summary += fmt.Sprintf(", %d skipped (older than the retention period)", taken.Expired)
 	}
 	if taken.Blocked > 0 {
 		summary += fmt.Sprintf(", %d blocked (erased customers)", taken.Blocked)

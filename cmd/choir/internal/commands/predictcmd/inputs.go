@@ -69,7 +69,8 @@ func (s *predictionClient) inputs(
 			return a, fmt.Errorf("decode the model's labels: %w", err)
 		}
 	}
-	// Skip the input that combines all features in one tensor.
+	// The model also lists an input that combines all features in one tensor. Drop it, and keep
+	// only the inputs for single columns.
 	columns := slices.DeleteFunc(meta.Inputs, func(in tensorView) bool { return len(in.Shape) > 1 })
 	var further []string // the table's key and owner columns, used for feedback
 	if err := json.Unmarshal([]byte(cmp.Or(meta.Properties.Identity, "[]")), &further); err != nil {
@@ -97,8 +98,8 @@ func (s *predictionClient) inputs(
 	return a, err
 }
 
-// parseInputs converts KEY=VALUE arguments into the input tensors for one row. It skips keys that
-// are in ignored, so that users can pass a complete row of an exported file.
+// parseInputs converts KEY=VALUE arguments into the input tensors for one row. It skips the keys of
+// ignored columns, so that users can pass a complete row of an exported file.
 func parseInputs(known []tensorView, ignored, values []string) ([]tensorView, error) {
 	out := []tensorView{}
 	for _, text := range values {
@@ -158,7 +159,7 @@ func parseInput(datatype, value string) (any, error) {
 	case "BOOL":
 		row, flag := make(schemas.Row, 1),
 			&schemas.Schema{Columns: []schemas.Column{{Kind: schemas.Boolean}}}
-		if growth.New(flag).Set(row, "", value) != nil { // accepts the same words as data files
+		if growth.New(flag).Set(row, "", value) != nil { // parse booleans as in data files
 			return nil, errors.New("true or false")
 		}
 		return row[0] == 1, nil

@@ -65,7 +65,8 @@ func (c *Command) predictFromFile(t *cli.Terminal) error {
 	return err
 }
 
-// loadRelease reads the model file c.Name and parses it with load, for prediction without a node.
+// loadRelease reads the model file c.Name and parses it with the given function, for prediction
+// without a node.
 func loadRelease[R any](c *Command, load func(file []byte) (*R, error)) (*R, error) {
 	if c.URL != "" || c.Token != "" || c.CA != "" {
 		return nil, usererr.Usage("--url, --token-file and --ca cannot be used with a model file",
@@ -90,7 +91,8 @@ func loadRelease[R any](c *Command, load func(file []byte) (*R, error)) (*R, err
 			"choir train includes the schema when it trains on rows that have one")
 	}
 	if err = fmt.Errorf("%s: %w", path, err); errors.Is(err, model.ErrExternal) {
-		return nil, usererr.WithHint(err, "request the prediction from a node that has the trainer")
+		return nil, usererr.WithHint(err, "only its external trainer can run this model; request the "+
+			"prediction from a node that has the trainer")
 	}
 	return nil, err
 }

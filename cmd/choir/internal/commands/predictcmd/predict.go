@@ -36,7 +36,7 @@ type Command struct {
 	Candidates []string `help:"Recommend only from these items." placeholder:"ITEM"`
 	Values     []string `arg:"" optional:"" help:"A data file, - for standard input, or KEY=VALUE for each input. Omitted inputs are treated as missing values." placeholder:"FILE|KEY=VALUE"`
 
-	Format string        `help:"Format of the data file: csv, jsonl or text. Default: detected, except for text." enum:"csv,jsonl,text," default:""`
+	Format string        `help:"Format of the data file: csv, jsonl or text. By default, csv and jsonl are detected; text must be specified." enum:"csv,jsonl,text," default:""`
 	Schema string        `help:"For a model file: the table's schema, whose column aliases and time zone are then applied to the data file." placeholder:"FILE" type:"path"`
 	Wait   time.Duration `help:"For a data file: how long to wait for the node and its model. Default: 15s for the node, 2m for its first model." placeholder:"DURATION"`
 	rowsfile.Flags
@@ -97,7 +97,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return usererr.Usage(c.Values[at]+" cannot be combined with other inputs",
 			"score one file at a time, or pass KEY=VALUE for each input")
 	case c.Flags != rowsfile.Flags{} || c.Format != "" || c.Schema != "" || c.Wait != 0:
-		return usererr.Usage("flags for reading a data file were given, but no data file",
+		return usererr.Usage("flags for reading a data file were given, but no data file was named",
 			"pass the file: choir predict MODEL FILE")
 	case c.isModelFile():
 		return c.predictFromFile(t)
@@ -135,7 +135,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if response.Parameters["answer"] == "personal" {
 		note := "this prediction is from the personal model, which the node adapted to its own rows"
 		if c.Reasons {
-			note += "; the reasons are from the federated model"
+			note += "; the explanation (--reasons) is from the federated model"
 		}
 		fmt.Fprintln(t.Err, "choir:", note)
 	}
@@ -145,8 +145,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// modelPath returns the model's URL path on a node. c.Name may also be the name of a label column,
-// from which choir try derived the model's name.
+// modelPath returns the model's URL path on a node. The user may give either the model's name or
+// the name of its label column, because choir try names a model after that column.
 func (c *Command) modelPath(ctx context.Context, node *predictionClient) string {
 	name := c.Name
 	if named := shopsfile.ModelName(name); named != name {

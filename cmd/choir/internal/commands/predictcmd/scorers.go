@@ -24,7 +24,7 @@ import (
 type scorer struct {
 	scoring.Model
 	source           string // describes the model, for the summary line
-	unknownOwnerNote string // explains why a row owner has no history
+	unknownOwnerNote string // explains why some customers have no history
 	score            func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error)
 }
 
@@ -59,8 +59,8 @@ func (c *Command) fileScorer() (*scorer, error) {
 	}
 	s := &scorer{Model: scoring.Describe(m),
 		source: fmt.Sprintf("model %s, %s, from %s", m.Name, m.Variant, c.Name),
-		unknownOwnerNote: "a model file contains no histories; supply them in a column, or predict " +
-			"on a node"}
+		unknownOwnerNote: "a model file contains no customer histories; supply them in a column, or " +
+			"predict on a node"}
 	emptyHistory, q := schemas.NewHoldings(m.Schema, nil), c.scoringOptions()
 	quiet := &cli.Terminal{Err: io.Discard} // the batcher already shows progress
 	s.score = func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error) {
@@ -81,8 +81,9 @@ func (c *Command) fileScorer() (*scorer, error) {
 	return s, nil
 }
 
-// nodeScorer returns a scorer that sends batches to a node. If the node has no personal model at
-// the start, the federated model scores the whole file.
+// nodeScorer returns a scorer that sends batches to a node. The model is chosen once, so that all
+// rows are scored by the same model. If the node has no personal model at that time, the federated
+// model scores the whole file.
 func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, error) {
 	s := &scorer{unknownOwnerNote: "the node has no rows for these customers that the model can use"}
 	var path string

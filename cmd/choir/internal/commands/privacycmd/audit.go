@@ -14,8 +14,8 @@ import (
 type auditCommand struct {
 	cli.OutputFlag
 	Epsilon  float64 `default:"3" help:"Epsilon of the job to attack."`
-	Canaries int     `default:"1000" help:"Number of canaries, 200 to 5000."`
-	Seed     uint64  `default:"0" help:"Random seed for the canaries and the noise."`
+	Canaries int     `default:"1000" help:"Number of canaries (synthetic rows that the attack tries to detect), 200 to 5000."`
+	Seed     uint64  `default:"0" help:"Random seed for the canary rows and the noise."`
 }
 
 // Help returns the detailed text for --help.

@@ -32,7 +32,7 @@ type eraseCommand struct {
 	OwnerFile string        `xor:"id" required:"" help:"File that contains the customer's id; - reads standard input." placeholder:"FILE"`
 	Nodes     []string      `help:"The nodes on which this id identifies the customer." placeholder:"NAME" identifier:""`
 	AllNodes  bool          `help:"Send the order to all current nodes. Use this only if the id identifies the same customer on each."`
-	Again     uint64        `help:"Repeat this order, for the same customer, on the nodes that have not completed it. Their confirmations also close the original order." placeholder:"ORDER"`
+	Again     uint64        `help:"Repeat the order with this number, for the same customer, on the nodes that have not completed it. Their confirmations also close the original order." placeholder:"ORDER"`
 	Reason    string        `help:"A note for the audit log, such as a ticket number. Do not name any person." placeholder:"TEXT"`
 	Wait      time.Duration `help:"Wait this long for the nodes' signed confirmations, and list them." placeholder:"DURATION"`
 	DryRun    bool          `help:"Show which nodes would get the order and what it could reveal, without issuing it."`
@@ -63,7 +63,8 @@ Example: choir privacy erase --owner-file id.txt --nodes n1,n2 --reason ticket-8
 // Run orders an erasure.
 func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Again > 0 && c.AllNodes {
-		return usererr.Usage("--again applies only to the nodes that have not completed that order",
+		return usererr.Usage("--again cannot be used with --all-nodes: it applies only to the nodes "+
+			"that have not completed the original order",
 			"omit --all-nodes")
 	}
 	if c.Again == 0 && c.AllNodes == (len(c.Nodes) > 0) {
@@ -129,9 +130,9 @@ func warnAboutExactWeights(ctx context.Context, t *cli.Terminal, f *client.Feder
 	return nil
 }
 
-// jobsWithExactWeights returns the jobs that have recorded exact row counts in the audit log, or
-// may do so in future rounds. Masked jobs record only coarse weights, except for nodes that run an
-// older version.
+// jobsWithExactWeights returns the jobs that have recorded the nodes' exact weights (row counts) in
+// the audit log, or may do so in future rounds. Masked jobs record only coarse weights, unless some
+// nodes run an older version.
 func jobsWithExactWeights(ctx context.Context, f *client.Federation) (names []string, _ error) {
 	jobs, err := f.Jobs(ctx)
 	if err != nil {
@@ -184,7 +185,7 @@ func (c *eraseCommand) packOwnerID() ([]byte, error) {
 }
 
 // repeatedOrder returns the number of the original order that --again repeats. Without --nodes, it
-// also sets c.Nodes to the members that have not completed the order.
+// also sets c.Nodes to the current nodes that have not completed the order.
 func (c *eraseCommand) repeatedOrder(ctx context.Context, f *client.Federation) (uint64, error) {
 	reply, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: audit.OrderErase})
 	if err != nil {

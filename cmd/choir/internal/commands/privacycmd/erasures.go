@@ -38,7 +38,8 @@ type erasureStatus struct {
 	Repeats     uint64                  `json:"repeats,omitempty"` // number of the original order
 	Nodes       []string                `json:"nodes"`             // nodes named in the order
 	Outstanding []oversight.Outstanding `json:"outstanding"`
-	Unchecked   []string                `json:"unchecked,omitempty"` // see oversight.Order.Unchecked
+	// done under an older version's weaker checks
+	Unchecked []string `json:"unchecked,omitempty"`
 }
 
 // Run lists erasures.

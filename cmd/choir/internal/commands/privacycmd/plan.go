@@ -50,7 +50,8 @@ type plannedRun struct {
 	NoiseMultiplier float64            `json:"noise_multiplier"`
 	Figures         map[string]float64 `json:"figures"` // nil if training diverged
 	Decides         string             `json:"-"`
-	// Alone is set for shared noise. It is the epsilon that holds even if no peer is honest.
+	// Alone is set if the nodes each add a share of the privacy noise. It is the epsilon that holds
+	// even if no other node is honest.
 	Alone float64 `json:"epsilon_without_honest_peers,omitempty"`
 }
 
@@ -102,7 +103,8 @@ func (c *planCommand) experimentOfJob(
 	}
 	named := file.AsWritten()
 	if named.HasDefaultSettings() && named.Recommend == "" {
-		d.Settings, d.Rounds = named.Settings, named.Rounds // defaults differ with and without privacy
+		// pick defaults per run: they depend on privacy
+		d.Settings, d.Rounds = named.Settings, named.Rounds
 	}
 	d.Strategy = named.Strategy
 	d.StopEarly, d.Release = job.StopEarly{}, "" // private jobs do not evaluate
@@ -110,12 +112,14 @@ func (c *planCommand) experimentOfJob(
 	if d.Window != "" {
 		declared := jobspec.Declare(file.Spec)
 		x.Privacy.Window, x.Rounds = declared.Privacy.Window, int(declared.RoundsOfRow(file.Spec))
-		// the job's default rate suits only the job's epsilon
+		// The default learning rate was chosen for the job's own epsilon. Use only a rate that the
+		// job file sets, so that each run otherwise gets a rate that suits its epsilon.
 		if x.Local.Optimiser == (model.Optimiser{}) {
 			x.Local.LearningRate = named.Local.LearningRate
 		}
-		fmt.Fprintf(stderr, "choir: note: %s\nchoir: note: simulating the %d rounds that use any "+
-			"single row, treating the data as one window; the noise shown applies to each run\n",
+		fmt.Fprintf(stderr, "choir: note: %s\nchoir: note: a single row is used in at most %d rounds, "+
+			"so that many are simulated, with all the data as one window; the noise shown applies to "+
+			"each run\n",
 			file.WindowNote(), x.Rounds)
 	}
 	x.Cohort.Nodes = int(file.Spec.Goal)

@@ -7,7 +7,7 @@ type Command struct {
 	Epsilon epsilonCommand `cmd:"" help:"Compute the epsilon for a noise multiplier."`
 	Noise   noiseCommand   `cmd:"" help:"Compute the noise multiplier for a target epsilon."`
 	Plan    planCommand    `cmd:"" help:"Chart a job's model quality at several epsilons."`
-	Audit   auditCommand   `cmd:"" help:"Attack a private run with canaries to get a lower bound on its epsilon."`
+	Audit   auditCommand   `cmd:"" help:"Attack a private training run to get a lower bound on its epsilon."`
 
 	Erase    eraseCommand    `cmd:"" help:"Order nodes to erase a customer (officers only)."`
 	Erasures erasuresCommand `cmd:"" help:"List erasure orders and the nodes that have not completed them."`

@@ -48,7 +48,7 @@ var declineHints = []struct {
 // failureError returns the error of a failed query, with a hint for each kind of reason that nodes
 // gave.
 func failureError(name string, why *reasons.Reason) error {
-	if why.Is(reasons.RoundAbandoned) && len(why.Args) == 3 { // queries do not expose rounds to users
+	if why.Is(reasons.RoundAbandoned) && len(why.Args) == 3 { // show only the cause, not the round
 		why = why.Args[2]
 	}
 	var hints []string

@@ -46,8 +46,8 @@ func (c *Command) print(t *cli.Terminal, r *result) (err error) {
 	return err
 }
 
-// notes returns the caveats for a query result. hint tells the user how to obtain the quantiles
-// that were omitted as too imprecise.
+// notes returns the caveats for a query result. The hint argument tells the user how to obtain
+// quantiles that were omitted as too imprecise.
 func (r *result) notes(hint string) []string {
 	notes := []string{suppressionNote}
 	add := func(text string, args ...any) {
@@ -59,10 +59,10 @@ func (r *result) notes(hint string) []string {
 		for _, c := range t.Cells {
 			for i, value := range c.Group {
 				if value == query.Other && t.By[i] == query.TimeColumn(r.plan.Schema) {
-					add("%s contains the days outside %v; select other days with --from and --to",
+					add("the group %s contains the days outside %v; select other days with --from and --to",
 						value, r.plan.Days)
 				} else if value == query.Other {
-					add("%s contains the values of %s that are not listed in the schema", value, t.By[i])
+					add("the group %s contains the values of %s that are not listed in the schema", value, t.By[i])
 				}
 			}
 			for _, m := range c.Measures {
@@ -151,8 +151,8 @@ func (c *Command) resultTable(r *result) (s resultTable) {
 	return s
 }
 
-// summaryTable builds the output of a query without --by or statistics. It has one line for all
-// rows, one for each numeric column, and one for each category.
+// summaryTable builds the output of a query that has neither --by nor any statistic. The table has
+// one line for the total of all rows, one for each numeric column, and one for each category.
 func (c *Command) summaryTable(r *result) resultTable {
 	var s resultTable
 	for _, statistic := range strings.Fields("column value rows nodes mean p25 p50 p75") {

@@ -83,7 +83,7 @@ func (c *Command) question(schema *schemas.Schema, now time.Time) (_ *query.Ques
 	}
 	all := query.AllDays()
 	days := *cmp.Or(q.Within, &all)
-	if days.Last == all.Last { // it may already be tomorrow east of UTC
+	if days.Last == all.Last { // no --to: include tomorrow, for time zones east of UTC
 		days.Last = max(days.First, query.DayOf(now.UTC())+1)
 	}
 	q.Days = &days
@@ -93,8 +93,8 @@ func (c *Command) question(schema *schemas.Schema, now time.Time) (_ *query.Ques
 	return q, nil
 }
 
-// columnOf resolves a column argument: it maps byDay to the schema's time column, and returns other
-// names unchanged.
+// columnOf resolves a column name from the command line. It maps "day" (byDay) to the schema's time
+// column, and returns other names unchanged.
 func columnOf(schema *schemas.Schema, word string) string {
 	named := slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.Name == word })
 	if word == byDay && !named {

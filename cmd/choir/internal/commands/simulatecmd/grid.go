@@ -22,8 +22,9 @@ type gridFlags struct {
 	Seeds       string   `help:"Seeds for each combination, such as 0-2 or 0,7,9. Default: the experiment's seeds." placeholder:"LIST"`
 }
 
-// setups expands the flags into the sweep's setups, in an order that is the same on every machine.
-// Use sources[i] to trace an error in setups[i] to a flag or a line of a file.
+// setups expands the flags into the sweep's setups. A setup is one experiment with one combination
+// of settings. The order is the same on every machine. Use sources[i] to trace an error in
+// setups[i] to a flag or a line of a file.
 func (f *gridFlags) setups() (setups []sweep.Setup, sources []*experimentfile.Source, _ error) {
 	experiments, err := experimentfile.MatchNames(f.Experiments)
 	if err != nil {

@@ -24,8 +24,9 @@ type tracker struct {
 	round int         // the last round that was logged
 }
 
-// start opens the MLflow run if it is not open yet. If begun is true and the run has an output
-// directory, the ID comes from that directory, so that --resume continues the same MLflow run.
+// start opens the MLflow run if it is not open yet. The begun argument reports whether the
+// simulation has started. If it has, and it has an output directory, the MLflow run's ID comes from
+// that directory, so that --resume continues the same MLflow run. Otherwise the ID is random.
 func (t *tracker) start(begun bool) {
 	if t.run != nil {
 		return
@@ -42,8 +43,8 @@ func (t *tracker) start(begun bool) {
 	t.run.Settings(map[string]any{"fidelity": t.fidelity})
 }
 
-// opened records the experiment that is stored in the run's directory, and logs the rounds that
-// were restored from it.
+// opened is called once the run's directory has been opened. It records the experiment that is
+// stored there, and logs the rounds that were restored from the directory.
 func (t *tracker) opened(x simulate.Experiment, restored []simulate.Point) {
 	t.experiment = x
 	for _, p := range restored {
@@ -58,7 +59,8 @@ func (t *tracker) report(p simulate.Point) {
 	}
 	t.start(true)
 	t.round = p.Round
-	for name, value := range t.rounds.metrics(p) { // one by one, as JSON cannot encode NaN
+	// separately, so that a NaN does not fail the others
+	for name, value := range t.rounds.metrics(p) {
 		t.run.Metrics(name, int64(p.Round), time.Now(), value)
 	}
 }
@@ -83,7 +85,7 @@ func (t *tracker) end(ctx context.Context, r *sweep.RunResult, err error) {
 }
 
 func (t *tracker) reportResult(r *simulate.Result) {
-	for _, m := range r.Series { // needed if an earlier invocation finished the run
+	for _, m := range r.Series { // log rounds that ran before this command started
 		t.report(simulate.Point{Round: m.Round, Accuracy: m.Accuracy, Loss: m.Loss, AUC: m.AUC,
 			Counted: m.Counted})
 	}

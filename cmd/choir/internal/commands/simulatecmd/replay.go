@@ -26,7 +26,7 @@ type replayCommand struct {
 	File     string `arg:"" help:"Data file: CSV, JSON lines, Parquet or .xlsx, optionally gzipped; or a directory of Parquet files." type:"path"`
 	Label    string `help:"The column to predict. Default: inferred from the file." placeholder:"COLUMN"`
 	Time     string `help:"The column that orders the rows in time: dates, or numbers such as years. Default: the schema's time column." placeholder:"COLUMN"`
-	Every    string `help:"Length of a period, such as 1d, 7d, month or year, or a number if the time column is numeric. Default: 1d or 1, or longer if that gives over 400 periods." placeholder:"LENGTH"`
+	Every    string `help:"Length of a period, such as 1d, 7d, month or year, or a number if the time column is numeric. Default: 1d, or 1 for a numeric column; longer if that would give more than 400 periods." placeholder:"LENGTH"`
 	From     string `help:"The first period to evaluate, such as 2026-03-01 or 1996. Default: the period after the first fifth of the rows." placeholder:"WHEN"`
 	Feedback bool   `help:"Add evaluated rows to the nodes as feedback on their predictions, instead of importing them."`
 	Nodes    *int   `help:"Number of nodes. Default: 4, or one for each value of --nodes-by." placeholder:"N"`
@@ -80,7 +80,7 @@ func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	undo := out.Rollback(rowsfile.SchemaFile, replayJob)
 	defer func() {
-		if err != nil { // undo the writes, since a retry may infer a different schema
+		if err != nil { // remove the new files: a retry may infer a different schema
 			undo()
 		}
 	}()

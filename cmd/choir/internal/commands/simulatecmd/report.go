@@ -74,8 +74,8 @@ func (c *reportCommand) Run(t *cli.Terminal) error {
 	return err
 }
 
-// setupSummary is the JSON summary of one setup, that is, of the runs that differ only in their
-// seed.
+// setupSummary is the JSON summary of one setup. A setup is a group of runs that differ only in
+// their seed.
 type setupSummary struct {
 	Setup    string   `json:"setup"`
 	Seeds    []uint64 `json:"seeds"`

@@ -17,7 +17,8 @@ import (
 	"choir.example/simulate/report"
 )
 
-// printRun prints the result of a run as text. dir is the run's output directory and may be empty.
+// printRun prints the result of a run as text. The dir argument is the run's output directory and
+// may be empty.
 func printRun(w io.Writer, run report.Run, dir string) error {
 	r := run.Result
 	fmt.Fprintf(w, "%s: %s in %.1f s (%.4f s per round); seed %d, fidelity %s\n\n", r.Name,
@@ -107,7 +108,8 @@ func printNotes(w io.Writer, r *simulate.Result) {
 	}
 	if p := r.Personal; p != nil {
 		fmt.Fprintf(w, "\naccuracy on the held-out examples of %s: %s (standard deviation %s, worst "+
-			"node %s) with the federated model, %s (%s, %s) with personal models\n",
+			"node %s) with the federated model, %s (standard deviation %s, worst node %s) with personal "+
+			"models\n",
 			format.Count(p.Nodes, "node"), format.Metric(p.Global.Mean),
 			format.Metric(p.Global.Deviation), format.Metric(p.Global.Worst), format.Metric(p.Own.Mean),
 			format.Metric(p.Own.Deviation), format.Metric(p.Own.Worst))

@@ -121,7 +121,7 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 		return c.addHint(ctx, &x, err)
 	}
 	if c.Out == "" {
-		if err := sweep.WriteTempPage(r.Run); err != nil { // only warn if the report is missing
+		if err := sweep.WriteTempPage(r.Run); err != nil { // a missing report does not fail the run
 			fmt.Fprintf(t.Err, "cannot write the HTML report: %v; use --out DIR to write it elsewhere\n",
 				err)
 		}
@@ -175,7 +175,8 @@ func (c *runCommand) addHint(ctx context.Context, x *simulate.Experiment, err er
 }
 
 // learningRateFlags returns the flags to suggest for lowering the learning rate after training has
-// diverged. If the nodes diverged and a server learning rate is set, either rate may be the cause.
+// diverged. If local training on the nodes diverged and a server learning rate is set, it suggests
+// both flags, because either rate may be the cause.
 func learningRateFlags(x *simulate.Experiment, err error) string {
 	const local, server = "--set local.learning_rate=…", "--set strategy.server_rate=…"
 	switch byServer := errors.Is(err, fedavg.ErrServerDiverged); {

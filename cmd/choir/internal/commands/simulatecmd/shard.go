@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/workflow/sweep"
 )
 
-// shardChoice is a shard of a sweep, and the name of the flag or environment variables that
-// selected it.
+// shardChoice is a shard (one machine's part of a sweep), together with the name of the flag or
+// environment variables that selected it.
 type shardChoice struct {
 	sweep.Shard
 	source string
@@ -19,8 +19,8 @@ type shardChoice struct {
 // maxShards is the maximum number of shards in a sweep.
 const maxShards = 1 << 20
 
-// parseShard parses I/N. I may count from 0 to N-1, as schedulers do, or from 1 to N; N/N is the
-// same shard as 0/N.
+// parseShard parses a shard written as I/N. The index may count from 0 to N-1, as schedulers do, or
+// from 1 to N; N/N is the same shard as 0/N.
 func parseShard(text, source string) (shardChoice, error) {
 	i, n, ok := strings.Cut(text, "/")
 	index, err1 := strconv.Atoi(i)
@@ -34,10 +34,12 @@ func parseShard(text, source string) (shardChoice, error) {
 	return shardChoice{sweep.Shard{Index: index % count, Count: count}, source}, nil
 }
 
-// schedulerShard returns the shard that the environment variables of a Slurm array or a Kubernetes
-// Indexed Job select. The Job's manifest must also set JOB_COMPLETIONS. If no such variables are
-// set, it returns the whole sweep. Schedulers count from 0, so an index of N is an error: two tasks
-// would run shard 0.
+// schedulerShard returns the shard that is selected by the environment variables of a Slurm array
+// or a Kubernetes Indexed Job. For Kubernetes, the Job's manifest must also set JOB_COMPLETIONS.
+// Without such variables, it returns one shard that covers the whole sweep.
+//
+// Schedulers count from 0, so with N shards an index of N is an error. If it were accepted, two
+// tasks would run shard 0.
 func schedulerShard(getenv func(string) string) (shardChoice, error) {
 	switch {
 	case getenv("JOB_COMPLETION_INDEX") != "":
@@ -58,8 +60,8 @@ func kubernetesShard(getenv func(string) string) (shardChoice, error) {
 	}
 	if index == count {
 		return shardChoice{}, usererr.Usage(
-			fmt.Sprintf("JOB_COMPLETION_INDEX is %s and JOB_COMPLETIONS is %s, but the last "+
-				"index is %[1]s-1", index, count),
+			fmt.Sprintf("JOB_COMPLETION_INDEX is %s and JOB_COMPLETIONS is %s, but indexes start at 0, so "+
+				"the index must be less than %[1]s", index, count),
 			"set JOB_COMPLETIONS to the Kubernetes Job's completions")
 	}
 	return parseShard(index+"/"+count, "JOB_COMPLETION_INDEX/JOB_COMPLETIONS")

@@ -56,7 +56,7 @@ func TestShardsOfSchedulers(t *testing.T) {
 		{"SLURM_ARRAY_TASK_ID=x SLURM_ARRAY_TASK_COUNT=3",
 			`SLURM_ARRAY_TASK_ID is "x"; expected a number`},
 		{"JOB_COMPLETION_INDEX=4 JOB_COMPLETIONS=4",
-			"JOB_COMPLETION_INDEX is 4 and JOB_COMPLETIONS is 4, but the last index is 4-1"},
+			"JOB_COMPLETION_INDEX is 4 and JOB_COMPLETIONS is 4, but indexes start at 0"},
 
 		// The next cases are --array=0-14:7 and --array=0-15:7; --array=0,1,3 with and without
 		// _MAX; and --array=0,2,5,6, where _STEP is the gap between the first two tasks.

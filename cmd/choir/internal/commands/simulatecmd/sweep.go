@@ -21,8 +21,8 @@ type sweepCommand struct {
 	cli.OutputFlag
 	Fidelity string `help:"How to simulate (${enum}): math calls the algorithm directly; system runs real coordinators and nodes." enum:"math,system" default:"math"`
 	Out      string `help:"Output directory for the report and for one subdirectory per run." placeholder:"DIR" type:"path" required:""`
-	Shard    string `help:"Run only shard I of N. Default: the shard set by a Kubernetes Indexed Job or a Slurm array, otherwise all cells." placeholder:"I/N"`
-	Parallel int    `help:"Number of cells to run at the same time; they share the CPU cores. Default: one per core." placeholder:"N"`
+	Shard    string `help:"Run only shard I of N. Default: the shard set by a Kubernetes Indexed Job or a Slurm array, otherwise the whole sweep." placeholder:"I/N"`
+	Parallel int    `help:"Number of runs (cells) to execute at the same time; they share the CPU cores. Default: one per core." placeholder:"N"`
 }
 
 // Help returns the detailed text for --help.
@@ -107,8 +107,9 @@ func (c *sweepCommand) shard() (shardChoice, error) {
 	return schedulerShard(os.Getenv)
 }
 
-// printResult prints the sweep's metrics, followed by the cells that failed. The cells with invalid
-// settings (rejected) were already printed before the sweep started.
+// printResult prints the sweep's metrics, followed by the cells (single runs) that failed. The
+// rejected argument lists the cells with invalid settings, which were already printed before the
+// sweep started.
 func (c *sweepCommand) printResult(
 	t *cli.Terminal, r *sweep.Result, rejected, failed []failedCell,
 ) (err error) {
@@ -134,7 +135,8 @@ func (c *sweepCommand) printResult(
 	return nil
 }
 
-// printSkipped prints how many cells were skipped because an earlier sweep had finished them.
+// printSkipped prints how many of the sweep's runs were skipped because an earlier sweep had
+// finished them.
 func printSkipped(w io.Writer, r *sweep.Result) {
 	if r.Skipped == 0 {
 		return
@@ -146,7 +148,7 @@ func printSkipped(w io.Writer, r *sweep.Result) {
 	fmt.Fprintln(w)
 }
 
-// failedCell is the JSON form of a cell that has no usable result.
+// failedCell is the JSON form of a cell (one run of a sweep) that has no usable result.
 type failedCell struct {
 	Cell   string `json:"cell"`
 	Reason string `json:"reason"`
@@ -167,7 +169,8 @@ func explainFailures(failures []sweep.Failure, sources []*experimentfile.Source)
 	return cells
 }
 
-// printFailed prints why cells failed. Cells that failed for the same reason share one message.
+// printFailed prints why cells (single runs of the sweep) failed. Cells that failed for the same
+// reason share one message.
 func printFailed(w io.Writer, failed []failedCell) {
 	cells := map[string][]string{} // maps each reason to the cells that failed for it
 	for _, f := range failed {

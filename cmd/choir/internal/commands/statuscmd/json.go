@@ -9,9 +9,10 @@ import (
 
 // overviewView is the JSON output of `choir status`. Its lists are never null.
 type overviewView struct {
-	Cluster    string      `json:"cluster"`
-	Time       string      `json:"time"`
-	Confirmed  bool        `json:"confirmed"` // false without a leader; then no nodes or models
+	Cluster string `json:"cluster"`
+	Time    string `json:"time"`
+	// false without a leader; nodes and models are then omitted
+	Confirmed  bool        `json:"confirmed"`
 	Nodes      uint32      `json:"nodes"`
 	Present    uint32      `json:"present"`
 	Resting    uint32      `json:"resting"`

@@ -61,8 +61,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// fetchOverview returns the overview of the federation. If there is no leader, it returns an
-// overview that covers only the coordinators, and confirmed is false.
+// fetchOverview returns the overview of the federation. If there is no leader, the overview covers
+// only the coordinators, and the confirmed result is false.
 func fetchOverview(
 	ctx context.Context, monitoring choirv1.MonitoringClient, operators choirv1.OperatorsClient,
 ) (o *choirv1.Overview, confirmed bool, err error) {

@@ -72,7 +72,7 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	uses := c.Uses
 	if uses == 1 {
-		uses = 0 // omit the field, which protocol 1 coordinators do not support
+		uses = 0 // omit the field, which protocol version 1 does not support
 	}
 	reply, err := f.Operators().CreateToken(ctx, &choirv1.CreateTokenRequest{
 		LifetimeMs: uint64(c.Expiry / time.Millisecond), Labels: c.Label, Role: c.Role, Count: c.Count,

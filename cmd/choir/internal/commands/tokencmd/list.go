@@ -38,8 +38,9 @@ type tokenRow struct {
 	State    string            `json:"state"`
 	UsedBy   string            `json:"used_by"`
 	Incident bool              `json:"incident"`
-	Uses     uint32            `json:"uses,omitempty"` // number of nodes that may join, if over 1
-	Admitted uint32            `json:"admitted,omitempty"`
+	// how many nodes may join; omitted for a single use
+	Uses     uint32 `json:"uses,omitempty"`
+	Admitted uint32 `json:"admitted,omitempty"`
 }
 
 func newTokenRow(k *choirv1.TokenStatus) tokenRow {

@@ -24,7 +24,7 @@ func (c *Command) checkData() error {
 	switch {
 	case !public && c.Schema == "":
 		return usererr.Usage(fmt.Sprintf("--data %s requires --schema FILE", c.Data),
-			"this is not the name of a public data set, so choir reads it as a data file")
+			"--data does not name a public data set, so choir reads it as a data file, which needs a schema")
 	case !downloaded && c.From != "":
 		return usererr.Usage(
 			"--from applies only to mnist, fashion-mnist, banking77, tinyshakespeare and online-retail", "")
@@ -71,7 +71,8 @@ func (c *Command) load(
 	if err == nil {
 		d, err = central.Load(source)
 	}
-	// print these even if loading failed, since too few rows may be left
+	// Print the skipped rows even if loading failed, because they may be the reason why too few
+	// rows are left.
 	for _, skipped := range r.skipped {
 		rowsfile.PrintSkipped(t, skipped)
 	}
