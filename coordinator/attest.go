@@ -24,7 +24,8 @@ import (
 
 const (
 	attestRetry = time.Second
-	// how long a node's request for a release waits for the inclusion proof
+	// proofTimeout is how long a node's request for a release waits for the proof that the release
+	// is in the audit log.
 	proofTimeout = 5 * time.Second
 )
 
@@ -38,7 +39,7 @@ type releaseName struct {
 // position of each release that the head covers. It is immutable.
 type attestedHead struct {
 	audit.Head
-	roster uint64                 // version of the roster whose majority signed
+	roster uint64                 // version of the roster that lists the signing voters
 	leaves map[releaseName]uint64 // position of each release in the audit log
 	next   chan struct{}          // closed when a newer head is available
 }
@@ -58,9 +59,10 @@ type attester struct {
 	latest atomic.Pointer[attestedHead] // newest head signed by a majority
 }
 
-// run collects the voters' signatures for a new log head whenever the latest signed head does not
-// cover a release, an order or a regrouping, or the voters have changed. Nodes accept these records
-// only with a proof that they were committed.
+// run keeps the signed log head up to date. Nodes accept some records only with a proof that they
+// were committed: releases, erasure and recall orders, and regroupings of a masked job's nodes. run
+// collects the voters' signatures for a new head whenever such a record is added or the voters
+// change.
 func (a *attester) run(ctx context.Context) {
 	releases, read, lastReported := map[releaseName]uint64{}, uint64(0), ""
 	regrouped := uint64(0) // size of the log after the last regrouping record
@@ -126,9 +128,9 @@ func (a *attester) signedHead(
 	return h, nil
 }
 
-// prove returns the proof that a record was committed. The callback find returns the record's
-// position and whether the given head covers the record. prove waits until a majority has signed
-// such a head, and returns nil after a timeout.
+// prove returns the proof that a record was committed. The find callback returns the record's
+// position in the log, and whether the given head includes the record. prove waits until a majority
+// has signed a head that includes it, and returns nil after a timeout.
 func (a *attester) prove(ctx context.Context, find func(*attestedHead) (uint64, bool)) []byte {
 	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()

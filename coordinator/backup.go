@@ -41,7 +41,7 @@ func (c upkeepService) Backup(
 	if err != nil {
 		return err
 	}
-	// keep these blobs while rounds continue
+	// Rounds continue during the backup, so protect its blobs from being deleted as obsolete.
 	defer c.blobKeeper.obsolete.hold(append(backupBlobs(s), keptModels(s)...))()
 	w := bufio.NewWriterSize(chunkWriter{stream.Send}, rpc.ChunkBytes)
 	err = writeBackup(w, s,
@@ -55,9 +55,9 @@ func (c upkeepService) Backup(
 	return nil
 }
 
-// stateToBackUp returns the state after the leader has confirmed that it is up to date. If
-// confirmation fails and unconfirmed is true, it returns the state built from every entry in this
-// coordinator's log.
+// stateToBackUp returns the state after the leader has confirmed that it is up to date. If the
+// confirmation fails, the unconfirmed argument decides the result. If it is true, stateToBackUp
+// builds the state from every entry in this coordinator's log; otherwise it returns an error.
 func (c *Coordinator) stateToBackUp(ctx context.Context, unconfirmed bool) (*state.State, error) {
 	staleErr := c.freshness.confirm(ctx)
 	if staleErr == nil {
@@ -73,8 +73,8 @@ func (c *Coordinator) stateToBackUp(ctx context.Context, unconfirmed bool) (*sta
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "backup: %v", err)
 	}
-	// The caller was authorised against the applied state, which may lack a revocation that the
-	// whole log contains.
+	// Check again whether the caller is revoked. The first check used only the applied log entries,
+	// and a later entry may contain a revocation.
 	if who := caller(ctx); s.Retired(who.Root) || s.Revoked[seal.Fingerprint(who.Certificate.Raw)] {
 		return nil, status.Errorf(codes.Unauthenticated, "%s %s: %v", who.Role, who.Name, seal.ErrRevoked)
 	}
@@ -116,7 +116,7 @@ func writeBackup(
 			return fmt.Errorf("blob %v: %w", id, err)
 		}
 		if err != nil {
-			continue // only live blobs are guaranteed to exist on some coordinator
+			continue // this blob is optional, and no coordinator may have it any more
 		}
 		err = writePart(w, blob, blob.Size())
 		blob.Close()
@@ -153,9 +153,9 @@ func readPart(r io.Reader, limit uint64) ([]byte, error) {
 	return body, err
 }
 
-// keptModels returns the blobs that a backup includes in addition to the live ones: the models that
-// jobs retain from past rounds, and each job's idleBlobs. Jobs created before retention limits
-// existed retain every model; a backup omits those models.
+// keptModels returns the optional blobs of a backup, which are not among backupBlobs. These are the
+// models that jobs retain from past rounds, and the blobs that idleBlobs returns for each job. Jobs
+// created before retention limits existed retain every model; a backup omits their past models.
 func keptModels(s *state.State) (out []state.Digest) {
 	live := backupBlobs(s)
 	for _, j := range s.Jobs {
@@ -174,9 +174,9 @@ func keptModels(s *state.State) (out []state.Digest) {
 	return out
 }
 
-// backupBlobs returns the live blobs that are still useful after all coordinators are lost. It
-// omits the blobs of open rounds, because only the lost coordinators could decrypt those rounds'
-// updates.
+// backupBlobs returns the blobs that a backup must contain. These are the live blobs (see
+// liveBlobs), except those of open rounds. After a restore, an open round's blobs would be useless,
+// because only the lost coordinators could decrypt its updates.
 func backupBlobs(s *state.State) []state.Digest {
 	closed := *s
 	closed.Jobs = maps.Clone(s.Jobs)

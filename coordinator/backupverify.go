@@ -19,8 +19,9 @@ type BackupSummary struct {
 }
 
 // VerifyBackup checks a decrypted backup. Like Restore, it reads the whole backup, but it needs no
-// key and writes nothing. The state must be intact, all required blobs must be present, and the
-// state must reference the digest of every blob. Errors wrap ErrBadBackup or state.ErrNewer.
+// key and writes nothing. The state must be intact, all required blobs must be present, and every
+// blob in the backup must be one that the state refers to. Errors wrap ErrBadBackup or
+// state.ErrNewer.
 func VerifyBackup(backup io.Reader) (*BackupSummary, error) {
 	s, err := readState(backup)
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// how often a coordinator scans its disk for missing live blobs
+	// inventoryInterval is how often a coordinator checks that its disk has all live blobs. A blob
+	// is live if it may still be needed; see liveBlobs.
 	inventoryInterval = 5 * time.Second
 	// initial backoff before retrying a blob that no peer had; doubles on each retry
 	minRefetchDelay  = time.Second
@@ -25,8 +26,9 @@ const (
 	replicationGrace = 5 * time.Second  // time allowed for a new blob to be replicated here
 )
 
-// blobKeeper maintains this coordinator's blobs. It fetches missing live blobs, periodically reads
-// the stored ones to detect damage, and deletes blobs that are no longer needed.
+// blobKeeper maintains this coordinator's blobs. It fetches missing blobs that are still needed
+// ("live" blobs), periodically reads the stored blobs to detect damage, and deletes blobs that are
+// no longer needed.
 type blobKeeper struct {
 	log         *slog.Logger
 	now         func() time.Time
@@ -41,7 +43,7 @@ type blobKeeper struct {
 // inventory records which live blobs were on this coordinator's disk at the last scan.
 type inventory struct {
 	mu      sync.Mutex // guards the fields below
-	scanned bool       // a scan has finished since the log first caught up
+	scanned bool       // true after the first scan with an up-to-date Raft log
 	present map[state.Digest]bool
 	missing map[state.Digest]missingBlob
 	wake    chan struct{} // capacity 1; signals that a blob has disappeared
@@ -114,9 +116,9 @@ func (u *blobKeeper) missing(s *state.State) (live, missing []state.Digest) {
 	return live, missing
 }
 
-// repair fetches live blobs that are missing because this coordinator is new, its disk lost them or
-// someone deleted them. It starts once the log is up to date, or after a timeout if there is no
-// leader.
+// repair fetches the live blobs that are missing from this coordinator's disk. A blob may be
+// missing because the coordinator is new, the disk lost it, or someone deleted it. repair starts
+// once the Raft log is up to date, or after a timeout if there is no leader.
 func (u *blobKeeper) repair(ctx context.Context) {
 	select {
 	case <-u.freshness.firstSet:
@@ -193,11 +195,12 @@ func (u *blobKeeper) awaitNextScan(
 	}
 }
 
-// checkComplete returns an error if a live blob is missing from the disk. In that case this
-// coordinator may have held the last copy, and should not be restarted.
+// checkComplete returns an error if a blob that is still needed is missing from the disk. The lost
+// file may have been the last copy, so the coordinator should not be restarted while this error
+// lasts.
 func (u *blobKeeper) checkComplete() error {
 	_, missing := u.missing(u.replica.State())
-	if len(missing) > 0 { // the blob may have just become obsolete and been deleted
+	if len(missing) > 0 { // ignore blobs that have just become obsolete and been deleted
 		live := liveBlobs(u.replica.State())
 		missing = slices.DeleteFunc(missing,
 			func(id state.Digest) bool { return !slices.Contains(live, id) })

@@ -43,7 +43,8 @@ func newCallerLimits() *callerLimits {
 		enrolmentLocks: map[string]chan struct{}{}, lockUsers: map[string]int{}}
 }
 
-// acquireCall registers a call, or rejects it if the caller already has limit calls in progress.
+// acquireCall registers a call. It rejects the call if the caller already has the maximum number of
+// calls (limit) in progress.
 func (l *callerLimits) acquireCall(who string, limit int) (leave func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -37,10 +37,12 @@ const (
 	// anyFreshness means that the response does not depend on an up-to-date state, or that the
 	// handler does its own check.
 	anyFreshness freshness = iota + 1
-	// unlessBehind rejects the call if this coordinator is known to lag behind the others. It sends
-	// no message, so a caller without a certificate cannot cause traffic between coordinators. If
-	// there is no leader, the call proceeds, and the log entry that it proposes waits for an
-	// election. After a restart, unlessBehind and unlessStale reject calls until the log has been
+	// unlessBehind rejects the call if this coordinator is known to lag behind the others. The
+	// check sends no message, so a caller without a certificate cannot cause traffic between
+	// coordinators. If there is no leader, the call is accepted, and any log entry that it proposes
+	// waits until a leader is elected.
+	//
+	// After a restart, both unlessBehind and unlessStale reject calls until the log has been
 	// replayed.
 	unlessBehind
 	// unlessStale rejects the call if this coordinator is known to lag behind or cannot reach a
@@ -49,13 +51,13 @@ const (
 	// confirmed makes the call a linearisable read: after the call arrives, the leader confirms
 	// that this coordinator has applied every entry committed so far.
 	confirmed
-	// command is like confirmed, but waits for a leader for as long as a commit would. It is for
-	// calls that propose a log entry.
+	// command is the level for calls that propose a log entry. It is like the confirmed level, but
+	// if there is no leader, it waits for an election for as long as a commit would.
 	command
 )
 
-// calls holds the rule for every RPC, and for each protocol other than gRPC under its ALPN name.
-// Anything that is not in the table is rejected.
+// calls holds the access rule for every RPC, keyed by method name. It also holds the rules for
+// protocols other than gRPC, keyed by ALPN name. Anything that is not in the table is rejected.
 var calls = map[string]callRule{
 	cluster.ProtoRaft:   {byCoordinators, anyFreshness},
 	cluster.ProtoGossip: {byCoordinators, anyFreshness},
@@ -65,12 +67,14 @@ var calls = map[string]callRule{
 	// A stale state might lack recent revocations.
 	choirv1.Enrolment_Renew_FullMethodName: {byNodesOrAnonymous, unlessStale},
 	choirv1.Enrolment_Join_FullMethodName:  {byAnonymous, unlessBehind},
-	// The response is either empty or a fact that never changes.
+	// A stale state is harmless: the response is either inconclusive or reports that a membership
+	// has permanently ended.
 	choirv1.Enrolment_Membership_FullMethodName: {byAnonymous, anyFreshness},
 
-	// The response is signed by the root key.
+	// The caller can verify the response, which is signed by the root key.
 	choirv1.Restorations_Restoration_FullMethodName: {byAnonymous, anyFreshness},
-	// Each roster in the response is signed by a majority of the coordinators.
+	// The caller can verify each roster in the response, which is signed by a majority of the
+	// coordinators.
 	choirv1.Rosters_CatchUp_FullMethodName: {byAnonymous, anyFreshness},
 
 	choirv1.Withdrawals_Withdraw_FullMethodName: {byAnonymous, unlessBehind},

@@ -23,7 +23,8 @@ type certificates struct {
 	root       *x509.Certificate
 	credential *seal.Credential
 	issuer     *seal.Issuer
-	// roster version that introduced these certificates; 0 if they date from bootstrap or joining
+	// since is the roster version that introduced these certificates. It is 0 for the certificates
+	// that were issued when the coordinator bootstrapped or joined the cluster.
 	since   uint64
 	expires time.Time // earliest expiry time of the two certificates
 }
@@ -47,8 +48,8 @@ func newCertificates(
 // key returns this coordinator's private identity key.
 func (p *certificates) key() ed25519.PrivateKey { return p.credential.Key }
 
-// syncIdentity installs the certificates and the address that the replicated state holds for this
-// coordinator whenever they differ from those in use. It updates the disk first, and then memory.
+// syncIdentity watches the replicated state for changes to this coordinator's certificates or
+// address, and installs the new values. It updates the disk first, and then memory.
 func (c *Coordinator) syncIdentity(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := c.replica.Changed()
@@ -70,7 +71,7 @@ func (c *Coordinator) syncIdentityOnce(s *state.State) error {
 	was := c.certificates.Load()
 	if !ok || len(v.Issuer) == 0 || c.usesAgreedCertificates(s) || !c.isSelf(v) ||
 		s.RosterVersion() <= was.since {
-		return nil // also ignores older certificates seen while the log is replayed
+		return nil // nothing new; during log replay the state may hold older certificates
 	}
 	root, err := seal.ParseRoot(s.Root)
 	if err != nil {

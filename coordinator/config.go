@@ -226,8 +226,9 @@ type Deps struct {
 	// Available reports whether a node is available in a round. If it is set, a round waits for all
 	// available nodes.
 	Available func(job string, round uint64, node string) bool
-	// Trusted computes the server's own update. It supplies the examples itself, because w contains
-	// none.
+	// Trusted computes the coordinator's own update, for strategies such as FLTrust that compare
+	// the nodes' updates with it. The function must supply the training examples itself, because w
+	// contains none.
 	Trusted func(ctx context.Context, w fedavg.Work) (*fedavg.Update, error)
 }
 
@@ -252,8 +253,9 @@ func (d Deps) dataKey(dir string) (*seal.Box, error) {
 type Observer struct {
 	// Leading is called when this coordinator has become the leader and has applied all previously
 	// committed entries.
-	Leading     func(coordinator string, term uint64)
-	RoundOpened func(coordinator string, e RoundEvent) // called when the opening is applied locally
+	Leading func(coordinator string, term uint64)
+	// called when this coordinator applies a round's start
+	RoundOpened func(coordinator string, e RoundEvent)
 	// Spooled is called when an update has been verified and stored durably on this coordinator,
 	// before it is committed.
 	Spooled func(coordinator string, e RoundEvent, node string)
@@ -267,8 +269,9 @@ type Observer struct {
 	RoundClosed func(coordinator string, e RoundEvent)
 	// Released is called when this coordinator applies a release. Versions start at 1.
 	Released func(coordinator string, model string, version uint64)
-	// Shared is called on the leader after it has fixed the sharers of a masked round. shares holds
-	// each group's encrypted secret shares. The callback must not modify shares or roster.
+	// Shared is called on the leader once it has determined which nodes of a masked round have
+	// distributed their secret shares. The shares argument holds each group's encrypted shares. The
+	// callback must not modify its shares or roster argument.
 	Shared func(coordinator string, e RoundEvent, roster *secagg.Roster, shares []secagg.Messages)
 	// Answered is called when this coordinator has decrypted and verified a node's response in the
 	// unmasking step. The response is secret.

@@ -30,13 +30,14 @@ type confirmationQueue struct {
 	waiting map[string]map[uint64]audit.Confirmation // keyed by node name and order number
 }
 
-// add queues those of a node's confirmations that are authentic and not yet in the log.
+// add queues the confirmations that a node has sent. It skips any that are not authentic or are
+// already in the log.
 func (q *confirmationQueue) add(s *state.State, node string, encoded [][]byte) error {
 	var batch []audit.Confirmation
 	for _, b := range encoded[:min(len(encoded), maxUnanswered)] {
 		c, err := audit.DecodeConfirmation(b)
 		if err != nil || c.Node != node {
-			return fmt.Errorf("expected valid confirmations from node %s", node)
+			return fmt.Errorf("node %s sent a confirmation that is malformed or names another node", node)
 		}
 		batch = append(batch, c)
 	}
@@ -91,7 +92,8 @@ func (q *confirmationQueue) run(ctx context.Context) {
 			cmd := &choirv1.Command{Body: &choirv1.Command_ConfirmOrders{
 				ConfirmOrders: &choirv1.ConfirmOrders{TimeMs: q.proposer.Now().UnixMilli(),
 					Record: audit.Encode(&audit.OrdersConfirmed{Confirmations: batch})}}}
-			// If the command is rejected, the log already contains all of these confirmations.
+			// Queue the batch again after an error, unless the command was rejected. A rejection
+			// means that the log already contains all of these confirmations.
 			if err := q.proposer.Commit(ctx, cmd, nil); err != nil && !cluster.IsRefusal(err) {
 				q.put(batch)
 			}

@@ -110,7 +110,7 @@ func (c consoleSource) Waiting(
 	}
 	now := c.statuses(ctx, s, j)[0]
 	if reason = reasonpb.Of(now).String(); reason == j.Why().String() {
-		reason = "" // the page already shows this reason elsewhere
+		reason = "" // the page already shows the job's stored reason
 	}
 	leftOut = map[string]string{}
 	for _, n := range now.LeftOut {

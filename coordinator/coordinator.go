@@ -96,7 +96,7 @@ type Coordinator struct {
 	attester     *attester
 	roster       atomic.Pointer[signedRoster] // newest roster signed by a majority
 	rosterOffers rosterOffers
-	laterRestore atomic.Bool // a node has reported a newer restore
+	laterRestore atomic.Bool // true once a node has rejected the last restore as outdated
 
 	// Nodes and their rounds.
 	presence      *presence.Tracker
@@ -310,7 +310,7 @@ func (c *Coordinator) start() (err error) {
 		c.wire.Close()
 		return errors.Join(addressMismatchError(c.cfg, c.savedAddress), c.replica.Close(false))
 	}
-	c.wire.Start() // must follow Open, because admit reads the replica's state
+	c.wire.Start() // only after the replica is open: admitting a connection reads its state
 	if c.members, err = cluster.OpenMembers(c.cfg.Name, c.cfg.Address, c.voters, c.wire); err != nil {
 		c.wire.Close()
 		return errors.Join(err, c.replica.Close(false))
@@ -369,7 +369,8 @@ func (c *Coordinator) Run(ctx context.Context) error {
 		err = fmt.Errorf("run coordinator %s: serve: %w", c.cfg.Name, err)
 		served <- nil
 	}
-	// Otherwise calls in progress would wait for the disk, and Run would wait for those calls.
+	// Release calls that are blocked on a failing disk. Otherwise the shutdown would hang while it
+	// waits for those calls.
 	c.replica.StopWaitingForDisk()
 	close(c.stopping)
 	cancel()

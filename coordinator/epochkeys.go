@@ -58,7 +58,8 @@ func (c *Coordinator) maintainEpochKeys(ctx context.Context, s *state.State, due
 		return nil
 	}
 	newest := c.epochs.Newest()
-	if due && v.Epoch.Epoch == newest.Epoch { // never rotate a key that is still unannounced
+	// rotate only if the newest key is already in the Raft log
+	if due && v.Epoch.Epoch == newest.Epoch {
 		if err := c.epochs.Rotate(); err != nil {
 			return err
 		}

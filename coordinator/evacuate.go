@@ -73,7 +73,8 @@ func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving 
 	for _, id := range liveBlobs(s) {
 		err := c.blobs.Repair(ctx, id)
 		if own := (*blobs.LocalDiskError)(nil); err != nil &&
-			(leaving != c.cfg.Name || !errors.As(err, &own)) { // the leaving disk may be full
+			// tolerate a disk error here if this coordinator is leaving
+			(leaving != c.cfg.Name || !errors.As(err, &own)) {
 			return fmt.Errorf("fetch required blob %v: %w", id, err)
 		}
 		holders := 0
@@ -97,9 +98,11 @@ func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving 
 	return nil
 }
 
-// liveBlobs returns the blobs that may still be needed: each job's current and best models,
-// schemas, statistics and public datasets, every blob referenced by an open round, published
-// variants, and encoders.
+// liveBlobs returns the "live" blobs, which are those that may still be needed:
+//
+//   - each job's current and best models, schemas, statistics and public datasets
+//   - every blob referenced by an open round
+//   - published variants and encoders
 func liveBlobs(s *state.State) (out []state.Digest) {
 	seen, recalled := map[state.Digest]bool{{}: true}, s.Orders.RecalledBlobs()
 	add := func(ids ...state.Digest) {

@@ -19,12 +19,13 @@ import (
 
 const (
 	maxModelSeries = 32 // maximum number of models with their own series, taken in name order
-	maxLabelValues = 8  // maximum values of a node-supplied label; rarer ones count as "other"
+	maxLabelValues = 8  // distinct values kept per label that nodes supply; the rest become "other"
 	// A node renews its certificate days before it expires, so a remaining lifetime below
 	// expiresSoon means that renewal has failed.
 	expiresSoon = 48 * time.Hour
-	// The fleet's series are cached for cacheAgeFactor times as long as they took to compute, which
-	// limits scrapes to 2% of one core. They are never cached for longer than maxCacheAge.
+	// The metrics about all nodes are expensive to compute, so they are cached. The cache lifetime
+	// is the computation time multiplied by cacheAgeFactor, which limits scrapes to 2% of one core.
+	// The lifetime is at most maxCacheAge.
 	cacheAgeFactor = 50
 	maxCacheAge    = time.Minute
 )
@@ -45,7 +46,8 @@ func (c *Coordinator) fleetMetrics() *fleetMetrics {
 	return &fleetMetrics{now: c.deps.Now, fetch: func() (*state.State, *monitor.Report) {
 		s := c.replica.State()
 		facts := c.facts(context.Background(), s) // querying the peers takes at most a second
-		// The series contain no text, and WhyWaits would query the peers again for each job.
+		// Skip the reasons why jobs wait. Metrics do not include them, and finding them would query
+		// the other coordinators again for each job.
 		facts.WhyWaits = func(*state.Job) string { return "" }
 		return s, monitor.Assess(facts)
 	}}

@@ -118,16 +118,17 @@ func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1
 	return u
 }
 
-// setBlocked records why a node does not install a release. The text uses the current wording, from
-// which reasons.Decode cannot recover a code, so the cause is always set, even if the node's report
-// had none.
+// setBlocked records why a node does not install a release, both as text (Reason) and in structured
+// form (Cause). It sets Cause even if the node's report had none, because the text uses the current
+// wording, which reasons.Decode cannot convert back to a code.
 func setBlocked(u *choirv1.Uptake, why *reasons.Reason) {
 	u.State, u.Reason = rollout.Blocked, why.String()
 	_, u.Cause = reasonpb.Encode(why)
 }
 
-// lostRecall returns the version of a release that a node reports as recalled although the log of a
-// restored federation has no such recall. It returns 0 if there is none.
+// lostRecall detects a recall order that was lost when the federation was restored from a backup.
+// It returns the version of a release that a node reports as recalled, but for which the log has no
+// recall order. It returns 0 if there is none.
 func lostRecall(s *state.State, model string, lastReported *choirv1.ModelReport) uint64 {
 	for _, version := range lastReported.GetRecalled() {
 		r, _ := s.Release(model, version)
@@ -152,8 +153,9 @@ func targetRelease(s *state.State, model, node string) state.Release {
 	return state.Release{}
 }
 
-// modelReport returns the entry for a model in a node's report. A nil entry with known set to true
-// means that the node has no release of the model.
+// modelReport returns the entry for a model in a node's report, or nil if there is none. The known
+// result is false if the entry may be absent only because the report is missing or truncated.
+// Otherwise a nil entry means that the node has no release of the model.
 func modelReport(
 	r *choirv1.NodeReport, model string,
 ) (lastReported *choirv1.ModelReport, known bool) {

@@ -78,17 +78,18 @@ func (u *freshnessChecker) require(ctx context.Context, want freshness) error {
 	return nil
 }
 
-// awaitFounding waits for the genesis entry, which a new federation commits shortly after its first
-// election. If the wait times out, the call's handler reports the error.
+// awaitFounding waits for the first entry of the Raft log (the genesis entry), which a new
+// federation commits shortly after its first election. A timeout is ignored, because the handler of
+// the waiting RPC then reports the error.
 func (u *freshnessChecker) awaitFounding(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	_, _ = u.replica.Wait(ctx, func(s *state.State) bool { return s.Cluster != "" })
 }
 
-// checkReplayed returns an error if this coordinator may lag behind. After startup it waits for the
-// first check, because a partly replayed log lacks members and tokens, and shows rounds as open
-// that ended long ago.
+// checkReplayed returns an error if this coordinator may lag behind. After startup it first waits
+// for the initial freshness check. Until that check, the log may be only partly replayed, so the
+// state may lack members and tokens, or show long-finished rounds as open.
 func (u *freshnessChecker) checkReplayed(ctx context.Context) error {
 	freshnessChanged, _ := u.status()
 	if !u.hasChecked() {
@@ -237,8 +238,8 @@ func (u *freshnessChecker) markFresh(now *state.State) {
 	}
 }
 
-// status returns an error if this coordinator may lag behind. freshnessChanged is closed when that
-// changes.
+// status returns an error if this coordinator may lag behind. It also returns a channel that is
+// closed when this status changes.
 func (u *freshnessChecker) status() (freshnessChanged <-chan struct{}, staleErr error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

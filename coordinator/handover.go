@@ -16,14 +16,16 @@ import (
 
 // Raft keeps a leader for as long as the leader can reach its followers. However, followers must
 // also be able to call the leader, to confirm reads and to commit batches. A leader therefore
-// transfers leadership if it receives no calls from a majority and that majority reports that its
-// calls fail. This rule does not affect a leader that is merely slow, because calls still arrive. A
-// single broken connection does not trigger it either, because the affected followers are not a
-// majority.
+// transfers leadership if two conditions hold: it receives no calls from a majority of the
+// coordinators, and those coordinators report that their calls fail.
+//
+// A leader that is merely slow is not affected, because calls still arrive. A single broken
+// connection does not trigger a transfer either, because the affected followers are not a majority.
 const (
-	// A follower counts as silent after this number of checks without a call from it. Counting
-	// checks instead of time prevents a leader whose process was paused from assuming a network
-	// failure. A reconnecting follower waits up to 4.4 s between two handshakes.
+	// A follower counts as silent after maxMissedChecks checks without a call from it. The limit
+	// allows for a reconnecting follower, which waits up to 4.4 s between two handshakes. The
+	// leader counts checks rather than elapsed time, so that it does not mistake a pause of its own
+	// process for a network failure.
 	maxMissedChecks  = 5
 	handoverCooldown = time.Minute // minimum time between two handovers by one coordinator
 )
@@ -50,8 +52,8 @@ func (f *followerCalls) arrived(name string) {
 	delete(f.missed, name)
 }
 
-// check records one check and returns the silent followers. It drops the counters of coordinators
-// that are not in followers.
+// check increments each follower's count of missed checks, and returns the followers that now count
+// as silent. It drops the counters of coordinators that are not in the given list.
 func (f *followerCalls) check(followers []state.Coordinator) (silent []state.Coordinator) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -15,9 +15,10 @@ import (
 // be fetched from a peer.
 const inlineModelTimeout = 250 * time.Millisecond
 
-// inlineModel returns a task's model for inclusion in a poll response, or its differences from a
-// model that the node already has. This saves the node a GetBlob call. It returns nil if the node
-// does not need the data, or if the data is too large or unavailable.
+// inlineModel returns the model data to include in a poll response, which saves the node a GetBlob
+// call. The data is either the task's whole model, or its differences from a model that the node
+// already has. inlineModel returns nil if the node does not need the data, or if the data is too
+// large or unavailable.
 func (c nodesService) inlineModel(
 	ctx context.Context, s *state.State, t *choirv1.Task, req *choirv1.PollRequest,
 ) *choirv1.Enclosure {

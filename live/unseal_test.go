@@ -20,8 +20,8 @@ func TestStartWithResealedKeys(t *testing.T) {
 	for name, command := range map[string]string{"n1": "node", "c1": "coordinator"} {
 		write(t, s.path(name+".yaml"),
 			read(t, s.path(name+".yaml"))+"\nunseal: passphrase\npassphrase_file: unseal.pass\n")
-		s.fails(s.again(name), "the keys are encrypted for unseal: file, but the configuration has "+
-			"unseal: passphrase", "reseal")
+		s.fails(s.again(name), `the keys were encrypted with "unseal: file", but the configuration has `+
+			`"unseal: passphrase"`, "reseal")
 		s.choir(command, "reseal", "--config", name+".yaml")
 	}
 	if err := os.Mkdir(s.path("credentials"), 0o700); err != nil {

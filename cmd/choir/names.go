@@ -11,9 +11,9 @@ import (
 	"choir.example/internal/present/names"
 )
 
-// resolveNames converts the names that users chose to generated identifiers, in all flags and
-// arguments that have the struct tag "identifier". With identifier:"or-file", it skips values that
-// look like paths.
+// resolveNames replaces the display names that users type with choir's internal identifiers. It
+// applies to all flags and arguments that have the struct tag "identifier". With
+// identifier:"or-file", it skips values that look like paths.
 func resolveNames(k *kong.Context) {
 	values := slices.Clone(k.Selected().Positional)
 	for _, flag := range k.Flags() {
@@ -43,9 +43,9 @@ func resolveName(text string) string {
 	return names.Resolve(name) + text[len(name):]
 }
 
-// showingNames returns a terminal that replaces generated identifiers with the names that users
-// chose. It does not change logs, JSON, or the standard output of commands that can print data or
-// files.
+// showingNames returns a terminal that replaces internal identifiers with the display names that
+// users chose. It does not change logs, JSON, or the standard output of commands that can print
+// data or files.
 func showingNames(k *kong.Context, t *cli.Terminal) *cli.Terminal {
 	command := k.Command() + " "
 	isAny := func(prefixes ...string) bool {

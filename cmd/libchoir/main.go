@@ -114,7 +114,7 @@ func choir_open(config *C.choir_text, node *C.choir_node, out **C.char) C.choir_
 //export choir_close
 func choir_close(node C.choir_node, out **C.char) C.choir_result {
 	n := nodeByHandle(node)
-	if n != nil { // an unknown handle may belong to a node that another thread is opening
+	if n != nil { // never delete an unknown handle: another thread may be about to store it
 		defer nodes.Delete(node)
 	}
 	return call(out, nil, func([]string) error { return n.Close() })

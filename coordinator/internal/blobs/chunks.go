@@ -31,8 +31,9 @@ func (s *Store) IsShared(id [32]byte) bool {
 	return file > 0 && file <= cacheBytes
 }
 
-// Serve streams a blob, starting at offset, in chunks of at least size bytes. Callers share one
-// in-memory copy of a blob that fits in the cache. A larger blob is read from its file.
+// Serve streams a blob, starting at the given offset. The size argument is the minimum chunk size
+// in bytes. If the blob fits in the cache, all callers share one in-memory copy. A larger blob is
+// read from its file.
 func (s *Store) Serve(
 	ctx context.Context, id [32]byte, offset uint64, size int, send func(*choirv1.BlobChunk) error,
 ) error {
@@ -149,7 +150,8 @@ func Receive(recv func() (*choirv1.BlobChunk, error)) (body, id []byte, err erro
 	return body, first.Id, nil
 }
 
-// receiveRest passes the data of each chunk of a blob stream to use, starting with first.
+// receiveRest reads a blob stream whose first chunk has already been received. It calls the use
+// function with the data of every chunk, including the first.
 func receiveRest(
 	first *choirv1.BlobChunk, recv func() (*choirv1.BlobChunk, error), use func([]byte) error,
 ) (err error) {

@@ -51,9 +51,9 @@ func (r *diskSpace) lastError() error {
 }
 
 // CheckWritable returns the error that prevents blobs from being written to disk, or nil if the
-// disk is writable. After a failed write it makes test writes of the same size. These are needed
-// because leadership and rounds move to other coordinators, so a real write may never show that the
-// disk has recovered.
+// disk is writable. After a failed write it makes test writes of the same size to detect recovery.
+// It cannot wait for a real write, because a coordinator with a failing disk loses its work to the
+// other coordinators and may never write again.
 func (s *Store) CheckWritable() error {
 	if bytes, due := s.space.due(time.Now()); due {
 		s.space.record(s.probe(bytes), bytes)

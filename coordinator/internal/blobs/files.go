@@ -62,8 +62,8 @@ func (s *Store) Each(f func(id state.Digest, written time.Time) error) error {
 	})
 }
 
-// StoredWithin reports whether a blob was last stored less than the given duration ago, even if its
-// file is older. It uses the monotonic clock.
+// StoredWithin reports whether a blob was last stored less than the given duration ago. Storing a
+// blob again counts, even if that leaves its existing file unchanged. It uses the monotonic clock.
 func (s *Store) StoredWithin(id state.Digest, within time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,8 +71,8 @@ func (s *Store) StoredWithin(id state.Digest, within time.Duration) bool {
 	return ok && time.Since(at) < within
 }
 
-// ForgetOlder discards the timestamps that StoredWithin uses for blobs stored at least the given
-// duration ago.
+// ForgetOlder discards the timestamps that StoredWithin uses, if they are at least as old as the
+// given duration.
 func (s *Store) ForgetOlder(than time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -43,7 +43,7 @@ type Proxy struct {
 	session    string
 
 	mu         sync.Mutex // guards the fields below
-	addresses  []string   // coordinator addresses; the most recent responder is first
+	addresses  []string   // of the coordinators; the last one to respond comes first
 	secretUsed bool       // true once a browser has used the secret
 }
 
@@ -155,8 +155,8 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.SetCookie(w, &http.Cookie{Name: p.cookieName(), Value: p.session, Path: "/", HttpOnly: true,
 			SameSite: http.SameSiteStrictMode})
 		h.Set("Content-Type", "text/html; charset=utf-8")
-		// Use a meta refresh. After an HTTP redirect, the request would still count as cross-site,
-		// and browsers would not send the cookie.
+		// Redirect with a meta refresh. If the browser followed an HTTP redirect instead, its next
+		// request would still count as cross-site, and it would not send the SameSite cookie.
 		_, _ = io.WriteString(w,
 			`<!doctype html><meta http-equiv="refresh" content="0;url=/"><title>choir</title><link rel="icon" href="/icon.svg"><a href="/">console</a>`)
 	default:
@@ -194,7 +194,7 @@ const contentPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; bas
 // code, its content type and its refresh interval.
 func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	page := r.URL.RequestURI()
-	if !strings.HasPrefix(page, "/") { // otherwise the path would become part of the host name
+	if !strings.HasPrefix(page, "/") { // without "/", page would extend the URL's host name
 		http.Error(w, "invalid page path", http.StatusBadRequest)
 		return
 	}
@@ -206,7 +206,8 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", reply.header.Get("Content-Type"))
 	if seconds, err := strconv.ParseUint(reply.header.Get("Refresh"), 10, 16); err == nil {
-		// Forward only the interval, so that a refresh cannot redirect to another URL.
+		// A Refresh header can also contain a URL. Forward only the number of seconds, so that a
+		// coordinator cannot redirect the browser.
 		w.Header().Set("Refresh", strconv.FormatUint(seconds, 10))
 	}
 	w.WriteHeader(reply.code)
@@ -220,9 +221,9 @@ type response struct {
 	body   []byte
 }
 
-// fetch returns the page from the first coordinator that sends a complete response, starting with
-// the most recent responder. It returns a page that is marked as possibly stale only if no
-// coordinator has an up-to-date page.
+// fetch requests a page from each coordinator in turn, starting with the one that responded last,
+// and returns the first complete response. A coordinator may mark its page as possibly stale. Such
+// a page is returned only if no coordinator has an up-to-date page.
 func (p *Proxy) fetch(ctx context.Context, page string) (*response, error) {
 	p.mu.Lock()
 	addresses := slices.Clone(p.addresses)

@@ -50,8 +50,8 @@ type File struct {
 	// rotation interval of the key that encrypts updates, 1m to 720h. The key is also rotated after
 	// each job
 	EpochLife time.Duration `yaml:"epoch_life"`
-	// optional or required. With required, no job starts a round until a privacy officer approves
-	// the job. Only an officer can remove this requirement
+	// whether jobs need a privacy officer's approval: optional or required. With required, no job
+	// starts a round until an officer approves it. Only an officer can remove this requirement
 	Officer string `yaml:"officer"`
 	// metrics endpoint for a Prometheus server on another machine
 	Metrics daemon.MetricsKeys `yaml:"metrics"`
@@ -88,7 +88,8 @@ func Read(path string) (File, error) {
 			setting.Errorf("officer", " is %.40q; expected required or optional", f.Officer))
 	}
 	c := f.Config()
-	// Use placeholders for validation. The real values are stored in the coordinator's directory.
+	// The federation's name and its Raft voters are stored in the coordinator's directory, so
+	// validate the configuration with placeholders for them.
 	c.Cluster, c.Voters = cmp.Or(c.Cluster, "unknown"), []coordinator.Voter{{Name: c.Name}}
 	return f, daemon.LocateError(path, f, cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(),
 		c.Validate()))

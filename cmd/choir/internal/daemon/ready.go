@@ -15,7 +15,8 @@ import (
 	"choir.example/node"
 )
 
-// readyTimeout is shorter than the default timeout of probes in orchestrators.
+// readyTimeout limits a request to the health address. It is shorter than the default probe timeout
+// of orchestrators such as Kubernetes.
 const readyTimeout = 900 * time.Millisecond
 
 // AliveFlag defines the --alive flag of the ready commands.

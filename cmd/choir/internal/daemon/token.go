@@ -60,7 +60,8 @@ func tokenError(err error) error {
 			"check this machine's clock, which shows "+clock.NowText()+
 				". If the clock is correct, ask an operator to create a new token with choir token create")
 	case errors.Is(err, seal.ErrForeign) && !rpc.HasCode(err, codes.Unavailable):
-		// The local directory, not the server, belongs to another federation.
+		// The mismatch was found locally: the daemon's directory belongs to a different federation
+		// than the token.
 		return usererr.WithHint(err,
 			"the directory belongs to another federation; set another dir in the configuration, or use a "+
 				"token from that federation")

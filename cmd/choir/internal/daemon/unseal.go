@@ -58,8 +58,8 @@ func (k UnsealKeys) Check() error {
 	return nil
 }
 
-// readUnsealSecret reads the secret that seals and unseals the keys. fresh is true if the user is
-// choosing a new passphrase.
+// readUnsealSecret reads the secret that encrypts and decrypts the keys. The fresh argument is true
+// if the user is choosing a new passphrase.
 func (k UnsealKeys) readUnsealSecret(
 	t *cli.Terminal, dir string, fresh bool,
 ) (u seal.Unseal, err error) {
@@ -101,7 +101,8 @@ func readCredential(name string) (string, error) {
 	return string(b), nil
 }
 
-// unsealPassphrase reads a directory's passphrase from file, or prompts for it if file is empty.
+// unsealPassphrase reads a directory's passphrase from the given file. If the file name is "", it
+// prompts for the passphrase.
 func unsealPassphrase(t *cli.Terminal, dir, file string, fresh bool) (pass string, err error) {
 	if file != "" {
 		pass, err = cli.ReadSecretLine("passphrase file", file)
@@ -143,8 +144,8 @@ func (k *keyring) Open(dir string) (*seal.Box, error) {
 	mode := seal.UnsealMode(k.keys.Unseal)
 	if !fresh && (sealedBy == seal.UnsealPassphrase) != (mode == seal.UnsealPassphrase) {
 		// Report the mismatch before prompting for a secret.
-		return nil, resealHint(fmt.Errorf("open keys in %s: the keys are encrypted for unseal: %s, but "+
-			"the configuration has unseal: %s: %w", dir, sealedBy, mode, seal.ErrUnseal))
+		return nil, resealHint(fmt.Errorf("open keys in %s: the keys were encrypted with \"unseal: "+
+			"%s\", but the configuration has \"unseal: %s\": %w", dir, sealedBy, mode, seal.ErrUnseal))
 	}
 	unseal, err := k.keys.readUnsealSecret(k.t, dir, fresh)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"choir.example/model"
 )
 
-// Attach returns the model file head with the encoders of schema s embedded in it. s may be nil.
+// Attach embeds the encoders that schema s uses in a model file (head), and returns the combined
+// file. The schema may be nil.
 func (f Files) Attach(head []byte, s *schemas.Schema) ([]byte, error) {
 	if err := f.CheckComplete(s); err != nil {
 		return nil, err

@@ -14,10 +14,12 @@ import (
 	"choir.example/internal/textencoder/vectors"
 )
 
-// cache is the path of a directory of converted encoder files, named by their digests. For each
-// source directory, an index file records the directory's fingerprint and the digest of its
-// converted file. The cache is only an optimisation: an encoder that is missing or cannot be stored
-// is converted again. The path is empty if the user has no cache directory.
+// cache is the path of a directory that holds encoders converted to choir's format. Each file is
+// named after its digest. For each source directory, an index file records the directory's
+// fingerprint and the digest of its converted file.
+//
+// The cache is only an optimisation: an encoder that is missing or cannot be stored is converted
+// again. The path is empty if the user has no cache directory.
 type cache string
 
 func userCache() cache {
@@ -47,7 +49,7 @@ func (c cache) byFolder(folder string) []byte {
 	if c == "" {
 		return nil
 	}
-	// a missing entry fails the check below
+	// If the index file is missing, entry is empty and fails the check below.
 	entry, _ := os.ReadFile(filepath.Join(string(c), indexName(folder)))
 	stamp, digest, _ := strings.Cut(string(entry), " ")
 	if stamp != fingerprint(folder) {

@@ -19,7 +19,7 @@ import (
 
 // source is the location of an encoder: a local directory or a model on the hub.
 type source struct {
-	name   string // name without the local path, for schemas that are shared
+	name   string // omits the local path, because the schema is sent to other machines
 	folder string // empty for a model on the hub
 }
 
@@ -118,15 +118,16 @@ func withHint(err error) error {
 		", and sentence-transformers directories with the same architectures")
 }
 
-// RelativeTo rewrites name, the value of an encoder key that is relative to dir, for use by a
-// schema in the directory to. Hub model names are returned unchanged.
+// RelativeTo adjusts the value of an encoder key (name) for a schema that moves to another
+// directory. A path that is relative to the old directory (dir) becomes relative to the new
+// directory (to). Hub model names are returned unchanged.
 func RelativeTo(to, name, dir string) string {
 	folder := locate(name, dir).folder
 	if name == "" || folder == "" {
 		return name
 	}
 	if hub.FullName(name) != "" && name == path.Base(name) && !cli.Exists(folder) {
-		return name // a hub model without its owner; source.read suggests the full name
+		return name // a hub name that lacks its OWNER/ prefix; source.read suggests the full name
 	}
 	if locate(name, to).folder == folder && !filepath.IsAbs(name) {
 		return name

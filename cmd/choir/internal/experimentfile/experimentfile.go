@@ -59,7 +59,8 @@ func (c Override) key() string {
 	return strings.TrimSpace(key)
 }
 
-// omits reports whether the override sets a parent section of path without setting path itself.
+// omits reports whether the override leaves the setting at path unspecified. The override must
+// apply to that setting or to a section that contains it.
 func (c Override) omits(path string) bool {
 	_, value, _ := strings.Cut(c.Text, "=")
 	return c.Flag == "--set" && c.key() != path &&
@@ -82,7 +83,7 @@ func (e *Source) Read() (x simulate.Experiment, err error) {
 			x = e.withoutSettings(x)
 		}
 		if e.overrides("data.path") {
-			x.Data = x.Data.At("") // a file replaces generated data
+			x.Data = x.Data.At("") // drop the synthetic data settings, as a file is given
 		}
 	} else if x, err = ReadFile(e.name); err != nil {
 		return x, err
@@ -110,7 +111,7 @@ func (e *Source) Read() (x simulate.Experiment, err error) {
 func (e *Source) overridesData() bool {
 	var x simulate.Experiment
 	for _, c := range e.Overrides {
-		_ = yamlfile.Set(c.Flag, c.Text, &x) // Read reports errors
+		_ = yamlfile.Set(c.Flag, c.Text, &x) // Source.Read reports any error later
 	}
 	return x.Data.AreRows()
 }
@@ -221,7 +222,7 @@ func suggest(name string) string {
 func (e *Source) Explain(err error) error {
 	var unknown *nearest.Unknown
 	if errors.As(err, &unknown) && !errors.As(err, new(*usererr.Hinted)) {
-		// the error already lists all names
+		// The error already lists all valid names, so suggest only the closest one.
 		if best := nearest.Word(unknown.Word, unknown.Known); best != "" {
 			err = usererr.WithHint(err, usererr.DidYouMean(best))
 		}

@@ -22,7 +22,7 @@ type Loader struct {
 
 	// mu guards the fields below. It also ensures that only one progress meter is shown at a time.
 	mu    sync.Mutex
-	files encoderloader.Files // caching encoders of all schemas read so far
+	files encoderloader.Files // encoders of all schemas read so far; they cache their vectors
 	last  *schemas.Schema
 }
 

@@ -30,14 +30,14 @@ func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
 
 func (s *source) setsCompression() bool { return s.file.SetsCompression() }
 
-// protectRunningStats exempts an external trainer's running statistics from the codec's coarse
-// quantisation. It reports whether that is possible.
+// protectRunningStats exempts the running statistics of an external model, such as those of batch
+// normalisation, from the codec's coarse quantisation. It reports whether that is possible.
 func (s *source) protectRunningStats(coded *fedavg.Settings) bool {
 	if s.external != nil {
 		return coded.FitTo(s.external) == nil && (len(coded.Running) == 0 || !coded.Privacy.Protects())
 	}
-	// Without the model file, only the earlier job's settings record where the running statistics
-	// are.
+	// There is no model file that shows which parameters are running statistics. A job that starts
+	// from an external model's release can get this information only from the release's settings.
 	return s.start == nil || !s.start.Architecture.IsExternal() || job.HasCodec(s.start) ||
 		len(coded.Running) > 0
 }
@@ -49,7 +49,8 @@ func (s *Submission) negotiateCodec(ctx context.Context, to Federation, stderr i
 		return err
 	}
 	why, err := s.outdatedReason(ctx, to, protocol.UpdateCodec)
-	reportedLater := why != "" && s.file.HasDefaultSettings() // negotiateProtocol prints the note
+	// negotiateProtocol will print the reason
+	reportedLater := why != "" && s.file.HasDefaultSettings()
 	if why == "" && err == nil && settings.Privacy.Protects() {
 		why, err = unsupportedReason(ctx, to, protocol.PrivateCodec, s.file.Protocol,
 			"the fine quantisation that private updates need", "")

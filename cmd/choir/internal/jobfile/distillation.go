@@ -22,8 +22,8 @@ func SameFile(a, b string) bool {
 	return err == nil && other == nil && os.SameFile(x, y)
 }
 
-// readPublic adds the rows for distilling a pushed model's student to req. The validation rows must
-// already be in req.
+// readPublic adds to req the public rows on which a student is distilled from the pushed model. The
+// validation rows must already be in req.
 func (p *Pushed) readPublic(req *choirv1.SubmitJobRequest) (err error) {
 	if p.Public == "" && !p.WantsStudent {
 		return nil
@@ -62,8 +62,8 @@ func rowsOfSet(s *schemas.Schema, set []byte) (rows []schemas.Row) {
 	return rows
 }
 
-// splitValidation moves some validation rows to the public set, as decided by
-// modelcompress.SplitValidation.
+// splitValidation moves some of the validation rows to the public rows that are used for
+// distillation. modelcompress.SplitValidation decides which rows to move.
 func (p *Pushed) splitValidation(req *choirv1.SubmitJobRequest, limit int, requested bool) error {
 	plain, err := readers.Decompress(bytes.NewReader(req.Validation))
 	if err != nil {

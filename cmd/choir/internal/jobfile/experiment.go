@@ -22,8 +22,8 @@ import (
 // unchanged. The keys seeds and cohort, and some keys of fleet, have other names in a job. The
 // sections data, partition and evaluation apply only to simulations.
 
-// experimentKey returns the key of an unknown-key error if it is a valid experiment key. Otherwise
-// it returns "".
+// experimentKey checks whether err reports an unknown key that would be valid in an experiment
+// file. It returns that key, or "" for any other error.
 func experimentKey(err error) string {
 	key := unknownTopKey(err)
 	if slices.Contains(yamlfile.Keys(reflect.TypeFor[simulate.Experiment]()), key) {
@@ -32,8 +32,9 @@ func experimentKey(err error) string {
 	return ""
 }
 
-// readExperimentJob reads a job from an experiment file. It is called after parsing the file as a
-// job failed on key with the error refused. It prints the sections that it ignores.
+// readExperimentJob reads a job from an experiment file, and prints the sections that it ignores.
+// It is called after the file failed to parse as a job. The refused argument is that parse error,
+// and key is the YAML key that caused it.
 func readExperimentJob(
 	path, key string, refused error, stderr io.Writer,
 ) (j job.Description, err error) {
@@ -74,7 +75,8 @@ func experimentToJob(x *simulate.Experiment) (job.Description, error) {
 	}
 	if x.Cohort.Share != 0 {
 		return j, setting.Errorf("cohort.share",
-			" is %v, but a job needs cohort.nodes, the number of nodes", x.Cohort.Share)
+			" is %v, but a job cannot use a share of the nodes; set cohort.nodes to the number of "+
+				"nodes instead", x.Cohort.Share)
 	}
 	percent := 100 * x.Fleet.OverSelection
 	if whole := math.Round(percent); math.Abs(percent-whole) > 1e-9 {

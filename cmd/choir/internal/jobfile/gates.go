@@ -13,8 +13,9 @@ import (
 const labelMetricOnlyNote = "choir: the quality gates will check only the metric and will not " +
 	"compare predictions, because the coordinators use protocol %d; upgrade all coordinators\n"
 
-// negotiateGates disables the gate_answers default if the coordinators are too old to support it.
-// Older nodes need no fallback: they skip the comparison of predictions.
+// negotiateGates turns off gate_answers, which makes the quality gates compare predictions, if the
+// coordinators are too old to support it. It does nothing if the job file sets that key. Older
+// nodes need no fallback: they skip the comparison of predictions.
 func (s *Submission) negotiateGates(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !s.Spec.GateAnswers || s.file.GateAnswers != nil {
 		return nil
@@ -27,17 +28,17 @@ func (s *Submission) negotiateGates(ctx context.Context, to Federation, stderr i
 	return err
 }
 
-// NegotiateGates disables gate_answers for a pushed model if the coordinators are too old to
-// support it, and prints a note. It returns an error if those coordinators cannot honour --student
-// none.
+// NegotiateGates turns off gate_answers, which makes the quality gates compare predictions, if the
+// coordinators are too old to support it. It then prints a note. Such coordinators also do not
+// support "--student none", so NegotiateGates returns an error if that flag is set.
 func (p *Pushed) NegotiateGates(ctx context.Context, to Federation) error {
 	fleet, err := to.NodesBelowProtocol(ctx, protocol.PredictionGates.Version())
 	if err != nil || protocol.PredictionGates.In(fleet.Protocol) {
 		return err
 	}
 	if p.Student.Name == jobspec.NoStudent {
-		return usererr.WithHint(fmt.Errorf("--student is none, but coordinators that use protocol %d "+
-			"always distil a student from a tabular model", protocol.Of(fleet.Protocol)),
+		return usererr.WithHint(fmt.Errorf("--student none is not supported: coordinators that use "+
+			"protocol %d always distil a student from a tabular model", protocol.Of(fleet.Protocol)),
 			"upgrade all coordinators, or omit --student")
 	}
 	p.olderProtocol = true

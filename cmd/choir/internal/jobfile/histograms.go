@@ -46,7 +46,7 @@ func isCoarse(spec *choirv1.JobSpec) bool {
 // value or disables the codec.
 func (s *Submission) keepHistograms(present *choirv1.JobSpec) {
 	s.coarseMayBeDefault = isCoarse(present)
-	// even if the job has no codec
+	// Set the value explicitly, so that it is kept even if the job does not use the codec.
 	if s.coarseMayBeDefault && isCoarse(s.Spec) && !s.setsCompression() {
 		s.file.Compression.Histograms = family.CoarseHistograms
 	}

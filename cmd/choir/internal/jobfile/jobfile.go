@@ -67,7 +67,7 @@ type Submission struct {
 	Model      []byte              // initial model file of an external model, or nil
 	Encoders   encoderloader.Files // the encoders that the schema names
 	SchemaFile string
-	Resolved   bool // true if the architecture or the number of rounds is a default
+	Resolved   bool // true if a default was used for the architecture or the rounds
 
 	source
 	zoneOmitted bool // true if the time zone was dropped for older nodes or coordinators
@@ -82,7 +82,8 @@ type source struct {
 	start  *fedavg.Settings
 
 	external *model.External // nil unless the job file names an external model file
-	// choir can run the external model natively, so releases have variants
+	// imported is true if choir can run the external model natively. The job's releases then have
+	// variants.
 	imported           bool
 	codecMayBeDefault  bool // the codec may be enabled by default
 	coarseMayBeDefault bool // coarse histograms may be enabled by default
@@ -90,8 +91,8 @@ type source struct {
 }
 
 // Read reads a job file or an experiment file, and the files that it refers to. Paths in the file
-// are relative to the file's directory; the paths in given override them. Read prints notes to
-// stderr.
+// are relative to the file's directory. Paths in the given argument take precedence over them. Read
+// prints notes to stderr.
 //
 // The job gets the defaults of an up-to-date federation. Negotiate adapts them to an older one.
 func Read(path string, given Overrides, stderr io.Writer) (*Submission, error) {

@@ -10,9 +10,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// MasksNote returns a note about secure aggregation. For an unmasked job that could be masked, it
-// explains the trade-off. For a masked job whose updates become much larger, it gives their size.
-// It returns "" otherwise, and if the job file sets updates: plain.
+// MasksNote returns a note about secure aggregation. For an unmasked job that could be masked, the
+// note explains the trade-off. For a masked job whose updates become much larger, it gives their
+// size. MasksNote returns "" for all other jobs, including those whose file sets "updates: plain".
 func (s *Submission) MasksNote() string {
 	switch {
 	case jobspec.Declare(s.Spec).Masks.On:

@@ -119,8 +119,8 @@ func (w *byteLimitWriter) Write(b []byte) (int, error) {
 	return w.text.Write(b)
 }
 
-// compress compresses a data set with gzip. It returns an error if the result exceeds limit bytes
-// or maxCompressionRatio.
+// compress compresses a data set with gzip. It returns an error if the result is larger than limit
+// bytes, or if the compression ratio exceeds maxCompressionRatio.
 func compress(set []byte, path string, limit int) ([]byte, error) {
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)

@@ -39,9 +39,9 @@ type Pushed struct {
 	olderProtocol bool // the coordinators use a protocol before version 4; see NegotiateGates
 }
 
-// maxSetBytes returns the maximum total size of the push's data sets in bytes. Images are sent
-// separately from the job, with a limit that fits the maximum number of images without lossy
-// compression.
+// maxSetBytes returns the maximum total size of the validation and public data sets in bytes.
+// Images are sent separately from the job and have a higher limit. That limit allows the maximum
+// number of images to be sent without lossy compression.
 func (p *Pushed) maxSetBytes() int {
 	if p.Model.Schema.ImageInput() != "" && !p.olderProtocol {
 		return rpc.MaxPushedSets
@@ -49,9 +49,9 @@ func (p *Pushed) maxSetBytes() int {
 	return maxSetBytes(p.Model.Schema.Encode())
 }
 
-// Job returns a request for a job with no training rounds that releases the model, and the encoded
-// model file. The job name is derived from the push's contents, so repeating a push gives the same
-// name. All other settings have their job file defaults.
+// Job returns the encoded model file and a request for a job that releases the model without
+// training it. The job name is derived from the contents of the push, so repeating a push gives the
+// same name. All other settings have the same defaults as in a job file.
 func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	if file, err = p.Model.Encode(); err != nil {
 		return nil, nil, err
@@ -59,7 +59,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	j := job.ForPush(p.Model, p.Prune, p.Student, p.StudentEpochs)
 	j.Model, j.Canary, j.GateAnswers = p.Name, p.Canary, new(!p.olderProtocol)
 	req = &choirv1.SubmitJobRequest{FitDuration: true}
-	masks := "" // hashed into the name, so a stalled unmasked push can be repeated with masks
+	masks := "" // hashed into the job name, so that a masked retry of a push is a new job
 	if m := p.Masks; m.On {
 		j.Privacy.Updates, j.Privacy.HideAmong = mechanism.Masked, m.HideAmong
 		j.Privacy.Colluders = cmp.Or(mechanism.Colluders(m.Colluders), mechanism.NoColluders)

@@ -36,8 +36,9 @@ func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
 }
 
 // requiredProtocol returns the minimum protocol version that nodes must support for a new job.
-// state.SpecNeeds alone is not enough: it ignores the student of some jobs, and cannot change
-// because log replay depends on it.
+// state.SpecNeeds alone is not enough, because for some jobs it ignores the version that the
+// student model needs. That function cannot be corrected, because replaying the Raft log depends on
+// its results.
 func requiredProtocol(spec *choirv1.JobSpec) uint32 {
 	return max(state.SpecNeeds(spec), jobspec.StudentNeeds(spec))
 }
@@ -49,7 +50,7 @@ func (s *source) specOf(d job.Description) (*choirv1.JobSpec, error) {
 		return nil, yamlfile.Locate(s.path, err)
 	}
 	spec.Imported = s.imported
-	if n := requiredProtocol(spec); n > protocol.Oldest { // older nodes cannot read the specification
+	if n := requiredProtocol(spec); n > protocol.Oldest { // exclude nodes too old to read the job
 		spec.Protocol = max(spec.Protocol, n)
 	}
 	if err := cmp.Or(jobspec.Declare(spec).CheckCohort(spec), state.CheckSpec(spec)); err != nil {
@@ -127,7 +128,7 @@ func (s *Submission) inheritSettings(ctx context.Context, from Federation) (uint
 			"upgrade all coordinators")
 	}
 	if err != nil || len(rel.GetAlgorithm()) == 0 {
-		return 0, err // if err is nil, the coordinator is older or will reject the release on submission
+		return 0, err // no settings: the coordinator is too old, or will reject the start release
 	}
 	s.start, err = jobspec.Settings(&choirv1.JobSpec{Name: rel.Job, Algorithm: rel.Algorithm})
 	if err != nil {
@@ -137,8 +138,9 @@ func (s *Submission) inheritSettings(ctx context.Context, from Federation) (uint
 	return rel.Version, err
 }
 
-// negotiateProtocol falls back to the earlier defaults if the federation does not support the tuned
-// defaults and the job is valid without them.
+// negotiateProtocol handles a federation that is too old for the current default training settings
+// (protocol.TunedDefaults). It falls back to the defaults of earlier versions, provided that the
+// job is valid with them.
 func (s *Submission) negotiateProtocol(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !s.file.HasDefaultSettings() || !protocol.TunedDefaults.In(s.Spec.Protocol) {
 		return nil
@@ -179,8 +181,8 @@ func (s *Submission) negotiatePersonal(ctx context.Context, to Federation, stder
 }
 
 // outdatedReason returns the reason why the job cannot use a protocol feature, and how to fix it.
-// It returns "" if the job can use the feature. Nodes that the job's where key excludes also count,
-// because they serve the job's releases.
+// It returns "" if the job can use the feature. It checks all nodes, even those that the job's
+// "where" key excludes from training, because they still serve the job's releases.
 func (s *Submission) outdatedReason(
 	ctx context.Context, to Federation, f protocol.Feature,
 ) (string, error) {

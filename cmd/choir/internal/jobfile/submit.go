@@ -66,8 +66,8 @@ func (s *Submission) Submit(
 	return nil
 }
 
-// Replace submits the job as an update of the existing job present. renew and narrow set
-// RenewStatistics and Narrow in choirv1.SubmitJobRequest.
+// Replace submits the job as an update of an existing job (present). The renew and narrow arguments
+// set the RenewStatistics and Narrow fields of choirv1.SubmitJobRequest.
 func (s *Submission) Replace(
 	ctx context.Context, f *client.Federation, present *choirv1.JobStatus, renew, narrow bool,
 	stderr io.Writer,

@@ -61,8 +61,9 @@ func (s *Submission) unsupportedJobReason(
 // unsupportedReason returns the reason why a job or release cannot use a protocol feature, and how
 // to fix it. It returns "" if the feature can be used.
 //
-// named is the protocol version that the job file sets, or 0. lack names the feature, and completes
-// the phrase "does not support …". otherFix is appended to the advice to upgrade older nodes.
+// The named argument is the protocol version that the job file sets, or 0. The lack argument is the
+// feature's name, as in "does not support time zones". The otherFix argument is appended to the
+// advice to upgrade older nodes.
 func unsupportedReason(
 	ctx context.Context, to Federation, f protocol.Feature, named uint32, lack, otherFix string,
 ) (string, error) {
@@ -93,8 +94,8 @@ func (s *Submission) ZoneNote() string {
 	if at < 0 {
 		return ""
 	}
-	return fmt.Sprintf("column %s has no time zone, so outside a node the job's releases predict "+
-		"differently for 14:30Z and 16:30+02:00, although they are the same instant; to fix this, set "+
-		"a zone in %s, such as zone: Europe/Berlin, and submit a new job",
+	return fmt.Sprintf("column %s has no time zone. When the job's releases are used outside a "+
+		"node, they predict differently for 14:30Z and 16:30+02:00, although these are the same "+
+		"instant. To fix this, set a zone in %s, such as zone: Europe/Berlin, and submit a new job",
 		s.schema.Columns[at].Of, s.SchemaFile)
 }

@@ -19,12 +19,13 @@ import (
 func (s *Submission) NegotiateUpdate(
 	ctx context.Context, to Federation, present *choirv1.JobSpec, stderr io.Writer,
 ) (err error) {
-	if s.Spec.Start != nil { // use the existing job's settings; the starting release may be deleted
+	if s.Spec.Start != nil { // the start release may be deleted, so use the existing job's settings
 		if s.start, err = jobspec.Settings(present); err != nil {
 			return err
 		}
 	}
-	// If the existing job has no time zone, older nodes may be participating in it.
+	// If the existing job has no time zone, nodes that are too old for time zones may be
+	// participating in it. Check for such nodes before the update adds a zone.
 	if !protocol.TimeZones.In(state.SchemaNeeds(present.Schema)) {
 		if err := s.negotiateZone(ctx, to, stderr); err != nil {
 			return err
@@ -47,7 +48,7 @@ func (s *Submission) NegotiateUpdate(
 		spec, err := s.resolveFor(version)
 		if err != nil && minChanges < 0 {
 			return err
-		} else if err != nil { // the file needs newer defaults
+		} else if err != nil { // the file is invalid with this version's defaults
 			continue
 		}
 		changes, err := job.SettingsChanges(present, spec)

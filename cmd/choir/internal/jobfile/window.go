@@ -7,8 +7,9 @@ import (
 	"choir.example/internal/job/protect"
 )
 
-// checkWindow checks the requirements of a job with a window that the specification cannot show:
-// the table must have a key, and a recurring job may need public validation rows.
+// checkWindow validates a job that sets the window key. It checks two requirements that are not
+// visible in the JobSpec: the table must have a key column, and a recurring job may need public
+// validation rows.
 func (s *Submission) checkWindow() error {
 	if s.file.Window == "" {
 		return nil
@@ -19,8 +20,8 @@ func (s *Submission) checkWindow() error {
 	}
 	if !table.Keyed() {
 		return setting.Errorf("window", " requires a key in schema %s, because otherwise a row that is "+
-			"exported again would get a new privacy budget; set key: true on the id column, both here and "+
-			"on the nodes", table.Name)
+			"exported again would get a new privacy budget; set key: true on the id column, both in the "+
+			"job's schema and on the nodes", table.Name)
 	}
 	return jobspec.Declare(s.Spec).CheckJudged(s.Spec, s.file.Validation != "")
 }

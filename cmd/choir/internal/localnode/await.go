@@ -8,7 +8,7 @@ import (
 	"choir.example/node"
 )
 
-// AwaitUp waits for choir up to finish starting in the directory that contains the working
+// AwaitUp waits for choir up to finish starting, if the working directory is inside a choir up
 // directory. This lets a script request predictions right after it has run choir up in the
 // background.
 func (n Flag) AwaitUp(ctx context.Context, t *cli.Terminal) error {

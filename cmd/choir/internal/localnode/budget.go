@@ -47,8 +47,8 @@ func Retire(
 	return b.Retire(ctx, successor)
 }
 
-// ClaimFlags holds the flags that determine how much privacy budget a node's restored rows have
-// already spent.
+// ClaimFlags holds the flags for restoring rows from another node's backup. They select the
+// evidence of how much privacy budget those rows have already spent.
 type ClaimFlags struct {
 	FinalLedger string `help:"The old node's final ledger, from choir node retire." placeholder:"FILE" type:"path" xor:"claim"`
 	TrustLog    bool   `help:"Use if the old machine is lost: charge the spending that the audit log records for it. This misses any tasks sent by a malicious coordinator. The old node must be revoked." xor:"claim"`

@@ -10,9 +10,9 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Combined returns the contents of shops.yaml if its shops share a combined file, and nil
-// otherwise. It also returns nil if the selected shop has its own file. The shop is selected by
-// --node, or else by the name of file, which may be empty.
+// Combined returns the contents of shops.yaml if the shops share one data file, and nil otherwise.
+// It also returns nil if the selected shop has a file of its own. The shop is selected by --node.
+// Without that flag, it is inferred from the file name in the file argument, which may be empty.
 func (n *Flag) Combined(file string) *shopsfile.File {
 	n.selectableShops()
 	folder, shops, _ := n.shops() // ReadConfig reports the error later
@@ -33,8 +33,9 @@ func (n *Flag) Combined(file string) *shopsfile.File {
 	return &listed
 }
 
-// ChooseNodeBy is like ChooseNode, but first looks at inputs of the form KEY=VALUE. If an input
-// sets the column that assigns a combined file's rows to shops, its value selects the shop.
+// ChooseNodeBy is like ChooseNode, but first looks at inputs of the form KEY=VALUE. When the shops
+// share one data file, a column of that file assigns each row to a shop. If an input sets that
+// column, its value selects the shop.
 func (n *Flag) ChooseNodeBy(t *cli.Terminal, inputs []string) error {
 	if n.selectFromInputs(t, inputs) {
 		return nil

@@ -59,9 +59,9 @@ type File struct {
 	// far as the rows' privacy protection allows; default: true. See
 	// docs/explanation/live-quality.md
 	Report *bool `yaml:"report"`
-	// exact lets the node answer choir query with exact statistics for groups of ten or more
-	// customers. Differences between results can reveal rows, and quantiles reveal single values to
-	// the coordinators; see docs/how-to/query.md. Default: none
+	// set to exact to let the node answer choir query with exact statistics for groups of ten or
+	// more customers. Differences between results can reveal rows, and quantiles reveal single
+	// values to the coordinators; see docs/how-to/query.md. Default: none
 	Queries string `yaml:"queries"`
 	// YAML file with your own reply text for each class; the key "" is for predictions without a
 	// class
@@ -109,7 +109,7 @@ func ReadConfig(path string) (File, error) {
 		if err := yamlfile.Read(path, &f); err != nil {
 			return f, usererr.FileError("configuration", err)
 		}
-		if f.Trainer.IsSet() { // the systemd unit sets a directory that trainers can access
+		if f.Trainer.IsSet() { // the systemd unit sets CHOIR_TRAINER_FILES, used below
 			f.Trainer.Dir = cmp.Or(f.Trainer.Dir, ".")
 			f.Trainer.Files = cmp.Or(f.Trainer.Files, os.Getenv("CHOIR_TRAINER_FILES"))
 			yamlfile.ResolvePaths(path, &f.Trainer.Dir, &f.Trainer.Socket, &f.Trainer.Files)
@@ -149,8 +149,9 @@ func ReadConfig(path string) (File, error) {
 			f.Config().Validate()))
 }
 
-// checkTrainer validates the trainer settings. Under the packaged systemd unit it rejects trainer
-// commands, because the unit guarantees that trainers cannot read the node's keys.
+// checkTrainer validates the trainer settings. Under the packaged systemd unit, the node must not
+// start a trainer command itself. That unit guarantees that trainers cannot read the node's keys,
+// but a child process could read them.
 func (f File) checkTrainer() error {
 	command := len(f.Trainer.Command) > 0
 	for _, own := range f.Trainer.Models {

@@ -91,8 +91,8 @@ func (n *Flag) ChooseNodeFor(t *cli.Terminal, file string) error {
 	return nil
 }
 
-// selectableShops returns the shops if there are several and no flag has selected one. As a side
-// effect, if --node holds an alias, such as the name of a shop's file, it replaces the alias with
+// selectableShops returns the shops if there are several and no flag has selected one. It also has
+// a side effect: if --node is an alias, such as the name of a shop's file, the alias is replaced by
 // the node name.
 func (n *Flag) selectableShops() []shopsfile.Shop {
 	_, shops, _ := n.shops() // ReadConfig reports the error if a node is needed
@@ -116,8 +116,9 @@ func (n *Flag) selectShop(t *cli.Terminal, shop string) {
 	fmt.Fprintf(t.Err, "choir: using node %s; select another with --node NAME\n", shop)
 }
 
-// fileStem returns the name of a shop's file without extensions. It may contain characters that are
-// not allowed in node names. For a shop in a combined file, it returns the shop's first value.
+// fileStem returns the name of a shop's file without extensions. The result may contain characters
+// that are not allowed in node names. If the shop shares its file with other shops, fileStem
+// returns the first value of the shop's row filter instead.
 func fileStem(s shopsfile.Shop) string {
 	if s.Rows != nil {
 		return s.Rows.Values[0]
@@ -198,8 +199,9 @@ func (n Flag) shops() (upfolder.Folder, []shopsfile.Shop, error) {
 	return "", nil, nil
 }
 
-// shopOf returns the shop that shops.yaml lists the file for, or else the shop whose name appears
-// in the file's name. It returns "" unless exactly one shop matches.
+// shopOf returns the name of the shop that a data file belongs to. It first looks for the file in
+// shops.yaml, and then for a shop's name in the file name. It returns "" unless exactly one shop
+// matches.
 func shopOf(file string, shops []shopsfile.Shop) string {
 	if info, err := os.Stat(file); err == nil {
 		for _, s := range shops {
@@ -218,8 +220,9 @@ func shopOf(file string, shops []shopsfile.Shop) string {
 	return named[0]
 }
 
-// shopsInFileName returns the names of the shops s for which word(s) appears in the file's name. It
-// ignores a match that is part of another shop's longer match.
+// shopsInFileName returns the names of the shops that a file name mentions. The word function
+// returns the text to look for, for each shop. If one match is part of a longer match, such as
+// "north" in "north-east", only the longer match counts.
 func shopsInFileName(
 	file string, shops []shopsfile.Shop, word func(shopsfile.Shop) string,
 ) []string {

@@ -34,7 +34,7 @@ func iniSection(text, name string) map[string]string {
 		switch at := strings.IndexAny(line, "=:"); {
 		case strings.HasPrefix(line, "["):
 			inside = strings.HasPrefix(line, "["+name+"]")
-		case inside && at > 0: // comments yield keys that start with # or ;, which are never looked up
+		case inside && at > 0: // comment lines are harmless: their keys (#..., ;...) are never looked up
 			key := strings.ToLower(strings.TrimSpace(line[:at]))
 			values[key] = strings.ReplaceAll(strings.TrimSpace(line[at+1:]), "%%", "%")
 		}

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Keys and values are truncated to these lengths. All versions of MLflow since 2.0 accept them,
-// even after a prefix is added.
+// Keys and values are truncated to these lengths. All versions of MLflow since 2.0 accept these
+// lengths, even if a prefix is added to a key afterwards.
 const (
 	maxKey   = 240
 	maxValue = 500

@@ -38,8 +38,9 @@ const (
 const (
 	flushInterval = time.Second     // between uploads, so that fast rounds share a request
 	retryDelay    = 5 * time.Second // after an error
-	// End gives up once a request has had no response for responseTimeout. It waits at least
-	// minEndWait for a response, and at most maxEndWait in total.
+	// These constants limit how long End waits for the final upload. End gives up once a request
+	// has had no response for responseTimeout, but it always waits at least minEndWait. It never
+	// waits longer than maxEndWait in total.
 	responseTimeout = 5 * time.Second
 	minEndWait      = 250 * time.Millisecond
 	maxEndWait      = time.Minute
@@ -76,7 +77,7 @@ type entries struct {
 // resumes that run and sends only the missing data. Warnings go to stderr. The caller must call
 // End.
 func (s *Server) Start(name, identity string, stderr io.Writer) *Run {
-	// independent of the caller, so interrupted runs are logged too
+	// Do not use the caller's context, so that an interrupted run is still logged.
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &Run{url: s.url, stderr: stderr, cancel: cancel, wake: make(chan struct{}, 1),
 		ending: make(chan struct{}), done: make(chan struct{}), pending: entries{status: running}}
@@ -114,10 +115,11 @@ func mergePairs(old, later []pair) (all []pair) {
 	return append(all, later...)
 }
 
-// Metrics logs the numeric fields of figures, flattened from its JSON encoding, as MLflow metrics
-// under an optional prefix. A value is sent only if its step is higher than all earlier steps of
-// the same metric. A zero time means the start time of the run. The server deduplicates identical
-// entries, so two processes can log the same run concurrently if they use the same times.
+// Metrics logs the numeric fields of the figures argument as MLflow metrics. The names come from
+// its flattened JSON encoding, with an optional prefix. A value is sent only if its step is higher
+// than all earlier steps of the same metric. A zero time means the start time of the run. The
+// server deduplicates identical entries, so two processes can log the same run concurrently if they
+// use the same times.
 func (r *Run) Metrics(prefix string, step int64, at time.Time, figures any) {
 	leaves := flatten(prefix, figures)
 	r.add(func(e *entries) {
@@ -205,8 +207,9 @@ func (r *Run) takePending() entries {
 	return r.pending
 }
 
-// recordOutcome records the result of uploading e. It resets the response timer unless the upload
-// failed after responseTimeout, which indicates a server that hangs.
+// recordOutcome records the result of uploading e, and resets the response timer. If the upload
+// failed only after responseTimeout, the timer keeps running, so that End does not wait for a
+// server that hangs.
 func (r *Run) recordOutcome(e entries, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -28,7 +28,7 @@ type Server struct {
 	user, password             string
 	token                      string
 	workspace                  string // empty for the server's default
-	experiment, experimentByID string // the name is used if set, otherwise the id
+	experiment, experimentByID string // the experiment's name, or its id if no name is set
 	client                     *http.Client
 }
 
@@ -39,7 +39,8 @@ func (f Flag) Server() (*Server, error) {
 		return nil, nil
 	}
 	u, err := url.Parse(*f.MLflow)
-	// An @ in the path indicates a password that contains a slash, which url.Parse misreads.
+	// Also reject an @ in the path. It means that the password contains a slash, so url.Parse has
+	// mistaken part of the password for the path.
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" ||
 		u.RawQuery+u.Fragment != "" || strings.Contains(u.Path, "@") {
 		return nil, usererr.Usage("--mlflow must be a server URL, such as http://localhost:5000", "")
@@ -59,7 +60,7 @@ func (f Flag) Server() (*Server, error) {
 	case s.workspace == "":
 		s.experimentByID = "0" // MLflow's Default experiment
 	default:
-		s.experiment = "Default" // experiment 0 belongs to the default workspace
+		s.experiment = "Default" // by name, as id 0 exists only in the default workspace
 	}
 	if u.Scheme == "https" {
 		s.client.Transport, err = tlsTransport()

@@ -163,7 +163,8 @@ func (d *uploader) send(ctx context.Context, e entries) error {
 			return err
 		}
 	}
-	// Keep the end time of a finished run, unless it has new metrics or a different final status.
+	// Updating the status also changes the end time. Therefore update a finished run only if it has
+	// new metrics or a different final status.
 	same, stillRunning := e.status == d.run.Info.Status, e.status == running
 	if same && stillRunning || !grown && (same || stillRunning) {
 		return nil

@@ -21,7 +21,7 @@ type ArchitectureFlags struct {
 	Outputs int    `help:"Number of outputs for a named architecture: one per class, or 1. The default depends on the architecture." placeholder:"N"`
 }
 
-// Read returns the architecture that the flags select. It writes any warnings to warnings.
+// Read returns the architecture that the flags select. It prints any warnings to the given writer.
 func (f ArchitectureFlags) Read(warnings io.Writer) (model.Spec, error) {
 	_, err := os.Stat(f.Spec)
 	if file := err == nil || strings.ContainsAny(f.Spec, "./"); file {

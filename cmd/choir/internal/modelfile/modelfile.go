@@ -26,12 +26,13 @@ func IsFile(name string) bool { return strings.HasSuffix(name, Suffix) || IsImpo
 
 // Read reads a model file that choir train, choir model pull or choir model export wrote, or
 // imports a model from another program. For a network without a schema, Read infers the variant
-// from the weights. It writes any warnings to warnings.
+// from the weights. It prints any warnings to the given writer.
 func Read(path string, warnings io.Writer) (*model.Model, error) {
 	return ReadWith(path, &encoderloader.Files{}, warnings)
 }
 
-// ReadWith is like Read but also adds the encoders that are embedded in the model file to files.
+// ReadWith is like Read, but also extracts the text encoders that are embedded in the model file
+// and adds them to the files argument.
 func ReadWith(path string, files *encoderloader.Files, warnings io.Writer) (*model.Model, error) {
 	if IsImported(path) {
 		return readONNX(path, model.ONNXSource{Warn: warnTo(warnings, path)})
@@ -61,8 +62,8 @@ func ReadWith(path string, files *encoderloader.Files, warnings io.Writer) (*mod
 }
 
 // AsVariant converts a model to the given variant. The only possible conversion is from float
-// weights to an int8 variant. AsVariant returns m itself if variant is empty or is already m's
-// variant. prune is the share of weights to prune for pruned-int8.
+// weights to an int8 variant. AsVariant returns m itself if the variant is "" or m already has that
+// variant. The prune argument is the share of weights to prune for pruned-int8.
 func AsVariant(m *model.Model, variant string, prune cli.Percent) (*model.Model, error) {
 	possible := map[string][]string{model.VariantFloat32: {model.VariantInt8, model.VariantPrunedInt8},
 		model.VariantStudent: {model.VariantStudentInt8}}[m.Variant]

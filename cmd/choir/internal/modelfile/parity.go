@@ -19,8 +19,9 @@ import (
 	"choir.example/model"
 )
 
-// ParityFlags are the flags for the parity check of an imported model. They give the original
-// model's predictions and the way it encoded categories.
+// ParityFlags are the flags for the parity check, which verifies that an imported model predicts
+// the same as the original. They supply the original model's predictions and describe how that
+// model encodes categories.
 type ParityFlags struct {
 	Answers string   `help:"The original model's predictions for the validation rows, as a CSV or .npy file or as a column of the validation file. For class probabilities, separate the columns with commas. For a recommender, give the top items and their scores. The model is rejected if choir's predictions differ." placeholder:"FILE|COLUMN"`
 	Codes   []string `help:"Category columns that the model reads as numeric values, such as store 205, rather than as positions in the schema's list of categories. Default: inferred from --answers, otherwise none." placeholder:"COLUMN"`
@@ -36,7 +37,7 @@ func (s Source) checkParity(t *cli.Terminal, m *model.Model, rows table) error {
 		return nil // not an imported model, so there is nothing to compare
 	}
 	for _, u := range rows.unmatched {
-		if s.Answers == "" || u.Model != nil { // --answers cannot check categories absent from the rows
+		if s.Answers == "" || u.Model != nil { // --answers cannot verify categories that no row uses
 			fmt.Fprintf(t.Err, "warning: column %s: %v\n", u.Column, u)
 		}
 	}
@@ -174,7 +175,7 @@ func (s Source) referencePredictions(schema *schemas.Schema, rows table) ([][]fl
 	}
 	if len(m.Rows) != len(rows.rows) {
 		return nil, usererr.WithHint(fmt.Errorf("%s has %s, but %s were read from %s", s.Answers,
-			format.Count(len(m.Rows), "answer"), format.Count(len(rows.rows), "row"), s.Validation),
+			format.Count(len(m.Rows), "prediction"), format.Count(len(rows.rows), "row"), s.Validation),
 			"write one line per row, in the same order; if some rows are skipped, add the predictions as "+
 				"a column of the validation file and pass that column to --answers")
 	}

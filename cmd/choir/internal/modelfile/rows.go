@@ -18,7 +18,8 @@ import (
 type table struct {
 	rows  []schemas.Row
 	lines []int // line number of each row
-	// mapping describes how an imported model reads the columns. With --answers, only Codes is set.
+	// mapping describes how an imported model reads the columns. If --answers is given, only its
+	// Codes field is set.
 	mapping parity.InputMapping
 	// unmatched lists the categories that appear only in the model or only in the schema.
 	unmatched []modelimport.UnmatchedCategories
@@ -48,7 +49,8 @@ func (s Source) read(
 	how.Unlabelled = unlabelled
 	skipped, err := format.Read(f, path, schema, how, func(line int, row schemas.Row) error {
 		all.rows, all.lines = append(all.rows, row), append(all.lines, line)
-		// check memory at each power of two; rows need twice as much as features
+		// Check the available memory whenever the number of rows doubles. Pass 2*n, because a row
+		// takes twice as much memory as its encoded features.
 		if n := len(all.rows); n&(n-1) == 0 {
 			return datasets.CheckMemory(schema, 2*n)
 		}
@@ -76,7 +78,8 @@ func (s Source) RowsInFileOrder(
 	return all.rows, err
 }
 
-// inFileOrder restores the file order of rows that were sorted by time to build histories.
+// inFileOrder returns the rows in the order of the file. The reader sorts rows by time if the
+// schema builds a history of each customer's earlier rows.
 func (t table) inFileOrder(path string, schema *schemas.Schema) (sorted table, _ error) {
 	if !schema.Gathers() {
 		return t, nil

@@ -55,7 +55,7 @@ func (s Source) Load(
 func (s Source) check(
 	ctx context.Context, t *cli.Terminal, m *model.Model, rows table,
 ) (err error) {
-	const encodedForChance = 200 // rows to sample, because encoding is slow
+	const encodedForChance = 200 // sample size for the baseline check, as encoding is slow
 	if vectors.NeedsEncoder(m.Schema) && s.Answers == "" {
 		rows.rows = parity.Sample(rows.rows, encodedForChance)
 	}
@@ -94,7 +94,7 @@ func (s Source) loadWithSchemaFile(t *cli.Terminal, path string) (*model.Model, 
 		return nil, table{}, err
 	}
 	from := model.ONNXSource{Schema: schema, Rows: rows.rows, Positive: s.Positive, Codes: s.Codes}
-	first := from // only the first import prints warnings
+	first := from // the model may be imported several times; warn only once
 	first.Warn = warnTo(t.Err, path)
 	m, found, err := readAndMatch(path, first)
 	if err != nil {

@@ -23,7 +23,8 @@ func warnOfScaling(w io.Writer, path string, s *schemas.Schema) {
 	}
 	file, _ := readAtMost(path, model.MaxONNX) // the import has already read this file without error
 	before, _, _ := bytes.Cut(file, []byte("TreeEnsemble"))
-	// In ONNX's protobuf encoding, a node's operator is field 4 (tag 0x22), followed by its length.
+	// Search the raw ONNX file for a Scaler or Mul operator before the trees. In the protobuf
+	// encoding, an operator's name follows the tag 0x22 (field 4) and the name's length.
 	if !bytes.Contains(before, []byte("\x22\x06Scaler")) &&
 		!bytes.Contains(before, []byte("\x22\x03Mul")) {
 		return
@@ -69,9 +70,9 @@ func warnOfChance(w io.Writer, m *model.Model, rows []schemas.Row) error {
 	fmt.Fprintf(w, "warning: the model is no better than chance on %d validation rows: %s is %s, "+
 		"and the baseline is %s\n", c.Rows, c.Metric, format.Metric(c.Value),
 		format.Metric(c.Guessing))
-	fmt.Fprintln(w, "hint: an imported model receives raw values, and pixels from 0 to 255, so the "+
-		"model file must include any normalisation. Also check the order of columns, categories "+
-		"and classes")
+	fmt.Fprintln(w, "hint: an imported model receives unnormalised values (pixels range from 0 to "+
+		"255), so the model file must include any normalisation. Also check the order of columns, "+
+		"categories and classes")
 	return nil
 }
 

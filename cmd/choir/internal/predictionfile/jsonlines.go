@@ -76,9 +76,9 @@ func outputKeys(taken nameSet, outputs []task.Tensor) (keys []string) {
 	return append(keys, taken.unique(errorColumn))
 }
 
-// appendObject appends the members of a JSON input row. It also returns output keys that do not
-// collide with those members. A line that is not a JSON object is written as a string under the key
-// "line".
+// appendObject appends the fields of a JSON input row to b. It also returns the keys to use for the
+// predictions, chosen so that they do not collide with those fields. A line that is not a JSON
+// object is written as a string under the key "line".
 func (j *jsonLinesFormat) appendObject(
 	b []byte, row Row, outputs []task.Tensor,
 ) ([]byte, []string) {
@@ -89,7 +89,7 @@ func (j *jsonLinesFormat) appendObject(
 	if row.Error != "" && (!strings.HasPrefix(text, "{") || !json.Valid([]byte(text))) {
 		return append(jsonvalue.AppendString(appendKey(b, "line"), text), ','), j.keys
 	}
-	if strings.ContainsAny(text, "\r\n") { // an element of an indented array
+	if strings.ContainsAny(text, "\r\n") { // the row comes from a pretty-printed JSON array
 		var line bytes.Buffer
 		_ = json.Compact(&line, []byte(text)) // cannot fail: the JSON is valid
 		text = line.String()

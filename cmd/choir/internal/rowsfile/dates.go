@@ -18,8 +18,9 @@ import (
 const badDateRatio = 20
 
 // keepDateColumn adds a time column to a drafted schema that has none. It looks for a column that
-// was not detected as dates only because of a few invalid values. Reading the file later reports or
-// skips those rows. keepDateColumn reports whether it found such a column.
+// schema inference would have recognised as dates, had it not contained a few invalid values. Those
+// rows are reported or skipped later, when the file is read. keepDateColumn reports whether it
+// found such a column.
 func keepDateColumn(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
 	names := slices.Clone(d.Schema.Ignore)
 	for _, c := range d.Schema.Columns {
@@ -76,7 +77,7 @@ func checkDates(d *Drafted, path string, s *schemas.Schema) (skipped validate.Sk
 	few, dates := 1+d.Rows/badDateRatio, 0
 	how.SkipBad = d.Skipped.Rows + few
 	skipped, err = format.Read(file, filepath.Base(path), s, how, func(_ int, row schemas.Row) error {
-		// earlier timestamps are probably counters
+		// A number that would be a date before 1980 is probably a counter, not a timestamp.
 		if row[0] > 0 && schemas.StoredTime(row[0]).Year() >= 1980 {
 			dates++
 		}

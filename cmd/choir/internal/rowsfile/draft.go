@@ -145,7 +145,8 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 // suggestIdentity writes comments that explain how to declare a key column and an owner column.
 func (w *draftWriter) suggestIdentity(d *infer.Draft) {
 	if d.Key != nil {
-		w.line("", nil, "a key lets exports overlap; use one if "+w.flow(d.Key)+
+		w.line("", nil, "with a key, overlapping exports do not create duplicate rows; "+
+			"use one if "+w.flow(d.Key)+
 			" is unique for each row and stays the same in all exports:")
 	}
 	for _, name := range d.Key {

@@ -36,8 +36,8 @@ func encoderAdvice(d *infer.Draft) string {
 	return "hashed n-grams; a pretrained encoder needs fewer rows to learn: --encoder " + name
 }
 
-// noteLanguages adds nonASCIINote to the text columns of a draft that qualify, based on a sample of
-// the first rows of the file.
+// noteLanguages adds nonASCIINote to each text column of a draft that has many non-ASCII letters.
+// It examines only the first rows of the file.
 func noteLanguages(d *infer.Draft, format readers.Format, file io.ReadSeeker, how readers.CSV) {
 	const sample = 1000
 	s := *d.Schema
@@ -95,9 +95,9 @@ var errNoText = usererr.WithHint(
 	errors.New("--encoder requires a text column, but the schema has none"),
 	"omit --encoder, or declare the column in the schema as {name: NAME, kind: text}")
 
-// setEncoder replaces the hashed n-grams of every text column in s with the named encoder. It does
-// nothing if name is empty. If the file has further columns, it prints which columns are encoded,
-// because the user may have meant others.
+// setEncoder makes every text column in s use the named encoder instead of hashed n-grams. It does
+// nothing if name is empty. If the file has columns other than the texts and the label, it prints
+// which columns are encoded, because the user may have wanted to encode those other columns too.
 func setEncoder(t *cli.Terminal, s *schemas.Schema, name string) error {
 	if name == "" {
 		return nil
@@ -129,9 +129,9 @@ func (d *Drafted) SetEncoder(t *cli.Terminal, name, file string) (err error) {
 	return err
 }
 
-// moveEncoders prepares the user's schema to be copied to the directory to. It makes encoder paths
-// relative to that directory, and replaces all encoders with from.Encoder if that is set. It
-// modifies s, and returns the text of the copy with its comments preserved.
+// moveEncoders prepares the user's schema for being copied to another directory (to). It makes
+// encoder paths relative to that directory, and replaces all encoders with from.Encoder if that is
+// set. It modifies s, and returns the text of the copy with its comments preserved.
 func (from SchemaSource) moveEncoders(
 	s *schemas.Schema, text []byte, to string,
 ) (_ []byte, err error) {

@@ -25,8 +25,8 @@ type Output struct {
 	force bool // overwrite existing files
 }
 
-// NewOutput returns an Output for dir. If dir is empty, the directory is named after file, without
-// its extensions and with suffix appended.
+// NewOutput returns an Output for dir. If dir is "", the directory's name is the name of the data
+// file without its extensions, followed by the given suffix.
 func NewOutput(file, dir, suffix string, force bool) Output {
 	name, _, _ := strings.Cut(filepath.Base(file), ".")
 	return Output{cmp.Or(dir, cmp.Or(name, "choir")+suffix), force}
@@ -86,10 +86,11 @@ type SchemaSource struct {
 	Schema       string // path of the user's schema; if empty, a schema is inferred
 	Draft        infer.DraftOptions
 	Owner        string // for DraftShared: the owner column, NoOwner, or empty to detect it
-	Period       string // optional period column; a draft ignores it unless it holds times
-	Encoder      string // optional encoder for all text columns: a hub model or a directory
-	Out          string // directory that the schema will be written to
-	Dated        bool   // keep a date column even if a few of its values are invalid
+	// optional column, such as the year, that a draft ignores unless it holds times
+	Period  string
+	Encoder string // optional encoder for all text columns: a hub model or a directory
+	Out     string // directory that the schema will be written to
+	Dated   bool   // keep a date column even if a few of its values are invalid
 }
 
 // WriteSchema writes an inferred schema, or a copy of the user's schema, to the directory. It

@@ -30,8 +30,8 @@ func OpenOrPipe(ctx context.Context, path string) (io.ReadSeekCloser, int64, err
 }
 
 // PipeError returns the reason why the input of a pipe from OpenOrPipe was rejected. It returns nil
-// if there is none, or if file is not such a pipe. Prefer this error to errors from the pipe's
-// readers, which may only be its consequences.
+// if the input was not rejected, or if the reader is not such a pipe. Callers should report this
+// error rather than a parser's error, which may only be a consequence of the rejection.
 func PipeError(file io.Reader) error {
 	if p, ok := file.(*pipe); ok && p.err.Load() != nil {
 		return *p.err.Load()
@@ -99,8 +99,8 @@ func (e *streamEnds) check() error {
 		" If not, make sure that its output ends with a line break")
 }
 
-// CutPipeError reports that the input from a pipe was truncated. The hint of the wrapped error is
-// worded for an import.
+// CutPipeError reports that the input from a pipe was truncated. The wrapped error has a hint that
+// is meant for choir data import. Other commands should show Advice instead.
 type CutPipeError struct {
 	error
 	Advice string // hint for commands other than import

@@ -84,8 +84,8 @@ var hints = []struct {
 		"use --skip-bad 1 to skip a row of totals; if the row is not a total, omit --skip-bad, and " +
 			"use --as-is"},
 	{validate.ErrThousands,
-		"if it is a thousands separator, use --numbers 1,249.5 or --numbers 1.249,5; otherwise use " +
-			"--numbers 1249.5 or --numbers 1249,5"},
+		"if the point or comma separates thousands, use --numbers 1,249.5 or --numbers 1.249,5; " +
+			"otherwise use --numbers 1249.5 or --numbers 1249,5"},
 	{validate.ErrDecimalComma, "use --numbers 1249,5"},
 	{schemas.ErrDates, "use --dates day-first or --dates month-first"},
 	{validate.ErrMissingWord,
@@ -103,9 +103,9 @@ var hints = []struct {
 }
 
 // GrowthHint is the hint for an id that is not in the schema.
-const GrowthHint = "if the id is new, extend the schema: add the id to the column's categories " +
-	"or raise its max, and raise the max of any history of that column. Then apply the schema on " +
-	"the node with choir data schema FILE; the node keeps its rows"
+const GrowthHint = "if the id is new, extend the schema: add the id to the column's categories, " +
+	"or raise the column's max. Also raise the max of any history column that is built from it. " +
+	"Then apply the schema on the node with choir data schema FILE; the node keeps its rows"
 
 const strictHint = "set grow: true in the schema to accept new values, extra or missing columns, " +
 	"and days or rows without an outcome"
@@ -135,7 +135,8 @@ func hintByKind(err error) string {
 			matched = append(matched, c.hint)
 		}
 	}
-	// any cause that matched above is more likely
+	// Suggest extending the schema only if no other hint matched, because the other causes are more
+	// likely.
 	if len(matched) == 0 && errors.Is(err, schemas.ErrNewID) {
 		matched = append(matched, GrowthHint)
 	}
@@ -159,8 +160,8 @@ func PrintSkipped(t *cli.Terminal, skipped validate.Skipped) {
 	PrintWarnings(t, skipped, "--numbers 1.249,5 or 1,249.5")
 }
 
-// PrintWarnings is like PrintSkipped for commands that have no --numbers flag. numbers is the
-// equivalent setting to suggest.
+// PrintWarnings is like PrintSkipped for commands that have no --numbers flag. The numbers argument
+// is the setting to suggest in place of that flag.
 func PrintWarnings(t *cli.Terminal, skipped validate.Skipped, numbers string) {
 	for _, bad := range skipped.First {
 		fmt.Fprintf(t.Err, "skipped: %s\n", bad)

@@ -6,10 +6,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Widen returns a copy of the table's schema held, extended with the categories and ranges of a new
-// draft. A draft is inferred from a single file, so it may lack some of the table's values or infer
-// another kind for a column. Widen never removes values, and leaves a column of another kind
-// unchanged.
+// Widen returns a copy of the table's current schema (held), extended with the categories and
+// ranges of a new draft. A draft is inferred from a single file, so it may lack some of the table's
+// values, or give a column a different kind. Widen therefore never removes values, and leaves a
+// column unchanged if its kind differs in the draft.
 func Widen(held, draft *schemas.Schema) *schemas.Schema {
 	wide := *held
 	wide.Columns = slices.Clone(held.Columns)
@@ -22,7 +22,7 @@ func Widen(held, draft *schemas.Schema) *schemas.Schema {
 			}
 		}
 	}
-	for i := range wide.Columns { // a history must cover the ids of its source column
+	for i := range wide.Columns { // a history column must accept all ids of its source column
 		for _, of := range wide.Columns {
 			if c := &wide.Columns[i]; c.Kind == schemas.Sequence && c.Of == of.Name {
 				c.Max = max(c.Max, of.Max)
@@ -35,7 +35,8 @@ func Widen(held, draft *schemas.Schema) *schemas.Schema {
 	return &wide
 }
 
-// WithAliases returns a copy of the table's schema held, with the column aliases from other added.
+// WithAliases returns a copy of the table's current schema (held) that also has the column aliases
+// of the other schema.
 func WithAliases(held, other *schemas.Schema) (*schemas.Schema, error) {
 	both := *held
 	both.Columns = slices.Clone(held.Columns)
@@ -74,10 +75,12 @@ func widened(c schemas.Column, draft *schemas.Column) schemas.Column {
 	return c
 }
 
-// KeepAliases returns a copy of schema that preserves changes made to the table's schema held: it
-// keeps held's aliases and ignored columns, and does not restore an open flag that held has
-// dropped. A nightly import that still uses the original draft therefore does not undo those
-// changes. The store itself preserves the table's values and columns.
+// KeepAliases returns a copy of the schema argument that preserves edits made to the table's
+// current schema (held). The copy keeps the table's aliases and ignored columns. If the table has
+// turned off a column's Open flag, the flag stays off.
+//
+// A nightly import that still uses the original draft therefore does not undo those edits. The
+// table's values and columns need no such care, because the store itself preserves them.
 func KeepAliases(held, schema *schemas.Schema) *schemas.Schema {
 	kept := *schema
 	kept.Columns = slices.Clone(schema.Columns)

@@ -28,9 +28,9 @@ type Group struct {
 var unscreened = regexp.MustCompile(
 	`[^\PL\p{Latin}\p{Cyrillic}\p{Han}\p{Hiragana}\p{Katakana}\p{Hangul}ー]`)
 
-// Split returns one shop for each group. All shops share the file and read options of all, and
-// select their rows by column. If the names of several groups map to the same node name, those
-// shops get numbered names instead.
+// Split divides one shop (all) into one shop for each group. The new shops keep its file and format
+// options, and select their rows by the given column. If the names of several groups map to the
+// same node name, those shops get numbered names instead.
 func Split(all Shop, column string, groups []Group) []Shop {
 	shops, count := make([]Shop, len(groups)), map[string]int{}
 	for i, g := range groups {
@@ -98,7 +98,7 @@ func (f File) checkFilters() error {
 }
 
 // CheckUnlisted returns an error if a combined file has column values that shops.yaml does not
-// list. counts maps each value to its number of rows in the file.
+// list. The counts argument maps each value to its number of rows in the file.
 func (f File) CheckUnlisted(file string, counts map[string]int) error {
 	const maxNamed = 5
 	known, err := f.shopsByValue()

@@ -11,7 +11,8 @@ import (
 )
 
 // checkDuplicates returns an error if two paths refer to the same file, or to files with identical
-// contents. With duplicate shops, each would be tested on rows that the other was trained on.
+// contents. If two shops had the same data, a model could be tested on the rows that it was trained
+// on.
 func checkDuplicates(files []string) error {
 	var seen []fs.FileInfo
 	sums := digestCache{}

@@ -37,10 +37,10 @@ func extension(path string) string {
 	return filepath.Ext(strings.TrimSuffix(strings.ToLower(path), ".gz"))
 }
 
-// Find returns one shop for each file in paths, and one for each data file in a directory in paths.
-// A directory of Parquet parts counts as one shop. If oneTable is true, so does any directory of
-// Parquet files. Find also returns the directory entries that it skipped, except those that are
-// clearly not data.
+// Find returns one shop for each data file. Each path is either a data file or a directory of such
+// files. A directory of Parquet part files counts as a single data file. If oneTable is true, this
+// applies to any directory of Parquet files, whatever their names. Find also returns the directory
+// entries that it skipped, except those that are clearly not data.
 func Find(paths []string, oneTable bool) (shops []Shop, skipped []string, err error) {
 	var files []string
 	for _, path := range paths {
@@ -136,10 +136,10 @@ func selectTables(all []string) (files, skipped []string) {
 	return files, skipped
 }
 
-// isParquetDataset reports whether a directory holds a single table as Parquet parts. That is the
-// case if it has a marker file, partition subdirectories such as shop=a, or numbered part files. If
-// anyNames is true, any Parquet files are enough. It is never the case if there are data files in
-// other formats.
+// isParquetDataset reports whether a directory holds a single table that is split into Parquet
+// files. Such a directory has a marker file, partition subdirectories such as shop=a, or numbered
+// part files. If anyNames is true, any Parquet files qualify. A directory that also has data files
+// in other formats never qualifies.
 func isParquetDataset(dir string, anyNames bool) bool {
 	marked, numbered, parts, others := false, true, false, false
 	// Errors are reported later, when the directory is read.

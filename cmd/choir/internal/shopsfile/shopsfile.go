@@ -24,7 +24,7 @@ const (
 // File is the contents of shops.yaml.
 type File struct {
 	Shops []Shop `yaml:"shops"`
-	// column values in combined files whose rows are skipped instead of imported
+	// values of the column that identifies the shop; rows with these values are not imported
 	Ignore []string `yaml:"ignore"`
 }
 

@@ -19,8 +19,8 @@ import (
 )
 
 // importCombined imports a file that has the rows of several shops. Each shop's node reads the
-// whole file through a filter, and imports either all of its rows or none. If the file lacks the
-// column that identifies the shop, the whole file goes to one shop.
+// whole file and selects that shop's rows with a filter. Each node's import is atomic. If the file
+// lacks the column that identifies the shop, the whole file goes to one shop.
 func (c *Command) importCombined(ctx context.Context, t *cli.Terminal) (err error) {
 	if _, err := c.source(); err != nil {
 		return err

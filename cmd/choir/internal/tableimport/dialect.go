@@ -27,9 +27,9 @@ func withStoredDialect(
 	return src, err
 }
 
-// zoneFor returns schema with the time zone that the table should have. A table that already has
-// rows keeps its current zone, or stays without one, because several shops share the same schema
-// file.
+// zoneFor returns the given schema with the time zone that the table should have. A table that
+// already has rows keeps its current zone, or stays without one. The zone in the schema file may
+// not suit this table, because several shops share that file.
 func zoneFor(w io.Writer, all []store.Table, table string, schema *schemas.Schema) *schemas.Schema {
 	for _, t := range all {
 		if zone := schema.Zone(); t.Name == table && CountRows(t) > 0 && zone != "" && zone != t.Zone {
@@ -52,7 +52,7 @@ func zoneFor(w io.Writer, all []store.Table, table string, schema *schemas.Schem
 func SetZone(
 	ctx context.Context, w io.Writer, h localnode.Data, zone string,
 ) (*schemas.Schema, error) {
-	old, err := h.DeclaredSchema(ctx) // without the vocabulary, which must not outlive its rows
+	old, err := h.DeclaredSchema(ctx) // omits the vocabulary, which must be deleted with its rows
 	if err != nil {
 		return nil, err
 	}

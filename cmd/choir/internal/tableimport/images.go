@@ -60,7 +60,7 @@ func (e imageInliner) Import(
 	if refused != nil {
 		return got, usererr.WithKind(refused, node.ErrNotImported)
 	}
-	if len(skipped.Warnings) == 0 { // only the node can compare with the table's earlier rows
+	if len(skipped.Warnings) == 0 { // use the node's warnings, which compare with earlier rows
 		skipped.Warnings = got.Skipped.Warnings
 	}
 	if err == nil && !got.Already && skipped.Dialect != nil && *skipped.Dialect != *as.CSV.Earlier {

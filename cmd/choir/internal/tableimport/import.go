@@ -96,16 +96,16 @@ func (c *Command) ChooseNode(t *cli.Terminal) error {
 	return c.chooseShop(t)
 }
 
-// chooseShop selects a single shop. It takes defaults from the shop's entry in shops.yaml for the
-// options that tables do not save. It does not take as_is, because that setting approves only one
-// particular file.
+// chooseShop selects a single shop. A table does not save the sheet, skip_bad and format options,
+// so their defaults come from the shop's entry in shops.yaml. The as_is option is not copied,
+// because it skips data validation for one particular file only.
 func (c *Command) chooseShop(t *cli.Terminal) error {
 	if err := c.ChooseNodeFor(t, c.File); err != nil {
 		return err
 	}
 	shop, listed := c.Shop()
 	if !listed || c.Labels != "" || c.Table != "" || c.Schema != "" {
-		return nil // the file may be for another table
+		return nil // the shop's options may not apply, as the file may be for another table
 	}
 	c.Sheet, c.SkipBad = cmp.Or(c.Sheet, shop.Read.Sheet), cmp.Or(c.SkipBad, shop.Read.SkipBad)
 	if filepath.Ext(c.File) == filepath.Ext(shop.File) {

@@ -13,8 +13,9 @@ import (
 	"choir.example/node"
 )
 
-// A table records the files that it rejects. The command also records files that fail before they
-// reach the table or during the transfer, so that a failing nightly import does not go unnoticed.
+// A table keeps a log of the files that it rejects. The import command adds the files that fail
+// before or while they are sent to the table, so that a failing nightly import does not go
+// unnoticed.
 
 // recordRejection records a rejected file in the import log of the target table, if that table can
 // be determined. It ignores errors, because the command reports the error that caused the
@@ -36,7 +37,7 @@ func (c *Command) recordRejection(ctx context.Context, h localnode.Data, kind im
 
 // recordUnreadable records the rejection of a file that cannot be opened.
 func (c *Command) recordUnreadable(ctx context.Context, t *cli.Terminal) {
-	if c.File != "-" { // "-" fails only on a terminal, where the user sees the error
+	if c.File != "-" { // opening stdin fails only on a terminal, where the user sees the error
 		c.recordRejectionAtNode(ctx, t, importlog.Unreadable)
 	}
 }
@@ -52,8 +53,8 @@ func (c *Command) recordRejectionAtNode(ctx context.Context, t *cli.Terminal, ki
 	}
 }
 
-// outcomeRecorder tracks whether the table itself accepted or rejected the file, in which case the
-// table has already recorded the outcome.
+// outcomeRecorder wraps a node's data and tracks whether the table accepted or rejected the file.
+// If it did either, the outcome is already in the table's import log.
 type outcomeRecorder struct {
 	localnode.Data
 	decided bool

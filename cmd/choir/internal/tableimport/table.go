@@ -36,9 +36,11 @@ func TableHint(err error) error {
 // SchemaOf returns the selected table and its schema. The schema is nil if the node has none.
 //
 // If path is not empty, SchemaOf first applies the schema in that file. The schema's name selects
-// the table unless --table is set. If widen is true, a schema whose name differs from the table's
-// only adds categories, ranges and aliases, and a schema with the name of a growing table removes
-// nothing from that table.
+// the table unless --table is set.
+//
+// If widen is true, the new schema extends the existing one in two cases. If its name differs from
+// the table's, it only adds categories, ranges and aliases. If it has the table's name and the
+// table has "grow: true", it removes nothing from the table.
 func (f TableFlag) SchemaOf(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, path string, widen bool,
 ) (localnode.Data, *schemas.Schema, error) {
@@ -132,7 +134,8 @@ func widened(
 			"table %s keeps its schema; only new categories, wider ranges and aliases are taken from "+
 				"schema %s. To add a key or make any other change, set name: %[1]s in the schema file\n",
 			held.Name, schema.Name)
-		// without the vocabulary: a schema that is set counts as reviewed by the user
+		// Start from the declared schema, without the vocabulary that the table collected from its
+		// rows. Otherwise those values would count as reviewed by the user once the schema is set.
 		declared, err := table.DeclaredSchema(ctx)
 		if err != nil {
 			return nil, err
@@ -145,8 +148,9 @@ func widened(
 }
 
 // reportNewTable prints a note if an import added a table to a node that already had other tables.
-// If the import failed, it drops the new table instead, because otherwise all commands would need
-// --table. A node without any rows keeps the table, so that the next attempt can use its schema.
+// If the import failed, it drops the new table instead, because otherwise all later commands would
+// need --table. If the node has no rows at all, the new table is kept, so that the next attempt can
+// use its schema.
 func reportNewTable(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, name string, before []store.Table,
 	failed bool,

@@ -24,11 +24,11 @@ import (
 // reach the original federation, and choir up would start a second federation with the same
 // identities. This file detects such copies.
 
-// location records the path at which choir up last ran a directory. A copy of the directory has a
-// record identical to the original's.
+// location records the path that a directory had when choir up last ran in it. A copy of the
+// directory contains the same record as the original.
 type location struct {
 	Path string `json:"path"`
-	ID   string `json:"id"` // random, since a new directory may reuse the path of a moved one
+	ID   string `json:"id"` // random; tells the original from a new directory at the same path
 }
 
 func (f Folder) locationFile() string { return filepath.Join(f.Context(), "folder.json") }
@@ -67,9 +67,9 @@ func (f Folder) RecordLocation() error {
 	return seal.WriteFile(f.locationFile(), append(record, '\n'))
 }
 
-// CheckOriginal returns an error if the directory is a copy. It is a copy if the original still
-// exists at the recorded location, or if its coordinator is running from another directory. A
-// directory that was only moved passes the check.
+// CheckOriginal returns an error if the directory is a copy. The directory counts as a copy if the
+// original still exists at the recorded location, or if the federation's coordinator is running
+// from another directory. A directory that was only moved passes the check.
 func (f Folder) CheckOriginal() error {
 	here, err := filepath.Abs(string(f))
 	if err != nil {
@@ -92,15 +92,16 @@ func (f Folder) CheckOriginal() error {
 	return nil
 }
 
-// runsElsewhere returns the coordinator's address if this federation's coordinator is listening
-// there, although no process has locked the coordinator directory in f. Otherwise it returns "".
+// runsElsewhere detects that this federation's coordinator is running from another directory: it is
+// listening, but the coordinator directory in f is not locked. In that case runsElsewhere returns
+// the coordinator's address, and otherwise "".
 func (f Folder) runsElsewhere() string {
 	config, err := coordinatorfile.Read(f.CoordinatorConfig())
 	if err != nil { // choir up reports the error later
 		return ""
 	}
 	runsHere := func() bool { return Folder(config.Dir).isLocked("lock") }
-	// recheck, in case it just started
+	// Check the lock again after connecting, in case this directory's coordinator has just started.
 	if runsHere() || !f.coordinatorListensAt(config.Address) || runsHere() {
 		return ""
 	}

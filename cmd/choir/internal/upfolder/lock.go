@@ -33,8 +33,9 @@ const (
 	startGrace = 3 * time.Second
 )
 
-// Lock prevents a second choir up from running in the directory until unlock is called.
-// [Folder.Await] blocks until started is called. It is safe to call started more than once.
+// Lock prevents a second choir up from running in the directory. It returns two functions: unlock
+// releases the lock, and started signals the end of start-up, which unblocks [Folder.Await]. It is
+// safe to call started more than once.
 func (f Folder) Lock(ctx context.Context) (started, unlock func(), err error) {
 	endStart, err := f.lock(ctx, startingLock)
 	if err != nil {
@@ -77,12 +78,12 @@ func (f Folder) isLocked(name string) bool {
 }
 
 // Await waits until choir up has finished starting in the directory. It returns an error if the
-// federation is not running. runsSeparately must report whether the component that the caller needs
-// is running without choir up.
+// federation is not running. The caller may need only one node or coordinator; the runsSeparately
+// callback reports whether that component is running without choir up.
 func (f Folder) Await(ctx context.Context, stderr io.Writer, runsSeparately func() bool) error {
 	printed := false
 	for grace := startGrace; grace > 0; grace -= pollInterval {
-		running := f.isLocked(runningLock) // check this first, as Lock acquires it second
+		running := f.isLocked(runningLock) // test before startingLock, which Lock acquires first
 		switch {
 		case f.isLocked(startingLock):
 			if !printed {

@@ -45,9 +45,9 @@ func exists(path string) bool {
 }
 
 // Find returns the working directory or its nearest ancestor in which choir up has run, or "" if
-// there is none. It rejects a directory that belongs to another user, because its files could point
-// to any server or program. It also rejects a copy, because its files point to the original's
-// servers.
+// there is none. It rejects a directory that belongs to another user, because the files there could
+// point to any server or program. It also rejects a copied directory, whose files still point to
+// the original's servers.
 func Find() (Folder, error) {
 	dir, err := os.Getwd()
 	if err != nil {

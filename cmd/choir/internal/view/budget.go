@@ -40,7 +40,7 @@ func PrintLedgerState(w io.Writer, s *node.Standing) {
 	}
 	for _, h := range s.Holds {
 		if h.Claim == audit.BasisUnspent {
-			continue // this hold clears within seconds once the node runs
+			continue // this restriction ends within seconds once the node runs
 		}
 		if h.Lost {
 			fmt.Fprintf(w, "the privacy budget of all rows is treated as exhausted, because the ledger of "+

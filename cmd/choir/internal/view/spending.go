@@ -23,9 +23,10 @@ func WarnIfWeak(w io.Writer, epsilon, delta float64) {
 // Spending is the privacy budget that one node's rows have spent in all private jobs, according to
 // the coordinators' ledger. If spending is tracked by period, Epsilon is the maximum over all days.
 type Spending struct {
-	Node    string             `json:"node"`
-	Epsilon float64            `json:"epsilon"`
-	NewRows float64            `json:"epsilon_of_new_rows"` // also applies to days outside Periods
+	Node    string  `json:"node"`
+	Epsilon float64 `json:"epsilon"`
+	// epsilon of future rows, and of days not in Periods
+	NewRows float64            `json:"epsilon_of_new_rows"`
 	Periods []node.SpentPeriod `json:"periods,omitempty"`
 }
 

@@ -15,7 +15,7 @@ import (
 func PrintHiddenRows(w io.Writer, all []store.Expiry) {
 	for _, e := range all {
 		if e.Why != "" {
-			fmt.Fprintf(w, "table %s has hidden, but not destroyed, %s from before %s: %s\n", e.Table,
+			fmt.Fprintf(w, "table %s has %s from before %s, hidden but not yet destroyed: %s\n", e.Table,
 				format.Count(e.Hidden, "expired row"), e.Before.Format(time.RFC3339), e.Why)
 		}
 	}

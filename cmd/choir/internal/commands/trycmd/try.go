@@ -103,8 +103,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if chain.PersonalNodes {
 		fmt.Fprintf(t.Err, "note: column %s seems to identify people, so choir up will start one node "+
-			"for the whole file. Otherwise %s would list the column's values, and the audit log would "+
-			"keep them permanently as node names. If the values are shops, see "+
+			"for the whole file. With one node per value, %s would list those people, and the audit log "+
+			"would keep them permanently as node names. If the values are shops, see "+
 			"docs/how-to/combined-file.md\n", c.NodesBy, shopsfile.Name)
 	} else if r.Groups != nil {
 		var groups []shopsfile.Group
@@ -144,8 +144,8 @@ func (c *Command) findShops(t *cli.Terminal) ([]shopsfile.Shop, error) {
 	return shops, nil
 }
 
-// printShopNames prints the name of each shop in a combined file, unless the name equals the shop's
-// value in the --nodes-by column.
+// printShopNames prints the names of the shops when all shops share one file. It skips a shop whose
+// name equals its value in the --nodes-by column.
 func printShopNames(t *cli.Terminal, shops []shopsfile.Shop) {
 	if len(shops[0].Rows.Values) > 1 {
 		fmt.Fprintf(t.Err, "note: the values of column %s are grouped into %d nodes; see %s\n",
@@ -241,7 +241,7 @@ func (c *Command) compare(
 		encoderloader.WarnTruncated(t, truncated)
 		return err
 	}
-	if c.Schema != "" { // otherwise schema inference has already printed these warnings
+	if c.Schema != "" { // without --schema, schema inference has already printed these warnings
 		cfg.Skipped = func(s validate.Skipped) { rowsfile.PrintSkipped(t, s) }
 	}
 	meter, last := cli.NewMeter(t.Err, ""), ""

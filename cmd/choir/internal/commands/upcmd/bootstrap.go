@@ -93,7 +93,7 @@ func (d *deployment) bootstrap(cfg coordinator.Config, deps coordinator.Deps) er
 			return err
 		}
 	}
-	if len(d.state.Shops) > 0 { // these entries belong to an earlier federation
+	if len(d.state.Shops) > 0 { // up.json still lists the shops of an earlier federation
 		clear(d.state.Shops)
 		if err := d.saveState(); err != nil {
 			return err

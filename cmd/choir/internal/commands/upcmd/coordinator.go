@@ -30,7 +30,7 @@ const removedFormat = "coordinator %s was removed from the cluster; the nodes us
 	"coordinators"
 
 // startCoordinator creates the federation if it does not exist, and starts its coordinator. The
-// parameters address and at are the values of --address and --listen.
+// address argument is the value of --address, and the at argument is the value of --listen.
 func (d *deployment) startCoordinator(ctx context.Context, address, at string) error {
 	if err := d.writeCoordinatorConfig(); err != nil {
 		return err
@@ -102,8 +102,9 @@ func (d *deployment) listenAsCoordinator(cfg *coordinator.Config) (net.Listener,
 }
 
 // dialLocally sets d.dial so that the components in this process connect directly to the
-// coordinator's listener, whichever of its current or past addresses they dial. They therefore keep
-// working after an address change, and need neither DNS nor a proxy.
+// coordinator's listener. This applies to the coordinator's current address and to all its past
+// addresses. The components therefore keep working after an address change, and need neither DNS
+// nor a proxy.
 func (d *deployment) dialLocally(was, address string, listens net.Addr) {
 	d.address = address
 	known := append(slices.Clone(d.state.Addresses), was, address)
@@ -140,8 +141,8 @@ func (d *deployment) finishAddressChange(
 	if err != nil {
 		return err
 	}
-	// In a cluster, another coordinator may respond before this one has refused to start at the new
-	// address.
+	// A coordinator that is part of a larger cluster refuses to start at a new address. Another
+	// coordinator may have responded before that refusal, so check for the case here too.
 	if len(f.Addresses) > 1 && cfg.Address != was {
 		return fmt.Errorf("coordinator %s cannot move to %s; the address can change only if the "+
 			"federation has a single coordinator", cfg.Name, cfg.Address)

@@ -32,8 +32,8 @@ type deployment struct {
 	shops     []*shop // all shops in shops.yaml, running or not
 	job       *jobfile.Submission
 	privacy   fedavg.Privacy // the privacy settings in job.yaml
-	// jobErr is set if job.yaml is invalid with those privacy settings. In that case, job is loaded
-	// without them and is never submitted.
+	// jobErr is set if the privacy settings in job.yaml conflict with the rest of that file. The
+	// job is then loaded without its privacy settings and is never submitted.
 	jobErr        error
 	jobOnDisk     appliedJob // name and digest of the job's current files
 	model         string     // name of the job's model
@@ -51,7 +51,8 @@ type deployment struct {
 func openDeployment(dir string, t *cli.Terminal, version cli.Version) (*deployment, error) {
 	for _, name := range []string{"CHOIR_NAME", "CHOIR_ADDRESS"} {
 		if os.Getenv(name) != "" {
-			return nil, usererr.Usage(name+" is set, and would apply to the coordinator and to every node",
+			return nil, usererr.Usage(name+" must not be set, because it would apply to the coordinator "+
+				"and to every node",
 				"unset the environment variable")
 		}
 	}

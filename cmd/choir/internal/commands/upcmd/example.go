@@ -41,13 +41,14 @@ type tensor struct {
 // beyond this limit.
 const maxExampleInputs = 4
 
-// exampleOwner is the fictitious customer ID of an example. A node stores each prediction, and a
-// prediction without a customer would make every later erasure count as partial.
+// exampleOwner is the fictitious customer ID in a sample prediction. The ID is needed because a
+// node stores each prediction. If a stored prediction had no customer ID, every later erasure would
+// be reported as partial.
 const exampleOwner = "example"
 
-// predictExample requests a sample prediction from a node's HTTP server. schema is the job's
-// schema, and table is the schema of the node's table. It returns nil if it cannot generate input
-// values.
+// predictExample requests a sample prediction from a node's HTTP server. The schema argument is the
+// job's schema, and the table argument is the schema of the node's table. It returns nil if it
+// cannot generate input values.
 func predictExample(
 	ctx context.Context, file localnode.File, model string, schema, table *schemas.Schema,
 ) (*example, error) {
@@ -79,8 +80,8 @@ func predictExample(
 	return e, nil
 }
 
-// exampleOwnerInputs returns an input for each owner column. A node accepts these inputs even if
-// the release's schema does not have them.
+// exampleOwnerInputs returns a sample input for each column that holds a customer ID. A node
+// accepts these inputs even if the release's schema does not have such columns.
 func exampleOwnerInputs(schema *schemas.Schema) (inputs []tensor) {
 	for _, c := range schema.Columns {
 		switch {
@@ -119,8 +120,8 @@ func exampleValue(c schemas.Column, datatype string) any {
 	return low
 }
 
-// postPrediction posts body to a node's prediction server and stores the decoded JSON response in
-// the last argument. If body is nil, it sends a GET request instead.
+// postPrediction posts body to a node's prediction server and decodes the JSON response into the
+// value that the into argument points to. If body is nil, it sends a GET request instead.
 func postPrediction(
 	ctx context.Context, file localnode.File, address string, body, into any,
 ) error {

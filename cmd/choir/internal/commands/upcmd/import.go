@@ -88,9 +88,10 @@ func (d *deployment) warnAboutHashedTexts() {
 	}
 }
 
-// warnAboutUnlistedValues warns about rows in combined files that belong to no shop. It reads each
-// file once, through a shop that has not failed. It skips a file if the previous start found no
-// such rows, and neither the file nor shops.yaml has changed.
+// warnAboutUnlistedValues checks the files that several shops share, and warns about rows that
+// belong to no shop. It reads each file once, using the settings of a shop whose import has not
+// failed. It skips a file that passed this check at the previous start, unless the file or
+// shops.yaml has changed.
 func (d *deployment) warnAboutUnlistedValues(ctx context.Context, failed []string) error {
 	listed, err := json.Marshal(d.shopsFile)
 	if err != nil {
@@ -150,7 +151,7 @@ func (d *deployment) syncTable(ctx context.Context, s *shop, reimport bool) erro
 			return err
 		}
 	}
-	if had.Lost && !reimport { // importing rows would block a restore
+	if had.Lost && !reimport { // keep the table empty, so that a backup can still be restored
 		return nil
 	}
 	return d.importIfNew(ctx, s, had, reimport)
@@ -197,9 +198,9 @@ func (d *deployment) importIfNew(
 	return d.saveImportState(s, had)
 }
 
-// applyEdits applies changes to a shop's entry in shops.yaml when the shop's file is unchanged. It
-// imports only the rows of newly listed values, because the other rows may have been corrected
-// since their import.
+// applyEdits handles a shop whose entry in shops.yaml has been edited while its data file is
+// unchanged. If values were added to the shop's row filter, it imports the rows with those values.
+// It does not import the other rows again, because they may have been corrected since their import.
 func (d *deployment) applyEdits(ctx context.Context, s *shop, had importState) error {
 	now, old := had, had.Imported
 	now.Read = s.Read
@@ -248,8 +249,9 @@ func (s nodeContents) hasLaterImport(digest string) bool {
 // fileDigest returns the digest of the file's contents, without the row filter.
 func (had importState) fileDigest() string { return cmp.Or(had.File, had.Rows) }
 
-// optionsFor returns the read options for the file with the given digest. The as_is option approves
-// one specific file, so it must not disable data validation for later exports.
+// optionsFor returns the options for reading the file with the given digest. The as_is option skips
+// data validation, but is meant for one specific file. optionsFor therefore clears it if it was
+// already used for a different version of the file.
 func (had importState) optionsFor(file string, read dialects.Options) dialects.Options {
 	read.AsIs = read.AsIs && (!had.Read.AsIs || file == had.fileDigest())
 	return read

@@ -90,9 +90,10 @@ func (d *deployment) hasSingleNode() bool {
 	return len(d.shops) == 1 && yamlfile.Position(path, "minimum_cohort") == path
 }
 
-// updateBeforeStart applies edits to job.yaml before the nodes start, so that a run that is due
-// uses the new settings. It does nothing if there are other coordinators to wait for. It ignores
-// errors, because train retries the update and reports them.
+// updateBeforeStart updates the job from an edited job.yaml before the nodes start, so that an
+// overdue run uses the new settings. It does nothing if the federation has several coordinators,
+// because it might have to wait for them. It ignores errors, because the train method retries the
+// update and reports them.
 func (d *deployment) updateBeforeStart(ctx context.Context) {
 	if d.state.Job.Name != d.jobOnDisk.Name || d.state.Job == d.jobOnDisk {
 		return
@@ -118,7 +119,8 @@ func (d *deployment) train(ctx context.Context) (jobStatus string, err error) {
 	}
 	last, since, lastPrinted, lastEmbeddingNote := "", time.Now(), time.Time{}, time.Time{}
 	leftOut := func(s *choirv1.JobStatus) int {
-		if vectors.NeedsEncoder(d.schema) { // exclusions are temporary while nodes fetch the encoder
+		// nodes are excluded only temporarily while they download the encoder
+		if vectors.NeedsEncoder(d.schema) {
 			return 0
 		}
 		return len(s.LeftOut)
@@ -182,7 +184,7 @@ func (d *deployment) applyJob(ctx context.Context, f *client.Federation) error {
 	present, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: name, Last: 1})
 	switch {
 	case status.Code(err) == codes.NotFound:
-		d.state.Job = now // save first, so that a crash after submitting does not look like an edit
+		d.state.Job = now // save before submitting, or a crash would make job.yaml look edited
 		if err := d.saveState(); err != nil {
 			return err
 		}
@@ -245,7 +247,7 @@ func (d *deployment) update(
 	for _, c := range reply.Update.GetChanges() {
 		d.printf("  %s", format.OneLine(c.Key+": "+c.How))
 	}
-	// If the update is waiting for something, the summary reports that instead.
+	// If the job update cannot take effect yet, the summary shows the reason instead of this hint.
 	if reply.Update.GetWaits() == "" && len(reply.Update.GetChanges()) > 0 && d.canStartEarly() {
 		d.printf("to start that run now, run choir job continue %s", to.Name)
 	}

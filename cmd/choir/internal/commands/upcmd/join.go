@@ -66,7 +66,8 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 	if err != nil {
 		return err
 	}
-	// email loses the file mode; best effort, as the token is single-use
+	// Make the invitation private again, because sending it by email loses its permissions. An
+	// error is harmless, because the token works only once.
 	_ = osfile.Restrict(c.Invitation)
 	dir, err := filepath.Abs(cmp.Or(c.Dir, filepath.Join(filepath.Dir(c.Invitation), inv.Name)))
 	if err != nil {
@@ -230,8 +231,8 @@ func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
 	return err
 }
 
-// dialect returns the invitation's format options d without those that the flags override, so that
-// the table adopts the flags' values on the first import.
+// dialect takes the invitation's format options (d) and clears each option that a flag overrides.
+// The table then adopts the flags' values on the first import.
 func (c *JoinCommand) dialect(d dialects.Dialect) *dialects.Dialect {
 	if c.Separator != "" || c.Numbers != "" || c.DecimalComma {
 		d.Separator, d.Numbers = "", ""
@@ -248,8 +249,8 @@ func (c *JoinCommand) dialect(d dialects.Dialect) *dialects.Dialect {
 	return &d
 }
 
-// saveDefaultNode makes the node the default for this user's commands. If those commands would
-// still select another node, it returns the --config flag that selects this one.
+// saveDefaultNode makes the joined node the default for this user's commands, and returns "" if
+// that works. Otherwise it returns the --config flag that the user must pass to select the node.
 func (c *JoinCommand) saveDefaultNode(m *member) (flag string) {
 	flag = " --config " + cli.ShellQuote(m.configPath())
 	if folder, err := upfolder.Find(); err != nil || folder != "" && c.Context == "" {

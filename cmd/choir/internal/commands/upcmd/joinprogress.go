@@ -52,8 +52,8 @@ func (m *member) openLog() (*slog.Logger, error) {
 	return slog.New(slog.NewMultiHandler(log.Handler(), warnings)), nil
 }
 
-// observer returns callbacks that print the node's progress, and that close started once the node
-// is running.
+// observer returns callbacks that print the node's progress. The started channel is closed once the
+// node is running.
 func (m *member) observer(started chan<- struct{}) node.Observer {
 	return node.Observer{
 		Started: func() {
@@ -76,7 +76,7 @@ func (m *member) observer(started chan<- struct{}) node.Observer {
 // warningHandler is a slog.Handler that prints warnings and errors in the style of other commands.
 type warningHandler struct {
 	progress *progress
-	hint     string // for errors that have no hint of their own
+	hint     string // default hint for errors that have none
 	attrs    []slog.Attr
 }
 
@@ -106,7 +106,7 @@ func (h warningHandler) Handle(_ context.Context, r slog.Record) error {
 			} else if rpc.HasCode(err, codes.Unavailable) {
 				hint = "check that choir up is running and that this machine can reach its --address"
 			}
-		case a.Key != "node": // choir join runs only one node
+		case a.Key != "node": // omit the node's name, as choir join runs only one node
 			details = append(details, a.Key+" "+a.Value.String())
 		}
 	}

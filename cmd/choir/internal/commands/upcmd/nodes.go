@@ -32,8 +32,8 @@ dir: %q
 http: %q
 `
 
-// writeNodeConfig writes a node's configuration file if it does not exist. by is the command to
-// mention in the file's header, "up" or "join".
+// writeNodeConfig writes a node's configuration file if it does not exist. The by argument is the
+// command to mention in the file's header: "up" or "join".
 func writeNodeConfig(path, by, name, dir string) error {
 	if cli.Exists(path) {
 		return nil

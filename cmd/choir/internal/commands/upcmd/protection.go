@@ -27,9 +27,10 @@ type protectionGap struct {
 	needsNewJob bool // a job update cannot add this protection
 }
 
-// gapBetween returns the protection that want specifies and has lacks.
+// gapBetween compares a job's current privacy settings (has) with the required settings (want), and
+// returns the protection that is missing.
 func gapBetween(has, want fedavg.Privacy) protectionGap {
-	const rounding = 0.999 // epsilon may have been computed from the noise
+	const rounding = 0.999 // tolerance, as epsilon may be derived from the noise level
 	hasMasks, wantMasks := mechanism.MasksOf(has), mechanism.MasksOf(want)
 	switch {
 	case !want.Protects():
@@ -55,7 +56,8 @@ func (d *deployment) requiresProtection() bool {
 	return d.privacy.Protects() || mechanism.MasksOf(d.privacy).On
 }
 
-// gapOf returns the protection that a job lacks compared with job.yaml. s must come from GetJob.
+// gapOf returns the protection that job.yaml specifies but the submitted job lacks. The status s
+// must come from GetJob.
 func (d *deployment) gapOf(s *choirv1.JobStatus) (protectionGap, error) {
 	has, err := jobspec.Settings(&choirv1.JobSpec{Name: s.Name, Algorithm: s.Algorithm})
 	if err != nil {
@@ -69,9 +71,10 @@ func (d *deployment) gapOf(s *choirv1.JobStatus) (protectionGap, error) {
 	return gap, nil
 }
 
-// pauseBeforeStart pauses under-protected jobs before a run that is due can start. It uses a short
-// timeout, because no round can open while a majority of the coordinators is unavailable. It
-// ignores errors, because train retries and reports them.
+// pauseBeforeStart pauses jobs with weaker protection than job.yaml specifies, before an overdue
+// run can start. It waits only briefly for the coordinators. Giving up is safe, because no round
+// can open while a majority of them is unavailable. It ignores errors, because the train method
+// retries and reports them.
 func (d *deployment) pauseBeforeStart(ctx context.Context) {
 	if d.state.Job == d.jobOnDisk || !d.requiresProtection() {
 		return
@@ -143,7 +146,8 @@ func (d *deployment) invalidProtectionError() error {
 	steps := cmp.Or(hintOf(d.jobErr), "correct the file")
 	if d.privacy.Protects() && d.job.Spec.EveryMs > 0 {
 		steps = "a recurring private job needs a window, such as window: 30d, and a file of public " +
-			"rows under validation; if you remove the key every, the job trains once and needs neither"
+			"rows under the validation key; if you remove the \"every\" key, the job trains once and " +
+			"needs neither"
 	}
 	if d.privacy.Protects() && d.jobOnDisk.Name == d.state.Job.Name {
 		steps += ". The job must also be submitted under a new name: set " + d.newJobKeys()

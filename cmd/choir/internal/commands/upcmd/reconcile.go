@@ -14,7 +14,7 @@ import (
 )
 
 // nodeContents is a snapshot of a node's data, taken before the node starts. choir up compares it
-// with up.json, because either may have been lost.
+// with up.json to detect whether the node's data or up.json has been lost.
 type nodeContents struct {
 	tables  []store.Table
 	trained bool // the node has sent updates
@@ -43,15 +43,16 @@ func contentsOf(n *node.Node, status *node.Status, table string) nodeContents {
 }
 
 // reconcile updates a shop's entry in up.json to match the node's actual contents, and returns the
-// entry. schema is the digest of the schema file.
+// entry. The schema argument is the digest of the schema file.
 func (d *deployment) reconcile(s *shop, schema string) (importState, error) {
 	recorded, listed := d.state.Shops[s.Name]
 	had, tables := recorded, s.initial.tables
 	damaged := slices.IndexFunc(tables, func(t store.Table) bool { return t.Damaged != "" })
 	switch {
 	case slices.ContainsFunc(tables, func(t store.Table) bool { return t.Name == d.schema.Name }):
-		// If up.json has no entry for the shop, a table with no imported files may be the
-		// replacement for a lost table.
+		// The table exists, but it may only be the empty replacement for a lost table. Treat it as
+		// lost if no file was ever imported into it, and up.json either marks it as lost or has no
+		// entry for the shop.
 		if had.Lost && s.initial.importedFile && !slices.Contains(s.initial.files, had.Rows) {
 			d.warn(d.refilledTableWarning(s))
 		}
@@ -90,8 +91,9 @@ func (d *deployment) lostTableWarning(s *shop) error {
 // refilledTableWarning returns the final warning about a lost table, which is shown once other
 // files have been imported into it.
 func (d *deployment) refilledTableWarning(s *shop) error {
-	err := fmt.Errorf("shop %s: the table was lost; other files have been imported since, but not "+
-		"%s. Unless you have restored a backup, the earlier rows are still missing", s.Name, s.File)
+	err := fmt.Errorf("shop %s: the table was lost, and %s has not been imported again, although "+
+		"other files have. Unless you have restored a backup, the earlier rows are still missing",
+		s.Name, s.File)
 	return usererr.WithHint(err, "see docs/how-to/recover-up.md; this warning is not repeated")
 }
 

@@ -26,8 +26,8 @@ func (d *deployment) renewDaily(ctx context.Context) error {
 }
 
 // renewOperator renews the operator's certificate if it expires soon and the root key is available.
-// If the key is not available, the user is told how to renew the certificate when the context is
-// opened.
+// Without the root key it does nothing; commands that open the operator's context then print
+// instructions for renewing the certificate.
 func (d *deployment) renewOperator() error {
 	path := filepath.Join(d.folder.Context(), "operator.crt")
 	chain, err := client.ReadPEM(path, "CERTIFICATE")

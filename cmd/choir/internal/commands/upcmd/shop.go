@@ -111,7 +111,7 @@ func (d *deployment) checkNotLeft(s *shop) error {
 
 // warnAboutRevoked warns about running nodes that the federation has revoked.
 func (d *deployment) warnAboutRevoked(ctx context.Context) {
-	if d.operator == nil { // start-up has already reported why
+	if d.operator == nil { // no coordinator responded, which start-up has already reported
 		return
 	}
 	nodes, err := d.operator.Nodes(ctx)

@@ -19,9 +19,9 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// upState is the content of up.json. It records what earlier runs of choir up have done, where this
-// cannot be derived from the coordinator or the nodes. If the file is missing, choir up applies the
-// schema and the job again, but does not import into tables that have already been used.
+// upState is the content of up.json. It records those actions of earlier choir up runs that cannot
+// be derived from the coordinator or the nodes. If the file is missing, choir up applies the schema
+// and the job again, but does not import into tables that have already been used.
 type upState struct {
 	// Addresses lists every address that the coordinator has had. Nodes may still use old ones.
 	Addresses []string `json:"addresses"`
@@ -30,8 +30,8 @@ type upState struct {
 	Opened bool                   `json:"opened,omitempty"`
 	Shops  map[string]importState `json:"shops"`
 	Job    appliedJob             `json:"job"`
-	// Checked identifies the combined files in which every row belongs to a value that shops.yaml
-	// lists. Each entry is a digest of the file together with shops.yaml.
+	// Checked identifies the combined files (files shared by several shops) in which every row was
+	// found to belong to a shop. Each entry is a digest of the file together with shops.yaml.
 	Checked []string `json:"checked,omitempty"`
 }
 
@@ -40,12 +40,14 @@ type upState struct {
 // that up.json was lost.
 type importState struct {
 	Schema string `json:"schema"`
-	// includes the row filter, as in the table's list of imports
+	// Rows is the digest of the data file and its row filter, as recorded in the table's list of
+	// imports.
 	Rows string `json:"rows"`
-	// the options in shops.yaml at the time of the import
+	// Read holds the format options that shops.yaml had at the time of the import.
 	Read dialects.Options `json:"read,omitzero"`
-	// For a combined file, File is the digest without the row filter, and Imported lists all values
-	// whose rows have been imported.
+	// File and Imported are set if several shops share the data file. File is the digest of the
+	// file alone, without the row filter. Imported lists all filter values whose rows have been
+	// imported.
 	File     string          `json:"file,omitempty"`
 	Imported *readers.Filter `json:"imported,omitempty"`
 	// Lost is true if the table was lost and has not yet been restored or refilled by an import.

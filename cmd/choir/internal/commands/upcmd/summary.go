@@ -23,7 +23,7 @@ type summary struct {
 	Nodes       []nodeLine `json:"nodes"`
 	NotStarted  []string   `json:"not_started,omitempty"` // shops whose nodes are not running
 	Prediction  *example   `json:"prediction,omitempty"`
-	// path; omitted once the key has been moved away
+	// RootKey is the path of the root key. It is omitted once the key has been moved away.
 	RootKey string `json:"root_key,omitempty"`
 
 	opened         bool
@@ -99,7 +99,7 @@ func urlOf(file localnode.File) string {
 }
 
 func (d *deployment) startConsole(ctx context.Context) (url string, err error) {
-	if d.operator == nil { // start-up has already reported why
+	if d.operator == nil { // no coordinator responded, which start-up has already reported
 		return "", nil
 	}
 	p := console.New(d.operator)

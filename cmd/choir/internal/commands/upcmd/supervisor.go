@@ -29,7 +29,7 @@ func (p *supervisor) run(ctx context.Context, start func(context.Context) error)
 		stop()
 	}
 	for _, c := range p.closers {
-		_ = c.Close() // log files, and listeners that may already be closed
+		_ = c.Close() // ignore errors: these are logs, or listeners that may already be closed
 	}
 	if ctx.Err() != nil {
 		return nil

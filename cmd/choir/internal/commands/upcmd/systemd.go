@@ -122,7 +122,7 @@ func (m *member) unit(program, environmentFile string, uid int) []byte {
 		folders = append(folders, filepath.Join(home, ".cache"))
 	}
 	capabilities := ""
-	if uid == 0 { // after sudo choir join, the directory may be in another user's home
+	if uid == 0 { // root (sudo choir join) may need access to another user's home directory
 		capabilities = "CAP_DAC_OVERRIDE CAP_NET_BIND_SERVICE"
 	}
 	return fmt.Appendf(nil, unitTemplate, m.Name, uid, quoteUnitArg(program),

@@ -75,7 +75,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version)
 		return err
 	}
 	defer unlock()
-	if err := d.readJob(ctx); err != nil { // lock first, as reading public rows may be slow
+	if err := d.readJob(ctx); err != nil { // may be slow, so the directory is locked first
 		return err
 	}
 	d.signalStarted = started
