@@ -120,16 +120,16 @@ type Single struct {
 }
 
 // Delta returns the aggregated change of the model, in parameter units. It is the weighted mean of
-// the deltas, or the result of the robust rule. The slice belongs to r, and the strategy may modify
-// it.
+// the deltas or, if the job uses robust aggregation, the result of that Rule. The slice belongs to
+// r, and the strategy may modify it.
 func (r *Round) Delta() []float64 { return r.means[0] }
 
 // Vector is like Delta, but returns the aggregate of the updates' i-th extra vector
 // (Local.Vectors[i]).
 func (r *Round) Vector(i int) []float64 { return r.means[1+i] }
 
-// Scalar returns the weighted mean of the updates' i-th scalars or, with a robust rule, their
-// median.
+// Scalar returns the weighted mean of the updates' i-th scalars. With robust aggregation, it
+// returns their median instead.
 func (r *Round) Scalar(i int) float64 { return r.scalars[i] }
 
 // Share returns the fraction of the federation's nodes that participated, written |S|/N in papers.

@@ -21,12 +21,12 @@ import (
 // ErrTooMuch is returned when a sum would exceed MaxTotalWeight or MaxUpdates.
 var ErrTooMuch = errors.New("the sum would exceed its maximum weight or number of updates")
 
-// Sum is the exact weighted sum of updates of one shape. It holds Σ weight·vector, Σ scalars, Σ
-// weight and the merged evaluations. Add, Sub and Merge give bit-identical results in any order. A
-// Sum is not safe for concurrent use.
+// Sum is the exact weighted sum of updates that have the same Shape. It holds Σ weight·vector, Σ
+// scalars, Σ weight and the merged evaluations. Add, Sub and Merge give bit-identical results in
+// any order. A Sum is not safe for concurrent use.
 type Sum struct {
-	// Vectors holds Σ weight·q for each vector q of the updates, in grid units. Magnitudes are at
-	// most Weight·MaxQ.
+	// Vectors holds Σ weight·q for each vector q of the updates, in steps of the quantisation grid.
+	// Magnitudes are at most Weight·MaxQ.
 	Vectors [][]int64
 	// Scalars is the unweighted sum of the updates' scalars. Magnitudes are at most Weight·MaxQ.
 	Scalars []int64
@@ -34,12 +34,13 @@ type Sum struct {
 	// sum.
 	Weight int64
 	Count  int64 // number of updates in the sum, in [0, MaxUpdates]
-	// Evaluations holds, for each evaluation of the shape, the unweighted totals over all updates.
+	// Evaluations holds the unweighted totals over all updates, with one element for each
+	// evaluation in an update.
 	Evaluations []model.Evaluation
 	// Evaluated holds, for each evaluation, the number of updates that contributed at least one
 	// example.
 	Evaluated []int64
-	Cut       Cut // total of the updates' counts of saturated coordinates
+	Cut       Cut // number of coordinates that the updates clamped to the grid's range
 
 	summed   bool // see Shape.Summed
 	reviewed bool // see Shape.Review
@@ -140,8 +141,8 @@ func (s *Sum) accumulate(u *Update, sign int64, parts []model.Range) error {
 func evaluatedCount(e *model.Evaluation) int64 { return min(e.Examples, 1) }
 
 // AddDelta quantises a delta and adds it to a sum that has one vector. It returns the number of
-// saturated coordinates. If the delta is not finite, it returns an error and leaves the sum
-// unchanged.
+// saturated coordinates, which were clamped to the grid's range. If the delta is not finite, it
+// returns an error and leaves the sum unchanged.
 func (s *Sum) AddDelta(g codec.Grid, delta []float32, weight int64) (saturated int, err error) {
 	q := make([]int32, len(delta))
 	if saturated, err = g.Quantise(delta, q); err != nil {
@@ -313,7 +314,8 @@ func (s *Sum) Check() error { return s.check(lengths(s.Vectors)) }
 func (s *Sum) check(coordinates int64) error {
 	if s.Count < 0 || s.Count > MaxUpdates || s.Weight < s.Count ||
 		s.Weight > min(s.Count*MaxWeight, MaxTotalWeight) {
-		return fmt.Errorf("weight %d or count %d is out of range", s.Weight, s.Count)
+		return fmt.Errorf("weight %d or count %d is out of range for a sum of valid updates",
+			s.Weight, s.Count)
 	}
 	bound := s.Weight * MaxQ
 	for i, v := range s.Vectors {
@@ -335,8 +337,8 @@ func (s *Sum) check(coordinates int64) error {
 				"sum has %d updates", i,
 				e.Examples, nodes, s.Count)
 		}
-		// A sum does not record its task, so only generic checks are possible. Each update was
-		// already checked against the task in its round's shape.
+		// A sum does not record the model's task, so only generic checks are possible here. The
+		// task-specific checks have already run on each update, using the round's Shape.
 		counts := task.CheckCounts
 		if histograms {
 			counts = task.ForClasses(1).Check

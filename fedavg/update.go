@@ -48,20 +48,23 @@ type Update struct {
 	Vectors [][]int32
 	Scalars []int64 // sums over the node's examples (statistics), each within ±Weight·MaxQ
 	Weight  int64   // number of examples that the update represents, in [1, Shape.WeightCap]
-	// Evaluations holds the evaluation of the received model in a training round, or of each
-	// candidate model, in order, in an evaluation round.
+	// Evaluations holds the node's evaluation results. In a training round, they are for the model
+	// that the node received. In an evaluation round, there is one for each candidate model, in
+	// order.
 	Evaluations []model.Evaluation
-	Cut         Cut  // saturated coordinates in Vectors; Cut.Updates is 1 if the node counted them
-	Sparse      bool // whether the encoding omits the zeros of Vectors or, without vectors, of Scalars
-	// Bits is the number of bits per coordinate in the encoding. Whole bytes are used if Bits is 0
-	// or if they are shorter. Coordinators support this field since protocol 3.
+	Cut         Cut  // counts clamped coordinates in Vectors; Cut.Updates is 1 if they were counted
+	Sparse      bool // whether to omit zeros when encoding Vectors (or Scalars, if Vectors is empty)
+	// Bits is the number of bits per coordinate in the encoding. Coordinates are encoded in whole
+	// bytes instead if Bits is 0, or if that encoding is shorter. Coordinators support this field
+	// since protocol version 3.
 	Bits int
 	// Coded selects the entropy-coded, padded encoding. It overrides Sparse and Bits.
 	Coded bool
 }
 
-// Cut counts saturated coordinates, which were outside the grid's range and were clamped to it. If
-// Updates is 0, no update reported a count. Nodes that use protocol V1 never report one.
+// Cut counts saturated coordinates, which were outside the quantisation grid's range and were
+// clamped to it. If Updates is 0, no update reported a count. Nodes that use protocol version 1
+// never report a count.
 type Cut struct {
 	Updates     int64 // number of updates that reported a count
 	Coordinates int64 // number of saturated coordinates in those updates

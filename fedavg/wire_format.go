@@ -12,7 +12,7 @@ import (
 type wireFormat struct {
 	sparse bool // zeros are omitted
 	bits   int  // bits per coordinate; 0 means whole bytes
-	coded  bool // entropy-coded and padded; excludes sparse and bits
+	coded  bool // entropy-coded and padded; cannot be combined with sparse or bits
 }
 
 // format returns the wire format that the update's fields select. It uses bit packing only if all
@@ -178,8 +178,8 @@ func (f wireFormat) writeScalars(w *canon.Writer, u *Update) {
 	}
 }
 
-// readScalars reads scalars written by writeScalars. vectors is the number of vectors in the
-// payload.
+// readScalars reads scalars written by writeScalars. The vectors argument is the number of vectors
+// in the payload.
 func (f wireFormat) readScalars(r *canon.Reader, vectors, maxN int) []int64 {
 	if f.sparse && vectors == 0 {
 		return readSparseScalars(r, maxN)

@@ -11,7 +11,8 @@ type actState struct {
 	terms         oversight.Jobs
 	remainingActs []oversight.Act // acts after the current record
 	act           oversight.Act   // the act that the current record belongs to; zero if there is none
-	// true if the record was a rollback, which is followed by its release record
+	// rollback is true if the last record read was a rollback. The release record that follows a
+	// rollback belongs to the same act.
 	rollback bool
 }
 

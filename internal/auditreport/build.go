@@ -28,8 +28,8 @@ type builder struct {
 	actState
 }
 
-// New builds a report for the period in cfg from the records of a verified log. Records that
-// precede the log's first date are included if they could fall within the period.
+// New builds a report for the period in cfg from the records of a verified log. The oldest records
+// may have no date. They are included if they could fall within the period.
 func New(records []audit.Record, cfg Config) *Report {
 	r := builder{jobs: map[string]*Job{}, nodes: map[string]*Node{}, Report: &Report{
 		Root: cfg.Root, Records: len(records), From: cfg.From, To: cfg.To, AsOf: cfg.AsOf,
@@ -74,7 +74,7 @@ func New(records []audit.Record, cfg Config) *Report {
 		}
 	}
 	r.Jobs = slices.DeleteFunc(r.Jobs, func(j *Job) bool { return !j.active })
-	r.OutsideRounds.recordPolicy() // needed if the period contains no records
+	r.OutsideRounds.recordPolicy() // notes the policy in force even if the period has no records
 	r.addNodes()
 	r.addOrders(records[:end])
 	r.Summary = r.summary()

@@ -12,7 +12,8 @@ import (
 // contains neither the information itself nor the nodes' settings.
 type OutsideRounds struct {
 	Disclosures []Disclosure `json:"disclosures"`
-	// conditions under which nodes stop sending the disclosures
+	// SwitchedOff lists the conditions under which nodes stop sending the information in
+	// Disclosures.
 	SwitchedOff []string `json:"switched_off"`
 
 	// Allowed and Forbidden are true if the officers' policy allowed or forbade the disclosures at

@@ -13,14 +13,14 @@ import (
 type Masking struct {
 	groups.Attempt
 	Members [][]string `json:"members"`  // node names in each group
-	LeftOut []string   `json:"left_out"` // accepted nodes whose groups were excluded from the sum
+	LeftOut []string   `json:"left_out"` // nodes with an accepted update whose group was not summed
 
 	cohort []string
 	group  map[string]int // group index of each member; nil after the attempt ends
 }
 
-// Maskings maps the name of each masked job to its latest attempt. Read keeps modifying an attempt
-// until that attempt ends.
+// Maskings maps the name of each masked job to its latest attempt. The Read method updates that
+// attempt in place until the attempt ends.
 type Maskings map[string]*Masking
 
 // pendingKeyPrefix is the prefix of the Maskings key that records whether a job's pending update
@@ -104,9 +104,9 @@ func (m *Masking) setGroups(r *audit.GroupsFixed) {
 	}
 }
 
-// newGroups describes the groups of a job's i-th attempt that differ from those of the previous
-// attempt. Groups rarely change between rounds, so the report lists each group of a long job about
-// once.
+// newGroups describes the secure aggregation groups of a job's i-th attempt, omitting groups that
+// are unchanged since the previous attempt. Groups rarely change between rounds, so even for a long
+// job the report lists each group about once.
 func newGroups(j *Job, i int) (lines []string) {
 	now, before := j.Rounds[i].Masking, &Masking{}
 	for _, r := range slices.Backward(j.Rounds[:i]) {

@@ -12,15 +12,17 @@ import (
 // period.
 type Node struct {
 	Name string `json:"name"`
-	// total over all private jobs, for the day whose rows spent most
+	// Epsilon is the budget spent in all private jobs. It is tracked separately for the rows that
+	// arrived on each day, and this is the highest of those totals.
 	Epsilon float64 `json:"epsilon"`
-	// non-private jobs that invited the node; not covered by Epsilon
+	// Unprotected lists the jobs without differential privacy that invited the node. Epsilon does
+	// not cover them.
 	Unprotected []string `json:"unprotected_jobs"`
 	// Queries is the number of exact queries that the node responded to. Epsilon does not cover
 	// them. A query invites every node, but a node responds only if its owner has opted in.
 	Queries int `json:"query_answers"`
 
-	// epsilon of rows from days outside Periods
+	// Base is the epsilon of rows that arrived on days that Periods does not list.
 	Base    float64            `json:"epsilon_of_new_rows"`
 	Periods []oversight.Period `json:"periods"`
 	Units   []string           `json:"units"` // privacy units that the node's private jobs protect

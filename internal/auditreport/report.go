@@ -75,8 +75,8 @@ type Event struct {
 	Day    string `json:"day,omitempty"`
 	Record int    `json:"record"`
 	Text   string `json:"text"`
-	// Time (in RFC 3339) and By give the time and the person of an act. They are set only for acts
-	// recorded under protocol 3 or later.
+	// Time (in RFC 3339) is when a person performed the action, and By is that person. They are set
+	// only for actions recorded under protocol version 3 or later.
 	Time string `json:"time,omitempty"`
 	By   string `json:"by,omitempty"`
 }
@@ -97,7 +97,7 @@ type Job struct {
 
 	active       bool          // true if the job has a record in the period
 	lastRound    *Round        // latest attempt, which may precede the period
-	currentTerms *EarlierTerms // the period's rounds under the current terms; nil until the first
+	currentTerms *EarlierTerms // rounds in the period under the current terms; nil if none yet
 	update       pendingUpdate
 
 	unmasked, unapproved bool // true if any round in the period was unmasked or unapproved
@@ -112,11 +112,11 @@ type Masks struct {
 // SharedNoise holds the epsilon limits of a job in which each node adds a share of the noise.
 type SharedNoise struct {
 	HideAmong int `json:"hide_among"`
-	// limit if each sum includes HideAmong honest nodes
+	// HonestPeers is the epsilon limit that holds if each sum includes HideAmong honest nodes.
 	HonestPeers float64 `json:"epsilon_honest_peers"`
 	Epsilon     float64 `json:"epsilon"` // limit even if no peer is honest
 
-	entry, round dp.Price // privacy costs assuming honest peers
+	entry, round dp.Price // one-time and per-round privacy costs, assuming honest peers
 }
 
 func newSharedNoise(p fedavg.Privacy) *SharedNoise {
@@ -144,7 +144,7 @@ type Round struct {
 	// with shared noise.
 	HonestPeers map[string]float64 `json:"epsilon_honest_peers,omitempty"`
 	Masking     *Masking           `json:"masking,omitempty"`
-	// number of job updates before this round
+	// Updates is the number of times that the job's terms were updated before this round.
 	Updates int `json:"updates,omitempty"`
 
 	maxEpsilon float64 // largest value in Epsilon

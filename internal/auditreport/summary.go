@@ -162,7 +162,7 @@ func (r *builder) approvals() Finding {
 }
 
 // describeApprovals returns a sentence about who approved the jobs, or nil if none was approved.
-// all is the formatted number of jobs.
+// The all argument is the total number of jobs, already formatted for the sentence.
 func describeApprovals(jobs []*Job, all string) []string {
 	var officers []string
 	approved := 0

@@ -19,7 +19,7 @@ import (
 type Tracer struct {
 	lineage        *audit.Lineage
 	ledger         audit.Ledger
-	capDelta       string // delta of the latest policy; empty without an epsilon cap
+	capDelta       string // privacy delta of the latest policy; empty without an epsilon cap
 	submitted      map[string]*audit.JobTerms
 	termsInForce   oversight.Jobs
 	decisions      map[string][]Decision   // keyed by job name
@@ -73,8 +73,8 @@ type JobTrace struct {
 	SubmittedBy string           `json:"submitted_by,omitempty"`
 	Decisions   []Decision       `json:"decisions"`
 	Private     bool             `json:"private"`
-	// Epsilon is the highest budget that any row of the traced nodes has spent in the job, up to
-	// the end of the log. It is set only for private jobs.
+	// Epsilon is the highest privacy loss that the job has caused for any row on the traced nodes,
+	// up to the end of the log. It is set only for private jobs.
 	Epsilon float64 `json:"epsilon,omitempty"`
 	Delta   float64 `json:"delta,omitempty"`
 }
@@ -118,8 +118,8 @@ type TrainingTrace struct {
 	StartFile    string `json:"start_file,omitempty"`
 	// CopyOf is the earlier model in the log that has the same weights as StartFile.
 	CopyOf *OriginModel `json:"copy_of,omitempty"`
-	// MayBeCopy is true if StartFile could be a copy of an earlier model for which the log has no
-	// weights digest to compare.
+	// MayBeCopy is true if StartFile could be a copy of an earlier model. The log cannot rule this
+	// out if it lacks the digest of that model's weights.
 	MayBeCopy bool `json:"may_be_copy,omitempty"`
 }
 
@@ -146,9 +146,9 @@ func releaseName(model string, version uint64) string {
 	return fmt.Sprintf("%s@%d", model, version)
 }
 
-// Releases traces the releases that match text, which is MODEL@VERSION, a model name (for its
-// newest release), a prediction id, or the digest of a variant. Only a digest can match several
-// releases.
+// Releases traces the releases that match the text argument. The text is MODEL@VERSION, a model
+// name (for its newest release), a prediction id, or the digest of a variant. Only a digest can
+// match several releases.
 func (tr *Tracer) Releases(text string) (found []ReleaseTrace, _ error) {
 	var named []*audit.Released
 	names := releaseMatcher(text)
@@ -221,14 +221,16 @@ func (tr *Tracer) recalled(r *audit.Released) bool {
 // it has spent.
 type NodeTrace struct {
 	Name string `json:"node"`
-	// Epsilon is the total over all private jobs, for the period whose rows have spent the most.
+	// Epsilon is the budget spent in all private jobs. It is tracked separately for the rows that
+	// arrived on each day, and this is the highest of those totals.
 	Epsilon  float64        `json:"epsilon"`
 	Delta    float64        `json:"delta"`
 	Jobs     []NodeJobTrace `json:"jobs"`
 	Releases []string       `json:"releases"` // releases trained on the node's data, oldest first
 	Recalled []string       `json:"recalled"` // the subset of Releases that was recalled
-	// PossibleReleases lists other releases that may have been trained on the node's data, because
-	// they could be copies of models for which the log has no weights digest.
+	// PossibleReleases lists other releases that may have been trained on the node's data. They
+	// could derive from copies of earlier models, which the log cannot rule out because it lacks
+	// the digests of those models' weights.
 	PossibleReleases []string `json:"doubtful,omitempty"`
 }
 

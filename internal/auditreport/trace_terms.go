@@ -67,8 +67,9 @@ func (tr *Tracer) lastAttempts(job string, rounds []uint64) (last []attempt) {
 	return last
 }
 
-// restrictTo keeps only the terms and decisions that apply to the attempts. A decision is marked as
-// Later if it comes after both the record at index end and the last attempt.
+// restrictTo keeps only the terms and decisions that apply to the given attempts. The end argument
+// is the index of a log record. A decision is marked as Later if it comes after both that record
+// and the last attempt.
 func (j *JobTrace) restrictTo(attempts []attempt, end int) {
 	if len(attempts) == 0 {
 		return

@@ -29,7 +29,8 @@ func (s *pageWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// detailLevel scales the length of all lists on a page. HTML halves it until the page fits.
+// detailLevel scales the length of all lists on a page. Report.HTML halves the level until the page
+// fits in maxPageBytes.
 type detailLevel int
 
 const fullDetail detailLevel = 4096

@@ -7,10 +7,11 @@ import (
 	"strings"
 )
 
-// Word returns the known word that the user probably meant, or "" if none is similar. If word has
-// at least three letters and is a prefix of exactly one known word, Word returns that word.
-// Otherwise it returns the first known word with the smallest edit distance, provided that the
-// distance is at most about a third of the length of word. The comparison ignores case.
+// Word returns the known word that the user probably meant by the word argument, or "" if none is
+// similar. If the argument has at least three letters and is a prefix of exactly one known word,
+// that known word is the result. Otherwise the result is the first known word with the smallest
+// edit distance, provided that the distance is at most about a third of the argument's length. The
+// comparison ignores case.
 func Word(word string, known []string) string {
 	if whole := completePrefix(word, known); whole != "" {
 		return whole
@@ -24,8 +25,8 @@ func Word(word string, known []string) string {
 	return best
 }
 
-// completePrefix returns the only known word that has word as a prefix. It returns "" if word has
-// fewer than three letters, or if no word or several words match.
+// completePrefix returns the only known word that starts with the word argument. It returns "" if
+// the argument has fewer than three letters, or if it matches no known word or several.
 func completePrefix(word string, known []string) (whole string) {
 	if len(word) < 3 {
 		return ""

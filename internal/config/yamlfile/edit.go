@@ -24,8 +24,8 @@ func SetKeys(text []byte, values map[string]string) (_ []byte, err error) {
 	return text, nil
 }
 
-// replaceEntry replaces a top-level entry with line. It removes the lines from the key to the first
-// line of the value.
+// replaceEntry replaces the top-level entry for key with the given line. It removes the old lines
+// from the key up to and including the first line of the value.
 func replaceEntry(text []byte, key string, line []byte) ([]byte, error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {

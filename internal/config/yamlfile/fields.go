@@ -8,7 +8,7 @@ import (
 // Field is a struct field that corresponds to a key in a configuration file.
 type Field struct {
 	Key         string
-	ZeroDefault string // the default that the zero value selects; empty if 0 is taken literally
+	ZeroDefault string // the default that is used if the field is 0; empty if 0 is taken literally
 	Value       reflect.Value
 }
 

@@ -33,8 +33,9 @@ func Position(path, keys string) string {
 	return path
 }
 
-// keyLine returns the line of the most deeply nested of the keys that the file contains, or 0 if it
-// contains none. The keys are joined by dots, as in setting.Error.
+// keyLine returns the line number of a setting in the file at path. The keys are joined by dots, as
+// in setting.Error. If the file lacks the setting, keyLine returns the line of the innermost
+// enclosing section, or 0 if there is none.
 func keyLine(path, keys string) (line int) {
 	b, err := os.ReadFile(path)
 	if err != nil {

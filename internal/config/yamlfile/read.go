@@ -168,9 +168,9 @@ func (w decoder) mapping(key string, n *yaml.Node, v reflect.Value) error {
 	return nil
 }
 
-// checkZero rejects an explicit 0 for a key whose zero value selects a default: a user who writes
-// momentum: 0 does not expect 0.9. It likewise rejects a section whose values are all zero.
-// zeroDefault is the default, or empty if 0 is taken literally.
+// checkZero rejects an explicit 0 for a setting in which 0 means "use the default": a user who
+// writes momentum: 0 does not expect 0.9. It likewise rejects a section whose values are all zero.
+// zeroDefault is the setting's default, or empty if 0 is taken literally.
 func (w decoder) checkZero(key string, n *yaml.Node, v reflect.Value, zeroDefault string) error {
 	if zeroDefault == "" || !v.IsZero() || n.Kind == yaml.MappingNode && len(n.Content) == 0 {
 		return nil
@@ -248,7 +248,7 @@ func (w decoder) scalar(key string, n *yaml.Node, v reflect.Value) error {
 		}
 		v.SetInt(int64(d))
 	case v.Kind() == reflect.String:
-		if n.Tag != "!!str" { // 1e3, true or 2026-01-01 could be an intended string or a mistake
+		if n.Tag != "!!str" { // for 1e3, true or 2026-01-01, it is unclear whether a string was meant
 			return usererr.WithHint(bad, fmt.Sprintf("if you mean a string, put it in quotes: %q", n.Value))
 		}
 		v.SetString(n.Value)

@@ -13,7 +13,7 @@ import (
 
 // Set applies an assignment PATH=VALUE to a struct. PATH is the dotted name of a key, with
 // zero-based indexes for list items. VALUE is YAML, and null resets the field to its zero value.
-// from is the flag that supplied the assignment, for use in error messages.
+// The from argument names the flag that supplied the assignment, for use in error messages.
 func Set(from, assignment string, into any) error {
 	path, text, ok := strings.Cut(assignment, "=")
 	if path = strings.TrimSpace(path); !ok || path == "" {
@@ -48,9 +48,9 @@ func Set(from, assignment string, into any) error {
 	return nil
 }
 
-// CheckZeros rejects an assignment that leaves all values of a section at zero, if an all-zero
-// section selects a default. Call it after all assignments, because a later assignment may set
-// another value in the section.
+// CheckZeros rejects an assignment that sets all values of a section to zero, if such a section
+// would silently get its defaults instead. Call it after all assignments, because a later
+// assignment may set another value in the section.
 func CheckZeros(from, assignment string, of any) error {
 	path, _, _ := strings.Cut(assignment, "=")
 	v, at := reflect.ValueOf(of).Elem(), ""
@@ -68,8 +68,8 @@ func CheckZeros(from, assignment string, of any) error {
 	return nil
 }
 
-// valueAt returns the value with the given dotted name, and the default that its zero value
-// selects.
+// valueAt returns the value with the given dotted name. It also returns the default that is used if
+// the value is zero (see Field.ZeroDefault).
 func valueAt(
 	v reflect.Value, path string,
 ) (_ reflect.Value, zeroDefault string, _ *usererr.UsageError) {

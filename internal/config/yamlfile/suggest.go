@@ -9,9 +9,9 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// suggestKey returns the hint for an unknown key. The hint names the sections that contain the key,
-// or else a similar key. If the plural of the key is one of the fields (seeds for seed), the hint
-// suggests the plural instead of a section.
+// suggestKey returns the hint for an unknown key. If the key is valid in other sections, the hint
+// names them. Otherwise it suggests a similar key. If the key's plural is valid in the current
+// section (seeds for seed), the hint prefers the plural to another section.
 func suggestKey(key string, fields []Field) string {
 	var known, sections []string
 	for _, f := range fields {

@@ -17,9 +17,9 @@ type Histories struct {
 	Country          []int32   // country of each user's first purchase; nil if unknown
 }
 
-// Windows returns one example for each training item except a user's first. The target is the item,
-// and the input is the length items that precede it, left-padded with 0. Classes range from 0 to
-// MaxItem.
+// Windows returns one example for each training item except a user's first. The target is the item.
+// The input is a window of the given length with the items that precede it, left-padded with 0.
+// Classes range from 0 to MaxItem.
 func (h *Histories) Windows(length int) Set {
 	s := Set{Input: []int{length}, Targets: 1, Classes: h.MaxItem + 1}
 	for _, items := range h.Train {
@@ -31,9 +31,10 @@ func (h *Histories) Windows(length int) Set {
 	return s
 }
 
-// Queries returns one evaluation example per user. The target is the validation item, or the test
-// item if test is true, and the input is the window of items before the target. For each user, seen
-// holds all items before the target, which a recommender should not offer again.
+// Queries returns one evaluation example per user. The target is the user's validation item, or the
+// test item if the test argument is true. The input is the window of items before the target. The
+// second result (seen) holds all of each user's items before the target, which a recommender should
+// not offer again.
 func (h *Histories) Queries(length int, test bool) (s Set, seen [][]int32) {
 	s = Set{Input: []int{length}, Targets: 1, Classes: h.MaxItem + 1}
 	for u, items := range h.Train {

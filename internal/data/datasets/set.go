@@ -55,8 +55,9 @@ func (s *Set) take(from *Set, i int) {
 	s.X, s.Y = append(s.X, from.X[i*n:(i+1)*n]...), append(s.Y, from.Y[i*m:(i+1)*m]...)
 }
 
-// Divide copies a random fraction of the examples into part and the remainder into rest. The
-// fraction is share, between 0 and 1. Both sets keep the original order.
+// Divide splits the examples at random into two new sets. The second set (part) gets the fraction
+// given by share, between 0 and 1, and the first set (rest) gets the remainder. Both sets keep the
+// original order.
 func (s *Set) Divide(share float64, seed uint64) (rest, part Set) {
 	all := s.Len()
 	n := int(min(max(share, 0), 1) * float64(all))

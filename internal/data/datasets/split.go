@@ -32,8 +32,8 @@ func SplitFor(s *schemas.Schema, rows, test []schemas.Row, seed uint64) Parts {
 	return p
 }
 
-// splitByTenths splits rows at random. The validation split starts at validate tenths of the rows,
-// and the test split at hold tenths.
+// splitByTenths splits rows at random. The arguments validate and hold are the positions, in tenths
+// of the rows, at which the validation split and the test split start.
 func splitByTenths(s *schemas.Schema, rows []schemas.Row, seed uint64, validate, hold int) Parts {
 	rng := rand.New(rand.NewPCG(seed, 0x73706c6974))
 	var p Parts

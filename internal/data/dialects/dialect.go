@@ -18,20 +18,21 @@ import (
 // were detected. It applies only where a new file is ambiguous and the user has set no option. The
 // fields correspond to those of Options and are empty if unknown.
 type Dialect struct {
-	Separator string `json:"separator,omitempty"` // separator of the files to which Numbers applies
-	Numbers   string `json:"numbers,omitempty"`   // number format: how 1249.5 is written
-	Dates     string `json:"dates,omitempty"`     // order of day and month
-	Zone      string `json:"zone,omitempty"`      // time zone of timestamps that have none
-	Encoding  string `json:"encoding,omitempty"`  // encoding of files that are not UTF-8
-	Missing   string `json:"missing,omitempty"`   // words that mean a missing value
-	Positive  string `json:"positive,omitempty"`  // word for true in a boolean label
-	Negative  string `json:"negative,omitempty"`  // word for false in a boolean label
+	// field separator of the files that use the Numbers format
+	Separator string `json:"separator,omitempty"`
+	Numbers   string `json:"numbers,omitempty"`  // number format: how 1249.5 is written
+	Dates     string `json:"dates,omitempty"`    // order of day and month
+	Zone      string `json:"zone,omitempty"`     // time zone of timestamps that have none
+	Encoding  string `json:"encoding,omitempty"` // encoding of files that are not UTF-8
+	Missing   string `json:"missing,omitempty"`  // words that mean a missing value
+	Positive  string `json:"positive,omitempty"` // word for true in a boolean label
+	Negative  string `json:"negative,omitempty"` // word for false in a boolean label
 	// ArrowZones is true if Parquet timestamps are read in the time zone of the file's Arrow schema
 	// when the table's schema has no zone. Tables created with storage format 3 or earlier read
 	// such timestamps in UTC and continue to do so.
 	ArrowZones bool `json:"arrow_zones,omitempty"`
 
-	Odd OddForms `json:"odd,omitzero"` // options in which one later file differed
+	Odd OddForms `json:"odd,omitzero"` // options of a later file that contradicted the fields above
 }
 
 // flags returns the names and values of the equivalent command-line flags.
@@ -64,15 +65,17 @@ func FlagText(name, value string) string {
 	return "--" + name + " " + value
 }
 
-// OddForms holds the format options in which a single file contradicted a Dialect. A field is empty
-// if the last file that used that option agreed with the Dialect.
+// OddForms holds the format options of a single file that contradicted the table's Dialect. Each
+// field is empty if the most recent file that used the option agreed with the Dialect.
 type OddForms struct {
-	Separator string `json:"separator,omitempty"` // separator of the file to which Numbers applies
+	// field separator of the file that used the Numbers format
+	Separator string `json:"separator,omitempty"`
 	Numbers   string `json:"numbers,omitempty"`
 	Dates     string `json:"dates,omitempty"`
 	Encoding  string `json:"encoding,omitempty"`
-	Positive  string `json:"positive,omitempty"` // StandardLabels if the label needed no option
-	Negative  string `json:"negative,omitempty"`
+	// StandardLabels if the label used true/false or similar
+	Positive string `json:"positive,omitempty"`
+	Negative string `json:"negative,omitempty"`
 }
 
 // StandardLabels is the value of OddForms.Positive for a boolean label that uses standard words,
@@ -96,8 +99,8 @@ func Changes(before, after Dialect) []string {
 }
 
 // changeNote returns a one-line note on the changes since an earlier dialect, or "" if there are
-// none. It does not report the first separator or a first decimal point, because files are read
-// that way by default.
+// none. It does not report a separator or a decimal point that is saved for the first time, because
+// files are read that way by default.
 func (d Dialect) changeNote(earlier Dialect) string {
 	var all []string
 	before := earlier.flags()
@@ -125,12 +128,12 @@ func (d Dialect) conflictNote(earlier Dialect) string {
 		return ""
 	}
 	return fmt.Sprintf("unlike earlier files, one file was read as %s; the table saves this format "+
-		"only if the next file uses it too, and until then rejects files that can be read both ways",
+		"only if the next file uses it too; until then, it rejects files that can be read both ways",
 		d.Odd)
 }
 
-// Layout describes how a file is written. For a workbook or Parquet file, it describes the CSV
-// format that suits the users of such files.
+// Layout describes how a file is written. A workbook or Parquet file has no CSV format of its own,
+// so its Layout is the CSV format that its users are likely to expect.
 type Layout struct {
 	JSON         bool     // each row is an object, and there is no header
 	Header       []string // column names as written in the file

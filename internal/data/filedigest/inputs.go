@@ -25,9 +25,9 @@ const (
 	OwnData = "own.data"
 )
 
-// Settings flattens an experiment into a map from dotted keys to values. The path of each input is
-// replaced by the result of name. For an input whose path is not in the experiment, such as an
-// encoder, name receives an empty path.
+// Settings flattens an experiment into a map from dotted keys to values. The path of each input
+// file is replaced by the result of the name callback. If the experiment does not contain an
+// input's path, as for an encoder, the callback receives an empty path.
 //
 // The result omits trainer.files, the location through which a trainer exchanges models. If digests
 // is not empty, it also omits trainer.dir.

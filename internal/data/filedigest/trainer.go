@@ -86,8 +86,9 @@ type sources struct {
 	digests map[string]string
 }
 
-// addWord adds the file at path. If there is no such file, it treats word as shell code, like the
-// argument of sh -c, and adds the files that the code refers to.
+// addWord processes one word of the trainer's command by adding the file at path. If there is no
+// such file, it treats the word as shell code, like the argument of sh -c, and adds the files that
+// the code refers to.
 func (s *sources) addWord(key, word, path string) (err error) {
 	if !IsFile(path) {
 		return s.addShell(word, s.dir)
@@ -100,7 +101,7 @@ func (s *sources) addWord(key, word, path string) (err error) {
 		return s.addShellFile(path)
 	case ".py":
 		s.noteScript(path)
-		if filepath.Ext(word) != ".py" { // without a .py suffix, LacksSource needs a module key
+		if filepath.Ext(word) != ".py" { // add a module key, so that LacksSource finds this script
 			_, err = s.add(modulePrefix+"__main__", path)
 		}
 	}
@@ -137,8 +138,8 @@ func (s *sources) addRoot(folder string) {
 	}
 }
 
-// addPythonPath adds the entries of PYTHONPATH to the import search path if variable, in the form
-// NAME=VALUE, sets PYTHONPATH.
+// addPythonPath takes an environment variable in the form NAME=VALUE. If it is PYTHONPATH, its
+// entries are added to the import search path.
 func (s *sources) addPythonPath(variable, dir string) {
 	if list, ok := strings.CutPrefix(variable, "PYTHONPATH="); ok {
 		for _, entry := range filepath.SplitList(list) {

@@ -49,9 +49,9 @@ type change struct {
 	unknown bool // the value was read as missing; the column did not change
 }
 
-// nullWords counts the words, such as None, that are not in a column's vocabulary and were read as
-// missing values. They are reported because they may be real categories. They are not recorded as
-// changes, because every reader accepts them, with or without growth.
+// nullWords counts the words, such as None, that were read as missing values because they are not
+// in a column's vocabulary. They are reported because they may be real categories. They are not in
+// the undo log, because readers accept them whether or not the schema can grow.
 type nullWords struct {
 	count   int
 	first   []string // the first few distinct words
@@ -106,7 +106,8 @@ func (g *Growth) commit() {
 	}
 }
 
-// endNulls clears the current row's pending missing-value words, and counts them if counts is true.
+// endNulls clears the current row's pending missing-value words. If the counts argument is true, it
+// first adds them to each column's total.
 func (g *Growth) endNulls(counts bool) {
 	const shown = 5
 	for k := 0; g.nullInRow && k < len(g.nulls); k++ {
@@ -156,7 +157,7 @@ func (g *Growth) lists(k int) bool {
 	return g.schema.Grow && len(c.Categories) > 0 && c.Part == ""
 }
 
-// read parses a string or JSON value for column k and writes the result to into.
+// read parses a string or JSON value for column k and stores the result in the into slice.
 func (g *Growth) read(k int, v any, into []float64) (err error) {
 	if text, is := wordIn(v); is && g.lists(k) {
 		into[0], err = g.word(k, text)
@@ -266,8 +267,8 @@ func (g *Growth) word(k int, text string) (float64, error) {
 		schemas.Quoted(text), len(schemas.WithoutPlaceholders(c.Categories)))
 }
 
-// withoutPlaceholders rewrites a column's error about the value v so that the message does not
-// count placeholders as categories.
+// withoutPlaceholders rewrites a column's error about the value v, so that the message ignores the
+// placeholders that stand in for removed categories.
 func withoutPlaceholders(c *schemas.Column, v any, err error) error {
 	if err == nil || !slices.ContainsFunc(c.Categories, schemas.IsPlaceholder) {
 		return err
@@ -277,9 +278,9 @@ func withoutPlaceholders(c *schemas.Column, v any, err error) error {
 	return cmp.Or(schemas.FromJSON(&shown, v, make([]float64, 1)), err)
 }
 
-// checkNoOutcome returns an error if a missing-value word that is not among the label's categories
-// could also be a class name. A wrong guess would either drop the class or train on rows whose
-// outcome is not known yet.
+// checkNoOutcome checks a label value that usually means missing, such as None, and is not among
+// the label's categories. It returns an error if the word could also be a class name. A wrong guess
+// would either drop the class or train on rows whose outcome is not known yet.
 func checkNoOutcome(label *schemas.Column, word string) error {
 	switch strings.ToUpper(word) {
 	case "NULL", `\N`, "NAN", "#N/A": // only software writes these words
@@ -397,17 +398,17 @@ func (g *Growth) cover(k int, values []float64) {
 			g.raiseHistories(c)
 		case x < c.Min && c.Kind == schemas.Numeric:
 			g.edit(k).Min, _ = schemas.PaddedRange(x, was.Max)
-			c.LongTail = c.LongTail && c.Min >= 0 // jobs keep their own LongTail setting
+			c.LongTail = c.LongTail && c.Min >= 0 // affects only the table's schema, not those of jobs
 		case x < c.Min && c.Kind == schemas.ID:
 			g.edit(k).Min = 1
 		}
 	}
 }
 
-// Rebase returns a new Growth that starts from the schema onto, for rows that g has already read.
-// Use it if some of those rows were dropped, or if the original schema has gained or lost
-// categories in the meantime. The function adopt converts one such row in place and extends next
-// with its values.
+// Rebase returns a new Growth (next) that starts from another schema (onto), for rows that g has
+// already read. Use it if some of those rows were dropped, or if the original schema has gained or
+// lost categories in the meantime. The returned adopt function converts one such row in place, and
+// extends the new Growth with the row's values.
 func (g *Growth) Rebase(
 	onto *schemas.Schema,
 ) (next *Growth, adopt func(schemas.Row) error, err error) {
@@ -429,9 +430,9 @@ func (g *Growth) Rebase(
 	}, nil
 }
 
-// Outdated reports whether later, a newer version of the original schema, has replaced one of the
-// original categories with a placeholder. If so, rows need Rebase even if they did not extend the
-// schema.
+// Outdated compares the original schema with a newer version of it (later). It reports whether one
+// of the original categories has been removed and replaced by a placeholder. If so, the rows that
+// were read need Rebase even if they did not extend the schema.
 func (g *Growth) Outdated(later *schemas.Schema) bool {
 	return later != g.from && g.from.Grow && !slices.EqualFunc(later.Columns, g.from.Columns,
 		func(c, was schemas.Column) bool {
@@ -440,7 +441,8 @@ func (g *Growth) Outdated(later *schemas.Schema) bool {
 		})
 }
 
-// extends reports whether adding and removing rows can have turned column was into column c.
+// extends reports whether column c could have developed from an earlier version (was) just by
+// adding and removing rows.
 func extends(c, was schemas.Column) bool {
 	n := len(was.Categories)
 	if !c.Hashed && n <= len(c.Categories) && slices.EqualFunc(c.Categories[:n], was.Categories,
@@ -452,7 +454,7 @@ func extends(c, was schemas.Column) bool {
 	return reflect.DeepEqual(c, was)
 }
 
-// adopt converts the values of column k from the schema from to g's schema, in place.
+// adopt re-encodes the values of column k in place, from another schema (from) to g's schema.
 func (g *Growth) adopt(from *schemas.Schema, k int, values []float64) (err error) {
 	c := &from.Columns[k]
 	if schemas.Gathered(c) {
@@ -477,8 +479,8 @@ func (g *Growth) adopt(from *schemas.Schema, k int, values []float64) (err error
 	return err
 }
 
-// strictError applies MarkStrict to err, an error about value v of column k, if a growing schema
-// would accept v. Otherwise it returns err unchanged.
+// strictError takes an error about value v of column k. If the schema would accept v with Grow set,
+// it marks the error with MarkStrict. Otherwise it returns the error unchanged.
 func (g *Growth) strictError(k int, v any, err error) error {
 	if g == nil || g.schema.Grow || err == nil {
 		return err

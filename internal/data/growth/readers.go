@@ -26,7 +26,7 @@ func Lists(g *Growth, k int) bool { return g.lists(k) }
 // ReadWord returns the stored value of a trimmed text in column k, for which Lists must be true.
 func ReadWord(g *Growth, k int, text string) (float64, error) { return g.word(k, text) }
 
-// ReadValue parses a string or JSON value for column k and writes the result to into.
+// ReadValue parses a string or JSON value for column k and stores the result in the into slice.
 func ReadValue(g *Growth, k int, v any, into []float64) error { return g.read(k, v, into) }
 
 // ReadStrict is like ReadValue for a schema without Grow. Its error wraps ErrStrict if a growing

@@ -65,14 +65,14 @@ func orientationIn(tiff []byte) int {
 // firstTransposed is the lowest EXIF orientation in which rows and columns are swapped.
 const firstTransposed = 5
 
-// upright rotates and mirrors stored pixels according to their EXIF orientation. The result has the
-// size to.
+// upright rotates and mirrors stored pixels according to their EXIF orientation. The to argument is
+// the size of the result.
 func upright(stored []byte, to Size, orientation int) []byte {
 	if orientation <= 1 {
 		return stored
 	}
 	c := to.Channels
-	right, down, first := c, to.Width*c, 0 // strides in stored, and offset of the top left pixel
+	right, down, first := c, to.Width*c, 0 // input strides, and offset of the top left pixel
 	if orientation >= firstTransposed {
 		right, down = to.Height*c, c
 	}

@@ -137,7 +137,7 @@ func (f *File) Memory(to Size) int64 {
 	return w*h*f.pixelBytes() + narrowed + 2*int64(to.Values()) + 64*(w+h) + tables
 }
 
-// Fits returns an error if Decode may need more than room bytes of memory.
+// Fits returns an error if Decode may need more memory than the room argument, in bytes.
 func (f *File) Fits(to Size, room int64) error {
 	if need := f.Memory(to); need > room {
 		return fmt.Errorf("an image of %d × %d pixels needs %d MiB to decode, but only %d MiB is "+

@@ -36,7 +36,8 @@ type filter struct {
 
 const weightBits = 22
 
-// filters returns one filter per output pixel for scaling a dimension from size pixels to n pixels.
+// filters returns one filter per output pixel for scaling the width or height of an image. The size
+// argument is the number of input pixels, and n is the number of output pixels.
 func filters(size, n int) []filter {
 	step := float64(size) / float64(n)
 	radius, all := max(step, 1), make([]filter, n)
@@ -56,8 +57,8 @@ func filters(size, n int) []filter {
 	return all
 }
 
-// apply appends to out the weighted mean of the filter's elements of in. Each element (a pixel or a
-// line) is size bytes long.
+// apply computes the weighted mean of the input elements that the filter covers, and appends it to
+// out. An element is a pixel or a line, and the size argument is its length in bytes.
 func (f filter) apply(out, in []byte, size int) []byte {
 	for k := range size {
 		sum, at := int32(1<<(weightBits-1)), f.first*size+k

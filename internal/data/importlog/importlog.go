@@ -32,8 +32,8 @@ type Record struct {
 	Imported Hour // when the last file was imported
 	Arrived  Hour // when the last file or rows arrived
 	Refusal  Refusal
-	// Mark holds 16 bits of the digest of the last imported file. That is too few to confirm a
-	// guess about the file's rows.
+	// Mark holds 16 bits of the digest of the last imported file. It is kept this short so that
+	// nobody can use it to confirm a guess about the file's rows.
 	Mark uint16
 
 	files uint64 // number of imported files
@@ -75,8 +75,8 @@ func (r *Record) TakeFile(at time.Time, mark uint16) {
 	r.files++
 }
 
-// Refuse returns a Refusal for a file that was rejected after all files recorded so far. It does
-// not modify the record.
+// Refuse returns a Refusal for a file that has just been rejected. The Refusal notes how many files
+// have been imported so far, for StillRefused. Refuse does not modify the record.
 func (r Record) Refuse(at time.Time, kind Kind) Refusal {
 	return Refusal{hourOf(at), kind, r.files}
 }

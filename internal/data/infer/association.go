@@ -121,10 +121,10 @@ func (t *target) explainedBy(p *profile) float64 {
 	return max(t.explained(present, .1), t.explained(groups, .1), t.explained(groups, 10))
 }
 
-// explained returns the fraction of variance explained by leave-one-out target encoding: each row
+// explained returns the fraction of variance explained by leave-one-out target encoding. Each row
 // is predicted by the mean label of the other rows in its group, so a column of unique values
-// explains nothing. Group means are smoothed towards the overall mean, which has the weight of
-// prior rows.
+// explains nothing. Group means are smoothed towards the overall mean. The prior argument is the
+// weight of the overall mean, as a number of rows.
 func (t *target) explained(groups []int, prior float64) float64 {
 	type group struct{ rows, square, overlap float64 } // Σ sum², and Σ sum·mean, over the classes
 	all, sums, meanSquare := make([]group, len(groups)+1), map[[2]int]float64{}, 0.
@@ -184,13 +184,13 @@ func (t *target) jumps(numbers []float64) bool {
 	return false
 }
 
-// jagged reports whether the mean label of many levels is significantly above or below that of both
-// adjacent levels. A trend, a bend or a step has no such peak, and a single raised interval has
-// only one.
+// jagged reports whether the mean label has many peaks or dips across a column's values (levels). A
+// peak or dip is significantly above or below both adjacent levels. A trend, a bend or a step has
+// none, and a single raised interval has only one.
 func jagged(levels []level) bool {
 	const (
 		minRows = 10
-		margin  = 2 // standard errors; noise puts about 1 % of levels this far from both neighbours
+		margin  = 2 // in standard errors; about 1 % of levels exceed this margin at random
 	)
 	levels = slices.DeleteFunc(levels, func(l level) bool { return l.rows < minRows })
 	var rows, within float64

@@ -14,8 +14,8 @@ import (
 const (
 	shortCode    = 999 // larger values may be customer ids, unless the name suggests otherwise
 	rowsPerCode  = 5   // minimum average number of rows per code
-	manyCodes    = 255 // with more distinct large codes, the column stays numeric (like postcodes)
-	longestCycle = 24  // covers hours; days of the month are too many to use as categories
+	manyCodes    = 255 // more distinct codes above shortCode stay numeric, as postcodes do
+	longestCycle = 24  // longest time cycle that becomes a category: hours, but not days of a month
 )
 
 // detectCodes turns a numeric column into a category or a hashed id if its name or values suggest

@@ -87,7 +87,7 @@ func FromFile(
 }
 
 // profileFile profiles a file, rereading it until no more format options are detected. Each pass
-// starts from a copy of blank, which must not have read any rows.
+// starts from a copy of the given drafter, which must not have read any rows.
 func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, error) {
 	how := blank.how
 	start, stuck := r.Seek(0, io.SeekCurrent)
@@ -305,7 +305,8 @@ func (d *Draft) take(p *profile) {
 	}
 }
 
-// add adds a profile for a new column. among is the expected total number of columns.
+// add adds a profile for a new column. The among argument is the expected total number of columns,
+// which share one memory budget.
 func (d *drafter) add(name string, among int) *profile {
 	d.byName[name] = len(d.columns)
 	p := newProfile(name, readers.NewParser(d.how).NewProbe(d.separator == ';'), among, &d.sampler)

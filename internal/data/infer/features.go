@@ -12,7 +12,7 @@ import (
 const (
 	minExplained    = .02 // below this, an id column would only cause overfitting
 	leakShare       = .7  // above this, warn of label leakage in classification
-	leakShareOfRank = .95 // the same in regression, where distance may rightly predict duration well
+	leakShareOfRank = .95 // the same in regression, where strong predictors are often legitimate
 )
 
 // rowsPerID is the minimum average number of rows per id for an id column to be a useful feature.
@@ -72,8 +72,8 @@ func (p *profile) hasPhrases() bool {
 }
 
 // listNodes turns the column that assigns rows to nodes into a feature, if it names a small number
-// of shops. A local model is implicitly specific to its shop, so the federated model needs the shop
-// as an input to match it.
+// of shops. A local model is implicitly specific to its shop. To predict equally well, the
+// federated model needs the shop as an input.
 func (p *profile) listNodes(rows int) {
 	const maxShops, rowsPerShop = 100, 10
 	shops := len(p.words)
@@ -87,8 +87,8 @@ func (p *profile) listNodes(rows int) {
 	}
 }
 
-// choose marks the column as ignored if it is unlikely to be a useful feature. enough is true if
-// the file has usable features other than ids.
+// choose marks the column as ignored if it is unlikely to be a useful feature. The enough argument
+// reports whether the file has usable features other than ids.
 func (p *profile) choose(explained float64, enough bool, when *profile) {
 	switch kind := p.column.Kind; {
 	case p.ignored != "":

@@ -251,7 +251,7 @@ func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 	}
 	for _, e := range unfit {
 		_, err := c.check(e, s)
-		if err != nil && len(c.files) == 1 { // a single file can be tried even with invalid keys
+		if err != nil && len(c.files) == 1 { // choir try can use a single file despite invalid keys
 			refusal := err
 			if _, err = c.check(e, s.WithoutKeys()); err == nil {
 				out.Warnings = append(out.Warnings, "an import would reject the file: "+refusal.Error())

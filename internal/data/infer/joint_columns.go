@@ -74,8 +74,8 @@ func (c *collection) match() {
 	c.nameAsCaller()
 }
 
-// nameAsCaller takes the column names from the first file whose label column has exactly the name
-// that the caller gave.
+// nameAsCaller chooses how to spell the column names if the files differ. It uses the names of the
+// first file that spells the label exactly as the caller did.
 func (c *collection) nameAsCaller() {
 	at := slices.IndexFunc(c.files, func(e *nodeFile) bool {
 		_, has := e.byName[schemas.Composed(c.options.Label)]
@@ -163,8 +163,8 @@ func (p *profile) isBoolean() bool {
 			func(word string) bool { return !schemas.IsBoolean(word) })
 }
 
-// reader returns a function that yields one file's normalised values row by row. positive is the
-// file's positive label class.
+// reader returns a function that yields one file's normalised values row by row. The positive
+// argument is the file's positive label class.
 func (s normalizer) reader(p *profile, positive string) func() string {
 	next, numbers, times := p.recorded.reader(), p.fits(schemas.Numeric), p.fits(schemas.Time)
 	return func() string {
@@ -242,9 +242,9 @@ func (p *profile) hasOnlyGapWords() bool {
 		!slices.ContainsFunc(p.nonNullWords(), func(word string) bool { return !isGap(word) })
 }
 
-// applyFileEvidence overrides the kind inferred for a pooled column with evidence from individual
-// files. Pooling hides personal names that occur only in a small file, and serial numbers that
-// restart in each file.
+// applyFileEvidence overrides the kind that was inferred from the rows of all files with evidence
+// from individual files. Some evidence is lost when the rows are combined: personal names that
+// occur only in a small file, and serial numbers that restart in each file.
 func (p *profile) applyFileEvidence() {
 	switch in := p.personalIn; {
 	case in != nil && p.personal == "" &&

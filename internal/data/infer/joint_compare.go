@@ -11,9 +11,9 @@ import (
 )
 
 // aliasHint explains how to include a file that uses different column names.
-const aliasHint = "if this file only uses different column names, run choir try without it, add " +
-	"its names to the resulting schema.yaml as aliases, as in {name: price, aliases: [Preis], …}, " +
-	"then try all files with --schema"
+const aliasHint = "if this file only uses different column names, first run choir try without " +
+	"it; then add its names to the resulting schema.yaml as aliases, as in {name: price, aliases: " +
+	"[Preis], …}, and try all files with --schema"
 
 // aliasWarnings warns of pairs of columns that may be the same column under different names: they
 // have the same kind, and no file has both.
@@ -28,8 +28,8 @@ func (c *collection) aliasWarnings(schema *schemas.Schema) (warnings []string) {
 			}
 			paired[a], paired[b] = true, true
 			warnings = append(warnings, fmt.Sprintf("no file has both %s and %s; if they are the same "+
-				"column, delete the line for %[2]s from schema.yaml, add to %[1]s the setting aliases: "+
-				"[%[3]q], and try again with --schema", a.name, b.name, b.name))
+				"column, delete the line for %[2]s from schema.yaml, add aliases: [%[3]q] to the "+
+				"column %[1]s, and try again with --schema", a.name, b.name, b.name))
 		}
 	}
 	return warnings
@@ -45,9 +45,9 @@ func (s *sharedColumn) isDisjoint(other *sharedColumn) bool {
 	return true
 }
 
-// vocabularyWarnings warns of files that share no value of a category column with the other files.
-// It does not warn for codes such as postcodes, or if each of three or more files has its own
-// values, because both cases are normal.
+// vocabularyWarnings warns if a file's values in a category column occur in no other file. Two
+// cases are normal and cause no warning: codes such as postcodes, and three or more files that each
+// have their own values.
 func (c *collection) vocabularyWarnings(s *sharedColumn) (warnings []string) {
 	files, compared := map[string]int{}, 0
 	words := func(p *profile) (all []string) {
@@ -78,8 +78,8 @@ func (c *collection) vocabularyWarnings(s *sharedColumn) (warnings []string) {
 	return warnings[:min(len(warnings), max(compared-1, 0))]
 }
 
-// overlapWarnings warns of two files that share most of their rows, as two exports from one shop
-// do. It skips files with many duplicate rows of their own, because they have too few columns to
+// overlapWarnings warns if two files share most of their rows, as two exports from one shop do. It
+// skips a file that has many duplicate rows itself, because such a file has too few columns to
 // distinguish rows.
 func (c *collection) overlapWarnings() (warnings []string) {
 	var columns []*sharedColumn

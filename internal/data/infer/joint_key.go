@@ -18,8 +18,9 @@ import (
 const (
 	minKeyRows    = 20  // with fewer rows, values may be unique by coincidence
 	minPeopleRows = 100 // with fewer rows, each customer may appear once by coincidence
-	// seriesEvidence is the minimum evidence that a column identifies a time series: the number of
-	// duplicate keys that would be expected if the column's values were random.
+	// seriesEvidence is the threshold for accepting a column as part of a time series key. If the
+	// column's values were random, at least this many duplicate keys must be expected, so that
+	// their absence is no coincidence.
 	seriesEvidence = 10
 	seriesColumns  = 8 // maximum number of candidate columns for a time series key
 )
@@ -95,7 +96,8 @@ func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColu
 			}
 		}
 	}
-	// Prefer an item's number to its name, and both to columns that only describe the row.
+	// Prefer a column with item numbers to one with item names. Columns that only describe the row
+	// come last.
 	slices.SortStableFunc(things,
 		func(a, b *sharedColumn) int { return b.all.identifierRank() - a.all.identifierRank() })
 	for _, id := range ids {
@@ -182,7 +184,7 @@ func (c *collection) series(
 	if !c.regular(when) || slices.ContainsFunc(c.columns, (*sharedColumn).groupsLines) {
 		return nil
 	}
-	level := [][]int{nil} // combinations of indices into things
+	level := [][]int{nil} // candidate combinations, as indices into the things slice
 	for range 3 {
 		var wider [][]int
 		for _, places := range level {
@@ -222,9 +224,9 @@ func (c *collection) daily(when *sharedColumn) bool {
 	return daily
 }
 
-// groupsLines reports whether the column identifies orders that span several rows. Time and item
-// are then unique within an order but are not a key, because another order may have the same time
-// and item.
+// groupsLines reports whether the column identifies orders that span several rows. In such a file,
+// time and item cannot be the key. They are unique within an order, but another order may have the
+// same time and item.
 func (s *sharedColumn) groupsLines() bool {
 	return s.all.header.Reference && s.all.column.Kind == schemas.ID &&
 		!s.every(func(p *profile) bool { return p.unique })
@@ -253,9 +255,10 @@ func (c *collection) regular(when *sharedColumn) bool {
 	return 2*usual >= all
 }
 
-// fillsGrid reports whether the rows fill the grid of times and series so densely that the absence
-// of duplicates cannot be a coincidence. Each column in of is tested separately, because a column
-// that distinguishes only a few otherwise equal rows may do so by coincidence.
+// fillsGrid reports whether a unique key of time and series is more than a coincidence. This
+// requires rows for a large fraction of all combinations of time and series. Each column that
+// identifies the series (the of argument) is tested separately, because a column that distinguishes
+// only a few otherwise equal rows may do so by coincidence.
 func (c *collection) fillsGrid(when *sharedColumn, of []*sharedColumn) bool {
 	const minFilled = .2
 	clashes := make([]float64, len(of)) // expected duplicates if the column's values were random
@@ -323,10 +326,10 @@ func (c *collection) keyed(d *Draft, key []*sharedColumn) (*schemas.Schema, []Ig
 	return s, ignored
 }
 
-// asKey makes a feature column part of the key. A key column must preserve distinct values. A
-// category list that is not open does, because a table adds new values to it. Hashed ids of
-// non-personal entities are therefore converted to listed ids. Other hashed ids are left unchanged,
-// so the resulting schema fails validation.
+// asKey makes a feature column part of the key. A key column must keep different values distinct. A
+// list of values does so if Open is false, because a table then adds new values to the list. Hashes
+// can collide, so hashed ids that do not identify people are converted to listed ids. Other hashed
+// ids are left unchanged, so the resulting schema fails validation.
 func (p *profile) asKey(c schemas.Column) schemas.Column {
 	c.Key, c.Open = true, false
 	if c.Hashed && !c.Owner && p.header.Thing() && p.personal == "" {

@@ -99,9 +99,9 @@ func (c *collection) guessPositive(label *sharedColumn) string {
 	return word
 }
 
-// givePositive sets the positive class for the files whose label contains it. The other files must
-// use boolean values that do not conflict with those of the first group. For example, 1 means false
-// in a file whose positive class is 2.
+// givePositive sets the positive class for each file whose label contains that value. Any other
+// file must use standard boolean values that cannot be misread. For example, a file whose only
+// label value is 1 is rejected if the other files use 1 for false and 2 for true.
 func (c *collection) givePositive(label *sharedColumn, positive string) error {
 	var theirs []string
 	c.each(label, func(e *nodeFile, p *profile) {

@@ -124,9 +124,9 @@ func (e *nodeFile) unreadable(p *profile, kind schemas.Kind, want string) *outli
 	return found
 }
 
-// misfits returns the cells of a column for which fits returns false. It returns nil if there are
-// none or too many. The limit is higher for words without digits in a column with many distinct
-// values.
+// misfits returns the cells of a column that the fits callback rejects. It returns nil if there are
+// none, or too many to be mistakes. More are tolerated if they are words without digits and the
+// column has many distinct values.
 func (e *nodeFile) misfits(p *profile, want string, fits func(string) bool) *outliers {
 	s := &outliers{column: p.name, want: want, rows: map[string][]int{}}
 	next, all, unusual, few := p.recorded.reader(), 0, 0, max(1, p.values/valuesPerOutlier)
@@ -233,7 +233,8 @@ func (c *collection) skipOutliers(schema *schemas.Schema) (warnings []string) {
 	return warnings
 }
 
-// matters reports whether the schema reads the column as a kind for which the outliers are invalid.
+// matters reports whether the outliers are invalid under the given schema, which depends on the
+// kind that the schema gives their column.
 func (s *outliers) matters(schema *schemas.Schema) bool {
 	return slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool {
 		named := sameName(c.Name, s.column) || slices.Contains(c.Aliases, s.column)

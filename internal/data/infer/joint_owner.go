@@ -144,8 +144,8 @@ func (c *collection) withoutIgnoring(
 func (c *collection) explainOwner(all *drafter, d *Draft, owner *sharedColumn) {
 	if empty := all.rows - owner.all.values; empty > 0 {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s is empty in %s; these rows are used for "+
-			"training, but while a node has such rows, every erasure on it is partial; give guest "+
-			"customers an id such as guest",
+			"training, but they belong to no customer, so every erasure on a node that has them is "+
+			"partial; give guest customers an id such as guest",
 			owner.name, format.Count(empty, "row")))
 	}
 	var others []string

@@ -30,7 +30,7 @@ func (d *drafter) readObjects(parser parse.Parser, r io.Reader) error {
 			return f.Line, nil, err
 		}
 		d.line = f.Line
-		// an error of the file, not of this row
+		// Too many columns is an error of the whole file, not of this row.
 		if err = d.object(text); errors.Is(err, parse.ErrTooWide) {
 			err = fmt.Errorf("%s:%d: %w", d.name, f.Line, err)
 		} else if err != nil {

@@ -64,9 +64,9 @@ func (d *drafter) mayBeKey(p *profile, s *schemas.Schema) bool {
 	return with.Validate() == nil
 }
 
-// identifying returns the names of the columns, or nil if two rows are known to have equal values
-// in all of them. For several columns, or for a column with very many values, only the sample is
-// checked.
+// identifying checks whether the columns together identify a row, and if so returns their names. It
+// returns nil if two rows are known to have equal values in all of the columns. For several
+// columns, or for a column with very many values, only the sample is checked.
 func identifying(columns []*profile) (names []string) {
 	if len(columns) == 1 && !columns[0].unique {
 		return nil

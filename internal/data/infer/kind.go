@@ -14,14 +14,14 @@ import (
 
 const (
 	fewRows            = 5  // with fewer rows, uniqueness and frequencies are not meaningful
-	fewIDs             = 50 // more distinct values that contain digits are ids, not classes
+	fewIDs             = 50 // values with digits are ids, not classes, above this many distinct ones
 	fewNumbers         = 10 // maximum number of distinct numbers that may be classes
 	minCoverage        = .7 // minimum fraction of a column's values that its categories must cover
 	maxHashedIDs       = 1_000_000
 	bucketsPerID       = 4 // hash buckets per distinct id, to keep collisions rare
 	minHashedIDs       = 1000
 	minTextWords       = 3  // minimum average number of words per value in a text column
-	rowsPerText        = 2  // a text column has more than one distinct value per this many rows
+	rowsPerText        = 2  // in a text column, a value occurs fewer times than this on average
 	valuesPerNonNumber = 10 // a mostly numeric column has at most 1 non-number in this many values
 )
 
@@ -99,7 +99,7 @@ func (p *profile) isDay() bool {
 
 func ofThisCentury(t time.Time) bool { return t.Year() >= 1995 && t.Year() <= 2040 }
 
-// ignore marks the column as ignored, but as one that the user could add as a feature.
+// ignore marks the column as ignored, and notes that the user could still add it as a feature.
 func (p *profile) ignore(why string) { p.ignored, p.optional = why, true }
 
 // personalReason returns the reason for ignoring a column that holds the given kind of personal

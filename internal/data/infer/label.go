@@ -27,8 +27,8 @@ func (d *drafter) chooseLabel() (*profile, error) {
 	case err != nil:
 		return nil, err
 	case positive != "" && (p == nil || !p.isBinaryWith(positive)):
-		return nil, fmt.Errorf("%s: found no label column with two values, one of which is the "+
-			"positive class %s",
+		return nil, fmt.Errorf("%s: cannot find the label: expected a column with two values, one of "+
+			"which is the positive class %s",
 			d.name, schemas.Quoted(positive))
 	case p == nil:
 		return nil, fmt.Errorf("%s: %w: no column contains numbers or classes",
@@ -66,8 +66,9 @@ func (d *drafter) guessLabel() *profile {
 	if item := d.itemColumn(); boolean == nil && item != nil {
 		return item
 	}
-	// Prefer the last column. If there is also a boolean column, do so only if the last column is
-	// numeric and predictable and the boolean is not, which suggests that the boolean is a feature.
+	// Prefer the last column. If there is also a boolean column, the last column wins only if it is
+	// numeric and other columns predict it, while no column predicts the boolean. The boolean is
+	// then probably a feature.
 	if end != nil && end.canBeLabel(d.rows) &&
 		(boolean == nil || end.column.Kind == schemas.Numeric && d.predictable(end) > .1 &&
 			d.predictable(boolean) < .01) {
@@ -167,7 +168,7 @@ func (p *profile) positive() string {
 }
 
 // asLabel converts the column to a kind that is valid for a label, or returns an error if there is
-// none. positive is true if a positive class is set.
+// none. The positive argument reports whether a positive class is set.
 func (p *profile) asLabel(rows int, positive bool) error {
 	was, why := p.column, p.ignored
 	p.column, p.ignored, p.note = schemas.Column{Name: p.name, Required: true}, "", ""

@@ -17,7 +17,7 @@ import (
 
 const (
 	maxInspected  = 300 // number of distinct values inspected per column
-	fewWords      = 12  // up to this many name-like values, such as "Second Class", are classes
+	fewWords      = 12  // maximum number of name-like values ("Second Class") that count as classes
 	sentenceRunes = 80  // values of this mean length are free text, even if they contain addresses
 )
 
@@ -154,7 +154,8 @@ func (d *drafter) hidePrivateValues() {
 		}
 		p.private = map[string]bool{}
 		for word := range first {
-			// A value that occurs once in a partial sample may occur for others outside the sample.
+			// If the sample is not the whole file, a value that occurs once in it may also belong
+			// to other people in the remaining rows.
 			p.private[word] = !shared[word] && (rows[word] > 1 || len(p.sample) == d.rows)
 		}
 		if !p.asCategory(d.rows) {
@@ -188,8 +189,8 @@ func isQuotable(word string) bool {
 		!coltype.Named(word)
 }
 
-// nameIsValue reports whether the column's name looks like the personal data in the column, which
-// suggests that the file has no header.
+// nameIsValue reports whether the column's name itself looks like one of the column's personal
+// values, such as an e-mail address. That suggests that the file has no header.
 func (p *profile) nameIsValue() bool {
 	return p.personal != "" && !p.header.Person && !p.header.Contact &&
 		(coltype.Personal(p.name) == p.personal || p.personal == "names" && coltype.Named(p.name))

@@ -23,7 +23,7 @@ type profile struct {
 	zone         string // the time zone that the file declares for this column
 	offsets      offsets
 	probe        *parse.Probe
-	unit         string // for a pooled column, the first file's unit (pooling strips units)
+	unit         string // in a profile of several files, the unit (such as €) of the first file
 	sampler      *sampler
 	sample       []string // the value in each sampled row; empty if missing
 	numberCounts parse.NumberCounts
@@ -35,8 +35,8 @@ type profile struct {
 	line     *int               // line number of the current row
 
 	values int // number of non-missing values
-	// nullWords is the number of values that are markers such as NA. They are included in values,
-	// but are treated as missing unless the column is a category.
+	// nullWords is the number of values that are markers such as NA. They are counted in the values
+	// field, but are treated as missing unless the column is a category.
 	nullWords      int
 	words          map[string]int // frequency of each value; nil once a limit is exceeded
 	bytesLeft      int            // remaining memory budget for the words map
@@ -76,12 +76,13 @@ type profile struct {
 	namesNodes bool            // whether the column assigns rows to nodes
 	owner      bool            // whether the caller named this column as the owner column
 
-	// In a joint draft, recorded holds all values of the column in one file, and row points to the
-	// index of the current row.
+	// These fields are used in a joint draft. The recorded field holds all values of the column in
+	// one file, and the row field points to the index of the current row.
 	recorded *valueLog
 	row      *int
-	// These fields are set only for pooled columns. personalIn is the column's profile in a file
-	// where it holds personal data. serials is true if the values are unique within each file.
+	// These fields are set only in a profile that combines several files. If the column holds
+	// personal data in one of the files, personalIn is its profile in that file. The serials field
+	// is true if the values are unique within each file.
 	personalIn *profile
 	serials    bool
 }
@@ -95,8 +96,8 @@ type candidate struct {
 
 const (
 	maxWordBytesTotal = 32 << 20 // memory limit for the distinct values of all columns
-	// maxWordBytes is the memory limit for the distinct values of one column. A schema that lists
-	// this much is still small enough to be read.
+	// maxWordBytes is the memory limit for the distinct values of one column. A schema file that
+	// lists values of this total size is still small enough to be read.
 	maxWordBytes     = 2 << 20
 	wordOverhead     = 16    // bytes charged per distinct value, in addition to its text
 	maxCategoryBytes = 200   // maximum length of a category

@@ -15,7 +15,7 @@ import (
 const (
 	historyLength = 20
 	minItems      = 10 // fewer distinct values are classes, not items
-	narrowLog     = 5  // with more columns, a log must be recognisable by its column names
+	narrowLog     = 5  // a file with more columns is a log only if their names suggest it
 )
 
 // repeats reports whether the column could identify customers or items: it has many distinct
@@ -62,7 +62,7 @@ func (d *drafter) itemColumn() *profile {
 		switch {
 		case len(others) == 1:
 			named = others
-		// the customer column has longer runs
+		// Consecutive rows repeat the same customer more often than the same item.
 		case len(others) == 2 && others[0].runs > 2*others[1].runs+d.rows/10:
 			named = others[1:]
 		case len(others) == 2 && others[1].runs > 2*others[0].runs+d.rows/10:
@@ -147,7 +147,7 @@ func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 	out.How.SkipBad = max(out.How.SkipBad, d.skipped.Rows+undated)
 	if customer.nullWords > 0 {
 		customer.note = joinNotes(customer.note,
-			"markers such as NA count as a customer unless you list them in --missing")
+			"markers such as NA are treated as a customer id unless you list them in --missing")
 	}
 	for _, p := range d.columns {
 		if p == item || p == customer || p == when {

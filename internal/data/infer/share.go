@@ -8,12 +8,13 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// ToShare returns a version of a table's schema that is suitable for sharing. It keeps only the
-// categories and listed ids that a user configured, which are those in set, or that a draft would
-// list: frequent values that do not look personal. The label keeps its rare classes.
+// ToShare returns a version of a table's schema that is suitable for sharing. It keeps a category
+// or listed id in two cases: if it is in the schema that a user configured (the set argument), or
+// if it is frequent and does not look personal, as in a draft. The label keeps its rare classes.
 //
-// The rows function must call each for every row of the table. It is called at most once. The
-// result never contains the placeholders of removed values, even if set is the table's own schema.
+// The rows function must call its callback for every row of the table. It is called at most once.
+// The result never contains the placeholders of removed values, even if the configured schema is
+// the table's own schema.
 func ToShare(
 	table, set *schemas.Schema, rows func(each func(schemas.Row)) error,
 ) (*schemas.Schema, error) {
@@ -69,7 +70,7 @@ func shrinkIDs(s *schemas.Schema, of *schemas.Column) {
 	}
 }
 
-// tally counts the rows and row owners of each listed value of a column.
+// tally counts, for each value that a column lists, how many rows and how many row owners have it.
 type tally struct {
 	column, place int
 	first         float64 // the number that encodes the first listed value

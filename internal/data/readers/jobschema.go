@@ -11,9 +11,9 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// readForJob parses a file as an import into a node's table would, and then converts each row as it
-// would be when a job reads it from that table. Values that the job's schema lacks are not added to
-// it.
+// readForJob reads a file so that its rows are the same as if they had been imported into a node's
+// table and then read by a job. It parses the file with the table's schema and converts each row to
+// the job's schema. New values never extend the job's schema.
 func (f Format) readForJob(
 	r io.Reader, name string, job, table *schemas.Schema, p parse.Parser,
 	each func(line int, row schemas.Row) error,
@@ -38,7 +38,7 @@ func (f Format) readForJob(
 }
 
 // unknownValuesWarning returns a warning that explains how values missing from a job's schema were
-// handled, or "" if there were none. left is the number of skipped rows.
+// handled, or "" if there were none. The left argument is the number of skipped rows.
 func unknownValuesWarning(grown growth.Grown, left int) (text string) {
 	var columns []string
 	for _, c := range grown {

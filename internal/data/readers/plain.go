@@ -43,9 +43,9 @@ func (f Format) Plain(
 	return rows, skipped, cmp.Or(err, out.Error())
 }
 
-// Texts calls each with the fields of every row that Plain would write. If how.Growth is set,
-// absent holds the indexes of the columns that the row lacks. Both slices are valid only during the
-// call.
+// Texts calls the callback with the fields of every row that Plain would write. If how.Growth is
+// set, the callback's absent argument holds the indexes of the columns that the row lacks. Both
+// slices are valid only during the call.
 func (f Format) Texts(
 	r io.Reader, name string, s *schemas.Schema, how CSV,
 	each func(texts []string, absent []int) error,
@@ -81,9 +81,9 @@ func (f Format) Texts(
 }
 
 // plainDate formats a time as an ISO 8601 date if a Unix timestamp would lose information, and
-// returns "" otherwise. A timestamp has no UTC offset, which determines the local hour if the
-// schema has no time zone. An import also needs to distinguish local times, because the table
-// applies its own time zone to them.
+// returns "" otherwise. A timestamp loses the UTC offset, which determines the local hour if the
+// schema has no time zone. It also hides that a time had no zone. An import needs that fact,
+// because the table applies its own zone to such times.
 func plainDate(text string, s *schemas.Schema, forImport bool) string {
 	t, err := schemas.ReadTime(text, time.UTC)
 	_, offset := t.Zone()

@@ -57,8 +57,8 @@ func imageSet(dir, part string, classes int) (datasets.Set, error) {
 		s.Input = []int{x.Size[1], x.Size[2], 1}
 		if x.Size[0] < 1 || x.Size[1] < 1 || x.Size[2] < 1 || x.Size[1] > schemas.MaxPixels ||
 			x.Size[2] > schemas.MaxPixels || x.Size[0] > maxImageValues/(x.Size[1]*x.Size[2]) {
-			return fmt.Errorf("unsupported size: %d images of %d × %d pixels",
-				x.Size[0], x.Size[1], x.Size[2])
+			return fmt.Errorf("unsupported size: %d images of %d × %d pixels; the data set is empty or "+
+				"too large", x.Size[0], x.Size[1], x.Size[2])
 		}
 		s.X, err = x.Scaled(x.Size[1]*x.Size[2], 1./255)
 		return err

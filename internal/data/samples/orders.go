@@ -69,7 +69,8 @@ type order struct {
 	returned                     bool
 }
 
-// returnRule has the terms that categories, payments and brands add to the log odds of a return.
+// returnRule models product returns. It holds the amount that each category, payment method and
+// brand adds to the log odds of a return.
 type returnRule struct{ categories, payments, brands []term }
 
 type term struct {
@@ -109,8 +110,8 @@ func (r returnRule) draw(rng *rand.Rand, n int, base float64) order {
 	return o
 }
 
-// export formats orders in the shop's CSV dialect. It includes the label column only if outcomes is
-// true.
+// export formats orders in the shop's CSV dialect. It includes the label column only if the
+// outcomes argument is true.
 func (s till) export(orders []order, outcomes bool) []byte {
 	rows := [][]string{{"order_id", "ordered_at", "category", "brand", "price", "items", "discount",
 		"payment", "returned"}}

@@ -77,8 +77,8 @@ func (p *Purchases) NextVisit() *datasets.Histories {
 	return h
 }
 
-// addSplit adds a customer to h. validation and test are indexes in c.items, and the items before
-// validation are used for training.
+// addSplit adds a customer to h. The last two arguments are the indexes of the validation item and
+// the test item in c.items. The items before the validation item are used for training.
 func addSplit(h *datasets.Histories, c customer, validation, test int) {
 	h.MaxUser, h.User = max(h.MaxUser, int(c.id)), append(h.User, c.id)
 	h.Train = append(h.Train, slices.Clip(c.items[:validation]))
@@ -100,7 +100,8 @@ func (p *Purchases) Schema(length int) *schemas.Schema {
 }
 
 // Rows returns the purchases as rows of s, which must come from Schema, and the customer id of each
-// row. It uses only every n-th customer, where n is every.
+// row. The every argument subsamples the customers: 1 uses all of them, 2 every second one, and so
+// on.
 func (p *Purchases) Rows(s *schemas.Schema, every int) (rows []schemas.Row, customers []int) {
 	for some := range slices.Chunk(p.customers, every) {
 		for order, item := range some[0].items {

@@ -165,9 +165,10 @@ func (s *Shop) probability(v session) float64 {
 	return 1 / (1 + math.Exp(-z))
 }
 
-// Sessions writes all sessions as CSV to sessions, including the columns that ShopSchema ignores,
-// and writes the resulting purchases to purchases. Every call produces the same output. If progress
-// is not nil, it is called periodically with the number of sessions written.
+// Sessions writes two CSV files. The first writer receives all sessions, including the columns that
+// ShopSchema ignores. The second receives the resulting purchases. Every call produces the same
+// output. If the progress callback is not nil, it is called periodically with the number of
+// sessions written.
 func (s *Shop) Sessions(sessions, purchases io.Writer, progress func(done, all int64)) error {
 	out, bought := csv.NewWriter(sessions), csv.NewWriter(purchases)
 	err := errors.Join(

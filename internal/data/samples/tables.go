@@ -132,7 +132,7 @@ func (t *Table) WriteCSV(w io.Writer, rows []schemas.Row) error {
 	return cw.Error()
 }
 
-// numbered returns the indices of owners in Owners.
+// numbered returns the index in t.Owners of each of the given names.
 func (t *Table) numbered(owners []string) (numbers []int) {
 	number := map[string]int{}
 	for i, name := range t.Owners {

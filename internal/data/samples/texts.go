@@ -14,9 +14,9 @@ import (
 )
 
 // BANKING77 reads questions and their intents (Casanueva et al. 2020) from train.csv and test.csv
-// in dir, which have the columns text and category. An example's input is the first length token
-// ids of its text, padded with 0 at the end. Its class is the index of its category among the
-// sorted categories of train.csv.
+// in dir, which have the columns text and category. An example's input is the token ids of its
+// text, truncated to the given length or padded with 0 at the end. Its class is the index of its
+// category among the sorted categories of train.csv.
 func BANKING77(
 	dir string, tok schemas.Tokeniser, length int,
 ) (train, test datasets.Set, categories []string, err error) {

@@ -42,8 +42,9 @@ func filesOf(s *Schema) *files {
 	return f
 }
 
-// ForFiles returns a copy of a job's schema with Grow and the aliases that [Schema.WithoutKeys]
-// removed. It returns nil if there were none.
+// ForFiles returns a copy of a job's schema that can read the table's files. It restores the Grow
+// setting and the aliases, which [Schema.WithoutKeys] removed. It returns nil if there is nothing
+// to restore.
 func ForFiles(s *Schema) *Schema {
 	if s.files == nil {
 		return nil

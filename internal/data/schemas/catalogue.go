@@ -105,7 +105,8 @@ func nameIn(v any) (string, error) {
 // phrases indexes the listed names that contain spaces by their first word.
 type phrases map[string][]string
 
-// phrases indexes the column's listed names that contain spaces and for which want returns true.
+// phrases builds an index of the column's listed names that contain spaces. It includes only the
+// names that the want callback accepts.
 func (c *Column) phrases(want func(name string) bool) phrases {
 	p := phrases{}
 	for _, name := range c.Categories {

@@ -57,9 +57,9 @@ func (c *Column) Covers(older *Column) bool {
 		grown.Required = c.Required // Schema.After adjusts Required for owner columns
 	}
 	switch {
-	case c.KeepsText() && older.Kind == Text: // stored text can yield any n-grams or embedding
+	case c.KeepsText() && older.Kind == Text: // any text features can be computed from stored text
 		return c.Required == older.Required
-	case c.Hashed || c.Part != "": // must be equal: hashes depend on the range
+	case c.Hashed || c.Part != "": // such columns must not change; hashes depend on the range
 	case len(older.Categories) > 0:
 		words := c.words()
 		for _, word := range older.Categories {
@@ -107,10 +107,10 @@ func (c *Column) firstWord() float64 {
 	return 0
 }
 
-// After returns a copy of s, which must cover older, reordered so that the columns and categories
-// of older keep their positions. New categories, key columns and owner columns are appended. Any
-// other new column stays after the column that precedes it in s. An owner column is required only
-// if it is required in older.
+// After returns a copy of s that is reordered so that the columns and categories of the older
+// schema keep their positions. s must cover the older schema (see Covers). New categories, key
+// columns and owner columns are appended. Any other new column stays after the column that precedes
+// it in s. An owner column is required only if the older schema requires it.
 func (s *Schema) After(older *Schema) *Schema {
 	grown := *s
 	grown.Columns = nil
@@ -171,9 +171,13 @@ func SameInputs(a, b *Schema) bool {
 	return a.view == b.view && own(a).Digest() == own(b).Digest()
 }
 
-// Renumbering maps item ids between two versions of a recommender's schema: element i of the result
-// is the id in s of item i in older. It returns nil unless the schemas differ at most in their item
-// catalogue, no item was removed, and the label's history is the only feature that holds ids.
+// Renumbering maps item ids between two versions of a recommender's schema. Element i of the result
+// is the new id (in s) of the item that has id i in the older schema. It returns nil unless all of
+// the following hold:
+//
+//   - The schemas differ at most in their item catalogue.
+//   - No item was removed.
+//   - The label's history is the only feature that holds ids.
 func Renumbering(s, older *Schema) []int {
 	if s.LabelColumn().Kind != ID || len(s.Tables()) != 1 || !s.Covers(older) ||
 		s.ownColumns() != older.ownColumns() || s.Inputs() != older.Inputs() {

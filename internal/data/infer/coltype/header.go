@@ -66,8 +66,9 @@ func Of(name string) Header {
 	return h
 }
 
-// about sets the fields that describe the subject of a column. The subject's last word usually
-// decides, as in "customer city". In names such as "tipo cliente", the first word decides.
+// about sets the fields of h that depend on what the column describes. The subject argument is the
+// column's name without generic words. Its last word usually decides, as in "customer city". In
+// names such as "tipo cliente", the first word decides.
 func (h *Header) about(subject []string, last string) {
 	head := subject[len(subject)-1]
 	switch {

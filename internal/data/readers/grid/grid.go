@@ -14,9 +14,9 @@ import (
 type Cell struct {
 	Text   string
 	Number bool // true for a typed number, whose Text always uses a decimal point
-	// LostAt and Shows help to detect long numbers that were rounded. The number has lost its last
-	// digits if the program that wrote the file has a precision of at most LostAt. The number
-	// proves that this program has a precision of at least Shows.
+	// LostAt and Shows help to detect long numbers that were rounded by the program that wrote the
+	// file. If that program's precision is at most LostAt, this number has lost its last digits.
+	// Shows is the minimum precision that the program must have had to write this number.
 	LostAt, Shows Precision
 	Formula       Formula
 }

@@ -58,8 +58,8 @@ type Gzip struct {
 }
 
 // NewGzip returns a reader that decompresses r. It first test-decompresses the bytes that r has
-// buffered, so that a decompression bomb is rejected before any row is read. If own is true, the
-// file is trusted and no limit applies.
+// buffered, so that a decompression bomb is rejected before any row is read. If the own argument is
+// true, the file is trusted and no limit applies.
 func NewGzip(r *bufio.Reader, own bool) (*Gzip, error) {
 	if own {
 		return newGzip(r, true)

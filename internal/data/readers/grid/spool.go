@@ -63,8 +63,8 @@ type Spool struct {
 
 const spoolBlock = 1 << 16
 
-// NewSpool returns an empty Spool that keeps up to memory bytes in memory. The caller must close
-// it.
+// NewSpool returns an empty Spool. The memory argument is the maximum number of bytes to keep in
+// memory. The caller must close the Spool.
 func NewSpool(room Room, memory int64) *Spool {
 	return &Spool{room: room, keep: int(memory / spoolBlock)}
 }

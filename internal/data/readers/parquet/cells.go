@@ -162,8 +162,8 @@ func uuid(v value) grid.Cell {
 	return text(fmt.Sprintf("%x-%x-%x-%x-%x", v.b[:4], v.b[4:6], v.b[6:8], v.b[8:10], v.b[10:]))
 }
 
-// decimal formats a DECIMAL value with scale digits after the decimal point. It trims trailing
-// zeros, because databases export ids as 77.000000000.
+// decimal formats a DECIMAL value. The scale argument is the number of digits after the decimal
+// point. Trailing zeros are trimmed, because databases export ids as 77.000000000.
 func decimal(v value, whole bool, scale int) grid.Cell {
 	x := big.NewInt(v.n)
 	if len(v.b) > 64 {

@@ -17,8 +17,8 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// decompress decompresses packed into page. It never produces more than len(page) bytes, whatever
-// size the compressed data declares.
+// decompress decompresses the packed bytes into the page buffer. It never produces more than
+// len(page) bytes, whatever size the compressed data declares.
 func (r *reader) decompress(codec format.CompressionCodec, packed, page []byte) (err error) {
 	if len(page) == 0 {
 		return nil

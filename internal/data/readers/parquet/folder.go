@@ -50,7 +50,7 @@ type Folder struct {
 	empty     string // name of the first zero-length part
 
 	file *os.File // the most recently read part
-	open int      // index of the part that file refers to
+	open int      // index of the part that is open in the file field
 }
 
 // OpenFolder lists the Parquet files in dir and its subdirectories. Like Spark and pyarrow, it
@@ -225,7 +225,8 @@ func (f *Folder) readPart(i int, b []byte, at int64) (n int, err error) {
 	if err == nil && at+int64(n) < f.entries[i].Size {
 		return n, nil
 	}
-	// check for changes at the end of a part, which is read either first or last
+	// Check that the file has not changed. This is done when its last bytes are read, which happens
+	// either first or last.
 	now, gone := f.file.Stat()
 	if gone != nil || now.Size() != f.seen[i].Size() || !now.ModTime().Equal(f.seen[i].ModTime()) ||
 		errors.Is(err, io.EOF) {

@@ -85,7 +85,8 @@ type bounded struct {
 	structs []int32 // number of unfinished structs at each open nesting level
 }
 
-// renamed for embedding, because the interface has a method named Reader
+// thriftReader lets bounded embed thrift.Reader. Under its own name, the embedded field would hide
+// the interface's Reader method.
 type thriftReader = thrift.Reader
 
 func (b *bounded) ReadField() (thrift.Field, error) {

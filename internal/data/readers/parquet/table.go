@@ -31,7 +31,7 @@ type Table struct {
 	same   func(name string) string
 	parts  []part
 	exact  map[string]int // column indexes by exact name
-	folded map[string]int // column indexes by normalised name, as returned by same
+	folded map[string]int // column indexes by normalised name; see OpenTable
 
 	next   int // index of the next part
 	reader *reader
@@ -45,8 +45,8 @@ type part struct {
 	columns []int // maps each of the part's columns to an index in Table.Columns
 }
 
-// OpenTable reads the metadata of all parts. The function same normalises column names: columns of
-// different parts are merged if it returns the same string for them.
+// OpenTable reads the metadata of all Parquet files (parts). The callback (same) normalises column
+// names. Columns of different parts are merged if their normalised names are equal.
 func OpenTable(file grid.File, zones Zones, same func(name string) string) (_ *Table, err error) {
 	defer grid.Contain(&err)
 	t := &Table{file: file, zones: zones, same: same,

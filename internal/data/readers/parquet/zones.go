@@ -12,8 +12,9 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// Zones selects the time zone in which timestamps are formatted. The first that applies is used:
-// In; the zone in the pandas metadata; the zone in the Arrow schema, if Arrow is true; UTC.
+// Zones selects the time zone in which timestamps are formatted. The In field takes precedence,
+// followed by the zone in the pandas metadata. Next comes the zone in the Arrow schema, if the
+// Arrow field is true. The default is UTC.
 type Zones struct {
 	In    *time.Location
 	Arrow bool
@@ -95,8 +96,8 @@ func arrowZones(note string, fields []field, zones map[string]string) {
 	}
 }
 
-// flatBuffer reads a FlatBuffers message by offset. Absent fields have the offset nowhere, and
-// reads outside the buffer return zero or empty values.
+// flatBuffer reads a FlatBuffers message by offset. The offset of an absent field is the constant
+// nowhere, and reads outside the buffer return zero or empty values.
 type flatBuffer []byte
 
 const nowhere = -1 << 40
@@ -113,7 +114,7 @@ func (b flatBuffer) number(at, bytes int64) int64 {
 // follow dereferences the relative offset stored at the given position.
 func (b flatBuffer) follow(at int64) int64 { return at + b.number(at, 4) }
 
-// slot returns the offset of a table's field, or nowhere if the field is absent.
+// slot returns the offset of a table's field, or the constant nowhere if the field is absent.
 func (b flatBuffer) slot(table, field int64) int64 {
 	slots := table - int64(int32(b.number(table, 4)))
 	offset := b.number(slots+4+2*field, 2)

@@ -34,7 +34,7 @@ func (p Parser) ReadTableColumn(
 			return nil
 		}
 		if bad := (*validate.BadRow)(nil); errors.As(err, &bad) && p.SkipBad > 0 {
-			continue // the pass that reads the full rows counts this one
+			continue // this invalid row is counted when the full rows are read
 		}
 		if err != nil {
 			return err

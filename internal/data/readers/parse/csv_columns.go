@@ -91,9 +91,10 @@ func duplicateError(first, second string) error {
 		schemas.Quoted(first), schemas.Quoted(second))
 }
 
-// checkColumns checks whether a file's set of columns is acceptable for the schema. has marks the
-// schema columns that the file contains, and unknown lists the file's other columns. It returns the
-// indexes of the schema columns that the file's rows lack. header may be nil.
+// checkColumns checks whether a file's set of columns is acceptable for the schema. The has
+// argument marks the schema columns that the file contains, and the unknown argument lists the
+// file's other columns. The header may be nil. It returns the indexes of the schema columns that
+// the file's rows lack.
 func (f *rowReader) checkColumns(has []bool, unknown, header []string) (lacks []int, err error) {
 	s, config := f.schema, &f.fields.config
 	if config.scoring != nil {

@@ -20,8 +20,8 @@ func (p Parser) WithEarlier() Parser {
 	return p
 }
 
-// applyDialect uses the format saved from earlier imports for the options that the user did not
-// set. form is the number format that the user set, if any.
+// applyDialect fills in the format options that the user did not set with those saved from earlier
+// imports. The form argument is the number format that the user set, if any.
 func (f *fieldParser) applyDialect(form string) {
 	d := f.config.earlier()
 	f.times.earlierOrder, f.decimals = d.Dates, numberStyle{form: form, given: form != ""}

@@ -14,7 +14,7 @@ import (
 type lazyDecoder struct {
 	in     *bufio.Reader
 	usual  string
-	sample *EncodingSample // wraps the reader in
+	sample *EncodingSample // collects evidence of the encoding from the underlying reader
 	rest   io.Reader       // nil until the encoding is chosen
 }
 
@@ -58,8 +58,8 @@ func (t *lazyDecoder) nextLines() []byte {
 	return next.lines
 }
 
-// likelyEncoding returns usual, the encoding of earlier files, unless the non-ASCII lines clearly
-// use a different encoding.
+// likelyEncoding returns the encoding of earlier files (the usual argument), unless the non-ASCII
+// lines clearly use a different encoding.
 func likelyEncoding(lines []byte, usual string) string {
 	// Some short GBK words, such as 女装, happen to be valid UTF-8, but they decode to rare
 	// characters.

@@ -10,21 +10,23 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// labelWords parses a boolean label using the two values (for true and false) saved from earlier
-// imports, until the file turns out to use standard boolean values. Both values must be known.
-// Otherwise, in a file that lacks the one known value, any text would be accepted as its opposite.
+// labelWords parses a boolean label using the words for true and false that were saved from earlier
+// imports. It stops doing so if the file turns out to use standard boolean values. Both words must
+// have been saved. With only one, any other text would be accepted as its opposite, even in a file
+// that never uses the saved word.
 type labelWords struct {
 	yes, no string // the saved values for true and false; empty if they do not apply
 	usedYes bool
 	usedNo  bool
-	// sampled rows that suggest standard boolean values, minus those that suggest the saved values
+	// standard is a vote among the sampled rows: +1 for each row that suggests standard boolean
+	// values, and -1 for each row that suggests the saved values.
 	standard int
 	conflict error
 }
 
-// matchCase returns the saved value that equals text case-insensitively, provided that both saved
-// values are standard booleans. Otherwise it returns text. Without this, "Nein" would be read as
-// false in a table where "nein" means true.
+// matchCase corrects the letter case of text to that of a saved label value. It does so only if
+// both saved values are also standard booleans, and otherwise returns text unchanged. Without this,
+// "Nein" would be read as false in a table where "nein" means true.
 func (w *labelWords) matchCase(text string) string {
 	for _, own := range []string{w.yes, w.no} {
 		if text != own && strings.EqualFold(text, own) && schemas.IsBoolean(w.yes) &&
@@ -35,8 +37,8 @@ func (w *labelWords) matchCase(text string) string {
 	return text
 }
 
-// means reports whether the saved values for true and false, when read as standard booleans,
-// evaluate to yes and no respectively.
+// means reads the two saved label values as standard booleans. It reports whether w.yes then equals
+// the first argument and w.no the second.
 func (w *labelWords) means(yes, no bool) bool {
 	ordinary := dialects.OddForms{Positive: dialects.StandardLabels}
 	first, known := readLabel(ordinary, w.yes)

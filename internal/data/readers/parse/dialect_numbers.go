@@ -68,9 +68,9 @@ func (p Parser) earlierNumbers(separator string) string {
 	return ""
 }
 
-// chooseNumberForm selects the number format from, in order of precedence, the user's setting, the
-// file's first values, and earlier imports. The first file imported into a table requires the same
-// explicit options as a file that is read without a table.
+// chooseNumberForm selects the number format. The user's setting takes precedence, then the file's
+// first values, then earlier imports. A table's first import is no more lenient than reading a file
+// without a table: both need the same explicit options.
 func (f *fieldParser) chooseNumberForm(separator string, first numberSample) {
 	s := &f.decimals
 	s.separator, s.unconfirmed = separator, false
@@ -138,7 +138,7 @@ func (f *tableReader) applyFormToTexts(rows *typedRows) {
 }
 
 func (f *fieldParser) setNumberForm(form string) {
-	if form == dialects.NumbersPoint { // an empty format also accepts values such as $1,249
+	if form == dialects.NumbersPoint { // use the default, which also accepts values such as $1,249
 		form = ""
 	}
 	f.config.Numbers = form

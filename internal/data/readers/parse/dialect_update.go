@@ -16,8 +16,8 @@ import (
 // one. The next file whose format is evident, or is set explicitly, settles the question. A file
 // that could be read either way is rejected.
 
-// updateForm returns the new usual and deviating (odd) formats after importing a file whose format
-// is shown. shown is empty if the file did not reveal its format.
+// updateForm returns the table's new usual and deviating (odd) formats after a file was imported.
+// The shown argument is that file's format, or empty if the file did not reveal it.
 func updateForm(usual, odd, shown string) (_, _ string) {
 	switch {
 	case shown == "":
@@ -103,15 +103,15 @@ func readLabel(o dialects.OddForms, word string) (value, ok bool) {
 	return x[0] == 1, err == nil
 }
 
-// rulesOut reports whether the file used a saved label value that is invalid in the deviating
-// format odd.
+// rulesOut reports whether the file cannot be in the deviating format (odd), because it uses one of
+// the table's usual label values that is invalid in that format.
 func (w *labelWords) rulesOut(odd dialects.OddForms) bool {
 	_, yes := readLabel(odd, w.yes)
 	_, no := readLabel(odd, w.no)
 	return w.usedYes && !yes || w.usedNo && !no
 }
 
-// isAmbiguous reports whether the file's labels are also valid in the deviating format odd, but
+// isAmbiguous reports whether the file's labels are also valid in the deviating format (odd), but
 // would have different meanings in it.
 func (w *labelWords) isAmbiguous(odd dialects.OddForms) bool {
 	yes, _ := readLabel(odd, w.yes)

@@ -161,8 +161,8 @@ func countNonWestern(text []byte) (high, unlikely int) {
 	return high, unlikely
 }
 
-// isWestern reports whether a run of non-ASCII bytes, read as windows-1252, is plausible between
-// the ASCII characters before and after.
+// isWestern reports whether a run of non-ASCII bytes is plausible as windows-1252 text, given the
+// ASCII characters that precede and follow it.
 func isWestern(before byte, run []byte, after byte) bool {
 	const (
 		letters = "\x8a\x8c\x8e\x9a\x9c\x9e\x9f" // letters below 0xC0
@@ -184,7 +184,7 @@ func isWestern(before byte, run []byte, after byte) bool {
 	switch inWord := isLetter(before) || isLetter(after); {
 	case len(run) > 3, len(run) > 1 && accents > 0 && !inWord:
 		return false
-	// after could be the second byte of a Big5 or Shift JIS character
+	// The next byte could be the second half of a Big5 or Shift JIS character.
 	case in(others, last) && after >= '@':
 		return last == 0x92 && (isLetter(before) || accents > 0) // 0x92 is an apostrophe
 	case len(run) == 1 && accents == 1 && after >= '@' && !isLetter(after):

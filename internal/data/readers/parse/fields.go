@@ -25,11 +25,12 @@ type fieldParser struct {
 	ids            []map[string]float64 // per column, maps each id that the schema lists to its number
 	// per column, the first hashed id that was formatted as a float, such as 77.0
 	floatIDs []string
-	// per open category column, the counts of all values and of unlisted values
+	// openCounts holds two counts for each category column that accepts unlisted values (Open): all
+	// values, and unlisted values.
 	openCounts [][2]int
 	times      timeParser
-	// growth is config.Growth. If that is nil and the schema sets Grow, it is a private Growth that
-	// is used only for case-insensitive matching.
+	// growth is the caller's config.Growth. If the caller gave none and the schema sets Grow, it is
+	// an internal Growth that is used only to match values case-insensitively.
 	growth      *growth.Growth
 	lastEmpty   bool // true if the most recently parsed field was empty
 	sawPositive bool // true if any row's label equalled Config.Positive
@@ -66,7 +67,7 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 	return f
 }
 
-// parse parses the text of a field as column k, and writes the column's values to into.
+// parse parses the text of a field as column k, and stores the column's values in the into slice.
 func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float64) error {
 	c := &s.Columns[k]
 	text = strings.TrimSpace(text)
@@ -93,8 +94,8 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 	if text, err = f.normalize(s, k, text); err != nil {
 		return f.addNumberHint(c, written, err)
 	}
-	// Only warn about an id such as 77.0. Stored rows contain the hash of "77.0", so normalising it
-	// to 77 would disconnect them from their row owner.
+	// An id such as 77.0 causes a warning but is not normalised to 77. Stored rows already contain
+	// the hash of "77.0", and would no longer match their row owner.
 	if c.Hashed && f.floatIDs[k] == "" && schemas.WrittenAsFloat(text) {
 		f.floatIDs[k] = strings.Clone(text)
 	}
@@ -140,8 +141,9 @@ func (f *fieldParser) parseValue(s *schemas.Schema, k int, v any, into []float64
 	return f.rejectGrowth(s, k, v, into, growth.ReadValue(f.growth, k, v, into))
 }
 
-// rejectGrowth handles a value that extended the private Growth although the caller supplied none.
-// It rolls back the change and parses the value against the original schema, which rejects it.
+// rejectGrowth prevents the schema from growing if the caller supplied no Growth. If the value v
+// has extended the parser's internal Growth, it undoes the change and parses v against the original
+// schema, which rejects it.
 func (f *fieldParser) rejectGrowth(
 	s *schemas.Schema, k int, v any, into []float64, err error,
 ) error {
@@ -261,8 +263,9 @@ func (f *fieldParser) thousandsWarnings(s *schemas.Schema) (all []string) {
 func (f *fieldParser) warnings(s *schemas.Schema) (all []string) {
 	for i, id := range f.floatIDs {
 		if id != "" {
-			all = append(all, fmt.Sprintf("column %s: %s and the same number without a decimal point are "+
-				"different ids; export ids as integers or text", s.Columns[i].Name, schemas.Quoted(id)))
+			all = append(all, fmt.Sprintf("column %s: the value %s and the same number without a decimal "+
+				"point are different ids; export ids as integers or text",
+				s.Columns[i].Name, schemas.Quoted(id)))
 		}
 	}
 	for i, n := range f.openCounts {

@@ -75,8 +75,8 @@ func (f *LineReader) addAliasHint(err error, k int) error {
 }
 
 // checkKeys validates the union of all objects' keys as if it were a CSV header. The label may be
-// absent, because no row may have one yet. In a batch of events the owner may be absent too, as in
-// guest orders.
+// absent, because it is possible that no row has a label yet. In a batch of events, the owner
+// column may be absent too, as in guest orders.
 func (f *LineReader) checkKeys() error {
 	if f.objects == 0 {
 		return nil
@@ -210,7 +210,8 @@ func (f *LineReader) unknownKey(name string) error {
 }
 
 // asText reports whether a JSON number must be parsed as text, as in CSV. This applies to times,
-// open categories, boolean labels, and numbers that are configured to mean a missing value.
+// categories that accept unlisted values (Open), boolean labels, and numbers that are configured to
+// mean a missing value.
 func (f *LineReader) asText(k int, x float64) bool {
 	c := &f.schema.Columns[k]
 	return c.Kind == schemas.Time || c.Open || k == f.label && c.Kind == schemas.Boolean ||
@@ -218,8 +219,8 @@ func (f *LineReader) asText(k int, x float64) bool {
 			slices.Contains(f.fields.missing, strconv.FormatFloat(x, 'f', -1, 64))
 }
 
-// jsonError converts a JSON decoding error to a message for the user. If err is nil, the message is
-// otherwise.
+// jsonError converts a JSON decoding error to a message for the user. If err is nil, it uses the
+// last argument as the message.
 func jsonError(d *json.Decoder, err error, otherwise string) error {
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):

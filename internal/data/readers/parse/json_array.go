@@ -89,8 +89,8 @@ func (a *jsonArray) end(name string) (line int, object []byte, err error) {
 type lineCounter struct {
 	r     io.Reader
 	read  int64
-	ends  []int64 // offsets of the line endings beyond the offset last passed to at
-	lines int     // number of line endings before the offset last passed to at
+	ends  []int64 // offsets of the line endings after the most recently queried offset
+	lines int     // number of line endings before the most recently queried offset
 }
 
 func (l *lineCounter) Read(b []byte) (int, error) {

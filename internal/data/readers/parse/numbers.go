@@ -65,7 +65,8 @@ func IsPlainNumber(text string) bool {
 	return points <= 1
 }
 
-// amount is like plain, but first removes a currency or per cent sign.
+// amount removes a currency or per cent sign, and then rewrites the number as the plain method
+// does.
 func (n *numberParser) amount(text string) (string, error) {
 	number, unit := schemas.CutUnit(text)
 	if unit == "" {
@@ -144,8 +145,9 @@ func (n *numberParser) grouped(text string) (string, error) {
 	return whole + "." + part, nil
 }
 
-// inGroups reports whether text looks like an integer with the thousands separator between: one to
-// three digits that do not start with 0, followed by groups of exactly three digits.
+// inGroups reports whether text looks like an integer that uses the given rune as a thousands
+// separator: one to three digits that do not start with 0, followed by groups of exactly three
+// digits.
 func inGroups(text string, between rune) bool {
 	groups := strings.Split(strings.TrimLeft(text, "+-"), string(between))
 	for i, g := range groups {

@@ -14,8 +14,8 @@ import (
 // would. Schema inference uses it.
 type Probe struct{ fields fieldParser }
 
-// NewProbe returns a Probe for one column. semicolons is true if the file's field separator is a
-// semicolon.
+// NewProbe returns a Probe for one column. The semicolons argument reports whether the file's field
+// separator is a semicolon.
 func (p Parser) NewProbe(semicolons bool) *Probe {
 	probe := &Probe{newFieldParser(p, &schemas.Schema{Columns: make([]schemas.Column, 1)})}
 	probe.fields.pointsMayGroup = semicolons

@@ -262,9 +262,9 @@ func (f *rowReader) setText(row schemas.Row, k int, text string) error {
 	return schemas.SetParts(f.schema, row, f.places, text, f.fields.times.zones)
 }
 
-// checkLabelsAndNumbers runs the checks on labels and numbers that need the whole file. If a
-// column's decimal separators could all be thousands separators, it returns an error, or only adds
-// a warning to f.skipped if Config.DecimalComma is set.
+// checkLabelsAndNumbers runs the checks on labels and numbers that need the whole file. It returns
+// an error if a column's decimal separators could all be thousands separators. If
+// Config.DecimalComma is set, that case only adds a warning to f.skipped.
 func (f *rowReader) checkLabelsAndNumbers() error {
 	config := f.fields.config
 	if config.Positive != "" && !f.fields.sawPositive {
@@ -278,7 +278,8 @@ func (f *rowReader) checkLabelsAndNumbers() error {
 			yes > 0, no+yes)
 	}
 	if f.labelErr != nil && oneLabel { // skipping the invalid rows would drop a whole class
-		return fmt.Errorf("%s: column %s: %w; without these rows, all rows would have the same label",
+		return fmt.Errorf("%s: column %s: %w; such rows cannot be skipped, because all other rows have "+
+			"the same label",
 			f.name, f.schema.Label, f.labelErr)
 	}
 	if config.Numbers != "" || !f.fields.pointsMayGroup && !config.DecimalComma {

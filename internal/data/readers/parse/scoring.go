@@ -47,8 +47,8 @@ type scoringState struct {
 	keysChecked bool   // true once the keys of a JSON file have been checked
 }
 
-// ForScoring returns the parser and schema to use for batch prediction with a model whose schema is
-// release.
+// ForScoring returns the parser and schema to use for batch prediction. The release argument is the
+// model's schema.
 func (p Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *schemas.Schema) {
 	s := *release
 	s.Columns = slices.Clone(s.Columns)
@@ -134,8 +134,8 @@ func (sc *scoringState) value(s *schemas.Schema, k int, v any, into []float64) e
 	return schemas.FromInput(s, k, v, into, unseen)
 }
 
-// maxFraction is the highest maximum that schema inference gives to a column of fractions between 0
-// and 1.
+// maxFraction is the largest Max that schema inference gives to a column of fractions between 0 and
+// 1. A column whose Max does not exceed it is assumed to hold fractions.
 const maxFraction = 2
 
 // checkPercent rejects a percentage in a column of fractions, and vice versa. An import rejects the

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// rewinder is a reader that retains the CSV text from the start of the current row. This allows a
-// row with a quoting error to be reported verbatim, and the lines that its open quote consumed to
-// be read again.
+// rewinder is a reader that retains the CSV text from the start of the current row. After a quoting
+// error, the row can then be reported verbatim. Any following lines that the unclosed quote
+// consumed can be read again.
 type rewinder struct {
 	r      io.Reader
 	text   []byte

@@ -29,8 +29,8 @@ type Table struct {
 	quotes    *bareQuotes
 	csv       *csv.Reader
 	head      []byte // the first complete lines, starting with the header
-	// numbers holds the next expected row number for each unnamed column. It is 0 before the first
-	// row.
+	// numbers holds, for each unnamed column, the next value expected if the column contains row
+	// numbers. It is 0 before the first row.
 	numbers []int
 	indexes []int      // columns whose names identify them as row numbers
 	typed   *typedRows // nil for CSV
@@ -216,9 +216,9 @@ func (t *Table) Next() (line int, fields []string, err error) {
 	return t.Line, fields, nil
 }
 
-// end returns err, the error that ended the rows, unless the first row turns out to be a totals
-// row. That row has already been delivered and can no longer be skipped, so end returns an error
-// for the whole file.
+// end is called with the error that ended the rows, and normally returns it. If the first row turns
+// out to be a totals row, it returns an error for the whole file instead, because that row has
+// already been delivered and can no longer be skipped.
 func (t *Table) end(err error) error {
 	if t.totals == nil || !errors.Is(err, io.EOF) {
 		return err

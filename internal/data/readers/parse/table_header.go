@@ -93,9 +93,9 @@ func (t *Table) findHeader(head []byte, s *schemas.Schema) (above int) {
 	return above
 }
 
-// detectSeparator returns the separator that splits the most lines at the start of the file into
-// the same number of fields, and that number. If no separator splits any line, it returns all
-// candidates.
+// detectSeparator chooses the separator that gives the most consistent number of fields in the
+// first lines of the file. It returns that separator and the number of fields. If no separator
+// splits any line, it returns all candidates.
 func detectSeparator(head []byte, try []rune) (best []rune, width int) {
 	const looked = 5 * maxAbove
 	best, width = try, math.MaxInt

@@ -12,7 +12,8 @@ import (
 type sideNotes struct {
 	// index of the first field that may hold a note; 0 if notes are not allowed
 	from int
-	// the shapeOfCell values seen in the table's last column, in rows without notes
+	// last holds the kinds of cell (see shapeOfCell) that occur in the table's last column, in rows
+	// without notes.
 	last map[string]bool
 	// index of the first field that cannot hold row numbers; 0 if any field can
 	uncounted   int
@@ -22,7 +23,7 @@ type sideNotes struct {
 
 // expectNotes determines the field at which side notes may start: after the last column that has a
 // name or is filled in most rows. A mostly filled column directly next to the table is data, not
-// notes. It means that the header lacks a name, which is not necessarily the last one.
+// notes. In that case, a name is missing somewhere in the header, not necessarily at its end.
 func (t *Table) expectNotes(rows [][]string) {
 	from := len(t.Header)
 	for from > 0 && t.Header[from-1] == "" {
@@ -65,8 +66,11 @@ func shapeOfCell(text string) string {
 }
 
 // mayHaveMoved reports whether an unquoted separator may have shifted the values of a CSV line to
-// the right. This is suspected if the line is longer than the header, if the cell next to the table
-// looks like a value of the last column, or if the cell in the last column does not.
+// the right. Any of these signs is enough:
+//
+//   - The line has more fields than the header.
+//   - The cell to the right of the table looks like a value of the last column.
+//   - The cell in the last column does not look like that column's other values.
 func (t *Table) mayHaveMoved(fields []string) bool {
 	if len(fields) > len(t.Header) {
 		return true

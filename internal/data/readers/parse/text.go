@@ -19,8 +19,8 @@ func (p Parser) ReadText(
 	text := slices.IndexFunc(s.Columns,
 		func(c schemas.Column) bool { return c.Kind == schemas.Text })
 	if text < 0 || len(s.Columns) != 2 {
-		return validate.Skipped{}, fmt.Errorf("read %s: a file of labelled texts needs a schema "+
-			"with two columns, the label and a text; %s has %d", name, s.Name, len(s.Columns))
+		return validate.Skipped{}, fmt.Errorf("read %s: a file of labelled texts needs a schema with "+
+			"two columns, the label and a text; schema %s has %d", name, s.Name, len(s.Columns))
 	}
 	f, err := p.OpenLines(r, name, s)
 	if err != nil {
@@ -37,7 +37,8 @@ func (p Parser) ReadText(
 	}, each)
 }
 
-// parseLabelled reads a label, a tab and a text. text is the index of the text's column.
+// parseLabelled reads a line with a label, a tab and a text. The text argument is the index of the
+// text column.
 func (f *LineReader) parseLabelled(line []byte, row schemas.Row, text int) error {
 	label, rest, found := bytes.Cut(line, []byte{'\t'})
 	if !found {

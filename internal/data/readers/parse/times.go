@@ -28,10 +28,11 @@ type timeParser struct {
 
 	zones schemas.Zones
 	parts bool // true if the schema derives features such as the hour from the time
-	// noted is true if the file's metadata declares the zone in zones.Hours. UTC offsets in its
-	// times then cause no warning.
+	// noted is true if the file's metadata declares the time zone in which hours are derived
+	// (zones.Hours). UTC offsets in the file's times then cause no warning.
 	noted bool
-	// the zone saved from earlier imports, if it is in use and differs from zones.Hours
+	// earlierZone is the time zone saved from earlier imports. It is set only if it applies to this
+	// file and differs from the zone in which hours are derived (zones.Hours).
 	earlierZone string
 	checked     int    // number of calls to checkZone
 	zoneWarning string // the warning produced by checkZone, if any

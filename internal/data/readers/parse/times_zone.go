@@ -9,8 +9,9 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// FileZone returns the time zone that a file implies for its time column: the Zone option if the
-// user set it, or else noted, the zone in the file's metadata. It returns "" if there is none.
+// FileZone returns the time zone that a file implies for its time column. This is the Zone option
+// if the user set it, or else the zone in the file's metadata (the noted argument). It returns ""
+// if there is neither.
 func (p Parser) FileZone(noted string) string {
 	if timezone.IsUTC(noted) { // many programs record UTC regardless of the local time zone
 		noted = ""
@@ -30,7 +31,7 @@ func KnownZone(name string) string {
 }
 
 // chooseZones selects the time zones for parsing times and for deriving hours and days from them.
-// noted is the zone in the metadata of the file's time column, or "".
+// The noted argument is the zone in the metadata of the file's time column, or "".
 func (f *timeParser) chooseZones(config Parser, s *schemas.Schema, noted string) {
 	f.zones = schemas.Zones{Hours: s.Zone(), Written: KnownZone(config.Zone)}
 	own := config.FileZone(noted)
@@ -68,8 +69,8 @@ func (f *timeParser) checkZone(text string) {
 	switch hours := f.zones.Hours; {
 	case f.earlierZone != "" && schemas.Zoneless(text):
 		f.zoneWarning = fmt.Sprintf("the file's times have no time zone and were read in %s, the "+
-			"--zone of an earlier import, but the table's zone is %s; set --zone to the time zone of "+
-			"this file", f.earlierZone, hours)
+			"--zone of an earlier import; however, the table's zone is %s; set --zone to the time "+
+			"zone of this file", f.earlierZone, hours)
 	case !f.parts:
 	case hours == "":
 		if named && offset == 0 && !IsMidnight(t) {

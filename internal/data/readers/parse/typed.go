@@ -22,12 +22,12 @@ type typedRows struct {
 	allowance grid.Allowance
 	// true if text cells use a decimal comma, so typed numbers are formatted with one too
 	comma   bool
-	commaIn []int // if comma is false, the fields whose typed numbers still get a decimal comma
+	commaIn []int // fields whose typed numbers get a decimal comma even if the flag above is false
 	ahead   []typedRow
 	whole   bool // true if readAhead reached the end of the file
 	last    typedRow
 	spool   *grid.Spool // holds a copy of a stream; nil if the file allows random access
-	flags   []cellFlags // per field, the flags of the rows below the header
+	flags   []cellFlags // per field, evidence of rounded numbers and uncalculated formulas
 }
 
 type typedRow struct {
@@ -90,8 +90,8 @@ func (p Parser) spoolTyped(in *Stream, name string, s *schemas.Schema) (*Table, 
 
 func (p Parser) room() grid.Room { return *cmp.Or(p.Room, &grid.Room{}) }
 
-// openTyped implements OpenTable for a Parquet file or a workbook. packed is the file's size before
-// any gzip decompression.
+// openTyped implements OpenTable for a Parquet file or a workbook. The packed argument is the
+// file's size before any gzip decompression.
 func (p Parser) openTyped(
 	in *io.SectionReader, packed int64, name string, s *schemas.Schema,
 ) (*Table, error) {
@@ -137,7 +137,7 @@ func (p Parser) readParquetHeader(t *Table, s *schemas.Schema) error {
 	}
 	t.setHeader(header)
 	if s == nil {
-		// check first, because reading a row loads a page of every column
+		// Check the number of columns first, because reading a row loads a page of every column.
 		if err := CheckWidth(t.Header); err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)
 		}

@@ -16,8 +16,9 @@ type flaggedCell struct {
 // cellFlags aggregates the evidence from a column's long numbers and formulas. A single cell is
 // inconclusive, because an id may really end in 0 and a formula may really evaluate to 0.
 type cellFlags struct {
-	shows grid.Precision // the highest precision that any number proves
-	// per precision, the first line with a number that it would have rounded
+	shows grid.Precision // minimum precision of the program that wrote the file
+	// lostAt holds, for each precision, the first line with a number that has lost digits if the
+	// file was written with that precision.
 	lostAt     [grid.All + 1]firstLine
 	calculated bool      // true if any formula has a calculated result
 	empty      firstLine // first line with a formula that has no saved result
@@ -131,8 +132,8 @@ func (t *Table) Unusable(field int) string {
 const recalculateHint = "open the workbook in a spreadsheet program, recalculate it and save it"
 
 // addFormulaHint extends the error for the current row with a hint if one of its formulas was never
-// calculated. That is the likely cause of a missing label or an out-of-range 0. Fields with a
-// negative entry in columns are ignored.
+// calculated. That is the likely cause of a missing label or an out-of-range 0. The columns
+// argument maps fields to schema columns; fields that map to a negative index are ignored.
 func (t *Table) addFormulaHint(err error, columns []int) error {
 	if err == nil || t.typed == nil {
 		return err

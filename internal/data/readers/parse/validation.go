@@ -136,7 +136,7 @@ func (t *Table) checkRepeatedHeader(fields []string) error {
 			return nil
 		}
 	}
-	// a header such as 0,1,2 could equal a real row
+	// A header without letters, such as 0,1,2, could equal a real row by coincidence.
 	if !strings.ContainsFunc(strings.Join(t.Header, ""), unicode.IsLetter) {
 		return nil
 	}

@@ -62,8 +62,8 @@ func (r *Reader) readRow() error {
 	return nil
 }
 
-// columnOf returns the column index of a cell reference such as AB12. If the reference is absent,
-// it returns otherwise.
+// columnOf returns the column index of a cell reference such as AB12. If the reference is empty, it
+// returns the second argument.
 func columnOf(reference string, otherwise int) int {
 	n := 0
 	for _, letter := range reference {

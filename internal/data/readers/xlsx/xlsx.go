@@ -86,7 +86,7 @@ func (r *Reader) Close() { r.shared.close() }
 func (r *Reader) list() error {
 	directory := &meteredReader{r.file, 1 << 20} // 1 MiB is enough for thousands of entries
 	archive, err := zip.NewReader(directory, r.file.Size())
-	// paths are harmless, as nothing is extracted to disk
+	// ErrInsecurePath can be ignored, because nothing is extracted to disk.
 	if err != nil && !errors.Is(err, zip.ErrInsecurePath) {
 		return grid.ErrDamaged
 	}
