@@ -62,7 +62,7 @@ func TestFedBuffWithARule(t *testing.T) {
 	a.Rule = CoordinateMedian{F: 2}
 	if _, err := a.Arrived(global, nil, Buffered{Sum: s, Each: each, Begun: global,
 		Fleet: 5}); err == nil ||
-		!strings.Contains(err.Error(), "median with f 2 needs 5 updates and there are 3") {
+		!strings.Contains(err.Error(), "median with f 2 needs 5 updates but gets only 3") {
 		t.Errorf("%v", err)
 	}
 	a.Rule = remember{}
@@ -145,12 +145,12 @@ func TestArrivedRefuses(t *testing.T) {
 	a, s := buffered(t, FedBuff{Rate: 1, K: 1}, [][]int32{{2}}, []int{0})
 	one := []float32{1}
 	for want, call := range map[string]func() error{
-		"does not fit a model of 2 parameters": func() error {
+		"does not match a model with 2 parameters": func() error {
 			_,
 				err := a.Arrived([]float32{1, 2}, nil, Buffered{Sum: s, Begun: one})
 			return err
 		},
-		"does not fit a model of 1 parameters": func() error {
+		"does not match a model with 1 parameters": func() error {
 			_,
 				err := a.Arrived(one, nil, Buffered{Sum: s})
 			return err
@@ -164,7 +164,7 @@ func TestArrivedRefuses(t *testing.T) {
 				Buffered{Sum: s, Begun: one})
 			return err
 		},
-		"0 updates one by one, and 1 in their sum": func() error {
+		"got 0 individual updates, but the sum contains 1": func() error {
 			_, err := (&Algorithm{Strategy: a.Strategy, Grid: a.Grid, Rule: CoordinateMedian{}}).Arrived(one,
 				nil, Buffered{Sum: s, Begun: one})
 			return err
@@ -185,15 +185,15 @@ func (greedy) Needs() Needs { return Needs{Vectors: 1} }
 func TestAsynchronousCheck(t *testing.T) {
 	settings := Settings{Architecture: model.Architecture{Name: "logistic"}}
 	for want, change := range map[string]func(s *StrategySettings){
-		"buffer is -1, want a finite number above 0": func(s *StrategySettings) {
+		"buffer is -1; expected a finite number above 0": func(s *StrategySettings) {
 			s.Name,
 				s.Buffer = "fedbuff", -1
 		},
-		"mixing is 2, want more than 0 and at most 1": func(s *StrategySettings) {
+		"mixing is 2; expected more than 0 and at most 1": func(s *StrategySettings) {
 			s.Name,
 				s.Mixing = "fedasync", 2
 		},
-		`staleness "linear", want polynomial, hinge or`: func(s *StrategySettings) {
+		`staleness is "linear"; expected polynomial, hinge or`: func(s *StrategySettings) {
 			s.Name,
 				s.Staleness = "fedasync", "linear"
 		},
@@ -210,11 +210,13 @@ func TestAsynchronousCheck(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for want, rule := range map[string]Rule{"a buffer of 1 holds one; want fedbuff with": CoordinateMedian{}, "needs synchronous rounds": FLTrust{}} {
+		for want, rule := range map[string]Rule{"the buffer size is 1; use " +
+			"fedbuff with": CoordinateMedian{},
+			"needs synchronous rounds": FLTrust{}} {
 			a.Rule = rule
 			refused := name == "fedasync" || a.Trusts()
 			if name == "fedasync" && !a.Trusts() {
-				want = "a buffer of 1 holds one; want fedbuff with"
+				want = "the buffer size is 1; use fedbuff with"
 			}
 			if err := a.Check(); refused != (err != nil) || refused && !strings.Contains(err.Error(), want) {
 				t.Errorf("%s with %T: %v", name, rule, err)
@@ -222,7 +224,7 @@ func TestAsynchronousCheck(t *testing.T) {
 		}
 		a.Rule, a.Strategy = nil, greedy{}
 		if err := a.Check(); err == nil ||
-			!strings.Contains(err.Error(), "nothing of an update but its delta") {
+			!strings.Contains(err.Error(), "only the delta of an update") {
 			t.Error(err)
 		}
 	}

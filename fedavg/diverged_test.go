@@ -55,9 +55,11 @@ func diverges(t *testing.T, err error, server bool, want string) {
 // the cause.
 func TestNodeDiverges(t *testing.T) {
 	for where, want := range map[string]string{
-		"delta":  "vector 0 of the update: from parameter 0 on: quantise: coordinate 1 is +Inf: training diverged",
-		"vector": "vector 1 of the update: from parameter 0 on: quantise: coordinate 1 is NaN: training diverged",
-		"memory": "coordinate 1 of vector 0 of the node's memory is -Inf: training diverged",
+		"delta": "vector 0 of the update: range starting at parameter 0: quantise: coordinate 1 is " +
+			"+Inf: training diverged",
+		"vector": "vector 1 of the update: range starting at parameter 0: quantise: coordinate 1 is " +
+			"NaN: training diverged",
+		"memory": "coordinate 1 of vector 0 of the node's strategy state is -Inf: training diverged",
 		"scalar": "scalar 0 is +Inf: training diverged",
 	} {
 		a := line(t, Settings{Local: LocalSettings{LearningRate: 1e-30}})
@@ -77,8 +79,8 @@ func TestNodeDiverges(t *testing.T) {
 // the error names which of the two diverged.
 func TestServerDiverges(t *testing.T) {
 	for where, want := range map[string]string{
-		"model": "parameter 0 of dense1.bias would be -Inf: the server's step diverged",
-		"state": "coordinate 0 of vector 1 of the server's state would be NaN: the server's step diverged",
+		"model": "parameter 0 of dense1.bias would be -Inf: the server step diverged",
+		"state": "coordinate 0 of vector 1 of the server's state would be NaN: the server step diverged",
 	} {
 		a := line(t, Settings{})
 		a.Strategy = exploding{FedAvg{Rate: 1}, where}
@@ -96,7 +98,7 @@ func TestServerDiverges(t *testing.T) {
 	a, s := buffered(t, FedBuff{Rate: math.MaxFloat64, K: 1}, [][]int32{{2, -4}}, []int{0})
 	a.Network = line(t, Settings{}).Network
 	_, err := a.Arrived([]float32{1, 2}, nil, Buffered{Sum: s, Begun: []float32{1, 2}})
-	diverges(t, err, true, "parameter 0 of dense1.weight would be +Inf: the server's step diverged")
+	diverges(t, err, true, "parameter 0 of dense1.weight would be +Inf: the server step diverged")
 }
 
 // If distillation on the server diverges, the error names the student's learning rate, not the

@@ -57,10 +57,10 @@ func TestNextRefuses(t *testing.T) {
 		want   string
 	}{
 		{"nothing in the sum", sum, 3, "the sum is empty"},
-		{"another length", sum, 4, "the sum does not fit a model of 4 parameters"},
-		{"no vector", NewSum(Shape{}), 0, "the sum does not fit a model of 0 parameters"},
+		{"another length", sum, 4, "the sum does not match a model with 4 parameters"},
+		{"no vector", NewSum(Shape{}), 0, "the sum does not match a model with 0 parameters"},
 		{"two vectors", NewSum(Shape{Vectors: []int{3, 3}}), 3,
-			"the sum does not fit a model of 3 parameters"},
+			"the sum does not match a model with 3 parameters"},
 	} {
 		if _, err := serverStep(1, 1, make([]float32, c.global), c.sum); err == nil ||
 			!strings.Contains(err.Error(), c.want) {

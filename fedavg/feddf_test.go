@@ -64,7 +64,7 @@ func TestFedDFMatchesItsPaper(t *testing.T) {
 	a.Public = nil
 	if _, err := a.Combine([]float32{0, 0}, nil,
 		Counted{Sum: sum, Each: each, Fleet: 2}); err == nil ||
-		!strings.Contains(err.Error(), "needs public inputs") {
+		!strings.Contains(err.Error(), "requires public inputs") {
 		t.Errorf("without public inputs: %v", err)
 	}
 }

@@ -89,12 +89,13 @@ func TestFedPerRefusesLayers(t *testing.T) {
 		s    StrategySettings
 		want string
 	}{
-		{StrategySettings{}, "0 of 3 layers with parameters are personal, want 1 to 2"},
-		{StrategySettings{PersonalLast: 3}, "3 of 3 layers"},
-		{StrategySettings{PersonalLast: math.MaxInt32}, "3 of 3 layers"},
-		{StrategySettings{PersonalLast: 1, Personal: []string{"layers.0", "layers.1"}}, "3 of 3 layers"},
+		{StrategySettings{}, "0 of the 3 layers with parameters are personal; expected 1 to 2"},
+		{StrategySettings{PersonalLast: 3}, "3 of the 3 layers"},
+		{StrategySettings{PersonalLast: math.MaxInt32}, "3 of the 3 layers"},
+		{StrategySettings{PersonalLast: 1, Personal: []string{"layers.0", "layers.1"}},
+			"3 of the 3 layers"},
 		{StrategySettings{Personal: []string{"head"}},
-			`personal: there is no layer "head", want some of layers.0, layers.1, layers.2`},
+			`personal: there is no layer "head"; choose from layers.0, layers.1, layers.2`},
 		{StrategySettings{PersonalLast: -1}, "personal_last is -1"},
 	} {
 		c.s.Name = "fedper"
@@ -109,7 +110,8 @@ func TestFedPerRefusesLogitAdjustment(t *testing.T) {
 	s := Settings{Architecture: model.Architecture{Name: "mlp"},
 		Local:    LocalSettings{LogitAdjustment: true},
 		Strategy: StrategySettings{Name: "fedper", PersonalLast: 1}}
-	const want = "local: logit_adjustment is not for fedper, whose nodes predict with layers of their own"
+	const want = "local: logit_adjustment cannot be used with fedper, whose personal layers should " +
+		"learn each node's class frequencies"
 	if _, err := s.Algorithm([]int{2}, 2); err == nil || err.Error() != want {
 		t.Errorf("%v, want %s", err, want)
 	}

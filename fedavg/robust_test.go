@@ -478,20 +478,25 @@ func TestRulesRefuseImpossibleNumbers(t *testing.T) {
 		want    string
 	}{
 		{CoordinateMedian{4}, 8,
-			"median with f 4 needs 9 updates and there are 8: want f at most 3, or 9 updates"},
+			"median with f 4 needs 9 updates but gets only 8; set f to at most 3, or use 9 updates"},
 		{TrimmedMean{4}, 8, "trimmed-mean with f 4 needs 9 updates"},
-		{Krum{4}, 10, "krum with f 4 needs 11 updates and there are 10: want f at most 3, or 11 updates"},
-		{Krum{1}, 4, "krum with f 1 needs 5 updates and there are 4, too few for any f"},
+		{Krum{4}, 10, "krum with f 4 needs 11 updates but gets only 10; set f to at most 3, or use " +
+			"11 updates"},
+		{Krum{1}, 4, "krum with f 1 needs 5 updates but gets only 4, which is too few for any f"},
 		{MultiKrum{F: 4}, 10, "multi-krum with f 4 needs 11 updates"},
-		{MultiKrum{F: 4, Select: 17}, 20, "multi-krum: select is 17, want at most 16 of 20 updates"},
-		{Bulyan{4}, 18, "bulyan with f 4 needs 19 updates and there are 18: want f at most 3, or 19 updates"},
+		{MultiKrum{F: 4, Select: 17}, 20, "multi-krum: select is 17; expected at most 16 with " +
+			"20 updates"},
+		{Bulyan{4}, 18, "bulyan with f 4 needs 19 updates but gets only 18; set f to at most 3, or use " +
+			"19 updates"},
 		{GeometricMedian{F: 10}, 20, "geometric-median with f 10 needs 21 updates"},
 		{CentredClipping{F: 10}, 20, "centred-clipping with f 10 needs 21 updates"},
 		{NormBound{F: 10}, 20, "norm-bound with f 10 needs 21 updates"},
-		{Bucketing{CoordinateMedian{4}, 4, 3}, 20, "bucket is 3 with f 4 and 20 updates, want at most 2"},
-		{Bucketing{CoordinateMedian{}, 0, 30}, 20, "bucket is 30 of 20 updates, want at most 19"},
+		{Bucketing{CoordinateMedian{4}, 4, 3}, 20, "bucket is 3 with f 4 and 20 updates; expected " +
+			"at most 2"},
+		{Bucketing{CoordinateMedian{}, 0, 30}, 20, "bucket is 30 with 20 updates; expected at most 19"},
 		{Bucketing{Krum{4}, 4, 2}, 20,
-			"20 updates in buckets of 2: krum with f 4 needs 11 updates and there are 10: want f at most 3"},
+			"20 updates in buckets of 2: krum with f 4 needs 11 updates but gets only 10; set f to " +
+				"at most 3"},
 	} {
 		if err := c.rule.Check(c.updates); err == nil || !strings.HasPrefix(err.Error(), c.want) {
 			t.Errorf("%T: %v, want %q", c.rule, err, c.want)
@@ -531,17 +536,20 @@ func TestRobustSettings(t *testing.T) {
 		want string
 	}{
 		{RobustSettings{Rule: "magic"},
-			`robust: rule "magic", want one of bulyan, centred-clipping, fltrust, geometric-median, krum, mean, median, multi-krum, norm-bound, trimmed-mean`},
+			`robust: rule "magic"; expected one of bulyan, centred-clipping, fltrust, geometric-median, ` +
+				`krum, mean, median, multi-krum, norm-bound, trimmed-mean`},
 		{RobustSettings{Rule: "krum"},
-			"robust: krum needs f, the number of liars to withstand, at least 1"},
+			"robust: krum requires f, the number of Byzantine nodes to tolerate (at least 1)"},
 		{RobustSettings{F: 2},
-			"robust: f is for bulyan, centred-clipping, geometric-median, krum, median, multi-krum, norm-bound, trimmed-mean, not for mean"},
-		{RobustSettings{Rule: "krum", F: 2, Select: 3}, "robust: select is for multi-krum, not for krum"},
-		{RobustSettings{Rule: "median", Root: 3}, "robust: root is for fltrust, not for median"},
-		{RobustSettings{Rule: "norm-bound", Bucket: 2}, "robust: bucket is for"},
-		{RobustSettings{Rule: "median", F: -1}, "robust: f is -1, want 1 to 32768"},
+			"robust: f applies only to bulyan, centred-clipping, geometric-median, krum, median, " +
+				"multi-krum, norm-bound, trimmed-mean, not to mean"},
+		{RobustSettings{Rule: "krum", F: 2, Select: 3},
+			"robust: select applies only to multi-krum, not to krum"},
+		{RobustSettings{Rule: "median", Root: 3}, "robust: root applies only to fltrust, not to median"},
+		{RobustSettings{Rule: "norm-bound", Bucket: 2}, "robust: bucket applies only to"},
+		{RobustSettings{Rule: "median", F: -1}, "robust: f is -1; expected 1 to 32768"},
 		{RobustSettings{Rule: "norm-bound", Norm: math.NaN()},
-			"robust: norm is NaN, want 1e-12 to 1e+12"},
+			"robust: norm is NaN; expected 1e-12 to 1e+12"},
 		{RobustSettings{Rule: "geometric-median", Smoothing: 1e9}, "robust: smoothing is 1e+09"},
 		{RobustSettings{Rule: "centred-clipping", Iterations: 10001}, "robust: iterations is 10001"},
 	} {
@@ -596,13 +604,14 @@ func TestRuleKeepsStateBetweenRounds(t *testing.T) {
 func TestCombineRefusesTooFewUpdatesForARule(t *testing.T) {
 	a := line(t, Settings{Robust: RobustSettings{Rule: "krum", F: 1}})
 	if _, err := a.Combine(make([]float32, 2), nil, nodesOfThree(t, a)); err == nil ||
-		err.Error() != "robust: krum with f 1 needs 5 updates and there are 3, too few for any f" {
+		err.Error() != "robust: krum with f 1 needs 5 updates but gets only 3, which is too few "+
+			"for any f" {
 		t.Errorf("%v, want the refusal of krum", err)
 	}
 	a = line(t, Settings{Robust: RobustSettings{Rule: "fltrust"}})
 	if _, err := a.Combine(make([]float32, 2), nil, nodesOfThree(t, a)); err == nil ||
 		!strings.Contains(err.Error(),
-			"the rule needs an update from the server itself, and there is none") {
+			"the robust rule requires a trusted update from the server, but none was provided") {
 		t.Errorf("%v, want the lack of a trusted update", err)
 	}
 	c := nodesOfThree(t, a)

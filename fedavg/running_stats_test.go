@@ -108,8 +108,10 @@ func TestBadRunningStatistics(t *testing.T) {
 		"ascending":    func(s *Settings) { s.Running = append(s.Running, s.Running...) },
 		"privacy.clip": func(s *Settings) { s.Privacy.Clip = 1 },
 		"rounds":       func(s *Settings) { s.Strategy.Name = "fedbuff" },
-		"a trainer":    func(s *Settings) { s.Architecture = model.Architecture{Name: "logistic"} },
-		"scale":        func(*Settings) {},
+		"an external trainer": func(s *Settings) {
+			s.Architecture = model.Architecture{Name: "logistic"}
+		},
+		"scale": func(*Settings) {},
 	} {
 		s := withRunning()
 		change(&s)

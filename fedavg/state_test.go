@@ -29,14 +29,14 @@ func TestStateRoundTrip(t *testing.T) {
 func TestBadStates(t *testing.T) {
 	b := EncodeState([][]float32{{1, 2}})
 	for want, bad := range map[string][]byte{
-		"version 2 is not known":        append([]byte{2}, b[1:]...),
-		"0 vectors, want 1":             EncodeState(nil),
-		"vector of length 3, want 2":    EncodeState([][]float32{{1, 2, 3}}),
-		"value 1 is NaN":                EncodeState([][]float32{{1, float32(math.NaN())}}),
-		"value 0 is +Inf":               EncodeState([][]float32{{float32(math.Inf(1)), 1}}),
-		"decode state: ":                b[:len(b)-1],
-		"decode state: not a canonical": append(append([]byte(nil), b...), 0),
-		"bad or truncated integer":      nil,
+		"unknown version 2":              append([]byte{2}, b[1:]...),
+		"got 0 vectors; expected 1":      EncodeState(nil),
+		"vector length is 3; expected 2": EncodeState([][]float32{{1, 2, 3}}),
+		"value 1 is NaN":                 EncodeState([][]float32{{1, float32(math.NaN())}}),
+		"value 0 is +Inf":                EncodeState([][]float32{{float32(math.Inf(1)), 1}}),
+		"decode state: ":                 b[:len(b)-1],
+		"decode state: not a canonical":  append(append([]byte(nil), b...), 0),
+		"invalid or truncated integer":   nil,
 	} {
 		if _, err := DecodeState(bad, 1, 2); err == nil {
 			t.Errorf("%q passes", bad)

@@ -249,7 +249,7 @@ func TestCodecRefusals(t *testing.T) {
 		return Settings{Compression: c}
 	}
 	for want, s := range map[string]Settings{
-		"want adaptive":          {Compression: Compression{Codec: "zip"}},
+		"expected adaptive":      {Compression: Compression{Codec: "zip"}},
 		"bits has no effect":     with(Compression{Bits: 8}),
 		"range is -1":            with(Compression{Range: -1}),
 		"rounding has no effect": with(Compression{Rounding: "nearest"}),

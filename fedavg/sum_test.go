@@ -357,16 +357,19 @@ func TestFoldRefusesAnotherShapeAndChangesNothing(t *testing.T) {
 		change func(*Update)
 		want   string
 	}{
-		{"vectors", func(u *Update) { u.Vectors = append(u.Vectors, nil) }, "its shape is not the sum's"},
-		{"scalars", func(u *Update) { u.Scalars = nil }, "its shape is not the sum's"},
-		{"evaluations", func(u *Update) { u.Evaluations = nil }, "its shape is not the sum's"},
-		{"length", func(u *Update) { u.Vectors = [][]int32{{1, 2}} }, "vector 0 has length 2, want 3"},
+		{"vectors", func(u *Update) { u.Vectors = append(u.Vectors, nil) },
+			"the update and the sum have different shapes"},
+		{"scalars", func(u *Update) { u.Scalars = nil }, "the update and the sum have different shapes"},
+		{"evaluations", func(u *Update) { u.Evaluations = nil },
+			"the update and the sum have different shapes"},
+		{"length", func(u *Update) { u.Vectors = [][]int32{{1, 2}} },
+			"vector 0 has length 2; expected 3"},
 		{"short histograms", func(u *Update) {
 			u.Evaluations = []model.Evaluation{{Examples: 1, Positives: []int64{1}, Negatives: []int64{0}}}
-		}, "the counts of evaluation 0 do not fit"},
+		}, "the counts of evaluation 0 do not match"},
 		{"one histogram", func(u *Update) {
 			u.Evaluations = []model.Evaluation{{Examples: 1, Positives: make([]int64, model.Bins)}}
-		}, "the counts of evaluation 0 do not fit"},
+		}, "the counts of evaluation 0 do not match"},
 	} {
 		sum := NewSum(shape)
 		must(t, sum.Add(a))
@@ -462,31 +465,31 @@ func TestDecodeSumRefuses(t *testing.T) {
 		want   string
 	}{
 		{"as it should be", func(*Sum) {}, ""},
-		{"negative weight", func(s *Sum) { s.Weight = -1 }, "weight -1 or count 2 is outside"},
-		{"weight below the count", func(s *Sum) { s.Weight = 1 }, "weight 1 or count 2 is outside"},
+		{"negative weight", func(s *Sum) { s.Weight = -1 }, "weight -1 or count 2 is out of range"},
+		{"weight below the count", func(s *Sum) { s.Weight = 1 }, "weight 1 or count 2 is out of range"},
 		{"weight above the count's", func(s *Sum) { s.Weight = 2*MaxWeight + 1 },
-			"weight 2097153 or count 2 is outside"},
+			"weight 2097153 or count 2 is out of range"},
 		{"total weight", func(s *Sum) { s.Weight, s.Count = MaxTotalWeight+1, MaxUpdates },
-			"is outside its bounds"},
-		{"count", func(s *Sum) { s.Count = MaxUpdates + 1 }, "is outside its bounds"},
-		{"weight without updates", func(s *Sum) { s.Count = 0 }, "is outside its bounds"},
-		{"vector", func(s *Sum) { s.Vectors[0][0]++ }, "vector 0 is outside ±weight·2^23"},
+			"is out of range"},
+		{"count", func(s *Sum) { s.Count = MaxUpdates + 1 }, "is out of range"},
+		{"weight without updates", func(s *Sum) { s.Count = 0 }, "is out of range"},
+		{"vector", func(s *Sum) { s.Vectors[0][0]++ }, "vector 0 has a coordinate outside ±weight·2^23"},
 		{"least integer", func(s *Sum) { s.Vectors[0][0] = math.MinInt64 },
-			"vector 0 is outside ±weight·2^23"},
-		{"scalar", func(s *Sum) { s.Scalars[0]-- }, "scalars are outside ±weight·2^23"},
+			"vector 0 has a coordinate outside ±weight·2^23"},
+		{"scalar", func(s *Sum) { s.Scalars[0]-- }, "a scalar is outside ±weight·2^23"},
 		{"evaluation", func(s *Sum) { s.Evaluations[0].Correct = 4 },
 			"evaluation 0: 4 correct of 3 examples"},
 		{"zero histograms", func(s *Sum) { s.Evaluations[1] = histograms(0, 0) },
-			"evaluation 1: histograms without examples"},
+			"evaluation 1 has histograms but no examples"},
 		{"too many examples", func(s *Sum) { s.Evaluations[0] = histograms(2*MaxExamples, 1) },
 			"outside [0, 2097152]"},
 		{"examples of nobody", func(s *Sum) { s.Evaluated[0] = 0 }, "3 examples is outside [0, 0]"},
 		{"more with examples than updates", func(s *Sum) { s.Evaluated[0] = 3 },
-			"3 examples of 3 updates with examples, in a sum of 2"},
+			"3 examples come from 3 updates, and the sum has 2 updates"},
 		{"more with examples than examples", func(s *Sum) { s.Evaluated[1] = 1 },
-			"0 examples of 1 updates with examples, in a sum of 2"},
+			"0 examples come from 1 updates, and the sum has 2 updates"},
 		{"fewer than none with examples", func(s *Sum) { s.Evaluated[1] = -1 },
-			"0 examples of -1 updates"},
+			"0 examples come from -1 updates"},
 	} {
 		_, err := DecodeSum(sum(c.change).Encode())
 		if (err == nil) != (c.want == "") || !strings.Contains(errorText(err), c.want) {
@@ -495,7 +498,7 @@ func TestDecodeSumRefuses(t *testing.T) {
 	}
 	for _, version := range []byte{1, 2, 6} {
 		if _, err := DecodeSum([]byte{version}); err == nil ||
-			!strings.Contains(err.Error(), fmt.Sprintf("version %d is not known", version)) {
+			!strings.Contains(err.Error(), fmt.Sprintf("unknown version %d", version)) {
 			t.Errorf("version %d: %v", version, err)
 		}
 	}
@@ -567,7 +570,7 @@ func TestAddDelta(t *testing.T) {
 		weight int64
 		want   string
 	}{
-		{func(d []float32) []float32 { return d[1:] }, 1, "has length 999, want 1000"},
+		{func(d []float32) []float32 { return d[1:] }, 1, "has length 999; expected 1000"},
 		{func(d []float32) []float32 { return d }, 0, "weight 0 is outside"},
 		{func(d []float32) []float32 { return d }, MaxWeight + 1, "weight 1048577 is outside"},
 		{func(d []float32) []float32 { d[7] = float32(math.NaN()); return d }, 1, "coordinate 7 is NaN"},

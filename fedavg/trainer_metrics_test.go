@@ -14,7 +14,8 @@ func TestTrainersMetricsTravelAndAddUp(t *testing.T) {
 	p.Scalars, p.Evaluations = nil, []model.Evaluation{{}}
 	p.Evaluations[0].Reported, _ = trainermetrics.Of(map[string]any{"a": -.5, "b": 3e9}, "", 7)
 	shape := shapeOf(&p.Update)
-	checkText(t, "unasked", p.Check(shape), "a trainer's metrics, which the job does not ask for")
+	checkText(t, "unasked", p.Check(shape), "the update contains trainer metrics, which this job "+
+		"does not use")
 	shape.Reported = true
 	b := p.Encode()
 	if got, err := DecodePayload(b); err != nil || !reflect.DeepEqual(got, p) {

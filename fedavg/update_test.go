@@ -39,7 +39,7 @@ func TestCheckRefuses(t *testing.T) {
 	}{
 		{"at its bounds", func(*Update) {}, ""},
 		{"over the clip norm by one", func(u *Update) { u.Vectors[0][0] = 1 },
-			"vector 0: norm exceeds the clip norm"},
+			"vector 0: the norm exceeds the clip norm"},
 		{"empty evaluation", func(u *Update) { u.Evaluations[0] = model.Evaluation{} }, ""},
 		{"negative weight", func(u *Update) { u.Weight = -1 }, "weight -1 is outside [1, 100]"},
 		{"least weight", func(u *Update) { u.Weight = math.MinInt64 },
@@ -48,25 +48,25 @@ func TestCheckRefuses(t *testing.T) {
 		{"weight over the cap", func(u *Update) { u.Weight = 101 }, "weight 101 is outside [1, 100]"},
 		{"huge weight", func(u *Update) { u.Weight = math.MaxInt64 },
 			"weight 9223372036854775807 is outside [1, 100]"},
-		{"a vector too few", func(u *Update) { u.Vectors = u.Vectors[:1] }, "1 vectors, want 2"},
+		{"a vector too few", func(u *Update) { u.Vectors = u.Vectors[:1] }, "got 1 vectors; expected 2"},
 		{"a vector too many", func(u *Update) { u.Vectors = append(u.Vectors, nil) },
-			"3 vectors, want 2"},
+			"got 3 vectors; expected 2"},
 		{"short vector", func(u *Update) { u.Vectors[1] = u.Vectors[1][:1] },
-			"vector 1: length 1, want 2"},
+			"vector 1: length is 1; expected 2"},
 		{"long vector", func(u *Update) { u.Vectors[0] = make([]int32, 4) },
-			"vector 0: length 4, want 3"},
+			"vector 0: length is 4; expected 3"},
 		{"q above", func(u *Update) { u.Vectors[0][1] = MaxQ + 1 },
 			"vector 0: coordinate 1: 8388609 is outside ±2^23"},
 		{"q below", func(u *Update) { u.Vectors[1][0] = -MaxQ - 1 },
 			"vector 1: coordinate 0: -8388609 is outside ±2^23"},
 		{"least q", func(u *Update) { u.Vectors[0][2] = math.MinInt32 },
 			"vector 0: coordinate 2: -2147483648 is outside ±2^23"},
-		{"a scalar too few", func(u *Update) { u.Scalars = nil }, "0 scalars, want 2"},
+		{"a scalar too few", func(u *Update) { u.Scalars = nil }, "got 0 scalars; expected 2"},
 		{"scalar above", func(u *Update) { u.Scalars[0]++ },
 			"scalar 0: 83886081 is outside ±weight·2^23"},
 		{"least scalar", func(u *Update) { u.Scalars[1] = math.MinInt64 },
 			"scalar 1: -9223372036854775808 is outside ±weight·2^23"},
-		{"no evaluation", func(u *Update) { u.Evaluations = nil }, "0 evaluations, want 1"},
+		{"no evaluation", func(u *Update) { u.Evaluations = nil }, "got 0 evaluations; expected 1"},
 	} {
 		u := good()
 		c.change(u)
@@ -92,28 +92,29 @@ func TestCheckRefusesEvaluations(t *testing.T) {
 		{"more correct than examples", func(e *model.Evaluation) { e.Correct = 11 },
 			"11 correct of 10 examples"},
 		{"negative loss", func(e *model.Evaluation) { e.Loss = -1 },
-			"loss -1 is outside [0, 64 nat an example]"},
+			"the loss sum -1 is outside the range of 0 to 64 nats per example"},
 		{"loss above", func(e *model.Evaluation) { e.Loss = 10<<26 + 1 },
-			"loss 671088641 is outside [0, 64 nat an example]"},
+			"the loss sum 671088641 is outside the range of 0 to 64 nats per example"},
 		{"loss without examples", func(e *model.Evaluation) { *e = model.Evaluation{Loss: 1} },
-			"loss 1 is outside [0, 64 nat an example]"},
+			"the loss sum 1 is outside the range of 0 to 64 nats per example"},
 		{"no histograms", func(e *model.Evaluation) { e.Positives, e.Negatives = nil, nil },
-			"histograms of 0 and 0 bins, want 1024"},
+			"the histograms have 0 and 0 bins; expected 1024"},
 		{"one histogram", func(e *model.Evaluation) { e.Negatives = nil },
-			"histograms of 1024 and 0 bins, want 1024"},
+			"the histograms have 1024 and 0 bins; expected 1024"},
 		{"long histogram", func(e *model.Evaluation) { e.Positives = append(e.Positives, 0) },
-			"histograms of 1025 and 1024 bins, want 1024"},
-		{"negative count", func(e *model.Evaluation) { e.Positives[7] = -1 }, "bin 7: counts -1 and 0"},
+			"the histograms have 1025 and 1024 bins; expected 1024"},
+		{"negative count", func(e *model.Evaluation) { e.Positives[7] = -1 },
+			"histogram bin 7 has invalid counts -1 and 0"},
 		{"count above the examples", func(e *model.Evaluation) { e.Negatives[7] = 11 },
-			"bin 7: counts 0 and 11"},
+			"histogram bin 7 has invalid counts 0 and 11"},
 		{"counts that wrap around", func(e *model.Evaluation) {
 			e.Positives[0],
 				e.Positives[1] = math.MaxInt64, math.MaxInt64
-		}, "bin 0: counts 9223372036854775807 and 0"},
+		}, "histogram bin 0 has invalid counts 9223372036854775807 and 0"},
 		{"an example too few", func(e *model.Evaluation) { e.Positives[700]-- },
-			"histograms hold 9 examples, want 10"},
+			"the histograms hold 9 examples; expected 10"},
 		{"an example too many", func(e *model.Evaluation) { e.Negatives[0]++ },
-			"histograms hold 11 examples, want 10"},
+			"the histograms hold 11 examples; expected 10"},
 	} {
 		e := examples(10)
 		c.change(&e)
@@ -263,24 +264,24 @@ func TestDecodePayloadRefuses(t *testing.T) {
 		want string
 	}{
 		{"another version", func() *canon.Writer { return header(versionPlain-1, 1) },
-			"version 2 is not known"},
+			"unknown version 2"},
 		{"attempt of 33 bits", func() *canon.Writer { return header(versionPlain, 1<<32) },
-			"4294967296 does not fit 32 bits"},
+			"4294967296 does not fit in 32 bits"},
 		{"vectors without end",
 			func() *canon.Writer { w := header(versionPlain, 1); w.Uint(1 << 60); return w },
-			"count 1152921504606846976 is more than the input holds"},
+			"count 1152921504606846976 is too large for the remaining input"},
 		{"many empty vectors", func() *canon.Writer {
 			w := header(versionPlain, 1)
 			w.Uint(MaxParts + 1)
 			w.Fixed(make([]byte, MaxParts+3))
 			return w
-		}, "17 parts, at most 16 are allowed"},
+		}, "got 17 vectors or evaluations; expected at most 16"},
 		{"many empty evaluations", func() *canon.Writer {
 			w := header(versionPlain, 1)
 			w.Fixed([]byte{0, 0, MaxParts + 1})
 			w.Fixed(make([]byte, 5*(MaxParts+1)))
 			return w
-		}, "17 parts, at most 16 are allowed"},
+		}, "got 17 vectors or evaluations; expected at most 16"},
 		{"width 0", func() *canon.Writer {
 			w := header(versionPlain,
 				1)
@@ -299,12 +300,12 @@ func TestDecodePayloadRefuses(t *testing.T) {
 					1)
 				w.Fixed([]byte{1, 1, 2, 5, 0, 0, 0})
 				return w
-			}, "integers of width 2 need less"},
+			}, "integers are encoded in 2 bytes each but would fit in fewer"},
 		{"wider than the type", func() *canon.Writer {
 			w := header(versionPlain, 1)
 			w.Fixed([]byte{1, 1, 5, 0, 0, 0, 0, 1, 0, 0})
 			return w
-		}, "integers of width 5 do not fit 32 bits"},
+		}, "5-byte integers do not fit in 32 bits"},
 	} {
 		_, err := DecodePayload(c.body().Buf)
 		if err == nil || !strings.Contains(err.Error(), c.want) {

@@ -133,12 +133,12 @@ func TestPackedPayload(t *testing.T) {
 		{"\x09\x04", "\x03\xe1\x08", "-8 is outside ±7"},
 		{"", "\x03\x01\x01\xfe\x08", "8 is outside ±7"},
 		{"\x09\x04", "\x03\xe1\x17", "corrupt"},
-		{"\x09\x04", "\x04\xe1\x07", "4 integers, want at most 3"},
-		{"\x09\x05", "\x03\x01\x00", "5 bits, which the job does not ask for"},
-		{"\x09\x01", "\x03\x01", "1 bits, want 2 to 23"},
-		{"\x09\x18", "\x03\x01", "24 bits, want 2 to 23"},
-		{"\x08\x09\x04", "\x03\xe1\x07", "version 9 is not known"},
-		{"\x06\x09\x04", "\x03\xe1\x07", "version 9 is not known"},
+		{"\x09\x04", "\x04\xe1\x07", "got 4 integers; expected at most 3"},
+		{"\x09\x05", "\x03\x01\x00", "5-bit coordinates, which this job does not use"},
+		{"\x09\x01", "\x03\x01", "1 bits; expected 2 to 23"},
+		{"\x09\x18", "\x03\x01", "24 bits; expected 2 to 23"},
+		{"\x08\x09\x04", "\x03\xe1\x07", "unknown version 9"},
+		{"\x06\x09\x04", "\x03\xe1\x07", "unknown version 9"},
 	} {
 		got, err := shape.Decode(payload(c.format, c.vector))
 		if err == nil {

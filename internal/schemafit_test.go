@@ -21,18 +21,18 @@ func TestLines(t *testing.T) {
 		[]*choirv1.OddNode{
 			{Node: "harbour", Columns: []*choirv1.OddColumn{{Column: "total", How: "far"}}}})
 	one := schemafit.DescribeExcluded(3, []schemafit.Column{{Name: "sold", Rows: 3}})
-	if one != "it leaves out 3 rows because of sold" {
+	if one != "it excludes 3 rows because of sold" {
 		t.Errorf("one column: %s", one)
 	}
 	external := strings.Join(j.Lines("j", "t", true, true), "\n")
-	if strings.Contains(external, "job update") || !strings.Contains(external, "another name") {
+	if strings.Contains(external, "job update") || !strings.Contains(external, "a different name") {
 		t.Errorf("an external model: %s", external)
 	}
 	for recurs, cure := range map[bool]string{true: "choir job update j JOBFILE --schema FILE",
 		false: "a new job with --schema FILE"} {
 		got := strings.Join(j.Lines("j", "t", recurs, false), "\n")
 		for _, want := range []string{"520 rows because of sold (519 rows), shop (1 row);",
-			"as unknown, in offer (3 rows);", cure, "column total of node harbour is odd: far",
+			"as unknown, in offer (3 rows);", cure, "column total of node harbour is an outlier: far",
 			"choir data schema --table t -o json > FILE"} {
 			if !strings.Contains(got, want) || strings.Contains(got, "km") {
 				t.Errorf("want %q, and no km, in %s", want, got)

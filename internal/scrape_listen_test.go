@@ -152,10 +152,12 @@ func TestConfigIsRefused(t *testing.T) {
 	}
 	for want, change := range map[string]func(*scrape.Config){
 		"Metrics: Listen is missing":                   func(c *scrape.Config) { c.Listen = "" },
-		"Metrics: Listen is 9301, want host:port":      func(c *scrape.Config) { c.Listen = "9301" },
-		"Metrics: Listen is :http, want host:port":     func(c *scrape.Config) { c.Listen = ":http" },
-		"Metrics: TokenFile is missing: on 0.0.0.0:93": func(c *scrape.Config) { c.TokenFile = "" },
-		"Metrics: Certificate and key go together":     func(c *scrape.Config) { c.Key = "server.key" },
+		"Metrics: Listen is 9301; expected host:port":  func(c *scrape.Config) { c.Listen = "9301" },
+		"Metrics: Listen is :http; expected host:port": func(c *scrape.Config) { c.Listen = ":http" },
+		"Metrics: TokenFile is missing: other machines can reach " +
+			"0.0.0.0:93": func(c *scrape.Config) { c.TokenFile = "" },
+		"Metrics: Certificate and key must be set " +
+			"together": func(c *scrape.Config) { c.Key = "server.key" },
 	} {
 		c := full
 		change(&c)
@@ -165,7 +167,7 @@ func TestConfigIsRefused(t *testing.T) {
 	}
 	short := scrape.Config{Listen: "127.0.0.1:0", TokenFile: file(t, "token", "1234\n")}
 	if _, err := scrape.Listen(short, prometheus.NewRegistry(), os.ReadFile); err == nil ||
-		!strings.Contains(err.Error(), "holds 4 characters, want at least 16") {
+		!strings.Contains(err.Error(), "has 4 characters; expected at least 16") {
 		t.Errorf("a short token: %v", err)
 	}
 }

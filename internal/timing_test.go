@@ -33,27 +33,28 @@ func TestTimingLines(t *testing.T) {
 			round(3, evaluate, "a", 2000),
 			{Round: 4, Kind: train, State: "open", Time: &choirv1.RoundTime{}}},
 	}
-	want := `its latest run started 1970-01-02T00:00:00Z: 12.0 s of work; ` +
+	want := `the latest run started 1970-01-02T00:00:00Z: 12.0 s of work; ` +
 		`nodes sent 1.50 kB and received 2.00 kB
-its 180 measured runs started 1970-01-01T00:00:00Z: 4m10s of work; ` +
+the 180 measured runs started 1970-01-01T00:00:00Z: 4m10s of work; ` +
 		`nodes sent 3.00 MB and received 4.00 MB
-round 2 took 4.00 s: 3.90 s for the nodes, 100 ms for the coordinators; it waited 3.00 s for b alone
+round 2 took 4.00 s: 3.90 s for the nodes,
+	100 ms for the coordinators; it waited an extra 3.00 s for b alone
 3 attempts at rounds 1 to 3, including earlier runs, took 11.7 s for the nodes, ` +
 		`300 ms for the coordinators, 30 ms between rounds; ` +
-		`in total they waited most for a alone: 4.00 s, summed over 2 attempts`
+		`the longest total wait for a single node was for a: 4.00 s over 2 attempts`
 	if got := strings.Join(timing.Lines(s), "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	s.Rounds, s.Usage.StartedMs = s.Rounds[1:], 0
 	if got := timing.Lines(s)[3]; !strings.HasPrefix(got, "2 attempts at rounds 2 to 3 took") ||
-		!strings.HasSuffix(got, "b alone: 3.00 s, summed over 1 attempt") {
+		!strings.HasSuffix(got, "for b: 3.00 s over 1 attempt") {
 		t.Errorf("of the latest run: %s", got)
 	}
 }
 
 func TestWhatIsNotKnownIsSaid(t *testing.T) {
 	older := &choirv1.JobStatus{Rounds: []*choirv1.RoundStatus{{State: "closed"}}}
-	if got := timing.Lines(older); len(got) != 1 || !strings.Contains(got[0], "not known") {
+	if got := timing.Lines(older); len(got) != 1 || !strings.Contains(got[0], "are unknown") {
 		t.Errorf("of an older coordinator: %q", got)
 	}
 	if got := timing.Lines(&choirv1.JobStatus{}); got != nil {

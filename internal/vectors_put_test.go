@@ -63,9 +63,11 @@ func TestPutGivesEachColumnItsEncodersVector(t *testing.T) {
 
 func TestPutRefusesWhatItCannotEncode(t *testing.T) {
 	for want, change := range map[string]func(*schemas.Column, schemas.Row){
-		"column title has hashes":       func(_ *schemas.Column, values schemas.Row) { values[0] = 7 },
-		"tiny, which is not here":       func(c *schemas.Column, _ schemas.Row) { c.Digest = "other" },
-		"vectors do not have 3 numbers": func(c *schemas.Column, _ schemas.Row) { c.Dim = 3 },
+		"column title contains " +
+			"hashed n-grams": func(_ *schemas.Column, values schemas.Row) { values[0] = 7 },
+		"tiny, which is not loaded": func(c *schemas.Column, _ schemas.Row) { c.Digest = "other" },
+		"vectors do not have the expected " +
+			"dimension 3": func(c *schemas.Column, _ schemas.Row) { c.Dim = 3 },
 	} {
 		s, set := pair(t)
 		row := rowOf(s, "late", "")

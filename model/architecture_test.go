@@ -11,14 +11,18 @@ import (
 // architecture is an error.
 func TestHiddenIsForMLPAlone(t *testing.T) {
 	for want, a := range map[string]Architecture{
-		`architecture: architecture "mlpp", want one of`:                    {Name: "mlpp", Hidden: []int{32}},
-		`architecture: hidden is for mlp and wide-deep, not for "cnn"`:      {Name: "cnn", Hidden: []int{32}},
-		`architecture: hidden is for mlp and wide-deep, not for "logistic"`: {Name: "logistic", Hidden: []int{}},
-		`architecture: hidden is for mlp and wide-deep, not for ""`:         {Hidden: []int{32}},
-		"architecture: want a name or layers":                               {},
-		"architecture: both a name and layers, want one": {Name: "mlp",
+		`architecture: architecture "mlpp"; expected one of`: {Name: "mlpp",
+			Hidden: []int{32}},
+		`architecture: hidden applies only to mlp and wide-deep, not to "cnn"`: {Name: "cnn",
+			Hidden: []int{32}},
+		`architecture: hidden applies only to mlp and wide-deep, not to "logistic"`: {Name: "logistic",
+			Hidden: []int{}},
+		`architecture: hidden applies only to mlp and wide-deep, not to ""`: {Hidden: []int{32}},
+		"architecture: set either name or layers":                           {},
+		"architecture: both name and layers are set; set only one of them": {Name: "mlp",
 			Layers: []LayerSpec{{Kind: "dense", Units: 2}}},
-		"architecture: model: layer layers.0: units -1, want 1 to": {Name: "mlp", Hidden: []int{-1}},
+		"architecture: model: layer layers.0: units is -1; " +
+			"expected 1 to": {Name: "mlp", Hidden: []int{-1}},
 	} {
 		if _, err := a.Spec([]int{4}, 2); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%+v: %v, want %q", a, err, want)

@@ -108,12 +108,12 @@ func TestWindowLearnsQuantiles(t *testing.T) {
 
 func TestBadHeads(t *testing.T) {
 	for want, h := range map[string]Head{
-		"a lower and a higher":   {Quantiles: []float64{.9, .1}},
-		"such as [0.1, 0.9]":     {Quantiles: []float64{.5}},
-		"neural, counts or":      {Recommend: "count"},
-		"is for recommend":       {Recency: 1},
-		"recency is -1":          {Recommend: RecommendBoth, Recency: -1},
-		"want recommend: neural": {Recommend: RecommendCounts},
+		"a lower and an upper quantile": {Quantiles: []float64{.9, .1}},
+		"such as [0.1, 0.9]":            {Quantiles: []float64{.5}},
+		"neural, counts or":             {Recommend: "count"},
+		"requires recommend":            {Recency: 1},
+		"recency is -1":                 {Recommend: RecommendBoth, Recency: -1},
+		"use recommend: neural":         {Recommend: RecommendCounts},
 	} {
 		_, err := h.Spec(Architecture{Name: "next-item"}, []int{2}, 9000, 9000)
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -48,7 +48,7 @@ func TestDistilling(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := n.Distilling(); err == nil ||
-		!strings.Contains(err.Error(), "hinge has no soft targets") {
+		!strings.Contains(err.Error(), "hinge does not support soft targets") {
 		t.Errorf("hinge: %v", err)
 	}
 }

@@ -60,11 +60,12 @@ func FuzzExternalFile(f *testing.F) {
 func TestBadExternalModels(t *testing.T) {
 	start := startFile(t)
 	for want, a := range map[string]Architecture{
-		"external needs model":          {},
-		"not a safetensors file":        {Model: "external.go"},
-		`"haed*", which names no`:       {Model: start, Personal: []string{"haed*"}},
-		"and frozen both name tensor w": {Model: start, Personal: []string{"w"}, Frozen: []string{"w"}},
-		"leaves no tensor":              {Model: start, Frozen: []string{"*"}},
+		"external requires model":   {},
+		"not a safetensors file":    {Model: "external.go"},
+		`"haed*", which matches no`: {Model: start, Personal: []string{"haed*"}},
+		"and frozen both match tensor w": {Model: start, Personal: []string{"w"},
+			Frozen: []string{"w"}},
+		"has no floating-point tensor left": {Model: start, Frozen: []string{"*"}},
 	} {
 		if _, err := a.ReadExternal(Head{}, []int{2}, 1, nil); err == nil ||
 			!strings.Contains(err.Error(), want) {
@@ -159,7 +160,9 @@ func TestOwnModelHasNoExternalFile(t *testing.T) {
 func TestUntrainedTensorsMustExist(t *testing.T) {
 	w := safetensors.Tensor{Name: "w", DType: "F32", Shape: []int{1}, Body: make([]byte, 4)}
 	for list, want := range map[string]string{
-		`["v"]`: "no tensor of the file", `w`: "want a JSON list", `["w"]`: "leaves no tensor",
+		`["v"]`: "the file has no such tensor",
+		`w`:     "expected a JSON list", `["w"]`: "has no floating-point " +
+			"tensor left",
 	} {
 		parts, _ := safetensors.Parts(map[string]string{"choir.frozen": list}, []safetensors.Tensor{w})
 		_, _, err := external.Import(bytes.Join(parts, nil), nil, nil)

@@ -87,13 +87,13 @@ func TestSparseFileRefuses(t *testing.T) {
 		name, want string
 		file       []byte
 	}{
-		{"a weight too few", "a mask of ", encoded(kept[1:], mask, name)},
-		{"a bit too many", "more bits than the 99 weights",
+		{"a weight too few", "the mask marks ", encoded(kept[1:], mask, name)},
+		{"a bit too many", "bits set beyond the tensor's 99 weights",
 			encoded(append(slices.Clone(kept), 1), changed(mask, last, mask[last]|0x80), name)},
 		{"a zero", "is 0", encoded(changed(kept, 3, 0), mask, name)},
 		{"-128", "-128", encoded(changed(kept, 3, 0x80), mask, name)},
 		{"no smaller", "no smaller", encoded(full, all, name)},
-		{"a short mask", "want U8 [13]", encoded(kept, mask[1:], name)},
+		{"a short mask", "expected U8 [13]", encoded(kept, mask[1:], name)},
 		{"a mask of another tensor", "tensor", encoded(kept, mask, "layers.2.mask")},
 	} {
 		if _, _, _, err := DecodeNetwork(c.file); !errors.Is(err, ErrFormat) ||

@@ -128,7 +128,7 @@ func TestEditedExports(t *testing.T) {
 		}
 	}
 	_, err := ImportONNX(file, ONNXSource{Schema: modelOfVersion2(t, "text").Schema})
-	if !strings.Contains(fmt.Sprint(err), "another schema") {
+	if !strings.Contains(fmt.Sprint(err), "a different schema") {
 		t.Errorf("with another schema: %v", err)
 	}
 	file = edited(number(m.Params[1]), number(7))

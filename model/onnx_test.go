@@ -516,10 +516,11 @@ func TestONNXCoversLayers(t *testing.T) {
 func TestONNXRefuses(t *testing.T) {
 	n := compile(t, MLP(2, 2))
 	if _, err := n.ONNX(make([]float32, 3)); err == nil ||
-		!strings.Contains(err.Error(), "3 parameters, want 9") {
+		!strings.Contains(err.Error(), "3 parameters; expected 9") {
 		t.Errorf("error %v", err)
 	}
-	if _, err := n.ONNXInt8(nil); err == nil || !strings.Contains(err.Error(), "0 tensors, want 4") {
+	if _, err := n.ONNXInt8(nil); err == nil || !strings.Contains(err.Error(),
+		"0 tensors; expected 4") {
 		t.Errorf("error %v", err)
 	}
 	m := small(t, "float32")

@@ -151,7 +151,7 @@ func TestPruneRefuses(t *testing.T) {
 	params := n.Initial(1)
 	for _, share := range []float64{0, 1, -1, 2, math.NaN()} {
 		if _, err := PruneInt8(n, params, share, nil); err == nil ||
-			!strings.Contains(err.Error(), "want more than 0 and less than 1") {
+			!strings.Contains(err.Error(), "expected more than 0 and less than 1") {
 			t.Errorf("share %v: %v", share, err)
 		}
 	}

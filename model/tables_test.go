@@ -63,10 +63,14 @@ func ofIDs(t *testing.T, rows ...int) *Model {
 // allows, or if it reads a number where the schema has an id.
 func TestTablesFitTheSchema(t *testing.T) {
 	for want, m := range map[string]*Model{
-		"layer embedding1 has 5 rows for column shop, want 6":                  ofIDs(t, 4, 5, 5),
-		"layer embedding1 has 3 rows for column user, want 4":                  ofIDs(t, 3, 9, 9),
-		"layer embedding1 reads column age, which is numeric and holds no ids": {},
-		"layer embedding-bag1 has 4 rows for column item, want 5":              ofIDs(t, 4, 5, 6),
+		"layer embedding1 has 5 rows for column shop; expected " +
+			"at least 6": ofIDs(t, 4, 5, 5),
+		"layer embedding1 has 3 rows for column user; expected " +
+			"at least 4": ofIDs(t, 3, 9, 9),
+		"layer embedding1 reads ids from column age, but the column is of kind numeric and " +
+			"holds no ids": {},
+		"layer embedding-bag1 has 4 rows for column item; expected " +
+			"at least 5": ofIDs(t, 4, 5, 6),
 	} {
 		switch {
 		case m.Network == nil:
@@ -86,7 +90,8 @@ func TestTablesFitTheSchema(t *testing.T) {
 	b := encode(t, ofIDs(t, 4, 5, 6))
 	narrow := bytes.Replace(b, []byte(`\"max\":5`), []byte(`\"max\":7`), 1)
 	if _, err := Decode(narrow); bytes.Equal(narrow, b) || err == nil ||
-		!strings.Contains(err.Error(), "layer embedding1 has 6 rows for column shop, want 8") {
+		!strings.Contains(err.Error(), "layer embedding1 has 6 rows for column shop; expected "+
+			"at least 8") {
 		t.Errorf("a file whose schema takes more ids: %v", err)
 	}
 }

@@ -62,15 +62,18 @@ func TestReadTensors(t *testing.T) {
 		want string
 	}{
 		"empty":     {nil, "0 bytes"},
-		"no header": {[]byte("not a model file"), "header of"},
+		"no header": {[]byte("not a model file"), "the header length is"},
 		"NaN": {spoilt(func(t *safetensors.Tensor) {
 			binary.LittleEndian.PutUint32(t.Body, math.Float32bits(float32(math.NaN())))
 		}), "not finite"},
-		"integers":    {spoilt(func(t *safetensors.Tensor) { t.DType = "I32" }), `is of type "I32", want F32`},
-		"other shape": {spoilt(func(t *safetensors.Tensor) { t.Shape = []int{3, 2} }), "want F32 [2 3]"},
+		"integers": {spoilt(func(t *safetensors.Tensor) { t.DType = "I32" }),
+			`has type "I32"; expected F32`},
+		"other shape": {spoilt(func(t *safetensors.Tensor) { t.Shape = []int{3, 2} }),
+			"expected F32 [2 3]"},
 		"one missing": {foreign(ts[1:]...), "is missing"},
 		"one more": {foreign(append(slices.Clone(ts),
-			safetensors.Tensor{Name: "more", DType: "F32", Shape: []int{1}, Body: make([]byte, 4)})...), "5 tensors, want 4"},
+			safetensors.Tensor{Name: "more", DType: "F32", Shape: []int{1}, Body: make([]byte, 4)})...),
+			"5 tensors, expected 4"},
 	} {
 		if got, err := network.ReadTensors(c.file); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, %v, want %s", name, got, err, c.want)
@@ -88,7 +91,7 @@ func TestReadTensors(t *testing.T) {
 	}
 	if _, err := alike.ReadTensors(foreign(rename("b.bias", "b.weight", "a.bias",
 		"a.weight")...)); err == nil ||
-		!strings.Contains(err.Error(), "no other name tells") {
+		!strings.Contains(err.Error(), "no tensor with another name can be matched") {
 		t.Errorf("two tensors of one shape: %v", err)
 	}
 }

@@ -147,15 +147,15 @@ func TestTreesForgetOtherExamples(t *testing.T) {
 func TestTreesRefuse(t *testing.T) {
 	m, _ := treesOf(t, schemas.Boolean, Head{}, 0)
 	for want, a := range map[string]Architecture{
-		"architecture: depth 9, want 1 to 8":      {Name: TreesName, Depth: 9},
-		"architecture: depth -1, want 1 to 8":     {Name: TreesName, Depth: -1},
-		"architecture: trees 1, want 2 to 10000":  {Name: TreesName, Trees: 1},
-		"architecture: bins 256, want 2 to 255":   {Name: TreesName, Bins: 256},
-		"architecture: rate NaN, want above 0":    {Name: TreesName, Rate: math.NaN()},
-		"hidden is for mlp":                       {Name: TreesName, Hidden: []int{3}},
-		"leave loss out":                          {Name: TreesName, Loss: "hinge"},
-		"depth, bins and rate are for name: tree": {Name: "mlp", Depth: 3},
-		"write architecture: {name: trees}":       {Layers: []LayerSpec{{Kind: TreesName}}},
+		"architecture: depth is 9; expected 1 to 8":           {Name: TreesName, Depth: 9},
+		"architecture: depth is -1; expected 1 to 8":          {Name: TreesName, Depth: -1},
+		"architecture: trees is 1; expected 2 to 10000":       {Name: TreesName, Trees: 1},
+		"architecture: bins is 256; expected 2 to 255":        {Name: TreesName, Bins: 256},
+		"architecture: rate is NaN; expected a value above 0": {Name: TreesName, Rate: math.NaN()},
+		"hidden applies only to mlp":                          {Name: TreesName, Hidden: []int{3}},
+		"omit loss":                                           {Name: TreesName, Loss: "hinge"},
+		"depth, bins and rate require name: tree":             {Name: "mlp", Depth: 3},
+		"use architecture: {name: trees}":                     {Layers: []LayerSpec{{Kind: TreesName}}},
 	} {
 		_, err := a.For(m.Schema).Spec(m.Schema.Input(), 1)
 		if err == nil || !strings.Contains(err.Error(), want) {

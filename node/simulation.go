@@ -101,7 +101,7 @@ func deployedEnvironment(now func() time.Time) environment {
 
 func neverDropOut(uint64, string) error { return nil }
 
-var errDropOut = &masking.Refusal{Err: errors.New("in the experiment it drops out")}
+var errDropOut = &masking.Refusal{Err: errors.New("the experiment simulates a dropout of the node")}
 
 // simulatedEnvironment returns the environment of a node in a simulation. Many such nodes share one
 // process, and they have no stored rows. The simulation decides which nodes participate and rounds

@@ -83,7 +83,8 @@ func TestMaskedExperimentsWithholdEvaluations(t *testing.T) {
 func TestMaskedExperimentsNeedGroups(t *testing.T) {
 	few, sampled := maskedShoppers(2, 1), maskedShoppers(5, 1)
 	sampled.Architecture, sampled.Cohort.Nodes = model.Architecture{Name: "trees"}, 4
-	for want, x := range map[string]Experiment{"needs 3 updates": few, "waits for all nodes": sampled} {
+	for want, x := range map[string]Experiment{"requires " +
+		"3 updates": few, "requires all nodes": sampled} {
 		if _, err := Run(t.Context(), x, RunConfig{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}

@@ -234,7 +234,8 @@ func TestByzantineNodesSeeTheirBuffer(t *testing.T) {
 // An attack that depends on other updates is rejected if the buffer size is 1, and the error names
 // the alternatives.
 func TestBufferOfOne(t *testing.T) {
-	const want = "depends on other updates in the buffer, and a buffer of 1 has none; want one of backdoor, gaussian, label-flip, sign-flip, or fedbuff with a buffer of at least 2"
+	const want = "depends on other updates in the buffer, but the buffer holds only one; use one of " +
+		"backdoor, gaussian, label-flip, sign-flip, or fedbuff with a buffer of at least 2"
 	for _, name := range attack.Attacks() {
 		for _, strategy := range []string{"fedasync", "fedbuff"} {
 			x := asyncWithAttack(strategy, attack.Settings{Attack: name, Nodes: 4})
@@ -252,7 +253,7 @@ func TestBufferOfOne(t *testing.T) {
 	x := asyncWithAttack("fedbuff", attack.Settings{Nodes: 4})
 	x.Own.Attack = silentAttack{}
 	if _, err := Run(t.Context(), x, RunConfig{Seed: 3}); err == nil ||
-		!strings.Contains(err.Error(), "the attack sends 0 coordinates, want 147") {
+		!strings.Contains(err.Error(), "the attack produced 0 coordinates; expected 147") {
 		t.Errorf("%v, want a refusal of nothing", err)
 	}
 }

@@ -196,15 +196,15 @@ func TestAsynchronousRefusals(t *testing.T) {
 		want   string
 	}{
 		{func(_ *Experiment, cfg *RunConfig) { cfg.Fidelity = System },
-			"asynchronous strategies need fidelity math"},
+			"asynchronous strategies require fidelity math"},
 		{func(_ *Experiment, cfg *RunConfig) { cfg.Start = &Snapshot{} },
 			"the snapshot belongs to another experiment"},
 		{func(x *Experiment, _ *RunConfig) { x.Fleet = FleetSettings{} },
-			"asynchronous strategies need speed or bandwidth"},
+			"asynchronous strategies require speed or bandwidth"},
 		{func(x *Experiment, _ *RunConfig) { x.Cohort.Draw = selectByNumPy },
-			"cohort: draw numpy needs rounds"},
+			"cohort: draw numpy applies to synchronous rounds only"},
 		{func(x *Experiment, _ *RunConfig) { x.Fleet.Interval = 3 },
-			"need rounds, which an asynchronous strategy does not have"},
+			"apply to synchronous rounds only; remove them"},
 		{func(x *Experiment, _ *RunConfig) { x.Fleet.Dropout = 1 }, "leave no updates"},
 		{func(x *Experiment, _ *RunConfig) { x.Fleet.Dropout, x.Fleet.Stragglers = .6, .5 },
 			"leave no updates"},
@@ -213,10 +213,11 @@ func TestAsynchronousRefusals(t *testing.T) {
 				1e-12
 		}, "no node was available for 10000 hours"},
 		{func(x *Experiment, _ *RunConfig) { x.Own.Rule = atLeast(1) },
-			"want fedbuff with a larger buffer, or rule mean"},
+			"use fedbuff with a larger buffer, or use rule mean"},
 		{func(x *Experiment, _ *RunConfig) {
 			x.Strategy.Name, x.Robust = "fedbuff", fedavg.RobustSettings{Rule: "krum", F: 4}
-		}, "robust: krum with f 4 needs 11 updates and there are 10: want f at most 3, or 11 updates"},
+		}, "robust: krum with f 4 needs 11 updates but gets only 10; set f to at most 3, or use " +
+			"11 updates"},
 		{func(x *Experiment, _ *RunConfig) { x.Strategy.Name, x.Robust.Rule = "fedbuff", "fltrust" },
 			"robust rule fltrust needs synchronous rounds"},
 	} {

@@ -119,7 +119,7 @@ func TestWhatCountsRefuse(t *testing.T) {
 		"privacy.clip needs":       func(x *Experiment) { x.Privacy.Clip = 1 },
 		"strategy fedadam needs":   func(x *Experiment) { x.Strategy.Name = "fedadam" },
 		"local.negatives needs":    func(x *Experiment) { x.Local.Negatives = 5 },
-		"for a numeric label":      func(x *Experiment) { x.Quantiles = []float64{.1, .9} },
+		"require a numeric label":  func(x *Experiment) { x.Quantiles = []float64{.1, .9} },
 		"label of kind id":         func(x *Experiment) { x.Own.Data = small().Own.Data },
 	} {
 		x := smallShop(t, model.RecommendCounts)

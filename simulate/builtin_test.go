@@ -147,7 +147,8 @@ func TestExpectedFindsItsValue(t *testing.T) {
 			t.Errorf("%+v: %v, %t, want %v, %t", c.e, got, ok, c.want, c.ok)
 		}
 	}
-	if got := expectFinal(.881, .006, "Li").Text; !strings.HasPrefix(got, "0.881 ± 0.0060 in the end (Li") {
+	if got := expectFinal(.881, .006, "Li").Text; !strings.HasPrefix(got,
+		"0.881 ± 0.0060 after the last round (Li") {
 		t.Errorf("text %q", got)
 	}
 }

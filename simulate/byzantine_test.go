@@ -167,14 +167,14 @@ func TestOwnAttack(t *testing.T) {
 	x.Own.Attack = silentAttack{}
 	for _, fidelity := range []Fidelity{Math, System} {
 		if _, err := Run(testseed.Context(t), x, RunConfig{Seed: 3, Fidelity: fidelity}); err == nil ||
-			!strings.Contains(err.Error(), "the attack sends 0 coordinates, want 147") {
+			!strings.Contains(err.Error(), "the attack produced 0 coordinates; expected 147") {
 			t.Errorf("%v, want a refusal of nothing", err)
 		}
 	}
 	x.Fleet.Liars.Attack = "mimic"
 	if _, err := Run(testseed.Context(t), x, RunConfig{Seed: 3}); err == nil ||
 		!strings.Contains(err.Error(),
-			`fleet: liars: attack is "mimic", but the experiment has an attack of its own`) {
+			`fleet: liars: attack is "mimic", but the experiment also has a custom attack`) {
 		t.Errorf("%v, want a refusal of two attacks", err)
 	}
 }
@@ -190,22 +190,22 @@ func TestRobustExperimentsAreRefused(t *testing.T) {
 		want      string
 	}{
 		{fedavg.RobustSettings{Rule: "krum", F: 9}, four, nil,
-			": krum with f 9 needs 21 updates and there are 20: want f at most 8, or 21 updates"},
+			": krum with f 9 needs 21 updates but gets only 20; set f to at most 8, or use 21 updates"},
 		{fedavg.RobustSettings{Rule: "bulyan", F: 4}, four, func(x *Experiment) { x.Cohort.Nodes = 18 },
-			": bulyan with f 4 needs 19 updates and there are 18: want f at most 3, or 19 updates"},
+			": bulyan with f 4 needs 19 updates but gets only 18; set f to at most 3, or use 19 updates"},
 		{fedavg.RobustSettings{Rule: "krum", F: 4, Bucket: 2}, four, nil,
-			": 20 updates in buckets of 2: krum with f 4 needs 11 updates and there are 10"},
+			": 20 updates in buckets of 2: krum with f 4 needs 11 updates but gets only 10"},
 		{fedavg.RobustSettings{Rule: "krum", F: 8}, four, func(x *Experiment) { x.Fleet.Dropout = .2 },
-			"robust: krum with f 8 needs 19 updates and there are 16"},
+			"robust: krum with f 8 needs 19 updates but gets only 16"},
 		{fedavg.RobustSettings{Rule: "fltrust", Root: 1001}, four, nil,
-			"robust: root is 1001, want at most 1000, half of the examples"},
+			"robust: root is 1001; expected at most 1000, which is half of the examples"},
 		{fedavg.RobustSettings{Rule: "fltrust"}, four,
 			func(x *Experiment) { x.Strategy.Name = "scaffold" },
-			"robust rule fltrust needs updates that depend on no memory of a node"},
+			"robust rule fltrust needs updates that do not depend on state kept by a node"},
 		{fedavg.RobustSettings{}, attack.Settings{Attack: "mimic"}, nil,
-			"fleet: liars: 0 of 20 nodes lie, want 1 to 19"},
+			"fleet: liars: 0 of 20 nodes are Byzantine; expected 1 to 19"},
 		{fedavg.RobustSettings{}, attack.Settings{Attack: "backdoor", Nodes: 4, Target: 3}, nil,
-			"fleet: liars: target is 3, want a class, 0 to 2"},
+			"fleet: liars: target is 3; expected a class from 0 to 2"},
 	} {
 		x := withAttack(c.rule, c.byzantine)
 		if c.change != nil {
@@ -229,7 +229,7 @@ func TestRuleMissesUpdates(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(r.Skipped) == 0 || len(r.Skipped) == 30 ||
-		!strings.Contains(r.Skipped[0].Reason, "krum with f 8 needs 19 updates and there are") {
+		!strings.Contains(r.Skipped[0].Reason, "krum with f 8 needs 19 updates but gets only") {
 		t.Errorf("%d of 30 rounds were skipped: %+v", len(r.Skipped), r.Skipped)
 	}
 }

@@ -102,7 +102,7 @@ var diverging = map[string]struct {
 			return l.Examples == 7 &&
 				l.Shared[0][0] == 2
 		}}
-	}, 2, "round 3: the server's own update: train: "},
+	}, 2, "round 3: compute the server's trusted update: train: "},
 	"nobody, since the target is reached before": {func(x *Experiment) {
 		x.Target.Accuracy, x.Own.Strategy = .01, divergingAverage{node: at(1, 100)}
 	}, 1, ""},
@@ -345,7 +345,7 @@ func TestDivergedStepIsSaved(t *testing.T) {
 	s.saveFailedStep(3, fmt.Errorf("parameter 0 would be NaN: %w", fedavg.ErrServerDiverged))
 	got := s.loadFailedStep()
 	if got == nil || got.Round != 3 || !errors.Is(&got.Why, fedavg.ErrServerDiverged) ||
-		!strings.HasPrefix(got.Why.Error(), "parameter 0 would be NaN: the server's step") {
+		!strings.HasPrefix(got.Why.Error(), "parameter 0 would be NaN: the server step") {
 		t.Errorf("%+v", got)
 	}
 }

@@ -119,14 +119,14 @@ func TestFidelitiesAgreeOnTheBestRound(t *testing.T) {
 
 func TestComparingRoundsIsRefused(t *testing.T) {
 	for want, change := range map[string]func(*Experiment){
-		"want last or best":         func(x *Experiment) { x.Release = "first" },
+		"expected last or best":     func(x *Experiment) { x.Release = "first" },
 		"needs stop_early.patience": func(x *Experiment) { x.StopEarly.MinGain = .1 },
-		"want a share":              func(x *Experiment) { x.StopEarly = StopEarly{1, -1} },
-		"needs synchronous rounds": func(x *Experiment) {
+		"expected a fraction":       func(x *Experiment) { x.StopEarly = StopEarly{1, -1} },
+		"requires synchronous rounds": func(x *Experiment) {
 			*x = asyncExperiment("fedasync", FleetSettings{})
 			x.Release = "best"
 		},
-		"needs evaluations by nodes": func(x *Experiment) {
+		"needs evaluation on the nodes": func(x *Experiment) {
 			x.Local, x.Release = fedavg.LocalSettings{}, "best"
 			x.Privacy = fedavg.Privacy{Protect: "example", Epsilon: 3, SampleRate: .1}
 		},

@@ -13,11 +13,18 @@ import (
 // Custom data is rejected before training if it is inconsistent.
 func TestOwnDataIsChecked(t *testing.T) {
 	for want, change := range map[string]func(d *dataset.Dataset){
-		"800 examples for training and 0 for testing":       func(d *dataset.Dataset) { d.Test = data.Set{Input: []int{2}, Targets: 1, Classes: 3} },
-		`column "c" has 3 values for 800 examples`:          func(d *dataset.Dataset) { d.Columns = map[string][]int32{"c": {1, 2, 3}} },
-		`the natural column "shop" does not exist`:          func(d *dataset.Dataset) { d.Natural = "shop" },
-		"example 0 has label 7, want 0 to 2":                func(d *dataset.Dataset) { d.Train.Y[0] = 7 },
-		"this kind changes the values of examples, and ids": func(d *dataset.Dataset) { d.Tables = []int{3} },
+		"800 training and 0 test " +
+			"examples": func(d *dataset.Dataset) {
+			d.Test = data.Set{Input: []int{2}, Targets: 1, Classes: 3}
+		},
+		`column "c" has 3 values for 800 examples`: func(d *dataset.Dataset) {
+			d.Columns = map[string][]int32{"c": {1, 2, 3}}
+		},
+		`the natural column "shop" does not exist`: func(d *dataset.Dataset) { d.Natural = "shop" },
+		"example 0 has label 7; " +
+			"expected 0 to 2": func(d *dataset.Dataset) { d.Train.Y[0] = 7 },
+		"this kind of partition modifies feature values, so it cannot be used " +
+			"with ids": func(d *dataset.Dataset) { d.Tables = []int{3} },
 	} {
 		x := small()
 		x.Partition.Kind = "noise"

@@ -165,7 +165,7 @@ func (h roundsClosed) WithAttrs([]slog.Attr) slog.Handler { return h }
 
 func (h roundsClosed) Handle(_ context.Context, r slog.Record) error {
 	r.Attrs(func(a slog.Attr) bool {
-		if r.Message == "round is closed" && a.Key == "round" && a.Value.Uint64() == h.last {
+		if r.Message == "round closed" && a.Key == "round" && a.Value.Uint64() == h.last {
 			close(h.over)
 		}
 		return true

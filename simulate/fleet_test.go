@@ -399,37 +399,38 @@ func TestFleetRefusals(t *testing.T) {
 		s    FleetSettings
 		want string
 	}{
-		{FleetSettings{Dropout: 1.5}, "fleet: dropout is 1.5, want 0 to 1"},
-		{FleetSettings{Dropout: math.NaN()}, "fleet: dropout is NaN, want 0 to 1"},
-		{FleetSettings{Stragglers: -1}, "fleet: stragglers is -1, want 0 to 1"},
-		{FleetSettings{Least: 11}, "fleet: least is 11, want at most 10, the size of the cohort"},
+		{FleetSettings{Dropout: 1.5}, "fleet: dropout is 1.5; expected 0 to 1"},
+		{FleetSettings{Dropout: math.NaN()}, "fleet: dropout is NaN; expected 0 to 1"},
+		{FleetSettings{Stragglers: -1}, "fleet: stragglers is -1; expected 0 to 1"},
+		{FleetSettings{Least: 11}, "fleet: least is 11; expected at most 10, the cohort size"},
 		{FleetSettings{Least: 9, Dropout: .2},
-			"fleet: least is 9, but dropout of 0.2 and stragglers of 0 leave at most 8 updates; want at most that"},
+			"fleet: least is 9, but dropout (0.2) and stragglers (0) leave at most 8 updates; lower it to " +
+				"that number or less"},
 		{FleetSettings{Dropout: 1},
-			"fleet: dropout of 1 and stragglers of 0 leave none of 10 updates; want each below 1"},
-		{FleetSettings{Least: -1}, "fleet: least is -1, want 1 to 2147483647"},
+			"fleet: dropout (1) and stragglers (0) leave none of the 10 updates; each must be below 1"},
+		{FleetSettings{Least: -1}, "fleet: least is -1; expected 1 to 2147483647"},
 		{FleetSettings{OverSelection: 3.5},
-			"over_selection is 3.5 and would draw 45 of 40 nodes; want at most 3"},
+			"over_selection is 3.5, which would sample 45 of 40 nodes; expected at most 3"},
 		{FleetSettings{Deadline: 5}, "deadline has no effect without speed or bandwidth"},
 		{FleetSettings{Deadline: 5, Speed: SpeedSettings{Examples: 10}},
-			"deadline is 5 seconds, but the fastest node takes 10; want at least that"},
+			"deadline is 5 seconds, but even the fastest node takes 10; increase the deadline"},
 		{FleetSettings{Deadline: 1.9, Partial: true, Speed: SpeedSettings{Examples: 10}},
-			"the fastest node takes 2; want"},
+			"the fastest node takes 2; increase"},
 		{FleetSettings{Partial: true}, "partial has no effect without stragglers or a deadline"},
 		{FleetSettings{Availability: AvailabilitySettings{Day: .5}},
 			"availability has no effect without speed, bandwidth or interval"},
-		{FleetSettings{Availability: AvailabilitySettings{Zones: 3}}, "zones have no effect"},
+		{FleetSettings{Availability: AvailabilitySettings{Zones: 3}}, "zones has no effect"},
 		{FleetSettings{Interval: 1, Availability: AvailabilitySettings{Day: 2}},
-			"availability: day is 2, want 0 to 1"},
+			"availability: day is 2; expected 0 to 1"},
 		{FleetSettings{Interval: 1, Availability: AvailabilitySettings{Day: .2, Zones: -1}},
-			"availability: zones is -1, want 1 to 24"},
+			"availability: zones is -1; expected 1 to 24"},
 		{FleetSettings{Speed: SpeedSettings{Spread: 1}}, "speed: spread and classes have no effect"},
 		{FleetSettings{Speed: SpeedSettings{Examples: 1, Classes: []DeviceClass{{.6, 1}, {.6, 2}}}},
-			"shares sum to 1.2, want at most 1"},
+			"the shares of the classes sum to 1.2; expected at most 1"},
 		{FleetSettings{Speed: SpeedSettings{Examples: 1, Classes: []DeviceClass{{.6, 0}}}},
-			"speed: class 1: factor is 0, want 1e-06 to 1000000"},
+			"speed: class 1: factor is 0; expected 1e-06 to 1000000"},
 		{FleetSettings{Bandwidth: BandwidthSettings{Spread: 1}}, "bandwidth: spread has no effect"},
-		{FleetSettings{Bandwidth: BandwidthSettings{Up: -1}}, "bandwidth: up is -1, want 0"},
+		{FleetSettings{Bandwidth: BandwidthSettings{Up: -1}}, "bandwidth: up is -1; expected 0"},
 	} {
 		if _, err := Run(t.Context(), fleetOf(c.s), RunConfig{}); err == nil ||
 			!strings.Contains(err.Error(), c.want) {
@@ -439,7 +440,7 @@ func TestFleetRefusals(t *testing.T) {
 	x := fleetOf(FleetSettings{Stragglers: .5, Partial: true})
 	x.Local.Epochs = 1
 	if _, err := Run(t.Context(), x, RunConfig{}); err == nil ||
-		!strings.Contains(err.Error(), "local: epochs must be at least 2 (it is 1)") {
+		!strings.Contains(err.Error(), "local.epochs must be at least 2, got 1") {
 		t.Error(err)
 	}
 }

@@ -86,19 +86,20 @@ func TestSettingAsideIsRefused(t *testing.T) {
 		change func(*Experiment)
 		want   string
 	}{
-		{func(x *Experiment) { x.Data.Public = -.1 }, "data: public is -0.1, want a share"},
-		{func(x *Experiment) { x.Data.Public = 1 }, "data: public is 1, want a share"},
+		{func(x *Experiment) { x.Data.Public = -.1 }, "data: public is -0.1; expected a fraction"},
+		{func(x *Experiment) { x.Data.Public = 1 }, "data: public is 1; expected a fraction"},
 		{func(x *Experiment) { x.Data.Public = .1 }, "the strategy does not use public inputs"},
-		{func(x *Experiment) { x.Strategy.Name = "feddf" }, "the strategy needs public inputs"},
+		{func(x *Experiment) { x.Strategy.Name = "feddf" }, "the strategy requires public inputs"},
 		{func(x *Experiment) { x.Strategy.Name, x.Data.Public, x.Partition.Nodes = "feddf", .999, 400 },
-			"takes all 2 examples of node-"},
-		{func(x *Experiment) { x.Evaluation.Personal.Holdout = 1 }, "holdout is 1, want a share"},
-		{func(x *Experiment) { x.Evaluation.Personal.Epochs = 1 }, "epochs is 1 with holdout 0"},
+			"would take all 2 examples of node-"},
+		{func(x *Experiment) { x.Evaluation.Personal.Holdout = 1 }, "holdout is 1; expected a fraction"},
+		{func(x *Experiment) { x.Evaluation.Personal.Epochs = 1 }, "epochs is 1 and holdout is 0"},
 		{func(x *Experiment) { x.Evaluation.Personal = PersonalSettings{Holdout: .1, Epochs: -1} },
 			"epochs is -1"},
-		{func(x *Experiment) { x.Partition = partition.Settings{Nodes: 800}; x.Evaluation.Personal.Holdout = .1 }, "no node has two examples"},
+		{func(x *Experiment) { x.Partition = partition.Settings{Nodes: 800}; x.Evaluation.Personal.Holdout = .1 },
+			"no node has at least two examples"},
 		{func(x *Experiment) { x.Strategy = fedavg.StrategySettings{Name: "fedper", PersonalLast: 2} },
-			"2 of 2 layers"},
+			"2 of the 2 layers"},
 	} {
 		x := skewed()
 		x.Rounds = 1
@@ -111,7 +112,7 @@ func TestSettingAsideIsRefused(t *testing.T) {
 	x := skewed()
 	x.Evaluation.Personal.Holdout = .1
 	if _, err := newTrial(x, RunConfig{Fidelity: System}); err == nil ||
-		!strings.Contains(err.Error(), "want fidelity math") {
+		!strings.Contains(err.Error(), "use fidelity math") {
 		t.Errorf("%v, want a refusal", err)
 	}
 }

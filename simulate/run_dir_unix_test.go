@@ -320,7 +320,7 @@ func TestSystemRefusesAnotherRun(t *testing.T) {
 	refuses(t, "belongs to another experiment or seed", true, x, other)
 	other = cfg
 	other.Coordinators = 3
-	refuses(t, "has 1 coordinators, want 3", true, x, other)
+	refuses(t, "has 1 coordinators; expected 3", true, x, other)
 	faster := x
 	faster.Local.LearningRate = .1
 	refuses(t, "belongs to another experiment or seed", true, faster, cfg)
@@ -328,18 +328,18 @@ func TestSystemRefusesAnotherRun(t *testing.T) {
 	cfg.Start = snapshot
 	other = cfg
 	other.Fidelity = Math
-	refuses(t, "the snapshot has fidelity system, want math", false, x, other)
+	refuses(t, "the snapshot has fidelity system; expected math", false, x, other)
 	other = cfg
 	other.Dir = ""
-	refuses(t, "which is not set", false, x, other)
+	refuses(t, "requires RunConfig.Dir", false, x, other)
 	other.Dir = t.TempDir()
-	refuses(t, "has no coordinators and nodes from which to resume", false, x, other)
+	refuses(t, "contains no saved coordinators and nodes to resume from", false, x, other)
 	other.Start = nil
 	note := filepath.Join(other.Dir, "note")
 	if err := os.WriteFile(note, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	refuses(t, "it contains note, which does not belong to a run", false, x, other)
+	refuses(t, "the directory contains note, which does not belong to a run", false, x, other)
 	if _, err := os.Stat(note); err != nil {
 		t.Error(err)
 	}
@@ -357,7 +357,7 @@ func TestSystemResumesAfterWeeks(t *testing.T) {
 		c.Now = func() time.Time { return time.Now().Add(d) }
 		return c
 	}
-	refuses(t, "certificate of its operator", true, x, later(30*24*time.Hour))
+	refuses(t, "operator certificate", true, x, later(30*24*time.Hour))
 	got, err := Run(fixture.Context(t), x, later(20*24*time.Hour))
 	if err != nil {
 		t.Fatal(err)
@@ -382,12 +382,13 @@ func TestSystemRefusesDamagedFiles(t *testing.T) {
 		words string
 		files []string
 	}{
-		{"that were lost, as after a power cut", computed},
-		{"as after a power cut", []string{filepath.Join(cfg.Dir, testbedDir, "sent.jsonl")}},
-		{"is damaged, or from", []string{saved}},
-		{"it is damaged", []string{filepath.Join(site, federation.NodeName(0), "identity"),
+		{"but they were lost, which can happen after a power cut", computed},
+		{"which can happen after a power cut",
+			[]string{filepath.Join(cfg.Dir, testbedDir, "sent.jsonl")}},
+		{"is damaged or was written by", []string{saved}},
+		{"the file is damaged", []string{filepath.Join(site, federation.NodeName(0), "identity"),
 			filepath.Join(site, federation.NodeName(0), "spare", "identity")}},
-		{"raft.db: the file is cut off", []string{log}},
+		{"raft.db: the file is truncated", []string{log}},
 	} {
 		mend := damage(t, c.files...)
 		refuses(t, c.words, true, x, cfg)
@@ -396,7 +397,7 @@ func TestSystemRefusesDamagedFiles(t *testing.T) {
 	if err := os.Chmod(saved, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	refuses(t, "may be read by others", false, x, cfg)
+	refuses(t, "is readable by other users", false, x, cfg)
 	if err := errors.Join(os.Chmod(saved, 0o600), os.Remove(log)); err != nil {
 		t.Fatal(err)
 	}

@@ -30,10 +30,10 @@ func TestPointsCanBeReadBack(t *testing.T) {
 		t.Errorf("%+v: %v", got, err)
 	}
 	for torn, want := range map[string]string{
-		b.String()[:b.Len()-1]:                    "rounds.jsonl:2: the line is cut off",
+		b.String()[:b.Len()-1]:                    "rounds.jsonl:2: the line is truncated",
 		b.String()[:b.Len()-9]:                    "rounds.jsonl:2: unexpected end of JSON input",
-		strings.SplitAfter(b.String(), "\n")[1]:   "rounds.jsonl:1: round 2, want 1",
-		b.String() + "{}\n":                       "rounds.jsonl:3: round 0, want 3",
+		strings.SplitAfter(b.String(), "\n")[1]:   "rounds.jsonl:1: found round 2; expected round 1",
+		b.String() + "{}\n":                       "rounds.jsonl:3: found round 0; expected round 3",
 		strings.Replace(b.String(), "1", "\"", 1): "rounds.jsonl:1: invalid",
 	} {
 		if _, err := ReadJSONLines(strings.NewReader(torn), "rounds.jsonl"); err == nil ||

@@ -19,10 +19,10 @@ func TestOutsideRoundsFollowsThePolicy(t *testing.T) {
 		january(8), &audit.Decision{Action: audit.DecidePolicy, Required: true},
 		january(9), &audit.Decision{Action: audit.DecidePolicy, LiftsMasks: true})
 	const (
-		sent = "Metrics: Outside rounds, nodes could send live quality, drift, import times and " +
-			"canary counts"
-		one   = " Masked or private rounds ended that for 1 node.\n"
-		never = "Metrics: The policy forbade nodes to send live quality"
+		sent = "Metrics: Outside rounds, nodes were allowed to send live metrics, drift, import times " +
+			"and canary counts"
+		one   = " This stopped for 1 node after a masked or differentially private round.\n"
+		never = "Metrics: The policy prohibited nodes from sending live metrics"
 	)
 	for _, c := range []struct {
 		from, to, want string
@@ -48,8 +48,8 @@ func TestOutsideRoundsFollowsThePolicy(t *testing.T) {
 	if err != nil || !strings.Contains(string(encoded), `"protected_nodes":["a"]`) {
 		t.Errorf("%v: %s", err, encoded)
 	}
-	for _, text := range []string{"Live quality", "Drift", "Import times", "Canary counts",
-		"Query answers", "report: false", "switched off by the policy", "allowed again"} {
+	for _, text := range []string{"Live metrics", "Drift", "Import times", "Canary counts",
+		"Query results", "report: false", "disabled by the policy", "allowed again"} {
 		wantOnPage(t, r, text)
 		if !strings.Contains(string(encoded), text) {
 			t.Errorf("the JSON lacks %q", text)

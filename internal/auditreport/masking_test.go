@@ -58,7 +58,7 @@ func TestPageShowsMaskedRounds(t *testing.T) {
 		">2 groups, threshold 3, 6 of 7 survived":                      99,
 		"not in the sum: b, d, f":                                      1,
 		"group 1 (threshold 3, hide_among 2, colluders 1): a, c, e, g": 1,
-		"the sum of group 2 failed its check in round 1 of job j":      1,
+		"the sum of group 2 failed verification in round 1 of job j":   1,
 		">void\n": 1,
 	} {
 		if got := strings.Count(string(page), text); got != want {

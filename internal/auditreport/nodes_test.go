@@ -41,8 +41,8 @@ func TestOrdersAsOfThePeriodsEnd(t *testing.T) {
 		&audit.Order{Number: 3, Action: audit.OrderRecall, Model: "m", Version: 2, TimeMS: 6 * dayMS})
 	for _, c := range []struct{ from, to, want string }{
 		{"", "1970-01-04", ""},
-		{"", "1970-01-05", "1 [] 2 [a (no answer yet) b (no answer yet)] "},
-		{"1970-01-07", "", "2 [b (no longer a member)] 3 [a (no answer yet) b (no longer a member)] "},
+		{"", "1970-01-05", "1 [] 2 [a (no response yet) b (no response yet)] "},
+		{"1970-01-07", "", "2 [b (no longer a member)] 3 [a (no response yet) b (no longer a member)] "},
 	} {
 		r, got := New(records, Config{From: c.from, To: c.to}), ""
 		for _, o := range append(r.Erasures, r.Recalls...) {
@@ -68,7 +68,7 @@ func TestWithdrawalsAndSuccessionsAreNoIncidents(t *testing.T) {
 		joinNames(c.Units) != "one row" {
 		t.Errorf("%+v succeeded %+v", c, b)
 	}
-	wantOnPage(t, r, "node a withdrew", "node c succeeded b")
+	wantOnPage(t, r, "node a left the federation with a signed withdrawal", "node c took over from b")
 }
 
 // Two rounds on consecutive days each read a two-day window, so only the day in both windows is

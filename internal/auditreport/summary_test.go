@@ -38,13 +38,14 @@ func TestSummaryComesFirst(t *testing.T) {
 		&audit.OfficerRequired{Coordinator: "c1"},
 		&audit.Order{Number: 1, Action: audit.OrderErase, Nodes: []string{"a"}}), Config{})
 	wantInSummary(t, r, "Policy: At the end of the period: officer: required",
-		"\nTraining: 2 jobs (plain, private) ran. 1 of 2 nodes took part. Jobs made 1 release.",
-		"!Protection: 1 job (private) had differential privacy. 1 job (plain) had neither",
-		"is "+oversight.FormatEpsilon(r.Nodes[0].Epsilon)+" at delta 1e-05, at node a",
-		"no epsilon covers have invited 1 node.",
-		"!Erasures: Nodes are outstanding for 1 of 1 order: number 1.", "\nRecalls: None.",
+		"\nTraining: 2 jobs (plain, private) ran. 1 of 2 nodes participated. Jobs created 1 release.",
+		"!Protection: 1 job (private) used differential privacy. 1 job (plain) used neither",
+		"is "+oversight.FormatEpsilon(r.Nodes[0].Epsilon)+" at delta 1e-05, on node a",
+		"without differential privacy have invited 1 node; epsilon does not cover these jobs.",
+		"!Erasures: Confirmations from nodes are outstanding for 1 of 1 order: number 1.",
+		"\nRecalls: None.",
 		"!Incidents: 1 incident.", "\nChanges: 1 deletion.")
-	page := wantOnPage(t, r, "1 of 2 nodes took part")
+	page := wantOnPage(t, r, "1 of 2 nodes participated")
 	if !strings.HasPrefix(page[strings.Index(page, "<h2"):], "<h2>Summary") {
 		t.Error("the page begins with another section")
 	}
@@ -58,9 +59,9 @@ func TestSummaryComesFirst(t *testing.T) {
 func TestSummaryKeepsToItsPeriod(t *testing.T) {
 	wantInSummary(t, New(baseRecords(), Config{From: "1970-01-03", To: "1970-01-03"}),
 		"1 job (private) ran",
-		"\nProtection: 1 job (private) had differential privacy.\n", "\nIncidents: None.")
+		"\nProtection: 1 job (private) used differential privacy.\n", "\nIncidents: None.")
 	wantInSummary(t, New(baseRecords(), Config{From: "1971-01-01"}),
-		"No job had a round.\n", "Approvals: None.")
+		"No job ran a round.\n", "Approvals: None.")
 }
 
 func TestALateApprovalDoesNotHideEarlierRounds(t *testing.T) {

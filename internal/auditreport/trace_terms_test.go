@@ -38,15 +38,16 @@ func TestATraceHasTheTermsOfItsRounds(t *testing.T) {
 	first, _ := tr.Releases("m@1")
 	second, _ := tr.Releases("m@2")
 	node, _ := tr.Node("a")
-	both := []string{"offers", "masked updates", "\n  approved by \"for update 1\"",
+	both := []string{"offers", " masked updates", "\n  approved by \"for update 1\"",
 		"for other terms: approved by \"olga\"",
-		"rounds 1 had earlier terms:\n    Protection:  no differential privacy; plain updates"}
+		"rounds 1 had earlier terms:\n    Protection:  no differential privacy; unmasked updates"}
 	for _, c := range []struct {
 		text       string
 		has, lacks []string
 	}{
-		{first[0].String(), []string{"offers", "plain updates", "\n  approved by \"olga\"", "later: halted"},
-			[]string{"pricing", "masked", "for update", "earlier terms", "other terms"}},
+		{first[0].String(), []string{"offers", "unmasked updates",
+			"\n  approved by \"olga\"", "later: halted"},
+			[]string{"pricing", " masked", "for update", "earlier terms", "other terms"}},
 		{second[0].String(), both, []string{"pricing", "for update 2"}},
 		{node.String(), both, []string{"pricing", "for update 2"}},
 	} {

@@ -37,7 +37,7 @@ func TestLongPagesAreShortened(t *testing.T) {
 
 	r = longReport(t, audittest.Config{Nodes: 2, Jobs: 400, Rounds: 1})
 	page = wantOnPage(t, r, "<h3>job-399</h3>", "<td>shop-0001<td")
-	missing := fmt.Sprintf("This page leaves out %d ", 400-strings.Count(page, "<h3>"))
+	missing := fmt.Sprintf("This page omits %d ", 400-strings.Count(page, "<h3>"))
 	if len(page) > 1e6 || len(r.Jobs) != 400 || !strings.Contains(page, missing) {
 		t.Errorf("%d bytes, %d jobs; want %q", len(page), len(r.Jobs), missing)
 	}

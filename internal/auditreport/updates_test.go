@@ -27,10 +27,10 @@ func TestPageShowsRoundsUnderTheirTerms(t *testing.T) {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]int{
-		"Earlier terms, of rounds 0\n<tr><th>Purpose<td>offers":    1,
-		"<th>Protection<td>no differential privacy; plain updates": 1,
-		"<th>Approved by<td>olga<":                                 1,
-		"<th>Approved by<td>oleg\n":                                1,
+		"Earlier terms, for rounds 0\n<tr><th>Purpose<td>offers":      1,
+		"<th>Protection<td>no differential privacy; unmasked updates": 1,
+		"<th>Approved by<td>olga<":                                    1,
+		"<th>Approved by<td>oleg\n":                                   1,
 		// once in the list of actions
 		"purpose: from [offers] to [pricing]; columns: adds z and drops y; prot": 2,
 		"group 1 (threshold 3": 1,

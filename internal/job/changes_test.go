@@ -19,10 +19,10 @@ func TestNarrows(t *testing.T) {
 			{Name: "c", Kind: schemas.Category, Categories: values}}}
 	}
 	for want, now := range map[string]*schemas.Schema{
-		"":                                  schema(0, 10, "c", "b", "a"),
-		"values of c (a)":                   schema(1, 9, "b", "c"),
-		"a part of the range of x (1 to 9)": schema(2, 10, "a", "b"),
-		"column x, column c":                {},
+		"":                                schema(0, 10, "c", "b", "a"),
+		"values of c (a)":                 schema(1, 9, "b", "c"),
+		"part of the range of x (1 to 9)": schema(2, 10, "a", "b"),
+		"column x, column c":              {},
 	} {
 		if got := SchemaRemovals(schema(1, 9, "a", "b"), now); got != want {
 			t.Errorf("%q, want %q", got, want)

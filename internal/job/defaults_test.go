@@ -158,11 +158,12 @@ func TestFirstModelAnswersTheBaseRate(t *testing.T) {
 func TestInitIsRefusedWithAFix(t *testing.T) {
 	squashed := []model.LayerSpec{{Kind: "dense", Units: 1, Activation: "tanh"}}
 	for want, s := range map[string]fedavg.Settings{
-		"want random or base-rate": {Architecture: model.Architecture{Name: "mlp"},
+		"expected random or base-rate": {Architecture: model.Architecture{Name: "mlp"},
 			Head: model.Head{Init: "prior"}},
-		"is for neural networks": {Architecture: model.Architecture{Name: "trees"},
+		"applies only to neural networks": {Architecture: model.Architecture{Name: "trees"},
 			Head: model.Head{Init: model.InitBaseRate}},
-		"needs a dense last layer": {Architecture: model.Architecture{Layers: squashed, Loss: "logistic"},
+		"requires a final " +
+			"dense layer": {Architecture: model.Architecture{Layers: squashed, Loss: "logistic"},
 			Head: model.Head{Init: model.InitBaseRate}},
 	} {
 		if _, err := parse(schemaOf(number, yes), s); err == nil ||

@@ -34,7 +34,7 @@ func TestWhichJobsPersonalise(t *testing.T) {
 			func(d *Description) { d.Privacy, d.Personalise = private, new(true) }, "node.yaml"},
 		"recommender": {schemaOf(user, item), func(*Description) {}, "off"},
 		"recommender, asked for": {schemaOf(user, item),
-			func(d *Description) { d.Personalise = new(true) }, "only networks and trees"},
+			func(d *Description) { d.Personalise = new(true) }, "only for networks and trees"},
 	} {
 		d := Defaults()
 		d.Name, d.Model = "j", "m"

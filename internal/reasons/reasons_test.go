@@ -137,7 +137,8 @@ func TestSentencesOfOlderVersionsDecode(t *testing.T) {
 		"waits for an officer's approval: choir job approve j":                AwaitsApproval,
 		"round 1 abandoned after 3 attempts: a declined: it has no table t":   NoTable,
 	} {
-		if r := Decode(sentence); !r.Has(want) || r.Has(PolicyCohort) || r.String() != sentence {
+		if r := Decode(sentence); !r.Has(want) || r.Has(PolicyCohort) ||
+			r.Sentence() != sentence || r.String() != cmp.Or(texts[r.Code], sentence) {
 			t.Errorf("%q decodes as %#v, want %s", sentence, r, want)
 		}
 	}
@@ -182,9 +183,13 @@ func TestRewordingChangesNoSentence(t *testing.T) {
 
 func TestNestedReasons(t *testing.T) {
 	r := New(RunFailed, Join(nil, Plain("on hold"), New(Declined, "a", New(NoTable, "t"))))
-	const want = "its run failed: on hold; a declined: it has no table t"
-	if got := r.String(); got != want {
-		t.Errorf("%q, want %q", got, want)
+	const shown = "the run failed: on hold; a declined: the node has no table t"
+	if got := r.String(); got != shown {
+		t.Errorf("shown as %q, want %q", got, shown)
+	}
+	const sent = "its run failed: on hold; a declined: it has no table t"
+	if got := r.Sentence(); got != sent {
+		t.Errorf("sent as %q, want %q", got, sent)
 	}
 	if !r.Has(NoTable) || r.Is(NoTable) || r.Has(OnHold) || Join(nil, nil) != nil {
 		t.Error("codes are not found by the reason's structure alone")

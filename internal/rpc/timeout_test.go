@@ -41,13 +41,13 @@ func TestPatience(t *testing.T) {
 		code       codes.Code
 		want       string
 	}{
-		"silence": {nil, nil, codes.DeadlineExceeded, "no answer within 15s"},
+		"silence": {nil, nil, codes.DeadlineExceeded, "no response within 15s"},
 		"own words": {status.Error(codes.DeadlineExceeded, "nothing came for 2s"), nil,
 			codes.DeadlineExceeded, "nothing came for 2s"},
 		"another code": {status.Error(codes.NotFound, "context deadline exceeded"), nil, codes.NotFound,
 			"context deadline exceeded"},
 		"no connection": {nil, errors.New("the cable is out"), codes.DeadlineExceeded,
-			"no answer within 15s"},
+			"no response within 15s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -203,10 +203,10 @@ func TestOpenRefusesDamagedFiles(t *testing.T) {
 	file := must(Convert(tiny("wordpiece"), Int8))
 	for _, c := range [][3]string{
 		{`version\":1`, `version\":3`, "upgrade choir"},
-		{`heads\":2`, `heads\":3`, "3 heads do not divide"},
+		{`heads\":2`, `heads\":3`, "heads (3) does not divide"},
 		{`layers\":2`, `layers\":3`, "2.attend"},
-		{`"ids\":4`, `"ids\":1`, "not among the model's"},
-		{metadataKey, "other-encoder", "no encoder of choir's"},
+		{`"ids\":4`, `"ids\":1`, "outside the model's vocabulary"},
+		{metadataKey, "other-encoder", "not a choir encoder file"},
 	} {
 		_, err := Open(bytes.Replace(file, []byte(c[0]), []byte(c[1]), 1))
 		if err == nil || !strings.Contains(err.Error(), c[2]) {

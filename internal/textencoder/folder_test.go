@@ -46,35 +46,35 @@ func TestRefusalsNameWhatAConfigurationHas(t *testing.T) {
 			`{"path":"1_Pooling","type":"sentence_transformers.models.Pooling"}`
 	)
 	for _, c := range [][4]string{
-		{model, "model_type", `"mpnet"`, `type "mpnet"`},
+		{model, "model_type", `"mpnet"`, `type is "mpnet"`},
 		{model, "is_decoder", `true`, "a decoder"},
-		{model, "hidden_act", `"gelu_new"`, `activation is "gelu_new"`},
-		{model, "position_embedding_type", `"alibi"`, `positions are "alibi"`},
+		{model, "hidden_act", `"gelu_new"`, `activation function is "gelu_new"`},
+		{model, "position_embedding_type", `"alibi"`, `position embedding type is "alibi"`},
 		{model, "num_hidden_layers", `25`, "25 layers"},
-		{model, "hidden_size", `2048`, "widths 2048"},
-		{model, "num_attention_heads", `0`, "0 heads"},
+		{model, "hidden_size", `2048`, "hidden size 2048"},
+		{model, "num_attention_heads", `0`, "heads (0)"},
 		{model, "layer_norm_eps", `-1`, "epsilon"},
 		{model, "", `{`, "config.json: "},
 		{model, "", strings.Repeat(" ", maxConfigBytes+1), "at most 1 MiB"},
-		{"modules.json", "", `[]`, "its modules are ;"},
+		{"modules.json", "", `[]`, "the model's modules are ;"},
 		{"modules.json", "", first + `},` + pools + `,{"type":"sentence_transformers.models.Dense"}]`,
 			"Pooling, Dense"},
 		{"modules.json", "", `[{"type":"custom.Transformer"},` + pools + `]`, "custom.Transformer"},
-		{"modules.json", "", first + `,"path":"0_BERT"},` + pools + `]`, "in the folder itself"},
+		{"modules.json", "", first + `,"path":"0_BERT"},` + pools + `]`, "in the top-level directory"},
 		{"modules.json", "", first + `},` + strings.Replace(pools, "1_", "../1_", 1) + `]`, "../1_"},
 		{"modules.json", "", `[{"type":"\u001b[2J"}]`, `are \x1b[2J;`},
 		{"modules.json", "", first + `},` + strings.Replace(pools, "1_", `\u001b`, 1) + `]`, `"\x1bP`},
-		{pooling, "pooling_mode", `"lasttoken"`, `pooling is "lasttoken"`},
-		{pooling, "pooling_mode", `["cls","mean"]`, `pooling is "cls mean"`},
-		{pooling, "", `{"pooling_mode_weightedmean_tokens":true}`, `pooling is "weightedmean"`},
+		{pooling, "pooling_mode", `"lasttoken"`, `pooling mode is "lasttoken"`},
+		{pooling, "pooling_mode", `["cls","mean"]`, `pooling mode is "cls mean"`},
+		{pooling, "", `{"pooling_mode_weightedmean_tokens":true}`, `pooling mode is "weightedmean"`},
 		{pooling, "", `{"pooling_mode_cls_token":true,"pooling_mode_max_tokens":true}`, "cls and max"},
-		{reading, "max_seq_length", `2`, "its length"},
+		{reading, "max_seq_length", `2`, "maximum sequence length"},
 		{reading, "transformer_task", `"fill-mask"`, `task is "fill-mask"`},
-		{reading, "processing_kwargs", `{"text":{"max_length":4}}`, "has processing_kwargs"},
-		{whole, "default_prompt_name", `"title"`, `default_prompt_name "title"`},
+		{reading, "processing_kwargs", `{"text":{"max_length":4}}`, "sets processing_kwargs"},
+		{whole, "default_prompt_name", `"title"`, `default_prompt_name is "title"`},
 		{whole, "truncate_dim", `4`, "truncate_dim is 4"},
 		{whole, "", `{"default_prompt_name":"q","prompts":{"q":"` + strings.Repeat("a", 1025) + `"}}`,
-			"its prompt has more"},
+			"the model's prompt is longer"},
 		{"tokenizer_config.json", "truncation_side", `"left"`, `truncation_side is "left"`},
 	} {
 		folder := tiny("wordpiece")
@@ -99,31 +99,35 @@ func TestRefusalsNameWhatATokeniserHas(t *testing.T) {
 		return `{"type":"Sequence","normalizers":[` + strings.Join(steps, ",") + `]}`
 	}
 	for _, c := range [][4]string{
-		{"wordpiece", "model.type", `"BPE"`, `the model is "BPE"`},
-		{"wordpiece", "normalizer.type", `"NFKC"`, `after "NFKC"`},
-		{"wordpiece", "pre_tokenizer.type", `"ByteLevel"`, `and "ByteLevel"`},
-		{"wordpiece", "model.unk_token", `"??"`, "no unknown token"},
-		{"wordpiece", "model.vocab.more", `999`, "a token that the model lacks"},
+		{"wordpiece", "model.type", `"BPE"`, `the tokeniser model is "BPE"`},
+		{"wordpiece", "normalizer.type", `"NFKC"`, `WordPiece uses the normalisers "NFKC"`},
+		{"wordpiece", "pre_tokenizer.type", `"ByteLevel"`, `and the pre-tokeniser "ByteLevel"`},
+		{"wordpiece", "model.unk_token", `"??"`, "does not contain the token for unknown words"},
+		{"wordpiece", "model.vocab.more", `999`, "a token id that is outside the model's vocabulary"},
 		{"wordpiece", "post_processor.type", `"RobertaProcessing"`, `"RobertaProcessing"`},
-		{"wordpiece", "post_processor.special_tokens", `{}`, "one token before a text"},
-		{"wordpiece", "added_tokens", `[{"content":"x","single_word":true}]`, `"x" is single_word`},
-		{"wordpiece", "added_tokens", `[{"content":"x","id":999}]`, "not among the model's"},
+		{"wordpiece", "post_processor.special_tokens", `{}`, "expected one start token"},
+		{"wordpiece", "added_tokens", `[{"content":"x","single_word":true}]`, `"x" sets single_word`},
+		{"wordpiece", "added_tokens", `[{"content":"x","id":999}]`, "outside the model's vocabulary"},
 		{"wordpiece", "added_tokens", `[{"content":""}]`, "an added token is empty"},
-		{"wordpiece", "normalizer", sequence(lowercase), `after "Lowercase" and`},
-		{"wordpiece", "normalizer", sequence(bert, lowercase), `after "BertNormalizer, Lowercase"`},
-		{"unigram", "normalizer.type", `"NFKC"`, `normaliser of Unigram is "NFKC"`},
-		{"unigram", "normalizer", sequence(precompiled, lowercase), `is "Precompiled, Lowercase"`},
-		{"unigram", "normalizer", sequence(sequence(precompiled)), `is "Sequence"`},
+		{"wordpiece", "normalizer", sequence(lowercase),
+			`WordPiece uses the normalisers "Lowercase" and`},
+		{"wordpiece", "normalizer", sequence(bert, lowercase),
+			`WordPiece uses the normalisers "BertNormalizer, Lowercase"`},
+		{"unigram", "normalizer.type", `"NFKC"`, `Unigram uses the normalisers "NFKC"`},
+		{"unigram", "normalizer", sequence(precompiled, lowercase),
+			`Unigram uses the normalisers "Precompiled, Lowercase"`},
+		{"unigram", "normalizer", sequence(sequence(precompiled)),
+			`Unigram uses the normalisers "Sequence"`},
 		{"unigram", "normalizer", `{"type":"Strip","strip_left":true}`, "strip_left"},
 		{"unigram", "normalizer", replace + `{"String":" {2,}"},"content":" "}`, "repeated spaces"},
 		{"unigram", "normalizer", replace + `{"Regex":" {2,}"},"content":""}`, "repeated spaces"},
 		{"unigram", "pre_tokenizer", metaspace + `"prepend_scheme":"first"}`, "always prepends"},
 		{"unigram", "pre_tokenizer", metaspace + `"add_prefix_space":false}`, "always prepends"},
-		{"unigram", "pre_tokenizer", metaspace + `"split":false}`, "Metaspace that splits"},
-		{"unigram", "normalizer.precompiled_charsmap", `"/wAAAA=="`, "cut short"},
-		{"unigram", "pre_tokenizer.type", `"Metaspace"`, "pre-tokeniser of Unigram"},
+		{"unigram", "pre_tokenizer", metaspace + `"split":false}`, "Metaspace pre-tokeniser that splits"},
+		{"unigram", "normalizer.precompiled_charsmap", `"/wAAAA=="`, "character map is truncated"},
+		{"unigram", "pre_tokenizer.type", `"Metaspace"`, "Unigram requires a Metaspace pre-tokeniser"},
 		{"unigram", "model.byte_fallback", `true`, "byte_fallback"},
-		{"unigram", "model.vocab", `[[1,1]]`, "entry 0 is not a piece"},
+		{"unigram", "model.vocab", `[[1,1]]`, "entry 0 is not a [piece, score] pair"},
 	} {
 		folder := tiny(c[0])
 		patch(folder, "tokenizer.json", c[1], c[2])
@@ -141,26 +145,27 @@ func TestRefusalsNameMissingAndDamagedFiles(t *testing.T) {
 		patch(f, "vocab.txt", "", tokens)
 	}
 	for want, change := range map[string]func(fstest.MapFS){
-		"no model of sentence-transformers":    func(f fstest.MapFS) { delete(f, "modules.json") },
+		"not a sentence-transformers model":    func(f fstest.MapFS) { delete(f, "modules.json") },
 		"neither tokenizer.json nor vocab.txt": func(f fstest.MapFS) { delete(f, "tokenizer.json") },
-		`lacks the token "[MASK]"`:             func(f fstest.MapFS) { listed(f, special) },
-		"added tokens beside vocab.txt": func(f fstest.MapFS) {
+		`does not contain the token "[MASK]"`:  func(f fstest.MapFS) { listed(f, special) },
+		"added tokens in addition to vocab.txt": func(f fstest.MapFS) {
 			listed(f, special+"[MASK]")
 			patch(f, "added_tokens.json", "", `{"more":5}`)
 		},
-		`vocab.txt is for "BertJapaneseTokenizer"`: func(f fstest.MapFS) {
+		`vocab.txt is for the tokeniser class "BertJapaneseTokenizer"`: func(f fstest.MapFS) {
 			listed(f, special+"[MASK]")
 			patch(f, "tokenizer_config.json", "tokenizer_class", `"BertJapaneseTokenizer"`)
 		},
-		weights:                   func(f fstest.MapFS) { delete(f, weights) },
-		weights + ": want a file": func(f fstest.MapFS) { f[weights].Mode = fs.ModeNamedPipe },
+		weights: func(f fstest.MapFS) { delete(f, weights) },
+		weights + ": expected a " +
+			"regular file": func(f fstest.MapFS) { f[weights].Mode = fs.ModeNamedPipe },
 		"encoder.layer.2": func(f fstest.MapFS) {
 			patch(f, "config.json", "num_hidden_layers", "3")
 		},
-		"want floats of [13 8]": func(f fstest.MapFS) {
+		"expected a floating-point tensor of shape [13 8]": func(f fstest.MapFS) {
 			patch(f, "config.json", "intermediate_size", "13")
 		},
-		"not finite": func(f fstest.MapFS) {
+		"NaN or infinite values": func(f fstest.MapFS) {
 			b := f[weights].Data
 			copy(b[len(b)/2&^3:], bytes.Repeat([]byte{0xff}, len(b)))
 		},

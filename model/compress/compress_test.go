@@ -122,7 +122,8 @@ func TestInt8Refuses(t *testing.T) {
 	broken.Params[5] = float32(math.NaN())
 	for name, m := range map[string]*model.Model{"quantised already": q, "NaN": &broken} {
 		if _, err := Int8(m); err == nil ||
-			!strings.Contains(err.Error(), "quantise model m: it has no finite float parameters") {
+			!strings.Contains(err.Error(), "quantise model m: the float32 parameters are missing or "+
+				"not finite") {
 			t.Errorf("%s: error %v", name, err)
 		}
 	}
@@ -283,20 +284,23 @@ func TestDistilRefuses(t *testing.T) {
 		want    string
 	}{
 		{"no rows", m, func(c *DistilConfig) { c.Rows = 0 },
-			"0 rows of 4 features, want 1 to 67108864 rows"},
+			"0 rows of 4 features; expected 1 to 67108864 rows"},
 		{"negative rows", m, func(c *DistilConfig) { c.Rows = -1 }, "-1 rows"},
 		{"more rows than memory", m, func(c *DistilConfig) { c.Rows = 1<<26 + 1 },
 			"67108865 rows of 4 features"},
-		{"negative epochs", m, func(c *DistilConfig) { c.Epochs = -1 }, "-1 epochs, want at least 0"},
-		{"temperature zero", m, func(c *DistilConfig) { c.Temperature = 0 }, "temperature 0, want"},
-		{"temperature NaN", m, func(c *DistilConfig) { c.Temperature = math.NaN() }, "temperature NaN"},
+		{"negative epochs", m, func(c *DistilConfig) { c.Epochs = -1 },
+			"the number of epochs is -1; expected at least 0"},
+		{"temperature zero", m, func(c *DistilConfig) { c.Temperature = 0 },
+			"temperature is 0; expected"},
+		{"temperature NaN", m, func(c *DistilConfig) { c.Temperature = math.NaN() },
+			"temperature is NaN"},
 		{"temperature infinite", m, func(c *DistilConfig) { c.Temperature = math.Inf(1) },
-			"temperature +Inf"},
-		{"no width", m, func(c *DistilConfig) { c.Hidden = 0 }, "hidden layer 1 of width 0"},
-		{"no batch", m, func(c *DistilConfig) { c.Batch = 0 }, "batch of 0"},
-		{"rate NaN", m, func(c *DistilConfig) { c.Rate = math.NaN() }, "learning rate NaN"},
+			"temperature is +Inf"},
+		{"no width", m, func(c *DistilConfig) { c.Hidden = 0 }, "hidden layer 1 has width 0"},
+		{"no batch", m, func(c *DistilConfig) { c.Batch = 0 }, "the batch size is 0"},
+		{"rate NaN", m, func(c *DistilConfig) { c.Rate = math.NaN() }, "learning rate is NaN"},
 		{"rate far too high", m, func(c *DistilConfig) { c.Rate = 1e35 }, "lower the learning rate"},
-		{"teacher without sense", wild, func(c *DistilConfig) {}, "the teacher's answers are not finite"},
+		{"teacher without sense", wild, func(c *DistilConfig) {}, "the teacher's outputs are not finite"},
 		{"temperature beyond a float", m, func(c *DistilConfig) { c.Temperature = 1e300 },
 			"the student's parameters are not finite"},
 	} {

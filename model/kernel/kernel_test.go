@@ -85,9 +85,9 @@ func TestChoose(t *testing.T) {
 		{"", "avx2", ""},
 		{"go", "go", ""},
 		{"avx2", "avx2", ""},
-		{"avx512", "avx2", `CHOIR_KERNEL is "avx512", and this processor has go, avx2`},
-		{"AVX2", "avx2", `CHOIR_KERNEL is "AVX2", and this processor has go, avx2`},
-		{strings.Repeat("x", 100), "avx2", `CHOIR_KERNEL is "xxxxxxxxxxxxxxxxxxxx", and`},
+		{"avx512", "avx2", `CHOIR_KERNEL is "avx512", but this processor supports only go, avx2`},
+		{"AVX2", "avx2", `CHOIR_KERNEL is "AVX2", but this processor supports only go, avx2`},
+		{strings.Repeat("x", 100), "avx2", `CHOIR_KERNEL is "xxxxxxxxxxxxxxxxxxxx", but`},
 	} {
 		p, err := choosePath(c.name, paths)
 		if p.name != c.want || (err == nil) != (c.err == "") || err != nil &&

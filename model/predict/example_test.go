@@ -32,5 +32,5 @@ func Example() {
 	// Output:
 	// visits [pages city]
 	// probability 0.88, alert true
-	// row 1: input city: "Bonn" is not one of its 2 categories; taken as missing
+	// row 1: input city: "Bonn" is not one of the column's 2 categories; treated as missing
 }

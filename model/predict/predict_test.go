@@ -91,8 +91,9 @@ func TestFormatsOfValues(t *testing.T) {
 func TestOtherTypesAreRefused(t *testing.T) {
 	r := recommender()
 	for want, v := range map[string]any{
-		"a float32": float32(1), "a []uint8": []byte("1"), "a struct {}": struct{}{},
-		"id 2: a []int": []any{1, []int{2}},
+		"the value has type float32": float32(1), "the value has " +
+			"type []uint8": []byte("1"), "the value has type struct {}": struct{}{},
+		"id 2: the value has type []int": []any{1, []int{2}},
 	} {
 		_, err := r.Predict(map[string]any{"history": v}, predict.Options{})
 		if err == nil || !strings.HasPrefix(err.Error(), "input history: "+want) {
@@ -103,7 +104,8 @@ func TestOtherTypesAreRefused(t *testing.T) {
 
 func TestOwnerWithoutHistory(t *testing.T) {
 	got := must(recommender().Predict(map[string]any{"customer": 7}, predict.Options{Items: 3}))
-	want := []string{"row 1: input customer: a model file has no histories; give one, or ask a node"}
+	want := []string{"row 1: input customer: a model file does not contain customer histories; pass " +
+		"the history as an input, or predict with a node"}
 	if !slices.Equal(got.Warnings, want) || len(got.Outputs[0].Texts) != 3 {
 		t.Errorf("%+v", got)
 	}

@@ -147,10 +147,10 @@ func TestSumsOfItems(t *testing.T) {
 // A label of kind id requires a history column, a row owner column and a time column.
 func TestHistoryIsNamed(t *testing.T) {
 	for _, c := range []struct{ old, new, want string }{
-		{`"owner":true,`, ``, "want owner: true"},
+		{`"owner":true,`, ``, "set owner: true"},
 		{`"owner":true,"required":true`, `"owner":true`, "column customer in every row"},
 		{`"time","required":true`, `"time"`, "column at in every row"},
-		{`{"name":"at","kind":"time","required":true},`, ``, "want a column of kind time"},
+		{`{"name":"at","kind":"time","required":true},`, ``, "add a column of kind time"},
 		// the extra 0 also makes its max differ from the label's
 		{`,"of":"item","by":"customer"`, `0`, "of: item"},
 	} {

@@ -149,16 +149,18 @@ func TestCheckRefusesSumsOfACategory(t *testing.T) {
 	taskUnderTest := of(t, colour)
 	out, y := randomly(1, 100, 3, 3)
 	for want, change := range map[string]func(e *model.Evaluation){
-		"further sums, want two for each class": func(e *model.Evaluation) { e.Sums = e.Sums[1:] },
-		"below 0":                               func(e *model.Evaluation) { e.Sums[0] = -1 },
-		"histograms of scores":                  func(e *model.Evaluation) { e.Positives = []int64{1} },
-		"right 100 times, named 0 times": func(e *model.Evaluation) {
+		"metric sums; expected two for each class": func(e *model.Evaluation) { e.Sums = e.Sums[1:] },
+		"is negative": func(e *model.Evaluation) { e.Sums[0] = -1 },
+		"unexpected score " +
+			"histograms": func(e *model.Evaluation) { e.Positives = []int64{1} },
+		"100 true positives with an F1 denominator of 0": func(e *model.Evaluation) {
 			e.Sums[0], e.Sums[3] = 100,
 				0
 		},
-		"in an evaluation of 101 and":      func(e *model.Evaluation) { e.Sums[3]++ },
-		"bin 1 of 100: 0 answers, 1 right": func(e *model.Evaluation) { e.Sums[6+confidenceBins]++ },
-		"102 examples is outside":          func(e *model.Evaluation) { e.Examples = 102 },
+		"with the evaluation (101 examples,": func(e *model.Evaluation) { e.Sums[3]++ },
+		"bin 1 of 100 is inconsistent: 0 examples, " +
+			"1 correct": func(e *model.Evaluation) { e.Sums[6+confidenceBins]++ },
+		"102 examples is outside": func(e *model.Evaluation) { e.Examples = 102 },
 	} {
 		e := taskUnderTest.Measure(out, y)
 		e.Examples++
@@ -209,8 +211,9 @@ func TestBetter(t *testing.T) {
 // If no task supports a label, the error names the label and explains what is required.
 func TestLabelsWithoutATask(t *testing.T) {
 	for label, want := range map[string]string{
-		`{"name":"y","kind":"id","min":1,"max":9}`:          "label y is an id, which models predict from a history; want a column of kind sequence, with of: y",
-		`{"name":"y","kind":"category","categories":["a"]}`: "label y has one category",
+		`{"name":"y","kind":"id","min":1,"max":9}`: "label y is an id, which models predict from a " +
+			"history; add a column of kind sequence with of: y",
+		`{"name":"y","kind":"category","categories":["a"]}`: "label y has only one category",
 	} {
 		if _, err := Of(schema(t, label)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)

@@ -16,10 +16,11 @@ func TestAWrittenHistoryIsTheSequenceWithTheLabelsMax(t *testing.T) {
 		t.Errorf("%+v, %v; want the features 3 and 4", taskUnderTest, err)
 	}
 	for want, columns := range map[string]string{
-		"or one with max: 9": sequence("a", 20) + label,
-		"both a and b":       sequence("a", 9) + sequence("b", 9) + label,
-		"has ids from 0":     sequence("a", 9) + `{"name":"y","kind":"id","max":9,"required":true}`,
-		"has names": sequence("a", 2) +
+		"or a sequence column with max: 9": sequence("a", 20) + label,
+		"both a and b":                     sequence("a", 9) + sequence("b", 9) + label,
+		"start at 0": sequence("a", 9) +
+			`{"name":"y","kind":"id","max":9,"required":true}`,
+		"has named items": sequence("a", 2) +
 			`{"name":"y","kind":"id","min":1,"max":2,"categories":["2","1"]}`,
 	} {
 		if _, err := Of(schema(t, columns)); err == nil || !strings.Contains(err.Error(), want) {

@@ -103,14 +103,16 @@ func TestSince(t *testing.T) {
 			Fork: []KeptHead{ofOne, f.kept(other[:7], founders, "b", "c")}}.Encode(),
 			"extends - 0 0; fork - 0 0"},
 
-		"a minority's head":    {bundle(other), head(f.kept(one, founders, "a")), "not properly signed"},
-		"a roster of its own":  {bundle(other), head(f.kept(one, alone, "a")), "never a majority"},
-		"a changed head":       {bundle(one), head(changed), "not properly signed"},
-		"signed after expiry":  {bundle(one), head(expired), "not properly signed"},
-		"a stranger's head":    {stranger.bundle(stranger.story()).Encode(), head(ofOne), "another federation"},
-		"a head that is cut":   {bundle(one), head(ofOne)[:200], "damaged or cut"},
-		"half a fork":          {bundle(one), KeptHeads{Fork: []KeptHead{ofOne}}.Encode(), "1 of a fork"},
-		"neither of the kinds": {bundle(one), []byte("all is well"), "neither a bundle nor"},
+		"a minority's head":   {bundle(other), head(f.kept(one, founders, "a")), "not validly signed"},
+		"a roster of its own": {bundle(other), head(f.kept(one, alone, "a")), "never a majority"},
+		"a changed head":      {bundle(one), head(changed), "not validly signed"},
+		"signed after expiry": {bundle(one), head(expired), "not validly signed"},
+		"a stranger's head": {stranger.bundle(stranger.story()).Encode(), head(ofOne),
+			"another federation"},
+		"a head that is cut": {bundle(one), head(ofOne)[:200], "damaged or truncated"},
+		"half a fork": {bundle(one), KeptHeads{Fork: []KeptHead{ofOne}}.Encode(),
+			"1 from a fork"},
+		"neither of the kinds": {bundle(one), []byte("all is well"), "neither an audit bundle nor"},
 	} {
 		all, err := Since(c.bundle, c.older)
 		var got []string

@@ -33,7 +33,8 @@ func TestSignersAreCheckedAtTheLastDate(t *testing.T) {
 		"all have expired":      {[]time.Duration{2 * month}, "c", "signatures", "a: at the log's last"},
 		"dated back afterwards": {[]time.Duration{late, 0}, "b", "signatures", "expired"},
 		"a corrected clock":     {[]time.Duration{month, 0}, "c", "", ""},
-		"years back":            {[]time.Duration{-2 * aYear}, "c", "date", "goes back from 2026-03-01"},
+		"years back": {[]time.Duration{-2 * aYear}, "c", "date",
+			"moves the date back from 2026-03-01"},
 	} {
 		story := f.story()
 		for _, d := range c.dates {

@@ -48,24 +48,25 @@ func TestForgedSets(t *testing.T) {
 		{"a regrouping of a plain job", func(s *tale) {
 			nth[*JobTerms](s, 0).Masks, nth[*JobTerms](s, 0).Repeats = Masks{}, false
 			s.insertBefore(nth[*RoundOpened](s, 0), &JobControlled{Job: "j", Action: "regroup", Spec: dig(1)})
-		}, "not possible at that time"},
+		}, "not allowed at that point"},
 		{"an incomplete set", func(s *tale) {
 			withD(15)(s)
 			regroup(s)
 			nth[*GroupsCounted](s, 1).Sets[0][0] = 15
-		}, "of no whole set"},
-		{"a part of a set", func(s *tale) { nth[*GroupsCounted](s, 1).Sets[0][0] = 3 }, "of no whole set"},
+		}, "not from complete fixed sets"},
+		{"a part of a set", func(s *tale) { nth[*GroupsCounted](s, 1).Sets[0][0] = 3 },
+			"not from complete fixed sets"},
 		{"an evaluation of nobody", func(s *tale) { nth[*GroupsCounted](s, 1).Sets = nil },
-			"an evaluation of no whole set"},
+			"an evaluation, but no complete fixed set"},
 		{"a set of two", func(s *tale) { last(s).Sets[0][0] = 3 }, "fewer than 3"},
 		{"one set twice", func(s *tale) { last(s).Sets[0] = []uint64{7, 7} }, "overlaps"},
-		{"sets of one group only", func(s *tale) { last(s).Sets = last(s).Sets[:1] }, "want 2"},
+		{"sets of one group only", func(s *tale) { last(s).Sets = last(s).Sets[:1] }, "expected 2"},
 		{"a round without sets", func(s *tale) { last(s).InSets, last(s).Sets = false, nil },
-			"the round has none"},
+			"but the round does not"},
 		{"statistics of a large group", func(s *tale) {
 			g := nth[*GroupsFixed](s, 0)
 			g.Whole, g.Sets = false, [][]uint64{nil, nil}
-		}, "must be fixed sets"},
+		}, "must be a fixed set"},
 	} {
 		s := f.maskedStory()
 		inSets(s)

@@ -324,7 +324,7 @@ func TestOrderIsFixedFromProtocol3(t *testing.T) {
 		s.train("sharp", 1)
 		return s
 	}
-	logOf(&ProtocolAdopted{3}).check(t, "node m passes "+overTotal)
+	logOf(&ProtocolAdopted{3}).check(t, "node m would exceed "+overTotal)
 	old := logOf()
 	spent := old.check(t, "").Spending
 	old.records = append(old.records, &ProtocolAdopted{3})
@@ -333,7 +333,7 @@ func TestOrderIsFixedFromProtocol3(t *testing.T) {
 		t.Errorf("the upgrade turns %v into %v", spent, now)
 	}
 	old.train("sharp", 2)
-	old.check(t, "node m passes "+overTotal)
+	old.check(t, "node m would exceed "+overTotal)
 	old = logOf()
 	old.train("sharp", 2)
 	old.check(t, "")
@@ -342,9 +342,9 @@ func TestOrderIsFixedFromProtocol3(t *testing.T) {
 func TestVerifyDerivesWindowsFromTermsAndDates(t *testing.T) {
 	for want, days := range map[string][]dp.Day{ // the days of four rounds; 0 keeps the date
 		"": {1, 0, 4, 0},
-		"round 3 of job j: node m passes " + overJob: {1, 0, 3, 0},
-		"round 4 of job j: node m passes " + overJob: {1, 0, 4, 2},
-		"round 1 of job j: node m passes any budget": {0, 1, 4, 0},
+		"round 3 of job j: node m would exceed " + overJob: {1, 0, 3, 0},
+		"round 4 of job j: node m would exceed " + overJob: {1, 0, 4, 2},
+		"round 1 of job j: node m would exceed any budget": {0, 1, 4, 0},
 	} {
 		s := newPrivateLog(t, 8, &ProtocolAdopted{3})
 		s.submit(t, "j", fedavg.Privacy{Epsilon: 3, SampleRate: 1, Steps: 1, Window: 3}, 2)

@@ -136,7 +136,7 @@ func TestRootAtIsTheOlderLogs(t *testing.T) {
 		}
 	}
 	if _, err := last.RootAt(301); err == nil ||
-		!strings.Contains(err.Error(), "root of 301 records in a log of 300") {
+		!strings.Contains(err.Error(), "root of 301 records: the log has only 300") {
 		t.Errorf("beyond the end: %v", err)
 	}
 }

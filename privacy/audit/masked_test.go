@@ -88,25 +88,27 @@ func (f *federation) refuses(t *testing.T, forgeries []forgery) {
 func TestForgedGroups(t *testing.T) {
 	groups := func(s *tale) *GroupsFixed { return nth[*GroupsFixed](s, 0) }
 	found(t, 1, "a").refuses(t, []forgery{
-		{"a low threshold", func(s *tale) { groups(s).Groups[0].Threshold = 2 }, "want at least 3"},
+		{"a low threshold", func(s *tale) { groups(s).Groups[0].Threshold = 2 },
+			"expected between 3 and"},
 		{"a threshold of half the group", func(s *tale) { groups(s).GroupOf[7] = 1 },
-			"want at least 4"},
+			"expected between 4 and"},
 		{"a threshold above its size", func(s *tale) { groups(s).Groups[1].Threshold = 4 },
-			"at most its 3 members"},
+			"the group size, 3"},
 		{"fewer colluders than the terms", func(s *tale) { groups(s).Groups[0].Colluders = 0 },
-			"and the job has"},
+			"but the job requires"},
 		{"hiding among fewer than the terms",
 			func(s *tale) { nth[*JobTerms](s, 0).Masks.HideAmong = 3 },
-			"and the job has"},
+			"but the job requires"},
 		{"a threshold below its own terms", func(s *tale) { groups(s).Groups[0].HideAmong = 3 },
-			"want at least 4"},
-		{"two members", func(s *tale) { groups(s).GroupOf[4] = 0 }, "2 members, want 3 to 64"},
+			"expected between 4 and"},
+		{"two members", func(s *tale) { groups(s).GroupOf[4] = 0 }, "2 members; expected 3 to 64"},
 		{"a stranger", func(s *tale) { groups(s).GroupOf = append(groups(s).GroupOf, 1) },
-			"groups for 9 nodes"},
-		{"a group without terms", func(s *tale) { groups(s).GroupOf[7] = 3 }, "in group 3 of 2"},
+			"groups are assigned to 9 nodes"},
+		{"a group without terms", func(s *tale) { groups(s).GroupOf[7] = 3 },
+			"in group 3, but there are only 2"},
 		{"no groups", func(s *tale) { groups(s).Groups = nil; clear(groups(s).GroupOf) },
-			"its groups have 0 nodes"},
-		{"a bad unit", func(s *tale) { groups(s).Unit = 3 }, "want a power of two"},
+			"the groups have 0 nodes"},
+		{"a bad unit", func(s *tale) { groups(s).Unit = 3 }, "expected a power of two"},
 		{"a revoked member", func(s *tale) { s.insertBefore(groups(s), &NodeRevoked{"d"}) },
 			"node d was revoked"},
 	})
@@ -126,41 +128,45 @@ func TestForgedSharersAndSurvivors(t *testing.T) {
 	}
 	counted := func(s *tale) *GroupsCounted { return nth[*GroupsCounted](s, 1) }
 	found(t, 1, "a").refuses(t, []forgery{
-		{"sharers of one group", func(s *tale) { sharers(s, 15) }, "it names 1 groups of 2"},
-		{"too few sharers", func(s *tale) { sharers(s, 3, 7) }, "2 sharers, its threshold is 3"},
-		{"a sharer that is no member", func(s *tale) { sharers(s, 31, 7) }, "no members"},
-		{"no sharers", func(s *tale) { sharers(s, 0, 0) }, "its groups have 0 nodes"},
-		{"an update without shares", func(s *tale) { sharers(s, 14, 7) }, "node a is not a sharer"},
+		{"sharers of one group", func(s *tale) { sharers(s, 15) }, "lists 1 groups; expected 2"},
+		{"too few sharers", func(s *tale) { sharers(s, 3, 7) }, "2 sharers, but its threshold is 3"},
+		{"a sharer that is no member", func(s *tale) { sharers(s, 31, 7) }, "not members of the group"},
+		{"no sharers", func(s *tale) { sharers(s, 0, 0) }, "the groups have 0 nodes"},
+		{"an update without shares", func(s *tale) { sharers(s, 14, 7) },
+			"node a has not shared its secrets"},
 		{"an update without a group",
 			func(s *tale) { nth[*BatchAccepted](s, 1).Accepted[2].Node = "h" },
-			"node h is not a sharer"},
+			"node h has not shared its secrets"},
 		{"a batch of two groups", func(s *tale) { nth[*BatchAccepted](s, 1).Accepted[0].Node = "d" },
 			"more than one group"},
 		{"a cut without a threshold", func(s *tale) { lose(s, 0); lose(s, 1) },
-			"round cut of round 0 of job j: its groups have 0 nodes"},
+			"round cut of round 0 of job j: the groups have 0 nodes"},
 		{"too few survivors", func(s *tale) { lose(s, 1); confirmed(s, 7, 3) }, "too few survivors"},
-		{"other survivors", func(s *tale) { confirmed(s, 15, 7) }, "are not its accepted nodes"},
-		{"survivors of one group", func(s *tale) { confirmed(s, 7) }, "it names 1 groups of 2"},
-		{"nobody confirms", func(s *tale) { confirmed(s, 0, 0) }, "its groups have 0 nodes"},
-		{"a charge of others", func(s *tale) { confirmed(s, 7, 0) }, "it counts 6 updates"},
+		{"other survivors", func(s *tale) { confirmed(s, 15, 7) },
+			"differ from the nodes whose updates were accepted"},
+		{"survivors of one group", func(s *tale) { confirmed(s, 7) }, "lists 1 groups; expected 2"},
+		{"nobody confirms", func(s *tale) { confirmed(s, 0, 0) }, "the groups have 0 nodes"},
+		{"a charge of others", func(s *tale) { confirmed(s, 7, 0) }, "the record has 6 updates"},
 		{"counted and not confirmed",
 			func(s *tale) { confirmed(s, 7, 0); nth[*Charged](s, 0).Nodes = 3 },
 			"group 2 did not confirm"},
 		{"counted with a bad sum", func(s *tale) { counted(s).Groups = []uint32{1, 2} },
-			"failed its check"},
-		{"counted twice", func(s *tale) { counted(s).Groups = []uint32{1, 1} }, "does not list"},
-		{"left out in silence", func(s *tale) { counted(s).LeftOut = nil }, "does not list"},
+			"failed verification"},
+		{"counted twice", func(s *tale) { counted(s).Groups = []uint32{1, 1} },
+			"are incorrect or not sorted"},
+		{"left out in silence", func(s *tale) { counted(s).LeftOut = nil },
+			"are incorrect or not sorted"},
 		{"nobody counts", func(s *tale) {
 			counted(s).Groups, counted(s).LeftOut = nil, strings.Split("abcefg", "")
-		}, "its groups have 0 nodes"},
+		}, "the groups have 0 nodes"},
 		{"closed with the weight of all", func(s *tale) { nth[*RoundClosed](s, 1).Weight = 6 },
-			"3 updates of weight 6"},
+			"3 updates with total weight 6"},
 		{"a node of no group at fault", func(s *tale) { nth[*Incident](s, 0).Node = "h" },
-			"in no group"},
+			"not in any group"},
 		{"a node in place of its group", func(s *tale) { nth[*Incident](s, 2).Node = "e" },
-			"no group that is being unmasked"},
+			"does not name a group that is being unmasked"},
 		{"a lesser incident later", func(s *tale) { nth[*Incident](s, 1).Reason = ReasonShape },
-			"it has one already"},
+			"already has an equally or more severe incident"},
 	})
 }
 
@@ -182,9 +188,9 @@ func TestStepsOfAMaskedRoundAreInOrder(t *testing.T) {
 		{"a plain round in a masked job", func(s *tale) {
 			s.drop(nth[*GroupsFixed](s, 1))
 			s.drop(nth[*SharersFixed](s, 1))
-		}, "batch accepted of round 1 of job j: it is out of order"},
+		}, "batch accepted of round 1 of job j: the record is out of order"},
 		{"groups in a plain job", func(s *tale) { s.drop(nth[*JobTerms](s, 0)) },
-			"terms have no masks"},
+			"terms do not enable secure aggregation"},
 	})
 }
 
@@ -196,16 +202,16 @@ func TestForgedSecondSums(t *testing.T) {
 	uncharge := func(s *tale) { s.drop(nth[*GroupsConfirmed](s, 1)); s.drop(nth[*Charged](s, 1)) }
 	f.refuses(t, []forgery{
 		{"a second attempt", func(s *tale) { s.cutAt(void(s), f.maskedRound(1, 2)...) },
-			"nodes may have unmasked round 1"},
+			"round 1 may have been unmasked"},
 		{"a second attempt at a void round", func(s *tale) {
 			s.cutAt(nth[*RoundOpened](s, 2), f.maskedRound(1, 2)...)
-		}, "want round 2 attempt 1"},
+		}, "expected round 2 attempt 1"},
 		{"continued", func(s *tale) {
 			s.cutAt(void(s), &JobEnded{"j", "failed", ""},
 				&JobControlled{Job: "j", Action: "continue", Spec: dig(1)})
-		}, "not possible at that time"},
+		}, "not allowed at that point"},
 		{"void twice", func(s *tale) { s.insertAfter(void(s), copyOf(void(s))) },
-			"not its last abandoned"},
+			"not the job's last abandoned"},
 		{"void and open", func(s *tale) { s.drop(nth[*RoundAbandoned](s, 0)) }, "is still open"},
 		{"void statistics", func(s *tale) {
 			s.cutAt(nth[*GroupsCounted](s, 0), &RoundAbandoned{"j", 0, 1, "x"},
@@ -213,7 +219,7 @@ func TestForgedSecondSums(t *testing.T) {
 		}, "would repeat its sum"},
 		{"void training that repeats", func(s *tale) { nth[*JobTerms](s, 0).Repeats = true },
 			"would repeat its sum"},
-		{"void without a charge", uncharge, "a charged round is void"},
+		{"void without a charge", uncharge, "a void round must be marked as skipped"},
 		{"skipped without a restore", func(s *tale) { uncharge(s); void(s).Skipped = true },
 			"no restore"},
 		{"a newcomer in a fixed group", func(s *tale) { nth[*GroupsFixed](s, 1).GroupOf[3] = 1 },
@@ -228,11 +234,12 @@ func TestForgedSecondSums(t *testing.T) {
 		nth[*GroupsConfirmed](s, 0).Survivors[0], nth[*GroupsFixed](s, 1).GroupOf[3] = 15, 1
 	}
 	f.refuses(t, []forgery{
-		{"a fixed group without a sharer", whole, "group 1 is a fixed group, and not whole"},
+		{"a fixed group without a sharer", whole, "group 1 is a fixed set, but some of its members " +
+			"are missing"},
 		{"a fixed group without a survivor", func(s *tale) {
 			whole(s)
 			nth[*SharersFixed](s, 1).Sharers[0] = 15
-		}, "groups confirmed of round 1 of job j: group 1 has too few survivors, or is a fixed group"},
+		}, "groups confirmed of round 1 of job j: group 1 has too few survivors, or is a fixed set"},
 	})
 }
 

@@ -95,14 +95,14 @@ func TestSignaturesAreOfTheCoordinatorsAsOfTheHead(t *testing.T) {
 	}{
 		{"a c d", nil, ""},
 		{"a d", nil, ""},
-		{"d", nil, "1 of 3 coordinators signed, a majority is 2"},
+		{"d", nil, "1 of 3 coordinators signed, but a majority is 2"},
 		{"a b", nil, "signature of b: the signer is not a coordinator"},
 		{"a b d", nil, "signature of b: the signer is not a coordinator"},
 		{"a e", nil, "signature of e: the signer is not a coordinator"},
 		{"a c", func(f *federation) { f.chains["c"] = f.genesis.Coordinators[2].Chain },
-			"signature of c: its certificate is not the recorded one"},
+			"signature of c: the signer's certificate differs from the one recorded in the log"},
 		{"a c", func(f *federation) { f.keys["c"] = f.firstKeys["c"] },
-			"signature of c: signature does not verify"},
+			"signature of c: signature is invalid"},
 	} {
 		f := found(t, 1, "a", "b", "c")
 		records := f.sequel()
@@ -129,80 +129,82 @@ func TestUnlawfulSequelIsFound(t *testing.T) {
 	}{
 		// Tokens and revocations.
 		{"token for a person", func(s *tale) { nth[*TokenCreated](s, 0).Role = "operator" },
-			`token t-m is for role "operator": only nodes and coordinators come by token`},
+			`token t-m is for role "operator", but only nodes and coordinators can join with a token`},
 		{"node by a coordinator's token", func(s *tale) { nth[*TokenCreated](s, 0).Role = "coordinator" },
 			"node m enrolled with token t-m, which is for a coordinator"},
 		{"coordinator by a node's token", func(s *tale) { nth[*TokenCreated](s, 3).Role = "node" },
-			"coordinator d asked to join with token "},
+			"coordinator d requested to join with token "},
 		{"token revoked that never was", func(s *tale) { s.add(&TokenRevoked{"t"}) },
-			"token t was revoked, but was never created"},
+			"token t was revoked, but does not exist"},
 		{"token revoked twice", func(s *tale) { s.add(&TokenRevoked{"t-p"}) },
-			"token t-p was revoked, but was never created or was revoked before"},
+			"token t-p was revoked, but does not exist or was already revoked"},
 		{"enrolled with a revoked token", func(s *tale) { s.add(&Enrolled{"p", digest(9), "t-p"}) },
 			"node p enrolled with token t-p, which was revoked"},
 		{"enrolled with a revoked key", func(s *tale) {
 			s.add(&TokenCreated{"t-q", "node", 1, 0}, &Enrolled{"q", nth[*Enrolled](s, 2).Key, "t-q"})
 		}, "node q enrolled with a key that was revoked"},
 		{"node revoked that never enrolled", func(s *tale) { s.add(&NodeRevoked{"p"}) },
-			"node p was revoked, but never enrolled"},
+			"node p was revoked, but is not enrolled"},
 		{"node revoked twice", func(s *tale) { s.add(&NodeRevoked{"o"}) },
-			"node o was revoked, but never enrolled or was revoked before"},
+			"node o was revoked, but is not enrolled or was already revoked"},
 		{"revoked node in a cohort",
 			func(s *tale) { s.insertBefore(nth[*RoundOpened](s, 4), &NodeRevoked{"o"}) },
-			"round 3 of job j: its cohort names node o, which is not enrolled, or revoked"},
+			"round 3 of job j: the cohort contains node o, which is revoked or not enrolled"},
 		{"revoked node counted",
 			func(s *tale) { s.insertAfter(nth[*RoundOpened](s, 4), &NodeRevoked{"n"}) },
-			"round 3 of job j counts node n: it was revoked"},
+			"round 3 of job j counts node n: the node was revoked"},
 		{"person revoked twice", func(s *tale) { s.add(&PersonRevoked{dig(7)}) }, "was revoked twice"},
 
 		// Coordinators.
 		{"coordinator asks to join", func(s *tale) { join(s, 0).Name = "a" },
-			"coordinator a asked to join, but is one already or asked before"},
+			"a requested to join, but is already a coordinator or has a pending request"},
 		{"asked twice", func(s *tale) {
 			again := copyOf(join(s, 2))
 			s.insertAfter(join(s, 2), again)
-		}, "coordinator e asked to join, but is one already or asked before"},
+		}, "e requested to join, but is already a coordinator or has a pending request"},
 		{"one key for two", func(s *tale) { j := join(s, 0); j.IssuerKey = j.Key },
-			"coordinator d asked to join without a key of its own for its issuer"},
+			"coordinator d requested to join without a separate, valid key for its issuing certificate"},
 		{"half an issuer key", func(s *tale) { j := join(s, 0); j.IssuerKey = j.IssuerKey[:16] },
-			"coordinator d asked to join without a key of its own for its issuer"},
-		{"half a key", func(s *tale) { j := join(s, 0); j.Key = j.Key[:16] }, "and a key of 16 bytes"},
+			"coordinator d requested to join without a separate, valid key for its issuing certificate"},
+		{"half a key", func(s *tale) { j := join(s, 0); j.Key = j.Key[:16] },
+			"and an invalid key of 16 bytes"},
 		{"asked with a token that another used", func(s *tale) { join(s, 1).Token = join(s, 0).Token },
-			"coordinator c asked to join with token "},
+			"coordinator c requested to join with token "},
 		{"approved without asking", func(s *tale) { s.drop(join(s, 0)) },
-			"coordinator d was approved, but did not ask to join from d:2"},
+			"coordinator d was approved, but has no join request from d:2"},
 		{"approved at another address", func(s *tale) { approve(s, 0).Coordinator.Address = "d:3" },
-			"coordinator d was approved, but did not ask to join from d:3"},
+			"coordinator d was approved, but has no join request from d:3"},
 		{"approved after the token was revoked",
 			func(s *tale) { s.insertAfter(join(s, 0), &TokenRevoked{join(s, 0).Token}) },
-			"coordinator d was approved, but did not ask"},
+			"coordinator d was approved, but has no join request"},
 		{"approved twice", func(s *tale) { s.insertAfter(approve(s, 0), copyOf(approve(s, 0))) },
-			"coordinator d was approved, but did not ask"},
+			"coordinator d was approved, but has no join request"},
 		{"approved with another's certificate",
 			func(s *tale) { approve(s, 0).Coordinator.Chain = approve(s, 1).Coordinator.Chain },
-			"its certificate is of coordinator c, or for another key"},
+			"the certificate was issued to coordinator c; its name, role or key does not match"},
 		{"approved for another key", func(s *tale) {
 			approve(s, 0).Coordinator.Chain = f.certify(seal.RoleCoordinator, "d", f.keys["a"], month)
-		}, "its certificate is of coordinator d, or for another key than it asked with"},
+		}, "the certificate was issued to coordinator d; its name, role or key does not match"},
 		{"approved as an operator", func(s *tale) {
 			approve(s, 0).Coordinator.Chain = f.certify(seal.RoleOperator, "d", f.keys["d"], month)
-		}, "its certificate is of operator d, or for another key"},
+		}, "the certificate was issued to operator d; its name, role or key does not match"},
 		{"approved before its certificate",
 			func(s *tale) { approve(s, 0).TimeMS = noon.Add(-time.Hour).UnixMilli() },
-			"expired or not valid yet"},
+			"expired or not yet valid"},
 		{"approved without an issuer", func(s *tale) { approve(s, 0).Issuer = nil },
-			"coordinator d was approved: its issuing certificate: certificate is not of this federation"},
+			"approval of coordinator d: issuing certificate: certificate does not belong to this " +
+				"federation"},
 		{"approved with another's issuer", func(s *tale) { approve(s, 0).Issuer = approve(s, 1).Issuer },
-			"its issuing certificate is for another key than it asked with"},
+			"the issuing certificate is not for the coordinator's issuing key"},
 		{"approved with an issuer that is none",
 			func(s *tale) { a := approve(s, 0); a.Issuer = a.Coordinator.Chain[0] },
-			"its issuing certificate: d is not an issuer with its constraint"},
+			"issuing certificate: d is not an issuing certificate restricted to nodes"},
 		{"removed coordinator approved again without the root", func(s *tale) {
 			again := copyOf(join(s, 0))
 			again.Token = "t-again"
 			s.add(&CoordinatorRemoved{"d"}, &TokenCreated{"t-again", "coordinator", 1, 0}, again,
 				copyOf(approve(s, 0)))
-		}, "coordinator d was approved with a certificate that was revoked"},
+		}, "coordinator d was approved with a revoked certificate"},
 		{"removed founder approved again without the root", func(s *tale) {
 			again, d := copyOf(join(s, 0)), copyOf(approve(s, 0)) // uses d's issuer
 			again.Token, again.Name, again.Key = "t-again", "b",
@@ -210,7 +212,7 @@ func TestUnlawfulSequelIsFound(t *testing.T) {
 			d.Coordinator = Coordinator{Name: "b", Address: again.Address,
 				Chain: f.genesis.Coordinators[1].Chain}
 			s.add(&TokenCreated{"t-again", "coordinator", 1, 0}, again, d)
-		}, "coordinator b was approved with a certificate that was revoked"},
+		}, "coordinator b was approved with a revoked certificate"},
 		{"stranger removed", func(s *tale) { s.add(&CoordinatorRemoved{"x"}) },
 			"coordinator x was removed, but is not a coordinator, or is the last one"},
 		{"removed twice", func(s *tale) { s.add(&CoordinatorRemoved{"b"}) },
@@ -219,33 +221,36 @@ func TestUnlawfulSequelIsFound(t *testing.T) {
 			s.add(&CoordinatorRemoved{"c"}, &CoordinatorRemoved{"d"}, &CoordinatorRemoved{"a"})
 		}, "coordinator a was removed, but is not a coordinator, or is the last one"},
 		{"epoch of a removed coordinator", func(s *tale) { s.add(f.epoch("b", 2)) },
-			"epoch key of b, which is not a coordinator"},
+			"an epoch key was announced by b, which is not a coordinator"},
 		{"batch of a removed coordinator",
 			func(s *tale) { s.insertAfter(nth[*RoundOpened](s, 4), &CoordinatorRemoved{"a"}) },
-			"round 3 of job j accepts a batch of a, which is not a coordinator"},
+			"round 3 of job j accepts a batch from a, which is not a coordinator"},
 
 		// Jobs.
 		{"control of no job", func(s *tale) { s.add(&JobControlled{"k", "stop", 0, dig(6)}) },
 			`job controlled: there is no job "k"`},
-		{"unknown action", func(s *tale) { control(s, 1).Action = "sing" }, `job j was told to "sing"`},
+		{"unknown action", func(s *tale) { control(s, 1).Action = "sing" },
+			`job j received the action "sing"`},
 		{"paused twice", func(s *tale) { control(s, 2).Action = "pause" },
-			`job j was told to "pause" with 0 more rounds, which was not possible at that time`},
+			`job j received the action "pause" with 0 added rounds, which was not allowed at that point`},
 		{"resumed without a pause", func(s *tale) { s.drop(control(s, 1)) },
-			`job j was told to "resume"`},
+			`job j received the action "resume"`},
 		{"paused for two rounds", func(s *tale) { control(s, 1).Rounds = 2 },
-			`job j was told to "pause" with 2 more rounds`},
+			`job j received the action "pause" with 2 added rounds`},
 		{"stopped twice", func(s *tale) { s.insertAfter(control(s, 3), copyOf(control(s, 3))) },
-			`job j was told to "stop"`},
+			`job j received the action "stop"`},
 		{"stopped after its end", func(s *tale) { s.add(copyOf(control(s, 3))) },
-			`job j was told to "stop"`},
+			`job j received the action "stop"`},
 		{"finished job continued for nothing", func(s *tale) { control(s, 0).Rounds = 0 },
-			`job j was told to "continue" with 0 more rounds`},
+			`job j received the action "continue" with 0 added rounds`},
 		{"continued while it runs", func(s *tale) { s.insertAfter(control(s, 0), copyOf(control(s, 0))) },
-			`job j was told to "continue" with 1 more rounds`},
+			`job j received the action "continue" with 1 added rounds`},
 		{"specification changed by a pause", func(s *tale) { control(s, 1).Spec = dig(9) },
-			`job j was told to "pause" with 0 more rounds; its specification must change exactly if its rounds do`},
+			`job j received the action "pause" with 0 added rounds; the specification must change if ` +
+				`and only if the number of rounds changes`},
 		{"more rounds by the same specification", func(s *tale) { control(s, 0).Spec = dig(1) },
-			`job j was told to "continue" with 1 more rounds; its specification must change exactly if its rounds do`},
+			`job j received the action "continue" with 1 added rounds; the specification must change if ` +
+				`and only if the number of rounds changes`},
 		{"round of a paused job", func(s *tale) { s.drop(control(s, 2)) },
 			"round 4 of job j opened while the job was paused or stopping"},
 		{"round of a job that is to stop", func(s *tale) {
@@ -254,7 +259,7 @@ func TestUnlawfulSequelIsFound(t *testing.T) {
 			s.insertBefore(nth[*RoundOpened](s, 5), stop)
 		}, "round 4 of job j opened while the job was paused or stopping"},
 		{"stopped, and nobody asked", func(s *tale) { s.drop(control(s, 3)) },
-			"job j stopped without a request"},
+			"job j stopped although no stop was requested"},
 		{"stopped with an open round", func(s *tale) {
 			end := nth[*JobEnded](s, 1)
 			s.drop(end)
@@ -264,20 +269,20 @@ func TestUnlawfulSequelIsFound(t *testing.T) {
 			"job j finished while it was paused or stopping"},
 		{"released while paused",
 			func(s *tale) { s.insertBefore(nth[*Released](s, 1), &JobControlled{"j", "pause", 0, dig(6)}) },
-			"job j released while it was paused"},
+			"job j created a release while it was paused"},
 		{"released instead of stopped",
 			func(s *tale) { s.drop(nth[*JobEnded](s, 1)); s.drop(control(s, 4)) },
-			"job j released while it was paused or stopping"},
+			"job j created a release while it was paused or stopping"},
 		{"released again without another round", func(s *tale) {
 			s.insertBefore(nth[*RoundOpened](s, 4),
 				&Released{"model", 2, "j", 1, nth[*Released](s, 0).Variants})
-		}, "job j released twice"},
+		}, "job j created two releases without training in between"},
 		{"evaluation's number used again", func(s *tale) { nth[*RoundOpened](s, 4).Round = 2 },
-			"round 2 attempt 1 of job j opened, want round 3 attempt 1"},
+			"round 2 attempt 1 of job j opened; expected round 3 attempt 1"},
 		{"batch beyond the goal", func(s *tale) {
 			s.insertBefore(nth[*RoundCut](s, 3),
 				&BatchAccepted{"j", 3, 1, dig(9), dig(9), "a", []Accepted{{"o", dig(9), 1}}})
-		}, "round 3 of job j accepts a batch beyond its goal of 2"},
+		}, "round 3 of job j accepts a batch after reaching its goal of 2"},
 	} {
 		f.keys = map[string]ed25519.PrivateKey{"a": f.firstKeys["a"], "b": f.firstKeys["b"],
 			"c": f.firstKeys["c"]}
@@ -424,32 +429,32 @@ func TestRoster(t *testing.T) {
 		{"all", func(*Roster) {}, ""},
 		{"a majority", func(r *Roster) { r.resign(f, "a", "c") }, ""},
 		{"one", func(r *Roster) { r.resign(f, "a") },
-			"roster: 1 of 3 coordinators signed, a majority is 2"},
+			"roster: 1 of 3 coordinators signed, but a majority is 2"},
 		{"nobody", func(r *Roster) { r.Signatures = nil }, "roster: 0 of 3 coordinators signed"},
 		{"nobody in it", func(r *Roster) { r.Coordinators, r.Signatures = nil, nil },
-			"roster: 0 of 0 coordinators signed, a majority is 1"},
+			"roster: 0 of 0 coordinators signed, but a majority is 1"},
 		{"one twice", func(r *Roster) { r.resign(f, "a", "a") },
-			"signers are not in order, or one signed twice"},
+			"the signers are not sorted or contain duplicates"},
 		{"a coordinator twice",
 			func(r *Roster) { r.Coordinators[1] = r.Coordinators[0]; r.resign(f, "a") },
-			"its coordinators are not a sorted set"},
+			"the coordinators are not sorted or contain duplicates"},
 		{"a stranger", func(r *Roster) { r.Signatures = append(r.Signatures, Signature{Signer: "x"}) },
 			"signature of x: the signer is not in the roster"},
-		{"another version", func(r *Roster) { r.Version++ }, "signature of a: signature does not verify"},
+		{"another version", func(r *Roster) { r.Version++ }, "signature of a: signature is invalid"},
 		{"another address", func(r *Roster) { r.Coordinators[1].Address = "x:1" },
-			"signature of a: signature does not verify"},
+			"signature of a: signature is invalid"},
 		{"another federation", func(r *Roster) { r.Cluster = "stall" },
-			`roster of federation "stall", not "shop"`},
+			`the roster belongs to federation "stall", not "shop"`},
 		{"another root", func(r *Roster) { *r = other.roster("a", "b", "c") },
-			"signature of a: certificate is not of this federation"},
+			"signature of a: certificate does not belong to this federation"},
 		{"a person's certificate", func(r *Roster) {
 			r.Coordinators[0].Chain = f.certify(seal.RoleOperator, "a", f.keys["a"], month)
 			r.resign(f, "a", "b", "c")
-		}, "signature of a: its certificate is of operator a"},
+		}, "signature of a: the signer's certificate was issued to operator a"},
 		{"another's certificate", func(r *Roster) {
 			r.Coordinators[0].Chain = f.certify(seal.RoleCoordinator, "b", f.keys["a"], month)
 			r.resign(f, "a", "b", "c")
-		}, "signature of a: its certificate is of coordinator b"},
+		}, "signature of a: the signer's certificate was issued to coordinator b"},
 	} {
 		r := f.roster("a", "b", "c")
 		c.change(&r)

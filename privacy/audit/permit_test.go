@@ -34,8 +34,8 @@ func TestReleasesNeedTheOfficer(t *testing.T) {
 			{[]Record{v3, required, decided(DecideApprove)}, ""},
 			{[]Record{v3, required}, "no officer has approved"},
 			{[]Record{v3, decided(DecideHalt)}, "halted"},
-			{[]Record{&ProtocolAdopted{2}}, "no newer"},
-			{[]Record{&ProtocolAdopted{99}}, "a newer program"},
+			{[]Record{&ProtocolAdopted{2}}, "not newer"},
+			{[]Record{&ProtocolAdopted{99}}, "a newer version of choir"},
 		} {
 			s := f.rollouts()
 			last := at(s)

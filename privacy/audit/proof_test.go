@@ -44,36 +44,36 @@ func TestProofIsOfWhatAMajoritySigned(t *testing.T) {
 			p.Head.Signatures = append(p.Head.Signatures, Signature{"x", []byte("x")})
 		}, ""},
 		{"one", func(p *Proof, _ *Roster) { resigned(p, "b") },
-			"1 of 3 coordinators signed, a majority is 2"},
+			"1 of 3 coordinators signed, but a majority is 2"},
 		{"nobody", func(p *Proof, _ *Roster) { resigned(p) }, "0 of 3 coordinators signed"},
 		{"nobody of nobody", func(p *Proof, r *Roster) { resigned(p); r.Coordinators = nil },
-			"0 of 0 coordinators signed, a majority is 1"},
+			"0 of 0 coordinators signed, but a majority is 1"},
 		{"one twice", func(p *Proof, _ *Roster) { resigned(p, "b", "b") },
-			"signers are not in order, or one signed twice"},
+			"the log head's signers are not sorted or contain duplicates"},
 		{"one for the others", func(p *Proof, _ *Roster) {
 			resigned(p, "a")
 			for _, name := range []string{"b", "c"} {
 				p.Head.Signatures = append(p.Head.Signatures, Signature{name, p.Head.Signatures[0].Signature})
 			}
-		}, "signature of b: signature does not verify"},
+		}, "signature of b: signature is invalid"},
 		{"signed as a roster", func(p *Proof, _ *Roster) {
 			for i, s := range p.Head.Signatures {
 				p.Head.Signatures[i].Signature = seal.Sign(f.keys[s.Signer], DomainRoster, p.Head.Message())
 			}
-		}, "signature of a: signature does not verify"},
+		}, "signature of a: signature is invalid"},
 		{"a minority of a larger roster", func(_ *Proof, r *Roster) {
 			r.Coordinators = found(t, 1, "a", "b", "c", "d", "e", "f").genesis.Coordinators
-		}, "3 of 6 coordinators signed, a majority is 4"},
+		}, "3 of 6 coordinators signed, but a majority is 4"},
 		{"keys of another federation",
 			func(p *Proof, _ *Roster) { *p = other.proof(wanted, "a", "b", "c") },
-			"signature of a: signature does not verify"},
+			"signature of a: signature is invalid"},
 		{"certificates of another root", func(p *Proof, r *Roster) {
 			*p,
 				*r = other.proof(wanted, "a", "b", "c"), other.roster()
 		},
-			"signature of a: certificate is not of this federation"},
+			"signature of a: certificate does not belong to this federation"},
 		{"another federation's name", func(p *Proof, _ *Roster) { p.Head.Cluster = "stall" },
-			`head of federation "stall", not "shop"`},
+			`the log head belongs to federation "stall", not "shop"`},
 		{"another record", func(p *Proof, _ *Roster) { p.Record = Encode(&JobEnded{"j", "failed", ""}) },
 			"is not in the log"},
 		{"another place", func(p *Proof, _ *Roster) { p.Leaf-- }, "is not in the log"},

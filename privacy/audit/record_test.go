@@ -328,21 +328,22 @@ func TestDecodersTakeNothingElse(t *testing.T) {
 func TestDecodeRefuses(t *testing.T) {
 	for _, c := range []struct{ name, hex, want string }{
 		{"nothing", "", "truncated"},
-		{"version 0", "000e000000", "version 0 is not known"},
-		{"version 2", "020e000000", "version 2 is not known"},
-		{"version in two bytes", "81000e000000", "not minimal"},
-		{"kind 0", "0100", "kind 0 is not known"},
-		{"kind 99", "0163", "kind 99 is not known"},
-		{"kind in two bytes", "018e00000000", "not minimal"},
-		{"string longer than the record", "010e7f", "more than the input holds"},
-		{"length in two bytes", "010e80000000", "not minimal"},
-		{"attempt above 32 bits", "0108 00 00 8080808010 00 00", "4294967296 is larger than 4294967295"},
-		{"round kind above 8 bits", "0106 00 00 00 8002", "256 is larger than 255"},
+		{"version 0", "000e000000", "unknown version 0"},
+		{"version 2", "020e000000", "unknown version 2"},
+		{"version in two bytes", "81000e000000", "not minimally encoded"},
+		{"kind 0", "0100", "unknown kind 0"},
+		{"kind 99", "0163", "unknown kind 99"},
+		{"kind in two bytes", "018e00000000", "not minimally encoded"},
+		{"string longer than the record", "010e7f", "too large for the remaining input"},
+		{"length in two bytes", "010e80000000", "not minimally encoded"},
+		{"attempt above 32 bits", "0108 00 00 8080808010 00 00",
+			"the value 4294967296 exceeds the maximum of 4294967295"},
+		{"round kind above 8 bits", "0106 00 00 00 8002", "the value 256 exceeds the maximum of 255"},
 		{"boolean 2", "010c 00 00 00 00 01 00" + strings.Repeat("00", 32) + "00 02 00",
 			"neither 0 nor 1"},
-		{"number above 64 bits", "0108 00 ffffffffffffffffff02", "bad or truncated integer"},
+		{"number above 64 bits", "0108 00 ffffffffffffffffff02", "invalid or truncated integer"},
 		{"list longer than the record", "010c 00 00 00 00 ffffffffffffffff7f",
-			"more than the input holds"},
+			"too large for the remaining input"},
 	} {
 		b, err := hex.DecodeString(strings.ReplaceAll(c.hex, " ", ""))
 		if err != nil {
@@ -357,7 +358,7 @@ func TestDecodeRefuses(t *testing.T) {
 		b := encoding(like)
 		b[0] = 2
 		if _, err := decoded(like, b); err == nil ||
-			!strings.Contains(err.Error(), "version 2 is not known") {
+			!strings.Contains(err.Error(), "unknown version 2") {
 			t.Errorf("%T of version 2: %v", like, err)
 		}
 		if _, err := decoded(like, append([]byte{0x81, 0x00}, b[1:]...)); !errors.Is(err,

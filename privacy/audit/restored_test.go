@@ -53,20 +53,21 @@ func TestRestorationIsChecked(t *testing.T) {
 		want   string // "" if it is valid
 	}{
 		"good":    {restored(root, same), ""},
-		"changed": {late, "it is for another log"},
+		"changed": {late, "the restore was signed for a different log"},
 		"of a longer log": {restored(root, func(r *Restored) { r.Records++ }),
-			"it is for another log"},
+			"the restore was signed for a different log"},
 		"of another history": {restored(root, func(r *Restored) { r.Root[0]++ }),
-			"it is for another log"},
+			"the restore was signed for a different log"},
 		"number used before": {restored(root, func(r *Restored) { r.Number = 2 }),
-			"does not follow restore 2"},
+			"is not greater than the previous restore number 2"},
 		"number too high": {restored(root,
-			func(r *Restored) { r.Number = MaxRestores + 1 }), "want 1 to 4000"},
+			func(r *Restored) { r.Number = MaxRestores + 1 }), "expected 1 to 4000"},
 		"another federation": {restored(root, func(r *Restored) { r.Cluster = "bank" }),
 			`federation "bank"`},
-		"another root's coordinator": {restored(stranger, same), "not of this federation"},
+		"another root's coordinator": {restored(stranger, same), "does not belong to this federation"},
 		"another name than is certified": {restored(root,
-			func(r *Restored) { r.Coordinator.Name = "old" }), "its certificate is of coordinator new"},
+			func(r *Restored) { r.Coordinator.Name = "old" }),
+			"the certificate was issued to coordinator new"},
 	} {
 		err := CheckRestoration(root.Certificate(), c.record, 2, 9, tree)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {

@@ -41,9 +41,10 @@ func TestUnlawfulRollouts(t *testing.T) {
 		change func(s *tale)
 		want   string
 	}{
-		{"to nobody", func(s *tale) { nth[*RolledOut](s, 0).Percent = 0 }, "goes to 0 % of the nodes"},
+		{"to nobody", func(s *tale) { nth[*RolledOut](s, 0).Percent = 0 },
+			"was rolled out to 0 % of the nodes"},
 		{"to more than all", func(s *tale) { nth[*RolledOut](s, 0).Percent = 101 },
-			"goes to 101 % of the nodes"},
+			"was rolled out to 101 % of the nodes"},
 		{"from a release that is none", func(s *tale) { nth[*RolledOut](s, 0).From = 7 }, impossible},
 		{"from nothing to all", func(s *tale) { nth[*RolledOut](s, 2).From = 0 }, impossible},
 		{"of a version out of order", func(s *tale) { nth[*RolledOut](s, 0).Version = 5 }, impossible},
@@ -58,7 +59,8 @@ func TestUnlawfulRollouts(t *testing.T) {
 		{"with fewer variants", func(s *tale) { r := nth[*Released](s, 1); r.Variants = r.Variants[:1] },
 			"release 2 of model model does not have the variants of release 1"},
 		{"and not released", func(s *tale) { s.drop(nth[*Released](s, 1)) },
-			"release 2 of model model was rolled out, and rolled out follows instead of its record"},
+			"the rollout of release 2 of model model is followed by rolled out instead of the " +
+				"release record"},
 		{"and another one released", func(s *tale) { nth[*Released](s, 1).Version = 3 },
 			"release 3 of model model follows the rollout of release 2"},
 	} {

@@ -76,9 +76,10 @@ func TestBundleOverRotations(t *testing.T) {
 	b.Root = f.genesis.Root
 	second := seal.Fingerprint(nth[*RootRotated](&tale{records}, 0).Root)
 	for fingerprint, want := range map[string]string{
-		first:                first + ": the founding root; 2 rotations lead to the present root " + f.root.Fingerprint(),
+		first: first + ": the initial root; after 2 rotations, the current " +
+			"root is " + f.root.Fingerprint(),
 		second:               "an earlier root that was RETIRED",
-		f.root.Fingerprint(): "the present root, after 2 rotations from the founding root " + first,
+		f.root.Fingerprint(): "the current root, after 2 rotations from the initial root " + first,
 	} {
 		r := Verify(b.Encode(), fingerprint, noon.Add(time.Hour))
 		i := slices.IndexFunc(r.Checks, func(c Check) bool { return c.Name == "root" })
@@ -123,61 +124,62 @@ func TestForgedSuccessionIsFound(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-		}, "the root was rotated: cross certificate: certificate is not of this federation"},
+		}, "root rotation: cross certificate: certificate does not belong to this federation"},
 		{"another root", func(f *federation, s *tale) {
 			rotated(s,
 				0).Root = other.root.Certificate().Raw
-		}, "cross certificate is for another root"},
+		}, "the cross certificate is not for root"},
 		{"of another root", func(f *federation, s *tale) { rotated(s, 1).Old = dig(1) },
-			"the root was rotated: the present root is"},
+			"root rotation: the current root is"},
 		{"the first again", func(f *federation, s *tale) { s.add(copyOf(rotated(s, 0))) },
-			"the root was rotated: the present root is"},
+			"root rotation: the current root is"},
 		{"a coordinator left out",
 			func(f *federation, s *tale) { rotated(s, 0).Coordinators = rotated(s, 0).Coordinators[1:] },
-			"it does not certify exactly the coordinators [a b c]"},
+			"the new root must certify exactly the coordinators [a b c]"},
 		{"a coordinator with another key", func(f *federation, s *tale) {
 			rotated(s, 1).Coordinators[0].Chain = f.certify(seal.RoleCoordinator, "a", f.keys["b"], month)
-		}, "coordinator a: its certificate is of coordinator a, or for another key"},
+		}, "coordinator a: the certificate was issued to coordinator a; its name, role or key does " +
+			"not match"},
 		{"a coordinator with another issuing key", func(f *federation, s *tale) {
 			rotated(s, 1).Coordinators[0].Issuer = rotated(s, 1).Coordinators[1].Issuer
-		}, "coordinator a: its issuing certificate is for another key"},
+		}, "coordinator a: the issuing certificate is not for the coordinator's issuing key"},
 		{"a coordinator with the old certificate", func(f *federation, s *tale) {
 			rotated(s, 0).Coordinators[0].Chain = f.genesis.Coordinators[0].Chain
-		}, "coordinator a: certificate is not of this federation"},
+		}, "coordinator a: certificate does not belong to this federation"},
 		{"later than its certificates",
 			func(f *federation, s *tale) { rotated(s, 0).TimeMS = noon.Add(3 * month).UnixMilli() },
-			"expired or not valid yet"},
+			"expired or not yet valid"},
 		{"unused token after the theft",
 			func(f *federation, s *tale) { s.add(&Enrolled{"p", digest(9), "t-unused"}) },
 			"token t-unused, which was revoked"},
 		{"renewed stranger", func(f *federation, s *tale) { renewed(s, 0).Name = "x" },
-			"x got new certificates, but is not a coordinator"},
+			"the certificates of x were renewed, but it is not a coordinator"},
 		{"renewed by the old root", func(f *federation, s *tale) {
 			renewed(s, 0).Chain = f.genesis.Coordinators[1].Chain
-		}, "coordinator b got new certificates: certificate is not of this federation"},
+		}, "certificate renewal of coordinator b: certificate does not belong to this federation"},
 		{"renewed with what was before", func(f *federation, s *tale) {
 			again := copyOf(renewed(s, 0))
 			again.Certified = rotated(s, 0).Coordinators[1]
 			s.insertAfter(renewed(s, 0), again)
-		}, "got new certificates, one of which was revoked before"},
+		}, "include a revoked certificate"},
 		{"officer nobody admitted",
 			func(f *federation, s *tale) { nth[*OfficerAdmitted](s, 0).Key = dig(0x0d) },
-			"an officer was admitted: admission of officer olaf by the root: signature does not verify"},
+			"admission of an officer: verify the root's admission of officer olaf: signature is invalid"},
 		{"officer of another name",
 			func(f *federation, s *tale) { nth[*OfficerAdmitted](s, 0).Name = "eve" },
-			"signature does not verify"},
+			"signature is invalid"},
 		{"officer in the place of nobody",
 			func(f *federation, s *tale) { nth[*OfficerAdmitted](s, 1).Replaces = dig(0x0d) },
-			"does not count, so it cannot be replaced"},
+			"is not a current officer key, so it cannot be replaced"},
 		{"officer twice", func(f *federation, s *tale) {
 			s.insertAfter(nth[*OfficerAdmitted](s, 0), copyOf(nth[*OfficerAdmitted](s, 0)))
-		}, "counts already"},
+		}, "is already admitted"},
 		{"pinned officer admitted again",
 			func(f *federation, s *tale) { s.add(f.admits(dig(0x0a), [32]byte{}, "olga")) },
-			"was replaced, for good"},
+			"was replaced and cannot be admitted again"},
 		{"founding officers out of order", func(f *federation, s *tale) {
 			nth[*Genesis](s, 0).Officers = [][32]byte{dig(2), dig(1)}
-		}, "the officers' keys are not a sorted set"},
+		}, "the officers' keys are not sorted or contain duplicates"},
 	} {
 		f := found(t, 1, "a", "b", "c")
 		s := &tale{f.succession()}

@@ -46,14 +46,17 @@ func TestApprovalsHoldWithinTheirLimits(t *testing.T) {
 		round, release []Record // inserted before the first round and before the release
 		want           string
 	}{
-		"on the last day":       {today, []Record{last}, nil, ""},
-		"a round after it":      {today, []Record{past}, nil, "round 0 of job j: the job's approval ended"},
-		"a release after it":    {today, nil, []Record{past}, "of job j: the job's approval ended on 2026-03-01"},
-		"renewed":               {today, []Record{past, approve(2, Limits{Set: true}, nil)}, nil, ""},
-		"more rounds":           {today, more, nil, "no officer has approved"},
-		"approved with them":    {today, append(more[:3:3], approve(2, Limits{true, 5, 0}, nil)), nil, ""},
-		"approved without them": {today, append(more[:3:3], approve(2, today, nil)), nil, "approves 0 added"},
-		"of protocol 2":         {old, append(more[:3:3], past), nil, ""},
+		"on the last day": {today, []Record{last}, nil, ""},
+		"a round after it": {today, []Record{past}, nil,
+			"round 0 of job j: the job's approval expired"},
+		"a release after it": {today, nil, []Record{past},
+			"of job j: the job's approval expired after 2026-03-01"},
+		"renewed":            {today, []Record{past, approve(2, Limits{Set: true}, nil)}, nil, ""},
+		"more rounds":        {today, more, nil, "no officer has approved"},
+		"approved with them": {today, append(more[:3:3], approve(2, Limits{true, 5, 0}, nil)), nil, ""},
+		"approved without them": {today, append(more[:3:3], approve(2, today, nil)), nil,
+			"covers 0 added"},
+		"of protocol 2": {old, append(more[:3:3], past), nil, ""},
 	} {
 		s := &tale{f.story()}
 		s.insertBefore(nth[*RoundOpened](s, 0), append([]Record{&ProtocolAdopted{3},
@@ -71,14 +74,14 @@ func TestApprovalsHoldWithinTheirLimits(t *testing.T) {
 func TestRoundsKeepToTheTerms(t *testing.T) {
 	f, _, approve := overseen(t)
 	for want, change := range map[string]func(*tale, *JobTerms){
-		"":                        func(*tale, *JobTerms) {},
-		"allow 0 training rounds": func(_ *tale, r *JobTerms) { r.Rounds = 0 },
-		"its goal is above":       func(_ *tale, r *JobTerms) { r.Scope.Goal = 1 },
-		"other terms": func(s *tale, r *JobTerms) {
+		"":                             func(*tale, *JobTerms) {},
+		"allow only 0 training rounds": func(_ *tale, r *JobTerms) { r.Rounds = 0 },
+		"the round's goal exceeds":     func(_ *tale, r *JobTerms) { r.Scope.Goal = 1 },
+		"the approved terms differ": func(s *tale, r *JobTerms) {
 			s.add(approve(1, Limits{Set: true}, r))
 			r.Scope.Columns = []string{"pregnant"}
 		},
-		`"again" with 1 more rounds`: func(s *tale, _ *JobTerms) {
+		`"again" with 1 added rounds`: func(s *tale, _ *JobTerms) {
 			s.cutAt(nth[*JobEnded](s, 0), &JobControlled{"j", "rest", 0, dig(1)},
 				&JobControlled{"j", "again", 1, dig(2)})
 		},
@@ -109,16 +112,19 @@ func TestActsNeedTheirPerson(t *testing.T) {
 		want     string
 		officers int
 	}{
-		"an older log":     {[]Record{node}, "", 1},
-		"a later act":      {[]Record{ada, node, &NodeRevoked{"n"}}, "lacks its person", 1},
-		"no act":           {[]Record{ada, ada}, "no act follows", 1},
-		"another day":      {[]Record{&Dated{now + dayMS}, ada, node}, "another day", 1},
-		"an auditor":       {[]Record{&Acted{"al", "auditor", dig(1), dig(2), now}, node}, "only operators", 1},
-		"for an officer":   {[]Record{ada, first}, "not the officer who signed", 1},
-		"after revocation": {[]Record{ada, revoked, officer, first}, "was revoked", 1},
+		"an older log": {[]Record{node}, "", 1},
+		"a later act": {[]Record{ada, node, &NodeRevoked{"n"}},
+			"no preceding record gives the person", 1},
+		"no act":      {[]Record{ada, ada}, "not followed by that person's action", 1},
+		"another day": {[]Record{&Dated{now + dayMS}, ada, node}, "not dated on the log's last date", 1},
+		"an auditor": {[]Record{&Acted{"al", "auditor", dig(1), dig(2), now}, node},
+			"expected operator or officer", 1},
+		"for an officer":   {[]Record{ada, first}, "other than the officer who signed", 1},
+		"after revocation": {[]Record{ada, revoked, officer, first}, "used a revoked certificate", 1},
 		"known by an act":  {[]Record{officer, first, ada, revoked}, "", 0},
 		"known as holder":  {[]Record{ada, revoked, &Holder{"olga", "officer", chain[0]}}, "", 0},
-		"a false holder":   {[]Record{ada, revoked, &Holder{"ida", "officer", chain[0]}}, "did not certify", 1},
+		"a false holder": {[]Record{ada, revoked, &Holder{"ida", "officer", chain[0]}},
+			"was not issued by the root", 1},
 		"a renewed officer": {[]Record{renewed, first, ada, revoked,
 			&Holder{"olga", "officer", chain[0]}}, "", 1},
 	} {

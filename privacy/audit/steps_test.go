@@ -14,9 +14,10 @@ func TestStepsOfRounds(t *testing.T) {
 	}
 	for _, c := range []forgery{
 		{"the same in both attempts", func(s *tale) { at(s, 1, -30); at(s, 2, -30) }, ""},
-		{"others in the second", func(s *tale) { at(s, 1, -30); at(s, 2, -31) }, "different steps"},
-		{"twice", func(s *tale) { at(s, 1, -30); at(s, 1, -30) }, "come once"},
-		{"none", func(s *tale) { at(s, 1) }, "come once"},
+		{"others in the second", func(s *tale) { at(s, 1, -30); at(s, 2, -31) },
+			"different quantisation steps"},
+		{"twice", func(s *tale) { at(s, 1, -30); at(s, 1, -30) }, "must be recorded once"},
+		{"none", func(s *tale) { at(s, 1) }, "must be recorded once"},
 		{"of statistics", func(s *tale) { at(s, 0, -30) }, "when a training round opens"},
 		{"out of bounds", func(s *tale) { at(s, 1, 1<<32) }, "is outside"},
 		{"after a batch", func(s *tale) {

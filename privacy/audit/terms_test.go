@@ -63,22 +63,22 @@ func TestVerifyHoldsRequiredMasks(t *testing.T) {
 	v3, required := &ProtocolAdopted{3}, policy(1, Decision{Masks: Masks{3, 1}})
 	stripped, forged := *required, *policy(2, Decision{})
 	stripped.Masks, forged.LiftsMasks = Masks{}, true
-	const lacks = ", and an officer requires masked updates (hide_among 3, colluders 1)"
+	const lacks = ", but an officer requires masked updates (hide_among 3, colluders 1)"
 	for _, c := range []struct {
 		job    Masks
 		before []Record
 		want   string
 	}{
-		{Masks{}, []Record{v3, required}, "plain updates" + lacks},
-		{Masks{}, []Record{v3, required, policy(2, Decision{})}, "plain updates" + lacks},
+		{Masks{}, []Record{v3, required}, "unmasked updates" + lacks},
+		{Masks{}, []Record{v3, required, policy(2, Decision{})}, "unmasked updates" + lacks},
 		{Masks{}, []Record{v3, required, policy(2, Decision{LiftsMasks: true})}, ""},
 		{Masks{2, 5}, []Record{v3, required}, "colluders 5)" + lacks},
 		{Masks{9, 0}, []Record{v3, required}, "colluders 0)" + lacks},
 		{Masks{3, 1}, []Record{v3, required}, ""},
 		{Masks{}, []Record{v3, &stripped}, "signature"},
 		{Masks{}, []Record{v3, required, &forged}, "signature"},
-		{Masks{}, []Record{required}, "before protocol 3"},
-		{Masks{}, []Record{v3, policy(1, Decision{Masks: Masks{1, 1}})}, "hide_among of at least 2"},
+		{Masks{}, []Record{required}, "requires protocol 3"},
+		{Masks{}, []Record{v3, policy(1, Decision{Masks: Masks{1, 1}})}, "hide_among must be at least 2"},
 		{Masks{60, 5}, nil, "at most 64"},
 	} {
 		s := f.rollouts()
@@ -106,9 +106,9 @@ func TestVerifyHoldsRulesOfQueries(t *testing.T) {
 		return &d
 	}
 	for want, change := range map[string]func(s *tale){
-		"":                             func(*tale) {},
-		"results that a round of kind": func(s *tale) { nth[*RoundClosed](s, 0).Model[0] = 1 },
-		"it is an exact query": func(s *tale) {
+		"":                                  func(*tale) {},
+		"wrong results for a round of kind": func(s *tale) { nth[*RoundClosed](s, 0).Model[0] = 1 },
+		"exact queries are not allowed": func(s *tale) {
 			capped, terms := Decision{Action: DecidePolicy}, nth[*JobTerms](s, 0)
 			capped.SetCap(3, 1e-5)
 			s.insertAfter(terms,
@@ -149,21 +149,25 @@ func TestVerifyHoldsLedgerAndDecisions(t *testing.T) {
 		return then(d)
 	}
 	for want, change := range map[string]func(s *tale){
-		"":                            capped(3, "3"), // round 1 has two attempts but is charged once
-		"passes the federation's cap": capped(2.9, "2.9"),
-		"cap is above its epsilon":    capped(8, "3"),
-		"an officer has halted":       then(Decision{Action: DecideHalt, Job: "j"}),
-		"passes the job's epsilon":    func(s *tale) { s.add(f.round(2, 1, roundTraining)[0]) },
-		"evaluate nothing":            func(s *tale) { s.add(f.round(2, 1, roundEvaluation)[0]) },
-		"prices are below":            func(s *tale) { nth[*JobTerms](s, 0).RoundPrice[70] -= 1000 },
-		"budget is above":             func(s *tale) { nth[*JobTerms](s, 0).Budget[70] += 1000 },
-		"approves other terms":        func(s *tale) { nth[*JobTerms](s, 0).MinimumCohort = 1 },
-		"not that of the job's terms": func(s *tale) { nth[*RoundOpened](s, 0).MinimumCohort = 1 },
-		"no officer has approved":     func(s *tale) { s.drop(nth[*Decision](s, 0)) },
-		"of a present officer":        func(s *tale) { nth[*Decision](s, 0).Sign(f.keys["a"]) },
-		"signature":                   func(s *tale) { nth[*Decision](s, 0).Reason = "changed" },
-		"the next is 2":               func(s *tale) { s.add(copyOf(nth[*Decision](s, 0))) },
-		"wrote off other rounds":      func(s *tale) { s.add(&WrittenOff{Job: "j"}) },
+		"": capped(3, "3"),
+		// round 1 has two attempts but is charged once
+		"would exceed the federation's cap":     capped(2.9, "2.9"),
+		"cap is higher than the stated epsilon": capped(8, "3"),
+		"an officer has halted":                 then(Decision{Action: DecideHalt, Job: "j"}),
+		"would exceed the " +
+			"job's epsilon": func(s *tale) { s.add(f.round(2, 1, roundTraining)[0]) },
+		"cannot have an " +
+			"evaluation round": func(s *tale) { s.add(f.round(2, 1, roundEvaluation)[0]) },
+		"privacy costs " +
+			"are lower": func(s *tale) { nth[*JobTerms](s, 0).RoundPrice[70] -= 1000 },
+		"budget is higher":                  func(s *tale) { nth[*JobTerms](s, 0).Budget[70] += 1000 },
+		"the approved terms differ":         func(s *tale) { nth[*JobTerms](s, 0).MinimumCohort = 1 },
+		"differs from the job's terms":      func(s *tale) { nth[*RoundOpened](s, 0).MinimumCohort = 1 },
+		"no officer has approved":           func(s *tale) { s.drop(nth[*Decision](s, 0)) },
+		"to a current officer":              func(s *tale) { nth[*Decision](s, 0).Sign(f.keys["a"]) },
+		"signature":                         func(s *tale) { nth[*Decision](s, 0).Reason = "changed" },
+		"expected number 2":                 func(s *tale) { s.add(copyOf(nth[*Decision](s, 0))) },
+		"wrote off do not match the rounds": func(s *tale) { s.add(&WrittenOff{Job: "j"}) },
 	} {
 		s := &tale{f.story()}
 		s.records = s.records[:len(s.records)-7] // up to the evaluation round
@@ -193,11 +197,11 @@ func TestLedgerOfSharedNoise(t *testing.T) {
 	weaker := terms(p, entry, round, budget)
 	weaker.Masks.HideAmong = 2
 	for want, r := range map[string]*JobTerms{
-		"":                 good,
-		"prices are below": terms(p, entry, cheap, dp.Budget(3, 1e-5)),
-		"budget is above":  terms(p, entry, round, budget.Add(round)),
-		"allows 1":         terms(twoSteps, entry, round.Times(2), budget),
-		"other masks":      weaker,
+		"":                            good,
+		"privacy costs are lower":     terms(p, entry, cheap, dp.Budget(3, 1e-5)),
+		"budget is higher":            terms(p, entry, round, budget.Add(round)),
+		"allows only 1":               terms(twoSteps, entry, round.Times(2), budget),
+		"assumes a higher hide_among": weaker,
 	} {
 		if err := r.checkPrices(); (err == nil) != (want == "") ||
 			err != nil && !strings.Contains(err.Error(), want) {

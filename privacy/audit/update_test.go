@@ -31,14 +31,15 @@ func TestWhatAnUpdateMayChange(t *testing.T) {
 		"statistics":      {func(n *JobTerms) { n.Scope.Renews = true }, beyond},
 		"trees":           {func(n *JobTerms) { n.FixedGroups = true }, beyond},
 		"for the trainer": {func(n *JobTerms) { n.Scope.Trainer = "{}" }, beyond},
-		"no masks":        {func(n *JobTerms) { n.Masks = Masks{} }, "would protect less"},
-		"fewer colluders": {func(n *JobTerms) { n.Masks = Masks{4, 0} }, "would protect less"},
-		"a lower cohort":  {func(n *JobTerms) { n.MinimumCohort-- }, "would protect less"},
-		"privacy":         {func(n *JobTerms) { n.Privacy = "{}" }, "without differential privacy"},
-		"a label":         {func(n *JobTerms) { n.Scope.Label = "z" }, "its label is y"},
-		"a table":         {func(n *JobTerms) { n.Scope.Table = "u" }, "its table is t"},
-		"a model":         {func(n *JobTerms) { n.Scope.Model = "n" }, "its model is m"},
-		"no recurrence":   {func(n *JobTerms) { n.Scope.EveryMS = 0 }, "choir job stop"},
+		"no masks":        {func(n *JobTerms) { n.Masks = Masks{} }, "would give weaker protection"},
+		"fewer colluders": {func(n *JobTerms) { n.Masks = Masks{4, 0} }, "would give weaker protection"},
+		"a lower cohort":  {func(n *JobTerms) { n.MinimumCohort-- }, "would give weaker protection"},
+		"privacy": {func(n *JobTerms) { n.Privacy = "{}" },
+			"differential privacy cannot be added"},
+		"a label":       {func(n *JobTerms) { n.Scope.Label = "z" }, "the label cannot change from y"},
+		"a table":       {func(n *JobTerms) { n.Scope.Table = "u" }, "the table cannot change from t"},
+		"a model":       {func(n *JobTerms) { n.Scope.Model = "n" }, "the model cannot change from m"},
+		"no recurrence": {func(n *JobTerms) { n.Scope.EveryMS = 0 }, "choir job stop"},
 	} {
 		was, next, got := recurringTerms(), recurringTerms(), beyond
 		c.change(next)
@@ -79,12 +80,14 @@ func TestVerifyFollowsUpdates(t *testing.T) {
 		"narrowed, replaced":  {[]Record{narrow, approve(2, limits, narrower), update}, "was replaced"},
 		"masked, withdrawn": {[]Record{&JobUpdated{*masked}, approve(2, limits, masked), withdrawn},
 			"was withdrawn"},
-		"set free":        {[]Record{narrow, approve(2, limits, narrower), approve(3, limits, terms), withdrawn}, ""},
-		"said to be":      {[]Record{update, approved}, "misstates"},
-		"the old terms":   {[]Record{update, approve(2, limits, terms), approved}, "misstates"},
-		"replaced since":  {[]Record{update, approve(2, limits, wider), update, approved}, "misstates"},
-		"before its time": {[]Record{approve(2, limits, wider)}, "other terms"},
-		"weaker":          {[]Record{&JobUpdated{*weaker}}, "would protect less"},
+		"set free": {[]Record{narrow, approve(2, limits, narrower), approve(3, limits, terms),
+			withdrawn}, ""},
+		"said to be":    {[]Record{update, approved}, "incorrectly states"},
+		"the old terms": {[]Record{update, approve(2, limits, terms), approved}, "incorrectly states"},
+		"replaced since": {[]Record{update, approve(2, limits, wider), update, approved},
+			"incorrectly states"},
+		"before its time": {[]Record{approve(2, limits, wider)}, "the approved terms differ"},
+		"weaker":          {[]Record{&JobUpdated{*weaker}}, "would give weaker protection"},
 		"from nowhere":    {[]Record{approved}, "no pending update"},
 	} {
 		s := &tale{[]Record{f.genesis, &JobSubmitted{"j", dig(1)}, terms, &ProtocolAdopted{4},
@@ -149,7 +152,8 @@ func TestGuardNoRoundOpensUnderTermsThatAnApprovedUpdateNarrows(t *testing.T) {
 		}
 		err = h.checkRoundAllowed(h.jobs["j"], &RoundOpened{Job: "j", Round: 1, MinimumCohort: 3,
 			Goal: 3})
-		if (err != nil) != c.refused || c.refused && !strings.Contains(err.Error(), "narrows") {
+		if (err != nil) != c.refused || c.refused && !strings.Contains(err.Error(),
+			"restricts the job's terms") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

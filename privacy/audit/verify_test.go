@@ -80,35 +80,36 @@ func TestSignatures(t *testing.T) {
 	}{
 		{"all of three", three, []string{"a", "b", "c"}, nil, ""},
 		{"two of three", three, []string{"a", "c"}, nil, ""},
-		{"one of three", three, []string{"b"}, nil, "1 of 3 coordinators signed, a majority is 2"},
+		{"one of three", three, []string{"b"}, nil, "1 of 3 coordinators signed, but a majority is 2"},
 		{"three of four", four, []string{"a", "b", "d"}, nil, ""},
-		{"half of four", four, []string{"a", "b"}, nil, "2 of 4 coordinators signed, a majority is 3"},
+		{"half of four", four, []string{"a", "b"}, nil,
+			"2 of 4 coordinators signed, but a majority is 3"},
 		{"nobody", three, []string{"a"}, func(_ *federation, b *Bundle) {
 			b.Head.Signatures,
 				b.Chains = nil, nil
-		}, "0 of 3 coordinators signed, a majority is 2"},
+		}, "0 of 3 coordinators signed, but a majority is 2"},
 		{"one counted twice", three, []string{"a"}, func(_ *federation, b *Bundle) {
 			b.Head.Signatures, b.Chains = append(b.Head.Signatures, b.Head.Signatures[0]),
 				append(b.Chains, b.Chains[0])
-		}, "signers are not in order, or one signed twice"},
+		}, "the signers are not sorted or contain duplicates"},
 		{"one in the name of another", three, []string{"a", "b"}, func(f *federation, b *Bundle) {
 			resign(f, b, 1, "a", DomainHead, b.Head.Message())
-		}, "signature of b: signature does not verify"},
+		}, "signature of b: signature is invalid"},
 		{"one in the name of another with its own certificate", three, []string{"a", "b"},
 			func(f *federation, b *Bundle) {
 				resign(f, b, 1, "a", DomainHead, b.Head.Message())
 				b.Chains[1].Certificates = b.Chains[0].Certificates
-			}, "signature of b: its certificate is not the recorded one"},
+			}, "signature of b: the signer's certificate differs from the one recorded in the log"},
 		{"one with the chain of another", three, []string{"a", "b"},
 			func(_ *federation, b *Bundle) { b.Chains[1] = b.Chains[0] },
-			"signature of b: its certificate is not the recorded one"},
+			"signature of b: the signer's certificate differs from the one recorded in the log"},
 		{"one with its chain under another name", three, []string{"a", "b"},
 			func(_ *federation, b *Bundle) { b.Chains[1].Name = "c" },
-			"signature of b: its certificate is not the recorded one"},
+			"signature of b: the signer's certificate differs from the one recorded in the log"},
 		{"out of order", three, []string{"a", "b"}, func(_ *federation, b *Bundle) {
 			slices.Reverse(b.Head.Signatures)
 			slices.Reverse(b.Chains)
-		}, "signers are not in order, or one signed twice"},
+		}, "the signers are not sorted or contain duplicates"},
 		{"a stranger that the root certified later", three, []string{"a", "b"},
 			func(f *federation, b *Bundle) {
 				f.keys["x"] = f.key()
@@ -119,26 +120,27 @@ func TestSignatures(t *testing.T) {
 			}, "signature of x: the signer is not a coordinator"},
 		{"a new certificate for a founder", three, []string{"a", "b"}, func(f *federation, b *Bundle) {
 			b.Chains[1].Certificates = f.certify(seal.RoleCoordinator, "b", f.keys["b"], 2*month)
-		}, "signature of b: its certificate is not the recorded one"},
+		}, "signature of b: the signer's certificate differs from the one recorded in the log"},
 		{"a chain too many", three, []string{"a", "b"}, func(f *federation, b *Bundle) {
 			b.Chains = append(b.Chains, Chain{"c", f.genesis.Coordinators[2].Chain})
-		}, "3 chains for 2 signatures"},
+		}, "the bundle has 3 certificate chains for 2 signatures"},
 		{"a chain too few", three, []string{"a", "b"},
-			func(_ *federation, b *Bundle) { b.Chains = b.Chains[:1] }, "1 chains for 2 signatures"},
+			func(_ *federation, b *Bundle) { b.Chains = b.Chains[:1] },
+			"the bundle has 1 certificate chains for 2 signatures"},
 		{"of another domain", three, []string{"a", "b"},
 			func(f *federation, b *Bundle) { resign(f, b, 0, "a", DomainReceipt, b.Head.Message()) },
-			"signature of a: signature does not verify"},
+			"signature of a: signature is invalid"},
 		{"of an older head", three, []string{"a", "b"}, func(f *federation, b *Bundle) {
 			resign(f, b, 0, "a", DomainHead, f.head(b.Records[:9]).Message())
-		}, "signature of a: signature does not verify"},
+		}, "signature of a: signature is invalid"},
 		{"empty", three, []string{"a", "b"},
 			func(_ *federation, b *Bundle) { b.Head.Signatures[0].Signature = nil },
-			"signature of a: signature does not verify"},
+			"signature of a: signature is invalid"},
 		{"of another cluster", three, []string{"a", "b"}, func(f *federation, b *Bundle) {
 			b.Head.Cluster = "stall"
 			resign(f, b, 0, "a", DomainHead, b.Head.Message())
 			resign(f, b, 1, "b", DomainHead, b.Head.Message())
-		}, "genesis, head and root certificate do not name one federation"},
+		}, "the genesis record, log head and root certificate do not belong to the same federation"},
 	} {
 		b := c.f.bundle(c.f.story(), c.signers...)
 		if c.change != nil {
@@ -187,8 +189,8 @@ func TestRecordsAreThoseThatWereSigned(t *testing.T) {
 func TestHeadIsThatOfTheRecords(t *testing.T) {
 	f := found(t, 1, "a", "b", "c")
 	for want, change := range map[string]func(h *Head){
-		"the head covers ": func(h *Head) { h.Size++ },
-		"the root over the records is not the head's": func(h *Head) { h.Root[0] ^= 1 },
+		"the log head covers ": func(h *Head) { h.Size++ },
+		"the Merkle root of the records does not match the log head": func(h *Head) { h.Root[0] ^= 1 },
 	} {
 		b := f.bundle(f.story())
 		change(&b.Head)
@@ -302,13 +304,14 @@ func TestAppendedByteIsFound(t *testing.T) {
 
 func TestVerifyRefusesOtherFiles(t *testing.T) {
 	for name, c := range map[string]struct{ file, want string }{
-		"empty":            {"", "it is not a bundle, or is cut"},
-		"text":             {strings.Repeat("hello ", 20), "it is not a bundle, or is cut"},
-		"first line alone": {bundleMagic, "it is not a bundle, or is cut"},
+		"empty": {"", "the file is not an audit bundle, or is truncated"},
+		"text": {strings.Repeat("hello ", 20),
+			"the file is not an audit bundle, or is truncated"},
+		"first line alone": {bundleMagic, "the file is not an audit bundle, or is truncated"},
 		"another version": {"choir-bundle-2\n" + strings.Repeat("x", 64),
-			"it is not a bundle, or is cut"},
+			"the file is not an audit bundle, or is truncated"},
 		"damaged": {bundleMagic + strings.Repeat("x", 64),
-			"its checksum does not match: it is damaged or cut"},
+			"checksum does not match; the file is damaged or truncated"},
 		"nothing inside": {string(frameBundle(nil)), "decode bundle: not a canonical encoding"},
 	} {
 		r := Verify([]byte(c.file), "", noon)

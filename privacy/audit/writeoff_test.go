@@ -18,13 +18,13 @@ func TestWriteOffNamesEveryNode(t *testing.T) {
 		want                  string
 	}{
 		{protocol.V4, all, "a b", "", "a b", ""},
-		{protocol.V4, all, "a", "", "", "no rounds of node b"},
+		{protocol.V4, all, "a", "", "", "omits node b"},
 		{protocol.V3, all, "", "", "a b", ""},
 		{protocol.V4, some, "a", "", "a", ""},
 		{protocol.V4, Scope{}, "a", "", "a", ""},
-		{protocol.V4, some, "b", "", "", "no rounds of node a"},
+		{protocol.V4, some, "b", "", "", "omits node a"},
 		{protocol.V4, some, "b", "a", "b", ""},
-		{protocol.V4, some, "a", "", "a b", "it invites node b"},
+		{protocol.V4, some, "a", "", "a b", "the round invites node b"},
 	} {
 		terms := flatTerms("j", 30, 60)
 		terms.Scope = c.scope

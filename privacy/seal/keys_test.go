@@ -83,18 +83,18 @@ func TestOpenKeysNamesFileAndFix(t *testing.T) {
 				t.Fatal(err)
 			}
 			write(t, filepath.Join(dir, "unseal.key"), id.String())
-		}, []string{"data.key", "unseal.key", "put back"}},
+		}, []string{"data.key", "unseal.key", "restore the matching pair"}},
 		"no unseal.key": {func(t *testing.T, dir string) {
 			if err := os.Remove(filepath.Join(dir, "unseal.key")); err != nil {
 				t.Fatal(err)
 			}
-		}, []string{"unseal.key is missing", "data.key", "put it back"}},
+		}, []string{"unseal.key is missing", "data.key", "restore the missing file"}},
 		"unseal.key damaged": {func(t *testing.T, dir string) {
 			write(t, filepath.Join(dir, "unseal.key"), "AGE-SECRET-KEY-1QQQ")
 		}, []string{"unseal.key", "restore"}},
 		"data.key empty": {func(t *testing.T, dir string) {
 			write(t, filepath.Join(dir, "data.key"), "")
-		}, []string{"data.key", "put back"}},
+		}, []string{"data.key", "restore the matching pair"}},
 		"data.key of another length": {func(t *testing.T, dir string) {
 			id, err := openUnseal(filepath.Join(dir, "unseal.key"), "")
 			if err != nil {

@@ -69,11 +69,11 @@ func TestParseTokenRefuses(t *testing.T) {
 	for name, c := range map[string]struct{ text, message string }{
 		"nothing":       {"", "does not start with"},
 		"other text":    {"hello", "does not start with"},
-		"prefix alone":  {tokenPrefix, "cut or damaged"},
+		"prefix alone":  {tokenPrefix, "truncated or damaged"},
 		"other version": {strings.Replace(text, "-1.", "-2.", 1), "does not start with"},
-		"padding":       {text + "=", "cut or damaged"},
-		"two tokens":    {text + " " + text, "cut or damaged"},
-		"mistyped":      {text[:20] + "A" + text[20:], "cut or"},
+		"padding":       {text + "=", "truncated or damaged"},
+		"two tokens":    {text + " " + text, "truncated or damaged"},
+		"mistyped":      {text[:20] + "A" + text[20:], "truncated or"},
 		"certificate":   {"-----BEGIN CERTIFICATE-----", "does not start with"},
 	} {
 		if _, err := ParseToken(c.text); !errors.Is(err, ErrToken) ||

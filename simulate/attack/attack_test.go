@@ -233,17 +233,19 @@ func TestSettingsAreChecked(t *testing.T) {
 		want string
 	}{
 		{Settings{Attack: "shout"}, images,
-			`attack "shout", want one of alie, backdoor, gaussian, inner-product, label-flip, mimic, min-max, sign-flip`},
-		{Settings{Nodes: 3}, images, `attack "", want one of`},
-		{Settings{Attack: "mimic", Scale: 2}, images, "scale is not for mimic"},
-		{Settings{Attack: "sign-flip", Scale: -1}, images, "scale is -1, want above 0 and at most 1e+06"},
+			`attack "shout"; expected one of alie, backdoor, gaussian, inner-product, label-flip, ` +
+				`mimic, min-max, sign-flip`},
+		{Settings{Nodes: 3}, images, `attack ""; expected one of`},
+		{Settings{Attack: "mimic", Scale: 2}, images, "scale does not apply to mimic"},
+		{Settings{Attack: "sign-flip", Scale: -1}, images,
+			"scale is -1; expected a value above 0 and at most 1e+06"},
 		{Settings{Attack: "sign-flip", Scale: math.NaN()}, images, "scale is NaN"},
-		{Settings{Attack: "alie", Target: 2}, images, "target is for backdoor, not for alie"},
-		{Settings{Attack: "backdoor", Target: 10}, images, "target is 10, want a class, 0 to 9"},
+		{Settings{Attack: "alie", Target: 2}, images, "target applies only to backdoor, not to alie"},
+		{Settings{Attack: "backdoor", Target: 10}, images, "target is 10; expected a class from 0 to 9"},
 		{Settings{Attack: "label-flip"}, Data{Input: []int{80}, Classes: 90, Targets: 80},
-			"label-flip needs examples with one label each"},
+			"label-flip requires examples with one label each"},
 		{Settings{Attack: "backdoor"}, Data{Input: []int{20}, Classes: 77, Targets: 1, IDs: true},
-			"backdoor needs numeric inputs"},
+			"backdoor requires numeric inputs"},
 	} {
 		if _, err := c.s.Build(c.d); err == nil || !strings.HasPrefix(err.Error(), c.want) {
 			t.Errorf("%+v: %v, want %q", c.s, err, c.want)
@@ -274,11 +276,11 @@ func TestByzantineNodes(t *testing.T) {
 		s    Settings
 		want string
 	}{
-		{Settings{}, "0 of 20 nodes lie, want 1 to 19; set nodes or share"},
-		{Settings{Nodes: 20}, "20 of 20 nodes lie, want 1 to 19"},
-		{Settings{Nodes: -1}, "-1 of 20 nodes lie"},
-		{Settings{Share: 1}, "share is 1, want 0 to below 1"},
-		{Settings{Share: .01}, "0 of 20 nodes lie"},
+		{Settings{}, "0 of 20 nodes are Byzantine; expected 1 to 19; set nodes or share"},
+		{Settings{Nodes: 20}, "20 of 20 nodes are Byzantine; expected 1 to 19"},
+		{Settings{Nodes: -1}, "-1 of 20 nodes are Byzantine"},
+		{Settings{Share: 1}, "share is 1; expected at least 0 and below 1"},
+		{Settings{Share: .01}, "0 of 20 nodes are Byzantine"},
 		{Settings{Share: .1, Nodes: 3}, "both nodes and share are set"},
 	} {
 		if _, err := c.s.Liars(20, 1); err == nil || !strings.HasPrefix(err.Error(), c.want) {

@@ -78,9 +78,11 @@ func TestTallyIsCheckedWithoutAKill(t *testing.T) {
 		said  string
 	}{
 		{recount.Tally{Receipts: 9, Counted: 9}, ""},
-		{recount.Tally{Receipts: 9, Counted: 9, Twice: 1}, "9 receipts, 9 counted, 0 lost, 1 twice"},
-		{recount.Tally{Receipts: 9, Counted: 9, Lost: 1}, "9 receipts, 9 counted, 1 lost, 0 twice"},
-		{recount.Tally{Receipts: 9, Counted: 8}, "9 receipts, 8 counted, 0 lost, 0 twice"},
+		{recount.Tally{Receipts: 9, Counted: 9, Twice: 1},
+			"9 receipts, 9 counted, 0 lost, 1 counted twice"},
+		{recount.Tally{Receipts: 9, Counted: 9, Lost: 1},
+			"9 receipts, 9 counted, 1 lost, 0 counted twice"},
+		{recount.Tally{Receipts: 9, Counted: 8}, "9 receipts, 8 counted, 0 lost, 0 counted twice"},
 		{recount.Tally{Receipts: 9, Counted: 9, Problems: []string{"x"}}, "9 receipts, 9 counted"},
 		{recount.Tally{}, "0 receipts, 0 counted"},
 	} {

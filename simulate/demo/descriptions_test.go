@@ -68,7 +68,8 @@ func TestDescriptions(t *testing.T) {
 			}
 		})
 	}
-	if _, err := Find("weather"); err == nil || !strings.Contains(err.Error(), "want purchase, ") {
+	if _, err := Find("weather"); err == nil || !strings.Contains(err.Error(),
+		"expected one of purchase, ") {
 		t.Errorf("an unknown demo: %v", err)
 	}
 }

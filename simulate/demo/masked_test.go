@@ -20,7 +20,7 @@ func TestMaskedDemo(t *testing.T) {
 	if m := killed.Masks; m == nil || *m != (Masks{Groups: 1, Size: 9, Threshold: 6}) {
 		t.Errorf("masks: %+v", m)
 	}
-	if _, page := pageOf(t, killed); !strings.Contains(page, "between cut and unmasking") ||
+	if _, page := pageOf(t, killed); !strings.Contains(page, "before their sum was unmasked") ||
 		!strings.Contains(page, "only the sum of 9 updates") {
 		t.Error("the page does not tell of the masks")
 	}

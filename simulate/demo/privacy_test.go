@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/present/format"
 	"choir.example/internal/testutil/tier"
 )
 
@@ -21,12 +22,12 @@ func TestPrivateDemo(t *testing.T) {
 	text, err := json.Marshal(r)
 	if err != nil || ratio < .85 || ratio > 1.15 ||
 		!strings.Contains(string(text), fmt.Sprintf(`"mean_ratio":%v`, ratio)) ||
-		!strings.Contains(r.PrivacyLine(), fmt.Sprintf("mean answer over mean label %.4f", ratio)) {
+		!strings.Contains(r.PrivacyLine(), "mean answer over mean label "+format.Metric(ratio)) {
 		t.Errorf("mean ratio %v in %q and %s, %v", ratio, r.PrivacyLine(), text, err)
 	}
 	for alone, said := range map[float64]bool{.5: false, 1: true} {
 		r.Metrics.LocalMean.AUC = alone
-		if strings.Contains(r.PrivacyLine(), "staying alone") != said {
+		if strings.Contains(r.PrivacyLine(), "local training would have been") != said {
 			t.Errorf("alone %v: %s", alone, r.PrivacyLine())
 		}
 	}

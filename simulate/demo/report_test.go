@@ -36,8 +36,8 @@ func shown() *DemoResult {
 	r := &DemoResult{
 		Nodes: 9, Coordinators: 3, Rounds: 6, Seconds: 9,
 		Trained: []Training{trained("federated", "the federation", .93, .9, .93),
-			trained("local_mean", "each region alone (mean of 9)", .91, .88, .905),
-			trained("central", "all data in one place", .94, .91, .935)},
+			trained("local_mean", "one region (local, mean of 9)", .91, .88, .905),
+			trained("central", "all rows (pooled)", .94, .91, .935)},
 		Failover: DemoFailover{Round: 3, Seconds: 1.25, Receipts: 1098, Counted: 1098, Victim: "c2"},
 		Released: []DemoVariant{{Name: "float32", Bytes: 11076,
 			Figure: valued(auc, .93), Digest: strings.Repeat("ab", 32)}, {Name: "int8", Bytes: 5008,
@@ -58,11 +58,12 @@ func shown() *DemoResult {
 func TestReport(t *testing.T) {
 	markup, text := pageOf(t, shown())
 	for _, want := range []string{
-		"the federation at the end: 0.930", "each region alone (mean of 9): 0.905",
-		"all data in one place: 0.935",
-		"leader killed", "0 lost, 0 twice", "1,098 receipts, 1,098 counted", "lost 0 counted twice 0",
+		"final federated model: 0.930", "one region (local, mean of 9): 0.905",
+		"all rows (pooled): 0.935",
+		"leader killed", "0 lost, 0 counted twice", "1,098 receipts, 1,098 counted",
+		"updates lost 0 updates counted twice 0",
 		"11,076", "Smallest model 5,008 bytes",
-		"The untrained model is not drawn: AUC 0.521", "abababababab…", "c2 was killed in round 3",
+		"The charts omit the untrained model: AUC 0.521", "abababababab…", "c2 was killed in round 3",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the page lacks %q:\n%s", want, text)
@@ -78,7 +79,8 @@ func TestReport(t *testing.T) {
 		1
 	if _, text := pageOf(t, calm); strings.Contains(text, "killed") ||
 		!strings.Contains(text, "1 node, 1 coordinator, one model 1 training round of") ||
-		!strings.Contains(text, "0 lost, 0 twice") || strings.Contains(text, "is not drawn") {
+		!strings.Contains(text, "0 lost, 0 "+
+			"counted twice") || strings.Contains(text, "omit the untrained model") {
 		t.Errorf("without a kill the page says\n%s", text)
 	}
 }

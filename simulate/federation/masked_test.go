@@ -126,12 +126,14 @@ func TestMaskedJob(t *testing.T) {
 func (s *shops) recountObjects() {
 	for want, alter := range map[string]func([]audit.Record){
 		"is not the sum": func(all []audit.Record) { last[*audit.RoundClosed](all).Sum[0]++ },
-		"its unit is":    func(all []audit.Record) { last[*audit.GroupsFixed](all).Unit *= 2 },
+		"the round's " +
+			"weight unit is": func(all []audit.Record) { last[*audit.GroupsFixed](all).Unit *= 2 },
 		"survivors 111,": func(all []audit.Record) {
 			last[*audit.GroupsConfirmed](all).Survivors[0] = 7
 		},
-		"not all of 1":    func(all []audit.Record) { last[*audit.GroupsCounted](all).Groups[0] = 2 },
-		"as left out":     func(all []audit.Record) { last[*audit.GroupsCounted](all).Groups = nil },
+		"do not all " +
+			"describe 1": func(all []audit.Record) { last[*audit.GroupsCounted](all).Groups[0] = 2 },
+		"as excluded":     func(all []audit.Record) { last[*audit.GroupsCounted](all).Groups = nil },
 		"is missing":      func(all []audit.Record) { last[*audit.SharersFixed](all).Round++ },
 		"charged 2 times": func(all []audit.Record) { all[0] = last[*audit.Charged](all) },
 	} {

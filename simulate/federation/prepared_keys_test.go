@@ -137,7 +137,7 @@ func TestMaskedNodeWhoseRowsChangeDropsOutOnce(t *testing.T) {
 					s.t.Errorf("two rounds took %v", took)
 				}
 				declined := fmt.Sprint(s.status(far).Declined)
-				if strings.Count(declined, "not as it announced") != 1 {
+				if strings.Count(declined, "changed after it announced") != 1 {
 					s.t.Errorf("it declined %s", declined)
 				}
 			})

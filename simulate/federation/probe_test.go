@@ -96,11 +96,11 @@ func TestWrongMaskerIsNamedAndLeftOut(t *testing.T) {
 		s.submitMasked("job", 2, nil)
 		job := s.ended("job", "finished")
 		if r := job.Rounds; len(r) != 3 || groupsOf(r[2]) != "3/3 t3" || r[1].Refused != 1 ||
-			!strings.Contains(r[1].Reason, "wrong masks: "+far) || f.probes.Load() != 4 {
+			!strings.Contains(r[1].Reason, "incorrect masks from "+far) || f.probes.Load() != 4 {
 			s.t.Fatalf("%d probes:\n%s", f.probes.Load(), describe(job))
 		}
-		s.wantLeftOut(job, "wrong masks")
-		if sent := fmt.Sprint(s.status(far).Sent); !strings.Contains(sent, "computes wrong masks") {
+		s.wantLeftOut(job, "incorrect masks")
+		if sent := fmt.Sprint(s.status(far).Sent); !strings.Contains(sent, "computes incorrect masks") {
 			s.t.Errorf("its owner is told: %s", sent)
 		}
 		f.repaired.Store(true)
@@ -147,6 +147,6 @@ func TestWrongMaskerInAFixedGroup(t *testing.T) {
 		if last := job.Rounds[len(job.Rounds)-1]; last.Invited != 3 || groupsOf(last) != "3/3 t3" {
 			s.t.Errorf("want the whole group alone:\n%s", describe(job))
 		}
-		s.wantLeftOut(job, "Its fixed group waits for it")
+		s.wantLeftOut(job, "The node's fixed set is waiting for it")
 	}, f.install)
 }

@@ -90,8 +90,8 @@ func TestManyQueriesBesideAJob(t *testing.T) {
 		for i := range 23 {
 			began := time.Now()
 			a := s.askForCount(fmt.Sprint("q", i))
-			want := "[{[node-04] it was away} " +
-				"{[node-02] its owner has not set queries: exact in node.yaml}]"
+			want := "[{[node-04] the node was offline} {[node-02] the node's owner has not set queries: " +
+				"exact in node.yaml}]"
 			if took := time.Since(began); fmt.Sprint(a.Silent) != want || took > 2*time.Second {
 				s.t.Fatalf("after %v: %+v", took, a)
 			}

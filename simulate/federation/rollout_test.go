@@ -141,7 +141,7 @@ func TestRollback(t *testing.T) {
 		code codes.Code
 		text string
 	}{
-		1: {codes.FailedPrecondition, "release 3 is the newest and has that model"},
+		1: {codes.FailedPrecondition, "the newest release, 3, already has the same model"},
 		7: {codes.NotFound, `has no release 7`}, 0: {codes.NotFound, `has no release 0`},
 	} {
 		_, err := f.Rollouts().RollBack(ctx,
@@ -267,7 +267,7 @@ func TestCanary(t *testing.T) {
 			t.Errorf("%v, want %s", err, text)
 		}
 	}
-	refused(rpc.CanaryUnknown, "requests, and 100 are needed to tell")
+	refused(rpc.CanaryUnknown, "requests; at least 100 are needed")
 
 	some, others := f.split(t, 2)
 	if len(some) != 2 {
@@ -283,11 +283,11 @@ func TestCanary(t *testing.T) {
 	if c := r.Canary; c.Percent != 10 || c.After != 1 || c.Own.Nodes != 2 || c.Before.Nodes != 3 ||
 		c.Own.Examples != 60 || c.Own.Correct != 30 || c.Before.Correct != 81 || c.Own.Failed != 0 ||
 		c.Own.LatencyUs == 0 ||
-		!strings.Contains(c.Objection, "its accuracy was 0.500, against 0.900") {
+		!strings.Contains(c.Objection, "the canary's accuracy was 0.500, against 0.900") {
 		t.Errorf("%+v", c)
 	}
 	refused(rpc.CanaryWorse,
-		"release 2 of visits is worse than release 1: its accuracy was 0.500, against 0.900")
+		"release 2 of visits is worse than release 1: the canary's accuracy was 0.500, against 0.900")
 
 	// The canary is rolled back, and the next one performs well.
 	if _, err := f.Rollouts().RollBack(ctx,
@@ -306,7 +306,7 @@ func TestCanary(t *testing.T) {
 	}
 	r = f.canary(t, spec.Model, 150)
 	// Tolerate objections about latency, because a busy machine may be slow at any time.
-	slow := strings.Contains(r.Canary.Objection, "of its answers took")
+	slow := strings.Contains(r.Canary.Objection, "latency was")
 	if r.Canary.Objection != "" && !slow || len(some)+len(others) != 5 {
 		t.Errorf("%+v", r.Canary)
 	}
@@ -319,7 +319,7 @@ func TestCanary(t *testing.T) {
 	}
 	if _, err := f.Rollouts().Promote(ctx,
 		&choirv1.PromoteRequest{Model: spec.Model}); status.Code(err) != codes.FailedPrecondition ||
-		!strings.Contains(err.Error(), "it is no canary") {
+		!strings.Contains(err.Error(), "it is not the current canary") {
 		t.Errorf("promoted twice: %v", err)
 	}
 }
@@ -374,11 +374,12 @@ func TestStartFromARelease(t *testing.T) {
 			s.Schema = bytes.Replace(s.Schema, []byte(`"max":1`),
 				[]byte(`"max":2`), 1)
 		},
-			`start: release 1 of visits is of another schema than the job: column {"name":"x"`},
+			`start: release 1 of visits has a different schema from the job: column {"name":"x"`},
 		"other architecture": {func(s *choirv1.JobSpec) { s.Algorithm = algorithm(model.Architecture{Name: "mlp", Hidden: []int{3}}) },
-			`start: release 1 of visits has another architecture than the job; want architecture: {"name":"logistic"}`},
+			`start: release 1 of visits has a different architecture from the job; expected ` +
+				`architecture: {"name":"logistic"}`},
 		"blobs of its own": {func(s *choirv1.JobSpec) { s.StartModel = make([]byte, 32) },
-			"filled in by the coordinator"},
+			"are set by the coordinator"},
 	} {
 		bad := proto.Clone(next).(*choirv1.JobSpec)
 		c.change(bad)
@@ -457,9 +458,9 @@ func TestPushedModelIsMeasuredByNodes(t *testing.T) {
 	}{
 		"NaN": {append(file[:len(file)-4:len(file)-4], 0, 0, 0xc0, 0x7f),
 			"a value is not finite"},
-		"int8": {encoded(small), "holds int8 weights; send the float32 model"},
+		"int8": {encoded(small), "contains int8 weights; send the float32 model"},
 		"other schema": {encoded(&foreign),
-			"for another schema than release 1 of visits, which nodes serve"},
+			"has a different schema from release 1 of visits, which nodes currently serve"},
 		"cut off": {file[:len(file)/2], "model file: not a model file"},
 	} {
 		if err := f.push(t, proto.Clone(next).(*choirv1.JobSpec),

@@ -90,7 +90,7 @@ func TestGuardAWrapVoidsOneRound(t *testing.T) {
 		job := s.ended("job", "finished")
 		for _, r := range job.Rounds {
 			if wraps := r.Round == 2; r.Masking.Void != wraps || (r.State == "closed") == wraps ||
-				r.Masking.Wrapped != wraps || strings.Contains(r.Reason, "outgrew its ring") != wraps {
+				r.Masking.Wrapped != wraps || strings.Contains(r.Reason, "the masked sum overflowed") != wraps {
 				s.t.Fatalf("want round 2 void by a wrap:\n%s", describe(job))
 			}
 		}
@@ -118,7 +118,7 @@ func TestWrongMasksDoNotHideBehindAWrap(t *testing.T) {
 		s.submitMasked("job", 5, func(a *fedavg.Settings, _ *choirv1.JobSpec) {
 			a.Architecture.Hidden, a.Compression.Codec = []int{64, 64}, fedavg.CodecAdaptive
 		})
-		s.wantLeftOut(s.ended("job", "finished"), "wrong masks")
+		s.wantLeftOut(s.ended("job", "finished"), "incorrect masks")
 		s.wantIncidents("3 group 1 group-sum", "3 "+far+" wrong-masks")
 		if got := s.rotatedRounds(); !slices.Equal(got, []uint64{2, 5}) {
 			s.t.Errorf("rounds %v are rotated, want 2 and 5", got)

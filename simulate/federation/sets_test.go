@@ -121,7 +121,7 @@ func TestGuardASilencedSetEndsNoTraining(t *testing.T) {
 		if got, want := s.evaluated(), "5:0 5:0 5:0 5:0 5:0 5:0 5:80"; got != want {
 			s.t.Errorf("updates and rows %s, want %s", got, want)
 		}
-		s.wantNote(far + " had none; import validation rows there")
+		s.wantNote(far + " had none; import validation rows on those nodes")
 		s.wantNote("no round was evaluated")
 	}, func(_ *shops, cfg *FederationConfig) { cfg.Parts[0].Validation = nil })
 }
@@ -154,7 +154,7 @@ func TestStatusNamesNodesWithoutASet(t *testing.T) {
 		s.restart(NodeName(3), false, 0)
 		s.restart(NodeName(4), false, 0)
 		time.Sleep(10 * time.Second)
-		s.wantNote("no fixed set has node-04, node-05")
+		s.wantNote("no fixed set contains node-04, node-05")
 		s.trainOn(state.ActionRegroup, state.ActionContinue)
 		job := s.ended("job", "finished")
 		if got := s.evaluated(); !strings.HasSuffix(got, " 5:100 5:100") || len(job.Notes) > 0 {
@@ -218,7 +218,8 @@ func TestGuardAMaskedJobSaysWhyItsNodesGetNoSet(t *testing.T) {
 		s.restart(far, false, 0)
 		time.Sleep(10 * time.Second)
 		s.submitMasked("job", 1, nil)
-		if job := s.ended("job", "failed"); !strings.Contains(job.Reason, "3 that have sent none") {
+		if job := s.ended("job", "failed"); !strings.Contains(job.Reason,
+			"3 that have sent none") {
 			s.t.Errorf("the job failed with %q", job.Reason)
 		}
 	})
@@ -233,7 +234,7 @@ func TestAJobWithHigherThresholdsWaitsForARegrouping(t *testing.T) {
 		s.submitMasked("job", 1, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
 			a.Privacy.HideAmong, spec.MinimumCohort = 4, 5
 		})
-		s.untilReason(time.Minute, "need fixed sets of 5", "choir job regroup job")
+		s.untilReason(time.Minute, "require fixed sets of at least 5", "choir job regroup job")
 		_, err := s.Operator().ControlJob(s.t.Context(),
 			&choirv1.ControlJobRequest{Name: "job", Action: state.ActionRegroup})
 		s.must(err)

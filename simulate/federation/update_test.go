@@ -300,7 +300,7 @@ func TestUpdateMustBeatTheServedRelease(t *testing.T) {
 func (s *shops) notesOldSchema(want bool) {
 	s.t.Helper()
 	notes := strings.Join(s.job("job").Notes, "\n")
-	if strings.Contains(notes, "answer by the old schema") != want {
+	if strings.Contains(notes, "predictions use the old schema") != want {
 		s.t.Errorf("notes %q, want one of the old schema: %v", notes, want)
 	}
 }
@@ -428,7 +428,7 @@ func TestUpdateOfAPrivateJob(t *testing.T) {
 		s.send(first)
 		before := s.rests()
 		_, err := s.Operator().SubmitJob(s.t.Context(), request(1000, 9))
-		if err == nil || !strings.Contains(err.Error(), "never change") {
+		if err == nil || !strings.Contains(err.Error(), "a private job cannot change") {
 			t.Errorf("another epsilon: %v", err)
 		}
 		if u := s.send(request(1000, 8)); !u.Anew || u.BeginsMs != before.NextRunMs {

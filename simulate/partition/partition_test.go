@@ -345,46 +345,51 @@ func TestInvalidPartitionsAreRefused(t *testing.T) {
 		x    Examples
 		want string
 	}{
-		{Settings{Nodes: 301}, x, "301 nodes for 300 examples, want 1 to 300"},
-		{Settings{Nodes: -1}, x, "-1 nodes for 300 examples, want 1 to 300"},
+		{Settings{Nodes: 301}, x, "301 nodes for 300 examples; expected 1 to 300"},
+		{Settings{Nodes: -1}, x, "-1 nodes for 300 examples; expected 1 to 300"},
 		{Settings{Kind: "shard"}, x, `kind "shard": did you mean shards?`},
-		{Settings{Kind: "x"}, x, `kind "x": want one of auto, column, dirichlet,`},
-		{Settings{Kind: "shards", Shards: 31}, x, "31 shards for each node, want 1 to 30"},
-		{Settings{Kind: "shards", Shards: -1}, x, "-1 shards for each node, want 1 to 30"},
-		{Settings{Kind: "shards"}, plain, "no label with several classes; want kind iid, natural"},
-		{Settings{Kind: "labels", Labels: 11}, x, "labels is 11, want 1 to 10, the number of classes"},
+		{Settings{Kind: "x"}, x, `kind "x": expected one of auto, column, dirichlet,`},
+		{Settings{Kind: "shards", Shards: 31}, x, "31 shards per node is out of range; expected 1 to 30"},
+		{Settings{Kind: "shards", Shards: -1}, x, "-1 shards per node is out of range; expected 1 to 30"},
+		{Settings{Kind: "shards"}, plain, "no label with several classes; use another kind, such as " +
+			"iid, natural"},
+		{Settings{Kind: "labels", Labels: 11}, x, "labels is 11; expected 1 to 10, the number " +
+			"of classes"},
 		{Settings{Kind: "labels", Labels: 1, Nodes: 4}, x,
-			"1 labels for each of 4 nodes do not cover all 10 classes; want at least 3 labels for each node"},
+			"1 labels for each of 4 nodes cannot cover all 10 classes; use at least 3 labels per node"},
 		{Settings{Kind: "labels", Labels: 10, Nodes: 60}, x,
-			"label 0 goes to 60 nodes, but has only 30 examples; want about 30 nodes"},
+			"label 0 is assigned to 60 nodes but has only 30 examples; use about 30 nodes"},
 		{Settings{Kind: "labels"}, plain, "no label with several classes"},
-		{Settings{Kind: "dirichlet", Alpha: -1}, x, "alpha is -1, want 0.001 to 1000000"},
-		{Settings{Kind: "dirichlet", Alpha: math.NaN()}, x, "alpha is NaN, want"},
-		{Settings{Kind: "dirichlet", Least: 31}, x, "least is 31, want 1 to 30"},
+		{Settings{Kind: "dirichlet", Alpha: -1}, x, "alpha is -1; expected 0.001 to 1000000"},
+		{Settings{Kind: "dirichlet", Alpha: math.NaN()}, x, "alpha is NaN; expected"},
+		{Settings{Kind: "dirichlet", Least: 31}, x, "least is 31; expected 1 to 30"},
 		{Settings{Kind: "dirichlet", Least: 30}, x,
-			"nodes had fewer than 30 examples; want least of at most "},
+			"nodes had fewer than 30 examples; set least to at most "},
 		{Settings{Kind: "dirichlet", Alpha: .01, Nodes: 200, Least: 1}, x,
-			"nodes had no examples; want at most "},
+			"nodes had no examples; use at most "},
 		{Settings{Kind: "dirichlet"}, plain, "no label with several classes"},
 		{Settings{Kind: "quantity-dirichlet", Alpha: .01, Nodes: 100, Least: 1}, x,
-			"in each of 200 draws, one of 100 nodes"},
-		{Settings{Kind: "quantity-dirichlet", Alpha: 1e9}, x, "alpha is 1e+09, want 0.001 to 1000000"},
-		{Settings{Kind: "quantity-lognormal", Sigma: 11}, x, "sigma is 11, want above 0 and at most 10"},
-		{Settings{Kind: "quantity-lognormal", Least: 31}, x, "least is 31, want 1 to 30"},
+			"in all 200 draws, at least one of the 100 nodes"},
+		{Settings{Kind: "quantity-dirichlet", Alpha: 1e9}, x,
+			"alpha is 1e+09; expected 0.001 to 1000000"},
+		{Settings{Kind: "quantity-lognormal", Sigma: 11}, x,
+			"sigma is 11; expected a value above 0 and at most 10"},
+		{Settings{Kind: "quantity-lognormal", Least: 31}, x, "least is 31; expected 1 to 30"},
 		{Settings{Kind: "quantity-power-law", Exponent: -2}, x,
-			"exponent is -2, want above 0 and at most 10"},
-		{Settings{Kind: "noise", Variance: -1}, x, "variance is -1, want above 0 and at most 1000000"},
+			"exponent is -2; expected a value above 0 and at most 10"},
+		{Settings{Kind: "noise", Variance: -1}, x, "variance is -1; expected a value above 0 and at " +
+			"most 1000000"},
 		{Settings{Kind: "column", Column: "regio"}, x,
-			`column "regio": did you mean region? want one of all, region`},
-		{Settings{Kind: "column"}, x, "kind column wants column, its name"},
+			`column "regio": did you mean region? expected one of all, region`},
+		{Settings{Kind: "column"}, x, "kind is column, so partition.column must be set"},
 		{Settings{Kind: "natural"}, plain, "the data set has no columns"},
 		{Settings{Kind: "natural"}, Examples{Labels: plain.Labels, Classes: 1, Columns: x.Columns},
-			"has no natural column; want kind column, and column one of all, region"},
+			"has no natural column; use kind column and set column to one of all, region"},
 		{Settings{Kind: "iid", Alpha: 1}, x,
-			"alpha is not for kind iid, but for dirichlet and quantity-dirichlet"},
-		{Settings{Column: "region"}, x, "column is not for kind iid, but for column"},
+			"alpha does not apply to kind iid, only to dirichlet and quantity-dirichlet"},
+		{Settings{Column: "region"}, x, "column does not apply to kind iid, only to column"},
 		{Settings{Nodes: 2}, Examples{Labels: []int32{0, 3, 1}, Classes: 3},
-			"example 1 has label 3, want 0 to 2"},
+			"example 1 has label 3; expected 0 to 2"},
 	} {
 		p, err := c.s.Partitioner()
 		if err == nil {
@@ -415,16 +420,19 @@ func TestSuggestedValuesAreValid(t *testing.T) {
 	}
 	s := Settings{Kind: "dirichlet", Least: 28}
 	s.Least = refused(s,
-		"partition: in each of 200 draws, one of 10 nodes had fewer than 28 examples; want least of at most %d")
+		"partition: in all 200 draws, at least one of the 10 nodes had fewer than 28 examples; set "+
+			"least to at most %d")
 	divide(t, s, x, 1)
 	s = Settings{Kind: "dirichlet", Alpha: .01, Nodes: 200, Least: 1}
 	s.Nodes = refused(s,
-		"partition: in each of 200 draws, one of 200 nodes had no examples; want at most %d nodes")
+		"partition: in all 200 draws, at least one of the 200 nodes had no examples; use at most "+
+			"%d nodes")
 	divide(t, s, x, 1)
 	// The error suggests fewer nodes, which usually gives each node more examples.
 	s = Settings{Kind: "dirichlet", Alpha: .01, Nodes: 200}
 	s.Nodes = refused(s,
-		"partition: in each of 200 draws, one of 200 nodes had no examples; want at most %d nodes")
+		"partition: in all 200 draws, at least one of the 200 nodes had no examples; use at most "+
+			"%d nodes")
 	divide(t, s, x, 1)
 }
 
@@ -436,13 +444,13 @@ func (b broken) Divide(Examples, int, *rand.Rand) ([][]int32, error) { return b,
 func TestBrokenPartsAreRefused(t *testing.T) {
 	x := balanced(10, 2)
 	for want, b := range map[string]broken{
-		"1 parts for 2 nodes":                   {{1}},
-		"node 2 of 2 has no example":            {{1}, {}},
-		"node 1 has example 10, want 0 to 9":    {{10}, {1}},
-		"node 2 has example -1, want 0 to 9":    {{1}, {2, -1}},
-		"partition: 3 parts for 2 nodes":        {{1}, {2}, {3}},
-		"partition: node 1 of 2 has no example": {nil, {3}},
-		"partition: node 2 has example 9 twice": {{0, 9}, {9, 3, 9}},
+		"1 parts for 2 nodes":                                     {{1}},
+		"node 2 of 2 has no example":                              {{1}, {}},
+		"node 1 has example index 10; expected 0 to 9":            {{10}, {1}},
+		"node 2 has example index -1; expected 0 to 9":            {{1}, {2, -1}},
+		"partition: the partitioner returned 3 parts for 2 nodes": {{1}, {2}, {3}},
+		"partition: node 1 of 2 has no example":                   {nil, {3}},
+		"partition: node 2 has example 9 twice":                   {{0, 9}, {9, 3, 9}},
 	} {
 		if _, err := Divide(b, x, 2, 1); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)

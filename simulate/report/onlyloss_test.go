@@ -16,8 +16,8 @@ func TestTrainerWithoutAccuracyShowsItsLoss(t *testing.T) {
 	if err := r.WritePage(&page); err != nil {
 		t.Fatal(err)
 	}
-	for text, want := range map[string]bool{"<th>loss</th>": true, "Round by round": true,
-		"<th>accuracy</th>": false, "right answers": false} {
+	for text, want := range map[string]bool{"<th>loss</th>": true, "Learning curves": true,
+		"<th>accuracy</th>": false, "<dt>accuracy</dt>": false} {
 		if strings.Contains(page.String(), text) != want {
 			t.Errorf("the page has %q: %v", text, !want)
 		}

@@ -341,7 +341,7 @@ func TestDivergedRunsAreInNoMean(t *testing.T) {
 	}
 	for _, want := range []string{"<td>0.500<small>1 of 2 diverged</small></td>",
 		"–<small>diverged</small></td>",
-		"If some seeds diverged, the cell shows the mean of the others"} {
+		"If some seeds diverged, the cell shows the mean of the remaining seeds"} {
 		if !strings.Contains(page.String(), want) {
 			t.Errorf("the page does not have %q", want)
 		}

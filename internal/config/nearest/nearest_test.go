@@ -27,18 +27,18 @@ func TestWordBegun(t *testing.T) {
 
 func TestOneOf(t *testing.T) {
 	if got, want := OneOf("shoper", []string{"mnist", "shoppers"}),
-		"did you mean shoppers? want one of mnist, shoppers"; got != want {
+		"did you mean shoppers? expected one of mnist, shoppers"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 	if got, want := OneOf("imagenet", []string{"mnist", "shoppers"}),
-		"want one of mnist, shoppers"; got != want {
+		"expected one of mnist, shoppers"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
 
 func TestUnknown(t *testing.T) {
 	err := &Unknown{"adma", []string{"adam", "sgd"}}
-	if got, want := err.Error(), `"adma", want one of adam, sgd`; got != want {
+	if got, want := err.Error(), `"adma"; expected one of adam, sgd`; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }

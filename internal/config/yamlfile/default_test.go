@@ -16,14 +16,17 @@ func TestZeroIsRefusedWhereItMeansDefault(t *testing.T) {
 		"local.learning_rate": "0.1", "strategy.beta1": "set by the strategy",
 		"partition.variance": "0.1",
 		"compression.bits":   "24", "evaluation.every": "1",
-		"fleet.liars.scale": "the attack's", "local.optimiser.momentum": "0.9",
-		"robust.radius": "the median of the round", "rounds": "20",
-		"fleet.availability.zones": "24", "fleet.least": "1", "partition.nodes": "10, or one a value",
-		"robust.root":  "100, or all public rows of a job",
-		"cohort.nodes": "the share's, or the whole fleet",
-		"cohort.share": "the whole fleet (McMahan's C = 0, one node a round, is cohort: {nodes: 1})",
-		"data.length":  "the data set's", "data.examples": "the data set's", "data.features": "20",
-		"data.classes": "10", "data.users": "200",
+		"fleet.liars.scale": "which depends on the attack", "local.optimiser.momentum": "0.9",
+		"robust.radius": "the median in each round", "rounds": "20",
+		"fleet.availability.zones": "24", "fleet.least": "1",
+		"partition.nodes": "10, or one node per distinct value",
+		"robust.root":     "100, or all public rows of a job",
+		"cohort.nodes":    "the number given by share, or else the whole fleet",
+		"cohort.share": "the whole fleet (for McMahan's C = 0, one node per round, use cohort: " +
+			"{nodes: 1})",
+		"data.length": "which depends on the data set", "data.examples": "which depends on the data set",
+		"data.features": "20",
+		"data.classes":  "10", "data.users": "200",
 		"fleet.dropout": "", "strategy.mu": "", "privacy.clip": "", "data.alpha": "",
 		"target.accuracy": "", "fleet.liars.nodes": "",
 	} {
@@ -39,7 +42,7 @@ func TestZeroIsRefusedWhereItMeansDefault(t *testing.T) {
 			}
 			continue
 		}
-		want = key + ": 0 would mean the default, " + want + ": "
+		want = key + ": 0 would select the default, " + want + "; omit"
 		if file == nil || set == nil || !strings.HasPrefix(file.Error(), "x.yaml:1: "+want) ||
 			!strings.HasPrefix(set.Error(), "--set "+want) {
 			t.Errorf("%s: %v, %v, want %s", key, file, set, want)

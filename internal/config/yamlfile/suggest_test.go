@@ -19,7 +19,7 @@ func TestAKeyOutsideItsSection(t *testing.T) {
 		Down  *section `yaml:"down"`
 	}
 	for key, want := range map[string]string{
-		"codec": "codec is a key of the section up or down",
+		"codec": "codec belongs in the section up or down",
 		"seed":  `did you mean "seeds"?`,
 		"modle": `did you mean "model"?`,
 	} {

@@ -95,18 +95,19 @@ func TestSet(t *testing.T) {
 		t.Errorf("%+v", x)
 	}
 	for s, want := range map[string]string{
-		"local.learning_rate":        `--set "local.learning_rate", want path=value`,
-		"=3":                         `--set "=3", want path=value`,
-		"local.learning_rat=1":       `--set local.learning_rat: unknown key "learning_rat" in local`,
-		"lokal.learning_rate=1":      `--set lokal.learning_rate: unknown key "lokal"`,
-		"rounds.every=1":             `--set rounds.every: rounds is a value and has no key "every"`,
+		"local.learning_rate":   `--set "local.learning_rate": expected path=value`,
+		"=3":                    `--set "=3": expected path=value`,
+		"local.learning_rat=1":  `--set local.learning_rat: unknown key "learning_rat" in local`,
+		"lokal.learning_rate=1": `--set lokal.learning_rate: unknown key "lokal"`,
+		"rounds.every=1": `--set rounds.every: rounds is not a section, so it has no key ` +
+			`"every"`,
 		"architecture.layers.2.x=1":  `--set architecture.layers.2.x: architecture.layers has 2 items`,
 		"architecture.layers.-1.x=1": `--set architecture.layers.-1.x: architecture.layers has 2 items`,
-		"rounds=ten":                 `--set rounds: want a whole number, not "ten"`,
-		"rounds=":                    `--set rounds: no value`,
+		"rounds=ten":                 `--set rounds: expected an integer, not "ten"`,
+		"rounds=":                    `--set rounds: the value is missing`,
 		"rounds=[":                   `--set rounds: `,
 		"rounds=1\n---\n2":           `--set rounds: `,
-		"local=3":                    `--set local: want keys with values, not "3"`,
+		"local=3":                    `--set local: expected key-value pairs, not "3"`,
 		"own.strategy=1":             `--set own.strategy: unknown key "own"`,
 	} {
 		if err := Set("--set", s, &x); err == nil || !strings.HasPrefix(err.Error(), want) {

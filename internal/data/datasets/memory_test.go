@@ -30,7 +30,7 @@ func TestRowsThatCannotFitAreRefused(t *testing.T) {
 	}
 	err := datasets.CheckMemory(s, 2e9)
 	if err == nil || !strings.Contains(err.Error(), "need 480000.0 GB") ||
-		!strings.Contains(err.Error(), "column c0 has 1000 features: give columns") {
+		!strings.Contains(err.Error(), "column c0 has 1000 features: use kind: id for columns") {
 		t.Error(err)
 	}
 }

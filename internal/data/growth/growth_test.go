@@ -70,18 +70,19 @@ func TestNewValuesGrowASchema(t *testing.T) {
 		values, rows, say string // values are used for both CSV and JSON
 	}{
 		{grownKind, `"skis"|"SKIS"|"Shoes"|"T  Shirt"|"NULL"|7.0|7`, "2 2 0 1 NaN 3 3",
-			`new in x: "skis", "7"; 1 value of x counts as unknown ("NULL": ` + nullHint + ")"},
+			`new values in x: "skis", "7"; 1 value of x counts as unknown ("NULL": ` + nullHint + ")"},
 		{with(grownKind, func(c *schemas.Column) { c.Key = true }), `"Shoes"|"shoes"`, "2 0",
-			`new in x: "Shoes"`},
+			`new values in x: "Shoes"`},
 		{with(grownKind, func(c *schemas.Column) { c.Open = true }), `"skis"|"SHOES"`, "2 0",
-			`new in x: "skis"`},
+			`new values in x: "skis"`},
 		{with(grownKind, func(c *schemas.Column) { c.Categories = numberedWords(1023) }),
 			`"a"|"b"|"A"|"c"`, "1023 NaN 1023 NaN",
-			`new in x: "a"; 2 values of x count as unknown (its list is full at 1024)`},
+			`new values in x: "a"; 2 values of x count as unknown (the column has reached its limit of ` +
+				`1024 values)`},
 		{grownKind, `"` + strings.Repeat("long ", 60) + `"`, "NaN",
 			"1 value of x counts as unknown (too long for a category)"},
 		{schemas.Column{Kind: schemas.ID, Categories: []string{"a", "b"}}, `"A"|"b"|"A"`, "3 2 3",
-			`new in x: "A"`},
+			`new values in x: "A"`},
 		{schemas.Column{Kind: schemas.ID, Min: 10, Max: 100}, `101|3`, "101 3",
 			"x now ranges from 1 to 200"},
 		{grownCount, `8|8.5|"$8"`, "8 8.5 8", "x now ranges from 0 to 9"},
@@ -160,7 +161,7 @@ func TestRowsThatAreLeftOutGrowNothing(t *testing.T) {
 		Categories: []string{"a"}})
 	file := "x,n,y\nhats,bad,a\nHats,50,\ncaps,60,NULL\nskis,1,A\nHATS,2,a\n"
 	g, rows, skipped, err := grownFrom(t, s, readers.CSV{SkipBad: 1}, file)
-	const say = `new in x: "skis", "HATS"; new class of the label y: "A"`
+	const say = `new values in x: "skis", "HATS"; new class of the label y: "A"`
 	if err != nil || rows != "[[2 1 1] [3 2 0]]" || g.Grown().String() != say || skipped.Rows != 1 ||
 		skipped.NoOutcome != 2 {
 		t.Errorf("%v: %s, %+v; %s", err, rows, skipped, g.Grown())
@@ -211,8 +212,8 @@ func TestColumnsMayComeAndGo(t *testing.T) {
 		{"id,who,x,MENGE,y\nA,u,shoes,2,1\n", "2 [] []"},
 		{`{"id":"A","who":null,"x":"shoes","Menge":3,"y":1,"more":{"a":[]}}`, "3 [more] []"},
 		{`{"id":"A","who":"u","x":"shoes","y":1}`, "NaN [] [n]"},
-		{"id,who,x,n,Menge,y\n", `"n" and "Menge" are two names of one column`},
-		{"id,who,x,count,y\n", `column n is absent; if it is called "count" now, ` +
+		{"id,who,x,n,Menge,y\n", `"n" and "Menge" are aliases of the same column`},
+		{"id,who,x,count,y\n", `column n is absent; if it was renamed to "count", ` +
 			`give it aliases: ["Menge", "count"]`},
 		{`{"id":"A","who":"u","x":"shoes","count":3,"y":1}`, `aliases: ["Menge", "count"]`},
 		{`{"id":"A","who":"u","x":"shoes","n":3,"outcome":1}`, `column y is absent`},

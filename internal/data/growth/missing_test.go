@@ -13,7 +13,8 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-const nullHint = "add a real value to its categories, or name a missing one with --missing"
+const nullHint = "if a word is a real value, add it to the column's categories; if it means " +
+	"missing, list it in --missing"
 
 func TestWordsForMissingValuesAreReported(t *testing.T) {
 	s := growing(grownKind)
@@ -75,7 +76,8 @@ func TestPlaceholdersAreNoWords(t *testing.T) {
 	}
 	s := growing(full)
 	g, _, _, err := grownFrom(t, s, readers.CSV{}, "x,y\ncaps,1\n")
-	if err != nil || !strings.Contains(g.Grown().String(), "full at 1024, with 1022 places") {
+	if err != nil || !strings.Contains(g.Grown().String(),
+		"limit of 1024 values, including 1022 places") {
 		t.Errorf("%s, %v", g.Grown(), err)
 	}
 	refuses := func(word, say string) {
@@ -87,9 +89,9 @@ func TestPlaceholdersAreNoWords(t *testing.T) {
 	}
 	refuses(schemas.Placeholder(1), "Unicode reserves")
 	s.Columns[0].Required = true
-	refuses("caps", "its 2 values")
+	refuses("caps", "the column's 2 values")
 	s.Grow = false
-	refuses("caps", "its 2 categories")
+	refuses("caps", "the column's 2 categories")
 
 	s = growing(schemas.Column{Name: "x", Kind: schemas.ID,
 		Categories: []string{"a", schemas.Placeholder(0), "b"}})

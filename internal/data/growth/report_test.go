@@ -14,7 +14,8 @@ func TestAFullListCountsItsBlankedPlaces(t *testing.T) {
 	schema := &schemas.Schema{Columns: []schemas.Column{{Name: "x", Kind: schemas.Category,
 		Categories: names}}}
 	got := (&Growth{schema: schema}).whyUnknown(&schema.Columns[0])
-	if want := "its list is full at 1024, with 1022 places of removed values"; got != want {
+	if want := "the column has reached its limit of 1024 values, including 1022 places reserved for " +
+		"removed values"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -86,7 +86,7 @@ func TestDraftListsNoPersonalValues(t *testing.T) {
 			infer.DraftOptions{Label: c.header})
 		if err == nil && (c.certain || !strings.Contains(datatest.Shown(d),
 			"a person's name or id")) ||
-			err != nil && !strings.Contains(err.Error(), "would show to every node") {
+			err != nil && !strings.Contains(err.Error(), "would reveal to every node") {
 			t.Errorf("%s as the label: %v", name, err)
 		}
 	}
@@ -154,7 +154,7 @@ func TestDraftLeavesSingleValuesOut(t *testing.T) {
 	}
 	_, err = infer.FromReader(readers.FormatCSV,
 		strings.NewReader(strings.SplitN(text, "\n", 100)[99]), "f", readers.CSV{})
-	if err == nil || !strings.Contains(err.Error(), "begins with a row of data") {
+	if err == nil || !strings.Contains(err.Error(), "starts with a row of data") {
 		t.Errorf("without a header: %v", err)
 	}
 }
@@ -235,12 +235,13 @@ func TestDraftLabels(t *testing.T) {
 	}
 	if d := datatest.DraftFor(t, "km,minutes\n1.5,4.2\n3,\n2.5,7\n",
 		infer.DraftOptions{Label: "minutes"}); d.How.SkipBad != 0 ||
-		!strings.Contains(datatest.Shown(d), "1 row has none") {
+		!strings.Contains(datatest.Shown(d), "1 row has no label") {
 		t.Errorf("a row without a label: %+v, %s", d.How, datatest.Shown(d))
 	}
 	for want, message := range map[infer.DraftOptions]string{
-		{Label: "cost"}:              `no column "cost" among kg, km, gift`,
-		{Label: "km", NodesBy: "km"}: "column km cannot be the label: it says which node",
+		{Label: "cost"}: `no column "cost"; its columns are kg, km, gift`,
+		{Label: "km", NodesBy: "km"}: "column km cannot be the label: the column only assigns rows " +
+			"to nodes",
 	} {
 		_, err := infer.FromFile(readers.FormatCSV, strings.NewReader(text), "f",
 			readers.CSV{}, want)
@@ -282,7 +283,7 @@ func TestDraftWarnsOfLeaks(t *testing.T) {
 				return []any{x, z, r.Float64(), y}
 			}), infer.DraftOptions{Label: "y"})
 		if len(d.Warnings) != 1 || !strings.HasPrefix(d.Warnings[0], "column x: ") ||
-			!strings.Contains(d.Notes["x"], "give the label away") {
+			!strings.Contains(d.Notes["x"], "possible label leakage") {
 			t.Errorf("%s: %q", name, d.Warnings)
 		}
 	}

@@ -90,13 +90,13 @@ func TestShopFormatsAreDraftedAndRead(t *testing.T) {
 func TestRefusedNumbersNameTheirOption(t *testing.T) {
 	const column = `{"name":"x","kind":"numeric","max":2000}`
 	for _, c := range [][3]string{
-		{dialects.NumbersComma, "1.5", "; --numbers 1249.5 or 1,249.5 reads it"},
-		{dialects.NumbersPoint, "1,249", "; --numbers 1249,5 or 1,249.5 or 1.249,5 reads it"},
-		{dialects.NumbersGroupedByComma, "12,5 €", "; --numbers 1249,5 or 1.249,5 reads it"},
-		{dialects.NumbersGroupedByComma, "1.249,50", "; --numbers 1249,5 or 1.249,5 reads it"},
-		{dialects.NumbersGroupedByPoint, "$2.39", "; --numbers 1249.5 or 1,249.5 reads it"},
-		{"", "on request", `; --missing="on request" reads it as a missing value`},
-		{"", "-", `; --missing="-" reads it as a missing value`},
+		{dialects.NumbersComma, "1.5", "; to read it, use --numbers 1249.5 or 1,249.5"},
+		{dialects.NumbersPoint, "1,249", "; to read it, use --numbers 1249,5 or 1,249.5 or 1.249,5"},
+		{dialects.NumbersGroupedByComma, "12,5 €", "; to read it, use --numbers 1249,5 or 1.249,5"},
+		{dialects.NumbersGroupedByComma, "1.249,50", "; to read it, use --numbers 1249,5 or 1.249,5"},
+		{dialects.NumbersGroupedByPoint, "$2.39", "; to read it, use --numbers 1249.5 or 1,249.5"},
+		{"", "on request", `; to read it as a missing value, use --missing="on request"`},
+		{"", "-", `; to read it as a missing value, use --missing="-"`},
 		{"", "12,5", validate.ErrDecimalComma.Error()},
 		{"", "1,249", validate.ErrThousands.Error()},
 		// No format option makes these values readable.

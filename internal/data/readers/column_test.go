@@ -48,13 +48,13 @@ func TestColumn(t *testing.T) {
 		text, want string
 	}{
 		{readers.FormatCSV, "price,buys\n1,1\n",
-			`f:1: there is no column "store" among price, buys`},
+			`f:1: there is no column "store"; the file has price, buys`},
 		{readers.FormatCSV, "price,store,buys\n1,1\n", "f:2: wrong number of fields"},
 		{readers.FormatCSV, "price,store,buys\n1,1,1\n", "f:2: stop"},
 		{readers.FormatCSV, "", "f:1: the file is empty"},
 		{readers.FormatJSONL, "{}\n{", "f:1: stop"},
 		{readers.FormatJSONL, "[1]\n", "f:1: json: cannot unmarshal"},
-		{readers.FormatText, "1\tx\n", `a file of format "text" has none`},
+		{readers.FormatText, "1\tx\n", `format "text" has no named columns`},
 	} {
 		err := c.format.Column(strings.NewReader(c.text), "f", s, "store",
 			func(int, string) error { return stop })

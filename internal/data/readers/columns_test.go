@@ -19,7 +19,7 @@ const notedSchema = `{"name":"s","unit":"u","label":"paid","grow":%v,"columns":[
 	{"name":"price","kind":"numeric","max":9,"required":%v},{"name":"paid","kind":"boolean"}]}`
 
 func TestAliasIsSuggestedForTheRenamedColumn(t *testing.T) {
-	const want = `column price is absent; if it is called "town" now`
+	const want = `column price is absent; if it was renamed to "town"`
 	for _, grow := range []bool{true, false} {
 		for _, required := range []bool{true, false} {
 			s := datatest.SchemaOf(t, fmt.Sprintf(notedSchema, grow, required))
@@ -66,7 +66,7 @@ func TestRepeatedHeaderIsNamed(t *testing.T) {
 		_, _, err := readTill(t, file, readers.CSV{})
 		_, drafted := infer.FromReader(readers.FormatCSV, strings.NewReader(file), "f",
 			readers.CSV{})
-		if strings.Count(fmt.Sprint(err, drafted), "f:32: the header repeats") != 2 {
+		if strings.Count(fmt.Sprint(err, drafted), "f:32: the header is repeated") != 2 {
 			t.Errorf("%v; draft: %v", err, drafted)
 		}
 		if n, _, err := readTill(t, file, readers.CSV{SkipBad: 1}); n != 60 || err != nil {

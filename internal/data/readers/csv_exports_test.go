@@ -135,37 +135,39 @@ func TestAmbiguousEverydayFiles(t *testing.T) {
 		want string
 	}{
 		"day or month": {row("03/04/2026", "1", "true", "true"), readers.CSV{}, schemas.ErrDates,
-			`sales:2: column day: "03/04/2026" is a date in which day and month could be swapped`},
+			`sales:2: column day: "03/04/2026" is a date in which the order of day and month is ambiguous`},
 		"thousands or decimals, US": {row("1", "1,249", "true", "true"), readers.CSV{},
-			validate.ErrThousands, `sales:2: column price: "1,249": is it 1249 or 1.249?`},
+			validate.ErrThousands, `sales:2: column price: "1,249" could be 1249 or 1.249`},
 		"thousands or decimals, German": {row("1", "1.249", "true", "true"), readers.CSV{},
 			validate.ErrThousands,
-			`sales: column price: all of its 1 numbers with a decimal sign have three digits after it, as in "1.249"`},
+			`sales: column price: all 1 numbers with a decimal separator have exactly three digits ` +
+				`after it, as in "1.249"`},
 		"decimal comma": {row("1", "12,5", "true", "true"), readers.CSV{}, validate.ErrDecimalComma,
 			`"12,5" is not a number`},
 		"another way than said": {row("1", "1.249,50", "true", "true"),
-			readers.CSV{Numbers: dialects.NumbersGroupedByComma}, nil, "is not written as 1,249.5"},
+			readers.CSV{Numbers: dialects.NumbersGroupedByComma}, nil,
+			"does not match the number format 1,249.5"},
 		"a third answer": {row("1", "1", "true",
 			"ja") + "1;Köln;1;true;nein\n1;Köln;1;true;jaa\n", readers.CSV{Positive: "ja"}, nil,
 			`sales:4: column bought: "jaa" is neither "ja"`},
 		"a missing word as a category": {strings.Replace(row("1", "1", "true", "true"), "Köln", "NA", 1),
-			readers.CSV{}, validate.ErrMissingWord, `"NA" is not one of its 2 categories`},
+			readers.CSV{}, validate.ErrMissingWord, `"NA" is not one of the column's 2 categories`},
 		"another code page": {strings.Replace(row("1", "1", "true", "true"), "Köln",
 			"K\x94ln", 1), readers.CSV{}, validate.ErrEncoding, "column Straße"},
 		"a value without a name": {"day,,Straße,price,member,bought\n1,x,Köln,1,true,true\n",
-			readers.CSV{}, nil, `sales:2: column 2 has the value "x", and no name in the header`},
+			readers.CSV{}, nil, `sales:2: column 2 has the value "x" but no name in the header`},
 		"no header": {"1,Köln,1,true,true\n", readers.CSV{}, validate.ErrUnknownColumn,
-			"is there a header?"},
+			"check that the file has a header"},
 		"all unknown columns at once": {"day,a,Straße,b,price,member,bought\n", readers.CSV{},
 			validate.ErrUnknownColumn, `sales:1: columns ["a", "b"] are not in schema sales`},
 		"a workbook that is cut": {"PK\x03\x04\x14\x00", readers.CSV{}, nil,
 			"sales: the file is damaged or incomplete"},
 		"text after an array": {`[{"day":1,"bought":true}] {}`, readers.CSV{}, nil,
-			"there is text after the end of the array"},
+			"unexpected text after the end of the array"},
 		"an array that is cut": {`[{"day":1,"bought":true}`, readers.CSV{}, nil,
-			"the array is cut"},
+			"the JSON array is truncated"},
 		"a word that no option has": {sales, readers.CSV{Numbers: "1 249"}, nil,
-			`numbers is "1 249", want 1249.5, 1249,5`},
+			`numbers is "1 249"; expected one of 1249.5, 1249,5`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := readers.Format("").Read(strings.NewReader(c.text), "sales", s, c.how,
@@ -191,7 +193,7 @@ func TestAmbiguousDecimalComma(t *testing.T) {
 		return skipped
 	}
 	if got := read("12,500").Doubts; len(got) != 1 ||
-		!strings.HasPrefix(got[0], "column price: all of its 2 numbers") {
+		!strings.HasPrefix(got[0], "column price: all 2 numbers") {
 		t.Errorf("doubts %q", got)
 	}
 	if got := read("12,5").Doubts; got != nil {
@@ -212,7 +214,7 @@ func TestIdsOfText(t *testing.T) {
 		t.Errorf("u247 is %v now; rows of other machines have it as 112", rows[0][0])
 	}
 	if _, _, err := datatest.ReadAll(s, "user,item\nu247,i10\n"); err == nil ||
-		!strings.Contains(err.Error(), `"i10" is not one of its 2 ids`) {
+		!strings.Contains(err.Error(), `"i10" is not one of the column's 2 ids`) {
 		t.Errorf("an id that is not listed: %v", err)
 	}
 	if _, err := schemas.ParseSchema([]byte(`{"name":"p","unit":"p","label":"item","columns":[{"name":"user","kind":"boolean"},{"name":"item","kind":"id","hashed":true,"min":1,"max":9}]}`)); err == nil {
@@ -248,7 +250,7 @@ func TestPartsOfTimes(t *testing.T) {
 	}
 	if _, _, err := datatest.ReadAll(s, "at,bought\n46082,yes\n"); err == nil ||
 		!strings.Contains(err.Error(),
-			`v.csv:2: column at: "46082" is a day as spreadsheets number them`) {
+			`v.csv:2: column at: "46082" looks like a spreadsheet's serial date`) {
 		t.Errorf("a day's number: %v", err)
 	}
 	if _, _, err := datatest.ReadAll(s, "at,hour,bought\n,3,yes\n"); err == nil {

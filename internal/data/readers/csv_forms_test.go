@@ -70,9 +70,9 @@ func TestCSVFormsRefused(t *testing.T) {
 		want       string
 	}{
 		{"decimal comma not asked for", visitsHeader + "31,\"12,5\",Tue,TRUE,a,FALSE\n", readers.CSV{},
-			`v.csv:2: column spent: "12,5" is not a number; a decimal comma is read only when asked for`},
+			`v.csv:2: column spent: "12,5" is not a number; a decimal comma must be enabled explicitly`},
 		{"point beside decimal commas", visitsHeader + good, readers.CSV{DecimalComma: true},
-			`v.csv:2: column spent: "12.5" has a point`},
+			`v.csv:2: column spent: "12.5" contains a point`},
 		{"two commas in a number", visitsHeader + "31,\"1,2,5\",Tue,TRUE,a,FALSE\n",
 			readers.CSV{DecimalComma: true}, "v.csv:2: column spent"},
 		{"another separator than said", strings.ReplaceAll(visitsHeader+good, ",", ";"),
@@ -83,7 +83,7 @@ func TestCSVFormsRefused(t *testing.T) {
 		{"gzip damaged", string(flipped), readers.CSV{}, "read v.csv: gzip: invalid checksum"},
 		{"not gzip after all", "\x1f\x8bage", readers.CSV{}, "read v.csv: "},
 		{"field count", visitsHeader + "31,12.5\n", readers.CSV{},
-			"v.csv:2: wrong number of fields: 2, want 6"},
+			"v.csv:2: wrong number of fields: got 2, expected 6"},
 		{"text after a quote", visitsHeader + `31,"1"2.5,Tue,TRUE,a,FALSE`, readers.CSV{},
 			`v.csv:2: extraneous or missing " in quoted-field, at byte 6`},
 	} {
@@ -117,7 +117,8 @@ func TestSkipBad(t *testing.T) {
 	if err != nil || n != 7 || skipped.Rows != 7 || len(skipped.First) != 5 {
 		t.Fatalf("%d rows, %+v, %v", n, skipped, err)
 	}
-	for i, want := range []string{"v.csv:2: column age", "v.csv:4: wrong number of fields: 3, want 6",
+	for i, want := range []string{"v.csv:2: column age",
+		"v.csv:4: wrong number of fields: got 3, expected 6",
 		"v.csv:6: column day", `v.csv:8: extraneous`, "v.csv:10: column bought: the label is missing"} {
 		if !strings.HasPrefix(skipped.First[i], want) {
 			t.Errorf("bad row %d: %s, want %s", i+1, skipped.First[i], want)
@@ -150,25 +151,25 @@ func TestOpenQuoteIsNotSkipped(t *testing.T) {
 	small := visitsHeader + good + "1,1,\"Tue,1,a,0\n" + strings.Repeat(good, 5)
 	if err := read(strings.NewReader(small)); err == nil ||
 		!strings.HasPrefix(err.Error(), "v.csv:3: extraneous or missing") ||
-		!strings.Contains(err.Error(), "goes on to line") {
+		!strings.Contains(err.Error(), "continues to line") {
 		t.Errorf("error %v", err)
 	}
 	counted := &countingReader{r: io.MultiReader(strings.NewReader(visitsHeader+good+"1,1,\""),
 		&endless{good})}
 	if err := read(counted); err == nil ||
-		!strings.HasPrefix(err.Error(), "v.csv:3: a row of more than 1048576 bytes") {
+		!strings.HasPrefix(err.Error(), "v.csv:3: a row is longer than 1048576 bytes") {
 		t.Errorf("error %v", err)
 	}
 	if counted.n > 2<<20 {
 		t.Errorf("%d bytes were read before it was noticed", counted.n)
 	}
 	if err := read(&endless{"column,"}); err == nil ||
-		!strings.HasPrefix(err.Error(), "v.csv:1: a row of more than 1048576 bytes") ||
+		!strings.HasPrefix(err.Error(), "v.csv:1: a row is longer than 1048576 bytes") ||
 		!strings.Contains(err.Error(), "too many columns") {
 		t.Errorf("error %v", err)
 	}
 	if err := read(io.MultiReader(strings.NewReader("age"), &endless{"x"})); err == nil ||
-		!strings.HasPrefix(err.Error(), "v.csv:1: a row of more than") {
+		!strings.HasPrefix(err.Error(), "v.csv:1: a row is longer than") {
 		t.Errorf("a header without end: %v", err)
 	}
 }

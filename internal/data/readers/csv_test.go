@@ -67,7 +67,7 @@ func TestReadCSVRefuses(t *testing.T) {
 		{"1e999", row("31,1e999,Tue,TRUE,a,FALSE"), "v.csv:3: column spent: \"1e999\" is not a number"},
 		{"below the range", row("-11,12.5,Tue,TRUE,a,FALSE"), "v.csv:3: column age: -11 is outside"},
 		{"unknown category", row("31,12.5,Sun,TRUE,a,FALSE"),
-			`v.csv:3: column day: "Sun" is not one of its 3 categories`},
+			`v.csv:3: column day: "Sun" is not one of the column's 3 categories`},
 		{"category in other case", row("31,12.5,tue,TRUE,a,FALSE"), `v.csv:3: column day: "tue"`},
 		{"not a boolean", row("31,12.5,Tue,2,a,FALSE"),
 			`v.csv:3: column member: "2" is not true or false`},
@@ -201,9 +201,10 @@ func TestWriteCSVRefuses(t *testing.T) {
 		row  schemas.Row
 		want string
 	}{
-		{"no values", nil, "write CSV: row 2: 0 values, want 6"},
-		{"short row", schemas.Row{31, 12.5, 1, 1, 0}, "write CSV: row 2: 5 values, want 6"},
-		{"long row", append(slices.Clone(good), 1), "write CSV: row 2: 7 values, want 6"},
+		{"no values", nil, "write CSV: row 2: the row has 0 values; expected 6"},
+		{"short row", schemas.Row{31, 12.5, 1, 1, 0},
+			"write CSV: row 2: the row has 5 values; expected 6"},
+		{"long row", append(slices.Clone(good), 1), "write CSV: row 2: the row has 7 values; expected 6"},
 		{"infinite", schemas.Row{math.Inf(1), 12.5, 1, 1, 0, 0},
 			"write CSV: row 2: column age: +Inf is outside"},
 		{"category out of range", schemas.Row{31, 12.5, 3, 1, 0, 0},

@@ -65,7 +65,7 @@ func TestNoAdviceGarblesText(t *testing.T) {
 					}
 					continue
 				}
-				_, advice, _ := strings.Cut(err.Error(), "which --encoding ")
+				_, advice, _ := strings.Cut(err.Error(), "so use --encoding ")
 				advice = strings.TrimSuffix(advice, " reads")
 				if !errors.Is(err, validate.ErrEncoding) || given == c.right && given != "" ||
 					advice != "" && advice != c.right || given == "" && advice != c.right {

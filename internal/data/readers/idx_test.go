@@ -74,32 +74,32 @@ func TestReadIDXRefuses(t *testing.T) {
 		positive       int
 		want           string
 	}{
-		"no images":  {s, "", labels, 0, "images: the header is cut"},
-		"header cut": {s, images[:15], labels, 0, "images: the header is cut"},
+		"no images":  {s, "", labels, 0, "images: the header is truncated"},
+		"header cut": {s, images[:15], labels, 0, "images: the header is truncated"},
 		"swapped": {s, labels + images, images, 0,
-			"images: the file begins with 00000801, want 00000803"},
-		"labels are images": {s, images, images, 0, "labels: the file begins with 00000803"},
+			"images: the file starts with 00000801; expected 00000803"},
+		"labels are images": {s, images, images, 0, "labels: the file starts with 00000803"},
 		"counts differ":     {s, images, datatest.IDXLabels(1, 0, 1), 0, "2 images, but 3 labels"},
 		"image cut": {s, images[:len(images)-1], labels, 0,
-			"images: the file ends within image 2 of 2"},
+			"images: the file is truncated at image 2 of 2"},
 		"labels cut": {s, images, labels[:len(labels)-1], 0,
-			"labels: the file ends within label 2 of 2"},
-		"images go on": {s, images + "x", labels, 0, "images: the file goes on after its 2"},
-		"labels go on": {s, images, labels + "x", 0, "labels: the file goes on after its 2"},
+			"labels: the file is truncated at label 2 of 2"},
+		"images go on": {s, images + "x", labels, 0, "images: the file has extra data after its 2"},
+		"labels go on": {s, images, labels + "x", 0, "labels: the file has extra data after its 2"},
 		"gzip cut":     {s, string(datatest.Gzip(t, images)[:30]), labels, 0, "images"},
 		"label 7": {s, images, datatest.IDXLabels(0, 7), 0,
-			"image 2: label 7 is neither 0 nor 1; say which label counts as true"},
-		"positive of no byte": {s, images, labels, 256, "positive label 256"},
+			"image 2: label 7 is neither 0 nor 1; specify which label value means true"},
+		"positive of no byte": {s, images, labels, 256, "positive label is 256"},
 		"too few columns": {pixelSchema(t, 3), images, labels, 0,
 			"2 × 2 pixels: schema digits has no numeric column p3"},
 		"too many columns": {pixelSchema(t, 5), images, labels, 0,
-			"schema digits has 6 columns, want 4"},
+			"schema digits has 6 columns; expected 4"},
 		"a pixel of a kind": {category, images, labels, 0, "no numeric column p2"},
 		"a pixel out of range": {narrow, images, labels, 0,
 			"image 2: column p3: 104 is outside [0, 100]"},
 		"no pixels": {s, datatest.IDXImages(0, 4, "", ""), labels, 0, "0 × 4 pixels"},
 		"too many pixels": {s, datatest.IDXImages(1<<20, 1<<20, "", ""), labels, 0,
-			"pixels, want 1 to 4095"},
+			"pixels; expected 1 to 4095"},
 		"more than there are": {s, "\x00\x00\x08\x03\xff\xff\xff\xff" + images[8:], labels, 0,
 			"dimension 1 is 4294967295"},
 	} {
@@ -158,7 +158,7 @@ func TestReadIDXClasses(t *testing.T) {
 		label    byte
 		positive int
 	}{"image 1: column seven: 3 is not the index of a category": {3, 0},
-		"a positive label is for a boolean one": {1, 1}} {
+		"a positive label can only be set for a boolean column": {1, 1}} {
 		if _, err := readIDX(s, datatest.IDXImages(2, 2, "abcd"), datatest.IDXLabels(c.label),
 			c.positive); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)

@@ -79,14 +79,14 @@ func TestLargeImagesHaveOneColumnAndNoStatistics(t *testing.T) {
 		t.Errorf("a small image is now %s", got)
 	}
 	for say, s := range map[string]*schemas.Schema{
-		"want at most 1048576": petSchema([]int{1024, 1024, 3}),
-		"the channels last":    petSchema([]int{3, 224, 224}),
-		"needs its size":       petSchema(nil, schemas.Column{Name: "photo", Kind: schemas.Image}),
+		"expected at most 1048576": petSchema([]int{1024, 1024, 3}),
+		"as the last dimension":    petSchema([]int{3, 224, 224}),
+		"needs a size":             petSchema(nil, schemas.Column{Name: "photo", Kind: schemas.Image}),
 		"cannot be a key": petSchema([]int{9, 9},
 			schemas.Column{Name: "photo", Kind: schemas.Image, Key: true}),
-		"needs shape": petSchema([]int{9, 9},
+		"must have shape": petSchema([]int{9, 9},
 			schemas.Column{Name: "x", Kind: schemas.Image, Shape: []int{-1}}),
-		"want only the label": petSchema([]int{9, 9}, schemas.Column{Name: "photo",
+		"may have only the label": petSchema([]int{9, 9}, schemas.Column{Name: "photo",
 			Kind: schemas.Image}, schemas.Column{Name: "wet", Kind: schemas.Boolean}),
 	} {
 		if err := s.Validate(); err == nil || !strings.Contains(err.Error(), say) {
@@ -149,9 +149,11 @@ func TestBadImagesAreBadRows(t *testing.T) {
 	_, text := noise(s.Image, 1)
 	dir := folderOf(t, map[string]string{"outside.png": "png " + text, "in/good.png": "png " + text,
 		"in/cut.png": "png " + text[:400], "in/phone.heic": "\x00\x00\x00\x18ftypheic"})
-	cases := map[string]string{"../outside.png": "stays within the folder", "": "image is missing",
-		filepath.ToSlash(dir) + "/in/good.png": "", "cut.png": "PNG is damaged", ".": "not a file",
-		"phone.heic": "is HEIC, want PNG or JPEG; convert", "absent.png": `"absent.png": `}
+	cases := map[string]string{"../outside.png": "within the data file's directory",
+		"":                                     "image is missing",
+		filepath.ToSlash(dir) + "/in/good.png": "", "cut.png": "PNG is damaged", ".": "not a " +
+			"regular file",
+		"phone.heic": "is HEIC; expected PNG or JPEG; convert", "absent.png": `"absent.png": `}
 	if os.Symlink("../outside.png", filepath.Join(dir, "in/link.png")) == nil {
 		cases["link.png"] = "escapes"
 	}

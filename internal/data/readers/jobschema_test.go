@@ -28,7 +28,7 @@ func TestJobsSchemaReadsTheFilesOfItsTable(t *testing.T) {
 			return nil
 		})
 	if err != nil || fmt.Sprint(rows) != "[[10 1 0] [3 NaN 1]]" ||
-		!strings.Contains(fmt.Sprint(skipped.Warnings), "1 row is left out") {
+		!strings.Contains(fmt.Sprint(skipped.Warnings), "1 row was skipped") {
 		t.Errorf("got %v, %v, %v", rows, skipped.Warnings, err)
 	}
 	var plain bytes.Buffer

@@ -69,32 +69,34 @@ func TestReadJSONLRefuses(t *testing.T) {
 	for name, c := range map[string]struct{ line, want string }{
 		"a list":         {"[1]", "v.jsonl:2: the line is not a JSON object"},
 		"a number":       {"1", "v.jsonl:2: the line is not a JSON object"},
-		"not JSON":       {"age=31", "v.jsonl:2: not JSON at byte"},
+		"not JSON":       {"age=31", "v.jsonl:2: invalid JSON at byte"},
 		"cut":            {good[:20], "v.jsonl:2: "},
-		"cut in a value": {`{"age":`, "v.jsonl:2: key \"age\": the JSON is cut"},
-		"not closed":     {good[:len(good)-1], "v.jsonl:2: the JSON is cut"},
-		"goes on":        {good + good, "v.jsonl:2: text after the object, at byte"},
+		"cut in a value": {`{"age":`, "v.jsonl:2: key \"age\": the JSON is truncated"},
+		"not closed":     {good[:len(good)-1], "v.jsonl:2: the JSON is truncated"},
+		"goes on":        {good + good, "v.jsonl:2: unexpected text after the object, at byte"},
 		"unknown key": {`{"ago":31,"shop":"a","bought":false}`,
-			`v.jsonl:2: key "ago" is not in schema visits`},
-		"key's case": {`{"Age":31,"shop":"a","bought":false}`, `key "Age" is not in schema visits`},
-		"key twice":  {`{"age":31,"age":31,"shop":"a","bought":false}`, `key "age" is given twice`},
+			`v.jsonl:2: key "ago" is neither a column of schema visits`},
+		"key's case": {`{"Age":31,"shop":"a","bought":false}`,
+			`key "Age" is neither a column of schema visits`},
+		"key twice": {`{"age":31,"age":31,"shop":"a","bought":false}`, `key "age" appears twice`},
 		"range": {`{"age":91,"shop":"a","bought":false}`,
 			"v.jsonl:2: column age: 91 is outside [-10, 90]"},
 		"too large": {`{"age":1e999,"shop":"a","bought":false}`,
 			`key "age": the number is too large`},
 		"a boolean": {`{"age":true,"shop":"a","bought":false}`,
-			"column age: a boolean for a numeric column"},
+			"column age: a boolean is not valid for a column of kind numeric"},
 		"an object": {`{"age":{"x":1},"shop":"a","bought":false}`,
-			"column age: neither number, string nor boolean"},
+			"column age: expected a number, string or boolean"},
 		"category": {`{"shop":"c","bought":false}`,
-			`column shop: "c" is not one of its 2 categories`},
-		"required":        {`{"age":31,"bought":false}`, "column shop: the value is missing"},
-		"required null":   {`{"shop":null,"bought":false}`, "column shop: the value is missing"},
-		"label missing":   {`{"shop":"a"}`, "v.jsonl:2: column bought: the label is missing"},
-		"label null":      {`{"shop":"a","bought":null}`, "column bought: the label is missing"},
-		"not UTF-8":       {"{\"shop\":\"a\xff\",\"bought\":false}", "v.jsonl:2: the line is not UTF-8"},
-		"key of no text":  {`{1:2}`, "v.jsonl:2: not JSON at byte"},
-		"a long secret":   {`{"` + strings.Repeat("s", 90) + `":1}`, "sss…\" is not in"},
+			`column shop: "c" is not one of the column's 2 categories`},
+		"required":      {`{"age":31,"bought":false}`, "column shop: the value is missing"},
+		"required null": {`{"shop":null,"bought":false}`, "column shop: the value is missing"},
+		"label missing": {`{"shop":"a"}`, "v.jsonl:2: column bought: the label is missing"},
+		"label null":    {`{"shop":"a","bought":null}`, "column bought: the label is missing"},
+		"not UTF-8": {"{\"shop\":\"a\xff\",\"bought\":false}",
+			"v.jsonl:2: the line is not valid UTF-8"},
+		"key of no text":  {`{1:2}`, "v.jsonl:2: invalid JSON at byte"},
+		"a long secret":   {`{"` + strings.Repeat("s", 90) + `":1}`, "sss…\" is neither a column of"},
 		"nested too deep": {`{"age":` + strings.Repeat("[", 20000) + "}", "v.jsonl:2: key \"age\": "},
 	} {
 		_, _, _, err := readLines(readers.FormatJSONL, s, good+"\n"+c.line+"\n"+good, 0)
@@ -110,10 +112,10 @@ func TestReadJSONLRefuses(t *testing.T) {
 	for name, c := range map[string]struct{ text, want string }{
 		"empty": {"", "v.jsonl:1: the file is empty"},
 		"long line": {good + "\n{\"shop\":\"" + strings.Repeat("a", grid.MaxRow) + "\"}",
-			"v.jsonl:2: a line of more than 1048576 bytes"},
+			"v.jsonl:2: the line is longer than 1048576 bytes"},
 		"gzip cut": {string(datatest.Gzip(t, strings.Repeat(good+"\n", 100))[:40]),
 			"read v.jsonl: unexpected EOF"},
-		"gathered": {`{"history":[1]}`, `key "history" is gathered from column "item"`},
+		"gathered": {`{"history":[1]}`, `key "history" is derived from column "item"`},
 	} {
 		schema := s
 		if name == "gathered" {
@@ -136,7 +138,7 @@ func TestReadJSONLRefuses(t *testing.T) {
 		t.Error(err)
 	}
 	if _, _, _, err := readLines("xml", s, good, 0); err == nil ||
-		!strings.Contains(err.Error(), `format "xml", want csv, jsonl or text`) {
+		!strings.Contains(err.Error(), `unknown format "xml"; expected csv, jsonl or text`) {
 		t.Error(err)
 	}
 }
@@ -184,11 +186,11 @@ func TestReadText(t *testing.T) {
 	}
 	for line, wanted := range map[string]string{
 		"card Where":       "v.jsonl:1: there is no tab after the label",
-		"loan\tWhere":      `v.jsonl:1: column intent: "loan" is not one of its 2 categories`,
+		"loan\tWhere":      `v.jsonl:1: column intent: "loan" is not one of the column's 2 categories`,
 		"\tWhere":          "column intent: the label is missing",
 		"card\t":           "column question: the value is missing",
 		"card\t?!":         "column question: the value is missing",
-		"card\tWhere \xff": "v.jsonl:1: the line is not UTF-8",
+		"card\tWhere \xff": "v.jsonl:1: the line is not valid UTF-8",
 	} {
 		if _, _, _, err := readLines(readers.FormatText, s, line, 0); err == nil ||
 			!strings.Contains(err.Error(), wanted) {

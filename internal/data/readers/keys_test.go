@@ -107,10 +107,11 @@ func TestRowWithoutKeyIsBad(t *testing.T) {
 func TestLossyKeysAreRefused(t *testing.T) {
 	for want, c := range map[string]schemas.Column{
 		"list them in categories": {Kind: schemas.ID, Hashed: true, Max: 5000},
-		"leave out open":          {Kind: schemas.Category, Categories: []string{"a"}, Open: true},
-		"a text is stored in":     {Kind: schemas.Text, Length: 4, Buckets: 100, Words: 1},
-		"a sequence is stored in": {Kind: schemas.Sequence, Length: 4, Max: 9},
-		"lose digits":             {Kind: schemas.Numeric, Max: 1e18},
+		"remove open": {Kind: schemas.Category, Categories: []string{"a"},
+			Open: true},
+		"a text column may be truncated":     {Kind: schemas.Text, Length: 4, Buckets: 100, Words: 1},
+		"a sequence column may be truncated": {Kind: schemas.Sequence, Length: 4, Max: 9},
+		"lose digits":                        {Kind: schemas.Numeric, Max: 1e18},
 	} {
 		c.Name, c.Key = "id", true
 		if err := ordersWith(c).Validate(); err == nil || !strings.Contains(err.Error(), want) {

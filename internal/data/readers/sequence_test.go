@@ -103,43 +103,48 @@ func TestSequenceSchemaRefuses(t *testing.T) {
 	}
 	for name, c := range map[string]struct{ json, want string }{
 		"of nothing": {with(`"of":"item"`, `"of":"z"`),
-			`column history: of "z" is not an id column`},
-		"of a boolean":  {with(`"of":"item"`, `"of":"bought"`), `of "bought" is not an id column`},
-		"by nothing":    {with(`,"by":"user"`, ``), `by is missing`},
-		"by itself":     {with(`"by":"user"`, `"by":"item"`), `by "item" is not another id column`},
-		"of ids from 0": {with(`"of":"item"`, `"of":"user"`), `by "user" is not another`},
+			`column history: of is "z"; expected the name of an id column`},
+		"of a boolean": {with(`"of":"item"`, `"of":"bought"`),
+			`of is "bought"; expected the name of an id column`},
+		"by nothing": {with(`,"by":"user"`, ``), `by is missing`},
+		"by itself": {with(`"by":"user"`, `"by":"item"`),
+			`by is "item"; expected the name of an id column other than`},
+		"of ids from 0": {with(`"of":"item"`, `"of":"user"`),
+			`by is "user"; expected the name of an id column other than`},
 		"of 0, by another": {with(`"of":"item","by":"user"`, `"of":"user","by":"item"`),
-			`of "user" has ids from 0 to 50`},
+			`source column "user" has ids from 0 to 50`},
 		"of too many ids": {with(`"length":3,"max":99`, `"length":3,"max":98`),
-			`of "item" has ids from 1 to 99`},
+			`source column "item" has ids from 1 to 99`},
 		"gathered, required": {with(`"of":"item","by":"user"`,
 			`"of":"item","by":"user","required":true`), "cannot be required"},
 		"two times": {with(`{"name":"at","kind":"time"}`,
 			`{"name":"at","kind":"time"},{"name":"then","kind":"time"}`), "2 time columns"},
 		"id without end": {with(`"name":"user","kind":"id","max":50`,
-			`"name":"user","kind":"id","max":16777216`), "whole numbers from 0 to 16777215"},
-		"id of halves": {with(`"max":50`, `"max":50.5`), "whole numbers from 0"},
+			`"name":"user","kind":"id","max":16777216`), "integers from 0 to 16777215"},
+		"id of halves": {with(`"max":50`, `"max":50.5`), "integers from 0"},
 		"missing id": {with(`"max":50,"required":true`, `"max":50`),
-			"needs min ≥ 1 or required"},
+			"must have min ≥ 1 or be required"},
 		"sequence of nothing": {column(`{"name":"x","kind":"sequence","length":3}`),
-			"max 0, want a whole number from 1"},
+			"max is 0; expected an integer from 1"},
 		"no length": {column(`{"name":"x","kind":"sequence","max":3}`),
-			"length 0, want 1 to 4096"},
+			"length is 0; expected 1 to 4096"},
 		"text of no length": {column(`{"name":"x","kind":"text","buckets":3,"words":1}`),
-			`length 0, want 1 to 4096; a usual text is {name: "x", kind: text, length: 64, buckets:`},
+			`length is 0; expected 1 to 4096; a typical text column is {name: "x", kind: text, length: ` +
+				`64, buckets:`},
 		"text too long": {column(`{"name":"x","kind":"text","buckets":3,"words":1,"length":4097}`),
-			"length 4097"},
+			"length is 4097"},
 		"text of no buckets": {column(`{"name":"x","kind":"text","words":1,"length":4}`),
-			"0 buckets, want 2 to"},
+			"buckets is 0; expected 2 to"},
 		"text of nothing": {column(`{"name":"x","kind":"text","buckets":3,"length":4}`),
-			"neither words nor characters"},
+			"at least one of words and characters"},
 		"buckets of an id": {column(`{"name":"x","kind":"id","min":1,"max":3,"buckets":3}`),
-			"kind id has no buckets"},
+			"kind id cannot set buckets"},
 		"length of a number": {column(`{"name":"x","kind":"numeric","max":3,"length":3}`),
-			"kind numeric has no length"},
-		"only a time": {column(`{"name":"x","kind":"time"}`), "0 features, want at least 1"},
+			"kind numeric cannot set length"},
+		"only a time": {column(`{"name":"x","kind":"time"}`), "0 features; expected 1 to"},
 		"too many": {column(strings.Repeat(`{"name":"w","kind":"sequence","length":4096,"max":3},`,
-			17) + `{"name":"v","kind":"boolean"}`), "name \"w\" is empty, padded or not unique"},
+			17) + `{"name":"v","kind":"boolean"}`), "name \"w\" is empty, has leading or trailing spaces, " +
+			"or is not unique"},
 		"label a text": {strings.Replace(datatest.NoteJSON, `"label":"next"`, `"label":"text"`, 1),
 			`label "text" is not a boolean, category, id or numeric column`},
 	} {
@@ -170,14 +175,14 @@ func TestReadSequences(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"1 x,,3":    `n.csv:2: column past: id 2: "x" is not a number`,
-		"1 2 10,,3": "n.csv:2: column past: id 3: 10 is not a whole number from 1 to 9",
-		"0,,3":      "id 1: 0 is not a whole number from 1 to 9",
+		"1 2 10,,3": "n.csv:2: column past: id 3: 10 is not an integer from 1 to 9",
+		"0,,3":      "id 1: 0 is not an integer from 1 to 9",
 		"1.5,,3":    "id 1: 1.5 is not",
 		"NaN 1,,3":  "id 1: NaN is not",
 		",,3":       "n.csv:2: column past: the value is missing",
 		"1,,":       "column next: the label is missing",
 		"1,,10":     "column next: 10 is outside [1, 9]",
-		"1,,2.5":    "column next: 2.5 is not a whole number",
+		"1,,2.5":    "column next: 2.5 is not an integer",
 		"1,a\xff,2": "column text: the text is not UTF-8",
 	} {
 		err := readers.ReadCSV(strings.NewReader("past,text,next\n"+line+"\n"), "n.csv", s,
@@ -188,7 +193,7 @@ func TestReadSequences(t *testing.T) {
 	}
 	events := datatest.SchemaOf(t, datatest.EventsJSON)
 	if _, _, err := datatest.ReadAll(events, "user,item,at,shop,bought,history\n"); err == nil ||
-		!strings.Contains(err.Error(), `"history" is gathered from column "item"`) {
+		!strings.Contains(err.Error(), `"history" is derived from column "item"`) {
 		t.Error(err)
 	}
 	if _, _, err := datatest.ReadAll(events,
@@ -269,13 +274,13 @@ func TestRowOfIDsRefused(t *testing.T) {
 		"fine":    {schemas.Row{0, 0, 1, 2, 5, 5, 0, 3}, ""},
 		"full":    {schemas.Row{1, 2, 3, 4, 5, 6, 7, 3}, ""},
 		"no text": {schemas.Row{0, 0, 0, 2, 0, 0, 0, 3}, ""},
-		"short":   {schemas.Row{0, 0, 1, 2, 5, 5, 0}, ", want "},
+		"short":   {schemas.Row{0, 0, 1, 2, 5, 5, 0}, "; expected "},
 		"gap": {schemas.Row{0, 1, 0, 2, 5, 5, 0, 3},
-			"column past: a place among its ids is empty"},
+			"column past: the list of ids has a gap"},
 		"behind": {schemas.Row{0, 0, 2, 0, 5, 5, 0, 3},
-			"column past: a place among its ids is empty"},
+			"column past: the list of ids has a gap"},
 		"text later": {schemas.Row{0, 0, 0, 2, 0, 5, 0, 3},
-			"column text: a place among its ids is empty"},
+			"column text: the list of ids has a gap"},
 		"no sequence": {schemas.Row{0, 0, 0, 0, 5, 5, 0, 3}, "column past: the value is missing"},
 		"id beyond": {schemas.Row{0, 0, 0, 10, 5, 5, 0, 3},
 			"column past: 10 is not an id from 1 to 9"},
@@ -287,7 +292,7 @@ func TestRowOfIDsRefused(t *testing.T) {
 		"a second zero": {schemas.Row{math.Copysign(0, -1), 0, 0, 1, 5, 5, 0, 3},
 			"column past: -0"},
 		"label half": {schemas.Row{0, 0, 0, 1, 5, 5, 0, 2.5},
-			"column next: 2.5 is not a whole number"},
+			"column next: 2.5 is not an integer"},
 		"label out of room": {schemas.Row{0, 0, 0, 1, 5, 5, 0, 10},
 			"column next: 10 is outside [1, 9]"},
 	} {
@@ -303,7 +308,7 @@ func TestRowOfIDsRefused(t *testing.T) {
 	other := math.Float64frombits(math.Float64bits(math.NaN()) ^ 1<<63)
 	if _, err := datatest.SchemaOf(t, datatest.EventsJSON).DecodeRow(datatest.RowBytes(1,
 		2, 0, 0, 0, 5, other, 0, 0, 1)); err == nil || !strings.Contains(err.Error(),
-		"column shop: not a value") {
+		"column shop: invalid encoding of a missing value") {
 		t.Error(err)
 	}
 }
@@ -320,14 +325,16 @@ func TestInputsOfIDs(t *testing.T) {
 	}{
 		"list and text": {[]any{3.0, 4.0}, "Hello?",
 			schemas.Row{0, 0, 3, 4, hello, 0, 0, 0}, ""},
-		"text and null":     {"5 6", nil, schemas.Row{0, 0, 5, 6, 0, 0, 0, 0}, ""},
-		"null":              {nil, "x", nil, "input past: the value is missing"},
-		"empty list":        {[]any{}, "x", nil, "input past: the value is missing"},
-		"a number":          {4.0, "x", nil, "a number for a sequence column"},
-		"a list of texts":   {[]any{"a"}, "x", nil, "id 1 is not a number"},
-		"number for a text": {"4", 4.0, nil, "input text: a number for a text column"},
-		"list for a text":   {"4", []any{1.0}, nil, "input text: a list for a text column"},
-		"boolean":           {true, "x", nil, "a boolean for a sequence column"},
+		"text and null":   {"5 6", nil, schemas.Row{0, 0, 5, 6, 0, 0, 0, 0}, ""},
+		"null":            {nil, "x", nil, "input past: the value is missing"},
+		"empty list":      {[]any{}, "x", nil, "input past: the value is missing"},
+		"a number":        {4.0, "x", nil, "a number is not valid for a column of kind sequence"},
+		"a list of texts": {[]any{"a"}, "x", nil, "id 1 is not a number"},
+		"number for a text": {"4", 4.0, nil, "input text: a number is not valid for a column of " +
+			"kind text"},
+		"list for a text": {"4", []any{1.0}, nil,
+			"input text: a list is not valid for a column of kind text"},
+		"boolean": {true, "x", nil, "a boolean is not valid for a column of kind sequence"},
 	} {
 		rows, err := s.RowsFromInputs(1, func(yield func(string, []any) bool) {
 			_ = yield("past", []any{c.past}) && yield("text", []any{c.text})

@@ -32,8 +32,8 @@ func inRow(row int, cells string) func(int) string {
 
 func TestNotesBesideTheTableAreIgnoredAndNamed(t *testing.T) {
 	for want, text := range map[string]string{
-		"f:3: 2 cells to the right of the table are ignored": beside(inRow(1, "checked,ok,")),
-		"f:2: a cell to the right of the table is ignored":   beside(inRow(0, ",,x")),
+		"f:3: 2 cells to the right of the table were ignored": beside(inRow(1, "checked,ok,")),
+		"f:2: a cell to the right of the table was ignored":   beside(inRow(0, ",,x")),
 		"f:2: 14 cells": beside(func(i int) string { return []string{"seen,,", ",,", ",,"}[i%3] }),
 		"f:42: 2 cells": beside(inRow(-1, "")) + ",,,,,Total,12\n",
 		"f:2: 40 cells": beside(func(int) string { return ",apart," }),

@@ -17,7 +17,7 @@ func TestZonesAndWarningsOfTimes(t *testing.T) {
 		{"+08:00", "2020-03-05 00:30", "1583339400 [] <nil>"},
 		{"+08:00", "2020-03-04 16:30 UTC", "1583339400 [] <nil>"},
 		{"+08:00", "2020-03-04T17:30+01:00", "1583339400 [] <nil>"},
-		{"Atlantis", "1", "want a name"},
+		{"Atlantis", "1", "expected a name"},
 		{"", time.Now().UTC().Add(time.Hour).Format(time.DateTime), "in the future"},
 		{"", "1583339400,1\n1583339400000", "different units"},
 	} {

@@ -28,13 +28,14 @@ func TestATimeHasOneMeaning(t *testing.T) {
 		{zone: berlin, at: "2026-07-01T18:00:00Z", want: evening},
 		{zone: berlin, at: "1782928800", want: evening},
 		{zone: berlin, at: "1782928800000", want: evening},
-		{zone: berlin, at: "2026-07-02T03:00:00+09:00", want: evening, warns: "written at +09:00"},
+		{zone: berlin, at: "2026-07-02T03:00:00+09:00", want: evening, warns: "times are at " +
+			"offset +09:00"},
 		{zone: berlin, at: "2026-12-01T23:30:00Z", want: "12-01 23:30 hour 0 wednesday"},
 		{zone: berlin, at: "202607012000", want: "07-01 20:00 hour 20 wednesday"},
 		{zone: berlin, how: readers.CSV{Zone: "UTC", SetsZone: true}, at: "2026-07-01 18:00",
 			want: evening},
 		{zone: berlin, how: readers.CSV{Zone: tokyo}, at: "2026-07-02 03:00", want: evening,
-			warns: "written in Asia/Tokyo"},
+			warns: "times are in Asia/Tokyo"},
 		{zone: "-05:00", how: readers.CSV{Zone: "UTC"}, at: "2026-07-01",
 			want: "07-01 00:00 hour 0 wednesday"},
 		{zone: tokyo, how: readers.CSV{Zone: berlin, SetsZone: true}, at: "2026-07-01 20:00",
@@ -42,7 +43,7 @@ func TestATimeHasOneMeaning(t *testing.T) {
 		{how: readers.CSV{Zone: berlin, SetsZone: true}, at: "2026-07-01T18:00:00Z", want: evening,
 			sets: berlin},
 		{zone: berlin, how: readers.CSV{Earlier: &dialects.Dialect{Zone: "UTC"}},
-			at: "2026-07-01 18:00", want: evening, warns: "read in UTC, as an earlier --zone said"},
+			at: "2026-07-01 18:00", want: evening, warns: "read in UTC, the --zone of an earlier import"},
 
 		{at: "2026-07-01 20:00", want: "07-01 20:00 hour 20 wednesday"},
 		{at: "2026-07-01T20:00:00+02:00", want: evening},
@@ -75,11 +76,11 @@ func TestDraftGivesAnInstantOneHour(t *testing.T) {
 	for _, c := range []struct{ flag, layout, zone, note string }{
 		{"Europe/Berlin", time.DateTime, "Europe/Berlin", ""},
 		{"Europe/Berlin", time.DateOnly, "Europe/Berlin", ""},
-		{"Local", time.DateTime, "UTC", "count as UTC"},
-		{"", time.DateTime, "UTC", "count as UTC"},
-		{"", time.DateOnly, "UTC", "count as UTC"},
-		{"", "2006-01-02T15:04:05+09:00", "+09:00", "guessed from the offsets"},
-		{"", time.RFC3339, "UTC", "in UTC, and so"},
+		{"Local", time.DateTime, "UTC", "treated as UTC"},
+		{"", time.DateTime, "UTC", "treated as UTC"},
+		{"", time.DateOnly, "UTC", "treated as UTC"},
+		{"", "2006-01-02T15:04:05+09:00", "+09:00", "guessed from the UTC offsets"},
+		{"", time.RFC3339, "UTC", "in UTC, so hours"},
 	} {
 		file := "at,price,back\n"
 		for i := range 60 {

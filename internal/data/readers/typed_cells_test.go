@@ -64,7 +64,7 @@ func TestInlineTextBesideAValue(t *testing.T) {
 }
 
 func TestMainPartOfAWorkbook(t *testing.T) {
-	for kind, want := range map[string]string{"worksheet": "[id]", "footer": "no .xlsx workbook"} {
+	for kind, want := range map[string]string{"worksheet": "[id]", "footer": "not an .xlsx workbook"} {
 		var file bytes.Buffer
 		z := zip.NewWriter(&file)
 		for name, text := range map[string]string{

@@ -105,12 +105,12 @@ func TestFoldersRefused(t *testing.T) {
 		{"shop=b/metadata/v1.metadata.json", "{}", "", "is an Iceberg table"},
 		{".hoodie/a", "", "", "is a Hudi table"},
 		{"_spark_metadata/0", "v1", "", "a Spark stream"},
-		{"_temporary/0/a", "", "", "its writer has not finished"},
-		{"late.parquet", "", "", `"late.parquet" has no bytes`},
-		{"shop=b/more.csv", "id\n5\n", "", `"shop=b/more.csv" is not Parquet`},
+		{"_temporary/0/a", "", "", "the export has not finished"},
+		{"late.parquet", "", "", `"late.parquet" is empty`},
+		{"shop=b/more.csv", "id\n5\n", "", `"shop=b/more.csv" is not a Parquet file`},
 		{"shop=c/cut.parquet", "PAR1\x15", "", `part "shop=c/cut.parquet": the file is damaged`},
 		{"texts/a.csv", "id\n5\n", "texts", "neither Parquet files nor images"},
-		{"pets/cat/1.png", "x", "pets", "needs their size"},
+		{"pets/cat/1.png", "x", "pets", "the schema has no image size"},
 	} {
 		dir := folderWith(t, "fastparquet", map[string]string{c.file: c.text})
 		file, err := joinedParts(filepath.Join(dir, c.below))
@@ -164,7 +164,7 @@ func TestColumnsThatPartsLack(t *testing.T) {
 		{`"ignore":["town"],`, words,
 			"0[] 1[] NaN[1] NaN[1] <nil> [optional column price is absent"},
 		{"", words + `,"aliases":["Town"]`, "0[] 1[] 2[] 3[] <nil>"},
-		{"", words, `f/3: column "town" is not in schema s, nor in its ignore; column price`},
+		{"", words, `f/3: column "town" is not in schema s or in its ignore list; column price`},
 	} {
 		s := datatest.SchemaOf(t, fmt.Sprintf(schema, c[0], c[1]))
 		how, got := readers.CSV{Growth: growth.New(s)}, ""

@@ -143,22 +143,22 @@ func TestTypedFilesRefused(t *testing.T) {
 		want   string
 	}{
 		{sample(t, "sheets.xlsx"), ids, readers.CSV{},
-			`with --sheet among "Rounded", "Formula", "German"`},
+			`set --sheet to one of "Rounded", "Formula", "German"`},
 		{sample(t, "sheets.xlsx"), ids, readers.CSV{Sheet: "April"},
-			`no sheet "April"; --sheet takes "Rounded"`},
+			`no sheet "April"; set --sheet to one of "Rounded"`},
 		{sample(t, "sheets.xlsx"), ids, readers.CSV{Sheet: "Rounded"}, "f:2: column id: "},
 		{sample(t, "sheets.xlsx"), ids, readers.CSV{Sheet: "Formula"},
-			"f:2: column id: its formula was never"},
+			"f:2: column id: the cell's formula was never"},
 		{sample(t, "report.xlsx"), ids, readers.CSV{Sheet: "Empty"}, "the sheet is empty"},
 		{sample(t, "report.xlsx"), ids, readers.CSV{}, `f:3: columns ["day", "clock", `},
 		{sample(t, "report.xlsx")[:3000], ids, readers.CSV{}, "damaged or incomplete"},
 		{[]byte("\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1"), ids, readers.CSV{}, "save it as .xlsx"},
 		{sample(t, "zone.parquet"), ids, readers.CSV{},
-			"lost its last digits; export long ids as texts"},
+			"lost its last digits; export long ids as text"},
 		{sample(t, "kinds.parquet"), ids, readers.CSV{},
-			`"record" holds records, maps or lists of lists; list it`},
+			`"record" contains records, maps or lists of lists; list it`},
 		{sample(t, "brotli.parquet"), orderSchema, readers.CSV{},
-			"BROTLI; write the file with snappy"},
+			"BROTLI compression is not supported; write the file with snappy"},
 		{sample(t, "orders-pandas.parquet")[:3000], ids, readers.CSV{}, "damaged or incomplete"},
 		{flipped, orderSchema, readers.CSV{}, `row 1, column "id": the file is damaged`},
 		{sample(t, "orders-duckdb.parquet"), orderSchema,
@@ -174,7 +174,7 @@ func TestTypedFilesRefused(t *testing.T) {
 func TestIgnoredColumnsOfParquet(t *testing.T) {
 	d := datatest.DraftFor(t, string(sample(t, "kinds.parquet")),
 		infer.DraftOptions{Label: "decimal"})
-	if !strings.Contains(datatest.Shown(d), "it holds records") ||
+	if !strings.Contains(datatest.Shown(d), "the column contains records") ||
 		!strings.Contains(datatest.Shown(d), "lists of ids") {
 		t.Error(datatest.Shown(d))
 	}

@@ -189,7 +189,7 @@ func TestFormulasOfRowsLeftOutStopNothing(t *testing.T) {
 		}
 		file := tillBook(t, datatest.TillHeader+"c1,1,"+sum+",1\n"+rows+total)
 		_, _, err := readTill(t, file, readers.CSV{SkipBad: 1})
-		if !strings.HasPrefix(fmt.Sprint(err), "f:2: column amount: its formula was never") {
+		if !strings.HasPrefix(fmt.Sprint(err), "f:2: column amount: the cell's formula was never") {
 			t.Errorf("%d rows: %v", n, err)
 		}
 	}

@@ -97,18 +97,24 @@ func TestMisreadCellsStopAFile(t *testing.T) {
 		return rows
 	}
 	for rows, want := range map[string]string{
-		"a,1,$50,1\nb,1,7,1\nc,1,¥1500,0\n":                      "error f:4: column amount: this value is in ¥, and earlier values are in $",
-		"a,1,5 €,1\nb,1,EUR 7,0\n":                               "",
-		"a,10%,1,1\nb,0,1,1\nc,0.1,1,0\n":                        "error f:4: column qty: this value is at most 1, without %",
+		"a,1,$50,1\nb,1,7,1\nc,1,¥1500,0\n": "error f:4: column amount: this " +
+			"value is in ¥, but earlier values are in $",
+		"a,1,5 €,1\nb,1,EUR 7,0\n": "",
+		"a,10%,1,1\nb,0,1,1\nc,0.1,1,0\n": "error f:4: column qty: this value " +
+			"is at most 1, without a % sign",
 		"a,0.12,1,1\nb,12%,1,0\n":                                "error f:3: column qty: this value is in %",
 		`{"qty":"10%","paid":1}` + "\n" + `{"qty":0.1,"paid":1}`: "error f:2: column qty: this value is at most 1",
 		"a,10%,1,1\nb,12,1,0\n":                                  "",
-		"7,1,1,1\n4.82630E+15,1,1,1\n":                           "error f:3: column who: this id is written with an exponent",
-		"1E234,1,1,1\n12e45678,1,1,1\n":                          "",
-		long(10, 20, 30, 40):                                     "error f:2: column who: all its ids of 16 or more digits",
-		long(10, 10, 10, 10):                                     "warning f:2: column who: all its ids of 16 or more digits",
-		long(10, 20, 30, 40, 41):                                 "",
-		`{"who":"4.8263e+15","paid":true}`:                       "error f:1: column who: this id is written with an exponent",
+		"7,1,1,1\n4.82630E+15,1,1,1\n": "error f:3: column who: this id is " +
+			"written in exponent notation",
+		"1E234,1,1,1\n12e45678,1,1,1\n": "",
+		long(10, 20, 30, 40): "error f:2: column who: all ids of " +
+			"16 or more digits",
+		long(10, 10, 10, 10): "warning f:2: column who: all ids of " +
+			"16 or more digits",
+		long(10, 20, 30, 40, 41): "",
+		`{"who":"4.8263e+15","paid":true}`: "error f:1: column who: this id is " +
+			"written in exponent notation",
 	} {
 		if rows[0] != '{' {
 			rows = datatest.TillHeader + rows

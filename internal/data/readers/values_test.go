@@ -90,7 +90,7 @@ func TestPartsOfMissingTimes(t *testing.T) {
 			{Name: "day", Part: schemas.PartWeekday, Of: "x"}, {Name: "y", Kind: schemas.Boolean}}}
 	s.Complete()
 	if _, _, err := datatest.ReadAll(s, "x,y\n16:30,1\n"); err == nil ||
-		!strings.Contains(err.Error(), "has no date, and so no weekday") {
+		!strings.Contains(err.Error(), "has no date, so the weekday cannot be derived") {
 		t.Error(err)
 	}
 	if _, err := readers.ReadJSONL(strings.NewReader(`{"y":1}`+"\n"+`{"x":null,"y":1}`), "f", s, 0,

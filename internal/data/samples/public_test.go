@@ -42,18 +42,21 @@ func TestFashionMNIST(t *testing.T) {
 		t.Errorf("%+v", test)
 	}
 	for name, text := range map[string]string{
-		"train-labels-idx1-ubyte: 3 labels for 2 images":              datatest.IDXLabels(1, 2, 3),
-		"train-labels-idx1-ubyte: label 2 is 10, want 0 to 9":         datatest.IDXLabels(1, 10),
-		"train-labels-idx1-ubyte: read IDX labels: the header is cut": "",
-		"t10k-labels-idx1-ubyte.gz: read IDX labels: the file begins": string(datatest.Gzip(t,
+		"train-labels-idx1-ubyte: the file has 3 labels, but there are " +
+			"2 images": datatest.IDXLabels(1, 2, 3),
+		"train-labels-idx1-ubyte: label 2 is 10; expected 0 to 9":           datatest.IDXLabels(1, 10),
+		"train-labels-idx1-ubyte: read IDX labels: the header is truncated": "",
+		"t10k-labels-idx1-ubyte.gz: read IDX labels: the file starts": string(datatest.Gzip(t,
 			datatest.IDXImages(1, 1, "x"))),
-		"t10k-images-idx3-ubyte: 0 images":                    datatest.IDXImages(2, 3),
-		"t10k-images-idx3-ubyte: 1 images of 4096 × 1 pixels": datatest.IDXImages(4096, 1, "x"),
-		"t10k-images-idx3-ubyte: read IDX images: the file goes on": datatest.IDXImages(2, 3,
+		"t10k-images-idx3-ubyte: unsupported size: 0 images": datatest.IDXImages(2, 3),
+		"t10k-images-idx3-ubyte: unsupported size: 1 images of 4096 × " +
+			"1 pixels": datatest.IDXImages(4096, 1, "x"),
+		"t10k-images-idx3-ubyte: read IDX images: the file has extra data": datatest.IDXImages(2, 3,
 			"abcdef", "ghijkl")[:16+6] + "x",
-		"t10k-images-idx3-ubyte: read IDX images: the file ends with": datatest.IDXImages(2, 3,
+		"t10k-images-idx3-ubyte: read IDX images: the file is truncated at": datatest.IDXImages(2, 3,
 			"abcde"),
-		"images to learn from are [2 3 1], those to test with [3 2 1]": datatest.IDXImages(3, 2,
+		"training images have the shape [2 3 1], but test images have the " +
+			"shape [3 2 1]": datatest.IDXImages(3, 2,
 			"abcdef"),
 	} {
 		file, _, found := strings.Cut(name, ": ")
@@ -62,7 +65,7 @@ func TestFashionMNIST(t *testing.T) {
 		}
 		old := files[file]
 		files[file] = text
-		if strings.Contains(name, "goes on") {
+		if strings.Contains(name, "has extra data") {
 			files[file] = datatest.IDXImages(2, 3, "abcdef") + "x"
 		}
 		if _, _, err := samples.FashionMNIST(datatest.Directory(t, files)); err == nil ||
@@ -100,24 +103,26 @@ func TestBANKING77(t *testing.T) {
 		t.Errorf("%+v", test)
 	}
 	for name, text := range map[string]string{
-		"test.csv: line 2: category \"gone\" is not among": "text,category\na,gone\n",
+		"test.csv: line 2: category \"gone\" does not occur in": "text,category\na,gone\n",
 		"test.csv: header: ": "",
-		"test.csv: line 1: columns [\"text\" \"class\"], want text": "text,class\n",
-		"test.csv: record on line 2: wrong number":                  "text,category\na\n",
-		"test.csv: line 3: the category is empty":                   "text,category\na,fee\na,\n",
-		"test.csv: line 2: the category is empty, or the text is":   "text,category\na\xff,fee\n",
-		"test.csv: no texts":                                        "text,category\n",
-		"train.csv: 1 categories, want":                             "text,category\na,fee\n",
-		"train.csv: no texts":                                       "text,category\n",
-		"tokenise texts: length 0":                                  "",
-		"tokenise texts: 0 buckets, want":                           "",
+		"test.csv: line 1: the columns are [\"text\" \"class\"]; expected them to " +
+			"include text": "text,class\n",
+		"test.csv: record on line 2: wrong number":                "text,category\na\n",
+		"test.csv: line 3: the category is empty":                 "text,category\na,fee\na,\n",
+		"test.csv: line 2: the category is empty, or the text is": "text,category\na\xff,fee\n",
+		"test.csv: the file contains no texts":                    "text,category\n",
+		"train.csv: the number of categories is 1; " +
+			"expected": "text,category\na,fee\n",
+		"train.csv: the file contains no texts":  "text,category\n",
+		"tokenise texts: the length is 0":        "",
+		"tokenise texts: buckets is 0; expected": "",
 	} {
 		file, _, _ := strings.Cut(name, ":")
 		old, length, tok := files[file], 4, tok
 		switch name {
-		case "tokenise texts: length 0":
+		case "tokenise texts: the length is 0":
 			length = 0
-		case "tokenise texts: 0 buckets, want":
+		case "tokenise texts: buckets is 0; expected":
 			tok.Buckets = 0
 		}
 		files[file] = text
@@ -152,10 +157,10 @@ func TestTinyShakespeare(t *testing.T) {
 		text   string
 		window int
 	}{
-		"30 characters are too few for windows of 3": {text, 3},
-		"windows of 0 characters, want 1 to 4096":    {text, 0},
-		"input.txt: 0 characters are too few":        {"", 1},
-		"input.txt: the text is not UTF-8":           {"\xff", 1},
+		"only 30 characters, too few for windows of length 3":   {text, 3},
+		"the window length is 0 characters; expected 1 to 4096": {text, 0},
+		"input.txt: the text has only 0 characters, too few":    {"", 1},
+		"input.txt: the text is not UTF-8":                      {"\xff", 1},
 	} {
 		if _, _, _, err := samples.TinyShakespeare(datatest.Directory(t,
 			map[string]string{"input.txt": c.text}),
@@ -219,13 +224,15 @@ func TestOnlineRetail(t *testing.T) {
 		t.Errorf("%+v, %v", h, err)
 	}
 	for text, want := range map[string]string{
-		"customer,item\n1,2\n":                 "purchases.csv: line 1: columns",
-		"customer,minute,item\n1,2\n":          "purchases.csv: record on line 2",
-		"customer,minute,item\n1,2,x\n":        "purchases.csv: line 2: column item: \"x\" is not a whole number",
-		"customer,minute,item\n1,2,16777215":   "line 2: column item: \"16777215\" is not a whole number from 0 to 16777214",
+		"customer,item\n1,2\n":        "purchases.csv: line 1: the columns",
+		"customer,minute,item\n1,2\n": "purchases.csv: record on line 2",
+		"customer,minute,item\n1,2,x\n": "purchases.csv: line 2: column item: \"x\" is not " +
+			"an integer",
+		"customer,minute,item\n1,2,16777215": "line 2: column item: \"16777215\" is not an integer " +
+			"from 0 to 16777214",
 		"customer,minute,item\n-1,2,3":         "line 2: column customer: \"-1\"",
 		"customer,minute,item\n1,NaN,3":        "line 2: column minute: \"NaN\"",
-		"customer,minute,item\n1,2,3\n1,3,4\n": "purchases.csv: no user has 3 items",
+		"customer,minute,item\n1,2,3\n1,3,4\n": "purchases.csv: no user has at least 3 items",
 		"":                                     "purchases.csv: header",
 	} {
 		if _, err := samples.OnlineRetail(datatest.Directory(t,

@@ -228,7 +228,7 @@ func TestShopWritesItsFiles(t *testing.T) {
 func TestShopRefusesNumbers(t *testing.T) {
 	for _, n := range [][3]int{{0, 1, 1}, {1, 0, 1}, {1, 1, 0}, {-1, 1, 1}, {1, 1, 1 << 30}} {
 		if _, err := samples.GenerateShop(1, n[0], n[1], n[2]); err == nil ||
-			!strings.Contains(err.Error(), "want 1 to 100000000") {
+			!strings.Contains(err.Error(), "expected 1 to 100000000") {
 			t.Errorf("%v: %v", n, err)
 		}
 	}

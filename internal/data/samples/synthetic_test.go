@@ -50,7 +50,7 @@ func TestFedProxSynthetic(t *testing.T) {
 	}
 	for _, bad := range [][2]float64{{-1, 0}, {0, math.NaN()}, {1e9, 0}} {
 		if _, _, _, err := FedProxSynthetic(bad[0], bad[1], false, 1); err == nil ||
-			!strings.Contains(err.Error(), "want 0 to 1000 each") {
+			!strings.Contains(err.Error(), "must each be between 0 and 1000") {
 			t.Errorf("%v: %v", bad, err)
 		}
 	}

@@ -37,12 +37,12 @@ func TestGrowAliasesAndZoneDoNotChangeWhatASchemaFits(t *testing.T) {
 
 func TestAnAliasMeansOneThing(t *testing.T) {
 	for _, c := range [][3]string{
-		{`"Summe"`, `"back"`, `"back" is the name of a column`},
-		{`"Summe"`, `"total"`, `"total" is the name of a column`},
-		{`"Summe"`, `"note"`, `"note" is ignored`},
-		{`"Summe"`, `" x"`, `is empty or padded`},
+		{`"Summe"`, `"back"`, `"back" is already the name of a column`},
+		{`"Summe"`, `"total"`, `"total" is already the name of a column`},
+		{`"Summe"`, `"note"`, `"note" is also listed under ignore`},
+		{`"Summe"`, `" x"`, `is empty or has leading or trailing spaces`},
 		{`"zone":"UTC"`, `"aliases":["amount"]`, `"amount" is already an alias of total`},
-		{`"max":100`, `"max":100,"zone":"UTC"`, `kind numeric has no zone`},
+		{`"max":100`, `"max":100,"zone":"UTC"`, `kind numeric cannot set zone`},
 	} {
 		_, err := ParseSchema([]byte(strings.Replace(ordersWithAliases, c[0], c[1], 1)))
 		if err == nil || !strings.Contains(err.Error(), c[2]) {

@@ -33,16 +33,16 @@ func TestUnseenValues(t *testing.T) {
 		said string
 	}{
 		{"age", schemas.Values{Mixed: []any{31.0, 1e30, -11.0, nil}}, 0,
-			[]float64{31, 90, -10, nan}, "age 1: 1e+30 is outside [-10, 90], taken as 90; age 2: " +
-				"-11 is outside [-10, 90], taken as -10"},
+			[]float64{31, 90, -10, nan}, "age 1: 1e+30 is outside [-10, 90], treated as 90; age 2: -11 is " +
+				"outside [-10, 90], treated as -10"},
 		{"age", schemas.Values{Numbers: []float64{31, math.Inf(1), nan, 90}}, 0,
-			[]float64{31, 90, nan, 90}, "age 1: +Inf is outside [-10, 90], taken as 90"},
+			[]float64{31, 90, nan, 90}, "age 1: +Inf is outside [-10, 90], treated as 90"},
 		{"age", schemas.Values{Texts: []string{"31", "91", ""}}, 0, []float64{31, 90, nan},
-			"age 1: 91 is outside [-10, 90], taken as 90"},
+			"age 1: 91 is outside [-10, 90], treated as 90"},
 		{"day", schemas.Values{Texts: []string{"Tue", "Sun", "Tue"}}, 2, []float64{1, nan, 1},
-			`day 1: "Sun" is not one of its 3 categories, taken as missing`},
+			`day 1: "Sun" is not one of the column's 3 categories, treated as missing`},
 		{"day", schemas.Values{Mixed: []any{"Tue", 7.0}}, 2, []float64{1, nan},
-			`day 1: "7" is not one of its 3 categories, taken as missing`},
+			`day 1: "7" is not one of the column's 3 categories, treated as missing`},
 		{"member", schemas.Values{Booleans: []bool{true, false}}, 3, []float64{1, 0}, ""},
 	} {
 		var said []string

@@ -38,7 +38,7 @@ func TestRowRefused(t *testing.T) {
 		row  schemas.Row
 		want string
 	}{
-		{"short", schemas.Row{1}, "want"},
+		{"short", schemas.Row{1}, "expected"},
 		{"out of range", schemas.Row{91, 0, 0, 0, 0, 0}, "column age: 91 is outside [-10, 90]"},
 		{"infinite", schemas.Row{math.Inf(-1), 0, 0, 0, 0, 0}, "column age: -Inf"},
 		{"category too large", schemas.Row{0, 0, 3, 0, 0, 0}, "column day: 3 is not the index"},
@@ -84,13 +84,14 @@ func TestRowsFromInputs(t *testing.T) {
 		{"required", map[string]any{"age": 1.0}, nil, "input shop: the value is missing"},
 		{"NaN", map[string]any{"shop": "a", "age": nan}, nil, "input age: NaN is outside"},
 		{"1e30", map[string]any{"shop": "a", "age": 1e30}, nil, "input age: 1e+30 is outside [-10, 90]"},
-		{"category", map[string]any{"shop": "c"}, nil, `input shop: "c" is not one of its 2 categories`},
+		{"category", map[string]any{"shop": "c"}, nil,
+			`input shop: "c" is not one of the column's 2 categories`},
 		{"boolean for a number", map[string]any{"shop": "a", "age": true}, nil,
-			"input age: a boolean for a numeric column"},
+			"input age: a boolean is not valid for a column of kind numeric"},
 		{"number for a boolean", map[string]any{"shop": "a", "member": .5}, nil,
 			"input member: 0.5 is neither 0 nor 1"},
 		{"other type", map[string]any{"shop": "a", "age": []any{1.0}}, nil,
-			"input age: a list for a numeric column"},
+			"input age: a list is not valid for a column of kind numeric"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			fine := map[string]any{"shop": "b"} // a valid first row; the second is under test

@@ -13,7 +13,7 @@ func TestGatherIsBounded(t *testing.T) {
 		t.Error(err)
 	}
 	if err := g.Add(5, make(Row, 10)); err == nil || !strings.Contains(err.Error(), "line 5: ") ||
-		!strings.Contains(err.Error(), "divide the file") {
+		!strings.Contains(err.Error(), "split the file") {
 		t.Error(err)
 	}
 }

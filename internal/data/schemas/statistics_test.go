@@ -169,15 +169,15 @@ func TestNewStatisticsRefuses(t *testing.T) {
 	}{
 		{"no rows", 15, 0, "0 rows"},
 		{"negative rows", 15, -1, "-1 rows"},
-		{"rows overflow", 15, math.MaxInt64, "rows, want 1 to"},
-		{"labels", 16, 3, "3 of 2 labels are positive"},
+		{"rows overflow", 15, math.MaxInt64, "rows; expected 1 to"},
+		{"labels", 16, 3, "3 positive labels are impossible for 2 rows"},
 		{"negative", 2, -1, "column age: sum 2 is -1"},
-		{"count", 0, 3, "column age: sum 0 is 3 over 2 rows"},
-		{"minimum", 0, 0, "column age: 1 of 0 values are at the minimum"},
+		{"count", 0, 3, "column age: sum 0 is 3, which is impossible for 2 rows"},
+		{"minimum", 0, 0, "column age: 1 values are at the minimum, but there are only 0 values"},
 		{"sum", 2, schemas.StatGrid + 1, "column age: sum 4194305 is too large for 1 values"},
-		{"squares", 3, schemas.StatGrid, "column age: sum of squares"},
-		{"category", 8, 2, "column day: 4 categories over 2 rows"},
-		{"boolean", 11, 0, "column member: 1 of 0 values are true"},
+		{"squares", 3, schemas.StatGrid, "column age: the sum of squares"},
+		{"category", 8, 2, "column day: the category counts add up to 4, but there are only 2 rows"},
+		{"boolean", 11, 0, "column member: 1 values are true, but there are only 0 values"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			sums := slices.Clone(good)
@@ -189,7 +189,7 @@ func TestNewStatisticsRefuses(t *testing.T) {
 		})
 	}
 	if _, err := schemas.NewStatistics(s, good[1:]); err == nil ||
-		!strings.Contains(err.Error(), "16 sums, want 17") {
+		!strings.Contains(err.Error(), "16 sums; expected 17") {
 		t.Errorf("length: error %v", err)
 	}
 	st, err := schemas.NewStatistics(s, good)

@@ -58,8 +58,8 @@ func TestRenamedColumnsAreMatchedByName(t *testing.T) {
 	header := []string{"hometown", "unit_price"}
 	err := RenamedColumnsError(s, []int{0, 1}, header, header)
 	if !errors.Is(err, ErrUnknownColumn) ||
-		!strings.Contains(err.Error(), `price is absent; if it is called "unit_price"`) ||
-		!strings.Contains(err.Error(), `town is absent; if it is called "hometown"`) {
+		!strings.Contains(err.Error(), `price is absent; if it was renamed to "unit_price"`) ||
+		!strings.Contains(err.Error(), `town is absent; if it was renamed to "hometown"`) {
 		t.Error(err)
 	}
 }

@@ -17,7 +17,7 @@ func TestFewRowsInAnotherUnitAreWarnedOf(t *testing.T) {
 		want     string
 	}{
 		"one in cents":      {same, []float64{5268}, "f:19: this number is about 100 times larger"},
-		"two in cents":      {same, []float64{2268, 5190}, "f:19: 2 of its numbers, the first on"},
+		"two in cents":      {same, []float64{2268, 5190}, "f:19: 2 numbers, the first on"},
 		"euros among cents": {cents, []float64{35.9}, "f:19: this number is about 100 times smaller"},
 		"far beyond all":    {math.Ceil, []float64{9e5}, "f:19: this number is about"},
 		"a large order":     {same, []float64{5268.35}, ""},

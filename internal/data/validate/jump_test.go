@@ -147,15 +147,15 @@ func TestJumpsAreNamed(t *testing.T) {
 		at             func(int) bool
 		want           string
 	}{
-		{500, 200, .8, 100, everywhere, "f:2: its numbers are about 100 times larger than in earlier"},
-		{500, 2000, 1.5, 100, everywhere, "f:2: its numbers are about 100 times larger"},
-		{20, 20, .8, 1000, everywhere, "f:2: its numbers are about 1000 times larger"},
-		{500, 4, .8, .01, everywhere, "f:2: its numbers are about 100 times smaller"},
-		{500, 200, .8, 100, late, "f:152: from this line on, its numbers are about 100 times larger"},
-		{500, 1000, .8, .01, late, "f:152: from this line on, its numbers are about 100 times smaller"},
-		{500, 60, .5, 100, third, "f:4: 20 of its numbers, the first on this line, are about 100"},
-		{0, 200, 1, 100, late, "f:152: from this line on, its numbers are about 100 times larger"},
-		{0, 90, .5, 100, third, "f:4: 30 of its numbers, the first on this line, are about 100"},
+		{500, 200, .8, 100, everywhere, "f:2: the numbers are about 100 times larger than in earlier"},
+		{500, 2000, 1.5, 100, everywhere, "f:2: the numbers are about 100 times larger"},
+		{20, 20, .8, 1000, everywhere, "f:2: the numbers are about 1000 times larger"},
+		{500, 4, .8, .01, everywhere, "f:2: the numbers are about 100 times smaller"},
+		{500, 200, .8, 100, late, "f:152: from this line on, the numbers are about 100 times larger"},
+		{500, 1000, .8, .01, late, "f:152: from this line on, the numbers are about 100 times smaller"},
+		{500, 60, .5, 100, third, "f:4: 20 numbers, the first on this line, are about 100"},
+		{0, 200, 1, 100, late, "f:152: from this line on, the numbers are about 100 times larger"},
+		{0, 90, .5, 100, third, "f:4: 30 numbers, the first on this line, are about 100"},
 	} {
 		var s series
 		s.take(euros(r, c.past, c.spread), false)

@@ -157,7 +157,7 @@ func TestAModelThatWasNeverGood(t *testing.T) {
 			[]NodeReport{{"a", m}, {"old", nil}})
 	}
 	a := assess(.5512, 103)
-	const want = "AUC is 0.550 on new rows, and the release promised 0.850"
+	const want = "AUC is 0.550 on new rows, but was 0.850 at release"
 	if len(a.Degradations) != 1 || a.Degradations[0].Text != want ||
 		!slices.Equal(a.Degradations[0].Nodes, []string{"a"}) ||
 		a.Rows != 3600 || a.Nodes != 1 || a.Live.Millionths != 550_000 || len(a.Curve) != 3 {

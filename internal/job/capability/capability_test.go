@@ -12,8 +12,8 @@ func TestCheck(t *testing.T) {
 	median := Part{Key: "robust.rule", Name: "robust rule median", Needs: SingleUpdates | Deltas}
 	network := Part{Role: Family, Offers: Deltas}
 	err := Check(network, median.Or("use rule mean"), masks)
-	const want = "robust rule median needs each node's update by itself, which masking does not " +
-		"offer; use rule mean, or leave privacy.updates out"
+	const want = "robust rule median needs access to each node's individual update, which masking " +
+		"does not offer; use rule mean, or remove privacy.updates"
 	if about := (*setting.Error)(nil); !errors.As(err, &about) || about.Path != "robust.rule" ||
 		err.Error() != want {
 		t.Errorf("got %v, want at robust.rule: %s", err, want)

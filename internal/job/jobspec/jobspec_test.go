@@ -64,12 +64,12 @@ func TestOlderJob(t *testing.T) {
 	}
 	spec.Range = 0
 	if _, err := Algorithm(spec); err == nil ||
-		err.Error() != "job job: range is 0, want 1e-06 to 1e+06" {
+		err.Error() != "job job: range is 0; expected 1e-06 to 1e+06" {
 		t.Errorf("range 0: %v", err)
 	}
 	spec.Range, spec.Hidden = 2, nil
 	if _, err := Algorithm(spec); err == nil ||
-		err.Error() != "job job: hidden is empty, want 1 to 8 layers" {
+		err.Error() != "job job: hidden is empty; expected 1 to 8 layers" {
 		t.Errorf("no layers: %v", err)
 	}
 	spec.Hidden = []uint32{7}
@@ -92,40 +92,40 @@ func TestBadSpecifications(t *testing.T) {
 			s.Schema,
 				s.Examples = []byte("{"), nil
 		},
-		"weight cap 0": func(s *choirv1.JobSpec) { s.WeightCap = 0 },
+		"weight cap is 0": func(s *choirv1.JobSpec) { s.WeightCap = 0 },
 		"architecture: ": func(s *choirv1.JobSpec) {
 			s.Examples.Input = []uint32{1 << 31, 1 << 31,
 				1 << 31}
 		},
-		`strategy: name "sgd", want one of`: func(s *choirv1.JobSpec) {
+		`strategy: name "sgd"; expected one of`: func(s *choirv1.JobSpec) {
 			change(t, s,
 				func(x *fedavg.Settings) { x.Strategy.Name = "sgd" })
 		},
-		`privacy: mechanism "magic", want none`: func(s *choirv1.JobSpec) {
+		`privacy: mechanism is "magic"; expected none`: func(s *choirv1.JobSpec) {
 			change(t, s,
 				func(x *fedavg.Settings) { x.Privacy.Mechanism = "magic" })
 		},
-		"privacy: clip is -1, want": func(s *choirv1.JobSpec) {
+		"privacy: clip is -1; expected": func(s *choirv1.JobSpec) {
 			change(t, s,
 				func(x *fedavg.Settings) { x.Privacy.Clip = -1 })
 		},
-		"privacy: clip is 1e-09, want at least": func(s *choirv1.JobSpec) {
+		"privacy: clip is 1e-09; expected at least": func(s *choirv1.JobSpec) {
 			change(t, s,
 				func(x *fedavg.Settings) { x.Privacy.Clip = 1e-9 })
 		},
-		"local: batch of": func(s *choirv1.JobSpec) {
+		"local: the batch size is": func(s *choirv1.JobSpec) {
 			change(t, s,
 				func(x *fedavg.Settings) { x.Local.Batch = 1 << 20 })
 		},
-		"local: epochs is 1001, want at most": func(s *choirv1.JobSpec) {
+		"local: epochs is 1001; expected at most": func(s *choirv1.JobSpec) {
 			change(t, s,
 				func(x *fedavg.Settings) { x.Local.Epochs = 1001 })
 		},
-		"compression: bits is 1, want 2 to": func(s *choirv1.JobSpec) {
+		"compression: bits is 1; expected 2 to": func(s *choirv1.JobSpec) {
 			change(t, s,
 				func(x *fedavg.Settings) { x.Compression.Bits = 1 })
 		},
-		"local: learning_rate is -1, want above": func(s *choirv1.JobSpec) {
+		"local: learning_rate is -1; expected a finite number above": func(s *choirv1.JobSpec) {
 			change(t, s,
 				func(x *fedavg.Settings) { x.Local.LearningRate = -1 })
 		},

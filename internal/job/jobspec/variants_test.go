@@ -93,7 +93,7 @@ func TestStudentRefused(t *testing.T) {
 		"student: name is mlp, which does not read column text of kind text":    {questions, text, mlp},
 		`student: architecture "mpl"`: {schema, mlp,
 			model.Architecture{Name: "mpl"}},
-		"student: model: loss: softmax: 1 output": {schema, mlp,
+		"student: model: loss: softmax: there is 1 output": {schema, mlp,
 			model.Architecture{Name: "mlp", Loss: "softmax"}},
 	} {
 		spec := release(t, c.schema, c.a, c.student)
@@ -141,7 +141,8 @@ func TestRepeats(t *testing.T) {
 	}
 	spec := tensors(t, fedavg.Settings{Architecture: text, Head: model.Head{Repeats: true}})
 	spec.Schema, spec.Examples = []byte(questions), nil
-	if _, err := Parse(spec, nil); err == nil || !strings.Contains(err.Error(), "repeats is for") {
+	if _, err := Parse(spec, nil); err == nil || !strings.Contains(err.Error(),
+		"repeats requires a label") {
 		t.Errorf("repeats of classes: %v", err)
 	}
 }

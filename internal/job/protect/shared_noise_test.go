@@ -167,15 +167,15 @@ func TestSharedGridHasRoom(t *testing.T) {
 
 func TestSharedNoiseRefusals(t *testing.T) {
 	for want, change := range map[string]func(*fedavg.Settings){
-		"needs updates: masked": func(s *fedavg.Settings) {
+		"requires updates: masked": func(s *fedavg.Settings) {
 			s.Privacy.Updates, s.Privacy.HideAmong = "", 0
 		},
-		"without protect: example": func(s *fedavg.Settings) {
+		"unless you set protect: example": func(s *fedavg.Settings) {
 			s.Privacy = fedavg.Privacy{Updates: "masked", Noise: "shared"}
 		},
 		"strategy scaffold does not": func(s *fedavg.Settings) { s.Strategy.Name = "scaffold" },
 		"strategy fednova does not":  func(s *fedavg.Settings) { s.Strategy.Name = "fednova" },
-		"leave strategy.uniform out": func(s *fedavg.Settings) { s.Strategy.Uniform = true },
+		"remove strategy.uniform":    func(s *fedavg.Settings) { s.Strategy.Uniform = true },
 		"local.optimiser needs":      func(s *fedavg.Settings) { s.Local.Optimiser.Kind = "adam" },
 		"local.clip needs":           func(s *fedavg.Settings) { s.Local.Clip = 1 },
 	} {

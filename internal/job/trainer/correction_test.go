@@ -89,18 +89,18 @@ func TestIgnoredCorrectionFailsTheRound(t *testing.T) {
 	for loop, want := range map[string]string{
 		"bias_on_a_copy()":               "bias changed without the strategy's correction",
 		"unused_optimiser()":             "weight changed without the strategy's correction",
-		"after_an_error()":               "went on after an error in step()",
+		"after_an_error()":               "continued after an error in step()",
 		"manual(parts=2)":                "several gradients for one step",
 		"functional(parts=2)":            "several gradients for one step",
 		"manual(parts=2), plain(sgd())":  "several gradients for one step",
 		"slow_bias()":                    "bias had several gradients for one step",
 		"measure(), unused_optimiser()":  "weight changed without the strategy's correction",
-		"manual_private()":               "let its DPOptimizer take the steps",
-		"manual_correction(first=False)": "both choir and the loop added",
-		"own_term(first=False)":          "both choir and the loop added",
-		"late_optimiser(clear=False)":    "make the optimiser before the first backward",
+		"manual_private()":               "update the parameters with the Opacus DPOptimizer",
+		"manual_correction(first=False)": "both choir and your loop added",
+		"own_term(first=False)":          "both choir and your loop added",
+		"late_optimiser(clear=False)":    "create the optimiser before the first backward",
 		"plain(Wrapper([sgd()]))":        "keep the inner optimiser in an attribute",
-		"scaled(Unscaling())":            "use an optimiser of torch.optim",
+		"scaled(Unscaling())":            "use a torch.optim optimiser",
 	} {
 		_, _, err := train(loop, fedavg.LocalConfig{Mu: 1})
 		if err == nil || !strings.Contains(err.Error(), want) {

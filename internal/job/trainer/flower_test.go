@@ -199,7 +199,7 @@ eval(os.environ.get("SERVE", "choir.serve(Client(), start=[[1., 2]] if '--save' 
 	}
 	for serve, want := range map[string]string{
 		"Client()": "start=", "Estimator()": "needs choir's wheel", "{}, start=[]": "start is for",
-		"7": "does not know",
+		"7": "does not support",
 	} {
 		c := exec.Command(command[0], command[1], "--save", start)
 		c.Env = append(c.Environ(), "SERVE=choir.serve("+serve+")")

@@ -86,15 +86,15 @@ func TestTrainerFaults(t *testing.T) {
 			t.Parallel()
 			p, m := opened(t, cfg, model.Architecture{Model: start})
 			for fault, want := range map[string]string{
-				"os.kill(os.getpid(), 9)":       "it ended",
+				"os.kill(os.getpid(), 9)":       "the process exited",
 				"1/0":                           "ZeroDivisionError",
-				"time.sleep(1000)":              "did not answer before the deadline",
-				"model['w'] = [1, 2, 3]":        "tensor w has 3 values, want 2",
+				"time.sleep(1000)":              "did not respond before the deadline",
+				"model['w'] = [1, 2, 3]":        "tensor w has 3 values; expected 2",
 				"model['w'][1] = float('nan')":  "value 1 of tensor w is NaN",
-				"os.truncate(task.model, 20)":   "replaced the model's file",
-				"task.rows = 9; list(rows)":     "which it was not offered",
-				"task.corrected = False":        "did not apply the strategy's correction",
-				"rows._wire.send({'steps':''})": "want a line of JSON",
+				"os.truncate(task.model, 20)":   "replaced the model file",
+				"task.rows = 9; list(rows)":     "which is out of range",
+				"task.corrected = False":        "did not apply the strategy's gradient correction",
+				"rows._wire.send({'steps':''})": "expected a line of JSON",
 			} {
 				local := fedavg.LocalConfig{Epochs: 1, Batch: 2}
 				if _, got, err := trained(t.Context(), p, m, sound, local); !slices.Equal(got,
@@ -111,7 +111,8 @@ func TestTrainerFaults(t *testing.T) {
 				cancel()
 				last := "about to   fail"
 				if err != nil && strings.Contains(err.Error(), `File "`) {
-					last = "its last lines" // a traceback, even one cut short by a kill, has displaced that line
+					// A traceback, even one cut short by a kill, has displaced that line.
+					last = "last lines of output"
 				}
 				if strings.Contains(want, "deadline") && !tier.Limits.Enabled() {
 					last = "" // on a busy machine the deadline may pass before the trainer prints
@@ -181,7 +182,7 @@ func TestTrainerOfPyTorch(t *testing.T) {
 	for range 2 {
 		_, _, err = trained(t.Context(), p, m, "model.base.data += 1", fedavg.LocalConfig{Epochs: 1})
 	}
-	if err == nil || !strings.Contains(err.Error(), "frozen tensor base is not that of the job") {
+	if err == nil || !strings.Contains(err.Error(), "frozen tensor base differs from the job") {
 		t.Errorf("with another base: %v", err)
 	}
 }

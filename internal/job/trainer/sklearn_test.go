@@ -112,7 +112,7 @@ func TestEstimatorsThatDoNotFitNameTheFix(t *testing.T) {
 		t.Error(err)
 	}
 	for estimator, want := range map[string]string{
-		"SGDClassifier()": "--save needs --features", "LogisticRegression()": "with partial_fit",
+		"SGDClassifier()": "--save needs --features", "LogisticRegression()": "that has partial_fit",
 		"SGDRegressor(average=True)": "set average=False",
 	} {
 		c := exec.Command(command[0], command[1], "--save", start)

@@ -85,7 +85,7 @@ func TestTrainerOfPeftClassifier(t *testing.T) {
 	if _, _, err = trained(t.Context(), p, m, "stray", local); err == nil {
 		_, _, err = trained(t.Context(), p, m, "", local)
 	}
-	if err == nil || !strings.Contains(err.Error(), "pooler.dense.bias is not that of the job's") {
+	if err == nil || !strings.Contains(err.Error(), "pooler.dense.bias differs from the job's") {
 		t.Errorf("with another base: %v", err)
 	}
 }

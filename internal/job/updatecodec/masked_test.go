@@ -248,10 +248,14 @@ func TestSumsThatNoUpdatesHaveAreRefused(t *testing.T) {
 	honest.Shape.Evaluations, honest.Shape.Task, honest.Outputs = 1, task.ForClasses(1), 1
 	honest.Shape.ClipSquared = 100 * 100
 	for want, lie := range map[string]func(section int, dst []int64){
-		"clip norm":        func(section int, dst []int64) { fill(dst, 100*int64(count(section == 0))) },
-		"vector: number 0": func(section int, dst []int64) { dst[0] = 400 * int64(count(section == 0)) },
-		"evaluation 0":     func(section int, dst []int64) { dst[0] = int64(count(section == 7)) },
-		"coordinates cut":  func(section int, dst []int64) { dst[0] = int64(count(section == 2)) },
+		"clip norm": func(section int, dst []int64) {
+			fill(dst, 100*int64(count(section == 0)))
+		},
+		"vector: number 0": func(section int, dst []int64) {
+			dst[0] = 400 * int64(count(section == 0))
+		},
+		"evaluation 0":          func(section int, dst []int64) { dst[0] = int64(count(section == 7)) },
+		"saturated coordinates": func(section int, dst []int64) { dst[0] = int64(count(section == 2)) },
 	} {
 		var updates []*fedavg.Update
 		for range 3 {
@@ -301,7 +305,7 @@ func TestANodeRefusesWhatCouldWrapOrShowItsWeight(t *testing.T) {
 	}{
 		"vector: number 0 is outside": {8, update(8, 128)},
 		"above the unit":              {1, update(8, 1)},
-		"no power of two":             {12, update(8, 1)},
+		"not a power of two":          {12, update(8, 1)},
 		"unit 2097152":                {2 * fedavg.MaxWeight, update(8, 1)},
 	} {
 		_, err := r.Unmasked(c.unit, false, must(r.NewPending(c.u, 0))(t))

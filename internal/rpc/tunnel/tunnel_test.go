@@ -113,8 +113,8 @@ func TestDial(t *testing.T) {
 		{"no proxy", "", "", server, 0, ""},
 		{"without a password", "http://" + at, "", far, 1, "HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT"},
 		{"a port that is not allowed", "http://ada:sesame@" + at, "", "c1.example:7", 1,
-			`"403 Forbidden"; does it allow CONNECT`},
-		{"another kind", "socks5://" + at, "", far, 0, "of kind socks5"},
+			`"403 Forbidden"; check that it allows CONNECT`},
+		{"another kind", "socks5://" + at, "", far, 0, "the scheme socks5"},
 		{"silence", "http://ada:sesame@" + at, "", slow, 1, context.DeadlineExceeded.Error()},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -57,7 +57,7 @@ func TestFilesWithoutASizeHaveLimits(t *testing.T) {
 			}
 			_, _ = w.Write(make([]byte, 2<<20))
 		})
-		err := m.mustFail(t, "at most 1 MiB")
+		err := m.mustFail(t, "the limit is 1 MiB")
 		if errors.Is(err, hub.ErrUnreachable) || len(m.ranges) != 1 {
 			t.Errorf("%v, after requests for %q", err, m.ranges)
 		}

@@ -198,13 +198,13 @@ func TestRefusalsCostNoWeights(t *testing.T) {
 	for want, change := range map[string]func(*mirror){
 		`"mpnet"`:              func(m *mirror) { m.files["config.json"].Data = []byte(`{"model_type":"mpnet"}`) },
 		"HF_TOKEN":             func(m *mirror) { m.Token = "" },
-		"at most":              func(m *mirror) { m.files["modules.json"].Data = make([]byte, 2<<20) },
+		"the limit is":         func(m *mirror) { m.files["modules.json"].Data = make([]byte, 2<<20) },
 		"no model.safetensors": func(m *mirror) { delete(m.files, weights) },
-		`the model is "BPE"`: func(m *mirror) {
+		`the tokeniser model is "BPE"`: func(m *mirror) {
 			m.files["tokenizer.json"].Data = []byte(`{"model":{"type":"BPE"}}`)
 		},
 		"neither tokenizer.json nor vocab.txt": func(m *mirror) { delete(m.files, "tokenizer.json") },
-		"outside its folder": func(m *mirror) {
+		"outside its directory": func(m *mirror) {
 			f := m.files["modules.json"]
 			f.Data = bytes.Replace(f.Data, []byte("1_Pooling"), []byte("../../up"), 1)
 		},
@@ -302,9 +302,9 @@ func TestNamesPinRevisions(t *testing.T) {
 
 	m, other := newMirror(t), strings.Repeat("f", 40)
 	m.name = name + "@" + other
-	m.mustFail(t, "answers with revision 0123456789ab, want ffffffffffff")
+	m.mustFail(t, "returned revision 0123456789ab; expected ffffffffffff")
 	m.revisions("main")
-	m.mustFail(t, "no such model in revision "+other)
+	m.mustFail(t, "no such model at revision "+other)
 	if left := contents(t, m.Cache); len(left) > 0 {
 		t.Errorf("the cache has %v", left)
 	}

@@ -82,9 +82,10 @@ func TestTreesLearn(t *testing.T) {
 func TestRunRefuses(t *testing.T) {
 	wider := func() (model.Spec, error) { return model.Named("logistic", []int{7}, 1) }
 	for want, change := range map[string]func(*Config){
-		"the training has only":            func(c *Config) { c.Training.Schedule.Warmup = 1000 },
-		"needs ids, and rows.csv has none": func(c *Config) { c.Architecture.Name = "lstm" },
-		"m.yaml reads [7]": func(c *Config) {
+		"but training has only": func(c *Config) { c.Training.Schedule.Warmup = 1000 },
+		"needs ids as input, but rows.csv " +
+			"contains none": func(c *Config) { c.Architecture.Name = "lstm" },
+		"m.yaml expects input of shape [7]": func(c *Config) {
 			c.Architecture = Architecture{"m.yaml", wider}
 		},
 	} {

@@ -182,14 +182,14 @@ func TestVariantsOfAModel(t *testing.T) {
 		t.Errorf("int8: %+v", int8)
 	}
 	if *pruned.Passes || pruned.Reason == "" || !strings.Contains(pruned.Hint, "--prune") ||
-		o.saved[pruned.Name] == nil || !slices.Contains(o.stages, "measuring pruned-int8") {
+		o.saved[pruned.Name] == nil || !slices.Contains(o.stages, "evaluating pruned-int8") {
 		t.Errorf("pruned by 98%%: %+v after %q", pruned, o.stages)
 	}
 
 	cfg.Prune, cfg.Student = 0, Student{FromValidation: true, Epochs: 1}
 	r, o, err = run(t, cfg)
 	if err != nil || r.Rows != 200 || len(r.Variants) != 4 ||
-		!strings.Contains(o.notes, "learns from 200 validation rows") {
+		!strings.Contains(o.notes, "trains on 200 validation rows") {
 		t.Errorf("a student of half the rows: %+v, %q, %v", r, o.notes, err)
 	}
 

@@ -85,8 +85,9 @@ func TestUselessBestItemsAreRefused(t *testing.T) {
 	for want, c := range map[string]Config{
 		"no better than chance": teaching(t, schema, events, slices.Concat(best[1:], best[:1])),
 		"has a history":         teaching(t, schema, strangers, best),
-		"add up to more than 1": teaching(t, schema, events, slices.Repeat([]string{"1,2,.9,.8"}, 600)),
-		"outside 0 to 1":        logits,
+		"sum to more than 1": teaching(t, schema, events, slices.Repeat([]string{"1,2,.9,.8"},
+			600)),
+		"outside the range 0 to 1": logits,
 	} {
 		if _, _, err := run(t, c); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
@@ -104,7 +105,8 @@ func TestAWeakStudentOfOutputsIsToldToLearnMore(t *testing.T) {
 		rows, outputs)
 	c.Student.Epochs = 1
 	r, _, err := run(t, c)
-	if err != nil || !strings.HasPrefix(r.Variants[1].Hint, "let the teacher answer more rows") {
+	if err != nil || !strings.HasPrefix(r.Variants[1].Hint,
+		"record the teacher's predictions for more rows") {
 		t.Errorf("%+v, %v", r, err)
 	}
 }

@@ -136,21 +136,21 @@ func TestADifferenceNamesRowsAndItsCause(t *testing.T) {
 		}
 	}
 	for want, corrupt := range map[string]func(*sample){
-		"column x1: the rows differ where it is missing": where(
+		"column x1: predictions differ where its value is missing": where(
 			func(row schemas.Row) bool { return math.IsNaN(row[1]) }),
 		"the likely cause is column x3: unless": where(func(row schemas.Row) bool { return row[3] > 0 }),
-		"the two classes are exchanged":         each(func(p float64) float64 { return 1 - p }),
-		"as predict_proba gives them":           each(math.Round),
-		"1 of 1: line 2 gets": func(s *sample) {
+		"the two classes are swapped":           each(func(p float64) float64 { return 1 - p }),
+		"such as the output of predict_proba":   each(math.Round),
+		"1 of 1: line 2 predicts": func(s *sample) {
 			s.Rows, s.Predictions = s.Rows[:1], [][]float32{{s.Predictions[0][1] + .002}}
 		},
-		"in another order than the rows": func(s *sample) { slices.Reverse(s.Predictions) },
-		"the columns x0 and x2 in the other order": func(s *sample) {
+		"not in row order": func(s *sample) { slices.Reverse(s.Predictions) },
+		"columns x0 and x2 in the opposite order": func(s *sample) {
 			for _, row := range s.Rows {
 				row[0], row[2] = row[2], row[0]
 			}
 		},
-		"3 answers for a row, but label y has 2 classes": func(s *sample) {
+		"each row has 3 reference predictions, but label y has 2 classes": func(s *sample) {
 			s.change(func(_ schemas.Row, p []float32) []float32 { return append(p, 0) })
 		},
 	} {

@@ -32,7 +32,7 @@ func TestMeanRatioByHand(t *testing.T) {
 		}
 		var page strings.Builder
 		must(t, r.WriteHTML(&page))
-		if strings.Contains(page.String(), "answers are 0.250 times the labels") != c.warns {
+		if strings.Contains(page.String(), "mean prediction is 0.250 times the mean label") != c.warns {
 			t.Errorf("%v: want a warning %v in %s", c.labels, c.warns, &page)
 		}
 	}

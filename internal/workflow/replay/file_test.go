@@ -53,19 +53,21 @@ func TestAFileIsDividedIntoPeriods(t *testing.T) {
 		{Source{Time: "year", From: "1997"}, "1995=1 1996=2 | 1997=3 2001=4"},
 		{Source{Time: "year", Every: "0.5"}, "1995=1 | 1996.5=2 1997=3 2001=4"},
 
-		{Source{Every: "year"}, "all rows lie in one period, 2026"},
-		{Source{Every: "7"}, "the column has dates; want a length such as"},
-		{Source{Every: "0d"}, "the column has dates; want a length such as"},
-		{Source{Time: "year", Every: "1d"}, "the column has plain numbers"},
-		{Source{Time: "year", Every: "NaN"}, "the column has plain numbers"},
+		{Source{Every: "year"}, "all rows fall in a single period, 2026"},
+		{Source{Every: "7"}, "the time column contains dates; expected month, year, or a " +
+			"duration such as"},
+		{Source{Every: "0d"}, "the time column contains dates; expected month, year, or a " +
+			"duration such as"},
+		{Source{Time: "year", Every: "1d"}, "the time column contains plain numbers"},
+		{Source{Time: "year", Every: "NaN"}, "the time column contains plain numbers"},
 		{Source{Time: "year", Every: "1e-300"}, "--every"},
 		{Source{Time: "shop"}, `"north" is neither a number nor a date`},
-		{Source{Time: "y"}, "--time names the label"},
-		{Source{NodesBy: "store"}, `there is no column "store" among at, x, y, shop, year`},
+		{Source{Time: "y"}, "--time cannot be the label column"},
+		{Source{NodesBy: "store"}, `there is no column "store"; the columns are at, x, y, shop, year`},
 		{Source{NodesBy: "shop", Nodes: 8}, "values, too few for 8 nodes"},
 		{Source{From: "soon"}, `"soon" is not a date such as 2026-03-29`},
-		{Source{From: "2026-03-28"}, "--from must leave rows before it, and after it"},
-		{Source{From: "2027"}, "--from must leave rows before it, and after it"},
+		{Source{From: "2026-03-28"}, "--from must have rows both before and after it"},
+		{Source{From: "2027"}, "--from must have rows both before and after it"},
 	} {
 		c.File, c.Schema = strings.NewReader(datedRows), schema
 		f, err := Read(c.Source)
@@ -85,7 +87,7 @@ func TestTooManyValuesShareNodesOnlyIfAsked(t *testing.T) {
 	for i := range MaxNodes {
 		rows += fmt.Sprintf("2026-05-02 12:00,4,no,s%d,2001\n", i)
 	}
-	for nodes, want := range map[int]string{0: "column shop has 103 values", 4: "<nil>"} {
+	for nodes, want := range map[int]string{0: "column shop has 103 distinct values", 4: "<nil>"} {
 		_, err := Read(Source{File: strings.NewReader(rows), Schema: schema, NodesBy: "shop",
 			Nodes: nodes})
 		if !strings.Contains(fmt.Sprint(err), want) {

@@ -42,7 +42,7 @@ func TestSystemRunWithoutItsFederationRestarts(t *testing.T) {
 		t.Fatalf("it goes on from %+v: %v", start, err)
 	}
 	defer d.unlock()
-	if note := d.describeResume(start, 3); !strings.Contains(note, "starts again") {
+	if note := d.describeResume(start, 3); !strings.Contains(note, "restarting from the beginning") {
 		t.Error(note)
 	}
 }

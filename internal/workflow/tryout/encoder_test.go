@@ -35,7 +35,8 @@ func TestLeakDoesNotIgnoreTheOnlyText(t *testing.T) {
 	s := &schemas.Schema{Columns: []schemas.Column{{Name: "question", Kind: schemas.Text},
 		{Name: "price", Kind: schemas.Numeric}}}
 	for column, ignore := range map[string]bool{"question": false, "price": true} {
-		if hint := leakHint(s, column); strings.Contains(hint, "move it to ignore") != ignore {
+		if hint := leakHint(s, column); strings.Contains(hint, "move the column to the "+
+			"ignore list") != ignore {
 			t.Errorf("%s: %s", column, hint)
 		}
 	}

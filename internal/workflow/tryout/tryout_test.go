@@ -78,10 +78,10 @@ func TestShopsThatDifferAreEvaluatedByTheirPersonalModels(t *testing.T) {
 			t.Errorf("%s is chosen, but %s is better on the validation rows", r.Best, m.Name)
 		}
 	}
-	if note := r.SharedNote(); !strings.Contains(note, "the shared models: network 4.") {
+	if note := r.SharedNote(); !strings.Contains(note, "without personalisation: network 4.") {
 		t.Error(note)
 	}
-	if v := r.Verdict(); r.Outcome != federationWorse || !strings.Contains(v, "names the shop") {
+	if v := r.Verdict(); r.Outcome != federationWorse || !strings.Contains(v, "identifies the shop") {
 		t.Error(v)
 	}
 	var page bytes.Buffer
@@ -139,7 +139,8 @@ func TestCustomersStayOnOneNodeAndJoiningPays(t *testing.T) {
 	}
 	r := run(t, c)
 	job := string(r.BestModel.JobFile("item", "schema.yaml"))
-	if !strings.HasPrefix(r.Verdict(), "Joining pays") || r.Nodes != defaultNodes ||
+	if !strings.HasPrefix(r.Verdict(), "Federated training improves on local "+
+		"training") || r.Nodes != defaultNodes ||
 		!strings.Contains(job, "recommend: "+r.Best) || strings.Contains(job, "repeats") {
 		t.Errorf("%s\n%s", r.Verdict(), job)
 	}
@@ -150,7 +151,7 @@ func TestALabelWithoutCauseBeatsNothing(t *testing.T) {
 	t.Parallel()
 	r := run(t, parcels(t, 60, func(float64, int) float64 { return 3 }))
 	err := r.WriteHTML(io.Discard)
-	if err != nil || !strings.HasPrefix(r.Verdict(), "No model beats") {
+	if err != nil || !strings.HasPrefix(r.Verdict(), "No model is better than the baseline") {
 		t.Error(r.Verdict(), err)
 	}
 }
@@ -165,7 +166,7 @@ func TestRunRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, c := range map[string]Config{"20 rows are too few": parcels(t, 20, linear),
-		"column shop has one value": one} {
+		"column shop has only one distinct value": one} {
 		if _, err := Run(t.Context(), c); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}

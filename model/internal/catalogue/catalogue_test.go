@@ -45,11 +45,12 @@ func TestSizesOfArchitectures(t *testing.T) {
 		input   []int
 		outputs int
 	}{
-		`architecture "resnet", want one of cnn, `:              {"resnet", nil, 0},
-		"cnn: input of 1 axes, want 3":                          {"cnn", []int{784}, 0},
-		"mlp: -1 outputs, want 1 to 2^17":                       {"mlp", nil, -1},
-		"cnn: model: layer maxpool4: kernel 2 is larger than":   {"cnn", []int{2, 2, 1}, 0},
-		"mlp: model: input: shape [0], want axes of 1 to 2^17 ": {"mlp", []int{0}, 0},
+		`architecture "resnet"; expected one of cnn, `:         {"resnet", nil, 0},
+		"cnn: the input has 1 axes; expected 3":                {"cnn", []int{784}, 0},
+		"mlp: the number of outputs is -1; expected 1 to 2^17": {"mlp", nil, -1},
+		"cnn: model: layer maxpool4: kernel is 2, " +
+			"which exceeds": {"cnn", []int{2, 2, 1}, 0},
+		"mlp: model: input: the shape is [0]; expected axes of length 1 to 2^17 ": {"mlp", []int{0}, 0},
 	} {
 		if _, err := Named(s.name, s.input, s.outputs); err == nil ||
 			!strings.HasPrefix(err.Error(), want) {

@@ -39,7 +39,7 @@ func TestOneHotSharesAKeyAndNotesTheUnmatched(t *testing.T) {
 	if got := fmt.Sprint(f.eval(0), f.eval(1), f.eval(2), hot.features[2].eval(missing)); got != "1 1 0 1" {
 		t.Errorf("17, 017, e-mail and a gap get %s", got)
 	}
-	const want = `only the model knows ["mail"], and only the schema lists ["e-mail"]`
+	const want = `only the model has ["mail"], and only the schema lists ["e-mail"]`
 	if !strings.Contains(fmt.Sprint(r.unmatched), want) {
 		t.Errorf("%v, want %s", r.unmatched, want)
 	}

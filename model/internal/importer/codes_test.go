@@ -42,7 +42,8 @@ func TestCodesReachNetworksAsTheirNumbers(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	_, err = ForSchema(build(2).Graph, stores, "", "store")
-	if err == nil || !strings.Contains(err.Error(), `category "7" of column store is no row`) {
+	if err == nil ||
+		!strings.Contains(err.Error(), `category "7" of column store is outside the embedding table`) {
 		t.Errorf("a code beyond the table: %v", err)
 	}
 	// Hashed ids are accepted, because the model may have been trained on choir's hashes. The CLI

@@ -97,15 +97,15 @@ func TestOneErrorNamesAllUnsupportedOperators(t *testing.T) {
 	s.refused(t, `unsupported operators: Conv with dilations 2 (1), Conv with group (1), `+
 		`Relu with slope\x1b (1), Sin (2), com.example.Relu (1); `+
 		`Pow node "v6": the exponent 0.3 is not supported; `+
-		`ReduceSum node "v7": an operation across rows is not supported; change the model`)
+		`ReduceSum node "v7": an operation along the batch axis is not supported; change the model`)
 }
 
 func TestAttentionIsRefusedByItsName(t *testing.T) {
 	s := newSketch(3, 2)
 	scores := s.op("MatMul", "x", s.op("Transpose", "x", set{"perm": []int64{0, 2, 1}}))
 	s.op("MatMul", s.op("Softmax", s.op("Div", scores, s.op("Mod", ones(), ones()))), "x")
-	s.refused(t, "unsupported operators: Mod (1), attention (1); choir imports no attention, so "+
-		"distil a student from the model's answers with --teacher-outputs")
+	s.refused(t, "unsupported operators: Mod (1), attention (1); choir cannot import attention "+
+		"layers; distil a student from the model's predictions with --teacher-outputs")
 }
 
 func TestWhatNoLayerExpressesIsRefused(t *testing.T) {
@@ -114,28 +114,34 @@ func TestWhatNoLayerExpressesIsRefused(t *testing.T) {
 		s.op("LSTM", append([]any{x, ones(1, 4, 4), ones(1, 4, 1)}, more...)...)
 	}
 	for want, build := range map[string]func(s *sketch){
-		"Gemm with transA 1":  func(s *sketch) { s.op("Gemm", "x", ones(4, 4), set{"transA": 1}) },
-		"in place of weights": func(s *sketch) { s.op("Gemm", "x", "x") },
-		"infinite constant":   func(s *sketch) { s.op("Max", "x", filledWith(float32(math.Inf(1)))) },
-		"last bit": func(s *sketch) {
+		"Gemm with transA 1": func(s *sketch) {
+			s.op("Gemm", "x", ones(4, 4), set{"transA": 1})
+		},
+		"instead of constant weights": func(s *sketch) { s.op("Gemm", "x", "x") },
+		"non-finite constant": func(s *sketch) {
+			s.op("Max", "x", filledWith(float32(math.Inf(1))))
+		},
+		"may round differently": func(s *sketch) {
 			s.op("Less", s.op("Div", "x", filledWith(3)), ones())
 		},
-		"the equation":          func(s *sketch) { s.op("Einsum", "x", set{"equation": "ii->i"}) },
-		"multiplies the shapes": func(s *sketch) { s.op("MatMul", "x", ones(3, 4)) },
-		"not finite":            func(s *sketch) { s.op("Div", "x", filledWith(0, 4)) },
-		"model.eval()":          func(s *sketch) { s.op("Dropout", "x", ones(), listOf(1)) },
-		"across rows":           func(s *sketch) { s.op("ReduceMean", "x") },
-		"mixes rows":            func(s *sketch) { s.op("Reshape", "x", listOf(-1, 2)) },
-		"number of rows":        func(s *sketch) { s.op("Cast", s.op("Shape", "x"), set{"to": 1}) },
-		"rounding to integers":  func(s *sketch) { s.op("Cast", "x", set{"to": 7}) },
-		"initial state":         func(s *sketch) { lstm(s, "", "", ones(1, 1, 1)) },
-		"length for each":       func(s *sketch) { lstm(s, "", listOf(1)) },
-		"direction reverse":     func(s *sketch) { lstm(s, set{"direction": "reverse"}) },
-		"LSTM with clip":        func(s *sketch) { lstm(s, set{"clip": 1.}) },
-		"opset 99":              func(s *sketch) { s.op("Relu", "x"); s.Opsets[""] = 99 },
-		"missing in the file":   func(s *sketch) { s.op("Relu", "v0") },
-		"only passes its input": func(s *sketch) { s.op("Identity", "x") },
-		"takes 4 values":        func(s *sketch) { s.op("Relu", "x"); s.in.Shape = []int{5} },
+		"the equation":         func(s *sketch) { s.op("Einsum", "x", set{"equation": "ii->i"}) },
+		"cannot be multiplied": func(s *sketch) { s.op("MatMul", "x", ones(3, 4)) },
+		"not finite":           func(s *sketch) { s.op("Div", "x", filledWith(0, 4)) },
+		"model.eval()":         func(s *sketch) { s.op("Dropout", "x", ones(), listOf(1)) },
+		"along the batch axis": func(s *sketch) { s.op("ReduceMean", "x") },
+		"mixes rows":           func(s *sketch) { s.op("Reshape", "x", listOf(-1, 2)) },
+		"using the batch size": func(s *sketch) { s.op("Cast", s.op("Shape", "x"), set{"to": 1}) },
+		"other than id and category columns to " +
+			"integers": func(s *sketch) { s.op("Cast", "x", set{"to": 7}) },
+		"initial state":               func(s *sketch) { lstm(s, "", "", ones(1, 1, 1)) },
+		"length for each":             func(s *sketch) { lstm(s, "", listOf(1)) },
+		"direction reverse":           func(s *sketch) { lstm(s, set{"direction": "reverse"}) },
+		"LSTM with clip":              func(s *sketch) { lstm(s, set{"clip": 1.}) },
+		"opset 99":                    func(s *sketch) { s.op("Relu", "x"); s.Opsets[""] = 99 },
+		"missing from the file":       func(s *sketch) { s.op("Relu", "v0") },
+		"outputs its input unchanged": func(s *sketch) { s.op("Identity", "x") },
+		"expects 4 " +
+			"input values": func(s *sketch) { s.op("Relu", "x"); s.in.Shape = []int{5} },
 		"add image to the schema": func(s *sketch) {
 			s.op("Conv", s.op("Reshape", "x", listOf(-1, 1, 2, 2)), ones(1, 1, 1, 1))
 		},
@@ -152,9 +158,9 @@ func TestWindowsThatChoirLacksAreRefused(t *testing.T) {
 		"kernel_shape [1 3]": {"Conv", ones(1, 2, 1, 3)},
 		"strides [1 2]":      {"Conv", ones(1, 2, 1, 1), set{"strides": []int64{1, 2}}},
 		"pads [0 0 1 1]":     {"Conv", ones(1, 2, 2, 2), set{"auto_pad": "SAME_UPPER"}},
-		"runtimes differ": {"AveragePool",
+		"runtimes handle differently": {"AveragePool",
 			set{"kernel_shape": []int64{1, 1}, "strides": []int64{4, 4}, "auto_pad": "SAME_UPPER"}},
-		"do not fit":        {"Conv", ones(2, 1, 1, 1)},
+		"do not match":      {"Conv", ones(2, 1, 1, 1)},
 		"has 3 values":      {"Conv", ones(2, 2, 1, 1), ones(3)},
 		"ceil_mode":         {"MaxPool", set{"kernel_shape": three, "strides": two, "ceil_mode": 1}},
 		"count_include_pad": {"AveragePool", set{"kernel_shape": three, "pads": []int64{1, 1, 1, 1}}},
@@ -167,7 +173,7 @@ func TestWindowsThatChoirLacksAreRefused(t *testing.T) {
 	s.op("Conv", s.op("Transpose", "x", set{"perm": []int64{0, 1, 3, 2}}), ones(1, 2, 3, 3))
 	s.refused(t, "transposing")
 	s.in.Shape = []int{2, 8, 2}
-	s.refused(t, "does not fit the schema")
+	s.refused(t, "does not match the shape [2 8 2] of the schema")
 }
 
 func TestABiasThatTheExporterLostIsNoticed(t *testing.T) {
@@ -237,9 +243,9 @@ func TestInputsAreMatchedByNameOrElseInOrder(t *testing.T) {
 	s.in = Input{Shape: []int{2},
 		Columns: []Column{{Name: "y", Width: 1}, {Name: "b", At: 1, Width: 1}}}
 	s.refused(t, "name all of the graph's inputs")
-	s.refused(t, `lacks the model's inputs ["x"]; add a column`)
+	s.refused(t, `has no columns for the model's inputs ["x"]; add a column`)
 	s.in = Input{Shape: []int{1}, Columns: []Column{{Name: "x", Width: 1}}}
-	s.refused(t, `lacks the model's inputs ["y"]; add a column`)
+	s.refused(t, `has no columns for the model's inputs ["y"]; add a column`)
 }
 
 func TestIDsMayComeAsFloats(t *testing.T) {

@@ -285,13 +285,13 @@ func TestPrivateRefusals(t *testing.T) {
 		}
 	}
 	for want, change := range map[string]func(*TrainConfig){
-		"logit_adjustment": func(c *TrainConfig) { c.LogitAdjustment = true },
-		"negatives":        func(c *TrainConfig) { c.Negatives = 1 },
-		"redrawn":          func(c *TrainConfig) { c.Redraw = func(int) {} },
-		"clip":             func(c *TrainConfig) { c.Private.Clip = 0 },
-		"divisor":          func(c *TrainConfig) { c.Private.Divisor = 0 },
-		"Noise":            func(c *TrainConfig) { c.Private.Noise = nil },
-		"an example":       func(c *TrainConfig) { c.Private.Units = [][]int32{{0}} },
+		"logit_adjustment":         func(c *TrainConfig) { c.LogitAdjustment = true },
+		"negatives":                func(c *TrainConfig) { c.Negatives = 1 },
+		"resampled negative items": func(c *TrainConfig) { c.Redraw = func(int) {} },
+		"clip":                     func(c *TrainConfig) { c.Private.Clip = 0 },
+		"divisor":                  func(c *TrainConfig) { c.Private.Divisor = 0 },
+		"Noise":                    func(c *TrainConfig) { c.Private.Noise = nil },
+		"an example":               func(c *TrainConfig) { c.Private.Units = [][]int32{{0}} },
 		"sampled unit": func(c *TrainConfig) {
 			c.Private.Units, c.Private.Sample = [][]int32{{}}, func(int) []int32 { return []int32{0, 0} }
 		},

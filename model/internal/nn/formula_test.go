@@ -49,15 +49,15 @@ func TestFormulaLayersRefuseWhatDoesNotFit(t *testing.T) {
 		return LayerSpec{Kind: "gather", Shape: []int{3}, Runs: [][]int{run}}
 	}
 	for want, l := range map[string]LayerSpec{
-		"has [178 3 1]":  gather(178, 3, 1),
-		"has [1 3 -1]":   gather(1, 3, -1),
-		"has [0 4 1]":    gather(0, 4, 1),
-		"has [0 3]":      gather(0, 3),
-		"2 values, want": gather(0, 2, 1),
-		"0 axes":         {Kind: "gather"},
-		"[b, m, k]":      {Kind: "dot", From: []string{"below", "input"}},
-		"want three":     {Kind: "where"},
-		"equal ones":     {Kind: "where", From: []string{"below", "below", "input"}},
+		"contains [178 3 1]":       gather(178, 3, 1),
+		"contains [1 3 -1]":        gather(1, 3, -1),
+		"contains [0 4 1]":         gather(0, 4, 1),
+		"contains [0 3]":           gather(0, 3),
+		"2 values; expected":       gather(0, 2, 1),
+		"0 axes":                   {Kind: "gather"},
+		"[b, m, k]":                {Kind: "dot", From: []string{"below", "input"}},
+		"expected three":           {Kind: "where"},
+		"the shapes must be equal": {Kind: "where", From: []string{"below", "below", "input"}},
 	} {
 		if _, err := over(l).Compile(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)

@@ -121,16 +121,17 @@ func TestFreezingNamesTheLayers(t *testing.T) {
 	n := compile(t, MLP(3, slices.Repeat([]int{2}, 19)...))
 	const names = "layers.0, layers.1, layers.2, layers.3, layers.4, layers.5, layers.6, layers.7, " +
 		"4 more, layers.12,"
-	for pattern, want := range map[string]string{"features.*": `"features.*", which names no layer`,
-		"[": "names no layer", "layers.*": "leaves nothing to train"} {
+	for pattern, want := range map[string]string{"features.*": `"features.*", which matches no layer`,
+		"[": "matches no layer", "layers.*": "leaves no layer to train"} {
 		_, err := n.Freeze([]string{"layers.0", pattern})
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), names) {
 			t.Errorf("%s: %v, want %s", pattern, err, want)
 		}
 	}
 	for want, layers := range map[string][]LayerSpec{
-		"all layers with parameters are frozen: dense1;": {{Kind: "dense", Units: 1, Frozen: true}},
-		"no parameters to freeze":                        {{Kind: "flatten", Frozen: true}, {Kind: "dense", Units: 1}},
+		"all layers with parameters are frozen (dense1);": {{Kind: "dense", Units: 1, Frozen: true}},
+		"no parameters to freeze": {{Kind: "flatten", Frozen: true},
+			{Kind: "dense", Units: 1}},
 	} {
 		_, err := Spec{[]int{2}, layers, "squared"}.Compile()
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -106,7 +106,8 @@ func TestTrainingWithLogitAdjustment(t *testing.T) {
 	cfg.LogitAdjustment = true
 	other := compile(t, MLP(2, 3))
 	_, err = newTrainer(t, other, 2).Train(t.Context(), other.Initial(1), x, y, cfg)
-	if want := "train: logit adjustment is for the loss softmax, not for logistic"; err == nil ||
+	if want := "train: logit adjustment requires the softmax loss, but the loss is " +
+		"logistic"; err == nil ||
 		err.Error() != want {
 		t.Errorf("error %v, want %s", err, want)
 	}
@@ -121,18 +122,18 @@ func TestTargetsOutOfRange(t *testing.T) {
 		bad   []float32
 		want  string
 	}{
-		{"softmax", 3, []float32{3, -1, .5, nan32, inf32}, "want a class, 0 to 2"},
-		{"hinge", 1, []float32{2, -1, .5, nan32}, "want a class, 0 to 1"},
-		{"squared-hinge", 3, []float32{3, -1, nan32}, "want a class, 0 to 2"},
-		{"logistic", 1, []float32{1.5, -.5, nan32, -inf32}, "want 0 to 1"},
-		{"squared", 1, []float32{nan32, inf32}, "want a finite number"},
+		{"softmax", 3, []float32{3, -1, .5, nan32, inf32}, "expected a class from 0 to 2"},
+		{"hinge", 1, []float32{2, -1, .5, nan32}, "expected a class from 0 to 1"},
+		{"squared-hinge", 3, []float32{3, -1, nan32}, "expected a class from 0 to 2"},
+		{"logistic", 1, []float32{1.5, -.5, nan32, -inf32}, "expected a value from 0 to 1"},
+		{"squared", 1, []float32{nan32, inf32}, "expected a finite number"},
 	} {
 		n := compile(t, Spec{[]int{2}, []LayerSpec{{Kind: "dense", Units: c.units}}, c.loss})
 		for _, bad := range c.bad {
 			params := n.Initial(1)
 			_, err := newTrainer(t, n, 2).Train(t.Context(), params, reals(2*3), []float32{0, 1, bad},
 				TrainConfig{Epochs: 1, Rate: 1})
-			want := fmt.Sprintf("train: example 2: target %v, %s: target out of range", bad, c.want)
+			want := fmt.Sprintf("train: example 2: the target is %v; %s: target out of range", bad, c.want)
 			if !errors.Is(err, ErrTarget) || err.Error() != want || !slices.Equal(params, n.Initial(1)) {
 				t.Errorf("%s: error %v, want %q", c.loss, err, want)
 			}

@@ -33,10 +33,11 @@ func TestMultiplyAndChannelsValues(t *testing.T) {
 
 func TestMobileLayersRefuseWhatDoesNotFit(t *testing.T) {
 	for want, s := range map[string]Spec{
-		"one value for each of 6": over(LayerSpec{Kind: "multiply", From: []string{"below", "input"}}),
-		"within 0 to 6":           over(LayerSpec{Kind: "channels", Spans: [][]int{{4, 7}}}),
-		"padding 2, want 0 to 1":  over(LayerSpec{Kind: "maxpool", Kernel: 2, Padding: 2}),
-		"a layer of its own":      over(LayerSpec{Kind: "scale", Activation: "hardswish"}),
+		"one value for each " +
+			"of the 6": over(LayerSpec{Kind: "multiply", From: []string{"below", "input"}}),
+		"between 0 and 6":               over(LayerSpec{Kind: "channels", Spans: [][]int{{4, 7}}}),
+		"padding is 2; expected 0 to 1": over(LayerSpec{Kind: "maxpool", Kernel: 2, Padding: 2}),
+		"a separate layer":              over(LayerSpec{Kind: "scale", Activation: "hardswish"}),
 		"more than 2^26": {[]int{1, 1, MaxWidth},
 			[]LayerSpec{{Kind: "maxpool", Kernel: 64, Padding: 63}}, "squared"},
 	} {

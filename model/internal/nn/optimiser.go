@@ -68,7 +68,7 @@ func (o Optimiser) Validate() error {
 		above string // lower bound as shown in errors; 0 is accepted and selects the default
 	}{{"momentum", o.Momentum, "above 0"}, {"beta1", o.Beta1, "above 0"},
 		{"beta2", o.Beta2, "above 0"}, {"epsilon", o.Epsilon, "above 0"},
-		{"decay", o.Decay, "at least 0"}} {
+		{"decay", o.Decay, "of at least 0"}} {
 		if !(f.value >= 0 && f.value < 1) {
 			return setting.Errorf("optimiser."+f.name, " is %v; expected a value %s and below 1",
 				f.value, f.above)

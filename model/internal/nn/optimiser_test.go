@@ -207,25 +207,37 @@ func TestSchedules(t *testing.T) {
 
 func TestTrainConfigRefuses(t *testing.T) {
 	for want, cfg := range map[string]TrainConfig{
-		`optimiser "sgdx", want one of adagrad, adam`:                       {Optimiser: Optimiser{Kind: "sgdx"}},
-		"optimiser: momentum 1, want":                                       {Optimiser: Optimiser{Kind: "momentum", Momentum: 1}},
-		"optimiser: beta1 -1, want above 0 and below 1":                     {Optimiser: Optimiser{Beta1: -1}},
-		"optimiser: decay 1, want at least 0 and below 1":                   {Optimiser: Optimiser{Decay: 1}},
-		"optimiser: momentum is not for sgd, but for momentum, nesterov":    {Optimiser: Optimiser{Momentum: .9}},
-		"optimiser: momentum is not for adam, but for momentum, nesterov":   {Optimiser: Optimiser{Kind: "adam", Momentum: .9}},
-		"optimiser: beta1 is not for rmsprop, but for adam, adamw":          {Optimiser: Optimiser{Kind: "rmsprop", Beta1: .9}},
-		"optimiser: beta2 is not for momentum, but for adam, adamw, rmspro": {Optimiser: Optimiser{Kind: "momentum", Beta2: .9}},
-		"optimiser: epsilon is not for gd, but for adagrad, adam, adamw":    {Optimiser: Optimiser{Kind: "gd", Epsilon: 1e-6}},
-		"optimiser: decay NaN, want":                                        {Optimiser: Optimiser{Decay: math.NaN()}},
-		`schedule "steps", want`:                                            {Schedule: Schedule{Kind: "steps"}},
-		"schedule: every 0, want at least 1":                                {Schedule: Schedule{Kind: "step", Factor: .5}},
-		"schedule: factor 2, want":                                          {Schedule: Schedule{Kind: "step", Every: 1, Factor: 2}},
-		"schedule: warmup -1":                                               {Schedule: Schedule{Warmup: -1}},
-		"schedule: every and factor are only for kind step":                 {Schedule: Schedule{Kind: "cosine", Every: 1}},
-		"clip -1, want a finite norm of at least 0":                         {Clip: -1},
-		"clip NaN, want a finite norm of at least 0":                        {Clip: math.NaN()},
-		"learning rate +Inf, want a finite number":                          {Rate: math.Inf(1)},
-		"-1 epochs, want at least 0":                                        {Epochs: -1},
+		`optimiser "sgdx"; expected one of adagrad, adam`: {Optimiser: Optimiser{Kind: "sgdx"}},
+		"optimiser: momentum is 1; expected": {Optimiser: Optimiser{Kind: "momentum",
+			Momentum: 1}},
+		"optimiser: beta1 is -1; expected a value above 0 " +
+			"and below 1": {Optimiser: Optimiser{Beta1: -1}},
+		"optimiser: decay is 1; expected a value of at least 0 " +
+			"and below 1": {Optimiser: Optimiser{Decay: 1}},
+		"optimiser: momentum does not apply to sgd; it applies only to momentum, " +
+			"nesterov": {Optimiser: Optimiser{Momentum: .9}},
+		"optimiser: momentum does not apply to adam; it applies only to momentum, " +
+			"nesterov": {Optimiser: Optimiser{Kind: "adam", Momentum: .9}},
+		"optimiser: beta1 does not apply to rmsprop; it applies only to " +
+			"adam, adamw": {Optimiser: Optimiser{Kind: "rmsprop", Beta1: .9}},
+		"optimiser: beta2 does not apply to momentum; it applies only to adam, " +
+			"adamw, rmspro": {Optimiser: Optimiser{Kind: "momentum", Beta2: .9}},
+		"optimiser: epsilon does not apply to gd; it applies only to adagrad, " +
+			"adam, adamw": {Optimiser: Optimiser{Kind: "gd", Epsilon: 1e-6}},
+		"optimiser: decay is NaN; expected": {Optimiser: Optimiser{Decay: math.NaN()}},
+		`schedule is "steps"; expected`:     {Schedule: Schedule{Kind: "steps"}},
+		"schedule: every is 0; expected " +
+			"at least 1": {Schedule: Schedule{Kind: "step", Factor: .5}},
+		"schedule: factor is 2; expected": {Schedule: Schedule{Kind: "step", Every: 1, Factor: 2}},
+		"schedule: warmup is -1":          {Schedule: Schedule{Warmup: -1}},
+		"schedule: every and factor apply only to " +
+			"kind step": {Schedule: Schedule{Kind: "cosine", Every: 1}},
+		"clip is -1; expected a finite norm of at least 0":  {Clip: -1},
+		"clip is NaN; expected a finite norm of at least 0": {Clip: math.NaN()},
+		"the learning rate is +Inf; expected a " +
+			"finite number": {Rate: math.Inf(1)},
+		"the number of epochs is -1; expected " +
+			"at least 0": {Epochs: -1},
 	} {
 		if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want %q", err, want)

@@ -65,16 +65,17 @@ func TestMLPRefuses(t *testing.T) {
 		hidden []int
 		want   string
 	}{
-		{"no inputs", 0, []int{1}, "0 inputs, want 1 to 2^17"},
-		{"negative inputs", -1, []int{1}, "-1 inputs"},
-		{"too many inputs", 1<<17 + 1, []int{1}, "131073 inputs"},
-		{"no hidden layer", 1, nil, "0 hidden layers, want 1 to 8"},
-		{"nine hidden layers", 1, make([]int, 9), "9 hidden layers"},
-		{"no width", 1, []int{3, 0}, "hidden layer 2 of width 0, want 1 to 2^14"},
-		{"too wide", 1, []int{1<<14 + 1}, "hidden layer 1 of width 16385"},
-		{"too large in all", 1 << 16, []int{1 << 13}, "536887297 parameters, at most 2^28"},
+		{"no inputs", 0, []int{1}, "the number of inputs is 0; expected 1 to 2^17"},
+		{"negative inputs", -1, []int{1}, "the number of inputs is -1"},
+		{"too many inputs", 1<<17 + 1, []int{1}, "the number of inputs is 131073"},
+		{"no hidden layer", 1, nil, "the number of hidden layers is 0; expected 1 to 8"},
+		{"nine hidden layers", 1, make([]int, 9), "the number of hidden layers is 9"},
+		{"no width", 1, []int{3, 0}, "hidden layer 2 has width 0; expected 1 to 2^14"},
+		{"too wide", 1, []int{1<<14 + 1}, "hidden layer 1 has width 16385"},
+		{"too large in all", 1 << 16, []int{1 << 13},
+			"the number of parameters is 536887297; the maximum is 2^28"},
 		{"wraps 32 bits", 1 << 17, []int{1 << 14, 1 << 14, 1 << 14, 1 << 14, 1 << 14, 1 << 14, 1 << 14,
-			1 << 14}, "parameters, at most"},
+			1 << 14}, "4026679297; the maximum is"},
 	} {
 		if err := CheckMLP(c.inputs, c.hidden); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", c.name, err, c.want)
@@ -91,11 +92,11 @@ func TestMLPRefuses(t *testing.T) {
 		inputs, width, batch int
 		want                 string
 	}{
-		{1, 1, 0, "batch of 0, want 1 to 2^16"},
-		{1, 1, 1<<16 + 1, "batch of 65537"},
+		{1, 1, 0, "the batch size is 0; expected 1 to 2^16"},
+		{1, 1, 1<<16 + 1, "the batch size is 65537"},
 		// the product is 2^32, which would wrap to 0 in a 32-bit int
-		{1 << 16, 1, 1 << 16, "at most 2^26 values"},
-		{1, 1 << 14, 1<<12 + 1, "at most 2^26 values"},
+		{1 << 16, 1, 1 << 16, "the limit of 2^26 values"},
+		{1, 1 << 14, 1<<12 + 1, "the limit of 2^26 values"},
 	} {
 		if err := CheckMLPBatch(c.inputs, []int{c.width}, c.batch); err == nil ||
 			!strings.Contains(err.Error(), c.want) {
@@ -115,7 +116,7 @@ func TestBatchOfManyLayers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := compile(t, s).CheckBatch(2600); err == nil ||
-		!strings.Contains(err.Error(), "batch of 2600 rows with ") {
+		!strings.Contains(err.Error(), "the batch size is 2600 rows with ") {
 		t.Error(err)
 	}
 	if err := compile(t, s).CheckBatch(1000); err != nil {

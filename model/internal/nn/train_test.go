@@ -241,9 +241,9 @@ func TestTrainRefuses(t *testing.T) {
 		cfg          TrainConfig
 		want         string
 	}{
-		{"short parameters", good[:4], x, y, TrainConfig{Epochs: 1}, "4 parameters, want 5"},
+		{"short parameters", good[:4], x, y, TrainConfig{Epochs: 1}, "4 parameters; expected 5"},
 		{"short features", good, x[:3], y, TrainConfig{Epochs: 1},
-			"3 values and 2 targets, want 2 and 1 an example"},
+			"got 3 input values and 2 targets; expected 2 values and 1 targets per example"},
 		{"no examples", good, nil, nil, TrainConfig{Epochs: 1}, "there are no examples"},
 		{"parameter NaN", with(good, 4, nan), x, y, TrainConfig{},
 			"parameter 0 of layers.1.bias is NaN before the first step"},
@@ -254,13 +254,15 @@ func TestTrainRefuses(t *testing.T) {
 		{"feature infinite", good, with(x, 1, inf), y, TrainConfig{Epochs: 1, Rate: 1},
 			"example 0: value 1 is +Inf"},
 		{"target NaN", good, x, with(y, 1, nan), TrainConfig{Epochs: 1},
-			"example 1: target NaN, want 0 to 1"},
-		{"target above 1", good, x, with(y, 0, 1.5), TrainConfig{Epochs: 1}, "example 0: target 1.5"},
-		{"target below 0", good, x, with(y, 0, -1), TrainConfig{Epochs: 1}, "example 0: target -1"},
-		{"rate NaN", good, x, y, TrainConfig{Epochs: 1, Rate: math.NaN()}, "learning rate NaN"},
-		{"rate infinite", good, x, y, TrainConfig{Epochs: 1, Rate: math.Inf(1)}, "learning rate +Inf"},
-		{"rate negative", good, x, y, TrainConfig{Epochs: 1, Rate: -1}, "learning rate -1"},
-		{"epochs negative", good, x, y, TrainConfig{Epochs: -1, Rate: 1}, "-1 epochs"},
+			"example 1: the target is NaN; expected a value from 0 to 1"},
+		{"target above 1", good, x, with(y, 0, 1.5), TrainConfig{Epochs: 1},
+			"example 0: the target is 1.5"},
+		{"target below 0", good, x, with(y, 0, -1), TrainConfig{Epochs: 1},
+			"example 0: the target is -1"},
+		{"rate NaN", good, x, y, TrainConfig{Epochs: 1, Rate: math.NaN()}, "learning rate is NaN"},
+		{"rate infinite", good, x, y, TrainConfig{Epochs: 1, Rate: math.Inf(1)}, "learning rate is +Inf"},
+		{"rate negative", good, x, y, TrainConfig{Epochs: 1, Rate: -1}, "learning rate is -1"},
+		{"epochs negative", good, x, y, TrainConfig{Epochs: -1, Rate: 1}, "the number of epochs is -1"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			params := slices.Clone(c.params)

@@ -133,7 +133,7 @@ func TestDamagedFilesAreRefused(t *testing.T) {
 		}
 	}
 	one := message(8, "w", 2, Float, 9, floatBytes(1))
-	refused(t, []byte("version https://git-lfs.github.com/spec/v1\n"), nil, "no ONNX file")
+	refused(t, []byte("version https://git-lfs.github.com/spec/v1\n"), nil, "not an ONNX file")
 	refused(t, fileOf(5, one, 5, one), nil, `constant "w"`)
 	refused(t, fileOf(5, message(8, "w", 1, 1<<26, 2, Float, 9, floatBytes(1))), nil, "damaged")
 	refused(t, fileOf(5, message(8, "w", 1, -1, 2, Float)), nil, "damaged")
@@ -151,13 +151,13 @@ func TestAnOversizedFileIsRefusedUnread(t *testing.T) {
 
 func TestExternalDataMustFitTheirFile(t *testing.T) {
 	for want, tensors := range map[string][]any{
-		"too short":       {5, outside("w", "m.data", 1<<26)},
-		"too large":       {5, outside("w", "m.data", 1<<28)},
-		"is too short":    {5, outside("v", "m.data", 2), 5, outside("w", "m.data", 2)},
-		"no regular file": {5, outside("w", "folder", 0)},
-		"copy this file":  {5, outside("w", "gone", 1)},
-		"damaged":         {5, outside("w", "m.data", 1, 13, message(1, "offset", 2, "-4"))},
-		"is damaged":      {5, outside("w", "m.data", 1, 13, message(1, "length", 2, "8"))},
+		"too short":          {5, outside("w", "m.data", 1<<26)},
+		"too large":          {5, outside("w", "m.data", 1<<28)},
+		"is too short":       {5, outside("v", "m.data", 2), 5, outside("w", "m.data", 2)},
+		"not a regular file": {5, outside("w", "folder", 0)},
+		"copy this file":     {5, outside("w", "gone", 1)},
+		"damaged":            {5, outside("w", "m.data", 1, 13, message(1, "offset", 2, "-4"))},
+		"is damaged":         {5, outside("w", "m.data", 1, 13, message(1, "length", 2, "8"))},
 	} {
 		refused(t, fileOf(tensors...), beside, want)
 	}
@@ -177,7 +177,7 @@ func TestExternalDataMustLieInTheFolder(t *testing.T) {
 	}
 	defer root.Close()
 	for _, location := range []string{"../other", "a/../../other", other, `..\other`, "C:other", ""} {
-		refused(t, fileOf(5, outside("w", location, 1)), root.FS(), "outside the model's folder")
+		refused(t, fileOf(5, outside("w", location, 1)), root.FS(), "outside the model's directory")
 	}
 	if err := os.Symlink("../other", filepath.Join(folder, "link")); err != nil {
 		tier.Unsupported(t, "%v", err)
