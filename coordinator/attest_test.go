@@ -197,7 +197,7 @@ func TestHeadsAreGathered(t *testing.T) {
 		{"a liar", map[string]*signingPeer{"c2": as("c1"), "c3": as("c3")}, 3, "[c1 c3]", ""},
 		{"a silent one", map[string]*signingPeer{"c2": silent, "c3": as("c3")}, 2, "[c1 c3]", ""},
 		{"liars only", map[string]*signingPeer{"c2": as("c3"), "c3": as("c1")}, 2, "[]",
-			"1 of 3 coordinators signed the head, a majority is 2: c.: signature does not verify"},
+			"only 1 of 3 coordinators signed the log head, but 2 are required: c.: signature is invalid"},
 		{"nobody willing", map[string]*signingPeer{"c2": unwilling, "c3": unwilling}, 2, "[]",
 			"another root"},
 	} {

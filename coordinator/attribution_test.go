@@ -101,7 +101,8 @@ func TestEveryCallThatChangesSomethingNamesItsPerson(t *testing.T) {
 			}
 		}
 		err := c.proposer.Commit(f.ctx(), token(), nil)
-		if tokens <= len(actOf) || err == nil || !strings.Contains(err.Error(), "lacks its person") {
+		if tokens <= len(actOf) || err == nil ||
+			!strings.Contains(err.Error(), "does not identify the person who requested it") {
 			t.Errorf("after %d calls, an act without a person: %v", tokens-1, err)
 		}
 	})

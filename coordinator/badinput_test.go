@@ -155,21 +155,21 @@ var badUpdates = []badUpdate{
 		text:   "vector 0: coordinate 0: -2147483648 is outside ±2^23", reason: audit.ReasonShape},
 	{name: "norm above the clip",
 		change: func(_ *testing.T, a *attack) { a.payload.Vectors[0][0] = 1<<20 + 1 },
-		text:   "vector 0: norm exceeds the clip norm", reason: audit.ReasonShape},
+		text:   "vector 0: the norm exceeds the clip norm", reason: audit.ReasonShape},
 	{name: "short vector",
 		change: func(_ *testing.T, a *attack) { a.payload.Vectors[0] = a.payload.Vectors[0][1:] },
-		text:   "vector 0: length 6, want 7", reason: audit.ReasonShape},
+		text:   "vector 0: length is 6; expected 7", reason: audit.ReasonShape},
 	{name: "long vector",
 		change: func(_ *testing.T, a *attack) { a.payload.Vectors[0] = append(a.payload.Vectors[0], 0) },
-		text:   "vector 0: length 8, want 7", reason: audit.ReasonShape},
+		text:   "vector 0: length is 8; expected 7", reason: audit.ReasonShape},
 	{name: "no vector", change: func(_ *testing.T, a *attack) { a.payload.Vectors = nil },
-		text: "0 vectors, want 1", reason: audit.ReasonShape},
+		text: "got 0 vectors; expected 1", reason: audit.ReasonShape},
 	{name: "two vectors", change: func(_ *testing.T, a *attack) {
 		a.payload.Vectors = append(a.payload.Vectors, a.payload.Vectors[0])
-	}, text: "2 vectors, want 1", reason: audit.ReasonShape},
+	}, text: "got 2 vectors; expected 1", reason: audit.ReasonShape},
 	{name: "scalars in a training round",
 		change: func(_ *testing.T, a *attack) { a.payload.Scalars = []int64{1} },
-		text:   "1 scalars, want 0", reason: audit.ReasonShape},
+		text:   "got 1 scalars; expected 0", reason: audit.ReasonShape},
 	{name: "negative weight", change: func(_ *testing.T, a *attack) { a.payload.Weight = -2 },
 		text: "weight -2 is outside [1, 1000]", reason: audit.ReasonShape},
 	{name: "zero weight", change: func(_ *testing.T, a *attack) { a.payload.Weight = 0 },
@@ -180,7 +180,7 @@ var badUpdates = []badUpdate{
 		change: func(_ *testing.T, a *attack) { a.payload.Weight = math.MaxInt64 },
 		text:   "weight 9223372036854775807 is outside [1, 1000]", reason: audit.ReasonShape},
 	{name: "no evaluation", change: func(_ *testing.T, a *attack) { a.payload.Evaluations = nil },
-		text: "0 evaluations, want 1", reason: audit.ReasonShape},
+		text: "got 0 evaluations; expected 1", reason: audit.ReasonShape},
 	{name: "negative examples",
 		change: func(_ *testing.T, a *attack) { a.payload.Evaluations[0].Examples = -1 },
 		text:   "evaluation 0: -1 examples is outside [0, 1048576]", reason: audit.ReasonShape},
@@ -189,65 +189,66 @@ var badUpdates = []badUpdate{
 		text:   "evaluation 0: 3 correct of 2 examples", reason: audit.ReasonShape},
 	{name: "negative loss",
 		change: func(_ *testing.T, a *attack) { a.payload.Evaluations[0].Loss = -1 },
-		text:   "evaluation 0: loss -1 is outside", reason: audit.ReasonShape},
+		text:   "evaluation 0: the loss sum -1 is outside", reason: audit.ReasonShape},
 	{name: "loss of 1e18",
 		change: func(_ *testing.T, a *attack) { a.payload.Evaluations[0].Loss = 1e18 },
-		text:   "evaluation 0: loss 1000000000000000000 is outside", reason: audit.ReasonShape},
+		text:   "evaluation 0: the loss sum 1000000000000000000 is outside", reason: audit.ReasonShape},
 	{name: "negative bin",
 		change: func(_ *testing.T, a *attack) { a.payload.Evaluations[0].Positives[5] = -1 },
-		text:   "evaluation 0: bin 5: counts -1 and 0", reason: audit.ReasonShape},
+		text:   "evaluation 0: histogram bin 5 has invalid counts -1 and 0", reason: audit.ReasonShape},
 	{name: "histogram of more than the examples",
 		change: func(_ *testing.T, a *attack) { a.payload.Evaluations[0].Negatives[0] = 2 },
-		text:   "evaluation 0: histograms hold 4 examples, want 2", reason: audit.ReasonShape},
+		text:   "evaluation 0: the histograms hold 4 examples; expected 2", reason: audit.ReasonShape},
 	{name: "short histogram",
 		change: func(_ *testing.T, a *attack) { a.payload.Evaluations[0].Positives = []int64{2} },
-		text:   fmt.Sprintf("evaluation 0: histograms of 1 and %d bins, want %[1]d", model.Bins),
+		text: fmt.Sprintf("evaluation 0: the histograms have 1 and %d bins; expected %[1]d",
+			model.Bins),
 		reason: audit.ReasonShape},
 
 	{name: "other attempt", change: func(_ *testing.T, a *attack) { a.payload.Attempt = 2 },
-		text:   `the update answers round 1 attempt 2 of job "job", not round 1 attempt 1 of job "job"`,
+		text:   `the update is for round 1 attempt 2 of job "job", not round 1 attempt 1 of job "job"`,
 		reason: audit.ReasonReplay},
 	{name: "other round", change: func(_ *testing.T, a *attack) { a.payload.Round = 7 },
-		text:   `the update answers round 7 attempt 1 of job "job", not round 1 attempt 1 of job "job"`,
+		text:   `the update is for round 7 attempt 1 of job "job", not round 1 attempt 1 of job "job"`,
 		reason: audit.ReasonReplay},
 	{name: "other job", change: func(_ *testing.T, a *attack) { a.payload.Job = "jobs" },
-		text:   `the update answers round 1 attempt 1 of job "jobs", not round 1 attempt 1 of job "job"`,
+		text:   `the update is for round 1 attempt 1 of job "jobs", not round 1 attempt 1 of job "job"`,
 		reason: audit.ReasonReplay},
 	{name: "other federation", change: func(_ *testing.T, a *attack) { a.payload.Cluster = "shop" },
-		text: `the update is of federation "shop", not "test"`, reason: audit.ReasonReplay},
+		text: `the update is for federation "shop", not "test"`, reason: audit.ReasonReplay},
 	{name: "other plan", change: func(_ *testing.T, a *attack) { a.payload.Plan[0] ^= 1 },
-		text: "the update answers another plan of the round", reason: audit.ReasonReplay},
+		text: "the update was computed for a different round plan", reason: audit.ReasonReplay},
 	{name: "other model", change: func(_ *testing.T, a *attack) { a.payload.Model[0] ^= 1 },
-		text: "the update started from another model than the round's", reason: audit.ReasonReplay},
+		text: "the update was not computed from the round's starting model", reason: audit.ReasonReplay},
 
 	{name: "in another node's name",
 		change: func(_ *testing.T, a *attack) { a.payload.Node = "victim" },
-		text:   "verify update of node victim: update: signature does not verify",
+		text:   "verify update of node victim: update: signature is invalid",
 		reason: audit.ReasonSignature},
 	{name: "in the name of a node that never enrolled",
 		change: func(_ *testing.T, a *attack) { a.payload.Node = "ghost" },
-		text:   `the update names node "ghost", which is not enrolled`, reason: audit.ReasonSignature},
+		text:   `the update is from node "ghost", which is not enrolled`, reason: audit.ReasonSignature},
 	{name: "signed by a foreign key", change: func(t *testing.T, a *attack) {
 		key, err := seal.NewKey(rand.Reader)
 		if err != nil {
 			t.Fatal(err)
 		}
 		a.key = key
-	}, text: "update: signature does not verify", reason: audit.ReasonSignature},
+	}, text: "update: signature is invalid", reason: audit.ReasonSignature},
 	{name: "unsigned", spoil: func(t *testing.T, a *attack) {
 		a.forge(t, a.to, make([]byte, 64), make([]byte, 64))
-	}, text: "update: signature does not verify", reason: audit.ReasonSignature},
+	}, text: "update: signature is invalid", reason: audit.ReasonSignature},
 	{name: "signed for other recipients", spoil: func(t *testing.T, a *attack) {
 		digest := seal.UpdateDigest(a.payload.Encode())
 		a.forge(t, a.to, seal.Sign(a.key, "choir/update/v1", digest[:]), make([]byte, 64))
-	}, text: "envelope: signature does not verify", reason: audit.ReasonSignature},
+	}, text: "envelope: signature is invalid", reason: audit.ReasonSignature},
 	{name: "not a payload", spoil: func(t *testing.T, a *attack) {
 		envelope, digest, err := seal.SealUpdate([]byte("garbage"), a.key, a.to)
 		if err != nil {
 			t.Fatal(err)
 		}
 		a.put(envelope, digest)
-	}, text: "decode update: version 103 is not known", reason: audit.ReasonEncoding},
+	}, text: "decode update: unknown version 103", reason: audit.ReasonEncoding},
 	{name: "payload with a byte too many", spoil: func(t *testing.T, a *attack) {
 		envelope, digest, err := seal.SealUpdate(append(a.payload.Encode(), 0), a.key, a.to)
 		if err != nil {
@@ -258,10 +259,11 @@ var badUpdates = []badUpdate{
 
 	{name: "sealed to a stranger's key",
 		change: func(t *testing.T, a *attack) { a.to = []string{freshRecipient(t)} },
-		text:   "open envelope: open: envelope is not for this recipient", reason: audit.ReasonDecrypt},
+		text:   "open envelope: decrypt: the data was not encrypted to this key",
+		reason: audit.ReasonDecrypt},
 	{name: "not sealed", spoil: func(_ *testing.T, a *attack) {
 		a.put(a.payload.Encode(), seal.UpdateDigest(a.payload.Encode()))
-	}, text: "open envelope: open: no age header", reason: audit.ReasonDecrypt},
+	}, text: "open envelope: decrypt: no age header", reason: audit.ReasonDecrypt},
 	{name: "flipped bit in the age header",
 		spoil: func(_ *testing.T, a *attack) { a.envelope[60] ^= 1 },
 		text:  "open envelope: ", reason: audit.ReasonDecrypt},
@@ -273,15 +275,16 @@ var badUpdates = []badUpdate{
 		a.header.Size--
 	}, text: "open envelope: ", reason: audit.ReasonDecrypt},
 	{name: "another update's digest", spoil: func(_ *testing.T, a *attack) { a.header.Update[0] ^= 1 },
-		text: "the update's digest is not the announced one", reason: audit.ReasonEncoding},
+		text:   "the update's digest does not match the digest in the upload header",
+		reason: audit.ReasonEncoding},
 
 	{name: "size 0", spoil: func(_ *testing.T, a *attack) { a.header.Size = 0 },
-		text: "envelope of 0 bytes, want 1 to ", reason: audit.ReasonShape},
+		text: "the envelope has 0 bytes; expected 1 to ", reason: audit.ReasonShape},
 	{name: "size above the limit", spoil: func(_ *testing.T, a *attack) { a.header.Size = 1 << 20 },
-		text: "envelope of 1048576 bytes, want 1 to ", reason: audit.ReasonShape},
+		text: "the envelope has 1048576 bytes; expected 1 to ", reason: audit.ReasonShape},
 	{name: "size that overflows",
 		spoil: func(_ *testing.T, a *attack) { a.header.Size = math.MaxUint64 },
-		text:  "envelope of 18446744073709551615 bytes, want 1 to ", reason: audit.ReasonShape},
+		text:  "the envelope has 18446744073709551615 bytes; expected 1 to ", reason: audit.ReasonShape},
 	{name: "more bytes than announced", spoil: func(_ *testing.T, a *attack) { a.header.Size-- },
 		text: "chunk of ", reason: audit.ReasonEncoding},
 	{name: "fewer bytes than announced", spoil: func(_ *testing.T, a *attack) { a.header.Size++ },
@@ -291,30 +294,32 @@ var badUpdates = []badUpdate{
 			a.messages = []*choirv1.UploadRequest{a.announced(10),
 				chunk(nil)}
 		},
-		text: "chunk of 0 bytes after 0 of 10", reason: audit.ReasonEncoding},
+		text: "chunk of 0 bytes at offset 0 of 10", reason: audit.ReasonEncoding},
 	{name: "header twice",
 		spoil: func(_ *testing.T, a *attack) {
 			a.messages = []*choirv1.UploadRequest{a.announced(10),
 				a.announced(10)}
 		},
-		text: "chunk of 0 bytes after 0 of 10", reason: audit.ReasonEncoding},
+		text: "chunk of 0 bytes at offset 0 of 10", reason: audit.ReasonEncoding},
 	{name: "oversized message", spoil: func(_ *testing.T, a *attack) {
 		a.messages = []*choirv1.UploadRequest{a.announced(10), chunk(make([]byte, 5<<20))}
 	}, code: codes.ResourceExhausted, text: "received message larger than max"},
 	{name: "no message",
 		spoil: func(_ *testing.T, a *attack) { a.messages = []*choirv1.UploadRequest{} },
-		code:  codes.InvalidArgument, text: "upload: the first message is not a header with a digest"},
+		code:  codes.InvalidArgument, text: "upload: the first message must be a header with a digest"},
 	{name: "chunk first",
 		spoil: func(_ *testing.T, a *attack) { a.messages = []*choirv1.UploadRequest{chunk(a.envelope)} },
-		text:  "upload: the first message is not a header with a digest"},
+		text:  "upload: the first message must be a header with a digest"},
 	{name: "short update digest",
 		spoil: func(_ *testing.T, a *attack) { a.header.Update = a.header.Update[:31] },
-		text:  "upload: the first message is not a header with a digest"},
+		text:  "upload: the first message must be a header with a digest"},
 	{name: "unknown job", spoil: func(_ *testing.T, a *attack) {
 		a.header.Key = &choirv1.RoundKey{Job: "nobody's", Round: 1, Attempt: 1}
-	}, code: codes.NotFound, text: `upload: round 1 attempt 1 of job "nobody's" is not known`},
+	}, code: codes.NotFound,
+		text: `upload: this coordinator has no record of round 1, attempt 1 of job "nobody's"`},
 	{name: "no round", spoil: func(_ *testing.T, a *attack) { a.header.Key = nil },
-		code: codes.NotFound, text: `upload: round 0 attempt 0 of job "" is not known`},
+		code: codes.NotFound,
+		text: `upload: this coordinator has no record of round 0, attempt 0 of job ""`},
 }
 
 // Every invalid update is rejected with an error that gives the reason and names the node. If the
@@ -368,7 +373,7 @@ func TestBadUpdates(t *testing.T) {
 		stolen := *good[victim]
 		stolen.n = nodes[thief]
 		f.refused(t, stolen.send(f.ctx()), codes.InvalidArgument,
-			"node thief, round 1: node thief sent an update of node victim")
+			"node thief, round 1: node thief sent an update that belongs to node victim")
 		f.incidentOf("thief", audit.ReasonSignature)
 
 		var sending sync.WaitGroup
@@ -406,7 +411,8 @@ func TestBadUpdates(t *testing.T) {
 		replay.header = &choirv1.UploadHeader{Key: task.Key, Update: good[0].header.Update,
 			Size: good[0].header.Size}
 		f.refused(t, replay.send(f.ctx()), codes.InvalidArgument,
-			`node n00, round 2: the update answers round 1 attempt 1 of job "job", not round 2 attempt 1 of job "job"`)
+			`node n00, round 2: the update is for round 1 attempt 1 of job "job", `+
+				`not round 2 attempt 1 of job "job"`)
 		s := f.wait("c1", "incident of n00",
 			func(s *state.State) bool { return s.Jobs["job"].Find(2, 1).Incidents["n00"] != "" })
 		if r := s.Jobs["job"].Find(2, 1); r.Incidents["n00"] != audit.ReasonReplay || r.Count != 0 {
@@ -566,40 +572,41 @@ func TestBadJobs(t *testing.T) {
 			change func(job)
 			text   string
 		}{
-			{func(s job) { s.Name = "" }, `job name "": want 1 to 63 of`},
-			{func(s job) { s.Name = "../job" }, `job name "../job": want 1 to 63 of`},
-			{func(s job) { s.Model = "A" }, `model name "A": want 1 to 63 of`},
-			{func(s job) { s.Schema = nil }, "job job: want a schema, or examples"},
+			{func(s job) { s.Name = "" }, `job name "": expected 1 to 63 characters from`},
+			{func(s job) { s.Name = "../job" }, `job name "../job": expected 1 to 63 characters from`},
+			{func(s job) { s.Model = "A" }, `model name "A": expected 1 to 63 characters from`},
+			{func(s job) { s.Schema = nil }, "job job: expected a schema, or examples"},
 			{func(s job) { s.Schema = []byte(`{"name":"toy","colour":"red"}`) }, "colour"},
-			{func(s job) { s.Algorithm = nil }, "job job: hidden: number of layers is 0, want 1 to 8"},
-			{func(s job) { s.Algorithm = []byte("{") }, "job job: algorithm is not JSON"},
+			{func(s job) { s.Algorithm = nil }, "job job: hidden: number of layers is 0; expected 1 to 8"},
+			{func(s job) { s.Algorithm = []byte("{") }, "job job: algorithm must be valid JSON"},
 			{func(s job) { s.Algorithm = []byte(`{"a":1}`) }, `json: unknown field "a"`},
-			{func(s job) { s.Hidden = []uint32{2} }, "job job: algorithm says what hidden"},
-			{func(s job) { s.Rounds = 0 }, "job job: rounds is 0, want 1 to"},
+			{func(s job) { s.Hidden = []uint32{2} }, "job job: algorithm replaces hidden"},
+			{func(s job) { s.Rounds = 0 }, "job job: rounds is 0; expected 1 to"},
 			{func(s job) { s.Rounds = math.MaxUint64 }, "job job: rounds is "},
-			{func(s job) { s.WeightCap = 0 }, "job job: weight_cap is 0, want 1 to"},
+			{func(s job) { s.WeightCap = 0 }, "job job: weight_cap is 0; expected 1 to"},
 			{func(s job) { s.WeightCap = math.MinInt64 }, "job job: weight_cap is -9.2"},
 			{func(s job) { s.WeightCap = fedavg.MaxWeight + 1 }, "job job: weight_cap is "},
-			{func(s job) { s.MinimumCohort = 0 }, "job job: minimum_cohort is 0, want 1 to 65536"},
-			{func(s job) { s.Goal = 1 << 17 }, "job job: goal is 131072, want 0 to 65536"},
+			{func(s job) { s.MinimumCohort = 0 }, "job job: minimum_cohort is 0; expected 1 to 65536"},
+			{func(s job) { s.Goal = 1 << 17 }, "job job: goal is 131072; expected 0 to 65536"},
 			{func(s job) { s.MinimumCohort, s.Goal = 3, 2 }, "job job: goal 2 is below minimum_cohort 3"},
-			{func(s job) { s.DurationMs = 99 }, "job job: duration_ms is 99, want 100 to"},
+			{func(s job) { s.DurationMs = 99 }, "job job: duration_ms is 99; expected 100 to"},
 			{func(s job) { s.DurationMs = math.MaxUint64 }, "job job: duration_ms is "},
-			{func(s job) { s.MaxAttempts = 0 }, "job job: max_attempts is 0, want 1 to 1000"},
-			{func(s job) { s.GateInt8Ppm = -1 }, "job job: gate_int8_ppm is -1, want 0 to"},
+			{func(s job) { s.MaxAttempts = 0 }, "job job: max_attempts is 0; expected 1 to 1000"},
+			{func(s job) { s.GateInt8Ppm = -1 }, "job job: gate_int8_ppm is -1; expected 0 to"},
 			{func(s job) { s.GateStudentPpm = 1e6 + 1 }, "job job: gate_student_ppm is "},
 			{func(s job) { s.StudentHidden = 1 << 20 }, "job job: student_hidden is "},
 			{func(s job) { s.StudentRows = 1 << 30 }, "job job: student_rows is "},
-			{func(s job) { s.StudentTemperature = 0 }, "job job: student_temperature is 0, want 0.1 to 100"},
-			{func(s job) { s.StudentEpochs = 1001 }, "job job: student_epochs is 1001, want 0 to 1000"},
+			{func(s job) { s.StudentTemperature = 0 },
+				"job job: student_temperature is 0; expected 0.1 to 100"},
+			{func(s job) { s.StudentEpochs = 1001 }, "job job: student_epochs is 1001; expected 0 to 1000"},
 			{func(s job) { s.WaitMs = math.MaxUint64 }, "job job: wait_ms is "},
-			{func(s job) { s.StudentRate = -1 }, "job job: student_rate is -1, want"},
+			{func(s job) { s.StudentRate = -1 }, "job job: student_rate is -1; expected"},
 			{func(s job) { s.Validation = []byte{1} },
-				"submit job: the specification names a validation set"},
+				"submit job: the specification refers to a validation set"},
 			{func(s job) { s.Validation = make([]byte, 32) },
-				"submit job: the specification names a validation set"},
+				"submit job: the specification refers to a validation set"},
 			{func(s job) { s.Public = make([]byte, 32) },
-				"submit job: the specification names a public set"},
+				"submit job: the specification refers to a public set"},
 		} {
 			spec := testJob(t, 1)
 			c.change(spec)
@@ -607,10 +614,10 @@ func TestBadJobs(t *testing.T) {
 			f.refused(t, err, codes.InvalidArgument, "submit job: ", c.text)
 		}
 		_, err := operators.SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{})
-		f.refused(t, err, codes.InvalidArgument, "submit job: job: no specification")
+		f.refused(t, err, codes.InvalidArgument, "submit job: the job has no specification")
 		for csv, text := range map[string]string{
 			"x,y\n0.5,true\n0.5,perhaps\n": "validation:3",
-			"x,y\n":                        "validation: no rows",
+			"x,y\n":                        "validation: the file has no rows",
 			"x,z\n0.5,true\n":              "validation",
 		} {
 			_, err := operators.SubmitJob(f.ctx(),
@@ -650,7 +657,7 @@ func TestBadQuestions(t *testing.T) {
 		f.refused(t, blob(id), codes.NotFound, "blob ab00", "is not public")
 		f.refused(t, nodeBlob(id), codes.NotFound, "blob ab00", "is not public")
 		f.refused(t, nodeBlob(make([]byte, 32)), codes.NotFound, "blob 0000", "is not public")
-		f.refused(t, blob([]byte{1}), codes.InvalidArgument, "blob id of 1 bytes, want 32")
+		f.refused(t, blob([]byte{1}), codes.InvalidArgument, "the blob ID has 1 bytes; expected 32")
 		_, err := operators.GetJob(ctx, &choirv1.GetJobRequest{Name: "jab"})
 		f.refused(t, err, codes.NotFound, `job "jab" does not exist`)
 		_, err = nodes.GetRelease(ctx, &choirv1.ReleaseRequest{Model: "toy", Version: 3})
@@ -661,11 +668,11 @@ func TestBadQuestions(t *testing.T) {
 			math.MaxUint64/1_000_000 + 2, math.MaxUint64} {
 			_, err = operators.CreateToken(ctx, &choirv1.CreateTokenRequest{LifetimeMs: life})
 			f.refused(t, err, codes.InvalidArgument,
-				fmt.Sprintf("create token: lifetime_ms is %d, want 1 to 2592000000 (30 days)", life))
+				fmt.Sprintf("create token: lifetime_ms is %d; expected 1 to 2592000000 (30 days)", life))
 		}
 		_, err = operators.CreateToken(ctx, &choirv1.CreateTokenRequest{LifetimeMs: 1000,
 			Labels: map[string]string{"x": strings.Repeat("x", 1<<16)}})
-		f.refused(t, err, codes.InvalidArgument, "create token: ", "at most 65536 are allowed")
+		f.refused(t, err, codes.InvalidArgument, "create token: ", "but the limit is 65536")
 	})
 }
 
@@ -738,34 +745,38 @@ func TestBadConfig(t *testing.T) {
 		{func(c *Config) { c.Cluster = "" }, "coordinator config: Cluster is missing"},
 		{func(c *Config) { c.Dir = "" }, "coordinator config: Dir is missing"},
 		{func(c *Config) { c.Address = "" }, "coordinator config: Address is missing"},
-		{func(c *Config) { c.Address = "abc" }, "coordinator config: Address is abc, want host:port"},
-		{func(c *Config) { c.Address = "true" }, "coordinator config: Address is true, want host:port"},
+		{func(c *Config) { c.Address = "abc" }, "coordinator config: Address is abc; expected host:port"},
+		{func(c *Config) { c.Address = "true" },
+			"coordinator config: Address is true; expected host:port"},
 		{func(c *Config) { c.Address = "host:port" },
-			"coordinator config: Address is host:port, want host:port, the port from 1 to 65535"},
+			"coordinator config: Address is host:port; expected host:port with a port from 1 to 65535"},
 		{func(c *Config) { c.Address = "127.0.0.1:99999" },
-			"coordinator config: Address is 127.0.0.1:99999, want host:port"},
+			"coordinator config: Address is 127.0.0.1:99999; expected host:port"},
 		{func(c *Config) { c.Address = "127.0.0.1:0" },
-			"coordinator config: Address is 127.0.0.1:0, want host:port"},
+			"coordinator config: Address is 127.0.0.1:0; expected host:port"},
 		{func(c *Config) { c.Address = ":7777" },
-			"coordinator config: Address is :7777, want a host that nodes and peers can dial"},
+			"coordinator config: Address is :7777; expected a host that nodes and peers can connect to"},
 		{func(c *Config) { c.Address = "0.0.0.0:7777" },
-			"coordinator config: Address is 0.0.0.0:7777, want a host"},
+			"coordinator config: Address is 0.0.0.0:7777; expected a host"},
 		{func(c *Config) { c.Address = "[::]:7777" },
-			"coordinator config: Address is [::]:7777, want a host"},
+			"coordinator config: Address is [::]:7777; expected a host"},
 		{func(c *Config) { c.Listen = "0.0.0.0" },
-			"coordinator config: Listen is 0.0.0.0, want host:port"},
+			"coordinator config: Listen is 0.0.0.0; expected host:port"},
 		{func(c *Config) { c.Health = "127.0.0.1:99999" },
-			"coordinator config: Health is 127.0.0.1:99999, want a loopback address"},
+			"coordinator config: Health is 127.0.0.1:99999; expected a loopback address"},
 		{func(c *Config) { c.Heartbeat = time.Millisecond },
-			"coordinator config: Heartbeat is 1, want 50 to 10000 ms"},
+			"coordinator config: Heartbeat is 1; expected 50 to 10000 ms"},
 		{func(c *Config) { c.BatchUpdates = 65 },
-			"coordinator config: BatchUpdates is 65, want 1 to 64 updates"},
-		{func(c *Config) { c.BatchDelay = 0 }, "coordinator config: BatchDelay is 0, want 1 to 10000 ms"},
-		{func(c *Config) { c.Uploads = 0 }, "coordinator config: Uploads is 0, want 1 to 1024 uploads"},
+			"coordinator config: BatchUpdates is 65; expected 1 to 64 updates"},
+		{func(c *Config) { c.BatchDelay = 0 },
+			"coordinator config: BatchDelay is 0; expected 1 to 10000 ms"},
+		{func(c *Config) { c.Uploads = 0 },
+			"coordinator config: Uploads is 0; expected 1 to 1024 uploads"},
 		{func(c *Config) { c.MaxUpdate = 1 << 31 },
-			"coordinator config: MaxUpdate is 2147483648, want 1024 to 1073741824 bytes"},
-		{func(c *Config) { c.Voters = nil }, "coordinator config: Voters is 0, want 1 to 7 coordinators"},
-		{func(c *Config) { c.Voters[0].Name = "c2" }, "coordinator config: c1 is not among Voters"},
+			"coordinator config: MaxUpdate is 2147483648; expected 1024 to 1073741824 bytes"},
+		{func(c *Config) { c.Voters = nil },
+			"coordinator config: Voters is 0; expected 1 to 7 coordinators"},
+		{func(c *Config) { c.Voters[0].Name = "c2" }, "coordinator config: c1 is not listed in Voters"},
 	} {
 		cfg := DefaultConfig()
 		cfg.Name, cfg.Cluster, cfg.Dir, cfg.Address = "c1", "test", filepath.Join(t.TempDir(), "c1"),
@@ -879,7 +890,7 @@ func TestUpdateOfManyChunks(t *testing.T) {
 			a.messages = append(a.messages, chunk(part))
 		}
 		f.refused(t, a.send(f.ctx()), codes.InvalidArgument,
-			fmt.Sprintf("chunk of %d bytes after 0 of %d", rpc.ChunkBytes+1, len(a.envelope)))
+			fmt.Sprintf("chunk of %d bytes at offset 0 of %d", rpc.ChunkBytes+1, len(a.envelope)))
 		out, err := uploadTo(f.ctx(), nodes[0].at("c1"), a.header, a.envelope)
 		if err != nil {
 			t.Fatal(err)

@@ -147,7 +147,7 @@ func TestReadinessNamesWhatIsLost(t *testing.T) {
 			f.eventually("the loss is named", func() bool {
 				err := c.ready()
 				return err != nil && strings.Contains(err.Error(), "release 1 of toy (float32, blob ") &&
-					strings.Contains(err.Error(), "no coordinator that answers has it")
+					strings.Contains(err.Error(), "no reachable coordinator has a copy")
 			})
 		}
 		if _, err := c2.blobs.Put(body); err != nil { // as if restored from a backup of the directory

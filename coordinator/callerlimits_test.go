@@ -58,14 +58,14 @@ func TestLimitsOfUploads(t *testing.T) {
 		}
 		_, err := nodes[0].begin("c1", tasks[0], 60<<10)
 		if status.Code(err) != codes.ResourceExhausted ||
-			!strings.Contains(err.Error(), "bytes under way") {
+			!strings.Contains(err.Error(), "is already uploading") {
 			t.Errorf("120 of 100 KiB: %v", err)
 		}
 		if _, err := nodes[0].begin("c1", tasks[0], 30<<10); err != nil {
 			t.Errorf("90 of 100 KiB: %v", err)
 		}
 		if _, err := nodes[0].begin("c1", tasks[0], 1<<10); status.Code(err) != codes.ResourceExhausted ||
-			!strings.Contains(err.Error(), "calls under way") {
+			!strings.Contains(err.Error(), "concurrent calls") {
 			t.Errorf("a third upload: %v", err)
 		}
 		if _, err := nodes[1].begin("c1", tasks[1], 60<<10); err != nil {

@@ -38,9 +38,9 @@ func TestExpiryIsWarnedOf(t *testing.T) {
 	}{
 		{"long before", own.expires.Add(-61 * 24 * time.Hour), nil},
 		{"soon", own.expires.Add(-59 * 24 * time.Hour),
-			[]string{"level=WARN", "certificates end soon", "choir cluster renew c1 --root-key"}},
+			[]string{"level=WARN", "certificates expire soon", "choir cluster renew c1 --root-key"}},
 		{"the root, too", root.Certificate().NotAfter.Add(-59 * 24 * time.Hour),
-			[]string{"the root ends soon", "choir cluster rotate-root"}},
+			[]string{"the root certificate expires soon", "choir cluster rotate-root"}},
 	} {
 		var log bytes.Buffer
 		m := &Coordinator{cfg: Config{Name: "c1"},

@@ -72,7 +72,7 @@ func TestConsolePages(t *testing.T) {
 		for _, role := range []seal.Role{seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor} {
 			c := f.browser("c1", f.certify(role, "ada"))
 			for path, want := range map[string]string{
-				"/": "<h1>Overview", "/cluster": "3 coordinators, 3 in sight", "/nodes": "hostile",
+				"/": "<h1>Overview", "/cluster": "3 coordinators, 3 reachable", "/nodes": "hostile",
 				"/nodes/hostile": "&lt;script&gt;", "/jobs": ">job</a>",
 				"/jobs/job": "statistics",
 				"/releases": "Nothing has been published yet", "/records": "genesis",

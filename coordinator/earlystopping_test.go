@@ -63,8 +63,8 @@ func TestTrainingEndsWithoutGain(t *testing.T) {
 		defer n.busy()()
 		f.agreed()
 		f.submit(spec)
-		for i, want := range []string{"round 3, because its last 1 rounds brought no gain",
-			"round 7, because its last 1 rounds", "round 9, because too few nodes have budget_rounds left"} {
+		for i, want := range []string{"round 3 because the last 1 rounds did not improve the model",
+			"round 7 because the last 1 rounds", "round 9 because too few nodes have budget_rounds left"} {
 			if i > 0 {
 				if err := f.control("job", state.ActionContinue, 100); err != nil {
 					t.Fatal(err)

@@ -98,49 +98,49 @@ func TestBadEnrolments(t *testing.T) {
 		}{
 			{name: "wrong secret",
 				spoil: func(r *choirv1.EnrolRequest) { r.TokenSecret = bytes.Repeat([]byte{1}, 32) },
-				code:  codes.PermissionDenied, text: "token refused: its secret is wrong"},
+				code:  codes.PermissionDenied, text: "token rejected: the token's secret is wrong"},
 			{name: "no secret", spoil: func(r *choirv1.EnrolRequest) { r.TokenSecret = nil },
-				code: codes.PermissionDenied, text: "token refused: its secret is wrong"},
+				code: codes.PermissionDenied, text: "token rejected: the token's secret is wrong"},
 			{name: "expired token", token: expired, code: codes.PermissionDenied,
-				text: "token refused: it has expired"},
+				text: "token rejected: the token has expired"},
 			{name: "unknown token", token: &seal.Token{ID: "0123456789abcdef", Secret: token.Secret},
-				code: codes.PermissionDenied, text: "token refused: it is not known"},
+				code: codes.PermissionDenied, text: "token rejected: the token is unknown"},
 			{name: "name of another node", node: "taken", code: codes.AlreadyExists,
-				text: "node taken exists already, enrolled with another token"},
+				text: "node taken already exists and was enrolled with another token"},
 			{name: "no name", node: "-", spoil: func(r *choirv1.EnrolRequest) {
 				r.Name, r.Proof = "",
 					seal.ProveEnrolment(key, r.TokenId, "")
 			},
-				code: codes.InvalidArgument, text: `node name "": want 1 to 63 of a-z, 0-9`},
+				code: codes.InvalidArgument, text: `node name "": expected 1 to 63 characters from a-z, 0-9`},
 			{name: "name like a path", node: "../a", code: codes.InvalidArgument,
-				text: `node name "../a": want 1 to 63 of`},
+				text: `node name "../a": expected 1 to 63 characters from`},
 			{name: "name in capitals", node: "Ada", code: codes.InvalidArgument,
-				text: `node name "Ada": want 1 to 63 of`},
+				text: `node name "Ada": expected 1 to 63 characters from`},
 			{name: "name with a line break", node: "a\nb", code: codes.InvalidArgument,
-				text: `node name "a\nb": want 1 to 63 of`},
+				text: `node name "a\nb": expected 1 to 63 characters from`},
 			{name: "long name", node: strings.Repeat("a", 64), code: codes.InvalidArgument,
-				text: "want 1 to 63 of"},
+				text: "expected 1 to 63 characters from"},
 			{name: "name of 64 KiB", node: strings.Repeat("a", 64<<10), code: codes.InvalidArgument,
-				text: "at most 65536 are allowed"},
+				text: "but the limit is 65536"},
 			{name: "short key", spoil: func(r *choirv1.EnrolRequest) { r.PublicKey = r.PublicKey[:31] },
-				code: codes.InvalidArgument, text: "the request is not signed by its own key"},
+				code: codes.InvalidArgument, text: "the request's signature does not match its public key"},
 			{name: "no key", spoil: func(r *choirv1.EnrolRequest) { r.PublicKey = nil },
-				code: codes.InvalidArgument, text: "the request is not signed by its own key"},
+				code: codes.InvalidArgument, text: "the request's signature does not match its public key"},
 			{name: "no proof", spoil: func(r *choirv1.EnrolRequest) { r.Proof = nil },
-				code: codes.InvalidArgument, text: "the request is not signed by its own key"},
+				code: codes.InvalidArgument, text: "the request's signature does not match its public key"},
 			{name: "proof by another key",
 				spoil: func(r *choirv1.EnrolRequest) {
 					r.Proof = seal.ProveEnrolment(other, r.TokenId, r.Name)
 				},
-				code: codes.InvalidArgument, text: "the request is not signed by its own key"},
+				code: codes.InvalidArgument, text: "the request's signature does not match its public key"},
 			{name: "proof for another name",
 				spoil: func(r *choirv1.EnrolRequest) { r.Proof = seal.ProveEnrolment(key, r.TokenId, "b") },
-				code:  codes.InvalidArgument, text: "the request is not signed by its own key"},
+				code:  codes.InvalidArgument, text: "the request's signature does not match its public key"},
 			{name: "proof for another token",
 				spoil: func(r *choirv1.EnrolRequest) { r.Proof = seal.ProveEnrolment(key, expired.ID, r.Name) },
-				code:  codes.InvalidArgument, text: "the request is not signed by its own key"},
+				code:  codes.InvalidArgument, text: "the request's signature does not match its public key"},
 			{name: "nothing", spoil: func(r *choirv1.EnrolRequest) { *r = choirv1.EnrolRequest{} },
-				code: codes.InvalidArgument, text: "the request is not signed by its own key"},
+				code: codes.InvalidArgument, text: "the request's signature does not match its public key"},
 		} {
 			t.Log("case:", c.name)
 			with, node := token, "a"
@@ -194,7 +194,8 @@ func TestEnrolAgain(t *testing.T) {
 			f.admitted("c1", "a", key, again)
 		}
 		_, err = f.enrolAt("c1", enrolment(token, "b", key))
-		f.refused(t, err, codes.PermissionDenied, "enrol: token refused: it was used by node a")
+		f.refused(t, err, codes.PermissionDenied,
+			"enrol: token rejected: the token was already used by node a")
 		if after := f.member("c1").replica.State(); len(after.Nodes) != 1 ||
 			after.Roster != before.Roster || after.Log.Size() != before.Log.Size() {
 			t.Errorf("nodes %v, roster %d, was %d, %d records, were %d", after.Nodes, after.Roster,
@@ -218,7 +219,7 @@ func TestUsedTokenIsAnIncident(t *testing.T) {
 		for _, name := range []string{"a", "b", "b"} {
 			_, err := f.enrolAt("c1", enrolment(token, name, thief))
 			f.refused(t, err, codes.PermissionDenied,
-				"enrol: token refused: it was used by node a with another key")
+				"enrol: token rejected: the token was already used by node a with another key")
 		}
 		s := f.member("c1").replica.State()
 		found := reused(t, s)

@@ -304,7 +304,7 @@ func TestTooFewUpdatesAbandon(t *testing.T) {
 		if len(j.Rounds) != 2 || j.Rounds[1].Attempt != 2 || j.Rounds[0].Phase != state.PhaseAbandoned {
 			t.Fatalf("rounds %+v", j.Rounds)
 		}
-		if want := "1 of 2 updates in 300ms, the minimum cohort is 2"; j.Rounds[0].Reason != want {
+		if want := "1 of 2 updates in 300ms, but the minimum cohort is 2"; j.Rounds[0].Reason != want {
 			t.Fatalf("reason %q, want %q", j.Rounds[0].Reason, want)
 		}
 	})

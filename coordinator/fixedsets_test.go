@@ -42,7 +42,7 @@ func TestGuardMovedNodesWaitForARegrouping(t *testing.T) {
 		if j := f.member(f.leader()).replica.State().Jobs["job"]; len(j.Fixed) != 1 || j.Trained > 0 {
 			t.Fatalf("%d rounds, with the sets %v", j.Trained, j.Fixed)
 		}
-		says(t, strings.Join(f.jobStatus("job").Notes, " "), "no fixed set has n04, n05, n06")
+		says(t, strings.Join(f.jobStatus("job").Notes, " "), "no fixed set contains n04, n05, n06")
 	})
 }
 

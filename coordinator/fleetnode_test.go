@@ -95,7 +95,7 @@ func (n *fleetNode) run(ctx context.Context) (away time.Duration) {
 		req.Leaving = req.Resting && n.leaves
 		empty := time.Since(n.f.began) < n.empty
 		if empty {
-			req.Unfit = []*choirv1.Unfit{{Job: n.f.spec.Name, Reason: "it has no data"}}
+			req.Unfit = []*choirv1.Unfit{{Job: n.f.spec.Name, Reason: "the node has no data"}}
 		}
 		n.set(func() { n.open = !req.Resting && !empty })
 		reply, err := nodesService{Coordinator: n.f.c}.Poll(ctx, req)
@@ -116,7 +116,7 @@ func (n *fleetNode) run(ctx context.Context) (away time.Duration) {
 		}
 		finished = []*choirv1.RoundKey{reply.Task.Key}
 		if empty {
-			declined = []*choirv1.Decline{{Key: reply.Task.Key, Reason: "it has no data"}}
+			declined = []*choirv1.Decline{{Key: reply.Task.Key, Reason: "the node has no data"}}
 			continue
 		}
 		n.do(ctx, reply.Task)

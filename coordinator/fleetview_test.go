@@ -46,18 +46,18 @@ func TestUptakeOfANode(t *testing.T) {
 	}{
 		{toyReport(2, 0, ""), 3, "2 current"},
 		{toyReport(2, 0, "serves variant student"), 3, "2 current serves variant student"},
-		{toyReport(1, 0, "serves variant student"), 3, "1 behind has not fetched release 2"},
+		{toyReport(1, 0, "serves variant student"), 3, "1 behind has not downloaded release 2"},
 		{protected, 3, "2 (verified) current"},
-		{toyReport(1, 2, ""), 3, "1 behind has not fetched release 2"},
+		{toyReport(1, 2, ""), 3, "1 behind has not downloaded release 2"},
 		{toyReport(0, 1, "of an older release"), 3, "none behind"},
-		{toyReport(1, 2, "disk full"), 3, "1 blocked does not take release 2: disk full"},
+		{toyReport(1, 2, "disk full"), 3, "1 blocked does not install release 2: disk full"},
 		{toyReport(3, 0, ""), 3, "3 withdrawn"},
 		{&choirv1.NodeReport{Predicts: true, Trouble: "roster"}, 3, "none blocked"},
 		{&choirv1.NodeReport{}, 3, "none unused"},
-		{reportOfOnly("other"), 3, "none unused serves other models only"},
+		{reportOfOnly("other"), 3, "none unused is configured to serve other models only"},
 		{reportOfOnly("other", "toy"), 3, "none behind"},
 		{nil, 2, "unknown unknown no report"},
-		{nil, 1, "unknown blocked does not take release 2: its program is too old"},
+		{nil, 1, "unknown blocked does not install release 2: its version of choir is too old"},
 	} {
 		u := rolloutStatus(toyReleases(), "toy",
 			&choirv1.NodeStatus{Name: "a", Present: true, Protocol: c.speaks, Report: c.report})
@@ -105,7 +105,7 @@ func TestReportsReachOperators(t *testing.T) {
 			t.Errorf("nodes: %v", nodes)
 		}
 		_, page := f.ask(f.browser("c2", f.operator), http.MethodGet, "/nodes")
-		for _, want := range []string{"v7.7", "cannot take releases: &lt;no roster&gt;", "no report"} {
+		for _, want := range []string{"v7.7", "cannot install releases: &lt;no roster&gt;", "no report"} {
 			if !strings.Contains(page, want) {
 				t.Errorf("the console lacks %q: %s", want, page)
 			}
@@ -204,7 +204,7 @@ func TestRestingJobNamesItsCanary(t *testing.T) {
 	s, j := toyReleases(), &state.Job{Spec: spec, State: state.JobRunning, Wakes: 1,
 		Rounds: []*state.Round{{}}}
 	if got := canaryNote(s, j).String(); !strings.HasSuffix(got,
-		"keep release 2 until a person runs choir model promote toy") {
+		"keep release 2 until an operator runs choir model promote toy") {
 		t.Errorf("with a canary: %q", got)
 	}
 	s.Releases["toy"][3].Canary = state.Canary{}

@@ -129,12 +129,13 @@ func TestCoordinatorThatIsBehindAnswersNobody(t *testing.T) {
 			if err == nil && !knows(reply, id) {
 				t.Fatal("a state from before a token that was acknowledged")
 			}
-			if status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), behind+" is behind") {
+			if status.Code(err) != codes.Unavailable ||
+				!strings.Contains(err.Error(), behind+" lags behind") {
 				t.Errorf("not what the disk allows: %v", err)
 			}
 		}
-		f.eventually("it knows that it is behind", func() bool { return m.ready() != nil })
-		if err := m.ready(); !strings.Contains(err.Error(), "is behind, at entry") {
+		f.eventually("it knows that it lags behind", func() bool { return m.ready() != nil })
+		if err := m.ready(); !strings.Contains(err.Error(), "lags behind: it has applied") {
 			t.Errorf("not ready, because: %v", err)
 		}
 		if err := <-polled; status.Code(err) != codes.Unavailable {
@@ -188,13 +189,13 @@ func TestCoordinatorThatIsBehindAnswersNobody(t *testing.T) {
 			t.Error("a job was taken by a coordinator that could not have told so")
 		}
 		told, err := bad.GetStatus(f.ctx(), &choirv1.StatusRequest{Unconfirmed: true})
-		if err != nil || !strings.Contains(told.Unconfirmed, "is behind") || told.Leader == "" {
+		if err != nil || !strings.Contains(told.Unconfirmed, "lags behind") || told.Leader == "" {
 			t.Errorf("asked for what it knows, it says %v, %v", told, err)
 		}
 		page, body := f.ask(f.browser(behind, f.operator), http.MethodGet, "/jobs")
 		if page.Header.Get("Choir-Unconfirmed") == "" ||
-			!strings.Contains(body, "may be old: coordinator "+behind+" is behind") {
-			t.Errorf("the console does not say that it may be old: %s", body)
+			!strings.Contains(body, "may be out of date: coordinator "+behind+" lags behind") {
+			t.Errorf("the console does not say that it may be out of date: %s", body)
 		}
 
 		m.replica.RaftLog.ReadOnly.Store(false)
@@ -268,7 +269,10 @@ func TestStatusNamesDisksWithoutALeader(t *testing.T) {
 			t.Fatal(s, err)
 		}
 		if !slices.ContainsFunc(s.Replicas,
-			func(r *choirv1.ReplicaStatus) bool { return strings.Contains(r.Trouble, "its disk") }) {
+			func(r *choirv1.ReplicaStatus) bool {
+				return strings.Contains(r.Trouble,
+					"cannot write to disk")
+			}) {
 			t.Error(s.Replicas)
 		}
 	})

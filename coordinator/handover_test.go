@@ -71,7 +71,7 @@ func TestLeaderWithoutRoomHandsOn(t *testing.T) {
 		notReady := func() bool {
 			err := f.member(full).ready()
 			return err != nil &&
-				strings.Contains(err.Error(), "the disk of coordinator "+full+" takes no models: ")
+				strings.Contains(err.Error(), "coordinator "+full+" cannot write models to its disk: ")
 		}
 		f.eventually("it says that it is not ready", notReady)
 		again()

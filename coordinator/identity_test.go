@@ -63,7 +63,8 @@ func TestDirectoryOfAnotherIsRefused(t *testing.T) {
 	}{
 		{"another name", "belongs to coordinator c1", func(c *Config) { c.Name = "c2" }},
 		{"another federation", "belongs to federation test", func(c *Config) { c.Cluster = "shop" }},
-		{"another address", "remove it and join again", func(c *Config) { c.Address = "127.0.0.1:1" }},
+		{"another address", "remove the coordinator and join again",
+			func(c *Config) { c.Address = "127.0.0.1:1" }},
 		{"a directory that is not there", "--join TOKEN",
 			func(c *Config) { c.Dir = filepath.Join(c.Dir, "mistyped") }},
 	} {
@@ -77,13 +78,13 @@ func TestDirectoryOfAnotherIsRefused(t *testing.T) {
 		t.Error("what was only looked for was made:", err)
 	}
 	if err := Found(cfg, deps, root); err == nil ||
-		!strings.Contains(err.Error(), "coordinator's directory already") {
+		!strings.Contains(err.Error(), "already belongs to a coordinator") {
 		t.Errorf("founded twice: %v", err)
 	}
 	late := deps
 	late.Now = func() time.Time { return time.Now().Add(-24 * time.Hour) }
 	if _, err := New(cfg, late); !errors.Is(err, seal.ErrExpired) ||
-		!strings.Contains(err.Error(), "clock says") {
+		!strings.Contains(err.Error(), "the time on this machine is") {
 		t.Errorf("a clock that is a day late: %v", err)
 	}
 }
@@ -95,7 +96,7 @@ func TestSecondProcessIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := New(cfg, deps); err == nil ||
-		!strings.Contains(err.Error(), "another coordinator is using it") {
+		!strings.Contains(err.Error(), "another coordinator is using this directory") {
 		t.Errorf("two at once: %v", err)
 	}
 }
@@ -176,7 +177,7 @@ func TestLostDataKeyIsNotReplaced(t *testing.T) {
 		if !errors.Is(err, seal.ErrKeyLost) {
 			t.Fatalf("%s: %v", file, err)
 		}
-		for _, want := range []string{key + " is missing", path, "put back",
+		for _, want := range []string{key + " is missing", path, "restore a copy",
 			"remove it from the cluster and join again"} {
 			if !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: %q does not say %q", file, err, want)

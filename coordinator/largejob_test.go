@@ -43,7 +43,7 @@ func TestLargeSchemaIsALiveBlob(t *testing.T) {
 			if name == "large" {
 				_, err := m.submit(t.Context(), &choirv1.SubmitJobRequest{Spec: logged},
 					func() error { return nil })
-				if err == nil || !strings.Contains(err.Error(), "want the schema itself") {
+				if err == nil || !strings.Contains(err.Error(), "expected the schema itself") {
 					t.Errorf("an outline was submitted: %v", err)
 				}
 			}

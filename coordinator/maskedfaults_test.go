@@ -73,7 +73,7 @@ func TestProbesOutliveTheirLeader(t *testing.T) {
 		if got := j.Current().Incidents; len(got) != 1 || got["n00"] != audit.ReasonWrongMasks {
 			t.Errorf("incidents %v", got)
 		}
-		says(t, j.Reason, "wrong masks: n00", "submit a new job")
+		says(t, j.Reason, "incorrect masks from n00", "submit a new job")
 	})
 }
 

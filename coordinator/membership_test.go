@@ -299,7 +299,7 @@ func TestRemovalIsRefusedWhileABlobWouldBeLost(t *testing.T) {
 		c := f.member("c1")
 		service := operatorsService{Coordinator: c.Coordinator}
 		if err := service.evacuate(f.ctx(), c.replica.State(), "c1"); err == nil ||
-			!strings.Contains(err.Error(), "fewer than a majority") {
+			!strings.Contains(err.Error(), "which is not a majority") {
 			t.Errorf("the only holder goes: %v", err)
 		}
 	})
@@ -330,7 +330,8 @@ func TestJoinRefuses(t *testing.T) {
 		go func() { joined <- Join(short, cfg, deps, token) }()
 		f.wait("c1", "asked", func(s *state.State) bool { return s.Joins["c2"].Token == token.ID })
 		cancel()
-		if err := <-joined; err == nil || !strings.Contains(err.Error(), "same command asks again") {
+		if err := <-joined; err == nil ||
+			!strings.Contains(err.Error(), "run the same command to try again") {
 			t.Errorf("interrupted: %v", err)
 		}
 		thief, _ := f.configure("c2")
@@ -384,7 +385,7 @@ func TestRevokeUsedToken(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := revoke(token); status.Code(err) != codes.FailedPrecondition ||
-			!strings.Contains(err.Error(), "was used by coordinator c2") {
+			!strings.Contains(err.Error(), "has already been used by coordinator c2") {
 			t.Errorf("a token that let c2 in: %v", err)
 		}
 	})
@@ -419,7 +420,7 @@ func TestRemovalNeedsAMajorityThatAnswers(t *testing.T) {
 		dead := f.kill("c3")
 		defer func() { <-dead.done }()
 		if err := f.remove("c2"); status.Code(err) != codes.FailedPrecondition ||
-			!strings.Contains(err.Error(), "1 of the 2 coordinators that stay") {
+			!strings.Contains(err.Error(), "1 of the 2 remaining coordinators") {
 			t.Errorf("the last but one that is alive: %v", err)
 		}
 	})
@@ -459,7 +460,7 @@ func TestOneOfTwoIsRemoved(t *testing.T) {
 				_, err := f.operators().RemoveCoordinator(f.ctx(),
 					&choirv1.RemoveCoordinatorRequest{Name: stays})
 				if status.Code(err) != codes.FailedPrecondition ||
-					!strings.Contains(err.Error(), "it is the last one, which stays") {
+					!strings.Contains(err.Error(), "the last coordinator cannot be removed") {
 					t.Errorf("the last one is removed: %v", err)
 				}
 			})

@@ -32,12 +32,12 @@ func TestJobTooLargeIsRefused(t *testing.T) {
 			Architecture: model.Architecture{Name: "mlp", Hidden: []int{1000, 1000}}})
 		median.Goal = 1000
 		for want, spec := range map[string]*choirv1.JobSpec{
-			"train a smaller model":                    testJob(t, 1, 8000, 8000),
-			"lower goal, as the rule holds all 1000 u": median,
+			"train a smaller model": testJob(t, 1, 8000, 8000),
+			"reduce the job's goal, because the aggregation rule keeps all 1000 u": median,
 		} {
 			_, err := f.operators().SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Spec: spec})
 			if text := status.Convert(err).Message(); status.Code(err) != codes.FailedPrecondition ||
-				!strings.Contains(text, "MiB on a coordinator, and c1 has 1024MiB") ||
+				!strings.Contains(text, "MiB of memory on a coordinator, but c1 has 1024MiB") ||
 				!strings.Contains(text, want) {
 				t.Errorf("%v, want %q", err, want)
 			}
@@ -75,7 +75,7 @@ func TestJobTooLargeAfterARestart(t *testing.T) {
 			return s.Jobs["job"] != nil &&
 				s.Jobs["job"].Ended()
 		}).Jobs["job"]
-		if j.State != state.JobFailed || !strings.Contains(j.Reason, "and c1 has 96MiB") {
+		if j.State != state.JobFailed || !strings.Contains(j.Reason, "but c1 has 96MiB") {
 			t.Fatalf("%s: %s", j.State, j.Reason)
 		}
 		f.withMemory("c1", "1GiB")

@@ -70,7 +70,7 @@ func TestOldNodeIsLeftOutOfAJob(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := "its program speaks protocol 1, and the job needs 2: upgrade it"
+		want := "the node supports protocol 1, but the job needs protocol 2; upgrade choir on the node"
 		if len(job.LeftOut) != 1 || job.LeftOut[0].Node != "old" || job.LeftOut[0].Reason != want {
 			t.Errorf("left out: %v", job.LeftOut)
 		}
@@ -122,7 +122,7 @@ func TestJobWaitsForTheUpgrade(t *testing.T) {
 		_, err := f.operators().SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Spec: spec})
 		if status.Code(err) != codes.InvalidArgument ||
 			!strings.Contains(err.Error(),
-				fmt.Sprintf("protocol is %d, want 0 to %d", spec.Protocol, protocol.Current)) {
+				fmt.Sprintf("protocol is %d; expected 0 to %d", spec.Protocol, protocol.Current)) {
 			t.Errorf("submitted: %v", err)
 		}
 	})
@@ -141,7 +141,7 @@ func TestOldCoordinatorMayNotJoin(t *testing.T) {
 		req.Proof = seal.ProveJoin(key, req.TokenId, req.Name, req.Address, req.IssuerKey)
 		_, err := choirv1.NewEnrolmentClient(f.connect("c1", nil)).Join(f.ctx(), req)
 		if status.Code(err) != codes.InvalidArgument ||
-			!strings.Contains(err.Error(), "install the version that they run") {
+			!strings.Contains(err.Error(), "install the version of choir that they run") {
 			t.Errorf("joined: %v", err)
 		}
 	})

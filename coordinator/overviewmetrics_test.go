@@ -56,7 +56,7 @@ func troubledFleetMetrics(t *testing.T) (lines []string) {
 				Values: []float32{.75}}}}})
 		tell(others[0], &choirv1.PollRequest{
 			Report: &choirv1.NodeReport{Trouble: reasons.New(reasons.SawFork).Sentence(),
-				Damage: "its data are damaged"},
+				Damage: "the node's data is damaged"},
 			Condition: &choirv1.Condition{DiskLow: true, Tables: []*choirv1.TableCondition{
 				{Table: "orders", RefusedMs: 1, Refusal: "bad rows", StillRefused: true}}}})
 		tell(others[1], &choirv1.PollRequest{Resting: true, Report: &choirv1.NodeReport{},

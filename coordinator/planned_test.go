@@ -155,7 +155,8 @@ func TestStepThatDivergesIsReported(t *testing.T) {
 			!errors.Is(got.err, fedavg.ErrServerDiverged) {
 			t.Errorf("%+v, want %+v and that the server diverged", got, want)
 		}
-		if want := "parameter 0 of layers.0.weight would be +Inf: the server's step diverged; lower its learning rate"; r.Reason != want {
+		if want := "parameter 0 of layers.0.weight would be +Inf: the server step diverged; " +
+			"lower the server's learning rate"; r.Reason != want {
 			t.Errorf("abandoned for %q, want %q", r.Reason, want)
 		}
 	})
@@ -208,13 +209,14 @@ func TestAlgorithmsThatAreRefused(t *testing.T) {
 		f := startFederation(t, 1)
 		f.enrol("a")
 		for want, s := range map[string]fedavg.Settings{
-			"it is asynchronous":           {Strategy: fedavg.StrategySettings{Name: "fedasync"}},
-			"it looks at public inputs":    {Strategy: fedavg.StrategySettings{Name: "feddf"}},
-			"needs public rows":            {Robust: fedavg.RobustSettings{Rule: "fltrust"}},
-			`robust: rule "best", want`:    {Robust: fedavg.RobustSettings{Rule: "best"}},
-			"privacy: clip is 1e-09":       {Privacy: fedavg.Privacy{Clip: 1e-9}},
-			"local: batch of 16777216":     {Local: fedavg.LocalSettings{Batch: 1 << 24}},
-			"strategy: mu is for fedasync": {Strategy: fedavg.StrategySettings{Mu: 1}},
+			"asynchronous strategies are not supported": {
+				Strategy: fedavg.StrategySettings{Name: "fedasync"}},
+			"this strategy needs public rows":       {Strategy: fedavg.StrategySettings{Name: "feddf"}},
+			"needs public rows":                     {Robust: fedavg.RobustSettings{Rule: "fltrust"}},
+			`robust: rule "best"; expected`:         {Robust: fedavg.RobustSettings{Rule: "best"}},
+			"privacy: clip is 1e-09":                {Privacy: fedavg.Privacy{Clip: 1e-9}},
+			"local: the batch size is 16777216":     {Local: fedavg.LocalSettings{Batch: 1 << 24}},
+			"strategy: mu applies only to fedasync": {Strategy: fedavg.StrategySettings{Mu: 1}},
 		} {
 			_, err := f.operators().SubmitJob(f.ctx(),
 				&choirv1.SubmitJobRequest{Spec: algorithmJob(t, 1, s)})
@@ -249,7 +251,7 @@ func TestEvaluationsOfSeveralClasses(t *testing.T) {
 		envelope, digest := nodes[0].sealed(tasks[0], bad)
 		if _, err := nodes[0].upload(f.ctx(), "c1", tasks[0].Key, envelope,
 			digest); status.Code(err) != codes.InvalidArgument ||
-			!strings.Contains(err.Error(), "histograms of scores, which a label with several classes") {
+			!strings.Contains(err.Error(), "unexpected score histograms for a category label") {
 			t.Fatalf("%v", err)
 		}
 		f.incidentOf("a", audit.ReasonShape)

@@ -144,11 +144,11 @@ func TestPublicRowsThatAreRefused(t *testing.T) {
 			settings  fedavg.Settings
 			csv, want string
 		}{
-			{fedavg.Settings{}, publicCSV, "neither the strategy nor the rule looks at public rows"},
-			{trust, "x,y\n", "public: no rows"},
+			{fedavg.Settings{}, publicCSV, "neither the strategy nor the robust rule uses public rows"},
+			{trust, "x,y\n", "public: the file has no rows"},
 			{trust, "x,y\n0.5,true\nmany,true\n", `public:3: column x: "many" is not a number`},
-			{six, publicCSV, "root is 6, and public has 5 rows"},
-			{trust, "", "name a file of rows as public"},
+			{six, publicCSV, "root is 6, but public has only 5 rows"},
+			{trust, "", "set public to a file of rows"},
 		} {
 			_, err := f.operators().SubmitJob(f.ctx(),
 				&choirv1.SubmitJobRequest{Spec: algorithmJob(t, 1, c.settings), Public: []byte(c.csv)})

@@ -50,7 +50,7 @@ func TestServedModelStays(t *testing.T) {
 				t.Fatalf("day %d: %d releases, want %d: %s", today, len(s.Releases["toy"]), want, j.Reason)
 			}
 			served = s.Releases["toy"][j.Release-1].Variants[0].Blob
-			if _, reason := s.Result(j); !strings.Contains(reason, "goes on at ") ||
+			if _, reason := s.Result(j); !strings.Contains(reason, "next run at ") ||
 				strings.Contains(reason, "stays") != (today%2 == 0) {
 				t.Errorf("day %d: %s", today, reason)
 			}

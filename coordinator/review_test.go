@@ -76,8 +76,8 @@ func TestAnImpossibleReviewIsRefused(t *testing.T) {
 		node.answer("c1", node.poll("c1"), 1000)
 		task := node.poll("c1")
 		for want, change := range map[string]func(*fedavg.Payload){
-			"scalars, want":           func(p *fedavg.Payload) { p.Scalars = p.Scalars[1:] },
-			"band 1 do not fit":       func(p *fedavg.Payload) { p.Scalars[0] = 1 },
+			"scalars; expected":       func(p *fedavg.Payload) { p.Scalars = p.Scalars[1:] },
+			"band 1 is inconsistent":  func(p *fedavg.Payload) { p.Scalars[0] = 1 },
 			"is outside ±weight·2^23": func(p *fedavg.Payload) { p.Scalars[1] = math.MaxInt64 },
 		} {
 			p := node.payload(task, 0)

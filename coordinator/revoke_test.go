@@ -106,9 +106,9 @@ func TestRenew(t *testing.T) {
 			change        func(*choirv1.RenewRequest)
 		}{
 			{"a valid certificate", "", func(*choirv1.RenewRequest) {}},
-			{"another's certificate", "shows the certificate of node b",
+			{"another's certificate", "presented the certificate of node b",
 				func(r *choirv1.RenewRequest) { r.Chain = nodes[1].cred.Chain }},
-			{"no certificate", "shows no certificate", func(r *choirv1.RenewRequest) { r.Chain = nil }},
+			{"no certificate", "presented no certificate", func(r *choirv1.RenewRequest) { r.Chain = nil }},
 			{"a clock a day late", "clock", func(r *choirv1.RenewRequest) { r.TimeMs -= 24 * 3600e3 }},
 			{"another's key", "not enrolled with this key", func(r *choirv1.RenewRequest) {
 				r.Signature = seal.ProveRenewal(nodes[1].cred.Key, "test", "a", r.TimeMs)
@@ -232,7 +232,7 @@ func TestLimitsOfOneIdentity(t *testing.T) {
 			l := f.member("c1").limits
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			return l.calls["node a, polling,"] == maxPollsPerCaller
+			return l.calls["node a (polls)"] == maxPollsPerCaller
 		})
 		if _, err := client.Poll(f.ctx(), &choirv1.PollRequest{Roster: 1,
 			Done: nodes[0].done}); status.Code(err) != codes.ResourceExhausted {

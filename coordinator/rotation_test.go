@@ -152,7 +152,7 @@ func TestRootIsRotated(t *testing.T) {
 		go func() { joined <- Join(t.Context(), cfg, deps, token) }()
 		f.root = first
 		if err := f.approval("c4"); err == nil ||
-			!strings.Contains(err.Error(), "not of this federation") {
+			!strings.Contains(err.Error(), "does not belong to this federation") {
 			t.Errorf("approved by the first root: %v", err)
 		}
 		f.root = newest
@@ -243,20 +243,20 @@ func TestRotationRefuses(t *testing.T) {
 			"another root's place": {func(r *choirv1.RotateRootRequest) {
 				r.Old = slices.Repeat([]byte{1},
 					32)
-			}, "the present root is"},
+			}, "the current root is"},
 			"no link": {func(r *choirv1.RotateRootRequest) { r.Cross = r.Root },
 				"cross certificate"},
 			"another root": {func(r *choirv1.RotateRootRequest) { r.Root = stranger.root.Certificate().Raw },
-				"for another root"},
+				"is not for root"},
 			"half of them": {func(r *choirv1.RotateRootRequest) { r.Coordinators = r.Coordinators[:1] },
 				"exactly the coordinators"},
 			"the old certificates": {func(r *choirv1.RotateRootRequest) {
 				r.Coordinators[0].Chain = f.member("c1").certificates.Load().credential.Chain
-			}, "coordinator c1: certificate is not of this federation"},
+			}, "coordinator c1: certificate does not belong to this federation"},
 			"keys exchanged": {func(r *choirv1.RotateRootRequest) {
 				r.Coordinators[0].Issuer, r.Coordinators[1].Issuer = r.Coordinators[1].Issuer,
 					r.Coordinators[0].Issuer
-			}, "for another key"},
+			}, "is not for the coordinator's issuing key"},
 		} {
 			_, bad := f.succession(false)
 			c.change(bad)
@@ -273,7 +273,7 @@ func TestRotationRefuses(t *testing.T) {
 		}
 		_, late := f.succession(false) // f.root is still the old root
 		if _, err := f.operators().RotateRoot(f.ctx(), late); err == nil ||
-			!strings.Contains(err.Error(), "the present root is") {
+			!strings.Contains(err.Error(), "the current root is") {
 			t.Errorf("a second rotation of the same root: %v", err)
 		}
 	})
@@ -344,7 +344,7 @@ func TestOfficersArePinned(t *testing.T) {
 			t.Error("an officer's replaced key is let in")
 		}
 		if err := f.admission("olga", olga.Key.Public().(ed25519.PublicKey), [32]byte{}); err == nil ||
-			!strings.Contains(err.Error(), "replaced, for good") {
+			!strings.Contains(err.Error(), "replaced and cannot be admitted again") {
 			t.Errorf("a replaced key admitted again: %v", err)
 		}
 		reply, err := f.operators().GetStatus(f.ctx(), &choirv1.StatusRequest{})

@@ -185,7 +185,7 @@ func TestPlansWaitForOlderNodes(t *testing.T) {
 		reply, err := j.node.at("c1").Poll(j.ctx(),
 			&choirv1.PollRequest{Roster: 1, Done: j.node.done, WaitMs: 2000, Protocol: protocol.V3})
 		if left := j.jobStatus("job").LeftOut; err != nil || reply.Task != nil || len(left) != 1 ||
-			!strings.Contains(left[0].Reason, "upgrade it") {
+			!strings.Contains(left[0].Reason, "upgrade choir on the node") {
 			t.Errorf("task %v, error %v, left out %v", reply.GetTask(), err, left)
 		}
 		j.node.speaks = protocol.V4

@@ -59,7 +59,7 @@ func TestDamagedReleaseIsFoundAndRepaired(t *testing.T) {
 		f.eventually("it is told of", func() bool {
 			body := readyz(f.member("c1"))
 			return strings.HasPrefix(body, "ok\n") && strings.Contains(body,
-				"has damaged since it started: 1,") && strings.Contains(body, "release 1 of toy (float32, ")
+				"found on disk since startup: 1,") && strings.Contains(body, "release 1 of toy (float32, ")
 		})
 		f.eventually("it is repaired", func() bool { // the damage is reported before it is repaired
 			_, err := f.member("c1").blobs.ReadLocal(id)

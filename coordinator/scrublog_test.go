@@ -53,7 +53,7 @@ func TestDamagedLogIsRepaired(t *testing.T) {
 			t.Fatal(err)
 		}
 		if body := readyz(m); !strings.Contains(body,
-			"parts of its log that its disk has damaged since it started: 1,") ||
+			"damaged Raft log entries or snapshots found on disk since startup: 1,") ||
 			!strings.Contains(body, newest.ID) {
 			t.Errorf("readyz says %s", body)
 		}

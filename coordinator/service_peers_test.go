@@ -37,12 +37,13 @@ func TestPeersSpeakForThemselves(t *testing.T) {
 			cmd  *choirv1.Command
 			says string
 		}{
-			{"another's epoch key", announce(signed(leader)), "that it has not signed"},
-			{"an epoch key signed for another epoch", announce(signed(other)), "that it has not signed"},
+			{"another's epoch key", announce(signed(leader)), "without a valid signature of its own"},
+			{"an epoch key signed for another epoch", announce(signed(other)),
+				"without a valid signature of its own"},
 			{"another's batch",
 				&choirv1.Command{Body: &choirv1.Command_AcceptBatch{AcceptBatch: &choirv1.AcceptBatch{
 					Key: &choirv1.RoundKey{Job: "job", Round: 1, Attempt: 1}, Coordinator: leader,
-				}}}, "proposes a batch of"},
+				}}}, "proposed a batch that belongs to"},
 		} {
 			t.Log("case:", test.name)
 			b, err := state.Encode(test.cmd)

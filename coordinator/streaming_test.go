@@ -143,7 +143,7 @@ var lastByteFaults = map[string]func(*testing.T, *attack){
 		v[len(v)-1] = fedavg.MaxQ
 		a.pack(t)
 	},
-	"signature does not verify": func(t *testing.T, a *attack) {
+	"signature is invalid": func(t *testing.T, a *attack) {
 		a.key = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 		a.pack(t)
 	},
@@ -155,7 +155,7 @@ var lastByteFaults = map[string]func(*testing.T, *attack){
 		}
 		a.put(envelope, digest)
 	},
-	"is not authentic": func(t *testing.T, a *attack) {
+	"failed authentication": func(t *testing.T, a *attack) {
 		a.pack(t)
 		a.envelope[len(a.envelope)-1] ^= 1
 	},
@@ -200,7 +200,7 @@ func TestFailureAtTheLastByte(t *testing.T) {
 						}
 					}))
 					for _, err := range f.together(func() {}, good[2:4]...) {
-						f.refused(t, err, codes.Unavailable, "send again")
+						f.refused(t, err, codes.Unavailable, "send the update again")
 					}
 				}
 				f.verified.Store(nil)

@@ -127,7 +127,7 @@ func TestALostLeaderLeavesALowerBound(t *testing.T) {
 		wantBytes(t, s.Usage, up+u, down+d)
 		lines := timing.Lines(s)
 		says(t, lines[0], "nodes sent at least")
-		says(t, lines[1], "round 2 took", "its leader changed")
+		says(t, lines[1], "round 2 took", "the leader changed")
 	})
 }
 
@@ -203,6 +203,6 @@ func TestAMaskedRoundNamesItsSlowStepAndNode(t *testing.T) {
 		f.finished()
 		says(t, timing.Lines(f.jobStatus("job"))[1], "round 1 took", "(keys ",
 			"input 1.00 s, confirm ",
-			"it waited 980 ms for n02 alone") // the other nodes' batch took 20 ms
+			"it waited an extra 980 ms for n02 alone") // the other nodes' batch took 20 ms
 	})
 }

@@ -131,7 +131,8 @@ func TestReadsAreConfirmedOnFullDisks(t *testing.T) {
 		_ = old.replica.RaftLog.DB.Close() // from now on the write itself fails
 		old.replica.AnnounceCommit()
 		time.Sleep(5 * time.Second)
-		if err := old.freshness.confirm(f.ctx()); !strings.Contains(fmt.Sprint(err), "disk takes no more") {
+		if err := old.freshness.confirm(f.ctx()); !strings.Contains(fmt.Sprint(err),
+			"cannot write to disk") {
 			t.Errorf("without a leader: %v", err)
 		}
 	})

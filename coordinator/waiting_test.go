@@ -28,13 +28,13 @@ func TestQueuedJobSaysWhatItWaitsFor(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		const none = "waits for nodes: 0 of the 2 that may take part are present, " +
+		const none = "waits for nodes: 0 of the 2 eligible nodes are present; " +
 			"the minimum cohort is 50"
 		if j, err := watch.Recv(); err != nil || j.State != state.JobQueued || j.Reason != none {
 			t.Errorf("watched: %v, %v", j, err)
 		}
 		n.look("c1")
-		const one = "waits for nodes: 1 of the 2 that may take part are present, the minimum cohort is 50"
+		const one = "waits for nodes: 1 of the 2 eligible nodes are present; the minimum cohort is 50"
 		if j, err := watch.Recv(); err != nil || j.Reason != one {
 			t.Errorf("watched: %v, %v", j, err)
 		}
@@ -44,7 +44,8 @@ func TestQueuedJobSaysWhatItWaitsFor(t *testing.T) {
 		}
 		list, err := f.operators().ListJobs(f.ctx(), &choirv1.ListJobsRequest{})
 		if err != nil || len(list.Jobs) != 2 ||
-			list.Jobs[0].Reason != "waits for nodes: 0 of the 0 that may take part (region in [7, 8]) are present, the minimum cohort is 1" || list.Jobs[1].Reason != one {
+			list.Jobs[0].Reason != "waits for nodes: 0 of the 0 eligible nodes (region in [7, "+
+				"8]) are present; the minimum cohort is 1" || list.Jobs[1].Reason != one {
 			t.Errorf("listed: %v, %v", list, err)
 		}
 	})
@@ -72,7 +73,8 @@ func TestJobWaitsForReservedBudget(t *testing.T) {
 			}
 			return j
 		}
-		const want = "waits for budget: 2 of the 2 that may take part are present, with budget left: 0, reserved by rounds of job: 2; the minimum cohort is 2"
+		const want = "waits for privacy budget: 2 of the 2 eligible nodes are present; nodes with " +
+			"budget left: 0; nodes with budget reserved by rounds of job: 2; the minimum cohort is 2"
 		f.eventually("it says what it waits for", func() bool { return shown().Reason == want })
 		for i, n := range nodes {
 			n.answer("c1", tasks[i], 1)
@@ -111,7 +113,8 @@ func TestAbandonedRoundTellsWhyNodesDeclined(t *testing.T) {
 			}
 		}
 		s := f.wait(leader, "the job fails", func(s *state.State) bool { return s.Jobs["job"].Ended() })
-		want := "0 of 3 updates, the minimum cohort is 1; a, b declined: its data are not of this schema toy; c declined: its disksays nono"
+		want := "0 of 3 updates, but the minimum cohort is 1; a, b declined: " +
+			"its data are not of this schema toy; c declined: its disksays nono"
 		if got := s.Jobs["job"].Reason; !strings.Contains(got, want) || len(got) > 500 {
 			t.Errorf("the job failed with %q, want %q in it", got, want)
 		}

@@ -56,9 +56,9 @@ func TestOldRoundsAreNotAnnounced(t *testing.T) {
 		task := node.poll("c1")
 		node.deliver("c1", task, node.payload(task, 1000))
 		f.eventually("the new round is logged",
-			func() bool { return strings.Contains(log.String(), "round is closed") })
+			func() bool { return strings.Contains(log.String(), "round closed") })
 		if counts("train") || !counts("statistics") ||
-			strings.Count(log.String(), "round is closed") != 1 {
+			strings.Count(log.String(), "round closed") != 1 {
 			t.Errorf("%s\nthe log says\n%s", healthPage(f.member("c1"), "/metrics"), log)
 		}
 	})

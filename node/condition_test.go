@@ -184,11 +184,11 @@ func TestStatusNamesPlainUpdatesOfAProtectedNode(t *testing.T) {
 			{Job: "switched", Policy: "plain", Mechanism: "none"},
 			{Job: "switched", Policy: "masked", Mechanism: "none"},
 		}), "\n")
-		want := "no live quality, drift, import times or canary counts, because it is a protected " +
-			"node: it has taken part in a masked or private job\n" +
-			"whether its disk is nearly full, and when its hours begin\n" +
-			"in rounds, updates and evaluations that are computed from its rows; " +
-			"sent without masks or noise for open (last on 2030-01-07)"
+		want := "no live metrics, drift, import times or canary counts, because it is a protected " +
+			"node: it has participated in a masked or private job\n" +
+			"whether its disk is nearly full, and when its training hours start\n" +
+			"updates and evaluations computed from its rows, during rounds; " +
+			"sent without secure aggregation or noise for open (last on 2030-01-07)"
 		if got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}

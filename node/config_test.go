@@ -14,20 +14,20 @@ func TestConfigOfServersAndHours(t *testing.T) {
 		say    string
 	}{
 		"open without TLS": {func(c *Config) { c.HTTP = "0.0.0.0:8080" },
-			"want a loopback address such as 127.0.0.1:8080, or a certificate and a key for TLS"},
-		"every address": {func(c *Config) { c.HTTP = ":8080" }, "want a loopback address"},
+			"expected a loopback address such as 127.0.0.1:8080, or a certificate and a key for TLS"},
+		"every address": {func(c *Config) { c.HTTP = ":8080" }, "expected a loopback address"},
 		"certificate alone": {func(c *Config) { c.HTTP, c.Certificate = "0.0.0.0:8080", "x" },
-			"Certificate is given without a key"},
+			"Certificate is set without a key"},
 		"key alone": {func(c *Config) { c.HTTP, c.Key = "0.0.0.0:8080", "x" },
-			"Key is given without a certificate"},
+			"Key is set without a certificate"},
 		"health beyond loopback": {func(c *Config) { c.Health = "0.0.0.0:9102" },
-			"Health is 0.0.0.0:9102, want a loopback address"},
+			"Health is 0.0.0.0:9102; expected a loopback address"},
 		"little memory": {func(c *Config) { c.Memory = "16MiB" },
-			`Memory is "16MiB", want at least 48MiB`},
-		"negative rows":     {func(c *Config) { c.RoundRows = -1 }, "RoundRows is -1, want 1 to"},
-		"health no address": {func(c *Config) { c.Health = "9102" }, "Health is 9102, want"},
+			`Memory is "16MiB"; expected at least 48MiB`},
+		"negative rows":     {func(c *Config) { c.RoundRows = -1 }, "RoundRows is -1; expected 1 to"},
+		"health no address": {func(c *Config) { c.Health = "9102" }, "Health is 9102; expected"},
 		"upper case": {func(c *Config) { c.Name = "Node" },
-			`Name is "Node", want at most 63 of a-z`},
+			`Name is "Node"; expected at most 63 characters from a-z`},
 	} {
 		cfg := configIn(t.TempDir())
 		c.change(&cfg)
@@ -42,6 +42,6 @@ func TestConfigOfServersAndHours(t *testing.T) {
 		cfg := configIn(t.TempDir())
 		cfg.Hours = bad
 		nodetest.WantError(t, cfg.Validate(),
-			fmt.Sprintf("Hours is %q, want two different hours of the day", bad))
+			fmt.Sprintf("Hours is %q; expected two different hours of the day", bad))
 	}
 }

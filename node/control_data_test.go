@@ -65,7 +65,7 @@ func TestDataOfARunningNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = c.Restore(t.Context(), bytes.NewReader(out.Bytes()), unlock, 0)
-	nodetest.WantError(t, err, "it holds rows")
+	nodetest.WantError(t, err, "the table already has rows")
 	if gone, err := c.Delete(t.Context(), done.Import.ID[:6]); err != nil || gone.Rows != 3000 {
 		t.Errorf("%v, %v", gone, err)
 	}
@@ -110,7 +110,8 @@ func TestImagesOfARunningNode(t *testing.T) {
 		strings.NewReader(""), src)
 	nodetest.WantError(t, err, "the label file names is empty")
 	_, err = c.ImportIDX(t.Context(), bytes.NewReader(images), 5000, bytes.NewReader(labels), src)
-	nodetest.WantError(t, err, "digits, names: read IDX images: the file ends within image 7 of 300")
+	nodetest.WantError(t, err,
+		"digits, names: read IDX images: the file is truncated at image 7 of 300")
 	if errors.As(err, new(*validate.BadRow)) {
 		t.Error("a file that is cut counts as a bad row")
 	}

@@ -200,6 +200,6 @@ func TestFeedbackOverTheSocket(t *testing.T) {
 	}
 	_, err = c.Feedback(t.Context(),
 		inference.Feedback{PredictionID: strings.Repeat("0", 32), Outcome: "yes"})
-	nodetest.WantError(t, err, "is not remembered", "send its inputs along")
+	nodetest.WantError(t, err, "is not in the cache", "include its inputs in the feedback")
 	storetest.WantRows(t, n.Store(), 2)
 }

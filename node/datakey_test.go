@@ -26,7 +26,8 @@ func TestLostDataKeyIsNotReplaced(t *testing.T) {
 		nodetest.WriteFile(t, path, []byte("sealed"))
 		deps := Deps{Rand: rand.Reader}
 		_, err := deps.dataKey(dir)
-		nodetest.WantError(t, err, filepath.Join(dir, "keys", "data.key")+" is missing", path, "put back",
+		nodetest.WantError(t, err, filepath.Join(dir, "keys", "data.key")+" is missing", path,
+			"restore a copy",
 			"an empty directory", "a new token")
 		if !errors.Is(err, seal.ErrKeyLost) {
 			t.Errorf("%s: %v", file, err)

@@ -73,7 +73,8 @@ func TestDeclineIsReported(t *testing.T) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		want := []string{"it has no data", "it has fewer than 6 training examples", defaultReason}
+		want := []string{"the node has no data", "the node has fewer than 6 training examples",
+			defaultReason}
 		if len(told) != len(want) {
 			t.Fatalf("told %v, want %q", told, want)
 		}
@@ -129,7 +130,8 @@ func TestLargeModelIsDeclined(t *testing.T) {
 		if err := n.Run(ctx); err != nil || len(told) == 0 {
 			t.Fatalf("nothing is told; %v", err)
 		}
-		if got := <-told; !strings.HasSuffix(got, "memory: it needs about 100MiB and has 48MiB") {
+		if got := <-told; !strings.HasSuffix(got,
+			"memory: it needs about 100MiB, but the node has 48MiB") {
 			t.Errorf("told %q", got)
 		}
 		if status, err := n.Status(); err != nil || len(status.Declined) != 1 ||
@@ -155,7 +157,7 @@ func TestLargeFileIsDeclined(t *testing.T) {
 		if why == nil {
 			t.Fatalf("%v is no refusal", err)
 		}
-		if got := why.Public.String(); !strings.HasSuffix(got, "323MiB and has 48MiB") {
+		if got := why.Public.String(); !strings.HasSuffix(got, "323MiB, but the node has 48MiB") {
 			t.Errorf("%q: %v", got, err)
 		}
 	})

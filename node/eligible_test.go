@@ -60,7 +60,8 @@ func TestNodeKeepsItsHours(t *testing.T) {
 		}
 		time.Sleep(time.Until(time.Date(2000, 1, 3, 12, 0, 0, 0, time.Local)))
 		task := p.StatisticsTask(p.Certify("coordinator", "c1"), "c1")
-		if n.worker.Do(t.Context(), task, nil) || p.Log.Count("outside this node's hours, 22-6") != 1 {
+		if n.worker.Do(t.Context(), task, nil) ||
+			p.Log.Count("outside this node's training hours (22-6)") != 1 {
 			t.Errorf("it has not declined a task at noon:\n%s", p.Log)
 		}
 	})
@@ -172,8 +173,8 @@ func TestStatusSaysWhenRowsAreCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
-	const want = "rounds use the newest 3 of the 5 training rows of toy; " +
-		"round_rows in the node's configuration sets the limit"
+	const want = "rounds use only the newest 3 of the 5 training rows of toy; " +
+		"the limit is set by round_rows in the node's configuration"
 	s, err := n.Status()
 	if err != nil || s.Memory != 64<<20 || len(s.Cuts) != 1 || s.Cuts[0] != want {
 		t.Errorf("%+v, %v", s, err)

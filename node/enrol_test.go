@@ -70,7 +70,8 @@ func TestEnrolMakesAMember(t *testing.T) {
 		if err := Enrol(t.Context(), configIn(dir), p.deps(), p.Token("nowhere")); err != nil {
 			t.Errorf("an enrolled node enrolled again: %v", err)
 		}
-		if p.Log.Count(`msg="node is enrolled"`) != 1 || p.Log.Count("the token is not used") != 1 {
+		if p.Log.Count(`msg="node is enrolled"`) != 1 ||
+			p.Log.Count("the token is used only to find newer coordinators") != 1 {
 			t.Errorf("said:\n%s", p.Log)
 		}
 		if again := loadTestIdentity(t, dir); !again.Key.Equal(id.Key) || again.Addresses[0] != "c1" {
@@ -162,9 +163,9 @@ func TestEnrolRefusesBadTokens(t *testing.T) {
 	t.Parallel()
 	for text, says := range map[string]string{
 		"":                     "does not start with",
-		"choir-token-1.":       "cut or damaged",
-		"choir-token-1.!!!":    "cut or damaged",
-		"choir-token-1.AAAAAA": "cut or damaged",
+		"choir-token-1.":       "truncated or damaged",
+		"choir-token-1.!!!":    "truncated or damaged",
+		"choir-token-1.AAAAAA": "truncated or damaged",
 		"choir-token-1." + strings.Repeat("A", 100): "checksum is wrong",
 	} {
 		_, err := seal.ParseToken(text)
@@ -220,7 +221,7 @@ func TestEnrolTrustsTheTokenOnly(t *testing.T) {
 	}{
 		"server of another root": {func(p, foreign *testFederation) {
 			p.Serve("c1", foreign.Certify(seal.RoleCoordinator, "c1"), foreign.Root, &fedtest.Service{})
-		}, "root is not the one in the token"},
+		}, "root certificate does not match the token"},
 		"server that claims the root": {func(p, foreign *testFederation) {
 			p.Serve("c1", foreign.Certify(seal.RoleCoordinator, "c1"), p.Root, &fedtest.Service{})
 		}, "c1: "},
@@ -235,7 +236,7 @@ func TestEnrolTrustsTheTokenOnly(t *testing.T) {
 					return &choirv1.EnrolReply{Chain: certify(foreign, r.Name, r.PublicKey),
 						Root: foreign.Root.Certificate().Raw}, nil
 				}})
-		}, "reply's root is neither the token's"},
+		}, "response is neither the token's root"},
 		"certificate of another root": {func(p, foreign *testFederation) {
 			p.Coordinator("c1",
 				&fedtest.Service{OnEnrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply,
@@ -251,7 +252,7 @@ func TestEnrolTrustsTheTokenOnly(t *testing.T) {
 					return &choirv1.EnrolReply{Chain: certify(p, "node-02", r.PublicKey),
 						Root: p.Root.Certificate().Raw}, nil
 				}})
-		}, "certificate is for node node-02"},
+		}, "it was issued to node node-02"},
 		"certificate for another key": {func(p, _ *testFederation) {
 			p.Coordinator("c1",
 				&fedtest.Service{OnEnrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply,
@@ -259,7 +260,7 @@ func TestEnrolTrustsTheTokenOnly(t *testing.T) {
 					return &choirv1.EnrolReply{Chain: certify(p, r.Name, fedtest.Public(p.Key())),
 						Root: p.Root.Certificate().Raw}, nil
 				}})
-		}, "certificate is for node node-01"},
+		}, "it was issued to node node-01"},
 		"no certificate": {func(p, _ *testFederation) {
 			p.Coordinator("c1",
 				&fedtest.Service{OnEnrol: func(context.Context, *choirv1.EnrolRequest) (*choirv1.EnrolReply,
@@ -282,7 +283,7 @@ func TestEnrolTrustsTheTokenOnly(t *testing.T) {
 					<-ctx.Done()
 					return nil, ctx.Err()
 				}})
-		}, "no answer within 15s"},
+		}, "no response within 15s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -290,7 +291,9 @@ func TestEnrolTrustsTheTokenOnly(t *testing.T) {
 				c.serve(p, newTestFederation(t, "test"))
 				err := Enrol(t.Context(), configIn(dir), p.deps(), p.Token("c1"))
 				nodetest.WantError(t, err, "enrol node-01", "c1", c.say)
-				if unfit := errors.Is(err, seal.ErrUnfitToken); unfit != strings.Contains(c.say, "root is ") {
+				wrongRoot := strings.Contains(c.say, "does not match the token") ||
+					strings.Contains(c.say, "neither the token's root")
+				if unfit := errors.Is(err, seal.ErrUnfitToken); unfit != wrongRoot {
 					t.Errorf("%v is ErrUnfitToken: %v", err, unfit)
 				}
 				if id := loadTestIdentity(t, dir); len(id.Chain) != 0 {
@@ -324,8 +327,8 @@ func TestDamagedIdentityIsRefused(t *testing.T) {
 		nodetest.WriteFile(t, path, b)
 		nodetest.WriteFile(t, filepath.Join(dir, "spare", "identity"), b)
 		_, err := New(configIn(dir), p.deps())
-		nodetest.WantError(t, err, "identity in "+dir, "does not verify",
-			"damaged, or was sealed under other keys")
+		nodetest.WantError(t, err, "identity in "+dir, "failed its integrity check",
+			"damaged or was encrypted with different keys")
 	}
 	for at := 0; at < len(whole); at += 41 {
 		b := bytes.Clone(whole)
@@ -358,19 +361,20 @@ func TestConfigNamesTheField(t *testing.T) {
 		"no name":      {func(c *Config) { c.Name = "" }, "Name and Dir are required"},
 		"no directory": {func(c *Config) { c.Dir = "" }, "Name and Dir are required"},
 		"poll too short": {func(c *Config) { c.Poll = time.Millisecond },
-			"Poll is 1ms, want 100ms to 30s"},
+			"Poll is 1ms; expected 100ms to 30s"},
 		"poll too long": {func(c *Config) { c.Poll = time.Minute }, "Poll is 1m0s"},
 		"unknown variant": {func(c *Config) { c.Variant = "int4" },
-			`Variant is "int4", want one of float32, int8, pruned-int8`},
+			`Variant is "int4"; expected one of float32, int8, pruned-int8`},
 		"no port": {func(c *Config) { c.HTTP = "127.0.0.1" }, "HTTP: "},
 		"every interface": {func(c *Config) { c.HTTP = ":8080" },
-			"HTTP is :8080, want a loopback address"},
-		"every interface by 0": {func(c *Config) { c.HTTP = "0.0.0.0:8080" }, "want a loopback address"},
-		"every interface, v6":  {func(c *Config) { c.HTTP = "[::]:8080" }, "want a loopback address"},
+			"HTTP is :8080; expected a loopback address"},
+		"every interface by 0": {func(c *Config) { c.HTTP = "0.0.0.0:8080" },
+			"expected a loopback address"},
+		"every interface, v6": {func(c *Config) { c.HTTP = "[::]:8080" }, "expected a loopback address"},
 		"an address outside": {func(c *Config) { c.HTTP = "192.168.1.7:80" },
-			"want a loopback address"},
+			"expected a loopback address"},
 		"a name outside": {func(c *Config) { c.HTTP = "localhost.example.com:80" },
-			"want a loopback address"},
+			"expected a loopback address"},
 	} {
 		cfg := configIn("dir")
 		c.change(&cfg)

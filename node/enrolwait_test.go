@@ -55,7 +55,7 @@ func TestFirstStartFailsWhereWaitingCannotHelp(t *testing.T) {
 		}
 		p.Serve("foreign", foreign.Certify(seal.RoleCoordinator, "c1"), foreign.Root, &fedtest.Service{})
 		for address, say := range map[string]string{"used": "it is used", "taken": "it is taken",
-			"foreign": "root is not the one in the token"} {
+			"foreign": "root certificate does not match the token"} {
 			err := AwaitEnrolment(t.Context(), configIn(t.TempDir()), p.deps(), p.Token("off", address))
 			nodetest.WantError(t, err, say)
 		}

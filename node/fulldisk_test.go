@@ -82,7 +82,7 @@ func TestNodeStartsOnAFullDisk(t *testing.T) {
 	within := time.After(tier.Timeout)
 	select {
 	case why := <-declined:
-		if why != "its disk is full" {
+		if why != "the node's disk is full" {
 			t.Errorf("the coordinators are told %q", why)
 		}
 	case <-within:

@@ -89,10 +89,10 @@ func TestNodeRefusesTheOtherHistoryAndGoesOnServing(t *testing.T) {
 		}
 		if !n.pollRequest(nil).Resting ||
 			n.worker.Do(t.Context(), p.StatisticsTask(f.Coordinators["c1"], "c1"), nil) ||
-			p.Log.Count("task not done", "choir node head") != 1 {
+			p.Log.Count("task not completed", "choir node head") != 1 {
 			t.Error("the node trains")
 		}
-		if p.Log.Count("the audit log forked")-p.Log.Count("task not done") != 1 {
+		if p.Log.Count("the audit log has forked")-p.Log.Count("task not completed") != 1 {
 			t.Errorf("the log does not tell of the fork once: %s", p.Log)
 		}
 		families, err := n.metrics.registry.Gather()

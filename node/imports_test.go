@@ -47,7 +47,7 @@ func TestTableConditionsOfARunningNode(t *testing.T) {
 	if err := c.Table("toy").NoteRefusal(t.Context(), importlog.Unreadable); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.WantError(t, c.NoteRefusal(t.Context(), "anna.csv is gone"), "kind is unknown")
+	nodetest.WantError(t, c.NoteRefusal(t.Context(), "anna.csv is gone"), "unknown kind")
 	last := start.Add(3 * day)
 	check(&choirv1.TableCondition{Table: "toy", ImportedMs: last.UnixMilli(),
 		ArrivedMs: last.UnixMilli(), UsualGapHours: 24, Refusal: "unreadable", StillRefused: true,

@@ -47,7 +47,7 @@ func TestALyingCoordinatorGivesNoReceipt(t *testing.T) {
 		table := fedtest.Customers(t, n.tables, 1, 1)
 		for lie, prove := range map[string]func(*audit.Withdrawn) audit.Proof{
 			"a majority is 2": func(w *audit.Withdrawn) audit.Proof { return s.Prove(w, "c1") },
-			"another record": func(w *audit.Withdrawn) audit.Proof {
+			"not a withdrawal": func(w *audit.Withdrawn) audit.Proof {
 				return s.Prove(&audit.NodeRevoked{Node: w.Node})
 			},
 			"not enrolled with the key": func(w *audit.Withdrawn) audit.Proof {
@@ -77,7 +77,8 @@ func TestALyingCoordinatorGivesNoReceipt(t *testing.T) {
 		if err := errors.Join(n.Close(), os.WriteFile(own, nil, 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := New(n.cfg, p.deps()); err == nil || !strings.Contains(err.Error(), "is leaving") {
+		if _, err := New(n.cfg, p.deps()); err == nil ||
+			!strings.Contains(err.Error(), "has not finished leaving") {
 			t.Errorf("a start after an interruption: %v", err)
 		}
 		left, err := FinishLeaving(t.Context(), dir)

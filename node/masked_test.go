@@ -137,7 +137,7 @@ func TestGuardOtherModelUnderTheSamePlan(t *testing.T) {
 				c.announcement(all[1], task).Member, c.announcement(all[2], task).Member}}
 		c.ask(all[0], other, stepShares, g.Message())
 		c.settle()
-		c.wantDecline(all[0], other, stepShares, "it refuses its group")
+		c.wantDecline(all[0], other, stepShares, "the node rejects its group")
 	})
 }
 
@@ -171,19 +171,19 @@ func TestGuardPinnedNodeAmongStrangers(t *testing.T) {
 		}
 		c.ask(victim, task, stepShares, g.Message())
 		c.settle()
-		c.wantDecline(victim, task, stepShares, "it refuses its group")
+		c.wantDecline(victim, task, stepShares, "the node rejects its group")
 
 		// the node participates in a group of its pinned peers
 		c.open(c.task(1, 2, 1), stepUnmask, all...).unmask()
 
-		for peers, text := range []string{"file of peers cannot be used", "pins too few peers"} {
+		for peers, text := range []string{"peers file cannot be used", "pins too few peers"} {
 			nodetest.WriteFile(t, path, []byte(strings.Repeat(masking.Fingerprint(all[1].key), peers)))
 			task := c.task(uint64(2+peers), 1, 2)
 			c.offer(task, victim)
 			c.wantDecline(victim, task, stepKeys, text)
 		}
 		if m := fedtest.Must(victim.Status()).Masks; m.Peers != 1 ||
-			!strings.Contains(m.Trouble, "needs 2") {
+			!strings.Contains(m.Trouble, "must list at least 2") {
 			t.Errorf("%+v", m)
 		}
 	})
@@ -209,9 +209,9 @@ func TestGuardPinnedNodeAnswersNoCountingQuery(t *testing.T) {
 		if w := c.announcement(open, few).Weight; w != 16 {
 			t.Errorf("a node without pins announces %d, want the weight of its few incomes below 20", w)
 		}
-		c.wantDecline(victim, few, stepKeys, "the job's is narrower")
+		c.wantDecline(victim, few, stepKeys, "must not be narrower than the table's")
 		// the same response as when no row matches
-		c.wantDecline(victim, asking(2, .25), stepKeys, "the job's is narrower")
+		c.wantDecline(victim, asking(2, .25), stepKeys, "must not be narrower than the table's")
 
 		grown := nodetest.Schema(t)
 		grown.Columns[1].Max *= 2
@@ -231,11 +231,11 @@ func TestGuardPolicyDeclinesWeakerJobs(t *testing.T) {
 			job    fedavg.Privacy
 			want   string
 		}{
-			{Policy{Updates: "masked"}, fedavg.Privacy{}, "wants updates: masked"},
+			{Policy{Updates: "masked"}, fedavg.Privacy{}, "requires updates: masked"},
 			{Policy{HideAmong: 2}, fedavg.Privacy{Updates: "masked", Colluders: fedavg.NoColluders},
-				"wants colluders: 1, and the job has 0"},
+				"requires colluders: 1, but the job has 0"},
 			{Policy{HideAmong: 3}, fedavg.Privacy{Updates: "masked"},
-				"wants hide_among: 3, and the job has 2"},
+				"requires hide_among: 3, but the job has 2"},
 		} {
 			m.tune = func(cfg *Config, _ *Deps) { cfg.Policy = x.policy }
 			c.restart(m)
@@ -264,7 +264,7 @@ func TestPolicyHoldsBackAPlainSpool(t *testing.T) {
 		m.tune = func(cfg *Config, _ *Deps) { cfg.Policy.Updates = "masked" }
 		c.restart(m)
 		c.offer(plain, m)
-		c.wantDecline(m, plain, stepInput, "wants updates: masked")
+		c.wantDecline(m, plain, stepInput, "requires updates: masked")
 		c.offer(masked, m)
 		c.wantDecline(m, masked, stepInput, "no longer has its secrets")
 	})
@@ -577,7 +577,7 @@ func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
 			}
 		}
 		if d := fedtest.Must(all[3].Status()).Declined; len(d) != 1 ||
-			!strings.Contains(d[0].Reason, "left it out") {
+			!strings.Contains(d[0].Reason, "excluded the node's update") {
 			t.Errorf("%v", d)
 		}
 	})
@@ -635,7 +635,7 @@ func TestHeldUpdatesCountAgainstMemory(t *testing.T) {
 		m.sessions.Begin(masking.Work{Task: held, Declared: jobspec.Declare(held.Job),
 			Weight: 1, Bytes: 11 << 20})
 		c.offer(task, m)
-		c.wantDecline(m, task, stepKeys, "does not fit into its memory")
+		c.wantDecline(m, task, stepKeys, "does not fit in the node's memory")
 		(&attempt{puppet: c, Task: held, in: c.members}).end()
 		task.Key.Attempt++
 		c.offer(task, m)
@@ -654,7 +654,7 @@ func TestStartChecksPeers(t *testing.T) {
 			t.Fatal(err)
 		}
 		started(t, n)()
-		if p.Log.Count("can take part in no job", "lists 1, and needs 2") != 1 {
+		if p.Log.Count("cannot participate in any job", "lists 1, but must list at least 2") != 1 {
 			t.Error(p.Log)
 		}
 	})

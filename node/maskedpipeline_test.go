@@ -90,7 +90,7 @@ func TestGuardPreparedSetupServesOnce(t *testing.T) {
 		grouped := proto.CloneOf(third)
 		grouped.Grouped = true
 		c.offer(grouped, all[0])
-		c.wantDecline(all[1], third, stepShares, "it refuses its group")
+		c.wantDecline(all[1], third, stepShares, "the node rejects its group")
 		c.wantDecline(all[0], third, stepInput, "no longer has its secrets")
 		if c.message(all[0],
 			early, stepShares) != nil {
@@ -134,7 +134,7 @@ func TestGuardAdoptedRoundBindsModelAndWeight(t *testing.T) {
 		storetest.Import(t, grown.Store(), store.Train, nodetest.CSV(30))
 		c.offer(other, victim)
 		c.offer(a.Task, append(all[:4:4], grown)...)
-		c.wantDecline(grown, a.Task, stepInput, "not as it announced")
+		c.wantDecline(grown, a.Task, stepInput, "changed after it announced them")
 
 		round := fedtest.Must(jobspec.Parse(a.Job, nil)).Round(a.Kind, 2, 0)
 		masked := fedtest.Must(round.Masked(a.roster, []secagg.Set{a.survivors}))
@@ -153,7 +153,7 @@ func TestGuardAdoptedRoundBindsModelAndWeight(t *testing.T) {
 		c.ask(victim, a.Task, stepUnmask,
 			fedtest.Must(a.roster.Groups[0].Certificate(a.all(stepConfirm))))
 		c.settle()
-		c.wantDecline(victim, a.Task, stepUnmask, "it refuses to unmask")
+		c.wantDecline(victim, a.Task, stepUnmask, "the node refuses to unmask")
 	})
 }
 

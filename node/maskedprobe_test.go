@@ -26,7 +26,7 @@ func TestGuardOneProbeForAnUpdate(t *testing.T) {
 		}
 		c.settle()
 		c.wantDecline(early, a.Task, stepProbe, "step probe after step confirm")
-		c.wantDecline(restarted, a.Task, stepProbe, "it has restarted")
+		c.wantDecline(restarted, a.Task, stepProbe, "the node has restarted")
 
 		probes := a.all(stepProbe)
 		if probes.Senders() != 0b11 || [32]byte(probes[0]) != [32]byte(probes[1]) {

@@ -97,7 +97,7 @@ func TestHealthAndMetrics(t *testing.T) {
 	off.Store(int64(40 * 24 * time.Hour))
 	if code, body := get(t, base+"/readyz"); code != 503 ||
 		!strings.Contains(body, "the certificate expired at") ||
-		!strings.Contains(body, "this machine's clock says") {
+		!strings.Contains(body, "this machine's clock reads") {
 		t.Errorf("with a certificate that ended: %d %s", code, body)
 	}
 }
@@ -122,7 +122,7 @@ func TestNodeWithoutRoomIsNotReady(t *testing.T) {
 	empty := fill(t, dir)
 	if code, body := get(t, ready); code != 503 ||
 		!strings.Contains(body, "the disk is full: 0 MB are free") ||
-		!strings.Contains(body, "make room") {
+		!strings.Contains(body, "free some disk space") {
 		t.Errorf("without: %d %s", code, body)
 	}
 	empty()

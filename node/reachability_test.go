@@ -55,22 +55,22 @@ func TestReadyWhileCoordinatorsAnswer(t *testing.T) {
 				t.Errorf("%s: %v, want %q", what, err, text)
 			}
 		}
-		wants("before it runs", "no coordinator has answered yet")
+		wants("before it runs", "no coordinator has responded yet")
 		defer started(t, n)()
 		wants("polling", "")
 		down.Store(true)
 		wants("during a poll", "")
 		time.Sleep(n.cfg.Poll + time.Second)
-		wants("all are away", "no coordinator answers: ")
+		wants("all are away", "no coordinator responds: ")
 		down.Store(false)
 		time.Sleep(2 * transport.MaxInitialBackoff)
 		wants("one is back", "")
 		down.Store(true)
 		revoked.Store(true)
 		time.Sleep(n.cfg.Poll + transport.MembershipRetry)
-		wants("revoked", "under another name, with an empty directory and a new token")
+		wants("revoked", "under a different name with an empty directory and a new token")
 		if !errors.Is(n.ready(), seal.ErrRevoked) ||
-			p.Log.Count("level=ERROR", "can no longer take part") != 1 {
+			p.Log.Count("level=ERROR", "can no longer participate") != 1 {
 			t.Errorf("said: %v", p.Log.Count("level=ERROR"))
 		}
 		before := calls.Load()

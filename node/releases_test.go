@@ -115,7 +115,7 @@ func TestNotReadyWithoutReleases(t *testing.T) {
 			time.Sleep(time.Minute) // after this, polls request the release again
 			stop()
 		}
-		nodetest.WantError(t, n.ready(), "cannot take releases: release 2 of toy")
+		nodetest.WantError(t, n.ready(), "cannot install releases: release 2 of toy")
 		serves(t, n, good, 1)
 		n.handlePollReply(t.Context(), n.pollRequest(nil), &choirv1.PollReply{})
 		if n.ready() != nil {

@@ -123,7 +123,7 @@ func TestClockAtBoot(t *testing.T) {
 	if now := n.deps.Now(); time.Since(now) > 2*time.Hour {
 		t.Errorf("the node takes it for %v", now)
 	}
-	if p.Log.Count("level=WARN", "clock must be wrong") != 1 {
+	if p.Log.Count("level=WARN", "clock appears to be behind") != 1 {
 		t.Errorf("the log says %s", p.Log)
 	}
 	right := p.Enrolled(t.TempDir()).Clock
@@ -147,7 +147,7 @@ func TestWrongClockIsNamed(t *testing.T) {
 		if err == nil {
 			t.Errorf("%s: enrolled", name)
 		}
-		nodetest.WantError(t, err, "this machine's clock says "+deps.Now().UTC().Format("2006-01-02"))
+		nodetest.WantError(t, err, "this machine's clock reads "+deps.Now().UTC().Format("2006-01-02"))
 	}
 }
 
@@ -159,7 +159,8 @@ func TestTokenOfAnotherFederation(t *testing.T) {
 	p.node(dir, nil, "c1")
 	err := Enrol(t.Context(), func() Config { c := configIn(dir); c.Name = "node-01"; return c }(),
 		other.deps(), other.Token("c1"))
-	nodetest.WantError(t, err, "belongs to a node of federation test", "the token is of another",
+	nodetest.WantError(t, err, "belongs to a node of federation test",
+		"the token is for a different federation",
 		"use another directory")
 	if !errors.Is(err, seal.ErrForeign) {
 		t.Errorf("%v is not ErrForeign", err)
@@ -173,7 +174,7 @@ func TestOneProcessADirectory(t *testing.T) {
 	p, dir := newTestFederation(t, "test"), t.TempDir()
 	n := p.node(dir, nil, "c1")
 	_, err := New(n.cfg, p.deps())
-	nodetest.WantError(t, err, "another process uses this directory")
+	nodetest.WantError(t, err, "another process is using this directory")
 	if _, err := os.Stat(filepath.Join(dir, controlSocket)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a socket was made: %v", err)
 	}

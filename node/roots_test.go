@@ -130,7 +130,7 @@ func TestTokensOverRotations(t *testing.T) {
 		p.Registrar("c1")
 		other.Registrar("c1")
 		if err := Enrol(t.Context(), cfg, other.deps(), other.Token("c1")); !errors.Is(err,
-			seal.ErrForeign) && !strings.Contains(err.Error(), "the token is of another") {
+			seal.ErrForeign) && !strings.Contains(err.Error(), "the token is for a different federation") {
 			t.Errorf("a federation of the same name: %v", err)
 		}
 		if err := Enrol(t.Context(), cfg, p.deps(), p.Token("c1")); err != nil {

@@ -75,8 +75,8 @@ func TestRunSurvivesBadReplies(t *testing.T) {
 		if sent < 5 {
 			t.Errorf("%d good tasks were done", sent)
 		}
-		for _, text := range []string{"from cluster", "weight_cap is -1", "epoch key of c1"} {
-			if p.Log.Count("level=WARN", "task not done", text) == 0 {
+		for _, text := range []string{"from federation", "weight_cap is -1", "epoch key of c1"} {
+			if p.Log.Count("level=WARN", "task not completed", text) == 0 {
 				t.Errorf("the log does not say %q", text)
 			}
 		}

@@ -66,7 +66,7 @@ func TestDamagedRowIsFound(t *testing.T) {
 	if code != 200 || !strings.Contains(body, `"ready":true`) || !strings.Contains(body, want) {
 		t.Errorf("readyz: %d %s", code, body)
 	}
-	if d := told.Load(); d == nil || d.Reason != "its data are damaged" {
+	if d := told.Load(); d == nil || d.Reason != "the node's data is damaged" {
 		t.Errorf("the coordinators are told %v", d)
 	}
 	status, err := control.Status(t.Context())
@@ -81,7 +81,7 @@ func TestDamagedRowIsFound(t *testing.T) {
 	}
 	lock, _ := nodetest.LockPair(t)
 	nodetest.WantError(t, control.Backup(t.Context(), io.Discard, lock),
-		"the backup stopped early: table", "choir data repair", "--skip-damaged")
+		"the backup was interrupted: table", "choir data repair", "--skip-damaged")
 	lacks, err := control.BackupSound(t.Context(), io.Discard, lock)
 	if err != nil || len(lacks) != 1 || lacks[0].Import != id || lacks[0].Rows != 1 {
 		t.Errorf("the backup lacks %+v, %v", lacks, err)

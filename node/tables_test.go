@@ -46,7 +46,7 @@ func TestModelsLimitReleases(t *testing.T) {
 			t.Error(err)
 		}
 		n.cfg.Models = "Wanted"
-		nodetest.WantError(t, n.cfg.Validate(), `Models has "Wanted"`)
+		nodetest.WantError(t, n.cfg.Validate(), `Models contains "Wanted"`)
 	})
 }
 

@@ -54,9 +54,9 @@ func TestUnfitUntilTheDataChange(t *testing.T) {
 			}
 		}
 		time.Sleep(time.Second)
-		says("without data", "job: it has no data")
+		says("without data", "job: the node has no data")
 		time.Sleep(3 * n.cfg.Poll)
-		says("a minute later", "job: it has no data")
+		says("a minute later", "job: the node has no data")
 		if last := heard.Last(); len(last.Declined) > 0 {
 			t.Errorf("the task is declined again: %v", last.Declined)
 		}
@@ -65,7 +65,7 @@ func TestUnfitUntilTheDataChange(t *testing.T) {
 		if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 			t.Fatal(err)
 		}
-		says("with a schema", "job: it has fewer than 6 training examples")
+		says("with a schema", "job: the node has fewer than 6 training examples")
 		storetest.Import(t, n.Store(), store.Train, nodetest.CSV(6))
 		says("with rows", "")
 		if polled := len(heard.All()) - before; polled != 2 {

@@ -26,9 +26,10 @@ func TestARestingJobTellsOfARecallAtOnce(t *testing.T) {
 	}
 	want(false, "")
 	d.recall(2)
-	want(false, "its release 2 was recalled, and nodes get release 3")
+	want(false, "the job's release 2 was recalled, and nodes now receive release 3")
 	d.recall(1)
-	const fix = "release 3 of m was recalled; to train anew, change a setting with choir job update"
+	const fix = "release 3 of m was recalled; to train from scratch, " +
+		"change a setting with choir job update"
 	want(true, fix)
 	err := d.control("continue", 0)
 	if !errors.Is(err, state.ErrState) || !strings.Contains(err.Error(), fix) {

@@ -18,9 +18,9 @@ func TestCheckSpecHoldsFieldsTogether(t *testing.T) {
 		{"a schema for newer nodes", "",
 			func(s *choirv1.JobSpec) { s.Schema, s.Protocol = []byte(hours), 2 }},
 		{"a schema that older nodes cannot read",
-			"job purchase: protocol is 1, and nodes need 2 for this job",
+			"job purchase: protocol is 1, but this job requires nodes with protocol 2",
 			func(s *choirv1.JobSpec) { s.Schema = []byte(hours) }},
-		{"nothing for a student to learn from", "job purchase: student_rows is 0, want 1 to 4194304",
+		{"nothing for a student to learn from", "job purchase: student_rows is 0; expected 1 to 4194304",
 			func(s *choirv1.JobSpec) { s.StudentRows = 0 }},
 	})
 }
@@ -37,9 +37,9 @@ func TestCheckSpecBoundsTheAlgorithm(t *testing.T) {
 	const fits = "not in canonical form"
 	checkSpecs(t, usual, []checkedSpec{
 		{"16 KiB for older nodes", fits, padded(16<<10, 2)},
-		{"more for older nodes", "algorithm is not JSON of 1 to 16384 bytes", padded(16<<10+1, 2)},
+		{"more for older nodes", "algorithm must be valid JSON of 1 to 16384 bytes", padded(16<<10+1, 2)},
 		{"40 KiB", fits, padded(40<<10, 3)},
-		{"more", "algorithm is not JSON of 1 to 40960 bytes", padded(40<<10+1, 3)},
+		{"more", "algorithm must be valid JSON of 1 to 40960 bytes", padded(40<<10+1, 3)},
 	})
 	for size, want := range map[int]bool{16 << 10: false, 16<<10 + 1: true} {
 		s := usual()
@@ -61,18 +61,20 @@ func TestCheckSpecOfVariants(t *testing.T) {
 			s.PrunePercent, s.GatePrunedPpm, s.Protocol = 99, 1,
 				2
 		}},
-		{"pruned for older nodes", "protocol is 1, and nodes need 2",
+		{"pruned for older nodes", "protocol is 1, but this job requires nodes with protocol 2",
 			func(s *choirv1.JobSpec) { s.PrunePercent = 50 }},
-		{"nothing is left", "job purchase: prune is 100, want 0 to 99",
+		{"nothing is left", "job purchase: prune is 100; expected 0 to 99",
 			func(s *choirv1.JobSpec) { s.PrunePercent, s.Protocol = 100, 2 }},
-		{"pruned without a release", "publish is none, and prune and student are for a release",
+		{"pruned without a release",
+			"publish is none, but prune and student apply only to a job that publishes a release",
 			func(s *choirv1.JobSpec) { s.PrunePercent, s.Publish, s.Protocol = 50, "none", 2 }},
 		{"a student", "", student(`{"name":"logistic"}`)},
-		{"two students", "student_hidden is 3, and student names an architecture; want one of them",
+		{"two students",
+			"student_hidden is 3, but student also specifies an architecture; set only one of them",
 			func(s *choirv1.JobSpec) { student(`{"name":"logistic"}`)(s); s.StudentHidden = 3 }},
 		{"a student of texts", "job purchase: student: name is text, which does not read column",
 			student(`{"name":"text"}`)},
-		{"half a student", "student is not JSON of at most 16384 bytes", student(`{"name"`)},
+		{"half a student", "student must be valid JSON of at most 16384 bytes", student(`{"name"`)},
 	})
 }
 
@@ -108,19 +110,21 @@ func TestCheckSpecNamesTheColumnThatDoesNotFit(t *testing.T) {
 	)
 	checkSpecs(t, usual, []checkedSpec{
 		{"several classes", "", rows(age+","+kinds, "y")},
-		{"ids", "schema shop: label item is an id, which models predict from a history; want a column of kind sequence, with of: item",
+		{"ids", "schema shop: label item is an id, which models predict from a history; " +
+			"add a column of kind sequence with of: item",
 			rows(age+","+item, "item")},
 		{"a text for a perceptron",
-			"architecture: name is mlp, which does not read column question of kind text; want text",
+			"architecture: name is mlp, which does not read column question of kind text; use text",
 			rows(text+","+yes, "y")},
 		{"an id for a perceptron",
-			"is mlp, which does not read column item of kind id; want wide-deep",
+			"is mlp, which does not read column item of kind id; use wide-deep",
 			rows(age+","+item+","+yes, "y")},
-		{"an alert of several classes", "alert is for a boolean label; want unsure for label y",
+		{"an alert of several classes", "alert requires a boolean label; use unsure instead for label y",
 			func(s *choirv1.JobSpec) { rows(age+","+kinds, "y")(s); s.Alert = .5 }},
-		{"unsure about yes and no", "unsure is for a label with several classes; want alert for label y",
+		{"unsure about yes and no",
+			"unsure requires a label with several classes; use alert instead for label y",
 			func(s *choirv1.JobSpec) { rows(age+","+yes, "y")(s); s.Unsure = .5 }},
-		{"an alert above 1", "alert is 1.5, want 0 to 1",
+		{"an alert above 1", "alert is 1.5; expected 0 to 1",
 			func(s *choirv1.JobSpec) { rows(age+","+yes, "y")(s); s.Alert = 1.5 }},
 	})
 }
@@ -137,7 +141,8 @@ func TestCheckSpecInTheOldForm(t *testing.T) {
 	checkSpecs(t, old, []checkedSpec{
 		{"clip of one step", "", func(s *choirv1.JobSpec) { s.Range, s.Clip = 1<<19, 0.0625 }},
 		{"clip below one step",
-			"job purchase: clip is 0.0624, want at least one step of the grid, range / 2^23 = 0.0625, or 0 for none",
+			"job purchase: clip is 0.0624; expected at least one step of the quantisation grid (range / " +
+				"2^23 = 0.0625), or 0 to disable clipping",
 			func(s *choirv1.JobSpec) { s.Range, s.Clip = 1<<19, 0.0624 }},
 		{"tiny clip", "clip is 5e-324", func(s *choirv1.JobSpec) { s.Clip = 5e-324 }},
 		{"no clip", "", func(s *choirv1.JobSpec) { s.Range, s.Clip = 1e6, 0 }},
@@ -146,7 +151,8 @@ func TestCheckSpecInTheOldForm(t *testing.T) {
 				[]uint32{1 << 10}, 1<<16
 		}},
 		{"batch too large for the width",
-			"job purchase: batch: batch of 65536 rows of up to 1025 values, at most 2^26 values",
+			"job purchase: batch: a batch of 65536 rows with up to 1025 values per row exceeds the limit " +
+				"of 2^26 values",
 			func(s *choirv1.JobSpec) {
 				s.Schema, s.Hidden, s.Batch = []byte(wide), []uint32{1<<10 + 1},
 					1<<16

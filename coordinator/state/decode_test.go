@@ -84,12 +84,12 @@ func TestCommandsHaveOneEncoding(t *testing.T) {
 		data []byte
 		want string
 	}{
-		{"nothing", nil, "version 0, want 1"},
+		{"nothing", nil, "version is 0; expected 1"},
 		{"noise", []byte("no protobuf"), "malformed"},
 		{"truncated", token[:len(token)-1], "malformed"},
-		{"no body", []byte{0x08, 1}, "no body"},
-		{"version 0", token[2:], "version 0, want 1"},
-		{"version 2", append([]byte{0x08, 2}, token[2:]...), "version 2, want 1"},
+		{"no body", []byte{0x08, 1}, "the body is missing"},
+		{"version 0", token[2:], "version is 0; expected 1"},
+		{"version 2", append([]byte{0x08, 2}, token[2:]...), "version is 2; expected 1"},
 		{"a byte more", append(bytes.Clone(token), 0), "malformed"},
 		{"unknown field", append(bytes.Clone(token), 0xf8, 0x07, 1), "unknown field"},
 		{"unknown command", append([]byte{0x08, 1}, 0xfa, 0x07, 0), "unknown field"},
@@ -108,7 +108,7 @@ func TestCommandsHaveOneEncoding(t *testing.T) {
 			build(append(bytes.Clone(body), label([]byte{0x0a, 1, 'A', 0x12, 1, '2'})...)), "canonical"},
 		{"no UTF-8", build(append([]byte{0x0a, 1, 0xff}, body...)), "malformed"},
 		{"too large", append(bytes.Clone(token), make([]byte, state.MaxCommand)...),
-			"at most 65536 are allowed"},
+			"but the limit is 65536"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s, e := stateAt(t, "job", "training open")
@@ -129,7 +129,7 @@ func TestEncodeRefusesALargeCommand(t *testing.T) {
 	c := &choirv1.Command{Body: &choirv1.Command_Genesis{Genesis: &choirv1.Genesis{Root: make([]byte,
 		state.MaxCommand)}}}
 	if _, err := state.Encode(c); err == nil ||
-		!strings.Contains(err.Error(), "at most 65536 are allowed") {
+		!strings.Contains(err.Error(), "but the limit is 65536") {
 		t.Errorf("Encode: %v", err)
 	}
 }
@@ -158,7 +158,7 @@ func TestEveryCommandIsHandled(t *testing.T) {
 
 func TestNothingComesBeforeTheGenesis(t *testing.T) {
 	refused(t, state.New(), entry{1, 1, encoded(t, `end_job { job: "a" }`)},
-		"the federation is not founded yet")
+		"the federation has not been created yet")
 }
 
 // Every command and every kind of record appears in a transcript.

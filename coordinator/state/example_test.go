@@ -18,6 +18,6 @@ func ExampleApply() {
 	fmt.Println(refused)
 	fmt.Println("jobs:", len(next.Jobs))
 	// Output:
-	// the federation is not founded yet
+	// the federation has not been created yet
 	// jobs: 0
 }

@@ -22,16 +22,16 @@ func TestGuardFixedGroupsTakePartWholeOrNotAtAll(t *testing.T) {
 	f := grove(t, "")
 	f.must(f.open("abcdefgh"))
 	for _, groups := range []string{"abc efg", "abce", "abcdefg"} {
-		f.refuses(f.group(groups), "changes a fixed group")
+		f.refuses(f.group(groups), "would change one of the job's fixed sets")
 	}
 	f.must(f.group("abcd efg"))
-	f.refuses(f.share("abc efg"), "group 1 is a fixed group, and not whole")
+	f.refuses(f.share("abc efg"), "group 1 is a fixed set, but some of its members are missing")
 	f.must(f.share("abcd efg"))
 	f.must(f.send("abc")) // enough for the threshold, but not the whole group
 	f.refuses(f.try(`cut_round { KEY }`), "0 updates in groups that can be unmasked")
 	f.must(f.send("efg"))
 	f.tell(`cut_round { KEY }`)
-	f.refuses(f.confirm("11"), "is fixed and not whole")
+	f.refuses(f.confirm("11"), "is a fixed set with missing members")
 	f.must(f.confirm("01"))
 	f.must(f.close("01", 0))
 }
@@ -57,7 +57,7 @@ func TestSurvivorsBecomeAFixedGroupWhenTheyAreCharged(t *testing.T) {
 func TestAJobWaitsForItsFixedGroupsWithoutUsingUpAttempts(t *testing.T) {
 	f := grove(t, "max_attempts: 2")
 	err := f.open("abcfgh")
-	f.refuses(err, "wait for 2 of their nodes, first d, e")
+	f.refuses(err, "are missing 2 members, including d, e")
 	if !errors.Is(err, state.ErrCohort) {
 		t.Errorf("%v is final", err)
 	}
@@ -75,11 +75,11 @@ func TestAJobWaitsForItsFixedGroupsWithoutUsingUpAttempts(t *testing.T) {
 	f.wantEnd(state.JobFailed, "after 2 attempts")
 	f.must(f.control("continue", 0))
 	f.charge("efg", "efg")
-	f.refuses(f.abandon("waits: true"), "before the charge")
+	f.refuses(f.abandon("waits: true"), "before the round is charged")
 
 	other := newFleet(t, "masked", "")
 	other.must(other.open("abc"))
-	other.refuses(other.abandon("waits: true"), "only a job with fixed groups")
+	other.refuses(other.abandon("waits: true"), "only for a job with fixed sets")
 }
 
 func TestAGoalDrawsWholeGroups(t *testing.T) {

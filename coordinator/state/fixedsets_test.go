@@ -36,7 +36,7 @@ func trainedBeforeSets(t *testing.T) *fleet {
 	f.round(5)
 	f.refuses(f.control("regroup", 0), "job action")
 	f.tell(`adopt_protocol { version: 4 voters: %d }`, f.before.RosterVersion())
-	f.refuses(f.control("regroup", 0), "it has no fixed sets")
+	f.refuses(f.control("regroup", 0), "the job has no fixed sets")
 	return f
 }
 
@@ -53,13 +53,15 @@ func TestGuardEvaluationsAreOfWholeFixedSets(t *testing.T) {
 			evaluations { updates: 6 $eval(3; 700×5; 300×40) } %s }`, sets)
 	}
 	const set = "sets { group: %d members: %d examples: 45 }"
-	f.refuses(closeWith(""), "more nodes than its whole sets")
+	f.refuses(closeWith(""), "more nodes than its complete fixed sets")
 	for _, bad := range [][]any{{1, 56}, {1, 24}, {1, 95}, {2, 7}, {0, 7}} {
-		f.refuses(closeWith(fmt.Sprintf(set, bad...)), "of no whole set")
+		f.refuses(closeWith(fmt.Sprintf(set, bad...)), "not from a complete fixed set")
 	}
 	f.must(closeWith(fmt.Sprintf(set, 1, 7)))
-	f.refuses(f.inSets("abcdeg", "56"), "changes a fixed set") // bitmap of the set d, e, g
-	f.refuses(f.inSets("abcdeg", "39"), "changes a fixed set") // bitmap of the set a, b, c, g
+	f.refuses(f.inSets("abcdeg", "56"),
+		"would change one of the job's fixed sets") // bitmap of the set d, e, g
+	f.refuses(f.inSets("abcdeg", "39"),
+		"would change one of the job's fixed sets") // bitmap of the set a, b, c, g
 	f.must(f.inSets("abcdeg", "7"))
 }
 
@@ -70,10 +72,10 @@ func TestGuardOnlyARegroupingDissolvesSets(t *testing.T) {
 	f.must(f.inSets("abcd", "15"))
 	f.must(f.share("abcd"))
 	f.must(f.abandon(""))
-	f.refuses(f.inSets("abc", "7"), "changes a fixed set")
+	f.refuses(f.inSets("abc", "7"), "would change one of the job's fixed sets")
 	f.must(f.control("regroup", 0))
 	f.must(f.control("regroup", 0))
-	f.refuses(f.inSets("abc", "7"), "changes a fixed set")
+	f.refuses(f.inSets("abc", "7"), "would change one of the job's fixed sets")
 	f.must(f.abandon(""))
 	f.must(f.inSets("abc", "7"))
 	f.must(f.share("abc"))

@@ -72,7 +72,7 @@ func TestGuardOperatorsCannotUndoTheUpdateThatLiftedAHalt(t *testing.T) {
 	d.refuses(update(d, 4), "choir job approve j --without-update")
 	d.must(d.control("continue", 5))
 	// even if the leader delays the update indefinitely
-	d.refuses(d.open(everybody), "narrows its terms")
+	d.refuses(d.open(everybody), "narrows the job's terms")
 	d.must(d.beginUpdate())
 	d.run(everybody, state.RunReleased)
 
@@ -92,7 +92,7 @@ func TestGuardOperatorsCannotUndoTheUpdateThatLiftedAHalt(t *testing.T) {
 	d.must(update(d, 3))
 	d.refuses(d.beginUpdate(), state.ErrStale.Error())
 	d.tell(`decide { record: $decide(olga 1 update j) }`)
-	d.refuses(d.open(everybody), "narrows its terms")
+	d.refuses(d.open(everybody), "narrows the job's terms")
 	d.must(d.beginUpdate())
 	d.run(everybody, state.RunReleased)
 }

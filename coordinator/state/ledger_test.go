@@ -86,7 +86,7 @@ func TestPrivateJobsRefuseWhatNeedsEvaluations(t *testing.T) {
 		s := usual()
 		s.Name, s.Model, s.MinimumCohort, s.Algorithm = "j", "m", 1, []byte(privateAlgorithm)
 		change(s)
-		if got := text(state.CheckSpec(s)); !strings.Contains(got, key+" needs evaluations") {
+		if got := text(state.CheckSpec(s)); !strings.Contains(got, key+" needs evaluation on the nodes") {
 			t.Errorf("%s: %s", key, got)
 		}
 	}

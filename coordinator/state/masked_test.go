@@ -61,34 +61,34 @@ func TestEachCommandOfAMaskedRoundHasItsStep(t *testing.T) {
 
 func TestBadCommandsOfMaskedRoundsAreRefusedWhole(t *testing.T) {
 	for _, c := range []struct{ stage, old, spoilt, want string }{
-		{"keys", "term: 1", "term: 2", "plan of term 2"},
-		{"keys", "blob: @keys", "", "blob: digest of 0 bytes"},
-		{"keys", "unit: 16", "unit: 12", "want a power of two"},
-		{"keys", "unit: 16", "unit: 0", "want a power of two"},
-		{"keys", "unit: 16", "unit: 2097152", "want a power of two"},
-		{"keys", "2,2,2]", "2,2]", "groups for 7 nodes, the cohort has 8"},
-		{"keys", "2,2,2]", "2,2,3]", "node h is in group 3 of 2"},
-		{"keys", "2,2,2]", "2,2,0]", "group 2: 2 members, want 3 to 64"},
-		{"keys", "threshold: 4", "threshold: 3", "threshold 3, want at least 4"},
-		{"keys", "threshold: 4", "threshold: 6", "at most its 5 members"},
-		{"keys", "4 hide_among: 2", "4 hide_among: 1", "the job has masked updates (hide_among 2"},
-		{"keys", "4 hide_among: 2 colluders: 1", "4 hide_among: 2", "colluders 0), and the job has"},
-		{"keys", "4 hide_among: 2", "4 hide_among: 4", "threshold 4, want at least 5"},
-		{"keys", "4 hide_among: 2", "4 hide_among: 4294967295", "together at most 64"},
-		{"shares", "blob: @shares", "", "blob: digest of 0 bytes"},
-		{"shares", "[7,0]", "[7]", "sharers of 1 groups, want 2"},
-		{"shares", "[7,0]", "[23,0]", "sharers that are no members"},
-		{"shares", "[7,0]", "[7,3]", "group 2 has 2 sharers, its threshold is 3"},
-		{"shares", "[7,0]", "[0,0]", "0 sharers, the minimum cohort is 3"},
-		{"input", `node: "b"`, `node: "e"`, "sharers of one group, and node e is none"},
-		{"input", `node: "b"`, `node: "h"`, "sharers of one group, and node h is none"},
-		{"confirm", "confirmations: @signatures", "", "confirmations: digest of 0 bytes"},
-		{"confirm", "$bits(01)", "$bits(011)", "no bitmap of 2 groups"},
-		{"confirm", "$bits(01)", `""`, "no bitmap of 2 groups"},
+		{"keys", "term: 1", "term: 2", "groups are from term 2"},
+		{"keys", "blob: @keys", "", "blob: the digest has 0 bytes"},
+		{"keys", "unit: 16", "unit: 12", "expected a power of two"},
+		{"keys", "unit: 16", "unit: 0", "expected a power of two"},
+		{"keys", "unit: 16", "unit: 2097152", "expected a power of two"},
+		{"keys", "2,2,2]", "2,2]", "groups are assigned to 7 nodes, but the cohort has 8"},
+		{"keys", "2,2,2]", "2,2,3]", "node h is in group 3, but there are only 2"},
+		{"keys", "2,2,2]", "2,2,0]", "group 2: the group has 2 members; expected 3 to 64"},
+		{"keys", "threshold: 4", "threshold: 3", "threshold is 3; expected between 4 and"},
+		{"keys", "threshold: 4", "threshold: 6", "and the group size, 5"},
+		{"keys", "4 hide_among: 2", "4 hide_among: 1", "the job requires masked updates (hide_among 2"},
+		{"keys", "4 hide_among: 2 colluders: 1", "4 hide_among: 2", "colluders 0), but the job requires"},
+		{"keys", "4 hide_among: 2", "4 hide_among: 4", "threshold is 4; expected between 5 and"},
+		{"keys", "4 hide_among: 2", "4 hide_among: 4294967295", "their sum must be at most 64"},
+		{"shares", "blob: @shares", "", "blob: the digest has 0 bytes"},
+		{"shares", "[7,0]", "[7]", "sharers are listed for 1 groups; expected 2"},
+		{"shares", "[7,0]", "[23,0]", "sharers that are not among its members"},
+		{"shares", "[7,0]", "[7,3]", "group 2 has 2 sharers, but its threshold is 3"},
+		{"shares", "[7,0]", "[0,0]", "0 sharers, but the minimum cohort is 3"},
+		{"input", `node: "b"`, `node: "e"`, "sharers from one group, and node e is not one of them"},
+		{"input", `node: "b"`, `node: "h"`, "sharers from one group, and node h is not one of them"},
+		{"confirm", "confirmations: @signatures", "", "confirmations: the digest has 0 bytes"},
+		{"confirm", "$bits(01)", "$bits(011)", "not a valid bitmap for 2 groups"},
+		{"confirm", "$bits(01)", `""`, "not a valid bitmap for 2 groups"},
 		{"confirm", "$bits(01)", "$bits(00)", "0 updates in confirmed groups"},
-		{"unmask", "$bits(10)", `""`, "no bitmap of 2 groups"},
+		{"unmask", "$bits(10)", `""`, "not a valid bitmap for 2 groups"},
 		{"unmask", "$bits(10)", "$bits(00)", "0 updates in counted groups"},
-		{"unmask", "updates: 3", "updates: 6", "a round of 6 updates, want 3"},
+		{"unmask", "updates: 3", "updates: 6", "a round with 6 updates; expected 3"},
 	} {
 		t.Run(c.want, func(t *testing.T) {
 			s, e := stateAt(t, "groups", c.stage)
@@ -102,14 +102,15 @@ func TestASnapshotOfImpossibleGroupsIsRefused(t *testing.T) {
 	s, _ := stateAt(t, "groups", "closed")
 	body := bodyOf(t, s)
 	for _, c := range []struct{ old, spoilt, want string }{
-		{`"Members":["a","b"`, `"Members":["b","a"`, "not a sorted list"},
-		{`"Size":4`, `"Size":5`, "not a sorted list"},
-		{`"Sharers":15`, `"Sharers":31`, "not a sorted list"},
-		{`"Sharers":15`, `"Sharers":14`, "not a sorted list"},
-		{`"c","d"],"Size"`, `"c","x"],"Size"`, "leave its cohort"},
-		{`"Sharers":15,"Survivors":7`, `"Sharers":15,"Survivors":14`, "other survivors"},
-		{`"Counted":true`, `"Counted":false`, "it counts 3 updates and holds 6"},
-		{`"Unjudged"`, `"Fixed":[[]],"Unjudged"`, "its fixed group 1"},
+		{`"Members":["a","b"`, `"Members":["b","a"`, "a group is not sorted"},
+		{`"Size":4`, `"Size":5`, "a group is not sorted"},
+		{`"Sharers":15`, `"Sharers":31`, "a group is not sorted"},
+		{`"Sharers":15`, `"Sharers":14`, "a group is not sorted"},
+		{`"c","d"],"Size"`, `"c","x"],"Size"`, "contain nodes outside the cohort"},
+		{`"Sharers":15,"Survivors":7`, `"Sharers":15,"Survivors":14`,
+			"do not match the accepted updates"},
+		{`"Counted":true`, `"Counted":false`, "the round's count is 3, but it has 6 accepted updates"},
+		{`"Unjudged"`, `"Fixed":[[]],"Unjudged"`, "fixed set 1"},
 	} {
 		_, err := state.Decode(framed(strings.Replace(body, c.old, c.spoilt, 1)))
 		if err == nil || !strings.Contains(err.Error(), c.want) {
@@ -347,8 +348,8 @@ func TestAMaskedRoundCountsOnlyItsUnmaskedGroups(t *testing.T) {
 	f.tell(`cut_round { KEY }`)
 	f.refuses(f.confirm("11"), "group 2 has too few survivors")
 	f.must(f.confirm("10"))
-	f.refuses(f.confirm("10"), "moved on")
-	f.refuses(f.close("11", 0), "group 2 did not confirm")
+	f.refuses(f.confirm("10"), "out of date")
+	f.refuses(f.close("11", 0), "group 2 was not confirmed")
 	f.must(f.close("10", 0))
 	r := f.job().Current()
 	if r.Count != 3 || r.Weight != 30 || len(r.Accepted) != 5 {
@@ -387,7 +388,7 @@ func TestOverSelectionEndsWhenGroupsAreFixed(t *testing.T) {
 	wanted("abcdef")
 	f.must(f.share("abcde"))
 	wanted("abcde")
-	f.refuses(f.send("f"), "node f is none")
+	f.refuses(f.send("f"), "node f is not one of them")
 	for _, node := range "abcde" {
 		if f.job().Current().Full() {
 			t.Fatalf("the round is full before sharer %c", node)
@@ -419,15 +420,15 @@ func TestPlainAndMaskedRoundsTakeOnlyTheirOwnCommands(t *testing.T) {
 	f := newFleet(t, "{}", `examples { input: 2 outputs: 1 } publish: "none" rounds: 1`)
 	f.tell(`open_round { %s kind: ROUND_KIND_TRAIN roster: 8 available: $bits(11111111) term: 1
 		model: @model-0 }`, firstKey)
-	f.refuses(f.group("abc"), "groups in a round without masks")
+	f.refuses(f.group("abc"), "groups are not allowed in an unmasked round")
 	f.refuses(f.try(`record_incident { ONLY node: "a" reason: "wrong-share" }`), "in no group")
 	f.must(f.send("abc"))
 	f.tell(`cut_round { KEY }`)
-	f.refuses(f.confirm("1"), "confirmations in a round without masks")
+	f.refuses(f.confirm("1"), "confirmations are not allowed in an unmasked round")
 	f.tell(`charge { KEY mechanism: "none" }`)
-	f.refuses(f.close("1", 0), "groups in a round without masks")
+	f.refuses(f.close("1", 0), "groups are not allowed in an unmasked round")
 	f.refuses(f.try(`submit_job { spec { name: "k" model: "m" minimum_cohort: 3 protocol: 3
-		algorithm: "masked" } time_ms: 1 }`), "has masks and no terms")
+		algorithm: "masked" } time_ms: 1 }`), "uses secure aggregation, but has no terms")
 
 	f = newFleet(t, "masked", "")
 	f.must(f.open("abcd"))
@@ -459,6 +460,6 @@ func TestIncidentsOfMaskedRounds(t *testing.T) {
 	if got != want || f.job().Current().Refused != 3 {
 		t.Errorf("recorded %s of %d nodes, want %s", got, f.job().Current().Refused, want)
 	}
-	f.refuses(f.close("11", 0), "its sum failed its check")
+	f.refuses(f.close("11", 0), "its sum failed the integrity check")
 	f.must(f.close("10", 0))
 }

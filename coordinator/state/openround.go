@@ -86,8 +86,8 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	case t.AwaitsApproval(j):
 		return fmt.Errorf("open a round of job %s: %w: no officer has approved it", j.Name, ErrState)
 	case j.Update.Binds():
-		return fmt.Errorf("open a round of job %s: %w: an approved update narrows its terms, and must "+
-			"take effect first", j.Name, ErrStale)
+		return fmt.Errorf("open a round of job %s: %w: an approved update narrows the job's terms "+
+			"and must take effect first", j.Name, ErrStale)
 	case j.Update.AwaitsRegrouping():
 		return fmt.Errorf("open a round of job %s: %w: the job must be regrouped before it switches to "+
 			"secure aggregation",

@@ -46,13 +46,13 @@ func TestAFailedRunRestsLongerEachTime(t *testing.T) {
 func TestAnOperatorStartsTheNextRunEarly(t *testing.T) {
 	d := backedByAll(t, "")
 	d.wantPause(day)
-	d.refuses(d.control("continue", 1), "without --rounds")
+	d.refuses(d.control("continue", 1), "omit --rounds")
 	d.must(d.control("continue", 0))
 	d.wantPause(0)
 	d.run(everybody, state.RunReleased)
 	d.wantPause(day)
 	d.job().Approved = "olga"
-	d.refuses(d.control("continue", 0), "keeps its calendar")
+	d.refuses(d.control("continue", 0), "cannot run ahead of its schedule")
 }
 
 // The test makes a run fail at each possible point, with and without plans, and verifies the audit
@@ -146,7 +146,7 @@ func TestGuardAPrivateJobBeginsOneRunInAPeriod(t *testing.T) {
 	if d.job().Ending.Failed != 12 {
 		t.Errorf("%+v", d.job().Ending)
 	}
-	d.refuses(d.control("continue", 0), "keeps its calendar")
+	d.refuses(d.control("continue", 0), "cannot run ahead of its schedule")
 	d.wake()
 	d.wantNext("2.1")
 }

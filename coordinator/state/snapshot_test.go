@@ -54,26 +54,26 @@ func TestASnapshotOfAnImpossibleStateIsRefused(t *testing.T) {
 	for _, c := range []struct{ old, spoilt, want string }{
 		{`{"Index"`, `{"Extra":1,"Index"`, `unknown field "Extra"`},
 		{`{"Index"`, `{"Index":-1,"Index"`, `cannot unmarshal`},
-		{body, body + "{}", `something follows`},
-		{body, `null`, `a table is missing`},
-		{body, `{}`, `a table is missing`},
+		{body, body + "{}", `unexpected data after the state`},
+		{body, `null`, `the snapshot has no map of`},
+		{body, `{}`, `the snapshot has no map of`},
 		{`"Nodes":{`, `"Nodes":null,"N":{`, `unknown field "N"`},
 		{`"Name":"ada"`, `"Name":"zoe"`, `coordinator bob is out of order`},
 		{`"Chain":["YWRhJ3M="]`, `"Chain":[]`, `coordinator ada has no certificate`},
 		{`"Chain":["YWRhJ3M="]`, `"Chain":null`, `coordinator ada has no certificate`},
 		{`"purchase":{`, `"purchase":{"Stopping":true,`,
-			`it is to stop when its open round ends, and has none`},
+			`the job is marked as stopping, but has no open round`},
 		{`"purchase":{"Name":"purchase"`, `"purchase":null,"other":{"Name":"purchase"`,
-			`job other: it is missing, or has another name`},
+			`job other: the job is missing or stored under another name`},
 		{`"Spec":"`, `"Spec":"AAAA`, `decode specification of job purchase`},
-		{`"Rounds":[{`, `"Rounds":[null,{`, `its round in place 0`},
-		{`"Phase":"closed"`, `"Phase":"open"`, `its round in place 0`},
-		{`"Cohort":["east","north"`, `"Cohort":["north","east"`, `not a sorted list of nodes`},
-		{`"Cohort":["east"`, `"Cohort":["eve"`, `not a sorted list of nodes`},
-		{`"Incidents":{}`, `"Incidents":null`, `not a sorted list of nodes`},
-		{`"Count":3`, `"Count":4`, `it counts 4 updates and holds 3`},
+		{`"Rounds":[{`, `"Rounds":[null,{`, `the round at index 0`},
+		{`"Phase":"closed"`, `"Phase":"open"`, `the round at index 0`},
+		{`"Cohort":["east","north"`, `"Cohort":["north","east"`, `not a sorted list of enrolled nodes`},
+		{`"Cohort":["east"`, `"Cohort":["eve"`, `not a sorted list of enrolled nodes`},
+		{`"Incidents":{}`, `"Incidents":null`, `not a sorted list of enrolled nodes`},
+		{`"Count":3`, `"Count":4`, `the round's count is 4, but it has 3 accepted updates`},
 		{`"Cohort":["east","north","south","west"]`, `"Cohort":["east","north","south"]`,
-			`counts node west, which is not in its cohort`},
+			`has an update from node west, which is not in its cohort`},
 		{`"Version":1`, `"Version":2`, `release 1 of model buyer is out of order`},
 		{`"Records":["`, `"Records":["","`, `does not match`},
 	} {
@@ -91,7 +91,7 @@ func TestAJobsLastRoundHasItsDetails(t *testing.T) {
 	s, _ := stateAt(t, "job", "statistics open")
 	body := strings.Replace(bodyOf(t, s), `"Accepted":{}`, `"Accepted":null`, 1)
 	if _, err := state.Decode(framed(body)); err == nil ||
-		!strings.Contains(err.Error(), "without its details") {
+		!strings.Contains(err.Error(), "has no details") {
 		t.Errorf("restored, or %v", err)
 	}
 }

@@ -24,7 +24,7 @@ func TestPlainReportsAreKnownWheneverProtocol5IsAdopted(t *testing.T) {
 func TestGuardASwitchToMasksWaitsForARegrouping(t *testing.T) {
 	d := newRecurring(t, 5, "")
 	d.run(everybody, state.RunReleased)
-	d.refuses(d.control("regroup", 0), "it has no fixed sets")
+	d.refuses(d.control("regroup", 0), "the job has no fixed sets")
 	d.tell(`decide { record: $decide(olga 1 approve j) }`)
 	d.wake()
 	d.train(everybody)
@@ -33,7 +33,7 @@ func TestGuardASwitchToMasksWaitsForARegrouping(t *testing.T) {
 		by: "otto" time_ms: %d }`, quoted(d.job().Terms[:]), d.now)
 	d.refuses(d.beginUpdate(), state.ErrStale.Error())
 	// not even the remaining rounds of the unmasked run may open
-	d.refuses(d.open(everybody), "waits for a regrouping")
+	d.refuses(d.open(everybody), "must be regrouped")
 	d.must(d.control("regroup", 0))
 	if d.job().Approved != "" {
 		t.Error("the approval outlasts the regrouping")
@@ -99,7 +99,8 @@ func TestGuardUnfitSetsWaitForARegrouping(t *testing.T) {
 	f.must(f.inSets("abcd", "15"))
 	f.must(f.share("abcd"))
 	f.must(f.abandon(""))
-	for plain, want := range map[string]string{"": "", "a": "", "a b c": "expose d", "a b c d": ""} {
+	for plain, want := range map[string]string{"": "", "a": "", "a b c": "expose the data of d",
+		"a b c d": ""} {
 		then := *f.before
 		then.Tables = map[string]state.TableReports{"orders": {Plain: strings.Fields(plain)}}
 		if got := then.WhySetsUnfit(f.job()); (got == "") != (want == "") || !strings.Contains(got, want) {

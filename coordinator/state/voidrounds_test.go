@@ -33,7 +33,7 @@ func TestGuardNoSecondAttemptAfterTheCharge(t *testing.T) {
 			}
 			attempt := max(f.job().Past, 1) + 1
 			f.refuses(f.try(`open_round { key { job: "j" round: 1 attempt: %d } kind: ROUND_KIND_TRAIN
-				roster: 8 available: $bits(11100000) term: 1 model: @model-0 }`, attempt), "moved on")
+				roster: 8 available: $bits(11100000) term: 1 model: @model-0 }`, attempt), "out of date")
 			f.round(0)
 			if j := f.job(); j.Trained != 2 || f.before.Nodes["d"].Spent != 1 {
 				t.Errorf("round %d closed, and d paid for %d", j.Trained, f.before.Nodes["d"].Spent)
@@ -101,7 +101,8 @@ func TestAJobWithOnlyVoidRoundsReleasesNothing(t *testing.T) {
 	f.void()
 	f.wantNext("none")
 	f.must(f.publish(2))
-	if notes := strings.Join(f.job().Notes(), "; "); !strings.Contains(notes, "trained nothing: 2") {
+	if notes := strings.Join(f.job().Notes(), "; "); !strings.Contains(notes,
+		"(they produced no model): 2") {
 		t.Errorf("notes %q", notes)
 	}
 	f.must(f.control("continue", 1))
@@ -157,7 +158,7 @@ func TestARecurringJobRestsAfterARunOfVoidRounds(t *testing.T) {
 	if j := f.job(); j.Wakes != 65000 || !strings.Contains(j.Reason, "round 2, the last, is void") {
 		t.Fatalf("it wakes at %d: %s", j.Wakes, j.Reason)
 	}
-	f.refuses(f.publish(1), "moved on")
+	f.refuses(f.publish(1), "out of date")
 	again()
 	f.round(0)
 	f.must(f.publish(3))
@@ -179,7 +180,7 @@ func TestUsedNumbersAreSkippedOnlyAfterARestore(t *testing.T) {
 	}
 	f.wantNext("4.1000001")
 	f.charge("abc", "abc")
-	f.refuses(f.abandon("skip: true"), "before the charge")
+	f.refuses(f.abandon("skip: true"), "before the round is charged")
 	f.must(f.close("1", 0))
 	f.must(f.open("abc")) // the evaluation round
 	f.must(f.abandon("skip: true"))

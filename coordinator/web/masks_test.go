@@ -12,7 +12,7 @@ import (
 
 func TestMaskedRoundsAreShown(t *testing.T) {
 	s := site(t)
-	never(t, page(t, s, "/jobs/purchase"), "Groups of round")
+	never(t, page(t, s, "/jobs/purchase"), "Secure aggregation groups of round")
 	whole := state.Group{Members: []string{"a", "b", "c"}, Size: 3, Threshold: 3, Sharers: 7,
 		Survivors: 7}
 	short := state.Group{Members: []string{"d", "e", hostile, "g"}, Size: 4, Threshold: 3,

@@ -47,7 +47,8 @@ func runDaily(t *testing.T, s *state.State, nodes []string, days int, rounds fun
 
 func TestOfficerSeesWhatAwaitsApproval(t *testing.T) {
 	s := site(t)
-	want(t, page(t, s, "/officer"), "No job needs an approval", "No job awaits", "No erasure or")
+	want(t, page(t, s, "/officer"), "Jobs do not require approval", "No jobs are waiting",
+		"no open erasure or")
 	s.state.Policy = state.Policy{Required: true, Epsilon: "8", Delta: "1e-05"}
 	s.state.Jobs["over"] = &state.Job{Name: "over", State: state.JobFinished}
 	s.state.Log = audit.NewLog([][]byte{audit.Encode(&audit.JobSubmitted{Job: "purchase"}),
@@ -60,10 +61,10 @@ func TestOfficerSeesWhatAwaitsApproval(t *testing.T) {
 
 	j := s.state.Jobs["purchase"]
 	j.Approved, j.Limits = "olga", audit.Limits{Set: true, Until: int64(dp.DayOf(newYear))}
-	want(t, page(t, timed{s, newYear.AddDate(0, 0, -1)}, "/officer"), "No job awaits",
+	want(t, page(t, timed{s, newYear.AddDate(0, 0, -1)}, "/officer"), "No jobs are waiting",
 		`"Approved by"><span>olga<`, `"Until"><span>2026-01-01<`)
-	want(t, page(t, timed{s, newYear.AddDate(0, 0, 1)}, "/officer"), "was approved until",
-		"No job has an approval")
+	want(t, page(t, timed{s, newYear.AddDate(0, 0, 1)}, "/officer"), "was approved only until",
+		"No jobs are currently approved")
 	j.State = state.JobFinished
 	want(t, page(t, timed{s, newYear.AddDate(0, 0, 1)}, "/officer"), `"Approved by"><span>olga<`)
 }
@@ -80,8 +81,8 @@ func TestOfficerSeesOpenOrders(t *testing.T) {
 			{Node: "n2", Order: 2, Outcome: audit.OutcomeCancelled},
 			{Node: "n1", Order: 3, Outcome: audit.OutcomeDone}}})
 	body := page(t, s, "/officer")
-	want(t, body, ">n1 (no answer yet), n2 (refused by its owner)<", "recall release 1 of shop",
-		"1 of 3", ">n2 (no answer yet), n3 (no longer a member)<")
+	want(t, body, ">n1 (no response yet), n2 (refused by the node owner)<", "recall release 1 of shop",
+		"1 of 3", ">n2 (no response yet), n3 (no longer a member)<")
 	never(t, body, "Order 1<", "<script>")
 }
 
@@ -92,8 +93,8 @@ func TestOfficerSeesWhyAnErasureIsPartial(t *testing.T) {
 		Confirmed(&audit.OrdersConfirmed{Confirmations: []audit.Confirmation{
 			{Node: "n1", Order: 1, Outcome: audit.OutcomeDone},
 			{Node: "n2", Order: 1, Outcome: audit.OutcomePartial, Gaps: audit.GapRows}}})
-	want(t, page(t, s, "/officer"), "n2 (partial: some rows have no owner)", "--ownerless",
-		"answered 1 erasure by the older rules")
+	want(t, page(t, s, "/officer"), "n2 (partial: some rows have no customer id)", "--ownerless",
+		"confirmed 1 erasure by the older rules")
 }
 
 func TestOfficerSeesPeriods(t *testing.T) {
@@ -105,7 +106,7 @@ func TestOfficerSeesPeriods(t *testing.T) {
 	want(t, page(t, s, "/officer"), "2025-12-31: "+paid(1), "2026-01-01: "+paid(2),
 		"2026-01-02: "+paid(1), "A customer who returns")
 	want(t, page(t, s, "/officer/n1"), `2026-01-01</td><td class="n">`+paid(2))
-	want(t, page(t, s, "/officer/n2"), "all days have spent the same")
+	want(t, page(t, s, "/officer/n2"), "the same for the rows of every day")
 	if w, _ := get(t, s, http.MethodGet, "/officer/n9"); w.Code != http.StatusNotFound {
 		t.Errorf("an unknown node: %d", w.Code)
 	}

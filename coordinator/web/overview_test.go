@@ -66,17 +66,17 @@ func watchedSite(t *testing.T) watched {
 func TestOverviewComesFirst(t *testing.T) {
 	s := watchedSite(t)
 	body := page(t, s, "/")
-	want(t, body, "2 nodes: 1 present, 1 resting", "2 concerns, 1 critical", "3 days ago",
-		"24 hours ago", "in 6 hours", "AUC 0.812", "AUC 0.550", "1 of 2 nodes", "cure: roll back",
-		`<a href="/nodes/n1">n1</a> and 30 more`, "n2 is protected", "promised by the release",
+	want(t, body, "2 nodes: 1 present, 1 resting", "2 alerts, 1 critical", "3 days ago",
+		"24 hours ago", "in 6 hours", "AUC 0.812", "AUC 0.550", "1 of 2 nodes", "fix: roll back",
+		`<a href="/nodes/n1">n1</a> and 30 more`, "n2 is protected", "validation metric at release",
 		"<circle", `href="/releases/shop/1"`, `href="/cluster"`)
-	never(t, body, "<script", "Term", "Nothing needs you")
+	never(t, body, "<script", "Term", "No alerts")
 	want(t, page(t, s, "/cluster"), "Term")
 
 	s.overview.Concerns = nil
 	s.overview.Models[0] = &choirv1.ModelOverview{Model: "shop", Release: 1, Blind: "it is private"}
 	body = page(t, s, "/")
-	want(t, body, "Nothing needs you", "it is private")
+	want(t, body, "No alerts", "it is private")
 	never(t, body, "<svg", "/jobs/")
 }
 
@@ -86,16 +86,18 @@ func TestNodePage(t *testing.T) {
 	want(t, body, "state present", "a column has drifted",
 		"0.600 <small>on 70 rows up to <time>2026-01-01",
 		"price</b>: new rows have higher values", "all nodes", "2025-12-27 12:00", "overdue",
-		"no import since", "has not fetched release 1", "4.1", "less than a tenth", "rows lost")
+		"no import has succeeded since", "has not downloaded release 1", "4.1", "less than 10 %",
+		"rows lost")
 	never(t, body, "<script", "AUC has fallen", "0.900")
 	s.off = 3 * 24 * time.Hour // the node may have imported data while offline
 	never(t, page(t, s, "/nodes/n1"), "overdue")
 
 	body = page(t, s, "/nodes/n2")
-	want(t, body, "state resting", "its hours begin at 2026-01-02 00:00", "its rows are protected")
+	want(t, body, "state resting", "training hours start at 2026-01-02 00:00",
+		"its rows are protected")
 	never(t, body, "away", "<svg")
-	want(t, page(t, s, "/nodes/n3"), "left at its own request", "no longer a member")
-	want(t, page(t, site(t), "/nodes/n2"), "state away", "told nothing")
+	want(t, page(t, s, "/nodes/n3"), "has withdrawn from the federation", "no longer a member")
+	want(t, page(t, site(t), "/nodes/n2"), "state away", "has not reported its condition")
 }
 
 func TestEachPromiseLastsUntilTheNextRelease(t *testing.T) {

@@ -144,7 +144,7 @@ func site(t *testing.T) fixed {
 
 // The cluster page is also the home page if the source has no overview.
 func TestClusterPage(t *testing.T) {
-	want(t, page(t, site(t), "/"), "shop.example", "2 coordinators, 1 in sight", "<dd>c2</dd>",
+	want(t, page(t, site(t), "/"), "shop.example", "2 coordinators, 1 reachable", "<dd>c2</dd>",
 		"<dd>7</dd>", "1\u202f234",
 		"10.0.0.2:7100", "unreachable", "1\u202f200", `2 <small>1 revoked</small>`,
 		`1 <small>1 running</small>`)
@@ -156,10 +156,10 @@ func TestClusterPage(t *testing.T) {
 // A page warns when its data may be stale.
 func TestUnconfirmed(t *testing.T) {
 	s := site(t)
-	never(t, page(t, s, "/jobs"), "may be old")
+	never(t, page(t, s, "/jobs"), "may be out of date")
 	s.staleErr = errors.New("coordinator c1 is behind")
 	for _, target := range []string{"/", "/nodes", "/jobs", "/records"} {
-		want(t, page(t, s, target), "may be old: coordinator c1 is behind.")
+		want(t, page(t, s, target), "may be out of date: coordinator c1 is behind.")
 		if w, _ := get(t, s, http.MethodGet, target); w.Header().Get(Unconfirmed) == "" {
 			t.Errorf("%s does not say so to programs", target)
 		}
@@ -191,12 +191,12 @@ func TestNodesPageShowsSpentEpsilon(t *testing.T) {
 }
 
 func TestJobPage(t *testing.T) {
-	want(t, page(t, site(t), "/jobs"), "1 training task", `href="/jobs/purchase"`, "2 of 5",
-		"training round 3, 1 of 2 counted, attempt 2", "0.912", "shop 1")
+	want(t, page(t, site(t), "/jobs"), "1 job", `href="/jobs/purchase"`, "2 of 5",
+		"training round 3, 1 of 2 updates accepted, attempt 2", "0.912", "shop 1")
 	body := page(t, site(t), "/jobs/purchase")
 	want(t, body, "running", "too few updates", "attempt 2", "0.912", "0.250", "0.700", "32 16",
 		"at most 1m30s", "1 or 2",
-		`<a href="/nodes/n2">n2</a></td>`, audit.ReasonShape, "4 refusals of older rounds",
+		`<a href="/nodes/n2">n2</a></td>`, audit.ReasonShape, "4 rejected updates in older rounds",
 		`aria-label="AUC on the nodes`)
 	if rounds := regexp.MustCompile(`data-name="Round">(\d)`).FindAllStringSubmatch(body,
 		-1); len(rounds) != 4 || rounds[0][1] != "3" || rounds[3][1] != "1" {
@@ -232,14 +232,14 @@ func TestWithheldRelease(t *testing.T) {
 type attending struct{ fixed }
 
 func (attending) Waiting(context.Context, string) (string, map[string]string) {
-	return "waits for nodes", map[string]string{"n4": "it has no data"}
+	return "waits for nodes", map[string]string{"n4": "the node has no data"}
 }
 
 func TestJobPageSaysWhoIsLeftOut(t *testing.T) {
 	f := site(t)
-	never(t, page(t, f, "/jobs/purchase"), "left out")
+	never(t, page(t, f, "/jobs/purchase"), "is excluded")
 	want(t, page(t, attending{f}, "/jobs/purchase"), "waits for nodes",
-		"n4</a> is left out: it has no data")
+		"n4</a> is excluded: the node has no data")
 }
 
 // trying is a source with a canary release.
@@ -264,9 +264,10 @@ func TestCanaryOnItsPage(t *testing.T) {
 	again.Version, again.From, again.By, again.Canary = 2, 1, "olga",
 		state.Canary{Percent: 10, After: 1}
 	f.state.Releases["shop"] = append(f.state.Releases["shop"], again)
-	want(t, page(t, trying{f}, "/releases/shop/2"), "which olga brought back", "10% of the nodes",
-		"the others keep version 1", "Not to be promoted yet: too slow", "1\u202f234", "1.536ms", "0.750")
-	never(t, page(t, trying{f}, "/releases/shop/1"), "of the nodes get it first")
+	want(t, page(t, trying{f}, "/releases/shop/2"), "to which olga rolled back", "10% of the nodes",
+		"the others keep version 1", "It should not be promoted yet: too slow", "1\u202f234", "1.536ms",
+		"0.750")
+	never(t, page(t, trying{f}, "/releases/shop/1"), "of the nodes receive it first")
 	want(t, page(t, replaced{f}, "/releases/shop/2"), "10% of the nodes")
 }
 
@@ -274,7 +275,7 @@ func TestYoungJob(t *testing.T) {
 	s := site(t)
 	s.state.Jobs["purchase"].Rounds = nil
 	body := page(t, s, "/jobs/purchase")
-	want(t, body, "No round has begun")
+	want(t, body, "No round has started")
 	never(t, body, "<svg")
 }
 
@@ -317,9 +318,9 @@ func TestNothingThere(t *testing.T) {
 	empty := fixed{state: state.New()}
 	want(t, page(t, empty, "/"), "0 coordinators")
 	want(t, page(t, empty, "/nodes"), "No node has enrolled yet")
-	want(t, page(t, empty, "/jobs"), "No job yet")
+	want(t, page(t, empty, "/jobs"), "No jobs yet")
 	want(t, page(t, empty, "/releases"), "Nothing has been published yet")
-	want(t, page(t, empty, "/records"), "not founded yet")
+	want(t, page(t, empty, "/records"), "has not been created yet")
 }
 
 // Every response, including an error, has the security headers. Only read requests are served.
@@ -392,7 +393,7 @@ func TestFollow(t *testing.T) {
 	if w.Header().Get("Refresh") != "5" {
 		t.Errorf("Refresh is %q", w.Header().Get("Refresh"))
 	}
-	want(t, body, `href="/jobs/purchase?from=2"`, "stop following")
+	want(t, body, `href="/jobs/purchase?from=2"`, "stop auto-refresh")
 }
 
 // Pagination of long lists neither skips nor repeats entries, for any request.
@@ -409,7 +410,7 @@ func TestPaging(t *testing.T) {
 		for _, name := range regexp.MustCompile(`>node-\d{3}`).FindAllString(body, -1) {
 			seen[name]++
 		}
-		next := regexp.MustCompile(`href="(\?from=\d+)">on`).FindStringSubmatch(body)
+		next := regexp.MustCompile(`href="(\?from=\d+)">next`).FindStringSubmatch(body)
 		if next == nil {
 			break
 		}
@@ -423,7 +424,7 @@ func TestPaging(t *testing.T) {
 			t.Errorf("%s is shown %d times", name, n)
 		}
 	}
-	want(t, page(t, s, "/nodes?from=200"), "201–250 of 250", `href="?from=100">← back`)
+	want(t, page(t, s, "/nodes?from=200"), "201–250 of 250", `href="?from=100">← previous`)
 	for _, from := range []string{"250", "-1", "x", "18446744073709551615", "99999999999999999999"} {
 		want(t, page(t, s, "/nodes?from="+from), "1–100 of 250")
 	}

@@ -109,7 +109,7 @@ func TestErasureReachesHistoriesAndRememberedPredictions(t *testing.T) {
 	}
 	s.deps.Now = func() time.Time { return time.Now().Add(time.Hour) }
 	fresh, warnings := recommend(t, s, "7")
-	if !strings.Contains(warnings, "no rows of it") {
+	if !strings.Contains(warnings, "no rows for this customer") {
 		t.Errorf("warnings: %q", warnings)
 	}
 	for _, c := range []struct {

@@ -84,7 +84,8 @@ func TestFeedbackHasTheKeyAndOwnerOfItsRequest(t *testing.T) {
 			t.Errorf("remembered %v: %s, and then %s, %v", remembered, w.Body, got, err)
 		}
 		w = ask(s.handler(), "POST", inferPath, strings.Replace(request, "[77,78]", "[77,1e17]", 1), nil)
-		if w.Code != 200 || !strings.Contains(w.Body.String(), "feedback will have no key") {
+		if w.Code != 200 ||
+			!strings.Contains(w.Body.String(), "feedback for this prediction will have no key") {
 			t.Errorf("a bad key: %s", w.Body)
 		}
 	}

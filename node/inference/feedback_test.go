@@ -78,11 +78,11 @@ func TestBadFeedbackIsRefused(t *testing.T) {
 		"no JSON":       {`yes`, 400, "body: "},
 		"unknown field": {`{"prediction":"x"}`, 400, `unknown field "prediction"`},
 		"no id": {`{"outcome":true}`, 400,
-			`prediction_id: "", want the 32 hexadecimal digits`},
+			`prediction_id is ""; expected the 32 hexadecimal digits`},
 		"id cut": {fmt.Sprintf(`{"prediction_id":%q,"outcome":true}`, id[:30]), 400,
-			"prediction_id: "},
+			"prediction_id is "},
 		"unknown id": {fmt.Sprintf(`{"prediction_id":%q,"outcome":true}`, otherID), 404,
-			"send its inputs along"},
+			"include its inputs in the feedback"},
 		"no outcome": {fmt.Sprintf(`{"prediction_id":%q}`, id), 400,
 			"outcome: label y: the value is missing"},
 		"outcome null": {fmt.Sprintf(`{"prediction_id":%q,"outcome":null}`, id), 400,
@@ -92,9 +92,9 @@ func TestBadFeedbackIsRefused(t *testing.T) {
 		"outcome out of range": {fmt.Sprintf(`{"prediction_id":%q,"outcome":2}`, id), 400,
 			"outcome: label y: "},
 		"two outcomes": {fmt.Sprintf(`{"prediction_id":%q,"outcome":[true,true]}`, id), 400,
-			"outcome: 2 given for a prediction of 1 rows"},
+			"outcome: got 2 values for a prediction of 1 rows"},
 		"made from a tensor": {fmt.Sprintf(`{"prediction_id":%q,"outcome":true}`, matrix), 400,
-			`made from the tensor "features"; send its inputs along`},
+			`made from the tensor "features"; include its inputs in the feedback`},
 		"inputs that do not do": {fmt.Sprintf(`{"prediction_id":%q,"outcome":true,"inputs":[{"name":"shoe","datatype":"FP64","shape":[1],"data":[1]}]}`, otherID), 400, "input shoe: the schema has no such column"},
 	} {
 		w := ask(s.handler(), "POST", feedbackPath, c.body, s.token.show)
@@ -215,7 +215,7 @@ func TestBeyondLoopback(t *testing.T) {
 	}
 	cfg.Key = cert
 	_, err = New(cfg, testDeps(io.Discard))
-	nodetest.WantError(t, err, "certificate and key of the prediction server")
+	nodetest.WantError(t, err, "load the prediction server's certificate and key")
 }
 
 // Outcomes of predictions by a model with the older schema become rows of the newer one.

@@ -378,7 +378,7 @@ func TestGRPCBeyondLoopback(t *testing.T) {
 	}
 	cfg.GRPC, cfg.Certificate, cfg.Key = "0.0.0.0:8081", "", ""
 	nodetest.WantError(t, cfg.Validate(),
-		"GRPC is 0.0.0.0:8081, want a loopback address such as 127.0.0.1:8090")
+		"GRPC is 0.0.0.0:8081; expected a loopback address such as 127.0.0.1:8090")
 	cfg.HTTP = ""
-	nodetest.WantError(t, cfg.Validate(), "GRPC is given without HTTP")
+	nodetest.WantError(t, cfg.Validate(), "GRPC is set without HTTP")
 }

@@ -76,8 +76,8 @@ func TestHistoriesComeFromTheStore(t *testing.T) {
 		}
 		return got.Parameters["prediction_id"]
 	}
-	offers("customer", "7", "abcde", "customer: this node has no rows of it")
-	offers("history", "c new", "dbae", `"new" is not one of its 5 ids; left out`)
+	offers("customer", "7", "abcde", "customer: this node has no rows for this customer")
+	offers("history", "c new", "dbae", `"new" is not one of the column's 5 ids; skipped`)
 	file, err := s.deps.Store.Import(t.Context(),
 		strings.NewReader("customer,order,item\n7,1,b\n7,2,c\n8,3,a\n"), store.Source{Name: "f.csv"})
 	if err != nil {

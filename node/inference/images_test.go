@@ -124,13 +124,13 @@ func TestBadImagesInRequests(t *testing.T) {
 	dot, _ := noise(1)
 	large := imagefile.Text(make([]byte, 1500*1500), imagefile.SizeOf([]int{1500, 1500}))
 	for say, body := range map[string]string{
-		"row 2: not a PNG or JPEG file":   imageRequest(dot, "cat.jpg"),
-		"row 1: the image is missing":     imageRequest(""),
-		"the PNG is damaged":              imageRequest(dot[:60]),
-		"is WebP":                         imageRequest("UklGRiQAAABXRUJQVlA4IA=="),
-		"1500 × 1500 pixels needs 11 MiB": imageRequest(large),
-		"64 images, and this node takes":  imageRequest(slices.Repeat([]string{dot}, 64)...),
-		"want BYTES with a PNG": `{"inputs":[{"name":"image","datatype":"FP32","shape":[1],` +
+		"row 2: not a PNG or JPEG file":            imageRequest(dot, "cat.jpg"),
+		"row 1: the image is missing":              imageRequest(""),
+		"the PNG is damaged":                       imageRequest(dot[:60]),
+		"is WebP":                                  imageRequest("UklGRiQAAABXRUJQVlA4IA=="),
+		"1500 × 1500 pixels needs 11 MiB":          imageRequest(large),
+		"64 images, but this node accepts at most": imageRequest(slices.Repeat([]string{dot}, 64)...),
+		"expected BYTES with a PNG": `{"inputs":[{"name":"image","datatype":"FP32","shape":[1],` +
 			`"data":[1]}]}`,
 	} {
 		w := ask(s.handler(), "POST", inferPath, body, nil)

@@ -274,7 +274,7 @@ func readRows(
 	s *schemas.Schema, in inputs, onUnseen schemas.Unseen, space *scratch,
 ) ([]schemas.Row, error) {
 	if len(in.tensors) == 0 {
-		return nil, errors.New("inputs: the request has no inputs")
+		return nil, errors.New("inputs: no values were given")
 	}
 	space.columns = resize(space.columns, len(in.tensors))
 	columns, n := space.columns, 0

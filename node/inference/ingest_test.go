@@ -57,7 +57,8 @@ func TestRowsAreStoredWholeAndOnce(t *testing.T) {
 		code            int
 		text            string
 	}{
-		{rows, "", "income;y;age;colour;member\n1,5;1;;;\n", 400, `"hint":"add ?numbers=1249,5"`},
+		{rows, "", "income;y;age;colour;member\n1,5;1;;;\n", 400,
+			`"hint":"for a decimal comma, add ?numbers=1249,5"`},
 		{rows, "", nodetest.CSV(3), 200, `{"table":"toy","added":3,`},
 		{rows, "", one, 200, `"added":1,`},
 		{rows, "", one, 200, `"added":0,"replaced":0,"unchanged":0,"already":true`},
@@ -69,8 +70,8 @@ func TestRowsAreStoredWholeAndOnce(t *testing.T) {
 		{"toy/rows?part=test", "", one, 400, "test"},
 		{rows, "", "", 400, `"error"`},
 		{rows, "", "\x1f\x8b\x08", 400, "Content-Encoding"},
-		{rows, "", strings.Repeat(one, 10_001), 413, "takes 10000 at once"},
-		{"tay/rows", "", one, 404, "the node has: a/b, toy"},
+		{rows, "", strings.Repeat(one, 10_001), 413, "accepts at most 10000 per batch"},
+		{"tay/rows", "", one, 404, "available tables: a/b, toy"},
 		{"a%2Fb/rows", "", `[{"id":1,"income":5,"y":1},{"id":2,"income":5,"y":1}]`, 200, `"added":2,`},
 		{"a%2Fb/rows", "", `[{"id":1,"income":5,"y":1},{"id":2,"income":6,"y":1}]`, 200,
 			`"added":0,"replaced":1,"unchanged":1`},
@@ -119,5 +120,5 @@ func TestHistoriesFollowRows(t *testing.T) {
 	}
 	wantItems(t, s, askCustomer+"}", `"a"`)
 	_, err := s.addFeedback(Feedback{PredictionID: id, Outcome: "a"})
-	nodetest.WantError(t, err, "not remembered")
+	nodetest.WantError(t, err, "not in the cache")
 }

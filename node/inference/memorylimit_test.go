@@ -19,9 +19,9 @@ func TestRequestsStayWithinTheirMemory(t *testing.T) {
 			return `{"inputs":[{"name":"age","data":[` + strings.Repeat("30,", n-1) + `30]}]}`
 		}
 		for body, say := range map[string]string{
-			rows(4000):  "4000 rows, and this node has memory for",
-			rows(20000): "more than the 1MiB that this node has for a request",
-			nodetest.Request + strings.Repeat(" ", 1<<20): "more than the 1MiB",
+			rows(4000):  "4000 rows, but this node has memory for",
+			rows(20000): "more than this node's limit of 1MiB per request",
+			nodetest.Request + strings.Repeat(" ", 1<<20): "more than this node's limit of 1MiB",
 		} {
 			w := ask(s.handler(), "POST", inferPath, body, nil)
 			if w.Code != http.StatusRequestEntityTooLarge || !strings.Contains(w.Body.String(), say) {

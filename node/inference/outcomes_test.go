@@ -40,12 +40,12 @@ func TestOutcomesOneByOneAndCorrected(t *testing.T) {
 	id := predictionOf(t, s, nodetest.Request)
 	wantTurns(t, s, id, []feedbackTurn{
 		{`"outcome":[null,null]`, 400, "the value is missing", ""},
-		{`"outcome":true,"row":3`, 400, "row is 3, and the prediction has 2 rows", ""},
+		{`"outcome":true,"row":3`, 400, "row is 3; expected 1 to 2, the number of rows", ""},
 		{`"outcome":true,"row":-1`, 400, "row is -1", ""},
 		{`"outcome":[[true,false],null]`, 400, "only a recommender", ""},
 		{`"outcome":[null,true]`, 200, `"examples":1}`, "1"},
 		{`"outcome":true,"row":2`, 409, "already known", "1"},
-		{`"outcome":[false,false]`, 409, "send it with replace", "1"}, // all or nothing
+		{`"outcome":[false,false]`, 409, "send the feedback again with replace", "1"}, // all or nothing
 		{`"outcome":[false,true]`, 200, `"examples":1}`, "10"},
 		{`"outcome":false,"row":2,"replace":true`, 200, `"examples":0,"corrected":1}`, "00"},
 		{`"outcome":false,"row":2,"replace":true`, 200, `"examples":0}`, "00"},
@@ -53,7 +53,7 @@ func TestOutcomesOneByOneAndCorrected(t *testing.T) {
 	s.recent = newRecentPredictions() // as after a restart
 	const inputs = `,"inputs":[{"name":"income","datatype":"INT32","shape":[1],"data":[77]}]`
 	wantTurns(t, s, id, []feedbackTurn{
-		{`"outcome":true,"row":2,"replace":true`, 404, "send its inputs", "00"},
+		{`"outcome":true,"row":2,"replace":true`, 404, "include its inputs", "00"},
 		{`"outcome":true,"row":2` + inputs, 409, "already known", "00"},
 		{`"outcome":true,"row":2,"replace":true` + inputs, 200, `"corrected":1`, "10"},
 	})
@@ -80,7 +80,7 @@ func TestBasketAsFeedback(t *testing.T) {
 	s.Measure(map[string]uint64{"toy": 1})
 	id, holdings := offerOf(t, s, askCustomer+"}"), s.models()["toy"].histories.holdings
 	wantTurns(t, s, id, []feedbackTurn{
-		{`"outcome":[]`, 400, "a basket of 0 items", ""},
+		{`"outcome":[]`, 400, "the basket has 0 items", ""},
 		{`"outcome":["a","new"]`, 400, "NEW_ID", ""},
 		{`"outcome":["a","b","a"]`, 200, `"examples":2}`, "12"},
 		{`"outcome":"c"`, 200, `"examples":1}`, "123"},

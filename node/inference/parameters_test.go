@@ -30,7 +30,7 @@ func TestItemsInRequests(t *testing.T) {
 		{"tea oat milk", `[]`, "oat,milk,oat milk bar," + longID, ""},
 		{"oat milk bar  tea milk", `{}`, "oat," + "oat milk," + longID, ""},
 		{`["oat", "milk"]`, `{"k":1}`, "oat milk bar", ""},
-		{"oat milky", `{"k":1}`, "milk", `"milky" is not one of its 6 ids; left out`},
+		{"oat milky", `{"k":1}`, "milk", `"milky" is not one of the column's 6 ids; skipped`},
 		{"tea", `{"exclude":"oat milk milk"}`, "oat,oat milk bar," + longID, ""},
 		{"tea", `{"exclude":["oat", ` + longID + `]}`, "oat milk,milk,oat milk bar", ""},
 		{"tea", `{"candidates":"[\"milk\", \"oat milk\"]"}`, "oat milk,milk", ""},
@@ -39,10 +39,11 @@ func TestItemsInRequests(t *testing.T) {
 		{"tea", `{"candidates":""}`, "", ""},
 		{"tea", `{"candidates":null,"exclude":[],"k":1}`, "oat milk", ""},
 		{"tea", `{"candidates":["new","milk","old"]}`, "milk",
-			`parameter candidates: "new" is not an item of the model; it is never offered (2 such items)`},
-		{"tea", `{"exclude":"new","k":1}`, "oat milk", `parameter exclude: "new" is not an item`},
+			`parameter candidates: "new" is not a known item, ` +
+				`so the model never recommends it (2 unknown items in total)`},
+		{"tea", `{"exclude":"new","k":1}`, "oat milk", `parameter exclude: "new" is not a known item`},
 		{"tea", `{"exlude":"oat milk","k":1}`, "oat milk",
-			`parameter "exlude" is unknown; ignored; did you mean exclude?`},
+			`parameter "exlude" is unknown and was ignored; did you mean exclude?`},
 		{"tea", `{"content_type":"np","k":1}`, "oat milk", ""},
 	} {
 		w := ask(s.handler(), "POST", inferPath, historyRequest(c.history, c.parameters), nil)
@@ -78,9 +79,11 @@ func TestItemsInRequests(t *testing.T) {
 
 func TestParametersWithoutEffect(t *testing.T) {
 	s, _ := toyServer(t)
-	for parameters, want := range map[string]string{`{"exclude":"a"}`: "the model is no recommender",
-		`"exclude"`: "parameters: not an object", `{"a":1,"b":2}`: "(2 such parameters)",
-		`{"k":10}`: ""} {
+	for parameters, want := range map[string]string{
+		`{"exclude":"a"}`: "the model is not a recommender",
+		`"exclude"`:       "parameters: ignored because the value is not an object",
+		`{"a":1,"b":2}`:   "(2 unknown parameters in total)",
+		`{"k":10}`:        ""} {
 		w := ask(s.handler(), "POST", inferPath,
 			strings.Replace(nodetest.Request, "{", `{"parameters":`+parameters+",", 1), nil)
 		if body := w.Body.String(); w.Code != 200 || !strings.Contains(body, want) ||

@@ -52,7 +52,7 @@ func TestPredictAnswersLikeTheNode(t *testing.T) {
 		shows []string // each must appear in some result, to prove that the case covers it
 	}{
 		"boolean": {visit(yesNo, plain, same), visits, []string{"probability [0.",
-			`"Bonn" is not one`, "taken as 100", `"1234567890123456791" is not one`, "lost digits"}},
+			`"Bonn" is not one`, "treated as 100", `"1234567890123456791" is not one`, "lost digits"}},
 		"alert": {visit(yesNo, plain, func(m *model.Model) { m.Alert = .3 }), visits,
 			[]string{"alert [true]", "alert [false]"}},
 		"refuse": {visit(yesNo, plain, func(m *model.Model) { m.Unseen = model.UnseenRefuse }), visits,
@@ -66,7 +66,7 @@ func TestPredictAnswersLikeTheNode(t *testing.T) {
 			[]string{"window ["}},
 		"id": {shopServer(t).models()["toy"].model,
 			[]row{{"history": "b"}, {"history": "c new"}, {"customer": 7, "history": "a"}},
-			[]string{"items [c a]", `"new" is not one of its 5 ids`, "error k is"}},
+			[]string{"items [c a]", `"new" is not one of the column's 5 ids`, "error k is"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			file, digest := nodetest.Encode(t, c.model)

@@ -26,7 +26,7 @@ func TestTokenFileIsSecret(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = openToken(dir, rand.Reader)
-	nodetest.WantError(t, err, path, "may be read by others (mode 0644)")
+	nodetest.WantError(t, err, path, "is readable by other users (mode 0644)")
 	_ = os.Chmod(path, 0o600)
 	for _, damaged := range []token{"", first[:9], first[:40] + "\x00\x00"} {
 		nodetest.WriteFile(t, path, []byte(damaged))
@@ -41,5 +41,5 @@ func TestTokenFileIsSecret(t *testing.T) {
 	}
 	nodetest.WriteFile(t, path, []byte("my secret"))
 	_, err = openToken(dir, rand.Reader)
-	nodetest.WantError(t, err, path, "9 characters, want at least 32; remove the file")
+	nodetest.WantError(t, err, path, "9 characters; expected at least 32; remove the file")
 }

@@ -26,8 +26,8 @@ func TestUnseenValuesGiveWarnings(t *testing.T) {
 	if !slices.Equal(reply.Outputs[0].Data, want.Outputs[0].Data) {
 		t.Errorf("%v, want %v", reply.Outputs[0].Data, want.Outputs[0].Data)
 	}
-	const warnings = "row 1: input age: 500 is outside [0, 120]; taken as 120 (2 such rows)\n" +
-		`row 1: input colour: "violet" is not one of its 3 categories; taken as missing`
+	const warnings = "row 1: input age: 500 is outside [0, 120]; treated as 120 (2 rows affected)\n" +
+		`row 1: input colour: "violet" is not one of the column's 3 categories; treated as missing`
 	if reply.Parameters["warnings"] != warnings || want.Parameters["warnings"] != "" {
 		t.Errorf("warnings %q and %q, want %q and none", reply.Parameters["warnings"],
 			want.Parameters["warnings"], warnings)
@@ -61,7 +61,7 @@ func TestFeedbackOfUnseenValues(t *testing.T) {
 	for colour, c := range map[string]struct {
 		code int
 		say  string
-	}{"violet": {400, "the row cannot be an example: column colour: the value is missing"},
+	}{"violet": {400, "the row is not a valid training example: column colour: the value is missing"},
 		"red": {200, `"examples":1`}} {
 		id := predictionOf(t, s,
 			one(`{"name":"age","datatype":"FP64","shape":[1],"data":[500]},{"name":"colour","datatype":"BYTES","shape":[1],"data":["`+colour+`"]}`))

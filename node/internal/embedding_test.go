@@ -82,7 +82,7 @@ func TestRunEncodesEachTextOnce(t *testing.T) {
 		storetest.Import(t, table, store.Validation,
 			texttest.CSV(200, 205)+"1,"+strings.Repeat("card ", 600)+",1\n")
 		after(time.Minute, 106)
-		wantLines(t, table, fmt.Sprintf(status, 106, 106)+"; it read only the beginning of 1 long text")
+		wantLines(t, table, fmt.Sprintf(status, 106, 106)+"; 1 long text truncated")
 
 		e.Gone.Store(true)
 		after(time.Minute, 106)
@@ -101,8 +101,9 @@ func TestStatusCountsHashedRows(t *testing.T) {
 	}
 	storetest.Import(t, tables.Main(), store.Train, texttest.CSV(0, 40))
 	table := texttest.Table(t, tables)
-	wantLines(t, table, "table texts has only hashes of text in 40 rows, which jobs with an encoder "+
-		"leave out; import their files again, which gives them their texts")
+	wantLines(t, table,
+		"table texts stores only hashes of text in 40 rows, which jobs with an encoder "+
+			"skip; import the files again to store the texts")
 	e := texttest.NewEncoders(t)
 	err := embedding.New(tables, e, slog.Default()).Finish(t.Context(), table, e.Schema, time.Hour)
 	if err != nil {

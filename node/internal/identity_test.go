@@ -63,9 +63,9 @@ func TestRosterIsTakenFromAMajority(t *testing.T) {
 	}{
 		{"nonsense", []byte("x"), false, "decode roster", 0},
 		{"signed by one of three", fedtest.RosterOf(5, three, "c1"), false,
-			"1 of 3 coordinators signed, a majority is 2", 0},
+			"1 of 3 coordinators signed, but a majority is 2", 0},
 		{"of another root", fedtest.RosterOf(5, map[string]*seal.Credential{"c1": foreign}, "c1"), false,
-			"not of this federation", 0},
+			"does not belong to this federation", 0},
 		{"signed by two of three", fedtest.RosterOf(5, three, "c1", "c3"), true, "", 5},
 		{"the same again", fedtest.RosterOf(5, three, "c1", "c2"), false, "", 5},
 		{"older", fedtest.RosterOf(4, some("c1"), "c1"), false, "", 5},

@@ -40,7 +40,8 @@ func TestLostOrdersComeBackOnlyFromAWholeLog(t *testing.T) {
 			if err := f.Open(c.dir, c.box); err != nil || f.LacksRecalls() != (restore > 0) {
 				t.Fatalf("after %d restores: %v, %v", restore, f.Behind(), err)
 			}
-			if restore > 0 && !strings.Contains(f.Behind().Text, "have an officer repeat those") {
+			if restore > 0 &&
+				!strings.Contains(f.Behind().Text, "ask a privacy officer to issue them again") {
 				t.Error(f.Behind())
 			}
 		})

@@ -62,9 +62,9 @@ func TestWeakerJobsAreRefused(t *testing.T) {
 	}{
 		{policy.Rules{}, fedavg.Privacy{}, ""},
 		{policy.Rules{Epsilon: 1}, private, ""},
-		{policy.Rules{Epsilon: 1}, fedavg.Privacy{}, "wants protect: example"},
+		{policy.Rules{Epsilon: 1}, fedavg.Privacy{}, "requires protect: example"},
 		{policy.Rules{User: "customer"}, private, `counts epsilon for user: "customer"`},
-		{policy.Rules{MinimumCohort: 4}, private, "minimum_cohort of 4, and the job has 3"},
+		{policy.Rules{MinimumCohort: 4}, private, "minimum_cohort of 4, but the job has 3"},
 	} {
 		err := c.rules.Allows(&choirv1.JobSpec{MinimumCohort: 3}, c.job)
 		why, refused := errors.AsType[*refusal.Error](err)
@@ -86,7 +86,7 @@ func TestPeersAreReadForEachJob(t *testing.T) {
 	}
 	a, b := strings.Repeat("a", 64), strings.Repeat("b", 64)
 	nodetest.WriteFile(t, rules.Peers, []byte(a))
-	nodetest.WantError(t, rules.AdmitMasks(job, key), "lists 1, and needs 2")
+	nodetest.WantError(t, rules.AdmitMasks(job, key), "lists 1, but must list at least 2")
 	nodetest.WriteFile(t, rules.Peers, []byte(a+"\n"+b))
 	if err := rules.AdmitMasks(job, key); err != nil {
 		t.Error(err)

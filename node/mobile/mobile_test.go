@@ -37,8 +37,8 @@ func TestBadConfiguration(t *testing.T) {
 		return fmt.Sprintf(`{"name": "a", "dir": %q%s}`, t.TempDir(), keys)
 	}
 	for config, want := range map[string]string{
-		"": "want a JSON object", "null": "want a JSON object", "{}": "are required",
-		with("") + "{}":                     "text follows",
+		"": "expected a JSON object", "null": "expected a JSON object", "{}": "are required",
+		with("") + "{}":                     "unexpected text after",
 		with(`, "http": "127.0.0.1:0"`):     `unknown field "http"`,
 		with(`, "policy": {"epsilion": 1}`): `unknown field "epsilion"`,
 		with(`, "hours": "9"`):              "22-6",
@@ -93,7 +93,7 @@ func newShop(t *testing.T) *shop {
 		s.ok(errors.Join(n.SetSchema(schema), n.SetSchema(schema)))
 		s.says(`"added":200`)(n.AddRows("visits", rows.String(), "first"))
 		s.says(`"already":true`)(n.AddRows("visits", rows.String(), "first"))
-		s.says("outside this node's hours")(n.Status())
+		s.says("outside this node's training hours")(n.Status())
 		s.apps, s.configs = append(s.apps, n), append(s.configs, config)
 	}
 	return s
@@ -197,11 +197,11 @@ func TestAppsTrainPredictAndPause(t *testing.T) {
 		func(st node.Status) bool { return strings.Contains(st.Doing, "round 1 of job endless") })
 	s.ok(errors.Join(n.Pause(), s.apps[1].Close()))
 	s.await("a declined task", tier.Timeout, func(st node.Status) bool {
-		return st.Doing == "" && len(st.Declined) == 1 && st.Declined[0].Reason == "it is paused"
+		return st.Doing == "" && len(st.Declined) == 1 && st.Declined[0].Reason == "training is paused"
 	})
 	s.read(n.Predict("quick", row))
 	s.ok(n.Resume())
-	s.says("outside this node's hours")(n.Status())
+	s.says("outside this node's training hours")(n.Status())
 
 	s.ok(n.Close())
 	if _, err := n.Predict("quick", row); err != mobile.ErrClosed {

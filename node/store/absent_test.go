@@ -21,7 +21,7 @@ func TestAbsentNumbersAreNamedAndGiveNoWarning(t *testing.T) {
 			t.Errorf("absent: %q", got)
 		}
 		// A day on which the column was absent does not make an empty column normal.
-		f.refuses(orderHeader+lines("o%d,1,0", 200), "all its values are 0 or empty")
+		f.refuses(orderHeader+lines("o%d,1,0", 200), "all values are 0 or empty")
 		f.refuses(lines(`{"order":"o%d","items":1,"amount":null}`, 200), "are 0 or empty")
 	}
 }

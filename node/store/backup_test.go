@@ -151,7 +151,7 @@ func TestDamagedBackupRestoresNothing(t *testing.T) {
 		refuse(fmt.Sprint("bit flipped at ", at), b, unlock, "the backup is")
 	}
 	_, stranger := nodetest.LockPair(t)
-	refuse("for others", whole, stranger, "another key or passphrase")
+	refuse("for others", whole, stranger, "a different key or passphrase")
 	refuse("not a backup", []byte(nodetest.CSV(3)), unlock, "not a backup")
 	if _, err := to.Restore(t.Context(), bytes.NewReader(whole), unlock, 0, nil); err != nil {
 		t.Fatal(err)
@@ -166,7 +166,7 @@ func TestRestoreWantsAnEmptyStore(t *testing.T) {
 	b := backup(t, fullStore(t), lock)
 	s := toyStore(t, t.TempDir(), 1)
 	_, err := s.Restore(t.Context(), bytes.NewReader(b), unlock, 0, nil)
-	nodetest.WantError(t, err, "it holds rows", "empty store")
+	nodetest.WantError(t, err, "the table already has rows", "empty store")
 	wantCount(t, s, Train, 1)
 	late := openTestStore(t, t.TempDir())
 	if err := late.SetSchema(nodetest.Schema(t)); err != nil {
@@ -180,7 +180,7 @@ func TestRestoreWantsAnEmptyStore(t *testing.T) {
 		}
 	}}
 	_, err = late.Restore(t.Context(), during, unlock, 0, nil)
-	nodetest.WantError(t, err, "rows were added in the meantime")
+	nodetest.WantError(t, err, "rows were added during the restore")
 	wantCount(t, late, Held, 2)
 	wantNothing(t, late, 1)
 }

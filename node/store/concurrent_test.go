@@ -49,7 +49,7 @@ func TestConcurrentUse(t *testing.T) {
 			var out bytes.Buffer
 			if err := s.Backup(t.Context(), &out, lock, nil); err == nil {
 				backups = append(backups, out.Bytes())
-			} else if !strings.Contains(err.Error(), "deleted in the meantime") {
+			} else if !strings.Contains(err.Error(), "deleted while they were being read") {
 				t.Error(err)
 			}
 		}

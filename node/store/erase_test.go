@@ -295,7 +295,7 @@ func TestErasureGoesOnBesideAFailure(t *testing.T) {
 	})
 	o := f.owner("77")
 	nodetest.WantError(t, o.Err(), "table b")
-	nodetest.WantError(t, f.Erase(t.Context(), o), "ordered but not finished", "table a", "table b")
+	nodetest.WantError(t, f.Erase(t.Context(), o), "recorded but not finished", "table a", "table b")
 	f.want("a", "2 4")
 	left := f.owner("77")
 	if a := left.Tables[0]; left.Count() != 2 || a.Count != 2 || !a.Rows[0].Hidden {
@@ -332,12 +332,12 @@ func TestOwnersInASmallRangeAreRefused(t *testing.T) {
 	f := threeTables(t)
 	small := f.schema(`"hashed":true,"owner":true,"min":1,"max":5000`)
 	_, err := f.SetSchema("small", small)
-	nodetest.WantError(t, err, "column who", "1 to 5000", "remove its min and max")
+	nodetest.WantError(t, err, "column who", "1 to 5000", "remove the column's min and max")
 	grown := *f.table("grown", hashedOwner).Schema()
 	grown.Columns = append(slices.Clip(grown.Columns),
 		schemas.Column{Name: "payer", Kind: schemas.ID, Hashed: true, Owner: true, Min: 1, Max: 9})
 	_, err = f.SetSchema("", &grown)
-	nodetest.WantError(t, err, "column payer", "remove its min and max")
+	nodetest.WantError(t, err, "column payer", "remove the column's min and max")
 
 	small.Name = "small" // an earlier version accepted this schema
 	f.ok(f.table("small", noOwner).SetSchema(small))
@@ -431,7 +431,7 @@ func TestImportUnderWayBringsNoErasedRows(t *testing.T) {
 		if id == "6" {
 			f.ok(err)
 		} else {
-			nodetest.WantError(t, err, "erased in the meantime")
+			nodetest.WantError(t, err, "erased during the import")
 		}
 	}
 	if n := f.owner("77").Count(); n > 0 {

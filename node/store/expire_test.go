@@ -67,7 +67,8 @@ func TestRowsExpireByTimeOrArrival(t *testing.T) {
 	f.wantStored(f.keeping(90), "2 3 4 5 6", 0, "")
 	f.wantStored(f.run(11), "3 4 5 6", 0, "")
 	got := f.add("a", "5@-80=7 5@10=8 5@10=9 5@10=10 5@=11")
-	if got.Added != 4 || !strings.Contains(got.String(), "1 row older than keep") {
+	if got.Added != 4 ||
+		!strings.Contains(got.String(), "1 row older than the retention period (keep)") {
 		t.Errorf("import: %s", got)
 	}
 	f.wantStored(f.run(79), "3 4 5 6 8 9 10 11", 0, "")
@@ -116,16 +117,16 @@ func TestRowsThatArriveBeforeTheClockIsSetStay(t *testing.T) {
 
 func TestMostOfATableIsOnlyHidden(t *testing.T) {
 	f := aging(t)
-	f.wantStored(f.keeping(9), "5", 4, "most of the table would go")
+	f.wantStored(f.keeping(9), "5", 4, "most of the table would be destroyed")
 	f.wantStored(f.run(6), "5", 4, "24 more hours")
 	f.wantStored(f.keeping(90), "1 2 3 4 5", 0, "")
 	f.wantStored(f.keeping(9), "5", 4, "168 more hours")
 	f.wantStored(f.keeping(0), "1 2 3 4 5", 0, "")
-	f.wantStored(f.keeping(35), "4 5", 3, "most of the table would go")
+	f.wantStored(f.keeping(35), "4 5", 3, "most of the table would be destroyed")
 	f.run(4)
 	f.keeping(35)
 	f.wantStored(f.run(3), "4 5", 0, "")
-	f.wantStored(f.keeping(1), "", 2, "most of the table would go")
+	f.wantStored(f.keeping(1), "", 2, "most of the table would be destroyed")
 	f.wantStored(f.sweep(Sweep{Confirm: true}), "", 0, "")
 }
 
@@ -134,7 +135,7 @@ func TestKeepByTable(t *testing.T) {
 	f.table("b", numberedOwner)
 	f.add("b", "5@-80=1 5@-60=2 5@0=3")
 	f.keep.Tables = map[string]time.Duration{"bb": 0}
-	f.wantStored(f.keeping(70), "2 3 4 5", 1, `names "bb", which is no table`)
+	f.wantStored(f.keeping(70), "2 3 4 5", 1, `lists "bb", which is not a table`)
 	f.keep.Tables = map[string]time.Duration{"b": 0}
 	f.keeping(70)
 	f.wantStored(f.run(7), "2 3 4 5", 0, "")

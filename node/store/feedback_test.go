@@ -65,7 +65,7 @@ func TestBadFeedbackIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodetest.WantError(t, s.AddExample("", good, time.Now()), "no id")
-	nodetest.WantError(t, s.AddExample("p", good[1:], time.Now()), "4 values, want 5")
+	nodetest.WantError(t, s.AddExample("p", good[1:], time.Now()), "4 values; expected 5")
 	nodetest.WantError(t, s.AddExample("p", schemas.Row{1, 1, 0, 1, math.NaN()}, time.Now()),
 		"column y")
 	wantNothing(t, s, 0)

@@ -95,7 +95,7 @@ func TestRowsAndGrowthAreOneCommit(t *testing.T) {
 		}
 		s.db().SetBeforeWrite(func() error { return nil })
 		got, err := send(s, strings.NewReader(file))
-		if err != nil || got != `1 0 0 0 new in kind: "skis"; n now ranges from 0 to 9` ||
+		if err != nil || got != `1 0 0 0 new values in kind: "skis"; n now ranges from 0 to 9` ||
 			old.Schema().Digest() != first {
 			t.Errorf("%s, %v", got, err)
 		}
@@ -118,7 +118,8 @@ func TestImportsGrowATableAtOnce(t *testing.T) {
 		})
 		got, err := send(s, io.MultiReader(
 			strings.NewReader("id,kind,n,y\nF,caps,8,1\nE,caps,3,1\nD,skis,30,1\n"), meanwhile))
-		if err != nil || other != nil || got != `1 1 1 0 new in kind: "caps"; new in id: "F"` {
+		if err != nil || other != nil ||
+			got != `1 1 1 0 new values in kind: "caps"; new values in id: "F"` {
 			t.Errorf("%s, %v, %v", got, err, other)
 		}
 		wantGrown(t, s, "[shoes hats Skis caps] [Skis=30 caps=3 caps=8 hats=1]")
@@ -136,7 +137,7 @@ func TestForgottenRowsGrowNothing(t *testing.T) {
 		f.erase("anna")
 		got, err := send(s, strings.NewReader("who,at,kind,n,y\nanna,,Anna Haas,70,1\n"+
 			"c,2025-10-01,old,80,1\nd,2026-03-04,skis,2,1\n"))
-		if err != nil || got != `1 0 0 0 new in kind: "skis"; new in who: "d"` {
+		if err != nil || got != `1 0 0 0 new values in kind: "skis"; new values in who: "d"` {
 			t.Errorf("%s, %v", got, err)
 		}
 		wantGrown(t, s, "[shoes skis] [skis=2]")

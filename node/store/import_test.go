@@ -128,7 +128,7 @@ func TestParseShares(t *testing.T) {
 	}
 	for _, text := range []string{"", "80", "80/20", "80/20/1", "120/-20/0", "80/20/0/0", "a/b/c",
 		"80/20/0x"} {
-		if s, err := ParseShares(text); err == nil || !strings.Contains(err.Error(), "want") {
+		if s, err := ParseShares(text); err == nil || !strings.Contains(err.Error(), "expected") {
 			t.Errorf("%q: %v, %v", text, s, err)
 		}
 	}
@@ -205,7 +205,7 @@ func TestImportIDX(t *testing.T) {
 	}
 	_, err = s.ImportIDX(t.Context(), strings.NewReader(images[:18]), strings.NewReader(labels),
 		src)
-	nodetest.WantError(t, err, "train-images", "images", "ends within image 1 of 2")
+	nodetest.WantError(t, err, "train-images", "images", "is truncated at image 1 of 2")
 	wantNothing(t, s, 1)
 }
 
@@ -287,7 +287,7 @@ func TestFullDiskDuringImport(t *testing.T) {
 	must(t, s.SetSchema(bulkySchema(t)))
 	importCSV(t, s, Train, bulkyCSV(10))
 	_, err := s.Import(t.Context(), strings.NewReader(bulkyCSV(20_000)), Source{Name: "big.csv"})
-	nodetest.WantError(t, err, "the disk is full", "make room")
+	nodetest.WantError(t, err, "the disk is full", "free some disk space")
 	if !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("error %v", err)
 	}

@@ -33,7 +33,7 @@ func TestSchemaGrowsUnderRows(t *testing.T) {
 		t.Errorf("the same schema again: %v", err)
 	}
 	nodetest.WantError(t, s.SetSchema(nodetest.Schema(t)),
-		"column age goes from 0 to 120, the store wants 0 to 150")
+		"column age ranges from 0 to 120, but the store expects 0 to 150")
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestSchemaDoesNotGrowUnderAnImport(t *testing.T) {
 	during := &callWhenRead{strings.NewReader(nodetest.CSV(3)),
 		func() {
 			nodetest.WantError(t, s.SetSchema(nodetest.GrownSchema(t)), "an import into",
-				"is under way")
+				"is in progress")
 		}}
 	if _, err := s.Import(t.Context(), during, Source{Name: "a.csv"}); err != nil {
 		t.Fatal(err)

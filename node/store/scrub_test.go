@@ -24,7 +24,7 @@ func TestScrubFindsDamagedPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.Scrub(t.Context()); err != nil ||
-		!strings.Contains(s.Damage(), "the store takes no more rows: the file is damaged") {
+		!strings.Contains(s.Damage(), "the store cannot accept new rows: the file is damaged") {
 		t.Errorf("%v, %q", err, s.Damage())
 	}
 	if rows, err := s.Rows(Train); err != nil || len(rows) != 700 {

@@ -46,12 +46,12 @@ func TestAFirstImportMovesAnswersOnlyIfAsked(t *testing.T) {
 		}
 		for _, done := range []Imported{dry, got} {
 			notes := strings.Join(done.Skipped.Notes, "\n")
-			if strings.Contains(notes, "answers move") != (c.want != c.release) {
+			if strings.Contains(notes, "predictions may change") != (c.want != c.release) {
 				t.Errorf("%+v: the import says %q", c, notes)
 			}
 		}
 		notes, err := importOrder(t, s, readers.CSV{}, "2025-12-02T12:00:00Z;1;1")
-		if err != nil || strings.Contains(notes, "answers move") {
+		if err != nil || strings.Contains(notes, "predictions may change") {
 			t.Errorf("%+v: the next night says %q, %v", c, notes, err)
 		}
 	}
@@ -114,7 +114,7 @@ func TestTheFirstFileSaysThatAnswersMoveAlsoAfterOtherRows(t *testing.T) {
 	must(t, err)
 	for night, row := range []string{"2025-12-02T12:00:00Z;1;1", "2025-12-03T12:00:00Z;1;1"} {
 		notes, err := importOrder(t, s, readers.CSV{}, row)
-		if err != nil || strings.Contains(notes, "answers move") != (night == 0) {
+		if err != nil || strings.Contains(notes, "predictions may change") != (night == 0) {
 			t.Errorf("night %d says %q, %v", night, notes, err)
 		}
 	}

@@ -90,13 +90,13 @@ func TestWhichJobsAGrowingTableFits(t *testing.T) {
 		{"", []string{pay, ""}},
 		{"", withCoupon},
 		{"", []string{`"pay"`, `"payment"`, `["who"]`, `["pay"]`}},
-		{"column payment is missing, and the job does not know column pay",
+		{"column payment is missing, and the job has no column pay",
 			[]string{`"pay"`, `"payment"`}},
 		{"column who is missing", withOwner},
 		{"column x is missing",
 			[]string{pay, pay + `,{"name":"x","kind":"boolean","required":true}`}},
-		{"column n is numeric, the job wants id", []string{`"numeric"`, `"id","min":1`}},
-		{"the label is y, the job wants n", []string{`"label":"y"`, `"label":"n"`}},
+		{"column n is numeric, but the job expects id", []string{`"numeric"`, `"id","min":1`}},
+		{"the label is y, but the job expects n", []string{`"label":"y"`, `"label":"n"`}},
 	} {
 		got := Misfit(own, firstDraft(t, c.edits...).WithoutKeys())
 		if !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {

@@ -230,7 +230,7 @@ func TestRowsThatASheetLeftOutCanBeHad(t *testing.T) {
 	t.Parallel()
 	s := newSheetTable(t, fourSheets)
 	first := s.want("a", 3, "")
-	s.want("all", 5, `left out 3 rows of sheet "all"`)
+	s.want("all", 5, `skipped 3 rows of sheet "all"`)
 	_, err := s.Delete(first.Import.ID)
 	must(t, err)
 	s.want("all", 5, "3 rows added")
@@ -241,7 +241,7 @@ func TestRowsThatASheetLeftOutCanBeHad(t *testing.T) {
 	s.want("b", 5, "")
 	s.want("all", 5, "add --allow-overlap")
 	s.src.Overlap = OverlapAllow
-	s.want("all", 10, "5 of its 5 rows equal rows there")
+	s.want("all", 10, "5 of its 5 rows match stored rows")
 	s.want("all", 10, "already")
 
 	s = newSheetTable(t, fourSheets)
@@ -256,7 +256,7 @@ func TestSheetsThatAreEqualByChanceKeepTheirRows(t *testing.T) {
 	t.Parallel()
 	s := newSheetTable(t, []sheet{{"a", []int{1, 2, 1, 1, 2}}, {"b", []int{2, 2, 1}}})
 	s.want("a", 5, "")
-	s.want("b", 8, "the values of 3 rows of this one, perhaps by chance")
+	s.want("b", 8, "the values of 3 rows of this sheet also occur in other sheets, possibly by chance")
 	s.want("b", 8, "already")
 	s.want("a", 8, "already")
 }
@@ -301,7 +301,7 @@ func TestASheetThatIsCorrectedDoesNotCountTwice(t *testing.T) {
 			s.want("a", 3, "3 rows added")
 
 			s.src.CSV = monthFirst
-			s.want("all", 8, "read the workbook with other flags")
+			s.want("all", 8, "read the workbook with different flags")
 		}
 	}
 }
@@ -324,7 +324,7 @@ func TestASheetThatMatchesInPartDoesNotCountTwice(t *testing.T) {
 		s.src.CSV = dayFirst
 		return s
 	}
-	start(false).want("all", 47, "read the workbook with other flags")
+	start(false).want("all", 47, "read the workbook with different flags")
 
 	s := start(true)
 	_, err := s.try("a")
@@ -357,7 +357,7 @@ func TestASheetWarnsIfTheTableReadsInAnotherWayNow(t *testing.T) {
 			t.Errorf("a sheet that is read alike: %q", done.Skipped.Warnings)
 		}
 		must(t, s.SetDialect(t.Context(), now))
-		s.want("all", 9, "with other flags or in another zone")
+		s.want("all", 9, "with different flags or in a different time zone")
 	}
 }
 
@@ -367,7 +367,7 @@ func TestANewSheetWithKeysFollowsAnImportOfAnUnknownSheet(t *testing.T) {
 	s.want("a", 3, "")
 	s.forgetSheets()
 	s.src.CSV = readers.CSV{}
-	s.want("b", 5, "may have read the workbook with other flags")
+	s.want("b", 5, "may have read the workbook with different flags")
 }
 
 func TestADamagedSheetGetsItsRowsBackOnce(t *testing.T) {
@@ -410,7 +410,7 @@ func TestSharedRowsGetTheirOwners(t *testing.T) {
 	owned.Columns = append(schema.Columns[:3:3], schemas.Column{Name: "id", Owner: true})
 	owned.Complete()
 	must(t, s.SetSchema(&owned))
-	s.want("all", 5, "2 rows added, 3 recognised from before the owner column")
+	s.want("all", 5, "2 rows added, 3 matched to stored rows without a customer")
 	s.want("all", 5, "already")
 }
 

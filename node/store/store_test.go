@@ -133,7 +133,7 @@ func TestImportIsAllOrNothing(t *testing.T) {
 		"beyond every number": {nodetest.Header + "1,1e999,red,1,1\n",
 			[]string{"bad.csv:2", "column income"}},
 		"unknown category": {nodetest.Header + "1,1,red,1,1\n1,1,violet,1,1\n",
-			[]string{"bad.csv:3", "column colour", "not one of its 3 categories"}},
+			[]string{"bad.csv:3", "column colour", "not one of the column's 3 categories"}},
 		"neither true nor false": {nodetest.Header + "1,1,red,maybe,1\n",
 			[]string{"bad.csv:2", "column member", "not true or false"}},
 		"label missing": {many + "1,1,red,1,\n",
@@ -172,12 +172,12 @@ func TestImportNeedsSchemaAndPart(t *testing.T) {
 	for _, part := range []Part{"", "test", "meta"} {
 		if part != "" {
 			_, err := importAs(t, s, part, nodetest.CSV(1), "a.csv")
-			nodetest.WantError(t, err, "want train, validation or held")
+			nodetest.WantError(t, err, "expected train, validation or held")
 		}
 		_, err = s.Rows(part)
-		nodetest.WantError(t, err, "want train, validation or held")
+		nodetest.WantError(t, err, "expected train, validation or held")
 		_, err = s.Count(part)
-		nodetest.WantError(t, err, "want train, validation or held")
+		nodetest.WantError(t, err, "expected train, validation or held")
 	}
 }
 
@@ -286,7 +286,7 @@ func TestEmptyStoreTakesAnotherSchema(t *testing.T) {
 	other := nodetest.Schema(t)
 	other.Columns[0].Min, other.Columns[0].Max = -1, 90
 	nodetest.WantError(t, s.SetSchema(other), "holds rows of schema toy",
-		"column age goes from -1 to 90, the store wants 0 to 120", "delete all imports first")
+		"column age ranges from -1 to 90, but the store expects 0 to 120", "delete all imports first")
 	if _, err := s.Delete(s.List()[0].ID); err != nil {
 		t.Fatal(err)
 	}
@@ -381,7 +381,8 @@ func TestStoreNeedsItsKeys(t *testing.T) {
 	}
 	nodetest.WriteFile(t, filepath.Join(keys, "unseal.key"), foreign)
 	_, err = openIn(dir)
-	nodetest.WantError(t, err, "data.key", "unseal.key does not unwrap it", "put back the pair")
+	nodetest.WantError(t, err, "data.key", "unseal.key does not decrypt the key",
+		"restore the matching pair")
 	nodetest.WriteFile(t, filepath.Join(keys, "unseal.key"), own)
 	if err := os.Rename(keys, keys+".away"); err != nil {
 		t.Fatal(err)
@@ -390,7 +391,7 @@ func TestStoreNeedsItsKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = openIn(dir)
-	nodetest.WantError(t, err, "store.keys", "other keys")
+	nodetest.WantError(t, err, "store.keys", "keys other than")
 	if err := errors.Join(os.RemoveAll(keys), os.Rename(keys+".away", keys)); err != nil {
 		t.Fatal(err)
 	}
@@ -410,7 +411,7 @@ func TestStoreWhereNothingCanBeWritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = openIn(filepath.Join(dir, "node"))
-	nodetest.WantError(t, err, "store.db", "it is not a file")
+	nodetest.WantError(t, err, "store.db", "not a regular file")
 }
 
 // If any bits flip, the store either returns an error, or returns the right rows and accepts new
@@ -535,7 +536,7 @@ func TestSecondProcessIsTurnedAway(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	nodetest.WantError(t, errors.New(string(out)), "store.db: another process uses this directory")
+	nodetest.WantError(t, errors.New(string(out)), "store.db: another process is using this directory")
 	wantCount(t, s, Train, 1)
 }
 

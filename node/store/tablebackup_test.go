@@ -101,7 +101,7 @@ func TestADamagedBackupRestoresNoTable(t *testing.T) {
 		{func(b []byte) []byte { return b[:17] }, "the backup is damaged"},
 		{replace("T\x01b", "T\x01a"), "the backup is damaged"},
 		{replace("T\x01b", "T\x01x"), "table x: the backup is damaged"},
-		{replace("latest", "future"), "newer choir"},
+		{replace("latest", "future"), "newer version of choir"},
 	} {
 		for _, table := range []string{"", "a"} {
 			if err := s.restore(table, s.edited(all, c.edit)); table == "" || err != nil {
@@ -166,7 +166,7 @@ func TestABackupLeavesOutNoDamagedTable(t *testing.T) {
 	s := newShop(t, "a", "b")
 	all := s.backup("")
 	s.restart(func() { s.ok(os.Truncate(filepath.Join(s.dirs("b")[0], store.FileName), 0)) })
-	nodetest.WantError(t, s.Backup(t.Context(), "", io.Discard, all.lock), "one by one", "table b")
+	nodetest.WantError(t, s.Backup(t.Context(), "", io.Discard, all.lock), "individually", "table b")
 	s.backup("a")
 	nodetest.WantError(t, s.restore("b", all), "drop the damaged table b first")
 	_, err := s.Drop("b")

@@ -129,7 +129,7 @@ func TestADraftStartsNoSecondTable(t *testing.T) {
 	draft.Columns, draft.Ignore = draft.Columns[1:], []string{"Age", "note"}
 	_, err := s.SetSchema("", draft)
 	wantIs(t, err, store.ErrWhichTable,
-		"tuesday would start a new table with the columns of table monday")
+		"tuesday would create a new table with the same columns as table monday")
 	_, err = s.SetSchema("monday", named(t, "tuesday"))
 	s.ok(err)
 	s.want("monday 1")
@@ -249,7 +249,7 @@ func TestADamagedTableLeavesTheOthers(t *testing.T) {
 		t.Errorf("a table that may be the damaged one: %v", err)
 	}
 	_, err = s.SetSchema("a", named(t, "a"))
-	nodetest.WantError(t, err, "store.db may have this name")
+	nodetest.WantError(t, err, "store.db may have the same name")
 	_, err = s.Drop(store.FileName)
 	s.ok(err)
 	s.add("a", 1)
@@ -265,6 +265,6 @@ func TestOneProcessHasTheTables(t *testing.T) {
 		box, err := seal.OpenKeys(filepath.Join(s.dir, "keys"), rand.Reader)
 		s.ok(err)
 		_, err = store.OpenTables(s.dir, box)
-		nodetest.WantError(t, err, "another process uses this directory")
+		nodetest.WantError(t, err, "another process is using this directory")
 	})
 }

@@ -107,7 +107,7 @@ func TestATableTakesNoDigest(t *testing.T) {
 func TestAJobThatNeedsTextsDoesNotFitHashes(t *testing.T) {
 	own, job := textSchema(t, onlyHashes, noOwner), textSchema(t, withEncoder, noOwner)
 	for _, own.Grow = range []bool{false, true} {
-		if why := Misfit(own, job); !strings.Contains(why, "give it keep: true") {
+		if why := Misfit(own, job); !strings.Contains(why, "set keep: true on it") {
 			t.Errorf("grow %v: %q", own.Grow, why)
 		}
 	}

@@ -54,9 +54,9 @@ func TestFullExportsAreValidatedByTheirChanges(t *testing.T) {
 		night(1, false)
 	}
 	f.refuses(orderHeader+first+rest+f.orders(rows, 10, 100),
-		"day.csv:2002: column amount: in the new rows, its numbers are about 100 times larger")
+		"day.csv:2002: column amount: in the new rows, the numbers are about 100 times larger")
 	f.refuses(orderHeader+f.orders(0, 10, 100)+rest,
-		"column amount: in the changed rows, its numbers are about 100 times larger")
+		"column amount: in the changed rows, the numbers are about 100 times larger")
 	night(100, true)
 	for range 8 { // the old rows that each export repeats do not count as a jump back
 		night(100, false)
@@ -86,7 +86,7 @@ func TestNewImagesAreValidatedByMostOfTheirPixels(t *testing.T) {
 	export += images(10, .01, 1)
 	f.passes(export, false)
 	f.refuses(export+images(10, .01, .01),
-		"in the new rows, its numbers are about 100 times smaller")
+		"in the new rows, the numbers are about 100 times smaller")
 }
 
 func TestConfirmedBatchSetsTheScale(t *testing.T) {
@@ -132,7 +132,7 @@ func TestBrokenColumnsAreRefused(t *testing.T) {
 		return text
 	}
 	f.passes(orderHeader+f.orders(0, 100, 1), false)
-	const void = "day.csv:2: column amount: all its values are 0 or empty"
+	const void = "day.csv:2: column amount: all values are 0 or empty"
 	f.refuses(all(100, 40, "1,0"), void)
 	f.refuses(all(100, 40, "1,"), void)
 	f.refuses(all(0, 40, "1,0"), void)
@@ -149,7 +149,7 @@ func TestBrokenColumnsAreRefused(t *testing.T) {
 func TestFirstFileFarBelowItsRangeWarns(t *testing.T) {
 	f := newKeyedTill(t)
 	done, err := f.take(orderHeader+f.orders(0, 100, .01), false)
-	if err != nil || !strings.Contains(fmt.Sprint(done.Skipped.Warnings), "a hundredth of") {
+	if err != nil || !strings.Contains(fmt.Sprint(done.Skipped.Warnings), "about 1% of") {
 		t.Errorf("%q, %v", done.Skipped.Warnings, err)
 	}
 	f.passes(orderHeader+f.orders(100, 100, .01), false)

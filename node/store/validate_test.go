@@ -65,7 +65,7 @@ func (f *till) refuses(file, want string) {
 
 func (f *till) shown() string { return strings.Join(f.List()[0].Doubts, "\n") }
 
-const hundredfold = "day.csv:2: column amount: its numbers are about 100 times larger"
+const hundredfold = "day.csv:2: column amount: the numbers are about 100 times larger"
 
 func TestJumpStopsAFileUntilItIsConfirmed(t *testing.T) {
 	tier.Long.Require(t)
@@ -111,7 +111,7 @@ func TestUnitsAndDigitsAreRemembered(t *testing.T) {
 	f.passes(f.file(9, "4826300012345670", "", 1), false) // one id in ten ends in 0 by chance
 	f.restart()
 	f.refuses(f.file(9, "a", "¥", 1),
-		"column amount: this value is in ¥, and earlier imports are in $")
+		"column amount: this value is in ¥, but earlier imports are in $")
 	f.passes(f.file(9, "a", "¥", 1), true)
 	f.passes(f.file(9, "a", "¥", 1), false)
 

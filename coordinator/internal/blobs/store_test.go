@@ -182,7 +182,8 @@ func TestPutQuorumReachesAMajority(t *testing.T) {
 	}
 	hs[2].down.Store(true)
 	_, _, err = hs[0].PutQuorum(t.Context(), body(2, 100))
-	for _, want := range []string{"on 1 voters, a majority is 2", "bob:", "cyd:", "out for lunch"} {
+	for _, want := range []string{"on 1 voters, but a majority requires 2", "bob:", "cyd:",
+		"out for lunch"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("without a majority: %v, which does not say %q", err, want)
 		}
@@ -345,7 +346,7 @@ func TestBlobThatNobodyHas(t *testing.T) {
 	hs := holders(t, "ada", "bob", "cyd")
 	hs[1].down.Store(true)
 	_, err := hs[0].Get(t.Context(), blob.ID([]byte("lost")))
-	for _, want := range []string{"bob:", "cyd:", "not here"} {
+	for _, want := range []string{"bob:", "cyd:", "not stored on this coordinator"} {
 		if !errors.Is(err, ErrMissing) || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v does not say %q", err, want)
 		}

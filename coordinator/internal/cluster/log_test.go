@@ -212,20 +212,20 @@ func TestDamagedRecordsAreRefused(t *testing.T) {
 	}{
 		{"flipped bit in an entry", func(log, _ *bbolt.Bucket) error {
 			return flip(log, IndexKey(7))
-		}, []string{"raft entry 7 does not verify"}},
+		}, []string{"raft entry 7 failed its integrity check"}},
 		{"flipped bit in the term", func(_, stable *bbolt.Bucket) error {
 			return flip(stable, []byte(keyTerm))
-		}, []string{"stable value CurrentTerm does not verify"}},
+		}, []string{"stable store value CurrentTerm failed its integrity check"}},
 		{"entries swapped", func(log, _ *bbolt.Bucket) error {
 			a, b := bytes.Clone(log.Get(IndexKey(3))), bytes.Clone(log.Get(IndexKey(4)))
 			return errors.Join(log.Put(IndexKey(3), b), log.Put(IndexKey(4), a))
-		}, []string{"raft entry 3 does not verify"}},
+		}, []string{"raft entry 3 failed its integrity check"}},
 		{"entry cut short", func(log, _ *bbolt.Bucket) error {
 			return log.Put(IndexKey(2), log.Get(IndexKey(2))[:10])
-		}, []string{"raft entry 2 does not verify"}},
+		}, []string{"raft entry 2 failed its integrity check"}},
 		{"vote under another key", func(_, stable *bbolt.Bucket) error {
 			return stable.Put([]byte("LastVoteTerm"), bytes.Clone(stable.Get([]byte(keyTerm))))
-		}, []string{"stable value LastVoteTerm does not verify"}},
+		}, []string{"stable store value LastVoteTerm failed its integrity check"}},
 		{"strange key", func(log, _ *bbolt.Bucket) error {
 			return log.Put([]byte("x"), []byte("y"))
 		}, []string{"malformed"}},

@@ -93,7 +93,7 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 					t.Fatalf("snapshots %v, begun %v, before there were %v", whole, begun, before)
 				}
 			}
-			if !log.Has("the disk takes no snapshot") {
+			if !log.Has("cannot write a snapshot") {
 				t.Error("the log does not say so")
 			}
 			x.stop(false) // the replica must reopen while the disk is still full
@@ -143,7 +143,7 @@ func TestSnapshotFromAfarOnAFullDisk(t *testing.T) {
 	}
 	s.open(t, away, fixture.SteadyHeartbeat)
 	fixture.Eventually(t, "it says why it takes no snapshot",
-		func() bool { return log.Has("the disk takes no snapshot") })
+		func() bool { return log.Has("cannot write a snapshot") })
 	if whole, _ := away.snapshots(t); len(whole) > 0 || away.State().Index >= index {
 		t.Errorf("at entry %d with snapshots %v", away.State().Index, whole)
 	}

@@ -163,7 +163,7 @@ func TestGRPCOverTheWire(t *testing.T) {
 	go func() { _ = server.Serve(ada.ListenerFor(ProtoGRPC)) }()
 	t.Cleanup(server.Stop)
 	for name, want := range map[string]string{"ada": "",
-		"bob": "coordinator ada answers instead of bob"} {
+		"bob": "connected to coordinator ada; expected bob"} {
 		conn, err := bob.DialPeer(name, s.address("ada"))
 		if err != nil {
 			t.Fatal(err)

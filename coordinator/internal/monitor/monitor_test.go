@@ -151,7 +151,7 @@ func (w *world) lack() {
 
 func (w *world) exclude() {
 	w.Outlooks["daily"] = rounds.Outlook{
-		Excluded: []*choirv1.NodeDecline{{Node: "n2", Reason: "it has no data"}}}
+		Excluded: []*choirv1.NodeDecline{{Node: "n2", Reason: "the node has no data"}}}
 }
 
 // evaluate makes the last run perform worse than the served release, with the given AUC in
@@ -245,7 +245,7 @@ func TestOrdinaryLifeRaisesNoAlert(t *testing.T) {
 		"a young canary": func(w *world) {
 			w.release("daily", 6*day).Canary = state.Canary{Percent: 10, After: 2}
 		},
-		"a fresh obstacle":    func(w *world) { w.block("its disk is full", time.Hour) },
+		"a fresh obstacle":    func(w *world) { w.block("the node's disk is full", time.Hour) },
 		"one refused release": func(w *world) { w.refuse(6, 20*day) },
 		"a few nodes refuse":  func(w *world) { w.refuse(2, 9*day, 2*day) },
 		"an old drift":        func(w *world) { w.drift(w.Nodes[0], "price", 10*day) },
@@ -279,7 +279,8 @@ func TestAlerts(t *testing.T) {
 		"critical quality: *AUC has fallen from 0.800 to 0.550*rollback buy --to 1": func(w *world) {
 			degradation(w.Nodes...)
 		},
-		"critical quality: *to 0.550 (release 1); * → *whether release 2 does better": func(w *world) {
+		"critical quality: *to 0.550 (release 1); * → *whether release 2 performs " +
+			"better": func(w *world) {
 			degradation(w.Nodes...)
 			for _, n := range w.Nodes {
 				n.Condition.Models[0].Release = 1
@@ -313,25 +314,26 @@ func TestAlerts(t *testing.T) {
 		"warning job: job daily has failed its last run": func(w *world) {
 			w.job.Ending.Failed, w.job.Ending.Owed = 1, w.job.Ending.Time
 		},
-		"warning excluded: node n2: excluded from job daily: it has no data →": (*world).exclude,
-		"warning excluded: node n0: not running, and absent from every training round": func(w *world) {
+		"warning excluded: node n2: excluded from job daily: the node has no data →": (*world).exclude,
+		"warning excluded: node n0: not running, and has missed every training round": func(w *world) {
 			w.neverStart(time.Hour)
 		},
-		"warning excluded: node n5: in no fixed set of job daily*regroup daily": func(w *world) {
+		"warning excluded: node n5: not in any fixed set of job daily*regroup daily": func(w *world) {
 			w.Outlooks["daily"] = rounds.Outlook{WithoutSet: []string{"n5"}}
 		},
-		"warning stalled: *needs 3 nodes, and 1 can take part; it lacks 2 nodes (n0, n1)": (*world).lack,
+		"warning stalled: *needs 3 nodes, but only 1 can participate; missing: " +
+			"2 nodes (n0, n1)": (*world).lack,
 		"warning stalled: job daily could not evaluate its last run*job continue daily": func(w *world) {
 			w.evaluate(task.Unknown)
 		},
-		"warning stalled: job daily cannot release: too few judges": func(w *world) {
+		"warning stalled: job daily cannot publish a release: too few judges": func(w *world) {
 			w.job.Ending = state.Ending{Outcome: state.RunHeld, Held: 1, Owed: w.ago(time.Hour)}
 			w.job.Reason = "too few judges"
 		},
-		"warning stalled: job daily starts no run: on hold": func(w *world) {
+		"warning stalled: job daily cannot start a run: on hold": func(w *world) {
 			w.job.Ending.Owed, w.job.Reason = w.ago(19*time.Hour), "on hold"
 		},
-		"warning stalled: job once has released nothing: one class*--rounds 1": func(w *world) {
+		"warning stalled: job once has published no release: one class*--rounds 1": func(w *world) {
 			j := w.submit("once", day, &choirv1.JobSpec{Model: "buy"})
 			r := w.release("once", day)
 			r.Variants[0].Published, r.Variants[0].Reason = false, "one class"
@@ -346,15 +348,16 @@ func TestAlerts(t *testing.T) {
 		"warning job: job daily has finished: its budget is spent": func(w *world) {
 			w.job.State, w.job.Reason = state.JobFinished, "its budget is spent"
 		},
-		"warning job: job daily can open no round: an officer requires masks": func(w *world) {
+		"warning job: job daily cannot start a round: an officer requires stronger secure " +
+			"aggregation": func(w *world) {
 			w.State.Policy.Masks.HideAmong = 3
 		},
-		"warning silent: node n2: silent for 3 days → *revoke n2": func(w *world) {
+		"warning silent: node n2: offline for 3 days → *revoke n2": func(w *world) {
 			w.switchOff(w.Nodes[2], 85*time.Hour)
 			w.drift(w.Nodes[2], "price", 4*day)
 		},
-		"warning silent: node n0: silent for 90 days": func(w *world) { w.Nodes[0].LastContactMs = 0 },
-		"critical silent: 6 nodes (n0, n1, n2 and 3 more): silent for up to 9 days": func(w *world) {
+		"warning silent: node n0: offline for 90 days": func(w *world) { w.Nodes[0].LastContactMs = 0 },
+		"critical silent: 6 nodes (n0, n1, n2 and 3 more): offline for up to 9 days": func(w *world) {
 			for i, n := range w.Nodes {
 				w.switchOff(n, time.Duration(4+i)*day)
 			}
@@ -362,7 +365,7 @@ func TestAlerts(t *testing.T) {
 		"warning import: node n0: imports into orders have stopped": func(w *world) {
 			w.Nodes[0].Condition.Tables[0].ImportedMs = w.ago(4 * day)
 		},
-		"warning import: node n0: the last import into orders was refused (doubted)": func(w *world) {
+		"warning import: node n0: the last import into orders was rejected (doubted)": func(w *world) {
 			table := w.Nodes[0].Condition.Tables[0]
 			table.ImportedMs, table.StillRefused, table.Refusal = w.ago(4*day), true, "doubted"
 		},
@@ -378,20 +381,22 @@ func TestAlerts(t *testing.T) {
 			w.block(reasons.New(reasons.SawFork).Sentence(), 2*day)
 			w.Nodes[0].Report.Trouble = reasons.New(reasons.SawFork).Sentence()
 		},
-		"warning blocked: node n0: release 4 of buy is not taken: no room": func(w *world) {
+		"warning blocked: node n0: release 4 of buy is not installed: no room": func(w *world) {
 			w.block("no room", 2*day, time.Hour)
 		},
-		"warning blocked: 3 nodes *: release 4 of buy is not taken: it does worse": func(w *world) {
+		"warning blocked: 3 nodes *: release 4 of buy is not installed: it does worse": func(w *world) {
 			w.refuse(3, 9*day, 2*day)
 		},
-		"warning approval: job daily has no officer's approval → *approve daily": func(w *world) {
+		"warning approval: job daily has not been approved by an officer → *approve " +
+			"daily": func(w *world) {
 			w.State.Policy.Required, w.job.Ending.Owed = true, w.ago(9*day)
 		},
 		"warning approval: job daily has an update": func(w *world) {
 			w.State.Policy.Required, w.job.Approved = true, "olga"
 			w.job.Update = &state.Update{Spec: w.job.Spec, Beyond: true}
 		},
-		"warning approval: coordinator c2 at there asks to join → *token revoke t": func(w *world) {
+		"warning approval: coordinator c2 at there has requested to join → *token " +
+			"revoke t": func(w *world) {
 			w.State.Joins = map[string]state.Join{"c2": {Address: "there", Token: "t"}}
 		},
 		"warning canary: release 4 *8 days → *--force*rollback buy --to 2": func(w *world) {
@@ -401,15 +406,16 @@ func TestAlerts(t *testing.T) {
 		"warning certificate: node n0": func(w *world) {
 			w.Nodes[0].CertificateExpiresMs = w.ago(-time.Hour)
 		},
-		"warning certificate: *c1 ends in 59 days → choir cluster renew c1": func(w *world) {
+		"warning certificate: *c1 expires in 59 days → run choir cluster renew c1": func(w *world) {
 			w.Replicas[0].ExpiresMs = w.ago(-59 * day)
 		},
-		"critical certificate: the root ends in 2 days → choir cluster rotate-root": func(w *world) {
+		"critical certificate: the root certificate expires in 2 days → run choir cluster " +
+			"rotate-root": func(w *world) {
 			w.State, w.Nodes = &state.State{Root: root.Certificate().Raw}, nil
 			parsed, _ := x509.ParseCertificate(w.State.Root)
 			w.Now = parsed.NotAfter.Add(-2 * day)
 		},
-		"critical coordinator: coordinator c1 * does not answer": func(w *world) {
+		"critical coordinator: coordinator c1 * is not responding": func(w *world) {
 			w.Replicas[0].State = overview.Unreachable
 		},
 		"warning coordinator: coordinator c1: not ready": func(w *world) {
@@ -486,8 +492,10 @@ func TestOverviewOfAModel(t *testing.T) {
 		m.Releases[0].Version != 2 { // the newest release at the start of the curve
 		t.Error(m)
 	}
-	blind := "1 node (its owner has stopped them), 1 node (just started, or too old a version)"
-	if m.Blind != "no figures from "+blind+", 1 node (too few recent outcomes)" ||
+	blind := "1 node (its owner has stopped them), 1 node (just started, " +
+		"or runs a version that is too old)"
+	if m.Blind != "no metrics from "+blind+", 1 node (too few recent predictions with a known "+
+		"outcome)" ||
 		len(o.BlindSpots) != 1 || !strings.HasSuffix(o.BlindSpots[0], blind) {
 		t.Errorf("blind: %q, and %q", m.Blind, o.BlindSpots)
 	}
@@ -504,15 +512,16 @@ func TestForbiddenMetricsAreHidden(t *testing.T) {
 		figures, listed bool // expected contents of a poll reply
 	}{
 		{"capped epsilon", func(w *world) { w.State.Policy.Epsilon = "3" }, false, false},
-		{"requires masks", func(w *world) { w.State.Policy.Masks.HideAmong = 3 }, false, false},
+		{"requires secure aggregation", func(w *world) { w.State.Policy.Masks.HideAmong = 3 }, false,
+			false},
 		{"is masked or private", func(w *world) { protect(w.job, masked) }, true, true},
 		{"is masked or private", func(w *world) { protect(w.job, private) }, true, true},
-		{"is deleted", func(w *world) { delete(w.State.Jobs, "daily") }, true, true},
+		{"was deleted", func(w *world) { delete(w.State.Jobs, "daily") }, true, true},
 		{"is masked or private", func(w *world) {
 			protect(w.submit("next", day, &choirv1.JobSpec{Model: "buy"}), masked)
 			w.release("next", day)
 		}, true, true},
-		{"holds a protected release", func(w *world) {
+		{"serves a protected release", func(w *world) {
 			protect(w.job, masked)
 			w.submit("next", day, &choirv1.JobSpec{Model: "buy"})
 			w.release("next", day)
@@ -550,7 +559,7 @@ func TestAPlainReleaseOutlivesItsJob(t *testing.T) {
 	w.State.Releases["buy"][1].WasPlain = true
 	degradation(w.Nodes...)
 	got := lines(w.assess().Overview.Concerns)
-	if len(got) != 1 || !matches(got[0], "quality: *train anew") {
+	if len(got) != 1 || !matches(got[0], "quality: *retrain with") {
 		t.Errorf("%q", got)
 	}
 	if listed := ProtectedModels(w.State, map[string]uint64{"buy": 2}, nil); listed != nil {
@@ -617,10 +626,12 @@ func TestCanaryWithoutCounts(t *testing.T) {
 		}
 	}
 	for want, change := range map[string]func(*world){
-		"counts: an officer requires masks":     func(w *world) { w.State.Policy.Masks.HideAmong = 2 },
-		"counts: an officer has capped epsilon": func(w *world) { w.State.Policy.Epsilon = "3" },
-		"of release 3: its job is masked":       func(w *world) { protect(w.job, masked) },
-		"of release 2: its job is masked or private": func(w *world) {
+		"counts: an officer requires secure aggregation": func(w *world) {
+			w.State.Policy.Masks.HideAmong = 2
+		},
+		"counts: an officer has capped epsilon":      func(w *world) { w.State.Policy.Epsilon = "3" },
+		"for release 3: the release's job is masked": func(w *world) { protect(w.job, masked) },
+		"for release 2: the release's job is masked or private": func(w *world) {
 			protect(w.submit("old", day, &choirv1.JobSpec{Model: "other"}), private)
 			w.State.Releases["buy"][1].Job = "old"
 		},
@@ -641,7 +652,7 @@ func TestCanaryWithoutCounts(t *testing.T) {
 				got = c.Text + "; " + c.Cure
 			}
 		}
-		fix := "choir model promote buy --force; or choir model rollback buy --to 2"
+		fix := "run choir model promote buy --force; or run choir model rollback buy --to 2"
 		if !strings.Contains(got, want) || strings.HasSuffix(got, fix) != (want != "") {
 			t.Errorf("%q, want %q", got, want)
 		}

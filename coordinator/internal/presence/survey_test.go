@@ -107,7 +107,7 @@ func TestSurveySaysWhoCannotTakePartInAJob(t *testing.T) {
 		s.Jobs["job"].Broken = []string{"b"}
 		all := here.Survey(t.Context(), s, "job", 0)
 		if all["a"].Unfit.String() != "no rows" ||
-			!strings.Contains(all["b"].Unfit.String(), "wrong masks") {
+			!strings.Contains(all["b"].Unfit.String(), "incorrect masks") {
 			t.Errorf("for the job: %+v", all)
 		}
 		all = here.Survey(t.Context(), s, "other", 0)
@@ -209,7 +209,7 @@ func TestCausesOfNodesAreSanitized(t *testing.T) {
 			cause *choirv1.Reason
 			want  string
 		}{
-			{noTable("t"), "it has no table t"},
+			{noTable("t"), "the node has no table t"},
 			{noTable("t\x1b[2J"), "as sent"},
 			{noTable(strings.Repeat("t", maxText-1)), "as sent"},
 			{&choirv1.Reason{Code: "NEWER"}, "as sent"},

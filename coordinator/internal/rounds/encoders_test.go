@@ -47,7 +47,7 @@ func TestCheckEncoders(t *testing.T) {
 		}
 		l.must(l.CheckEncoders(t.Context(), l.textJob(resolved(file, encodertest.Dim))))
 		for want, keys := range map[string]string{
-			"without its digest":      "",
+			"but not its digest":      "",
 			"do not have the encoder": resolved([]byte("absent"), encodertest.Dim),
 			"read encoder":            resolved(other, encodertest.Dim),
 			"dim is 7":                resolved(file, 7),

@@ -61,7 +61,7 @@ func TestDeclinesEndTheWaitingAndExplainIt(t *testing.T) {
 			l.says(node, &choirv1.PollRequest{
 				Declined: []*choirv1.Decline{{Key: r.Key(testJob), Reason: "no rows"}}})
 		}
-		const want = "1 of 3 updates, the minimum cohort is 2; b, c declined: no rows"
+		const want = "1 of 3 updates, but the minimum cohort is 2; b, c declined: no rows"
 		if r = l.Latest(testJob, r); r.Phase != state.PhaseAbandoned || r.Reason != want {
 			t.Errorf("the attempt is %s: %s", r.Phase, r.Reason)
 		}

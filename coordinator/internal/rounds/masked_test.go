@@ -137,7 +137,8 @@ func TestMaskedRoundSurvivesLeadersAndADropout(t *testing.T) {
 		if r.Sum != want.Digest() {
 			t.Errorf("the sum of %d updates is not that of the four survivors", r.Count)
 		}
-		if got := l.reply(r, stepInput, dropout); got.Reason != "closed without the node's update" {
+		if got := l.reply(r, stepInput,
+			dropout); got.Reason != "the round closed without the node's update" {
 			t.Errorf("the dropout hears %v", got)
 		}
 	})

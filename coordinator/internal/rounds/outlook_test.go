@@ -14,7 +14,7 @@ func TestOutlookNamesExcludedNodes(t *testing.T) {
 	withLeader(t, "a b c d e f", func(t *testing.T, l *testLeader) {
 		l.arrive("a b c d e f")
 		for node, why := range map[string]*choirv1.Unfit{
-			"a": {Job: testJob, Reason: "it has no data"},
+			"a": {Job: testJob, Reason: "the node has no data"},
 			"b": {Job: testJob, Reason: "it is still encoding its texts", Preparing: true},
 			"c": {Job: testJob, Reason: "its budget is spent", Spent: true},
 		} {

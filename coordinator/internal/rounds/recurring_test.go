@@ -42,7 +42,8 @@ func TestOlderNodesAndPlans(t *testing.T) {
 		}{
 			{all, "", true, ""},
 			{all, "a", false, "trains on all rows"},
-			{newest, "a b", true, "leaves out nodes that are too old for that; upgrade a, b"},
+			{newest, "a b", true,
+				"excludes nodes whose version of choir does not support that; upgrade a, b"},
 			{newest, "a b c", false, "trains on all rows"},
 		} {
 			for _, node := range strings.Fields(c.older) {

@@ -121,7 +121,7 @@ func TestTooFewUpdatesAbandonTheAttempt(t *testing.T) {
 		l.logged("OpenRound AcceptBatch")
 		l.pass(time.Second)
 		l.logged("AbandonRound") // no budget is charged
-		const why = "1 of 2 updates in 1m0s, the minimum cohort is 2"
+		const why = "1 of 2 updates in 1m0s, but the minimum cohort is 2"
 		if r := l.Latest(testJob, first); r.Reason != why || !r.Next.IsZero() {
 			t.Errorf("abandoned with model %v: %s", r.Next, r.Reason)
 		}
@@ -150,7 +150,7 @@ func TestLostBatchAbandonsTheAttempt(t *testing.T) {
 		l.must(os.Remove(l.blobs.Path(r.Batches[0].ID)))
 		l.replace()
 		l.logged("AbandonRound OpenRound")
-		if why := l.Latest(testJob, r).Reason; !strings.Contains(why, "is lost") {
+		if why := l.Latest(testJob, r).Reason; !strings.Contains(why, "cannot load batch") {
 			t.Errorf("abandoned: %s", why)
 		}
 	})

@@ -107,9 +107,9 @@ func TestVariantsOfJobs(t *testing.T) {
 // A student with neither synthetic nor public rows is rejected, and the error includes the fix.
 func TestStudentWithoutRowsIsRefused(t *testing.T) {
 	spec := variantsJob(t, questions, "text", "text")
-	const want = "job job: student: it learns from rows, and nobody can make up texts, histories " +
-		"or images; " +
-		"name a file of rows as public, or leave student out"
+	const want = "job job: student: distillation needs rows, and synthetic rows cannot be " +
+		"generated for texts, histories or images; " +
+		"set public to a file of rows, or remove student"
 	if _, err := ParseJob(spec, &Config{}); err == nil || err.Error() != want {
 		t.Errorf("%v, want %s", err, want)
 	}

@@ -51,29 +51,29 @@ func TestWhatAJobWaitsFor(t *testing.T) {
 			""},
 		{"reserved", spec(1, 2, 0), other(train, state.PhaseOpen), state.Node{Reserved: 1},
 			state.Node{Reserved: 1}, "abc",
-			"waits for budget: 3 of the 3 that may take part are present, with budget left: 1, reserved " +
-				"by rounds of other: 2; the minimum cohort is 2"},
+			"waits for privacy budget: 3 of the 3 eligible nodes are present; nodes with budget left: 1; " +
+				"nodes with budget reserved by rounds of other: 2; the minimum cohort is 2"},
 		{"enough is left", spec(2, 2, 0), other(train, state.PhaseOpen), state.Node{Reserved: 1},
 			state.Node{Reserved: 1}, "abc", ""},
 		{"no budget is asked for", spec(0, 2, 0), other(train, state.PhaseOpen), state.Node{Reserved: 1},
 			state.Node{Reserved: 1}, "abc", ""},
 		{"spent, and the others are away", spec(1, 2, 0), other(statistics, state.PhaseClosed),
 			state.Node{Spent: 1}, state.Node{}, "ac",
-			"waits for nodes: 2 of the 3 that may take part are present, with budget left: 1; " +
+			"waits for nodes: 2 of the 3 eligible nodes are present, with budget left: 1; " +
 				"the minimum cohort is 2"},
 		{"at work", spec(0, 2, 0), other(train, state.PhaseOpen), state.Node{}, state.Node{}, "c",
-			"waits for nodes: 1 of the 3 that may take part are present, away at work for other: 2, the " +
+			"waits for nodes: 1 of the 3 eligible nodes are present, busy with other: 2; the " +
 				"minimum cohort is 2"},
 		{"at work, one has done its part", spec(0, 2, 0), other(statistics, state.PhaseOpen, "a"),
 			state.Node{}, state.Node{}, "c",
-			"waits for nodes: 1 of the 3 that may take part are present, away at work for other: 1, the " +
+			"waits for nodes: 1 of the 3 eligible nodes are present, busy with other: 1; the " +
 				"minimum cohort is 2"},
 		{"at work, and the goal is not reached", spec(0, 1, 2), other(train, state.PhaseOpen),
 			state.Node{}, state.Node{}, "c",
-			"waits for nodes, at most 20s: 1 of the 3 that may take part are present, away at work for " +
-				"other: 2, the goal is 2"},
+			"waits up to 20s for more nodes: 1 of the 3 eligible nodes are present, busy with " +
+				"other: 2; the goal is 2"},
 		{"the work is done", spec(0, 2, 0), other(train, state.PhaseCut), state.Node{}, state.Node{}, "c",
-			"waits for nodes: 1 of the 3 that may take part are present, the minimum cohort is 2"},
+			"waits for nodes: 1 of the 3 eligible nodes are present; the minimum cohort is 2"},
 	} {
 		j := mine(c.spec)
 		s := &state.State{
@@ -123,7 +123,7 @@ func TestWaitReasonCountsRestingNodes(t *testing.T) {
 	s := &state.State{Nodes: map[string]state.Node{"a": {}, "b": {}}}
 	a := countAvailability(s, "job", &choirv1.JobSpec{}, choirv1.RoundKind_ROUND_KIND_TRAIN,
 		presence.Statuses{"a": {Left: true, Resting: true}, "b": {Left: true}})
-	if got := a.working(); got != ", resting: 1" {
+	if got := a.working(); got != ", not accepting tasks: 1" {
 		t.Errorf("%q", got)
 	}
 }

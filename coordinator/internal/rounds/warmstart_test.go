@@ -40,7 +40,7 @@ func TestImportedJobNeedsAGraph(t *testing.T) {
 		Examples: &choirv1.Examples{Input: []uint32{2}, Outputs: 1}, Imported: true}
 
 	err = (&Rounds{}).startExternal(t.Context(), spec, m)
-	if !errors.Is(err, model.ErrExternal) || !strings.Contains(err.Error(), "wants variants") ||
+	if !errors.Is(err, model.ErrExternal) || !strings.Contains(err.Error(), "requests variants") ||
 		!strings.Contains(err.Error(), "choir.serve(") {
 		t.Errorf("without a graph: %v", err)
 	}

@@ -44,7 +44,7 @@ func TestResultsFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	e.Open(dir, file.Box)
-	const want = "toy: AUC alone 0.800, with the others 0.900 (release 2)"
+	const want = "toy: AUC local 0.800, federated 0.900 (release 2)"
 	if all := e.Results(); len(all) != 1 || all[0].String() != want || e.Refused("toy").Release != 3 {
 		t.Errorf("read %+v", all)
 	}

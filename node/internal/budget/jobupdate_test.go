@@ -29,9 +29,9 @@ func TestUpdatedJobKeepsItsBudget(t *testing.T) {
 			a.Entered = dp.Counts{}
 			l.state.Jobs[AccountKey(job.Spec)] = a
 		}
-		nodetest.WantError(t, l.CheckRound(updated, day+2), "paid for 3 rounds")
+		nodetest.WantError(t, l.CheckRound(updated, day+2), "spent budget on 3 rounds")
 		_, _, err = l.Enter(updated, day+2, draw)
-		nodetest.WantError(t, err, "new statistics would pass")
+		nodetest.WantError(t, err, "new statistics would exceed")
 		_, fresh, err := l.Enter(updated, day+3, draw)
 		if err = errors.Join(err, l.CheckRound(updated, day+3)); err != nil || !fresh {
 			t.Errorf("after the window: %v, fresh: %v", err, fresh)

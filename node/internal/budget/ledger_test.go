@@ -57,7 +57,7 @@ func TestLedgerPaysOnceForAnEntryAndStopsAtTheBudget(t *testing.T) {
 	}
 	nodetest.WantError(t, l.Admit(privateJob("other", 3, false), day), "allows epsilon 3.5")
 	job.Policy = policy.Rules{}
-	nodetest.WantError(t, l.CheckRound(job, day), "paid for 3 rounds")
+	nodetest.WantError(t, l.CheckRound(job, day), "spent budget on 3 rounds")
 }
 
 func TestLedgerStaysSmallOverYears(t *testing.T) {

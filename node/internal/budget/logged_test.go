@@ -48,10 +48,10 @@ func TestTrustedLogCountsTowardsAJobsOwnEpsilon(t *testing.T) {
 		l = openTestLedger(t, dir)
 		ok(l.CheckRound(job, day))
 		ok(l.PayRound(job, day))
-		nodetest.WantError(t, l.CheckRound(job, day), "paid for 3 rounds")
+		nodetest.WantError(t, l.CheckRound(job, day), "spent budget on 3 rounds")
 		if daily {
 			_, _, err := l.Enter(job, day, draw)
-			nodetest.WantError(t, err, "entered this job on a lost machine")
+			nodetest.WantError(t, err, "already used in this job on a machine that was lost")
 			ok(l.CheckRound(job, day+3))
 		}
 	}

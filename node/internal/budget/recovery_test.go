@@ -43,26 +43,26 @@ func TestLostLedgerKeepsRestoresAndRetirement(t *testing.T) {
 		"its own rows": {func(k *Succession, _ string) error {
 			return k.Change(func(*Snapshot) error { return nil })
 		}, ""},
-		"restored rows": {restore, "count as spent"},
+		"restored rows": {restore, "counts as spent"},
 		"retired": {func(k *Succession, _ string) error {
 			_, err := k.Retire("n3")
 			return err
-		}, "passed its privacy ledger to n3"},
+		}, "transferred its privacy ledger to n3"},
 		"rows of another federation": {func(k *Succession, _ string) error {
 			old := successionOf("n1", nil)
 			old.Read, old.Change, old.Policy = k.Read, k.Change, true
 			defer settleWithEmptyLog(t, k)
 			return old.Keep()
-		}, "count as spent"},
+		}, "counts as spent"},
 		"the estate is lost, too": {func(k *Succession, dir string) error {
 			defer fedtest.Corrupt(t, dir, "estate")
 			return restore(k, dir)
-		}, "count as spent"},
+		}, "counts as spent"},
 		"restored by an older program": {func(k *Succession, dir string) error {
 			defer openTestLedger(t, dir)
 			defer sealedfile.MirroredIn(dir, "estate", nil).Remove()
 			return restore(k, dir)
-		}, "count as spent"},
+		}, "counts as spent"},
 	} {
 		for _, removed := range []bool{false, true} {
 			dir, k := t.TempDir(), successionOf("n2", nil)

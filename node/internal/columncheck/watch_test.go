@@ -124,12 +124,12 @@ func TestPartsOfATable(t *testing.T) {
 		name, want string
 		imports    [][]float64
 	}{
-		{"the last import", "its newest numbers are about 100 times larger",
+		{"the last import", "the newest numbers are about 100 times larger",
 			[][]float64{file(5000, 1), file(60, 100)}},
-		{"the end of a file", "its newest", [][]float64{grouped()}},
+		{"the end of a file", "the newest", [][]float64{grouped()}},
 		{"an earlier import", "the numbers of some imports are about 100 times smaller",
 			[][]float64{file(900, 1), file(60, .01), file(900, 1)}},
-		{"one rate", "its numbers are", [][]float64{slices.Repeat([]float64{.4}, 60)}},
+		{"one rate", "the numbers are", [][]float64{slices.Repeat([]float64{.4}, 60)}},
 		{"files that end with costly goods", "", [][]float64{grouped(), grouped(), grouped()}},
 		{"a sorted file", "", [][]float64{slices.Sorted(slices.Values(grouped()))}},
 		{"a good week in a costly shop", "", [][]float64{file(900, 10), file(300, 50)}},
@@ -210,7 +210,7 @@ func TestAShopInCents(t *testing.T) {
 		w.RecordSums(job.Name, schemas.Collect(schema, own))
 		w.Follow(t.Context(), job, stats)
 		w.Follow(t.Context(), job, stats)
-		const how = "its numbers are about 100 times larger than in most of the federation's rows"
+		const how = "the numbers are about 100 times larger than in most of the federation's rows"
 		want := []Findings{{Job: "daily", Table: "baskets", Rows: 60, Told: true,
 			LeftOut: []schemafit.Column{{Name: "total", Values: 60}},
 			Odd:     []schemafit.Outlier{{Column: "total", How: how}}}}

@@ -148,7 +148,7 @@ func (b Budget) checkModel(bytes, held, served int64) error {
 }
 
 func formatShortage(enough, has int64) string {
-	return fmt.Sprintf("it needs about %s and has %s", memory.FormatSize(enough),
+	return fmt.Sprintf("it needs about %s, but the node has %s", memory.FormatSize(enough),
 		memory.FormatSize(has))
 }
 

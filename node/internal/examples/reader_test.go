@@ -332,7 +332,7 @@ func TestHistoriesAreGatheredByOwner(t *testing.T) {
 	if short := (*MemoryError)(nil); !errors.As(err, &short) {
 		t.Errorf("a history that does not fit gives %v", err)
 	}
-	nodetest.WantError(t, err, "one owner needs 60 rows", "set memory: 34MiB")
+	nodetest.WantError(t, err, "one customer requires loading 60 rows", "set memory: 34MiB")
 }
 
 func TestTablesShareTheBudgetAndErasureDropsExamples(t *testing.T) {
@@ -370,17 +370,19 @@ func TestBudget(t *testing.T) {
 	b, _ := NewBudget("48MiB", 100)
 	table := sales(t, 150, 100)
 	if cuts := b.DescribeLimits(table, b.HistoryRows()); len(cuts) != 1 ||
-		!strings.Contains(cuts[0], "the newest 100 of the 150 training rows of sales; round_rows") {
+		!strings.Contains(cuts[0],
+			"the newest 100 of the 150 training rows of sales; the limit is set by round_rows") {
 		t.Errorf("cuts: %q", cuts)
 	}
 	if cuts := b.DescribeLimits(purchases(t, 240, 0), b.HistoryRows()); cuts != nil {
 		t.Errorf("a recommender's cuts: %q", cuts)
 	}
 	check(t, NewPool(b).CheckModel(11<<20, 0))
-	nodetest.WantError(t, NewPool(b).CheckModel(16_200_000, 0), "about 16MiB", "memory of 48MiB",
-		"with the program and its other work that is 55MiB", "set memory: 55MiB")
+	nodetest.WantError(t, NewPool(b).CheckModel(16_200_000, 0), "about 16MiB",
+		"memory budget of 48MiB",
+		"or 55MiB including choir and its other work", "set memory: 55MiB")
 	nodetest.WantError(t, NewPool(b).CheckModel(11<<20, 1<<20), "about 12MiB",
-		"1MiB for updates that wait")
+		"1MiB for updates that are waiting")
 	b, _ = NewBudget("55MiB", 0)
 	check(t, NewPool(b).CheckModel(16_200_000, 0))
 }

@@ -33,7 +33,7 @@ func (r *registrar) Enrol(
 	r.Keys[req.TokenId] = req.PublicKey
 	if r.Busy--; r.Busy >= 0 {
 		return nil, status.Error(codes.ResourceExhausted,
-			"address 10.0.0.1 has 16 calls under way, which is the limit")
+			"address 10.0.0.1 has reached the limit of 16 concurrent calls")
 	}
 	if r.Lose--; r.Lose >= 0 {
 		return nil, status.Error(codes.Unavailable, "the power failed")

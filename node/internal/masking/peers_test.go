@@ -21,10 +21,10 @@ func TestReadPeers(t *testing.T) {
 		"":                      " lists no other node",
 		"# " + a + "\n" + own:   " lists no other node",
 		a + "\n\n" + b[1:]:      ":3: ",
-		"north " + a:            `:1: "north" is no fingerprint`,
+		"north " + a:            `:1: "north" is not a fingerprint`,
 		a + " north" + b + " b": ":1 has two",
 
-		strings.Repeat("#", maxPeersFile+1): " has more than a megabyte",
+		strings.Repeat("#", maxPeersFile+1): " is larger than 1 MiB",
 	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

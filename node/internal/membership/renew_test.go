@@ -25,10 +25,10 @@ func TestRenewalTakesOwnCertificatesOnly(t *testing.T) {
 		"another key": {p.Renewer(fedtest.Public(p.Key()), time.Hour), "not signed by the enrolled key"},
 		"another's": {func(*choirv1.RenewRequest) (*choirv1.EnrolReply, error) {
 			return &choirv1.EnrolReply{Chain: p.Identity("node-02").Chain}, nil
-		}, "the certificate is for node node-02"},
+		}, "it was issued to node node-02"},
 		"another federation": {func(*choirv1.RenewRequest) (*choirv1.EnrolReply, error) {
 			return &choirv1.EnrolReply{Chain: other.Identity("node-01").Chain}, nil
-		}, "not of this federation"},
+		}, "does not belong to this federation"},
 		"none": {func(*choirv1.RenewRequest) (*choirv1.EnrolReply, error) {
 			return &choirv1.EnrolReply{},
 				nil

@@ -103,7 +103,7 @@ func TestRestartSettlesTheSpool(t *testing.T) {
 		if receipts != 1 || refusals != 1 || asked[4] < 2 || asked[5]+asked[6]+asked[7] != 0 {
 			t.Errorf("%d receipts, %d refusals, asked %v", receipts, refusals, asked)
 		}
-		if p.Log.Count("level=ERROR", "spooled update is damaged and is removed") != 2 ||
+		if p.Log.Count("level=ERROR", "removing a damaged spooled update") != 2 ||
 			p.Log.Count("level=ERROR", "cannot be read") != 1 {
 			t.Errorf("log: %s", p.Log)
 		}

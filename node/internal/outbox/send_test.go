@@ -175,7 +175,7 @@ func TestUpdateTurnedAway(t *testing.T) {
 		if took := time.Since(start); took < 3*transport.MaxInitialBackoff {
 			t.Errorf("four tries in %v", took)
 		}
-		if p.Log.Count("level=WARN", "update refused without a signature",
+		if p.Log.Count("level=WARN", "update rejected without a signed refusal",
 			"norm exceeds the clip norm") != 3 {
 			t.Errorf("log: %s", p.Log)
 		}

@@ -81,7 +81,7 @@ func TestSpoolKeepsPayloads(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := s.Get(h)
-	nodetest.WantError(t, err, "spooled update", "does not verify")
+	nodetest.WantError(t, err, "spooled update", "failed its integrity check")
 }
 
 func TestSpoolWhereNothingCanBeWritten(t *testing.T) {

@@ -27,15 +27,18 @@ func TestHeaderOfATask(t *testing.T) {
 		say    string
 	}{
 		"another cluster": {func(t *choirv1.Task) { t.Cluster = "other" },
-			`from cluster "other", not "test"`},
-		"no cluster": {func(t *choirv1.Task) { t.Cluster = "" }, `from cluster "", not "test"`},
-		"no key":     {func(t *choirv1.Task) { t.Key = nil }, "has no job name, or two"},
-		"no job":     {func(t *choirv1.Task) { t.Job = nil }, "has no job name, or two"},
-		"two jobs":   {func(t *choirv1.Task) { t.Job.Name = "jab" }, "has no job name, or two"},
-		"no plan":    {func(t *choirv1.Task) { t.Plan = nil }, "plan digest of 0 bytes"},
+			`from federation "other", not "test"`},
+		"no cluster": {func(t *choirv1.Task) { t.Cluster = "" }, `from federation "", not "test"`},
+		"no key":     {func(t *choirv1.Task) { t.Key = nil }, "has a missing or inconsistent job name"},
+		"no job":     {func(t *choirv1.Task) { t.Job = nil }, "has a missing or inconsistent job name"},
+		"two jobs": {func(t *choirv1.Task) { t.Job.Name = "jab" },
+			"has a missing or inconsistent job name"},
+		"no plan": {func(t *choirv1.Task) { t.Plan = nil },
+			"plan digest has an invalid length of 0 bytes"},
 		"long plan": {func(t *choirv1.Task) { t.Plan = make([]byte, 33) },
-			"plan digest of 33 bytes"},
-		"short model": {func(t *choirv1.Task) { t.Model = make([]byte, 3) }, "model id of 3 bytes"},
+			"plan digest has an invalid length of 33 bytes"},
+		"short model": {func(t *choirv1.Task) { t.Model = make([]byte, 3) },
+			"model id has an invalid length of 3 bytes"},
 	} {
 		task := good()
 		c.change(task)
@@ -171,7 +174,7 @@ func TestRecipientsAreVerified(t *testing.T) {
 		say string
 	}{
 		"another root": {fedtest.EpochKey(t, stranger, "test", "c1", nil), "epoch key of c1"},
-		"a node":       {fedtest.EpochKey(t, other, "test", "c1", nil), "certified for node c1"},
+		"a node":       {fedtest.EpochKey(t, other, "test", "c1", nil), "issued to node c1"},
 		"another coordinator": {fedtest.EpochKey(t, cred, "test", "c2", nil),
 			"certified for coordinator c1"},
 		"another cluster": {fedtest.EpochKey(t, cred, "tost", "c1", nil), "epoch key of c1"},

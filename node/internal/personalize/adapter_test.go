@@ -108,26 +108,26 @@ func TestAModelFollowsItsRows(t *testing.T) {
 		s.serve(acceptance.Basis{})
 		s.want(time.Second, "no training rows")
 		s.add(400)
-		s.want(2*checkInterval, "adapted to 400 rows")
+		s.want(2*checkInterval, "trained on 400 rows")
 		s.add(20)
-		s.want(time.Hour, "adapted to 400 rows")
-		s.want(day, "adapted to 420 rows")
+		s.want(time.Hour, "trained on 400 rows")
+		s.want(day, "trained on 420 rows")
 		s.add(60)
-		s.want(2*checkInterval, "adapted to 480 rows")
+		s.want(2*checkInterval, "trained on 480 rows")
 		s.add(100)
-		s.want(2*checkInterval, "adapted to 480 rows")
-		s.want(minRetrainInterval, "adapted to 580 rows")
+		s.want(2*checkInterval, "trained on 480 rows")
+		s.want(minRetrainInterval, "trained on 580 rows")
 
 		time.Sleep(time.Minute)
 		shown := s.Evaluator.Results()[0].String()
-		if !regexp.MustCompile(`shared 0\.0\d+, personal 1\.000 \(release 1\)`).MatchString(shown) {
+		if !regexp.MustCompile(`federated 0\.0\d+, personal 1\.000 \(release 1\)`).MatchString(shown) {
 			t.Error(shown)
 		}
 		s.busy.Store(true)
 		s.serve(acceptance.Basis{})
-		s.want(time.Hour, "the shared model answers")
+		s.want(time.Hour, "serving the federated model")
 		s.busy.Store(false)
-		s.want(2*checkInterval, "adapted to 580 rows")
+		s.want(2*checkInterval, "trained on 580 rows")
 	})
 }
 
@@ -138,16 +138,16 @@ func TestAModelLearnsFromTheRowsOfItsRelease(t *testing.T) {
 		time.Sleep(10 * day)
 		newest := review.Window{At: time.Now().UnixMilli(), Newest: review.WholePPM / 4}
 		s.serve(acceptance.Basis{Train: newest, Validation: newest})
-		s.want(time.Second, "the job has found a change, and the node's rows are older")
+		s.want(time.Second, "the job detected concept drift, and the node's rows predate it")
 		s.add(100)
 		// the 100 new rows plus a quarter of the 375 older ones
-		s.want(2*checkInterval, "adapted to 194 rows")
+		s.want(2*checkInterval, "trained on 194 rows")
 
 		time.Sleep(2 * day)
 		s.add(80)
 		s.serve(acceptance.Basis{Private: true, Days: 3})
-		s.want(time.Second, "adapted to 181 rows") // a window is never empty, so it has one older row
-		s.want(2*day+time.Hour, "adapted to 81 rows")
+		s.want(time.Second, "trained on 181 rows") // a window is never empty, so it has one older row
+		s.want(2*day+time.Hour, "trained on 81 rows")
 	})
 }
 
@@ -162,12 +162,12 @@ func TestExpiryOnlySchedulesATraining(t *testing.T) {
 		time.Sleep(2 * day)
 		s.add(400)
 		s.serve(acceptance.Basis{})
-		s.want(time.Hour, "adapted to 420 rows")
+		s.want(time.Hour, "trained on 420 rows")
 		s.busy.Store(true)
 		fedtest.Must(s.Evaluator.Tables.Expire(t.Context(), store.Sweep{Destroy: true, Confirm: true}))
-		s.want(time.Hour, "adapted to 420 rows")
+		s.want(time.Hour, "trained on 420 rows")
 		s.busy.Store(false)
-		s.want(2*checkInterval, "adapted to 400 rows")
+		s.want(2*checkInterval, "trained on 400 rows")
 	})
 }
 
@@ -175,20 +175,20 @@ func TestNothingIsTrainedDuringAnErasure(t *testing.T) {
 	withShop(t, Config{}, func(s *shop) {
 		s.add(100)
 		s.serve(acceptance.Basis{})
-		s.want(time.Second, "adapted to 100 rows")
+		s.want(time.Second, "trained on 100 rows")
 		resume := fedtest.Must(s.Suspend())
-		s.want(0, "the shared model answers")
-		s.want(time.Hour, "the shared model answers")
+		s.want(0, "serving the federated model")
+		s.want(time.Hour, "serving the federated model")
 		resume()
-		s.want(time.Second, "adapted to 100 rows")
+		s.want(time.Second, "trained on 100 rows")
 
 		s.busy.Store(true)
 		fedtest.Must(s.table.Delete(s.table.List()[0].ID))
-		s.want(0, "the shared model answers")
+		s.want(0, "serving the federated model")
 		s.busy.Store(false)
-		s.want(2*checkInterval, "adapted to 100 rows")
+		s.want(2*checkInterval, "trained on 100 rows")
 		fedtest.Must(s.Evaluator.Tables.Drop(s.release.Schema.Name))
-		s.want(0, "the shared model answers")
+		s.want(0, "serving the federated model")
 	})
 }
 
@@ -200,9 +200,9 @@ func TestTrainingAloneAndAdaptingTakeTurns(t *testing.T) {
 			func() { t.Error("training alone is to give way") }))
 		s.add(100)
 		s.serve(acceptance.Basis{})
-		s.want(time.Minute, "being adapted")
+		s.want(time.Minute, "being trained")
 		done()
-		s.want(time.Second, "adapted to 100 rows")
+		s.want(time.Second, "trained on 100 rows")
 	})
 }
 

@@ -21,16 +21,17 @@ func TestTheEndOfTheHoursStopsATraining(t *testing.T) {
 		// Training starts at 2:59, and other work delays it until 3:01.
 		done := fedtest.Must(s.Evaluator.Claim(t.Context(), 1, func() {}))
 		s.serve(acceptance.Basis{})
-		s.want(time.Second, "being adapted")
+		s.want(time.Second, "being trained")
 		time.Sleep(2 * time.Minute)
 		done()
 
-		const rests = "the shared model answers, because the release is not adapted yet, and the node"
+		const rests = "serving the federated model, because the personal model is not trained yet, " +
+			"and training"
 		s.want(time.Minute, rests)
 		s.want(22*time.Hour+57*time.Minute, rests) // it is now 1:59
 		if used, _ := s.Server.Model("toy"); used != s.release {
 			t.Error("the release is not served")
 		}
-		s.want(time.Minute+2*checkInterval, "adapted to 400 rows")
+		s.want(time.Minute+2*checkInterval, "trained on 400 rows")
 	})
 }

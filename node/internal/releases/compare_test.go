@@ -81,7 +81,8 @@ func TestAWorseReleaseIsNotServed(t *testing.T) {
 		s.release(t, n, bad, 2)
 		for range 2 { // check immediately, and again after a restart
 			if r := result(t, n).Refused; r == nil || r.Release != 2 || r.Reason !=
-				"its AUC on this node's validation rows is 0.000, that of release 1 in use is 1.000; serve_worse: true in the node's configuration serves it all the same" {
+				"its AUC on this node's validation rows is 0.000, whereas the release in use (1) has 1.000; "+
+					"to serve it anyway, set serve_worse: true in the node's configuration" {
 				t.Errorf("refused: %+v", r)
 			}
 			if v, _ := n.Server.Version("toy"); v != 1 || n.Versions()["toy"] != 2 {
@@ -247,24 +248,24 @@ func TestReleasesAreComparedWithAModelTrainedAlone(t *testing.T) {
 			defer stop()
 			n.Evaluator.Run(ctx, &schedule.Schedule{Now: time.Now, Fork: n.Witness.Fork})
 			if got := result(t, n).String(); got != want ||
-				s.p.Log.Count("trained a model alone") != trained {
+				s.p.Log.Count("trained a local model") != trained {
 				t.Errorf("%q, want %q; trained %d times, want %d", got, want,
-					s.p.Log.Count("trained a model alone"), trained)
+					s.p.Log.Count("trained a local model"), trained)
 			}
 		}
-		compared(0, "toy: AUC with the others 0.000 (release 1)")
+		compared(0, "toy: AUC federated 0.000 (release 1)")
 		storetest.Import(t, n.Store(), store.Train, fedtest.Members(301))
 		job := fedtest.ToyJob(t)
 		n.Evaluator.RememberJob(job, jobspec.Declare(job))
-		compared(1, "toy: AUC alone 1.000, with the others 0.000 (release 1)")
+		compared(1, "toy: AUC local 1.000, federated 0.000 (release 1)")
 		s.release(t, n, good, 2)
-		compared(1, "toy: AUC alone 1.000, with the others 1.000 (release 2)")
+		compared(1, "toy: AUC local 1.000, federated 1.000 (release 2)")
 		_ = n.Close()
 		n = s.start(false)
 		s.release(t, n, good, 3)
-		compared(1, "toy: AUC alone 1.000, with the others 1.000 (release 3)")
+		compared(1, "toy: AUC local 1.000, federated 1.000 (release 3)")
 		storetest.Import(t, n.Store(), store.Train, fedtest.Members(302))
 		s.release(t, n, good, 4)
-		compared(2, "toy: AUC alone 1.000, with the others 1.000 (release 4)")
+		compared(2, "toy: AUC local 1.000, federated 1.000 (release 4)")
 	})
 }

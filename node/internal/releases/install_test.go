@@ -81,8 +81,8 @@ func TestReleasesAreServedAndKept(t *testing.T) {
 		if len(n.Server.InUse()) != 0 || len(n.Versions()) != 0 {
 			t.Errorf("damaged releases are served: %v", n.Versions())
 		}
-		if p.Log.Count("level=WARN", "saved release not used", "it is damaged") != 2 ||
-			p.Log.Count("saved release not used", `of model \"../other\"`) != 1 {
+		if p.Log.Count("level=WARN", "cannot use the saved release", "the file is damaged") != 2 ||
+			p.Log.Count("cannot use the saved release", `of model \"../other\"`) != 1 {
 			t.Errorf("log: %s", p.Log)
 		}
 	})
@@ -150,7 +150,7 @@ func TestALackingVariantIsReplaced(t *testing.T) {
 			rel.Variants[1].Published = want == small
 			n.Apply(t.Context(), fedtest.Ref("toy", rel.Version))
 			serves(t, n, want, rel.Version)
-			if p.Log.Count("level=WARN", "not published in the configured variant",
+			if p.Log.Count("level=WARN", "the configured variant was not published",
 				fmt.Sprintf("version=%d variant=pruned-int8 instead=%s", rel.Version, want.Variant)) != 1 {
 				t.Errorf("release %d: %s", rel.Version, p.Log)
 			}
@@ -180,10 +180,10 @@ func TestBadReleasesLeaveTheOldOne(t *testing.T) {
 		"another blob": {func(s *fedtest.Publisher, rel *audit.Released) {
 			body, _ := nodetest.Encode(t, nodetest.Model(t, "toy", 3))
 			s.Blobs[string(rel.Variants[0].Blob[:])] = body
-		}, "another blob than requested", false},
+		}, "a different blob from the one requested", false},
 		"a flipped bit": {func(s *fedtest.Publisher, rel *audit.Released) {
 			s.Blobs[string(rel.Variants[0].Blob[:])][900] ^= 1
-		}, "another blob than requested", false},
+		}, "a different blob from the one requested", false},
 		"no blob": {func(s *fedtest.Publisher, rel *audit.Released) { clear(s.Blobs) }, "no such blob",
 			false},
 		"no release": {func(s *fedtest.Publisher, rel *audit.Released) { clear(s.Releases) },
@@ -195,7 +195,7 @@ func TestBadReleasesLeaveTheOldOne(t *testing.T) {
 			"the proof is for another record: released", false},
 		"withheld": {func(s *fedtest.Publisher, rel *audit.Released) {
 			rel.Variants[0].Published, rel.Variants[0].Reason = false, "AUC fell"
-		}, "withheld: AUC fell", true},
+		}, "not published: AUC fell", true},
 		"no variants": {func(s *fedtest.Publisher, rel *audit.Released) { rel.Variants = nil },
 			"no variant float32", true},
 		"other variants": {func(s *fedtest.Publisher,
@@ -206,24 +206,24 @@ func TestBadReleasesLeaveTheOldOne(t *testing.T) {
 		"file of another": {func(s *fedtest.Publisher, rel *audit.Released) {
 			rel.Variants[0] = s.AddAs(t,
 				nodetest.Model(t, "tay", 1), "float32")
-		}, `holds variant float32 of model \"tay\"`, true},
+		}, `contains variant float32 of model \"tay\"`, true},
 		"file of int8": {func(s *fedtest.Publisher, rel *audit.Released) {
 			rel.Variants[0] = s.AddAs(t,
 				fedtest.Quantised(t), "float32")
-		}, `holds variant int8 of model \"toy\"`, true},
+		}, `contains variant int8 of model \"toy\"`, true},
 		"answers no numbers": {func(s *fedtest.Publisher, rel *audit.Released) {
 			rel.Variants[0] = s.AddAs(t, nodetest.OverflowingModel(t), "float32")
-		}, "its self-test: its predictions for synthetic rows are not numbers", true},
+		}, "self-test failed: the model's predictions for synthetic rows are not finite", true},
 		"another label": {func(s *fedtest.Publisher, rel *audit.Released) {
 			schema := nodetest.Schema(t)
 			schema.LabelColumn().Name = "other"
 			schema.Label = "other"
 			rel.Variants[0] = s.AddAs(t, nodetest.ModelOf(t, schema, "toy", 1), "float32")
-		}, "it predicts other (boolean), but version 1 predicts", true},
+		}, "the release predicts other (boolean), but version 1 predicts", true},
 		"file that is none": {func(s *fedtest.Publisher,
 			rel *audit.Released) {
 			rel.Variants[0] = s.AddFile([]byte("no model"))
-		}, "release refused",
+		}, "release rejected",
 			true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -285,14 +285,14 @@ func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 			_ *fedtest.Publisher) []byte {
 			return s.Prove(f, "c1").Encode()
 		},
-			"1 of 3 coordinators signed, a majority is 2"},
+			"1 of 3 coordinators signed, but a majority is 2"},
 		"signs as others": {func(s *fedtest.Publisher, f *audit.Released, _ *fedtest.Publisher) []byte {
 			p := s.Prove(f)
 			for i := range p.Head.Signatures {
 				p.Head.Signatures[i].Signature = p.Head.Signatures[0].Signature
 			}
 			return p.Encode()
-		}, "signature of c2: signature does not verify"},
+		}, "signature of c2: signature is invalid"},
 		"has friends elsewhere": {func(_ *fedtest.Publisher, f *audit.Released,
 			stranger *fedtest.Publisher) []byte {
 			return stranger.Prove(f).Encode()
@@ -352,7 +352,7 @@ func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 				serves(t, n, old, 1)
 				if p.Log.Count("level=WARN", "a coordinator did not prove that the release was committed",
 					"address=c1", c.say) != 1 ||
-					p.Log.Count("level=WARN", "release refused; the old one stays in use", c.say) != 1 {
+					p.Log.Count("level=WARN", "release rejected; the previous release stays in use", c.say) != 1 {
 					t.Errorf("log: %s", p.Log)
 				}
 				n.Client.PreferAdvised([]*choirv1.UploadAddress{{Address: "c1"}, {Address: "c2"}})
@@ -364,7 +364,8 @@ func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 				liar.OnRelease = honest // now it offers a genuine but old release
 				s.Add(t, old, 1)
 				if n.Apply(t.Context(), fedtest.Ref("toy", 1)) ||
-					p.Log.Count("version 2 is known here, but a coordinator offers an older one") == 0 {
+					p.Log.Count("already seen version 2, but a coordinator offered a version that is not "+
+						"newer") == 0 {
 					t.Errorf("an older release is taken: %s", p.Log)
 				}
 				serves(t, n, good, 2)
@@ -382,7 +383,7 @@ func TestReleaseWaitsForTheRoster(t *testing.T) {
 		n := p.follower(s, t.TempDir(), "c1")
 		s.Open(p.Federation, "c1")
 		if n.Apply(t.Context(), fedtest.Ref("toy", 1)) ||
-			p.Log.Count("level=WARN", "there is no roster yet") == 0 {
+			p.Log.Count("level=WARN", "the node has no roster yet") == 0 {
 			t.Errorf("log: %s", p.Log)
 		}
 		n.takeRoster(s)
@@ -406,7 +407,7 @@ func TestReleaseThatCannotBeKept(t *testing.T) {
 		if n.Apply(t.Context(), fedtest.Ref("toy", 1)) || len(n.Server.InUse()) != 0 {
 			t.Error("a release that is not kept is served")
 		}
-		if p.Log.Count("level=WARN", "release refused", n.releasePath("toy")) != 1 {
+		if p.Log.Count("level=WARN", "release rejected", n.releasePath("toy")) != 1 {
 			t.Errorf("log: %s", p.Log)
 		}
 	})

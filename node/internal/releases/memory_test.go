@@ -79,7 +79,7 @@ func TestAReleaseThatDoesNotFitLeavesTheOldOne(t *testing.T) {
 		s.poll(t, n)
 		r := n.ModelReports(false)[0]
 		if r.Version != 1 || r.Offered != 2 || n.Err() != nil || n.Versions()["toy"] != 2 ||
-			!strings.Contains(r.Reason, "does not fit into the node's memory: it needs about") {
+			!strings.Contains(r.Reason, "does not fit in the node's memory: it needs about") {
 			t.Errorf("reports %v, trouble %v, names %v", r, n.Err(), n.Versions())
 		}
 		enough := cure(t, n, "does not serve release 2 of toy")
@@ -118,8 +118,8 @@ func TestANodeTakesTheLargestVariantThatFits(t *testing.T) {
 			s.poll(t, n)
 			serves(t, n, student, 2)
 			enough = cure(t, n, "serves variant student of release 2 of toy: variant float32")
-			want := "serves variant student, because float32 does not fit into its memory: it needs " +
-				"about " + enough + " and has 48MiB"
+			want := "serves variant student, because float32 does not fit in the node's memory: it needs " +
+				"about " + enough + ", but the node has 48MiB"
 			if r := n.ModelReports(false)[0]; r.Reason != want || r.Offered != 0 {
 				t.Errorf("it reports %v, want %q", r, want)
 			}

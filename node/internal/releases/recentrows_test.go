@@ -70,7 +70,8 @@ func TestAReleaseIsEvaluatedOnItsWindow(t *testing.T) {
 		for _, s.Window = range []*choirv1.RowWindow{newestShare(0), newestShare(1_000_001),
 			{AtMs: -1, NewestPpm: 5}} {
 			s.Add(t, after, 5)
-			if n.Apply(t.Context(), fedtest.Ref("toy", 5)) || s.p.Log.Count("names wrong rows") == 0 {
+			if n.Apply(t.Context(), fedtest.Ref("toy", 5)) ||
+				s.p.Log.Count("sent an invalid row window") == 0 {
 				t.Errorf("a release with the window %v is settled", s.Window)
 			}
 		}
@@ -100,15 +101,15 @@ func TestMetricsAreOfTheNewestRows(t *testing.T) {
 				t.Errorf("%q, want %q", got, want)
 			}
 		}
-		run(func() {}, "alone 1.000, with the others 1.000 (release 1)")
+		run(func() {}, "local 1.000, federated 1.000 (release 1)")
 		run(func() { change(t, n, store.Validation, 101) },
-			"alone 0.491, with the others 0.495 (release 1)")
+			"local 0.491, federated 0.495 (release 1)")
 		change(t, n, store.Train, 299)
 		s.Window = newestShare(250_000)
 		s.release(t, n, after, 2)
 		_ = n.Close()
 		n = s.start(false)
-		run(func() {}, "alone 1.000, with the others 1.000 (release 2)")
+		run(func() {}, "local 1.000, federated 1.000 (release 2)")
 	})
 }
 

@@ -47,7 +47,7 @@ func TestOldRowsDoNotEvaluateAChange(t *testing.T) {
 		serves(t, n, after, 3)
 		for range 2 { // check immediately, and again after an evaluation
 			if r := result(t, n); r.Federated != nil ||
-				!strings.Contains(r.NotEvaluated, "rows are older") {
+				!strings.Contains(r.NotEvaluated, "rows predate it") {
 				t.Errorf("the status has %v, %q", r, r.NotEvaluated)
 			}
 			look(t, n)
@@ -74,7 +74,7 @@ func TestARefusalEndsWhenItsRowsAreOld(t *testing.T) {
 		time.Sleep(6 * day)
 		s.Window = newestShare(100_000)
 		s.release(t, n, after, 2)
-		wantRefusal(t, n, "count for only 8 days")
+		wantRefusal(t, n, "used for only 8 days")
 		defer n.Start(t.Context())()
 		time.Sleep(day + time.Hour)
 		keeps(t, n, 1)

@@ -33,7 +33,8 @@ func TestModeOverridesHoursButNotAFork(t *testing.T) {
 	s := &Schedule{Hours: "22-6", Fork: func() string { return fork },
 		Now: func() time.Time { return time.Date(2030, 1, 1, 12, 0, 0, 0, time.Local) }}
 	for mode, want := range map[Mode]string{
-		ByConfig: "it is outside this node's hours, 22-6", Paused: "it is paused", Ready: "",
+		ByConfig: "the current time is outside this node's training hours (22-6)",
+		Paused:   "training is paused", Ready: "",
 	} {
 		s.Set(mode)
 		if got := s.PauseReason(); got != want {

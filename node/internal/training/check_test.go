@@ -32,8 +32,8 @@ func TestRefusalHidesProtectedSchema(t *testing.T) {
 		protect(w, job)
 		err := w.checkData(readSpec(job), nodetest.Schema(t))
 		nodetest.WantError(t, err, "to 47")
-		if got := err.(*refusal.Error).Public.String(); got != "its data are of another schema: "+
-			"choir node status on its machine names the difference" {
+		if got := err.(*refusal.Error).Public.String(); got != "the node's data has a different schema: "+
+			"run choir node status on the node to see the difference" {
 			t.Errorf("%s: %s", name, got)
 		}
 	}

@@ -104,7 +104,7 @@ func TestTestbedDecidesTraining(t *testing.T) {
 	}
 	b.Host, b.Tensors = nil, nil
 	if _, err := b.work(t.Context(), task); err == nil ||
-		!strings.Contains(err.Error(), "trains on tensors, but this node has rows") {
+		!strings.Contains(err.Error(), "trains on raw tensors, but this node has only table rows") {
 		t.Errorf("%v", err)
 	}
 }

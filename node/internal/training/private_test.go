@@ -231,7 +231,7 @@ func TestPaidUpdateBelongsToItsSteps(t *testing.T) {
 	first := bytesOf(b.do(at(0, -40)))
 	paid := b.paid()
 	b.restart()
-	b.refuses(at(1, 99), "step 99 is outside")
+	b.refuses(at(1, 99), "step size exponent 99 is outside")
 	if bytesOf(b.do(at(1, -40))) != first || b.paid() != paid {
 		t.Error("a further attempt sends other numbers, or is not free")
 	}
@@ -266,7 +266,7 @@ func TestStoppedTrainingIsFree(t *testing.T) {
 	}
 	b.do(b.round(1, 0))
 	b.do(b.round(2, 0))
-	b.refuses(b.round(3, 0), "paid for 2 rounds, and another would pass the job's epsilon")
+	b.refuses(b.round(3, 0), "spent budget on 2 rounds, and another would exceed the job's epsilon")
 }
 
 func TestPrivateJobIgnoresMemoryOfNamesake(t *testing.T) {
@@ -300,13 +300,14 @@ func TestNoiseIgnoresSeedOfJob(t *testing.T) {
 func TestPolicy(t *testing.T) {
 	t.Parallel()
 	b := newPrivateTrainer(t, 300, .5)
-	for want, rules := range map[string]policy.Rules{"allows epsilon 2, and this would make 3.00": {Epsilon: 2},
+	for want, rules := range map[string]policy.Rules{"allows epsilon 2, " +
+		"and this job would raise the total to 3.00": {Epsilon: 2},
 		"minimum_cohort of 3": {MinimumCohort: 3}, `user: "customer"`: {User: "customer"}} {
 		b.Policy = rules
 		b.refuses(b.round(0, 0), want)
 	}
 	b.Policy = policy.Rules{Epsilon: 3}
-	b.refuses(b.task(nil), "wants protect: example")
+	b.refuses(b.task(nil), "requires protect: example")
 	if b.Ledger.Spent(b.Policy).Epsilon != 0 {
 		t.Error("a refusal was charged")
 	}
@@ -318,7 +319,7 @@ func TestPolicy(t *testing.T) {
 	again.Model = b.publish(nodetest.Model(t, "toy", 2))
 	b.refuses(again, "allows epsilon 3")
 	again.Kind = choirv1.RoundKind_ROUND_KIND_EVALUATE
-	b.refuses(again, "measures nothing")
+	b.refuses(again, "cannot evaluate models")
 }
 
 // If a table gained its owner column later, only the rows that have an owner are used. A job cannot
@@ -351,7 +352,7 @@ func TestTooFewRowsForRate(t *testing.T) {
 	t.Parallel()
 	b := newPrivateTrainer(t, 30, .001)
 	for range 2 {
-		b.refuses(b.round(0, 0), "by its noised count it has fewer than the 1000 rows")
+		b.refuses(b.round(0, 0), "the node's noised count is below the 1000 rows")
 	}
 	if entry, _ := dp.Prices(b.settings.Privacy); b.paid() != entry {
 		t.Error("the noised count was not paid exactly once")

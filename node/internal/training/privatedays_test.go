@@ -67,7 +67,7 @@ func TestRoundsReadAndPayOnlyTheirWindow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newDailyTrainer(t)
-		b.refuses(b.on(0, 0), "needs a key")
+		b.refuses(b.on(0, 0), "requires a key")
 		b.addKey()
 		arrivals := []int{1000, 2000, 0, 0, 0, 0, 500}
 		for day, n := range arrivals {
@@ -129,7 +129,7 @@ func TestLyingWindowsPayInFull(t *testing.T) {
 		b.export(100)
 		b.Policy = policy.Rules{}
 		for _, days := range []int64{2, -9, 1 << 32, -int64(b.today())} {
-			b.refuses(b.next(days), "check this machine's clock")
+			b.refuses(b.next(days), "check the clocks of this machine")
 		}
 		first := bytesOf(b.do(b.on(1, 0)))
 		if bytesOf(b.do(b.on(1, 0))) != first { // resending costs nothing
@@ -138,7 +138,7 @@ func TestLyingWindowsPayInFull(t *testing.T) {
 		b.do(b.on(1, 1)) // different rows, so this is charged
 		b.do(b.next(-1))
 		for _, days := range []int64{-1, 0, 1} { // all these windows include yesterday
-			b.refuses(b.next(days), "another would pass the job's epsilon")
+			b.refuses(b.next(days), "another would exceed the job's epsilon")
 		}
 		b.do(b.next(-2))
 		b.Policy = policy.Rules{Epsilon: 3}

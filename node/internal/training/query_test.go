@@ -70,7 +70,7 @@ func queryTask(q *query.Question) *choirv1.Task {
 // Each reason for declining is the same with and without rows.
 func TestWhoAnswersNoQuery(t *testing.T) {
 	t.Parallel()
-	const protects = "it protects its rows"
+	const protects = "the node protects its rows"
 	for _, c := range []struct {
 		want   string
 		change func(*Trainer, *choirv1.JobSpec)
@@ -80,12 +80,12 @@ func TestWhoAnswersNoQuery(t *testing.T) {
 		{protects, func(w *Trainer, _ *choirv1.JobSpec) { w.Policy.Epsilon = 1 }},
 		{protects, func(w *Trainer, _ *choirv1.JobSpec) { w.Policy.Updates = "masked" }},
 		{protects, func(w *Trainer, _ *choirv1.JobSpec) { afterPrivateJob(w) }},
-		{"an officer has set a cap", func(w *Trainer, _ *choirv1.JobSpec) { w.AllowMetrics(false) }},
+		{"an officer has capped epsilon", func(w *Trainer, _ *choirv1.JobSpec) { w.AllowMetrics(false) }},
 		{"minimum_cohort of 3", func(w *Trainer, _ *choirv1.JobSpec) { w.Policy.MinimumCohort = 3 }},
-		{"answers only exactly", func(_ *Trainer, job *choirv1.JobSpec) {
+		{"supports only exact queries", func(_ *Trainer, job *choirv1.JobSpec) {
 			job.Algorithm = []byte(`{"privacy":{"updates":"masked"}}`)
 		}},
-		{"column customer names the owners", func(_ *Trainer, job *choirv1.JobSpec) {
+		{"column customer identifies customers", func(_ *Trainer, job *choirv1.JobSpec) {
 			lying := ordersSchema()
 			lying.Columns[0] = schemas.Column{Name: "customer", Kind: schemas.Numeric, Max: 1}
 			job.Schema = lying.Encode()

@@ -26,13 +26,13 @@ func newSharingTrainer(t *testing.T) *privateTrainer {
 
 func TestGuardCheaperChargeNeedsPinnedPeers(t *testing.T) {
 	t.Parallel()
-	nodetest.WantError(t, policy.Rules{Noise: "shared"}.Check(), "needs policy.peers")
-	nodetest.WantError(t, policy.Rules{Noise: "ours"}.Check(), "want own or shared")
+	nodetest.WantError(t, policy.Rules{Noise: "shared"}.Check(), "requires policy.peers")
+	nodetest.WantError(t, policy.Rules{Noise: "ours"}.Check(), "expected own or shared")
 	b := newSharingTrainer(t)
 	peers := filepath.Join(b.dir, "peers")
 	nodetest.WriteFile(t, peers, []byte(strings.Repeat("a", 64)+"\n"+strings.Repeat("b", 64)))
 	for _, b.Policy = range []policy.Rules{{Epsilon: 3}, {Epsilon: 3, Peers: peers}} {
-		b.refuses(b.round(0, 0), "allows epsilon 3, and this would make 4.")
+		b.refuses(b.round(0, 0), "allows epsilon 3, and this job would raise the total to 4.")
 	}
 	b.Policy.Noise = "shared"
 	b.ok(b.Policy.Check())
@@ -43,7 +43,7 @@ func TestGuardCheaperChargeNeedsPinnedPeers(t *testing.T) {
 		t.Errorf("spent %+v, want 3 with honest peers and above 4 without", s)
 	}
 	nodetest.WantError(t, b.Ledger.CheckRound(budget.Job{Spec: b.round(2, 0).Job,
-		Policy: policy.Rules{Epsilon: 3.5}}, b.today()), "would make 4.")
+		Policy: policy.Rules{Epsilon: 3.5}}, b.today()), "would raise the total to 4.")
 }
 
 func TestGuardRetryDrawsNewNoiseAndPays(t *testing.T) {
@@ -54,7 +54,7 @@ func TestGuardRetryDrawsNewNoiseAndPays(t *testing.T) {
 	if slices.Equal(b.do(b.round(1, 2)).Vectors[0], first.Vectors[0]) {
 		t.Error("a further attempt sends the same share of the noise")
 	}
-	b.refuses(b.round(2, 1), "paid for 2 rounds, and another would pass the job's epsilon")
+	b.refuses(b.round(2, 1), "spent budget on 2 rounds, and another would exceed the job's epsilon")
 	b.Policy.Noise = "shared" // does not apply to rounds that were already charged
 	if s := b.Ledger.Spent(b.Policy); s.HonestPeers != 0 || s.Epsilon < 4 {
 		t.Errorf("spent %+v, want above 4", s)

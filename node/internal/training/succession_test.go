@@ -13,7 +13,7 @@ func TestEstateStopsAJobThatHasBegun(t *testing.T) {
 	t.Parallel()
 	for want, estate := range map[string]budget.SuccessionState{
 		"privacy ledger to n2": {Successor: "n2"},
-		"count as spent":       {Holds: []budget.Hold{{Until: 1}}},
+		"counts as spent":      {Holds: []budget.Hold{{Until: 1}}},
 	} {
 		b := newPrivateTrainer(t, 200, 1)
 		b.do(b.round(0, 1))
@@ -38,5 +38,5 @@ func TestJobEnteredOnALostMachineIsDeclined(t *testing.T) {
 		p.Succession.Entered = []string{b.round(1, 1).Job.Name}
 		return nil
 	}))
-	b.refuses(b.round(1, 1), "entered this job on a lost machine")
+	b.refuses(b.round(1, 1), "already used in this job on a machine that was lost")
 }

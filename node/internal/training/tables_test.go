@@ -42,7 +42,7 @@ func TestAJobFindsItsTable(t *testing.T) {
 	}
 	_, err := b.work(t.Context(), other(statistics()))
 	if why, ok := errors.AsType[*refusal.Error](err); !ok ||
-		why.Public.String() != "it has no table other" ||
+		why.Public.String() != "the node has no table other" ||
 		!strings.Contains(why.Text, "third, toy") {
 		t.Errorf("without the table: %#v", err)
 	}
@@ -69,13 +69,13 @@ func TestThePolicyCoversAllTables(t *testing.T) {
 	b := newPrivateTrainer(t, 300, .5)
 	other := b.addTable("other", 300)
 	b.Policy.Epsilon = 3.5
-	b.refuses(other(b.task(nil)), "wants protect: example")
+	b.refuses(other(b.task(nil)), "requires protect: example")
 	_, err := b.Check(NewTask(other(b.round(0, 0))))
 	b.ok(err)
 	for round := range uint64(3) {
 		b.do(b.round(round, 0))
 	}
-	b.refuses(other(b.round(0, 0)), "allows epsilon 3.5, and this would make 4.")
+	b.refuses(other(b.round(0, 0)), "allows epsilon 3.5, and this job would raise the total to 4.")
 	_, err = b.Tables.Drop("toy")
 	b.ok(err)
 	b.restart()

@@ -70,9 +70,9 @@ func TestABacklogIsEncodedOrReported(t *testing.T) {
 				}
 				if c.declines {
 					_, err := b.work(t.Context(), task)
-					wantPublic(t, err, "it is still encoding its texts")
+					wantPublic(t, err, "the node is still encoding its texts")
 				}
-				why := b.UnfitReason(needs)
+				why := b.UnfitReason(needs) // carries the frozen sentence, for older coordinators
 				if (why.GetReason() == "it is still encoding its texts") != c.declines {
 					t.Errorf("before the work it tells %v", why)
 				}
@@ -99,7 +99,7 @@ func TestVectorsOfFewOwnersDoNotLeave(t *testing.T) {
 		b, task := newTextTrainer(t, e, e.Schema, csv)
 		_, err := b.work(t.Context(), task)
 		if !enough {
-			wantPublic(t, err, "fewer than 10 owners or rows")
+			wantPublic(t, err, "fewer than 10 customers or rows")
 		} else if err != nil {
 			t.Error(err)
 		}
@@ -112,7 +112,8 @@ func TestAJobDoesNotMakeATableKeepTexts(t *testing.T) {
 	own.Grow = true
 	b, task := newTextTrainer(t, e, own, texttest.CSV(0, 20))
 	_, err := b.work(t.Context(), task)
-	nodetest.WantError(t, err, "give it keep: true with choir data schema, and import the files again")
+	nodetest.WantError(t, err,
+		"set keep: true on it with choir data schema, then import the files again")
 	if b.store.Schema().Columns[1].KeepsText() {
 		t.Error("the table keeps texts now")
 	}
@@ -123,7 +124,7 @@ func TestHashesAreNamedUnlessRowsAreHidden(t *testing.T) {
 	e := texttest.NewEncoders(t)
 	b, task := newTextTrainer(t, e, texttest.Schema(t, texttest.Hashes), texttest.CSV(0, 40))
 	b.store = fedtest.Must(b.Tables.SetSchema("", e.Schema))
-	const hint = "only hashes of their texts do not count, so import their files again"
+	const hint = "only hashes of their texts do not count; import their files again"
 	_, err := b.work(t.Context(), task)
 	wantPublic(t, err, hint)
 	needs := fedtest.Must(b.RequirementsOf(NewTask(task)))

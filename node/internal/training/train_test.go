@@ -347,14 +347,14 @@ func TestBadTasksAreRefused(t *testing.T) {
 		"no job":    {func(t *choirv1.Task) { t.Job = nil }, "no job"},
 		"empty job": {func(t *choirv1.Task) { t.Job = &choirv1.JobSpec{} }, "weight_cap is 0"},
 		"negative cap": {func(t *choirv1.Task) { t.Job.WeightCap = -5 },
-			"job job: weight_cap is -5, want 1 to"},
+			"job job: weight_cap is -5; expected 1 to"},
 		"huge cap": {func(t *choirv1.Task) { t.Job.WeightCap = 1 << 40 }, "weight_cap is"},
 		"range negative": {fedtest.WithSettings(func(s *fedavg.Settings) { s.Compression.Range = -1 }),
 			"range is -1"},
 		"clip negative": {fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Clip = -1 }),
 			"clip is -1"},
 		"epochs without end": {fedtest.WithSettings(func(s *fedavg.Settings) { s.Local.Epochs = 1 << 30 }),
-			"job job: local: epochs is 1073741824, want at most 1000"},
+			"job job: local: epochs is 1073741824; expected at most 1000"},
 		"negative batch": {fedtest.WithSettings(func(s *fedavg.Settings) { s.Local.Batch = -1 }),
 			"batch"},
 		"huge batch": {fedtest.WithSettings(func(s *fedavg.Settings) { s.Local.Batch = 1 << 30 }),
@@ -365,9 +365,10 @@ func TestBadTasksAreRefused(t *testing.T) {
 		"no schema": {func(t *choirv1.Task) { t.Job.Schema = nil },
 			"neither a schema nor examples"},
 		"another schema": {func(t *choirv1.Task) { t.Job.Schema = otherSchema.Encode() },
-			"schema toy, which this node's data do not match"},
-		"unknown kind":       {func(t *choirv1.Task) { t.Kind = 77 }, "does not know rounds of kind 77"},
-		"no kind":            {func(t *choirv1.Task) { t.Kind = 0 }, "does not know rounds"},
+			"schema toy, which does not match this node's data"},
+		"unknown kind": {func(t *choirv1.Task) { t.Kind = 77 },
+			"does not support rounds of kind 77"},
+		"no kind":            {func(t *choirv1.Task) { t.Kind = 0 }, "does not support rounds"},
 		"no model":           {func(t *choirv1.Task) { t.Model = nil }, "is nowhere"},
 		"model of no one":    {func(t *choirv1.Task) { t.Model = make([]byte, 32) }, "is nowhere"},
 		"model that is none": {func(t *choirv1.Task) { b.models["x"] = []byte("x"); t.Model = []byte("x") }, "model 78: "},
@@ -380,7 +381,7 @@ func TestBadTasksAreRefused(t *testing.T) {
 		"many candidates": {func(t *choirv1.Task) {
 			t.Kind, t.Candidates = choirv1.RoundKind_ROUND_KIND_EVALUATE,
 				slices.Repeat([][]byte{t.Model}, 17)
-		}, "17 candidates to evaluate, want 1 to 16"},
+		}, "17 candidates to evaluate; expected 1 to 16"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			u, err := b.work(t.Context(), b.task(c.change))
@@ -396,9 +397,9 @@ func TestNodeWithoutExamples(t *testing.T) {
 	t.Parallel()
 	b := newTestTrainer(t, "node-01", 0, 5)
 	_, err := b.work(t.Context(), b.task(nil))
-	nodetest.WantError(t, err, "no training examples; import some")
+	nodetest.WantError(t, err, "no training examples; import training data")
 	_, err = b.work(t.Context(), b.task(func(t *choirv1.Task) { t.Kind = choirv1.RoundKind_ROUND_KIND_STATISTICS }))
-	nodetest.WantError(t, err, "no training examples; import some")
+	nodetest.WantError(t, err, "no training examples; import training data")
 	u := b.do(b.task(func(t *choirv1.Task) {
 		t.Kind,
 			t.Candidates = choirv1.RoundKind_ROUND_KIND_EVALUATE, [][]byte{t.Model}
@@ -409,7 +410,7 @@ func TestNodeWithoutExamples(t *testing.T) {
 	w := &testTrainer{Trainer: &Trainer{Tables: storetest.Tables(t, t.TempDir()),
 		Examples: usualPool()}, t: t}
 	_, err = w.work(t.Context(), b.task(nil))
-	nodetest.WantError(t, err, "is for schema toy, but this node has no data")
+	nodetest.WantError(t, err, "uses schema toy, but this node has no data")
 }
 
 // A node that stops during training stops before the next step and sends nothing.

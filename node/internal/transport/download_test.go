@@ -36,12 +36,12 @@ func TestFetchTakesTheBlobOnly(t *testing.T) {
 		say  string
 	}{
 		"another blob": {fedtest.Chunks(uint64(len(body)), append([]byte("M"), body[1:]...)),
-			"another blob than requested"},
+			"a different blob from the one requested"},
 		"cut": {fedtest.Chunks(uint64(len(body)), body[:400_000]),
 			"stream ended after 400000 of 500000 bytes"},
 		"nothing":         {fedtest.Chunks(0), "stream ended after 0 of 0 bytes"},
-		"no end":          {endless(body[:300_000]), "chunk of 300000 bytes after 300000 of 500000"},
-		"empty chunks":    {endless(nil), "chunk of 0 bytes after 0"},
+		"no end":          {endless(body[:300_000]), "chunk of 300000 bytes at offset 300000 of 500000"},
+		"empty chunks":    {endless(nil), "chunk of 0 bytes at offset 0"},
 		"too large":       {fedtest.Chunks(1<<40, body), "blob of 1099511627776 bytes is too large"},
 		"too large chunk": {fedtest.Chunks(5<<20, make([]byte, 5<<20)), "larger than max"},
 		"stalled": {func(_ *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
@@ -78,7 +78,7 @@ func TestFetchTakesTheBlobOnly(t *testing.T) {
 	}
 	_, err := newTestFederation(t, "test").client("c1").Fetch(t.Context(),
 		&Download{ID: []byte("short")})
-	nodetest.WantError(t, err, "id of 5 bytes")
+	nodetest.WantError(t, err, "id has an invalid length of 5 bytes")
 }
 
 // A corrupt partial download from one coordinator does not corrupt the download from the next.

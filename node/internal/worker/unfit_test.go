@@ -34,7 +34,7 @@ func TestValidationRowsAreGoodForEvaluations(t *testing.T) {
 			t.Errorf("%s: %q, want %q", what, got, want)
 		}
 	}
-	wants("no rows", "it has no training examples")
+	wants("no rows", "the node has no training examples")
 	storetest.Import(t, w.Store(), store.Validation, nodetest.CSV(3))
 	wants("validation rows", "")
 }
@@ -51,10 +51,12 @@ func TestSchemaDifferenceIsReported(t *testing.T) {
 	}
 	_, err := w.Trainer.Check(toyTask(p))
 	nodetest.WantError(t, err,
-		"job job is for schema toy, which this node's data do not match: column colour lacks blue, which the job wants")
+		"job job uses schema toy, which does not match this node's data: "+
+			"column colour lacks the value blue, which the job expects")
 	w.Decline(t.Context(), toyTask(p), err)
 	_, reported := w.checkUnfitJobs()
-	want := "its data are of another schema: column colour lacks blue, which the job wants"
+	want := "the node's data has a different schema: column colour lacks the value blue, " +
+		"which the job expects"
 	if len(reported) != 1 || reported[0].Reason != want || w.declined[0].Reason != want {
 		t.Errorf("told %v and %v, want %q", reported, w.declined, want)
 	}

@@ -82,7 +82,7 @@ func TestReadersGoOnWhileTheStoreShrinks(t *testing.T) {
 			default:
 			}
 			_, err := openIn(filepath.Dir(db.path))
-			nodetest.WantError(t, err, "another process uses this directory")
+			nodetest.WantError(t, err, "another process is using this directory")
 		}
 		if !bytes.Equal(blobOf(btx, kept).Get(blobKey), want) {
 			t.Error("other rows are read")
@@ -97,7 +97,7 @@ func TestReadersGoOnWhileTheStoreShrinks(t *testing.T) {
 		t.Error(err)
 	}
 	_, err = openIn(filepath.Dir(db.path))
-	nodetest.WantError(t, err, "another process uses this directory")
+	nodetest.WantError(t, err, "another process is using this directory")
 	db = reopen(t, db)
 	wantCount(t, db, Train, 107)
 }

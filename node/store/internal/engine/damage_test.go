@@ -83,14 +83,14 @@ func TestMovedRowsAreFoundOut(t *testing.T) {
 	put := func(i int, sealed []byte) func(*bbolt.Tx) error {
 		return func(btx *bbolt.Tx) error { return blobOf(btx, blocks[i]).Put(blobKey, sealed) }
 	}
-	second := []string{"rows 1025 to 2048 of import", "does not verify"}
+	second := []string{"rows 1025 to 2048 of import", "failed its integrity check"}
 	for name, c := range map[string]struct {
 		change func(btx *bbolt.Tx) error
 		says   []string
 	}{
 		"moved to another key": {put(1, first), second},
 		"moved to another import": {put(2, other),
-			[]string{"row 2049 of import", "does not verify"}},
+			[]string{"row 2049 of import", "failed its integrity check"}},
 		"one bit flipped": {put(1, flipped), second},
 		"cut":             {put(1, []byte("x")), second},
 		"dropped in the midst": {func(btx *bbolt.Tx) error {
@@ -105,7 +105,7 @@ func TestMovedRowsAreFoundOut(t *testing.T) {
 		"added": {func(btx *bbolt.Tx) error {
 			all := btx.Bucket(bucketDirectory)
 			return all.Put([]byte(numberedSlot(slotBlock, 99)), bytes.Clone(all.Get(slot)))
-		}, []string{"directory", "does not verify"}},
+		}, []string{"index entry", "failed its integrity check"}},
 		"a key of another length": {func(btx *bbolt.Tx) error {
 			return btx.Bucket(bucketBlobs).Put([]byte("x"), []byte("x"))
 		}, []string{"malformed name"}},
@@ -113,10 +113,10 @@ func TestMovedRowsAreFoundOut(t *testing.T) {
 			[]string{"block", "is missing"}},
 		"another record": {func(btx *bbolt.Tx) error {
 			return btx.Bucket(bucketDirectory).Put(record, first)
-		}, []string{"directory", "does not verify"}},
+		}, []string{"index entry", "failed its integrity check"}},
 		"another schema": {func(btx *bbolt.Tx) error {
 			return btx.Bucket(bucketMeta).Put(metaSchema, first)
-		}, []string{"schema", "does not verify"}},
+		}, []string{"schema", "failed its integrity check"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodetest.WriteFile(t, db.path, whole)
@@ -145,7 +145,8 @@ func TestErrorsOfRowsHoldNoValue(t *testing.T) {
 		return blobOf(btx, b).Put(blobKey, box.Seal(blobPlace(b.body.id), rows.encode(&Shape{})))
 	}))
 	_, err = readAll(db)
-	nodetest.WantError(t, err, "row 1 of import "+b.ImportID+": the data do not fit the schema")
+	nodetest.WantError(t, err,
+		"row 1 of import "+b.ImportID+": the stored rows do not match the schema")
 	if strings.Contains(err.Error(), " -4") || strings.Contains(err.Error(), "income") {
 		t.Errorf("the error tells of the row: %v", err)
 	}

@@ -85,7 +85,7 @@ func TestDeletedRowsStayErased(t *testing.T) {
 	}
 	nodetest.WriteFile(t, path, copied)
 	_, err = openIn(dir)
-	nodetest.WantError(t, err, "rows were deleted", "older copy")
+	nodetest.WantError(t, err, "rows that were deleted", "outdated copy")
 	if got := opened(t, path, remainingBoxes(t, dir)); len(got) != 0 {
 		t.Errorf("opened from the copy: %v", got)
 	}
@@ -201,7 +201,7 @@ func TestKeysOfImportsAreNeeded(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = openIn(dir)
-	nodetest.WantError(t, err, "the keys of its imports are missing", "store.keys")
+	nodetest.WantError(t, err, "the key file is missing", "store.keys")
 	nodetest.WriteFile(t, path, body)
 	wantCount(t, openTestDB(t, dir), Train, 3)
 }

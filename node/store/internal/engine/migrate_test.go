@@ -172,8 +172,9 @@ func TestMigrationIsReported(t *testing.T) {
 	must(t, err)
 	o.check(t, db)
 	must(t, db.Close())
-	nodetest.WantError(t, errors.New(log.String()), "older versions cannot open it",
-		"done=10 rows=13", "store converted")
+	nodetest.WantError(t, errors.New(log.String()),
+		"older versions of choir will not be able to open it",
+		"done=10 rows=13", "store migrated")
 	sealed, err := os.ReadFile(db.keys.path)
 	must(t, err)
 	plain, err := db.keys.box.Open([]byte("keys"), sealed)
@@ -182,7 +183,7 @@ func TestMigrationIsReported(t *testing.T) {
 	}
 	must(t, os.Rename(filepath.Join(before, FileName), db.path))
 	_, err = openIn(o.dir)
-	nodetest.WantError(t, err, "older copy")
+	nodetest.WantError(t, err, "outdated copy")
 }
 
 // A damaged row does not affect other rows, and is reported as before the migration. A store that
@@ -222,7 +223,7 @@ func TestNewerLayoutIsLeftAlone(t *testing.T) {
 		return btx.Bucket(bucketMeta).Put(metaLayout, []byte("4"))
 	})
 	_, err := openIn(dir)
-	nodetest.WantError(t, err, `its layout is "4"`, newerVersionHint)
+	nodetest.WantError(t, err, `the format version is "4"`, newerVersionHint)
 }
 
 func TestOldLayoutIsRefused(t *testing.T) {
@@ -247,6 +248,6 @@ func TestOldLayoutIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = openIn(dir)
-	nodetest.WantError(t, err, "store.db", "another version of choir",
+	nodetest.WantError(t, err, "store.db", "an incompatible version of choir",
 		"remove it and import the data again")
 }

@@ -165,7 +165,7 @@ func TestGuestsAreLeftOutOfALog(t *testing.T) {
 		s := growingTable(t, schemas.Column{Name: "who", Owner: true, Required: true, Key: key})
 		r := strings.NewReader("who,kind,n,y\n,hats,1,1\nann,shoes,2,1\n")
 		got, err := s.Import(t.Context(), r, Source{Name: "f"})
-		const say = "1 row added, 1 row without an owner left out"
+		const say = "1 row added, 1 row without a customer skipped"
 		if err != nil || !strings.HasSuffix(got.String(), say) {
 			t.Errorf("%s, %v", got, err)
 		}

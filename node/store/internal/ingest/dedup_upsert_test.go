@@ -140,7 +140,7 @@ func TestRepeatedKeyIsRefused(t *testing.T) {
 	before := ordersIn(t, s)
 	file := orderLines([]int{1, 7, 8, 7, 9, 9}, func(int) int { return 500 })
 	_, err := s.Import(t.Context(), strings.NewReader(file), Source{Name: "lines.csv"})
-	nodetest.WantError(t, err, "lines 3 and 5 have the same key (id)", "2 of its rows", "key: true")
+	nodetest.WantError(t, err, "lines 3 and 5 have the same key (id)", "2 rows in total", "key: true")
 	_, other := s.Append(t.Context(), strings.NewReader(file), Source{}, "")
 	if !errors.Is(err, ErrRepeatedKey) || !errors.Is(other, ErrRepeatedKey) ||
 		!maps.Equal(ordersIn(t, s), before) {

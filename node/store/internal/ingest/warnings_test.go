@@ -17,8 +17,8 @@ func TestStoredWarningsAreFoundByCode(t *testing.T) {
 	for name, r := range map[string]engine.ValidationResult{
 		"reworded": {Warnings: []string{"one", "two"}, Codes: []reasons.Warning{price, weight}},
 		"stored without codes": {Warnings: []string{
-			"a.csv:2: column price: net: its numbers are about 100 times larger than in others",
-			"a.csv:2: column weight: its numbers are about 30 times smaller than in earlier rows"}},
+			"a.csv:2: column price: net: the numbers are about 100 times larger than in others",
+			"a.csv:2: column weight: the numbers are about 30 times smaller than in earlier rows"}},
 	} {
 		texts, codes, matched := splitWarnings(&engine.ImportRecord{ValidationResult: r}, numbers,
 			func(w reasons.Warning) bool { return w == price })

@@ -41,23 +41,23 @@ func TestMalformedBackupIsRefused(t *testing.T) {
 	}{
 		"no end": {start, "EOF"},
 		"other number": {append(start[:3:3], frame{frameEnd, []byte{2}}),
-			"should have 2 rows and has 1"},
+			"should have 2 rows, but has 1"},
 		"after the end": {append(start[:3:3], frame{frameEnd, []byte{1}}, frame{frameRow, row}),
 			"data after the end"},
 		"a row too many": {append(start[:3:3], frame{frameRow, row}, frame{frameEnd, []byte{2}}),
-			"has 2 rows in the backup, want 1"},
-		"a row of no import": {[]frame{start[0], start[2]}, "in the wrong place"},
-		"two schemas":        {[]frame{start[0], start[0]}, "in the wrong place"},
-		"no schema":          {[]frame{start[1]}, "in the wrong place"},
+			"has 2 rows in the backup; expected 1"},
+		"a row of no import": {[]frame{start[0], start[2]}, "an unexpected record"},
+		"two schemas":        {[]frame{start[0], start[0]}, "an unexpected record"},
+		"no schema":          {[]frame{start[1]}, "an unexpected record"},
 		"only an end":        {[]frame{{frameEnd, []byte{0}}}, "has no schema"},
 		"a bad schema":       {[]frame{{frameSchema, []byte(`{"name":"x"}`)}}, "name and unit"},
 		"a bad record": {[]frame{start[0], {frameImport, []byte("x")}},
 			"import 1 of the backup"},
 		"a bad row": {[]frame{start[0], start[1], {frameRow, row[1:]}},
-			"row 1 of import a does not fit"},
+			"row 1 of import a does not match"},
 		"feedback unknown": {[]frame{start[0], {frameImport, feedback}, start[2],
-			{frameEnd, []byte{1}}}, "1 rows of feedback for 0 predictions"},
-		"another kind": {[]frame{{'?', nil}}, "in the wrong place"},
+			{frameEnd, []byte{1}}}, "1 feedback rows, but 0 prediction ids"},
+		"another kind": {[]frame{{'?', nil}}, "an unexpected record"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out bytes.Buffer
@@ -157,18 +157,18 @@ func TestMalformedBlocksAreRefused(t *testing.T) {
 		frames []any
 		says   string
 	}{
-		{[]any{frameBlock, good}, "wrong place"},
-		{[]any{frameImport, file, frameRow, make([]byte, 40)}, "wrong place"},
-		{[]any{frameValue, []byte("\x07shape/0")}, "wrong place"},
+		{[]any{frameBlock, good}, "unexpected record"},
+		{[]any{frameImport, file, frameRow, make([]byte, 40)}, "unexpected record"},
+		{[]any{frameValue, []byte("\x07shape/0")}, "unexpected record"},
 		{[]any{frameImport, file, frameBlock, good[:len(good)-1]}, "malformed"},
 		{[]any{frameImport, file, frameBlock, blockFrame(0, row, train)}, "malformed"},
 		{[]any{frameImport, file, frameBlock, good, frameImport, file, frameBlock, good},
 			"malformed"},
-		{[]any{frameImport, file, frameBlock, blockFrame(1, row, engine.Meta{})}, "does not fit"},
+		{[]any{frameImport, file, frameBlock, blockFrame(1, row, engine.Meta{})}, "does not match"},
 		{[]any{frameImport, file, frameBlock, blockFrame(1, schemas.Row{1, 1, 3, 1, 1}, train)},
-			"row 1 of import a does not fit"},
-		{[]any{frameImport, file, frameImport, file}, "has 0 rows in the backup, want 1"},
-		{[]any{frameImport, feedback, frameImport, feedback}, "as an earlier one is"},
+			"row 1 of import a does not match"},
+		{[]any{frameImport, file, frameImport, file}, "has 0 rows in the backup; expected 1"},
+		{[]any{frameImport, feedback, frameImport, feedback}, "more than one feedback import"},
 	} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			nodetest.WantError(t, restoreStream(s, backupMagic, streamOf(t, c.frames...)), c.says)

@@ -19,7 +19,7 @@ func TestScrubCountsDamagedRows(t *testing.T) {
 	flipBlock(t, s, 1)
 	if err := Scrub(t.Context(), s.Table); err != nil ||
 		!strings.Contains(s.Damage(), "1030 rows of import") ||
-		!strings.Contains(s.Damage(), "the first is row 1025") || s.DamagedRows() != 1030 {
+		!strings.Contains(s.Damage(), "starting at row 1025") || s.DamagedRows() != 1030 {
 		t.Errorf("%v, %s", err, s.Damage())
 	}
 	_, err := s.Rows(engine.Train)

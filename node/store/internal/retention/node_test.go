@@ -87,7 +87,7 @@ func TestErasureEndsWhenAllTablesAreDone(t *testing.T) {
 	if n.TombstoneOf(o).Unfinished {
 		t.Error("the erasure stays unfinished")
 	}
-	nodetest.WantError(t, n.OrderErasure(&Owned{}), "does not come from FindOwner")
+	nodetest.WantError(t, n.OrderErasure(&Owned{}), "was not returned by FindOwner")
 }
 
 func TestSuspensionOnlyHides(t *testing.T) {

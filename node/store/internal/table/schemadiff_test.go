@@ -17,35 +17,39 @@ func TestSchemaDifference(t *testing.T) {
 		"column age is missing": func(s *schemas.Schema) {
 			s.Columns = s.Columns[1:]
 		},
-		"column age is boolean, the job wants numeric": func(s *schemas.Schema) {
+		"column age is boolean, but the job expects numeric": func(s *schemas.Schema) {
 			s.Columns[0] = schemas.Column{Name: "age", Kind: schemas.Boolean}
 		},
-		"column colour lacks green, which the job wants": func(s *schemas.Schema) {
+		"column colour lacks the value green, which the job expects": func(s *schemas.Schema) {
 			s.Columns[2].Categories = []string{"red", "pink", "blue", "grey"}
 		},
-		"column age goes from 0 to 99, the job wants 0 to 120": func(s *schemas.Schema) {
+		"column age ranges from 0 to 99, but the job expects 0 to 120": func(s *schemas.Schema) {
 			s.Columns[0].Max = 99
 		},
-		"column income has longTail false, the job wants true": func(s *schemas.Schema) {
+		"column income has longTail false, but the job expects true": func(s *schemas.Schema) {
 			s.Columns[1].LongTail = false
 		},
-		"the label is member, the job wants y":  func(s *schemas.Schema) { s.Label = "member" },
-		"its name is toys, the job wants toy":   func(s *schemas.Schema) { s.Name = "toys" },
-		"a row is a child, the job wants a row": func(s *schemas.Schema) { s.Unit = "child" },
-		"column colour is id, the job wants category": func(s *schemas.Schema) {
+		"the label is member, but the job expects y": func(s *schemas.Schema) {
+			s.Label = "member"
+		},
+		"the schema's name is toys, but the job expects toy": func(s *schemas.Schema) { s.Name = "toys" },
+		"a row is a child, but the job expects a row": func(s *schemas.Schema) {
+			s.Unit = "child"
+		},
+		"column colour is id, but the job expects category": func(s *schemas.Schema) {
 			// The range that has merely grown must not be mentioned.
 			s.Columns[0].Max, s.Columns[2] = 200, schemas.Column{Name: "colour", Kind: schemas.ID,
 				Min: 1, Max: 3}
 		},
-		"column zip is not among the job's, and is not optional": func(s *schemas.Schema) {
+		"column zip is not in the job's schema and is not optional": func(s *schemas.Schema) {
 			s.Columns = append(s.Columns, schemas.Column{Name: "zip", Kind: schemas.Boolean,
 				Required: true})
 		},
-		"its columns are in another order": func(s *schemas.Schema) {
+		"the columns are in a different order": func(s *schemas.Schema) {
 			s.Columns[0],
 				s.Columns[1] = s.Columns[1], s.Columns[0]
 		},
-		fmt.Sprintf("the label is %s…, the job wants y",
+		fmt.Sprintf("the label is %s…, but the job expects y",
 			long[:36]): func(s *schemas.Schema) { s.Label = long },
 	} {
 		own := nodetest.Schema(t)

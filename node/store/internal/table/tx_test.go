@@ -108,7 +108,7 @@ func TestDryRunAndEndedTransactionsCommitNothing(t *testing.T) {
 	aborted := table.Begin()
 	addRows(t, aborted, 6)
 	aborted.Abort()
-	nodetest.WantError(t, aborted.Commit(), "has ended")
+	nodetest.WantError(t, aborted.Commit(), "has already ended")
 	// neither earlier transaction still holds the lock
 	edit(t, table, func(tx *Tx) { addRows(t, tx, 7) })
 	wantOwners(t, table, 7)
