@@ -70,10 +70,16 @@ func (a Architecture) UsualOptimiser() (kind string, rate float64) {
 	return "", 0
 }
 
-// DefaultArchitecture returns the architecture for a job that sets local or strategy but not
-// architecture: text for a text column, next-item for a sequence column, cnn for small images,
-// strided for an image column, and otherwise a small multilayer perceptron. A job that sets none of
-// these three keys gets the model described in docs/reference/defaults.md.
+// DefaultArchitecture returns the architecture for a job whose file has the key "local" or
+// "strategy" but no "architecture". The choice depends on the schema:
+//
+//   - "text" for a text column
+//   - "next-item" for a sequence column
+//   - "cnn" for small images
+//   - "strided" for an image column
+//   - otherwise a small multilayer perceptron
+//
+// A job with none of these three keys gets the model described in docs/reference/defaults.md.
 func DefaultArchitecture(s *schemas.Schema) Architecture {
 	if slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Image }) {
 		return Architecture{Name: catalogue.Strided}
@@ -110,14 +116,15 @@ func (a Architecture) CheckColumns(s *schemas.Schema) error {
 	return catalogue.CheckNamed(a.Name, s)
 }
 
-// Spec returns the network specification for the given input shape and number of outputs. See Named
-// for the meaning of ids.
+// Spec returns the network specification for the given input shape and number of outputs. The ids
+// argument has the same meaning as in [Named].
 func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	spec := Spec{Input: input, Layers: a.Layers}
 	switch {
 	case a.Model != "" || a.Personal != nil:
 		return spec, setting.Errorf("architecture",
-			": model and personal require name: external, which only jobs and experiments can train")
+			": the keys \"model\" and \"personal\" require name: external, and only jobs and experiments "+
+				"can train an external model")
 	case a.Name != "" && a.Layers != nil:
 		return spec, setting.At("architecture.name",
 			errors.New("architecture: both name and layers are set; set only one of them"))
@@ -130,7 +137,8 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 			a.Name)
 	case a.Name == "" && a.Layers == nil && a.Frozen != nil:
 		return spec, setting.Errorf("architecture.frozen",
-			" is set, but the architecture has no layers; name a release in start, or add a name or layers")
+			" is set, but the architecture has no layers; set start to a release, or set "+
+				"architecture.name or architecture.layers")
 	case a.Name == "" && a.Layers == nil:
 		return spec, setting.Errorf("architecture", ": set either name or layers")
 	}

@@ -9,11 +9,11 @@ import (
 // CarryOver adapts a trained model to a changed schema. m must have float32 parameters.
 //
 // If m is a recommender and the schema's item catalogue has grown, the result keeps what m has
-// learnt about the existing items. New items may appear anywhere in the catalogue. network must
-// equal m's network, except for the number of items and the repeats setting.
+// learnt about the existing items. New items may appear anywhere in the catalogue. The network
+// argument must equal m's network, except for the number of items and the repeats setting.
 //
-// If the schema differs from m's only in keys, owners and ignored columns, the result is a copy of
-// m with the new schema. This applies to every model except external ones.
+// If the schema differs from m's only in its key columns, owner columns and ignored columns, the
+// result is a copy of m with the new schema. This applies to every model except external ones.
 //
 // CarryOver returns m itself if there is nothing to change, or if the schemas differ in any other
 // way.

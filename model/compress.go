@@ -51,10 +51,11 @@ func (n *Network) Soften(out []float32) {
 // given, the biases of dense and convolutional layers are corrected for the mean contribution of
 // the removed weights. This allows more pruning at the same accuracy.
 //
-// Magnitudes are not comparable between layers that have a batch norm folded in, so weights can
-// instead be ranked relative to the other weights of the same output. This ranking is used if it
-// changes a convolutional network's outputs on x much less. Without x, it is used if the network
-// has frozen layers, as imported networks do.
+// Folding batch normalisation into layers makes their magnitudes incomparable. PruneInt8 therefore
+// has a second ranking, which compares each weight only with the other weights of the same output.
+// With examples, it uses this ranking for a convolutional network if the outputs on x then change
+// much less. Without examples, it uses this ranking if the network has frozen layers, as imported
+// networks do.
 func PruneInt8(n *Network, params []float32, share float64, x []float32) ([]Int8Tensor, error) {
 	if !(share > 0 && share < 1) {
 		return nil, fmt.Errorf("the share of weights to prune is %v; expected more than 0 and "+
@@ -100,8 +101,8 @@ func (n *Network) pruned(params []float32, share float64, x []float32) []float32
 
 func isConvolution(l LayerInfo) bool { return l.Kind == "conv" }
 
-// outputSquaredError returns the sum of squared differences between the outputs on x with
-// parameters a and with parameters b.
+// outputSquaredError runs the network on x with two sets of parameters, a and b, and returns the
+// sum of squared differences between the outputs.
 func (n *Network) outputSquaredError(a, b, x []float32) (sum float64) {
 	before := make([]float32, len(x)/n.Inputs()*n.Outputs())
 	after := slices.Clone(before)

@@ -24,8 +24,8 @@ const ExternalName = families.ExternalKind
 // ErrExternal is returned for an external model that only its trainer can run.
 var ErrExternal = families.ErrExternal
 
-// External describes the tensors that make up an external model's parameters, and holds the model's
-// other tensors.
+// External describes how an external model's parameters are divided into tensors. It also holds the
+// tensors that are not parameters.
 type External = external.External
 
 // IsExternal reports whether another program trains and runs the network.
@@ -47,7 +47,8 @@ func (a Architecture) ReadExternal(
 	}
 	if a.Model == "" {
 		return nil, setting.Errorf("architecture",
-			": name: external requires model, the safetensors file that training starts from")
+			": an external model requires architecture.model, the safetensors file that training "+
+				"starts from")
 	}
 	file, err := os.ReadFile(a.Model)
 	if err != nil {
@@ -73,8 +74,8 @@ func (a Architecture) ReadExternal(
 	return m, err
 }
 
-// trainerFormat is the format of an external model, which keeps the tensors as its trainer saved
-// them.
+// trainerFormat implements the storage format of external models. Their tensors are kept as the
+// trainer saved them.
 type trainerFormat struct{ *Model }
 
 func (m trainerFormat) predictor() *Predictor {
@@ -126,7 +127,8 @@ func decodeExternal(f *safetensors.File) (m *Model, err error) {
 	}
 	parts, err := m.ExternalFile()
 	if err == nil && !bytes.Equal(parts[0][8:], f.Header) {
-		err = errors.New("the file is not in canonical form")
+		err = errors.New("the file's header is not in canonical form; the file was modified or not " +
+			"written by choir")
 	}
 	return m, err
 }
@@ -149,7 +151,7 @@ func (m trainerFormat) native() (_ *Model, err error) {
 	case m.Schema != nil && m.Schema.Inputs() == textvalue.Inputs:
 		return nil, fmt.Errorf("%w: the model reads text", ErrExternal)
 	case len(e.Personal) > 0:
-		err = errors.New("each node has personal tensors")
+		err = errors.New("the model has personal tensors, whose values differ on each node")
 	case len(e.Frozen) > 0:
 		err = errors.New("only the trainers have the values of the model's frozen tensors")
 	case e.Layers != nil:
@@ -179,7 +181,8 @@ func (m trainerFormat) compile(layers []LayerSpec) (*Network, error) {
 	case err != nil:
 		return nil, err
 	case n.compiled.Net == nil || !slices.Equal(n.OutputShape(), m.Network.OutputShape()):
-		return nil, fmt.Errorf("the trainer's layers have the wrong output shape, %v", n.OutputShape())
+		return nil, fmt.Errorf("the trainer's layers have the wrong output shape, %v; expected %v",
+			n.OutputShape(), m.Network.OutputShape())
 	case m.Schema != nil:
 		err = n.compiled.CheckTables(m.Schema)
 	}

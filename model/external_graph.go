@@ -43,10 +43,10 @@ func (m trainerFormat) importGraph(g *onnxfile.Graph) (*Network, []float32, erro
 	if err != nil {
 		return nil, nil, err
 	}
-	// The job's nodes may not support later protocol versions.
+	// Reject layers that need a later protocol version, which the job's nodes may not support.
 	if nn.Protocol(r.Spec.Layers) > protocol.ImportedModels.Version() {
 		return nil, nil, errors.New("the model's ONNX graph uses reductions, masks or other operations " +
-			"that are supported only in pushed models")
+			"that are supported only in models uploaded with choir model push")
 	}
 	n, err := m.compile(r.Spec.Layers)
 	if err == nil {

@@ -24,7 +24,7 @@ type format interface {
 	onnx(ONNXOptions) ([]byte, error)
 }
 
-// The capabilities that each format requires of a model's family.
+// The capabilities that a model's family must have to be stored in each format.
 var (
 	nativeFormatNeeds = capability.Part{Name: "a model file in choir's native format",
 		Needs: capability.Native, Instead: "use the model file of a release"}
@@ -115,14 +115,17 @@ func CheckFile(b []byte) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrFormat, err)
 	}
-	if f.CheckCanonical() != nil { // external and frozen tensors are ordered differently
+	// Valid files with external or frozen tensors order them differently, so decode the whole file
+	// to check it.
+	if f.CheckCanonical() != nil {
 		_, err = DecodeAny(b)
 	}
 	return err
 }
 
 // checkSupports returns an error if the network's family lacks a capability that the format
-// requires. The error concerns a file, so it does not name a job key.
+// requires. The error is about a model file rather than a job, so the name of the job setting is
+// stripped from it.
 func (n *Network) checkSupports(format capability.Part) error {
 	return errors.Unwrap(capability.Check(format, n.compiled.Part))
 }

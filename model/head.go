@@ -59,9 +59,11 @@ func (h Head) CheckLabel(kind schemas.Kind) error {
 	case len(h.Quantiles) > 0 && kind != schemas.Numeric:
 		return setting.Errorf("quantiles", " require a numeric label")
 	case h.Recommend != "" && kind != schemas.ID:
-		return setting.Errorf("recommend", " requires a label of kind id with a history")
+		return setting.Errorf("recommend", " requires a label of kind id and a column with the history "+
+			"of earlier items")
 	case h.Repeats && kind != schemas.ID:
-		return setting.Errorf("repeats", " requires a label of kind id with a history")
+		return setting.Errorf("repeats", " requires a label of kind id and a column with the history "+
+			"of earlier items")
 	case h.Init == InitBaseRate && kind == "":
 		return setting.Errorf("init", " is %s, which requires data with a schema; remove init", h.Init)
 	}

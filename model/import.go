@@ -23,9 +23,9 @@ type ONNXSource struct {
 	// Schema describes the rows that the graph reads. If it is nil, the result is a bare network
 	// without a schema or statistics.
 	Schema *schemas.Schema
-	// Rows are used to compute the model's statistics. The statistics provide the imputed values
-	// for missing inputs that the model cannot handle, and the synthetic rows for self-tests and
-	// distillation.
+	// Rows are used to compute the model's statistics. The statistics supply a replacement for a
+	// missing input if the model cannot handle missing values itself. They are also used to
+	// generate synthetic rows for self-tests and distillation.
 	Rows []schemas.Row
 	// Positive is the graph's class that means true for a boolean label. The default is the class
 	// with a name such as yes or 1, or else the second class.
@@ -76,7 +76,8 @@ func ImportONNX(file []byte, from ONNXSource) (*Model, error) {
 	return m, nil
 }
 
-// warn calls find only if a Warn callback is set, because find may read the whole file again.
+// warn passes the warnings that the find function returns to the Warn callback. It does not call
+// find if Warn is nil, because find may read the whole file again.
 func (from ONNXSource) warn(find func() []string) {
 	if from.Warn == nil {
 		return
@@ -89,8 +90,8 @@ func (from ONNXSource) warn(find func() []string) {
 func (from ONNXSource) model(g *onnxfile.Graph) (*Model, error) {
 	switch own := g.Metadata[onnx.Description] != ""; {
 	case len(from.Codes) > 0 && (own || from.Schema == nil):
-		return nil, errors.New("codes apply only to a model from another program that is imported with " +
-			"a schema")
+		return nil, errors.New("category codes can be specified only for a model that choir did not " +
+			"export, and only together with a schema")
 	case own:
 		return from.reimportExported(g)
 	case from.Schema == nil:

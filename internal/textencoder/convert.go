@@ -76,8 +76,8 @@ func convertWeights(folder fs.FS, d *encoderConfig) (*weightConverter, error) {
 	return w, nil
 }
 
-// get returns the first rows rows of the named tensor as float32. The tensor's other dimensions
-// must equal shape. get returns nil after an error.
+// get returns the leading rows of the named tensor as float32; the rows argument sets how many. The
+// tensor's other dimensions must equal the shape argument. get returns nil after an error.
 func (w *weightConverter) get(name string, rows int, shape ...int) []float32 {
 	t, has := w.from[name]
 	if !has {
@@ -131,7 +131,8 @@ func (w *weightConverter) norm(name, from string) {
 	}
 }
 
-// dense writes one dense layer that concatenates the outputs of the source layers named in from.
+// dense merges the source model's layers that the from argument lists into one dense layer, and
+// writes that layer. Its output is the concatenation of their outputs.
 func (w *weightConverter) dense(name string, inputs, outputs int, from ...string) {
 	var weights, bias []float32
 	for _, one := range from {
@@ -185,9 +186,10 @@ func (w *weightConverter) file() ([]byte, error) {
 	return file, err
 }
 
-// alignedParts returns the pieces of a file in which the packed weight panels are aligned to cache
-// lines. It puts tensors whose size is a multiple of a cache line first, and pads the header by
-// appending spaces to the description.
+// alignedParts encodes the tensors as a safetensors file, which it returns as byte slices to
+// concatenate. The packed int8 weights must start on cache-line boundaries. Tensors whose size is a
+// multiple of a cache line therefore come first, and the header is padded by appending spaces to
+// the description.
 func alignedParts(description string, all []safetensors.Tensor) ([][]byte, error) {
 	const line = 64
 	safetensors.Align(all)

@@ -70,9 +70,10 @@ const (
 // maxVersion is the newest version of the encoder file format. Version 2 adds tokens.Spaces.
 const maxVersion = 2
 
-// minVersion returns the oldest format version that can describe the encoder. Older versions of
-// choir ignore unknown keys, so only a higher format version makes them reject a file that they
-// would misread. Encoders that need no new keys keep their version, and therefore their digest.
+// minVersion returns the oldest file format version that can describe the encoder. An encoder that
+// uses newer JSON keys needs a higher format version: older versions of choir would otherwise
+// ignore those keys and misread the file. Other encoders keep the old format version, so their
+// digests do not change.
 func (d *encoderConfig) minVersion() int {
 	if d.Tokeniser.Spaces != (tokens.Spaces{}) {
 		return 2
@@ -114,8 +115,8 @@ type Encoder struct {
 	scratch   scratchPool
 }
 
-// Open loads an encoder from a file written by Convert. The encoder retains file but does not
-// modify it. The weights are not copied if file is aligned to eight bytes.
+// Open loads an encoder from the contents of a file written by Convert. The encoder retains the
+// slice but does not modify it. The weights are not copied if the slice is aligned to eight bytes.
 func Open(file []byte) (*Encoder, error) {
 	e, err := open(file)
 	if err != nil {
@@ -158,8 +159,8 @@ func (e *Encoder) Width() int { return e.Dim }
 func (e *Encoder) MaxTokens() int { return e.Tokens }
 
 // MemoryBytes returns the maximum memory, in bytes, that one call of Encode uses in addition to the
-// file. The encoder keeps this memory for reuse, once for each call at the peak number of
-// concurrent calls.
+// file. The encoder keeps this memory for reuse, so after n concurrent calls it may hold n times
+// this amount.
 func (e *Encoder) MemoryBytes() int64 {
 	return scratchBytes(&e.encoderConfig, max(e.Tokens, chunkTokens)) + tokeniserBytes
 }
@@ -184,15 +185,16 @@ func (e *Encoder) Encode(text string, vector []float32) (cut bool) {
 	return cut
 }
 
-// Round returns a text's embedding in the quantised form that rows store, and reports whether the
-// text was truncated.
+// Round returns a text's embedding, quantised for storage in a table row. It also reports whether
+// the text was truncated.
 func (e *Encoder) Round(text string) (_ textvalue.Rounded, cut bool) {
 	vector := make([]float32, e.Dim)
 	cut = e.Encode(text, vector)
 	return textvalue.Round(vector), cut || textvalue.IsFull(text)
 }
 
-// pool combines the token vectors in states into one vector, using the encoder's pooling mode.
+// pool combines the vectors of all tokens (the states argument) into one vector, using the
+// encoder's pooling mode.
 func (e *Encoder) pool(states, vector []float32) {
 	n := len(states) / e.Dim
 	from := min(e.skipped, n-1)

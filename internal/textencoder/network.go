@@ -36,7 +36,8 @@ type dense struct {
 	floats []float32
 }
 
-// run returns the last layer's output vector for each token. The result points into s.
+// run returns the last layer's output vector for each token. The result shares memory with the
+// scratch buffers.
 func (n *network) run(d *encoderConfig, ids []int32, s *scratch) []float32 {
 	s.reserve(d, len(ids))
 	x := s.x[:len(ids)*d.Dim]
@@ -59,8 +60,8 @@ func (n *network) run(d *encoderConfig, ids []int32, s *scratch) []float32 {
 	return x
 }
 
-// feedForward adds the projected attention output to x, the token vectors of one chunk, and then
-// applies the feed-forward sublayer in place.
+// feedForward updates x, the token vectors of one chunk, in place. It adds the projected attention
+// output, and then applies the feed-forward sublayer.
 func (b *block) feedForward(x []float32, attention kernel.Matrix, d *encoderConfig, s *scratch) {
 	rows := len(x) / d.Dim
 	b.attentionOut.apply(s.y, attention, rows, s)
@@ -108,7 +109,7 @@ func (l *dense) apply(y []float32, x kernel.Matrix, rows int, s *scratch) {
 // selfAttention computes self-attention for n tokens, and overwrites their queries with the result.
 func selfAttention(n int, d *encoderConfig, s *scratch) {
 	size, stride := d.Dim/d.Heads, 3*d.Dim
-	width := paddedTokens(n) // full SIMD vectors are faster
+	width := paddedTokens(n) // pad to a multiple of the SIMD width, for speed
 	keys := s.keys[:size*width]
 	clear(keys)
 	for at := 0; at < d.Dim; at += size {

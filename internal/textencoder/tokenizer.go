@@ -54,7 +54,8 @@ func (d *encoderConfig) readTokeniser(folder fs.FS) (tables tokens.Tables, _ err
 	if d.Tokeniser, tables, err = tokens.Compile(file); err != nil {
 		return tables, fmt.Errorf("tokenizer.json: %w", err)
 	}
-	// Store this setting in Lower, the only field from which all versions of choir read it.
+	// Move the lower-casing setting to d.Lower, because not all versions of choir read it from
+	// d.Tokeniser.LowerFirst.
 	d.Lower, d.Tokeniser.LowerFirst = d.Lower || d.Tokeniser.LowerFirst, false
 	return tables, nil
 }
@@ -135,8 +136,8 @@ func specialTokens(folder fs.FS, ids map[string]int) (special []string, _ error)
 		delete(listed, fmt.Sprint(ids[token]))
 	}
 	if len(added)+len(listed) > 0 {
-		return nil, errors.New("the model has added tokens in addition to vocab.txt, which requires a " +
-			"tokenizer.json")
+		return nil, errors.New("the model defines extra tokens outside vocab.txt, which are supported " +
+			"only with a tokenizer.json")
 	}
 	return special, nil
 }

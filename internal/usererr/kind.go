@@ -1,7 +1,7 @@
 package usererr
 
-// WithKind returns an error that has the text of err, and for which errors.Is matches both err and
-// kind. Unlike %w in fmt.Errorf, it does not add the text of kind to the message.
+// WithKind tags err with a sentinel error (the kind argument), so that errors.Is matches both.
+// Unlike %w in fmt.Errorf, it leaves the message of err unchanged.
 func WithKind(err, kind error) error { return &kindError{err, kind} }
 
 type kindError struct{ err, kind error }

@@ -37,8 +37,8 @@ func (e *Hinted) Unwrap() error { return e.err }
 // WithHint adds a hint to an error.
 func WithHint(err error, hint string) *Hinted { return &Hinted{err: err, Hint: hint} }
 
-// FileError adds context and a hint to err if it means that a file is missing or access was denied.
-// It returns other errors unchanged.
+// FileError adds context and a hint to an error about a missing file or denied access. It returns
+// other errors unchanged.
 func FileError(what string, err error) error {
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
 		return WithHint(fmt.Errorf("read %s: %w", what, err),

@@ -49,9 +49,10 @@ func (g Grid) Step() float64 { return g.Range / float64(g.Limit()) }
 // clipping) or at least one step, because a smaller norm would allow only the zero vector.
 func (g Grid) AllowsClip(norm float64) bool { return norm == 0 || norm >= g.Step() }
 
-// ClipSquared converts a clipping norm of at least one step to a bound on the squared norm of the
-// quantised integers. A vector within the bound has a real norm of at most clip. The result is at
-// least 1, because 0 would mean no bound.
+// ClipSquared converts a clipping norm, which must be at least one grid step, to a bound on the
+// squared norm of the quantised integers. If the integers satisfy the bound, the real vector that
+// they represent is within the clipping norm. The result is at least 1, because 0 would mean no
+// bound.
 func (g Grid) ClipSquared(clip float64) int64 {
 	n := math.Floor(clip / g.Step())
 	return int64(max(1, min(n*n, 1<<62)))
@@ -197,7 +198,8 @@ func Width[T Int](v []T) int {
 	if T(1)<<31 > 0 {
 		sign = 63
 	}
-	// OR together the bits of all values, four at a time. A negative x is treated as -1-x.
+	// Find the highest bit in use by combining all values with OR, four at a time. A negative x
+	// counts as -1-x, which needs the same width.
 	var a, b, c, d T
 	i := 0
 	for ; i+4 <= len(v); i += 4 {

@@ -47,11 +47,13 @@ func (cfg DistilConfig) reportStage(format string, args ...any) {
 // to 1 GiB each.
 const maxValues = 1 << 28
 
-// check returns an error if a setting is out of range. width is the number of features.
+// check returns an error if a setting is out of range. The width argument is the number of values
+// per row.
 func (cfg DistilConfig) check(width int) error {
 	switch {
 	case cfg.Rows < 1 || int64(cfg.Rows)*int64(width) > maxValues:
-		return fmt.Errorf("requested %d rows of %d features; expected 1 to %d rows",
+		return fmt.Errorf("cannot distil on %d rows of %d features; the number of rows must be between "+
+			"1 and %d",
 			cfg.Rows, width, maxValues/width)
 	case cfg.Epochs < 0:
 		return fmt.Errorf("the number of epochs is %d; expected at least 0", cfg.Epochs)
@@ -80,8 +82,8 @@ func DistilRows(
 }
 
 // DistilAnswers is like DistilRows but takes the teacher's precomputed outputs for x (logits or
-// standardised numbers) instead of the teacher itself. The student takes its name, schema,
-// statistics and loss from the model like, whose parameters are not read.
+// standardised numbers) instead of the teacher itself. The like argument is a template that
+// supplies the student's name, schema, statistics and loss; its parameters are not read.
 func DistilAnswers(
 	ctx context.Context, like *model.Model, cfg DistilConfig, x, answers []float32,
 ) (*model.Model, error) {
@@ -104,8 +106,8 @@ func distilledFrom(
 	return student, nil
 }
 
-// distil generates synthetic rows if x is nil, and computes the teacher's outputs if y is nil. It
-// modifies y.
+// distil trains a student on the feature rows x and the teacher's outputs y. It generates synthetic
+// rows if x is nil, and computes the outputs if y is nil. It modifies y.
 func distil(
 	ctx context.Context, teacher *model.Model, cfg DistilConfig, x, y []float32,
 ) (*model.Model, error) {
@@ -133,15 +135,16 @@ func distil(
 	}
 	undoTemperature(network, params, float32(cfg.Temperature))
 	if !model.Finite(params) {
-		return nil, fmt.Errorf("the student's parameters are not finite at temperature %v",
+		return nil, fmt.Errorf("training the student produced NaN or infinite parameters at "+
+			"temperature %v",
 			cfg.Temperature)
 	}
 	student.Network, student.Params = network, params
 	return student, nil
 }
 
-// studentTemplate returns a copy of the teacher to be used as the student, and the student's input
-// shape. The caller sets the network and parameters.
+// studentTemplate returns a copy of the teacher from which the student is built, and the student's
+// input shape. The caller replaces the copy's network and parameters.
 func studentTemplate(teacher *model.Model) (_ *model.Model, input []int, err error) {
 	m := *teacher
 	m.Quantised, m.Variant = nil, model.VariantStudent
@@ -241,7 +244,8 @@ func (cfg DistilConfig) student(
 	}
 	if !slices.Equal(spec.Input, input) ||
 		!slices.Equal(network.OutputShape(), teacher.OutputShape()) {
-		return nil, nil, fmt.Errorf("the student maps shape %v to %v, but the teacher maps %v to %v",
+		return nil, nil, fmt.Errorf("the student has input shape %v and output shape %v; expected %v "+
+			"and %v, to match the teacher",
 			spec.Input, network.OutputShape(), input, teacher.OutputShape())
 	}
 	switch spec.Loss {

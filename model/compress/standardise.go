@@ -14,8 +14,8 @@ import (
 // income's small weight would be rounded to 0, and pruning would remove it first. This file avoids
 // these problems by standardising the inputs before compression.
 
-// inputScale describes the distribution of an input: its values lie within a few multiples of size
-// from mean.
+// inputScale describes the distribution of an input by its mean and its spread (the size field).
+// The input's values differ from the mean by at most a few times the spread.
 type inputScale struct{ mean, size float32 }
 
 var unitScale = inputScale{0, 1}
@@ -36,7 +36,8 @@ func withStandardisedInputs(m *model.Model) (*model.Network, []float32, error) {
 		info := infos[i]
 		own := slices.Clone(rest[:info.Parameters])
 		rest = rest[info.Parameters:]
-		l.Name, l.From = info.Name, info.From // default names depend on the position, which may change
+		// keep the names: default names change when layers are inserted
+		l.Name, l.From = info.Name, info.From
 		in := spreads[info.From[0]]
 		if l.Kind == "dense" && slices.ContainsFunc(in, inputScale.needsStandardising) {
 			name := fmt.Sprintf("standardise.%d", i+1)
@@ -61,7 +62,7 @@ func (s inputScale) needsStandardising() bool {
 	return s.size < .25 || s.size > 4 || max(s.mean, -s.mean) > 4
 }
 
-// inputScales estimates the mean and size of each input from synthetic rows. The size is the
+// inputScales estimates the mean and spread of each input from synthetic rows. The spread is the
 // standard deviation, or larger if there are extreme outliers.
 func inputScales(m *model.Model) []inputScale {
 	width, x := m.Network.Inputs(), m.Statistics.Synthetic(biasCorrectionRows, 0)
@@ -84,7 +85,7 @@ func inputScales(m *model.Model) []inputScale {
 	return out
 }
 
-// outputScales returns the mean and size of each output of a layer. Layers that mix their inputs
+// outputScales returns the mean and spread of each output of a layer. Layers that mix their inputs
 // are assumed to produce standardised outputs.
 func outputScales(
 	l model.LayerSpec, info model.LayerInfo, params []float32, known map[string][]inputScale,

@@ -66,8 +66,8 @@ func generate(m *model.Model, prefix string) (Files, error) {
 	}
 	p.emitOutputs(m, y)
 	if p.overflow {
-		return Files{}, errors.New("the range of a column is too narrow or too wide; change the " +
-			"column's unit in the schema and train again")
+		return Files{}, errors.New("the range of a column is too narrow or too wide for the " +
+			"floating-point constants of the C code; change the column's unit in the schema and train again")
 	}
 	header := declarations(m, fields, p.stack)
 	return Files{Source: withPrefix(header+p.definitions(), prefix), Header: withPrefix(header,

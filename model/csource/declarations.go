@@ -48,7 +48,8 @@ const labelDeclaration = `
 const char *$label(int label);
 `
 
-// declarations returns the C header. stack is the stack space used by arrays, in bytes.
+// declarations returns the C header. The stack argument is the stack space used by arrays, in
+// bytes.
 func declarations(m *model.Model, fields []field, stack int) string {
 	var members strings.Builder
 	for _, f := range fields {

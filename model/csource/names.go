@@ -7,16 +7,16 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Schemas are untrusted input. To prevent code injection, their names reach the C code in only
-// three ways: through the function identifier, through the function quoted (in comments), and as
-// byte values through program.stringTable. The generated code has no string literals.
+// Schemas are untrusted input. To prevent code injection, names from a schema reach the C code only
+// through three functions: identifier (for C identifiers), quoted (for comments) and
+// program.stringTable (as byte values). The generated code has no string literals.
 
 // maxNameLen is the length in bytes to which names are truncated in identifiers and comments.
 const maxNameLen = 48
 
-// identifier returns a C identifier made of first and the ASCII words of name, in lower case and
-// joined by underscores. The prefix first prevents clashes with keywords and with macros from
-// headers.
+// identifier returns a C identifier that consists of a prefix (the first argument) and the ASCII
+// words of the name, in lower case and joined by underscores. The prefix prevents clashes with
+// keywords and with macros from headers.
 func identifier(first, name string) string {
 	words := strings.FieldsFunc(name[:min(len(name), maxNameLen)],
 		func(r rune) bool { return !isAlphanumeric(r) })

@@ -14,15 +14,15 @@ type layer struct {
 	in      []vector
 	shapes  [][]int // input shapes
 	outputs int
-	// The layer's tensors, in order. In a float32 model only Floats is set, in the in-memory
-	// layout.
+	// The layer's tensors, in order. In a float32 model, each tensor has only its Floats field set,
+	// with the values in the same order as in the model's parameters.
 	tensors []model.Int8Tensor
 }
 
 // layerKinds maps each kind of layer to a function that emits the layer's code and returns its
 // output. The caller emits the activation.
 var layerKinds = map[string]func(p *program, l layer) vector{
-	"activation": (*program).concat, // copies the input, which other layers may read
+	"activation": (*program).concat, // works on a copy, as other layers may read the input
 	"add":        func(p *program, l layer) vector { return p.elementwise(l, "add") },
 	"channels":   (*program).selection,
 	"concat":     (*program).concat,
@@ -43,8 +43,9 @@ var layerKinds = map[string]func(p *program, l layer) vector{
 // channels returns the length of the last axis of input i.
 func (l layer) channels(i int) int { return l.shapes[i][len(l.shapes[i])-1] }
 
-// forEachPosition calls add once to emit the code for one position, and wraps that code in a C loop
-// if x has several positions. add receives the slices of y and x at the current position.
+// forEachPosition emits code that runs for each of several equal slices (positions) of the vectors
+// y and x. It calls the add callback once, with the slices at the current position, and wraps the
+// emitted code in a C loop if there is more than one position.
 func (p *program) forEachPosition(positions int, y, x vector, add func(y, x vector)) {
 	if positions == 1 {
 		add(y, x)
@@ -137,7 +138,7 @@ func (p *program) elementwise(l layer, routine string) vector {
 	y := p.vector(l.outputs)
 	p.emit("$copy(%s, %s, %d);", y.name, l.in[0].name, y.len)
 	for _, x := range l.in[1:] {
-		p.forEachPosition(y.len/x.len, y, y, func(y, _ vector) { // x may be broadcast per channel
+		p.forEachPosition(y.len/x.len, y, y, func(y, _ vector) { // repeat x if it is shorter than y
 			p.emit("$%s(%s, %s, %d);", routine, y.name, x.name, y.len)
 		})
 	}

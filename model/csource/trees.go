@@ -15,12 +15,15 @@ import (
 type flatTrees struct {
 	rightOffsets []int // distance to the right child; 0 for a leaf
 	inputs       []int // 2 × input index, plus 1 if missing values go right
-	// For a threshold split, the last bin that goes left. For a set split, firstSet plus the offset
-	// in sets. For a leaf, its row in values.
+	// The meaning of a condition depends on the kind of tree node:
+	//
+	//   - threshold split: the last bin that goes left
+	//   - set split: firstSet plus the set's offset in the sets field
+	//   - leaf: the leaf's row in the values field
 	conditions []int
 	values     []float32
 	sets       []byte         // bit sets of the bins that go right
-	setOffsets map[string]int // offset in sets of each distinct set
+	setOffsets map[string]int // position of each distinct bit set in the sets field
 }
 
 const firstSet = trees.MaxBins + 1

@@ -33,9 +33,9 @@ func (f Format) DraftFor(r io.ReadSeeker, name string, how CSV, want DraftOption
 	return infer.FromFile(readers.Format(f), r, name, how, want)
 }
 
-// ToShare returns a version of a table's schema that is suitable for sharing. It keeps only the
-// categories and ids that a user configured in set, or that a draft would list: frequent values
-// that do not look personal. See [infer.ToShare].
+// ToShare returns a version of a table's schema that is suitable for sharing. It keeps a category
+// or id only if a user configured it (it is in the set argument), or if it is frequent and does not
+// look personal. See [infer.ToShare].
 func ToShare(table, set *Schema, rows func(each func(Row)) error) (*Schema, error) {
 	return infer.ToShare(table, set, rows)
 }

@@ -20,7 +20,7 @@ type (
 	Room = readers.Room
 	// Dialect records the format options of the files previously imported into a table.
 	Dialect = dialects.Dialect
-	// OddForms holds the format options in which a single file contradicted a Dialect.
+	// OddForms records the format options in which a single file differed from the table's Dialect.
 	OddForms = dialects.OddForms
 	// Skipped reports the bad rows that were skipped, and any other parts of a file that were not
 	// read.
@@ -59,13 +59,14 @@ const (
 var (
 	ErrUnknownColumn = validate.ErrUnknownColumn // a column is not in the schema or its Ignore list
 	ErrMissingColumn = validate.ErrMissingColumn // the file lacks a column of the schema
-	ErrLabelWords    = validate.ErrLabelWords    // a boolean label has values such as 1 and 2
-	ErrMissingWord   = validate.ErrMissingWord   // a word may denote a missing value
-	ErrDecimalComma  = validate.ErrDecimalComma  // a number such as 1,5 needs a format option
-	ErrThousands     = validate.ErrThousands     // ambiguous decimal or thousands separator
-	ErrEncoding      = validate.ErrEncoding      // not UTF-8, and no encoding was detected
-	ErrOtherFile     = validate.ErrOtherFile     // the file is not text, or has no rows
-	ErrStrict        = growth.ErrStrict          // the row would be accepted with Schema.Grow
+	// a boolean label has non-standard values, such as 1 and 2
+	ErrLabelWords   = validate.ErrLabelWords
+	ErrMissingWord  = validate.ErrMissingWord  // a word may denote a missing value
+	ErrDecimalComma = validate.ErrDecimalComma // a number such as 1,5 needs a format option
+	ErrThousands    = validate.ErrThousands    // ambiguous decimal or thousands separator
+	ErrEncoding     = validate.ErrEncoding     // not UTF-8, and no encoding was detected
+	ErrOtherFile    = validate.ErrOtherFile    // the file is not text, or has no rows
+	ErrStrict       = growth.ErrStrict         // the row would be accepted with Schema.Grow
 )
 
 // Options holds a data file's format options as they appear in configuration files and flags.
@@ -88,7 +89,8 @@ const (
 	FormatText = Format(readers.FormatText)
 )
 
-// Read calls each for every row of a file in this format. If f is empty, the format is detected.
+// Read calls the each callback for every row of a file in this format. If f is empty, the format is
+// detected.
 func (f Format) Read(
 	r io.Reader, name string, s *Schema, how CSV, each func(line int, row Row) error,
 ) (Skipped, error) {
@@ -115,8 +117,9 @@ func (f Format) Column(
 	return f.ColumnOf(r, name, s, CSV{}, column, each)
 }
 
-// ColumnOf calls each for every row of a file, passing the line number and the text of one column.
-// The column may be in the schema or in its Ignore list. Other columns are not validated.
+// ColumnOf calls the each callback for every row of a file, passing the line number and the text of
+// one column. The column may be in the schema or in its Ignore list. Other columns are not
+// validated.
 func (f Format) ColumnOf(
 	r io.Reader, name string, s *Schema, how CSV, column string,
 	each func(line int, text string) error,
@@ -124,21 +127,21 @@ func (f Format) ColumnOf(
 	return readers.Format(f).ColumnOf(r, name, s, how, column, each)
 }
 
-// ReadCSV calls each for every row of a CSV file, using the default format options.
+// ReadCSV calls the each callback for every row of a CSV file, using the default format options.
 func ReadCSV(r io.Reader, name string, s *Schema, each func(line int, row Row) error) error {
 	return readers.ReadCSV(r, name, s, each)
 }
 
-// ReadJSONL reads a file with one JSON object per line, and calls each with every row and its line
-// number. See [readers.ReadJSONL].
+// ReadJSONL reads a file with one JSON object per line, and passes every row and its line number to
+// the each callback. See [readers.ReadJSONL].
 func ReadJSONL(
 	r io.Reader, name string, s *Schema, skipBad int, each func(line int, row Row) error,
 ) (Skipped, error) {
 	return readers.ReadJSONL(r, name, s, skipBad, each)
 }
 
-// ReadText reads a file of labelled texts and calls each for every line. A line holds a label, a
-// tab and the text. See [readers.ReadText].
+// ReadText reads a file of labelled texts and calls the each callback for every line. A line holds
+// a label, a tab and the text. See [readers.ReadText].
 func ReadText(
 	r io.Reader, name string, s *Schema, skipBad int, each func(line int, row Row) error,
 ) (Skipped, error) {
@@ -146,8 +149,8 @@ func ReadText(
 }
 
 // ReadIDX reads images and their labels in MNIST's IDX format (http://yann.lecun.com/exdb/mnist).
-// Either file may be gzip-compressed. It calls each for every image, numbered from 1. See
-// [readers.ReadIDX].
+// Either file may be gzip-compressed. It calls the each callback for every image, numbered from 1.
+// See [readers.ReadIDX].
 func ReadIDX(
 	images, labels io.Reader, s *Schema, positive int, each func(n int, row Row) error,
 ) error {

@@ -28,16 +28,16 @@ type (
 	Statistics = schemas.Statistics
 	// Seen summarises the distribution of one column, as recorded in the statistics.
 	Seen = schemas.Seen
-	// Quantile describes the edge of a bin or piecewise-linear segment, with the fractions of
-	// values at the edge and between it and the next edge.
+	// Quantile describes one edge of a bin or piecewise-linear segment. It holds the edge's value,
+	// the fraction of values equal to it, and the fraction between this edge and the next.
 	Quantile = schemas.Quantile
 	// Bin describes a model input whose value is a bin number.
 	Bin = schemas.Bin
 	// Bounded holds statistics with bounded sensitivity for differential privacy. One row or user
 	// can change them only by a limited amount, which noise can hide.
 	Bounded = schemas.Bounded
-	// BoundedPart describes a subset of the Bounded sums, and the maximum L2 norm of one privacy
-	// unit's contribution to them.
+	// BoundedPart describes a subset of the Bounded sums. It includes the maximum L2 norm of the
+	// contribution that one privacy unit (a row or a user) makes to them.
 	BoundedPart = schemas.BoundedPart
 	// Holdings records which items each row owner already has, and when they were acquired.
 	Holdings = schemas.Holdings
@@ -117,21 +117,24 @@ func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
 	return schemas.DecodeStatistics(s, b)
 }
 
-// CollectBounded computes Bounded sums in which each privacy unit contributes the mean of its rows.
-// users lists the row indices of each user; if it is nil, each row is its own unit.
+// CollectBounded computes Bounded sums in which each privacy unit (a user or a row) contributes the
+// mean of its rows. The users argument lists the row indices of each user; if it is nil, each row
+// is its own unit.
 func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 	return schemas.CollectBounded(s, rows, users)
 }
 
-// NoisedStatistics returns valid statistics that are close to noised Bounded sums over the given
-// number of privacy units. Noise can produce impossible sums, such as negative counts, which it
-// corrects. The result is bit-identical on every processor.
+// NoisedStatistics builds statistics from Bounded sums to which noise has been added. The units
+// argument is the number of rows or users in the sums. Noise can produce impossible sums, such as
+// negative counts, and these are replaced by nearby valid values. The result is bit-identical on
+// every processor.
 func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, error) {
 	return schemas.NoisedStatistics(s, noised, units)
 }
 
-// NewHoldings returns the items that each row owner has in rows, which must be in file order. It
-// returns nil unless the schema has a time column and builds a history from its label.
+// NewHoldings records which items each row owner has, according to the given rows, which must be in
+// file order. It returns nil unless the schema has both a time column and a history column that is
+// built from earlier labels.
 func NewHoldings(s *Schema, rows []Row) *Holdings { return schemas.NewHoldings(s, rows) }
 
 // NewTerms returns a converter for rows from one schema to another.
@@ -149,11 +152,12 @@ func TimeOf(x float64) time.Time { return schemas.StoredTime(x) }
 // reads such a value as UTC, although it may be a local time.
 func Zoneless(text string) bool { return schemas.Zoneless(text) }
 
-// OwnerHashes is the default max of a hashed owner column.
+// OwnerHashes is the default number of hash values (the column's Max) for an owner column with
+// hashed ids.
 const OwnerHashes = schemas.OwnerHashes
 
-// HashOwner returns the value of an id in a hashed owner column whose range is 1 to OwnerHashes.
-// See [schemas.HashOwner].
+// HashOwner hashes an owner's id to a number from 1 to OwnerHashes, as a hashed owner column with
+// the default range does. See [schemas.HashOwner].
 func HashOwner(id string) float64 { return schemas.HashOwner(id) }
 
 type (

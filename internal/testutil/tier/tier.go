@@ -73,7 +73,7 @@ const (
 	Soak            Suite = "soak"            // waits in real time, or tries many more cases
 	Limits          Suite = "limits"          // asserts time or memory limits; needs an idle machine
 	Scale           Suite = "scale"           // large files, models and fleets
-	Network         Suite = "network"         // slow or idle connections in real time
+	Network         Suite = "network"         // tests slow or idle connections in real time
 	Quality         Suite = "quality"         // trains for minutes to check a model's metrics
 	Datasets        Suite = "datasets"        // needs the public data sets in CHOIR_DATA
 	Disks           Suite = "disks"           // mounts small file systems
@@ -121,8 +121,8 @@ func (s Suite) Require(t testing.TB) {
 	}
 }
 
-// Size is like the package-level Size, for a test that does more work when the suite is enabled.
-// The default size is enabled if the suite is enabled, and disabled otherwise.
+// Size is like the package-level Size, for a test that does more work when the suite is enabled. It
+// passes the enabled argument to Size if the suite is enabled, and the disabled argument otherwise.
 func (s Suite) Size(disabled, enabled int) int {
 	if s.Enabled() {
 		return Size(enabled)

@@ -57,9 +57,9 @@ func (m *cachedModel) hasFile(file string) bool {
 	return m.commit != "" && exists(filepath.Join(m.snapshot(), file))
 }
 
-// readRef resolves the commit from the model name or the cache, if possible. It uses the cached
-// commit even if the model is incomplete, because with a different commit Python would no longer
-// find the files that it has already downloaded.
+// readRef sets m.commit from the model name or the cache, if possible. It uses the cached commit
+// even if some of the model's files are missing. Switching to another commit would stop Python
+// programs that share the cache from finding the files they have already downloaded.
 func (m *cachedModel) readRef() error {
 	if commitPattern.MatchString(m.revision) {
 		m.commit = m.revision
@@ -80,8 +80,8 @@ func (m *cachedModel) readRef() error {
 func (m *cachedModel) isUsable() bool {
 	hasTokeniser := m.hasFile(tokenizerFile) ||
 		m.hasFile(vocabularyFile) && !isBrokenLink(filepath.Join(m.snapshot(), tokenizerFile))
-	// sentence-transformers downloads the pooling configuration last, so it may be the only file
-	// missing after an interrupted download. Check detects that case.
+	// sentence-transformers downloads the pooling configuration last, so that file may be the only
+	// one missing after an interrupted download. textencoder.Check fails if it is missing.
 	return hasTokeniser && m.hasFile("config.json") && m.hasFile("modules.json") &&
 		m.hasFile(weightsFile) &&
 		!errors.Is(textencoder.Check(os.DirFS(m.snapshot())), fs.ErrNotExist)
@@ -110,8 +110,8 @@ func createIfAbsent(path, content string) error {
 	return cmp.Or(err, f.Close())
 }
 
-// ensureOptionalFile is like ensureFile for a file that a model may not have. If the file does not
-// exist, that result is cached.
+// ensureOptionalFile is like ensureFile for a file that a model may not have. If the hub has no
+// such file, a marker in the cache records its absence.
 func (m *cachedModel) ensureOptionalFile(ctx context.Context, file string) error {
 	mark := filepath.Join(m.dir, ".no_exist", m.commit, file)
 	if filepath.IsLocal(file) && exists(mark) && !m.hasFile(file) {
@@ -146,8 +146,8 @@ func (m *cachedModel) ensureFile(ctx context.Context, file string) error {
 	if err == nil || damaged || errors.Is(err, errTooLarge) {
 		return err
 	}
-	// %v, so that the"%w for %s: %v"matches fs.ErrNotExist
-	return fmt.Errorf("%w of %s: %v", ErrUnreachable, file, err)
+	// Format err with %v rather than %w, so that the result never matches fs.ErrNotExist.
+	return fmt.Errorf("%w for %s: %v", ErrUnreachable, file, err)
 }
 
 // store links a snapshot file to its blob. It downloads the blob first if it is not cached.
@@ -167,8 +167,8 @@ func (m *cachedModel) store(ctx context.Context, e fileInfo) error {
 	if exists(link) {
 		return nil
 	}
-	// A broken link to this blob works again after the download. Any other broken link blocks the
-	// download, so report it as damage.
+	// If the snapshot has a broken link to this blob, the download repairs it. Any other broken
+	// link is in the way of the new file, so report it as a damaged cache.
 	if isBrokenLink(blob) {
 		return &DamagedError{Files: []string{e.file}, Paths: []string{blob}}
 	}
@@ -195,7 +195,7 @@ func awaitLock(ctx context.Context, path string) (unlock func(), _ error) {
 	for {
 		unlock, err := lockdir.Lock(path)
 		if errors.Is(err, lockdir.ErrUnsupported) {
-			return func() {}, nil // the hash check detects corruption by concurrent writers
+			return func() {}, nil // no file locks; the hash check still detects corruption
 		}
 		if !errors.Is(err, lockdir.ErrLocked) {
 			return unlock, err

@@ -16,7 +16,8 @@ import (
 // makes progress. A partial download is kept for the next call, unless its hash turns out to be
 // wrong.
 func (m *cachedModel) download(ctx context.Context, e fileInfo, path string) error {
-	// Python uses the name HASH.incomplete, so use a different one.
+	// Python's huggingface_hub names its partial downloads HASH.incomplete. Use another name to
+	// avoid a clash.
 	partial := filepath.Join(m.dir, "blobs", e.hash+".choir.incomplete")
 	isComplete := func() bool { return exists(partial) && sizeOf(partial) == e.size }
 	for best := sizeOf(partial); !isComplete(); best = sizeOf(partial) {
@@ -67,7 +68,7 @@ func (m *cachedModel) resume(ctx context.Context, e *fileInfo, partial string) e
 		return &statusError{code, resp.Header}
 	}
 	if e.size < 0 && resp.ContentLength >= 0 {
-		// checked separately because the sum could overflow
+		// Check ContentLength on its own first, because the sum could overflow.
 		if err := cmp.Or(e.checkSize(resp.ContentLength),
 			e.checkSize(have+resp.ContentLength)); err != nil {
 			return err
@@ -80,8 +81,9 @@ func (m *cachedModel) resume(ctx context.Context, e *fileInfo, partial string) e
 	})
 }
 
-// receive writes a response body to the partial file, starting at offset have. If the file's size
-// is unknown, the end of the body determines it.
+// receive writes a response body to the partially downloaded file. The have argument is the number
+// of bytes already downloaded, and writing starts there. If the file's size is unknown, the end of
+// the body determines it.
 func (e *fileInfo) receive(body io.Reader, partial string, have int64, progress func(int64)) error {
 	f, err := os.OpenFile(partial, os.O_WRONLY|os.O_CREATE, 0o666)
 	if err != nil {

@@ -65,11 +65,11 @@ func maxBytesOf(file string) int64 {
 // Fetch downloads a model if necessary and returns its directory in the cache. A cached model is
 // never updated to a newer revision, so on one machine a name always refers to the same model. The
 // weights are downloaded last, and only if package textencoder supports the model's settings and
-// tokeniser. progress receives the downloaded and total bytes of the current file.
+// tokeniser. The progress callback receives the downloaded and total bytes of the current file.
 //
-// Fetch queries the hub once for each optional file that is neither cached nor marked as absent. If
-// only such a query fails, Fetch returns both the directory and the error, and the caller must show
-// the error to the user.
+// Even for a cached model, Fetch queries the hub once for each optional file that is neither cached
+// nor marked as absent. If such a query fails, the model is still usable, so Fetch returns both the
+// directory and the error. The caller must then show the error to the user.
 func Fetch(
 	ctx context.Context, c Config, name string, progress func(done, total uint64),
 ) (folder string, _ error) {
@@ -89,7 +89,9 @@ func Fetch(
 			ErrUnreachable, c.Cache)
 	}
 	defer m.client.CloseIdleConnections()
-	var failure error // first download error; Check would mistake it for an absent optional file
+	// Record the first download error separately, because textencoder.Check would treat it as a
+	// missing optional file.
+	var failure error
 	need := func(file string) error {
 		if failure != nil {
 			return failure
@@ -106,7 +108,7 @@ func Fetch(
 		err = textencoder.CheckTokeniser(lazyFS{m, need})
 	}
 	if usable && ctx.Err() == nil {
-		return m.snapshot(), failure // Convert reports an unsupported model later
+		return m.snapshot(), failure // if the model is unsupported, Convert reports that later
 	}
 	if failure == nil && err != nil && m.hasSnapshot() {
 		failure = Verify(m.snapshot()) // do not report a damaged cache as an unsupported model

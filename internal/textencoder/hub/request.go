@@ -37,7 +37,7 @@ func newClient() *http.Client {
 		}
 		switch {
 		case next.Method == http.MethodHead && next.Response.Header.Get("X-Linked-Size") != "":
-			// this response has the file's metadata; the redirect target does not
+			// Do not follow this redirect: it carries the file's metadata, and its target does not.
 			return http.ErrUseLastResponse
 		case len(via) >= 10:
 			return errors.New("too many redirects")
@@ -86,7 +86,7 @@ func (m *cachedModel) stat(ctx context.Context, file string) (fileInfo, error) {
 		return fileInfo{}, fmt.Errorf("%w for %s: %w", ErrUnreachable, file, err)
 	}
 	switch code := resp.StatusCode; {
-	// the file is missing, not the revision or model
+	// The model and the revision exist, but they have no such file.
 	case code == http.StatusNotFound && m.hasSnapshot() &&
 		cmp.Or(resp.Header.Get("X-Error-Code"), "EntryNotFound") == "EntryNotFound":
 		return fileInfo{}, &fs.PathError{Op: "fetch", Path: file, Err: fs.ErrNotExist}
@@ -149,7 +149,9 @@ func parseFileInfo(file string, resp *http.Response) (fileInfo, error) {
 	if linked, err := strconv.ParseInt(h.Get("X-Linked-Size"), 10, 64); err == nil {
 		e.size = linked
 	}
-	if e.size == 0 { // a proxy may report the HEAD response's length; encoder files are never empty
+	// Encoder files are never empty, so treat the size as unknown. A proxy may have reported the
+	// length of the HEAD response itself.
+	if e.size == 0 {
 		e.size = -1
 	}
 	for hop := resp; hop != nil && e.commit == ""; hop = hop.Request.Response {

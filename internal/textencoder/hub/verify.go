@@ -81,8 +81,9 @@ func linkTarget(link string) string {
 	return filepath.Join(dir, target)
 }
 
-// hashOf returns a file's hash in hexadecimal. With 40 digits it computes the git blob id, which
-// the hub uses for small files. Otherwise it computes SHA-256, which the hub uses for large files.
+// hashOf returns a file's hash in hexadecimal. If the digits argument is 40, the hash is the git
+// blob id, which the hub uses for small files. Otherwise it is SHA-256, which the hub uses for
+// large files.
 func hashOf(path string, digits int) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -24,9 +24,10 @@ func readCharsmap(b []byte) (charsmap, error) {
 	return charsmap{b[4:end], b[end:]}, nil
 }
 
-// normalise matches Hugging Face's tokenizers library rather than SentencePiece. If a short
-// grapheme has a prefix in the map, the whole grapheme is replaced by the replacement of the
-// shortest such prefix.
+// normalise applies the character map as Hugging Face's tokenizers library does, which differs from
+// SentencePiece. For a grapheme shorter than six bytes, it looks up the shortest prefix that is in
+// the map, and that entry replaces the whole grapheme. Other graphemes are mapped character by
+// character.
 func (m charsmap) normalise(text string) string {
 	var b strings.Builder
 	for state := -1; text != ""; {

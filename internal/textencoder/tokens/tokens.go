@@ -74,11 +74,12 @@ func New(c Config, t Tables, ids int) (*Tokeniser, error) {
 		named = append(named, a.ID)
 	}
 	if slices.Min(named) < 0 || int(slices.Max(named)) >= ids || len(c.Added) > maxAdded {
-		return nil, fmt.Errorf("there are too many special tokens, or one is outside the model's "+
-			"vocabulary of %d tokens", ids)
+		return nil, fmt.Errorf("the tokeniser has too many special tokens, or a special token's id is "+
+			"outside the model's vocabulary of %d tokens", ids)
 	}
 	if !slices.Contains([]string{"", " ", metaspace}, c.Spaces.Repeated) {
-		return nil, errors.New("the replacement for repeated spaces is not a single space")
+		return nil, errors.New("the tokeniser's replacement for repeated spaces is not supported; " +
+			"expected a single space")
 	}
 	v := vocabulary{t.Pieces, t.Entries}
 	if err := v.check(ids); err != nil {
@@ -118,8 +119,8 @@ func (t *Tokeniser) Append(ids []int32, text string, maxTokens int) (_ []int32, 
 	return append(ids[:min(len(ids), end)], t.Last), len(ids) > end
 }
 
-// appendRaw normalises and tokenises a text from which the non-normalised added tokens have already
-// been removed. It stops once ids is longer than maxTokens.
+// appendRaw normalises and tokenises a text. The caller has already removed the added tokens that
+// are matched before normalisation. appendRaw stops once there are more than maxTokens ids.
 func (t *Tokeniser) appendRaw(ids []int32, text string, maxTokens int) []int32 {
 	pieces := t.appendWordPieces
 	if t.Unigram {
@@ -128,8 +129,8 @@ func (t *Tokeniser) appendRaw(ids []int32, text string, maxTokens int) []int32 {
 	return splitOnAdded(ids, t.normalise(text), maxTokens, t.normalised, pieces)
 }
 
-// splitOnAdded appends the ids of the added tokens in text, and calls between to tokenise the text
-// around them.
+// splitOnAdded splits a text at its added tokens and appends their ids. It tokenises the remaining
+// pieces of text with the between callback.
 func splitOnAdded(
 	ids []int32, text string, maxTokens int, all []Added, between func([]int32, string, int) []int32,
 ) []int32 {

@@ -17,8 +17,8 @@ type Spaces struct {
 	TrimEnd bool `json:"trim_end,omitempty"` // whether trailing white space is removed
 	// if not empty, replaces each run of two or more spaces
 	Repeated string `json:"repeated,omitempty"`
-	// Keep is true if every space starts a new word, even an empty one. Other white space is then
-	// treated as part of a word.
+	// Keep is true if every space starts a new word, so that consecutive spaces produce empty
+	// words. Other white space is then treated as part of a word.
 	Keep bool `json:"keep,omitempty"`
 }
 
@@ -41,8 +41,8 @@ func (s Spaces) normalise(text string) string {
 	}
 }
 
-// fields splits a text into parts that each start at a word boundary. Within a part, metaspace
-// marks the start of another word.
+// fields splits a text into substrings that each start at a word boundary. A substring may hold
+// several words, separated by the metaspace character.
 func (s Spaces) fields(text string) iter.Seq[string] {
 	if !s.Keep || text == "" {
 		return strings.FieldsSeq(text)
@@ -69,7 +69,7 @@ func (t *Tokeniser) appendUnigrams(ids []int32, text string, maxTokens int) []in
 func (t *Tokeniser) appendViterbi(ids []int32, word string) []int32 {
 	type step struct {
 		score  float64
-		length int // 0 until a path ends here
+		length int // 0 until a segmentation reaches this position
 		id     int32
 	}
 	best := make([]step, len(word)+1)

@@ -79,7 +79,7 @@ func (a Architecture) spec(d *Dataset) (model.Spec, error) {
 			"use an architecture such as mlp, or a .yaml file")
 	case d.hasIDs && !slices.Contains(d.architectures, a.Name):
 		return model.Spec{}, usererr.Usage(
-			fmt.Sprintf("--model %s does not support the kind of ids in %s", a.Name, d.name),
+			fmt.Sprintf("--model %s does not support the kind of ids that %s contains", a.Name, d.name),
 			d.architectureHint())
 	}
 	spec, err := model.Named(a.Name, d.Train.Input, d.Train.Classes, d.tables...)

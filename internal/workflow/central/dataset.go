@@ -15,7 +15,7 @@ import (
 
 // Source describes where the training data comes from.
 type Source struct {
-	Name   string // name of a public data set, or the name of Rows in errors
+	Name   string // name of a public data set, or what errors call the Rows field's data
 	Dir    string // directory with the files of a public data set
 	Rows   *Rows  // nil for a public data set
 	Inputs string // input encoding for rows; see schemas.Schema.WithInputs

@@ -56,8 +56,8 @@ func trainNetwork(ctx context.Context, c Config) (*Result, error) {
 		}
 		done++
 	}
-	// Run all epochs as one pass, because the learning rate schedule and the optimiser's state
-	// carry over between epochs.
+	// Run all epochs in a single training pass (Passes: 1), so that the learning rate schedule and
+	// the optimiser's state carry over between epochs.
 	cfg := standalone.Config{Network: e.network, Batch: t.Batch, Passes: 1, Pass: model.TrainConfig{
 		Epochs: t.Epochs, Rate: t.Rate, Clip: t.Clip, Optimiser: t.Optimiser, Schedule: t.Schedule,
 		Seed:  seeds.Derive("choir/train/v1", c.Seed, "central", 0),

@@ -39,7 +39,7 @@ func loadRetail(s Source) (*Dataset, error) {
 }
 
 // retailForm derives the example format from the architecture's name, or from the input shape and
-// loss in its file. values is the number of products in an example. The formats are:
+// loss in its file. It also returns the number of products in an example. The formats are:
 //
 //   - "pairs": one customer and one product
 //   - "ranked": one customer and several products
@@ -55,7 +55,7 @@ func retailForm(s Source) (form string, values int, err error) {
 		return "steps", s.lengthOr(20), nil
 	}
 	if s.Architecture.ReadSpec == nil {
-		return "", s.lengthOr(20), nil // rejected later, once the data is loaded
+		return "", s.lengthOr(20), nil // an unsuitable architecture is rejected once the data is loaded
 	}
 	spec, err := s.Architecture.ReadSpec()
 	if err != nil {

@@ -41,9 +41,10 @@ func splitRows(s Source) (*Dataset, error) {
 	return d, nil
 }
 
-// idArchitectures reports in found whether the schema has id columns, and returns the sizes of
-// their embedding tables. If all features are ids, names lists the matching architectures: text for
-// a text, next-item for a history, and recommend-mlp for a user and an item.
+// idArchitectures returns the built-in architectures that suit the schema's id columns, the sizes
+// of their embedding tables, and whether there are any id columns. An architecture is listed only
+// if all features are ids: "text" for one text column, "next-item" for one history column, and
+// "recommend-mlp" for a user and an item column.
 func idArchitectures(schema *schemas.Schema) (names []string, tables []int, found bool) {
 	var kinds string
 	for i := range schema.Columns {

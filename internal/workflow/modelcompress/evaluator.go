@@ -12,12 +12,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// evaluator evaluates models on rows that no student was trained on. The first model that it
-// evaluates is the teacher, and later models are compared with the teacher.
+// evaluator evaluates models on held-out rows, which no student was trained on. The first model to
+// be evaluated must be the teacher; all later models are compared with it.
 type evaluator struct {
 	rows       []schemas.Row
 	labelled   bool          // if false, the labels are teacher predictions and no gate applies
-	metricRows []schemas.Row // labelled rows without a recorded prediction; may be nil
+	metricRows []schemas.Row // extra labelled rows, used only for the metrics; may be nil
 	owned      [][]int32     // item history of each row's owner; if nil, derived from rows
 
 	teacher *evaluation
@@ -84,8 +84,8 @@ func (b *evaluator) evaluate(m *model.Model, p task.Predictor) (*evaluation, err
 	return &evaluation{objective, sums, recorder, l.argmax}, nil
 }
 
-// measureRecorded evaluates recorded outputs and stores the result as the teacher's. like is a
-// model with the same schema and output shape as the teacher.
+// measureRecorded evaluates the teacher's recorded outputs and keeps the result as the reference
+// for later variants. The like argument is any model with the teacher's schema and output shape.
 func (b *evaluator) measureRecorded(like *model.Model, outputs []float32) (v Variant, err error) {
 	v = Variant{Name: "teacher", Agreement: 1}
 	b.teacher, err = b.evaluate(like, &recordedPredictor{outputs})
@@ -95,8 +95,8 @@ func (b *evaluator) measureRecorded(like *model.Model, outputs []float32) (v Var
 	return v, err
 }
 
-// measure evaluates a variant and checks its quality gate. ppm is the allowed degradation of the
-// primary metric against the teacher, in millionths.
+// measure evaluates a variant and checks its quality gate. ppm is how much worse than the teacher's
+// the variant's primary metric may be, in parts per million.
 func (b *evaluator) measure(m *model.Model, ppm int64) (v Variant, err error) {
 	a, err := b.evaluate(m, m.Predictor())
 	if err != nil {
@@ -146,8 +146,8 @@ func (a *evaluation) agreement(s *schemas.Schema, teacher *evaluation) float64 {
 	return equal / float64(len(teacher.argmax))
 }
 
-// gateFailure describes the metric that violates a quality gate of ppm millionths. It returns "" if
-// the variant passes.
+// gateFailure describes why a variant fails its quality gate, or returns "" if it passes. ppm is
+// the gate's limit in parts per million.
 func (a *evaluation) gateFailure(name string, teacher *evaluation, ppm int64) string {
 	if a.task.Within(&teacher.sums, &a.sums, ppm) {
 		distance := gate.DistanceBetween(teacher.recorder, a.recorder).Millionths()

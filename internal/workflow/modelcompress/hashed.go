@@ -24,7 +24,7 @@ func (b planner) withEncoders(
 		return nil, err
 	}
 	encoded := all[:len(public)]
-	p, err := releasePlan(m, b.Prune, Student{}, encoded) // b.Student is for the hashed student
+	p, err := releasePlan(m, b.Prune, Student{}, encoded) // students are planned separately, below
 	if err != nil {
 		return nil, err
 	}
@@ -64,8 +64,8 @@ func predictOutputs(m *model.Model, rows []schemas.Row) ([][]float32, error) {
 }
 
 // hashedStudent plans a student that reads hashed n-grams. The student is trained on the teacher's
-// outputs for the public rows and evaluated on the validation rows. Both contain raw text; encoded
-// holds the public rows with their text replaced by vectors.
+// outputs for the public rows and evaluated on the validation rows. Both sets of rows contain raw
+// text. The encoded argument holds the public rows again, with vectors in place of their texts.
 func (b planner) hashedStudent(
 	teacher *model.Model, public, encoded, validation []schemas.Row,
 ) (*Plan, error) {
@@ -94,8 +94,8 @@ func (b planner) hashedStudent(
 	return p, nil
 }
 
-// hashedRows converts rows with raw text to the schema to, which differs from the schema from only
-// in that it hashes the text.
+// hashedRows converts rows with raw text from one schema to another. The two schemas differ only in
+// that the second one hashes the text.
 func hashedRows(from, to *schemas.Schema, rows []schemas.Row) []schemas.Row {
 	terms, all := schemas.NewTerms(from, to), make([]schemas.Row, len(rows))
 	for i, row := range rows {

@@ -14,15 +14,15 @@ import (
 	"choir.example/model/predict"
 )
 
-// Latency is measured on at least minTimedRows rows, and on up to maxTimedRows rows until
-// timeBudget is used up.
+// Latency is always measured on minTimedRows rows. The measurement then continues until it reaches
+// maxTimedRows rows or timeBudget is used up.
 const (
 	maxTimedRows, minTimedRows = 201, 5
 	timeBudget                 = time.Second
 )
 
-// latency returns the median end-to-end time of a single-row prediction with the model in file,
-// including feature extraction. It returns 0 if the model rejects every row.
+// latency loads a model from the contents of its file and returns the median time of a single-row
+// prediction, including feature extraction. It returns 0 if the model rejects every row.
 func latency(file []byte, s *schemas.Schema, rows []schemas.Row) (time.Duration, error) {
 	release, err := predict.Load(file)
 	if err != nil {
@@ -43,9 +43,9 @@ func latency(file []byte, s *schemas.Schema, rows []schemas.Row) (time.Duration,
 	return eval.UpperQuantile(times, .5), nil
 }
 
-// request returns the values that a client would send to get a prediction for row. Rows store only
-// hashes of some texts and ids, so these are replaced by synthetic values that take as long to
-// process.
+// request returns the values that a client would send to get a prediction for the given row. A row
+// stores some texts and ids only as hashes. For those columns, request uses synthetic values that
+// take as long to process as the originals.
 func request(s *schemas.Schema, row schemas.Row) map[string]any {
 	values := map[string]any{}
 	for i := range s.Columns {

@@ -26,11 +26,11 @@ type Config struct {
 	Recorded *Recorded
 	Name     string // identifies the teacher in errors, such as the path of its file
 
-	// Validation holds the labelled rows on which the variants of Model are evaluated. With
-	// Recorded it is optional, and is used only to report the students' metrics.
+	// Validation holds the labelled rows on which the variants of Model are evaluated. If Recorded
+	// is set, Validation is optional and is used only to report the students' metrics.
 	Validation []schemas.Row
-	// Public holds the student's training rows. Missing labels are NaN and may be overwritten. With
-	// Model it is optional; see SplitValidation.
+	// Public holds the student's training rows. Missing labels are NaN and may be overwritten. If
+	// Model is set, Public is optional; see SplitValidation.
 	Public []schemas.Row
 
 	Prune   setting.Percent // percentage of weights to prune; 0 skips pruned-int8
@@ -86,8 +86,8 @@ type SaveFunc func(variant *model.Model, file []byte) (path string, err error)
 // Result holds the measurements of the teacher and its variants. The teacher is first in Variants.
 type Result struct {
 	Rows int `json:"rows"` // number of rows on which agreement and gates are measured
-	// MetricRows is the number of rows used for the metrics, if they are not the rows counted in
-	// Rows.
+	// MetricRows is set if the metrics were computed on a different set of rows than the agreement
+	// and the gates. It is the size of that set.
 	MetricRows int       `json:"metric_rows,omitempty"`
 	Variants   []Variant `json:"variants"`
 }

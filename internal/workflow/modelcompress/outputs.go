@@ -86,8 +86,9 @@ func (m outputMatrix) checkNumbers(kind ScoreKind, label *schemas.Column) error 
 	return nil
 }
 
-// areProbabilities reports whether the outputs are probabilities rather than logits. If kind is
-// set, it checks the outputs against kind instead of detecting it.
+// areProbabilities reports whether the outputs are probabilities rather than logits. If the kind
+// argument is empty, it detects this from the values. Otherwise it checks that the values fit the
+// given kind.
 func (m outputMatrix) areProbabilities(kind ScoreKind) (bool, error) {
 	outside := slices.IndexFunc(m.Rows,
 		func(row []float32) bool { return slices.Min(row) < 0 || slices.Max(row) > 1 })
@@ -116,8 +117,8 @@ func (m outputMatrix) areProbabilities(kind ScoreKind) (bool, error) {
 // minProbability is a lower bound on probabilities that keeps their logarithms finite.
 const minProbability = 1e-6
 
-// logits converts one row of outputs to width logits. A single output is taken as the score of the
-// second (positive) class.
+// logits converts one row of outputs to logits; the width argument is the number of logits to
+// return. If the row has a single output, it is taken as the score of the second (positive) class.
 func logits(row []float32, probabilities bool, width int) []float32 {
 	if len(row) == 1 && probabilities {
 		row = []float32{1 - row[0], row[0]}
@@ -135,9 +136,9 @@ func logits(row []float32, probabilities bool, width int) []float32 {
 	return row
 }
 
-// checkAligned detects outputs that do not belong to their rows. It returns an error unless their
-// correlation with the labels is more than three standard errors above 0. It accepts any outputs if
-// too few rows have labels.
+// checkAligned detects recorded outputs that are not in the order of the rows. It returns an error
+// unless the correlation between outputs and labels is more than three standard errors above 0. It
+// skips the check if too few rows have labels.
 func checkAligned(s *schemas.Schema, rows []schemas.Row, outputs [][]float32) error {
 	const minLabels = 100
 	width, n := len(outputs[0]), 0.0

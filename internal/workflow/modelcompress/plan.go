@@ -23,8 +23,8 @@ type Plan struct {
 	maker variants.Builder
 	names []string
 	eval  evaluator
-	// recorded holds a recorded teacher's outputs for the evaluator's rows. It is nil if the first
-	// variant is the teacher.
+	// recorded holds the teacher's recorded outputs for the evaluator's rows. It is nil if the
+	// teacher is a model that choir can run; the teacher is then the first variant.
 	recorded []float32
 
 	// These fields are set only for a model with text encoders.

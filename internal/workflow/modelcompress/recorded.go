@@ -73,8 +73,9 @@ func (b planner) fromOutputs(s *schemas.Schema, rows []schemas.Row) (*Plan, erro
 	return p, nil
 }
 
-// studentPlan plans a student that trains on the rows without access to a teacher model.
-// Student.Epochs overrides epochs; if both are 0, the default for jobs applies.
+// studentPlan plans a student that trains on the rows without access to a teacher model. The user's
+// Student.Epochs setting overrides the epochs argument. If both are 0, the default for jobs
+// applies.
 func (b planner) studentPlan(
 	s *schemas.Schema, rows []schemas.Row, epochs int, repeats bool,
 ) (*Plan, error) {
@@ -129,8 +130,8 @@ func clampLabel(s *schemas.Schema, predicted float32) float64 {
 	return float64(predicted)
 }
 
-// standardise rescales a regression teacher's predictions, in place, to the output scale of a model
-// that uses stats.
+// standardise rescales a regression teacher's predictions in place, from the label's unit to the
+// standardised scale that the given statistics define.
 func standardise(stats *schemas.Statistics, rows []schemas.Row, outputs [][]float32) {
 	s, row := stats.Schema(), slices.Clone(rows[0])
 	for _, out := range outputs {

@@ -31,8 +31,9 @@ func (b planner) fromRankings(s *schemas.Schema, rows []schemas.Row) (*Plan, err
 	}
 	repeats := e.allowsRepeats()
 	if repeats {
-		b.note("note: many rows repeat an earlier item and the teacher recommends such items, so the " +
-			"student will too; to prevent this, give repeated items the score -inf")
+		b.note("note: the student will recommend items that a customer already has, because the " +
+			"teacher does and many rows repeat an earlier item; to prevent this, give repeated items the " +
+			"score -inf")
 	}
 	for i, row := range rows {
 		if math.IsNaN(row[e.label]) {
@@ -148,7 +149,7 @@ func (e interactions) check(name string, s *schemas.Schema) error {
 	case !slices.ContainsFunc(e.owned, func(items []int32) bool { return len(items) > 0 }):
 		return usererr.WithHint(fmt.Errorf("none of the rows with predictions in %s has a history", name),
 			"provide several rows per customer, each with its item, or write the histories into a "+
-				"sequence column without the of and by settings")
+				"sequence column that sets neither \"of\" nor \"by\" in the schema")
 	case !e.aligned(s.Classes()):
 		return usererr.WithHint(
 			fmt.Errorf("%s: the recommended items match the labels no better than chance", name),
@@ -158,9 +159,10 @@ func (e interactions) check(name string, s *schemas.Schema) error {
 	return nil
 }
 
-// aligned reports whether the teacher gives each row's own label more probability than the labels
-// of other rows, by at least three standard errors. It also returns true if there are too few
-// labels for the test, or if all rankings start with the same item.
+// aligned reports whether the teacher's rankings are in the order of the rows. On average, a row's
+// ranking must give more probability to that row's label than to the labels of other rows, by at
+// least three standard errors. aligned also returns true if there are too few labels for this test,
+// or if all rankings start with the same item.
 func (e interactions) aligned(ids int) bool {
 	const minLabels = 500
 	counts, n, varies := make([]float64, ids), 0.0, false
@@ -187,8 +189,9 @@ func (e interactions) aligned(ids int) bool {
 	return n < minLabels || !varies || excess > 3*math.Sqrt(max(variance, 0))
 }
 
-// allowsRepeats reports whether more than a tenth of the labels are items that the row owner
-// already had, and the teacher recommends some of these items.
+// allowsRepeats reports whether the student should recommend items that the row owner already has.
+// This requires that more than a tenth of the labels are such repeats, and that the teacher
+// recommends at least one of them.
 func (e interactions) allowsRepeats() bool {
 	labels, repeated, offered := 0, 0, false
 	for i, row := range e.rows {

@@ -11,8 +11,8 @@ import (
 	"choir.example/model/compress"
 )
 
-// A student must not be evaluated on its training rows, because it has seen the teacher's
-// predictions for them.
+// A student must not be evaluated on its training rows, because it was trained on the teacher's
+// predictions for those rows.
 
 // Split divides row indices into rows for training a student and rows for checking the quality
 // gates.
@@ -21,15 +21,16 @@ type Split struct {
 	Note        string // explains the split to the user; may be empty
 }
 
-// SplitValidation splits n validation rows in half for a student that has no public rows. If the
-// student can train on synthetic rows, all rows go to the gates unless requested is true.
+// SplitValidation splits n validation rows in half, for a student that has no public rows: one half
+// trains the student and the other checks the quality gates. If the student can train on synthetic
+// rows, all validation rows are used for the gates, unless the requested argument forces a split.
 func SplitValidation(s *schemas.Schema, n int, requested bool) Split {
 	const minRows = 40
 	order, half, note := rand.New(rand.NewPCG(1, 1)).Perm(n), 0, ""
 	gathers := slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Of != "" })
 	switch {
 	case compress.Synthesises(s) && !requested:
-	case gathers || n < minRows: // splitting would break up histories
+	case gathers || n < minRows: // a split would break up histories or leave too few rows
 		note = "no validation rows can be spared to train a student; provide training rows with --public"
 	default:
 		half = n / 2

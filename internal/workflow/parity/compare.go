@@ -81,8 +81,9 @@ func secondOfTwo(row []float64) []float64 {
 	return row
 }
 
-// The tolerances allow for float32 sums being computed in a different order. relTolerance is
-// relative to a probability, or to the standard deviation of the predicted values.
+// The tolerances allow for float32 sums being computed in a different order. relTolerance is a
+// fraction of the probability for a classifier, and of the predictions' standard deviation for a
+// regressor.
 const absTolerance, relTolerance = 1e-5, 1e-3
 
 func (c *comparison) agree(got, want []float64) bool {

@@ -78,8 +78,8 @@ func sortedColumn(rows [][]float64, k int) (column []float64) {
 	return column
 }
 
-// unmatchedCategories returns a hint that lists the categories of a column that are in the model
-// but not in the schema. If column is empty, it uses the first column with such categories.
+// unmatchedCategories returns a hint about categories that the model has but the schema lacks. It
+// describes the named column or, if the name is empty, the first column with such categories.
 func (c *comparison) unmatchedCategories(column string) string {
 	for _, u := range c.Unmatched {
 		if u.Model != nil && (column == "" || column == u.Column) {
@@ -108,7 +108,7 @@ func (c *comparison) missingLinkFunction() string {
 type input struct {
 	*schemas.Column
 	index int  // index of the column's value in a row
-	coded bool // true if the graph receives category values, not indices
+	coded bool // true if the graph receives each category's own number, not its index
 }
 
 func inputsOf(s *schemas.Schema, codes []string) (all []input) {
@@ -158,8 +158,8 @@ func (c *comparison) swappedColumns(differing []int) string {
 // groupCount counts the rows of a group, and how many of them have mismatching predictions.
 type groupCount struct{ rows, differing float64 }
 
-// squaredError returns the sum of squared errors when the group's mismatch rate is used to predict
-// which of its rows mismatch.
+// squaredError returns the variation within the group, as a sum of squared deviations from the
+// mean. A mismatching row counts as 1 and a matching row as 0.
 func (t groupCount) squaredError() float64 { return t.differing * (1 - t.differing/t.rows) }
 
 // missingValue replaces NaN when rows are grouped by the value of a column.
@@ -215,8 +215,9 @@ func (in input) hint(whereMissing bool) string {
 	return text + "list its categories in the model's order and with the model's spelling"
 }
 
-// misreadCodes returns a hint about a column whose values the graph may expect in a different
-// numeric encoding. Such a column can make every row mismatch.
+// misreadCodes returns a hint about a column whose numbers may reach the graph in the wrong form,
+// for example as indices or hashes instead of the numbers themselves. Such a column can make every
+// row mismatch.
 func (c *comparison) misreadCodes() string {
 	for _, in := range inputsOf(c.Model.Schema, c.Mapping.Codes) {
 		if how := in.encodingMismatch(); how != "" {

@@ -11,9 +11,10 @@ import (
 	"choir.example/model/task"
 )
 
-// compareRankings counts the rows for which an imported recommender scores the original's top items
-// differently, or ranks another item above one of them. owned holds the earlier items of each row's
-// owner, and may be empty.
+// compareRankings compares an imported recommender with the original and counts the mismatching
+// rows. A row mismatches if one of the original's top items gets a different score, or if another
+// item outranks it. The owned argument holds the earlier items of each row's owner, and may be
+// empty.
 func compareRankings(cfg Config, owned [][]int32) (Result, error) {
 	m := cfg.Model
 	objective, err := task.OfModel(m)
@@ -66,7 +67,7 @@ func (g fixedPredictor) Predict(_, outputs []float32) { copy(outputs, g) }
 
 // A scoreTransform converts an item's logit to the kind of score that the original model outputs.
 // It also takes the logit and score of the top item as a reference, because logits are defined only
-// up to a constant. slope is the derivative of the score with respect to the logit.
+// up to a constant. The second result is the derivative of the score with respect to the logit.
 type scoreTransform func(logit, topLogit, topScore float64) (score, slope float64)
 
 func asLogits(logit, topLogit, topScore float64) (float64, float64) {
@@ -89,8 +90,8 @@ type itemComparison struct {
 }
 
 // mismatch describes how a row's logits disagree with the original's top items, or returns "" if
-// they agree. offered is a copy of the logits in which items that a node would never recommend are
-// -Inf.
+// they agree. The offered argument is a copy of the logits, with -Inf for each item that a node
+// would never recommend.
 func (c itemComparison) mismatch(
 	best matrixfile.Ranking, logits, offered []float32, transform scoreTransform,
 ) string {

@@ -20,9 +20,9 @@ type InputMapping struct {
 type Importer func(model.ONNXSource) (*model.Model, error)
 
 // ProbeInputs determines whether the imported model m matches columns by position and categories by
-// index. It imports the file again with the names in the schema permuted: if the model is
-// unchanged, the names are not used. fileBytes is the size of the file. If a probe is too expensive
-// or impossible, ProbeInputs assumes that the names are not used.
+// index. It permutes the names in the schema and imports the file again. If that gives the same
+// model, the model does not use the names. fileBytes is the size of the file. If this test is too
+// expensive or impossible, ProbeInputs assumes that the names are not used.
 func ProbeInputs(
 	m *model.Model, from model.ONNXSource, fileBytes int64, reimport Importer,
 ) InputMapping {
@@ -56,7 +56,7 @@ func ProbeInputs(
 }
 
 // rotateNames returns a copy of the columns in which each input column has the name of the next
-// one. It renames the columns in codes accordingly.
+// one. It also returns the column names of the codes argument, renamed in the same way.
 func rotateNames(s *schemas.Schema, codes []string) ([]schemas.Column, []string) {
 	columns, codes := slices.Clone(s.Columns), slices.Clone(codes)
 	var inputs []int
@@ -76,14 +76,15 @@ func rotateNames(s *schemas.Schema, codes []string) ([]schemas.Column, []string)
 	return columns, codes
 }
 
-// InferCodes finds the category columns that the original model was trained on as numeric values
-// rather than indices. It imports the model with each combination of candidate columns, and returns
-// the model with the fewest mismatches. If no combination is better than cfg.Model, it returns
-// cfg.Model and no codes. It ignores errors, because Check reports them.
+// InferCodes finds the category columns whose values the original model reads as codes: the numbers
+// themselves, such as store 205, rather than their indices. It imports the model with each
+// combination of candidate columns, and returns the model with the fewest mismatches. If no
+// combination is better than cfg.Model, it returns cfg.Model and no columns. It ignores errors,
+// because Check reports them.
 func InferCodes(
 	cfg Config, from model.ONNXSource, reimport Importer,
 ) (best *model.Model, codes []string) {
-	const maxVaried = 4 // further columns are always tried as codes
+	const maxVaried = 4 // only this many columns vary; the rest are always passed as codes
 	best, columns, sample := cfg.Model, CodeColumns(cfg.Model.Schema), cfg.sample()
 	fewest := countMismatches(sample)
 	// Each set bit of byIndex selects a column that is still passed as an index.
@@ -119,8 +120,8 @@ func countMismatches(cfg Config) int {
 	return len(differing)
 }
 
-// CodeColumns returns the names of the columns whose categories are numbers that differ from their
-// indices.
+// CodeColumns returns the names of the columns that may hold codes. In such a column the categories
+// are numbers, and these numbers differ from the categories' indices in the schema.
 func CodeColumns(s *schemas.Schema) (columns []string) {
 	for _, in := range inputsOf(s, nil) {
 		if in.Kind == schemas.Category && in.encodingMismatch() != "" {

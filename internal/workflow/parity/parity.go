@@ -58,7 +58,7 @@ func Check(cfg Config) (r Result, err error) {
 	sample := cfg.sample()
 	switch {
 	case cfg.Rankings != nil:
-		// Histories come from all rows, not only from the sample.
+		// Build each customer's history from all rows, not only from the sampled rows.
 		owned := schemas.NewHoldings(cfg.Model.Schema, cfg.Rows).Before(cfg.Rows)
 		r, err = compareRankings(sample, Sample(owned, len(sample.Rows)))
 	case cfg.Predictions != nil:

@@ -48,8 +48,8 @@ func (c *comparison) loadReference() error {
 }
 
 // roundingError estimates the rounding error of numbers that were written with few decimals. It
-// assumes at least three decimals, because shorter numbers are often exact, such as the vote
-// fractions of a random forest.
+// assumes that they were rounded to at least three decimals. Numbers with fewer decimals are often
+// exact, such as the vote fractions of a random forest.
 func roundingError(all []float64) float64 {
 	for step := 1e-3; step > absTolerance/2; step /= 10 {
 		between := func(x float64) bool {

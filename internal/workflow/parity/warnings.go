@@ -95,7 +95,7 @@ func FormatColumns(names []string) string {
 }
 
 // hasMissingInput reports whether the model encodes a missing value in this column as a separate
-// category. The value must be missing in row.
+// category. The caller must pass a row in which the column's value is missing.
 func (in input) hasMissingInput(m *model.Model, row schemas.Row) bool {
 	x, _ := m.Statistics.Matrix([]schemas.Row{row})
 	at := slices.IndexFunc(m.Schema.FeatureColumns(),
@@ -120,8 +120,9 @@ func (in input) encodingMismatch() string {
 	for place, name := range slices.Backward(in.Categories) {
 		number, _ := strconv.ParseFloat(name, 64)
 		if number != float64(first+place) {
-			return fmt.Sprintf("unless the model file lists these numbers, the model receives the index "+
-				"of each category, such as %d for %.40s; if it was trained on the numbers themselves, %s",
+			return fmt.Sprintf("the categories are numbers, but unless the model file lists them, the "+
+				"model receives each one's index instead (%d for category %.40s); if the model was trained "+
+				"on the numbers themselves, %s",
 				first+place, name,
 				hint)
 		}

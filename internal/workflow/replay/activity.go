@@ -18,7 +18,7 @@ import (
 // Activity summarises what the job did after the rows of a period arrived.
 type Activity struct {
 	Runs   int `json:"runs"`   // number of runs, including trials
-	Trials int `json:"trials"` // runs that immediately followed another run
+	Trials int `json:"trials"` // number of trial runs
 	Rounds int `json:"rounds"` // round attempts of all kinds
 	// Release is the version of the last release published in this period, or 0 if there was none.
 	Release uint64   `json:"release,omitempty"`
@@ -69,8 +69,8 @@ func (f *Fleet) Wait(ctx context.Context) (Activity, error) {
 	if err == nil {
 		err = f.awaitPersonal(ctx)
 	}
-	// Nodes record arrival times in whole seconds. Advance the clock, or rows that arrive in the
-	// same second as the start of a run would not count as new.
+	// Advance the clock by a second, because nodes record arrival times in whole seconds. Rows that
+	// arrived in the same second as a run started would not count as new.
 	f.clockOffset.Add(int64(time.Second))
 	if ctx.Err() != nil {
 		return a, context.Cause(ctx)
@@ -147,7 +147,7 @@ func (a *Activity) addRun(plan *choirv1.RunPlan) {
 func (f *Fleet) awaitNodes(ctx context.Context) (refused []string, err error) {
 	timeout := time.NewTimer(waitTimeout)
 	defer timeout.Stop()
-	poll := time.NewTicker(20 * time.Millisecond) // observers are not notified of rejections
+	poll := time.NewTicker(20 * time.Millisecond) // no callback reports a rejection, so poll
 	defer poll.Stop()
 	for _, m := range f.Members {
 		for settled := m.offline; !settled && m.version.Load() < f.LatestRelease; {
@@ -168,7 +168,7 @@ func (f *Fleet) awaitNodes(ctx context.Context) (refused []string, err error) {
 }
 
 func (f *Fleet) hasRefused(name string) bool {
-	s, _ := f.Node(name).Status() // the error concerns only the spool
+	s, _ := f.Node(name).Status() // an error affects only the spool status, which is unused here
 	for _, w := range s.Worth {
 		if w.Refused != nil && w.Refused.Release >= f.LatestRelease {
 			return true
@@ -183,7 +183,7 @@ func (f *Fleet) awaitPersonal(ctx context.Context) error {
 	isDue := func(p node.PersonalModel) bool { return p.Due }
 	for _, m := range f.Members {
 		for f.job.Spec.Personalise && !m.offline {
-			s, _ := f.Node(m.Name).Status() // the error concerns only the spool
+			s, _ := f.Node(m.Name).Status() // an error affects only the spool status, which is unused here
 			if !slices.ContainsFunc(s.Personal, isDue) {
 				break
 			}

@@ -26,14 +26,14 @@ type calendar struct {
 }
 
 const (
-	maxDefaultPeriods = 400     // the default period length is increased to stay within this
+	maxDefaultPeriods = 400     // the default period length gives at most this many periods
 	maxPeriodIndex    = 1 << 30 // maximum index of a period
 )
 
 var namedMonths = map[string]int{"month": 1, "year": 12}
 
-// newCalendar returns a calendar with periods of length every that covers the times from oldest to
-// newest.
+// newCalendar returns a calendar that covers the times from oldest to newest. The every argument is
+// the period length, in the format of --every.
 func newCalendar(every string, dates bool, zone string, oldest, newest float64) (*calendar, error) {
 	if every == "" {
 		every = defaultLength(dates, oldest, newest)
@@ -112,7 +112,7 @@ func (c *calendar) position(x float64) float64 {
 
 // index returns the index of the period that contains time x.
 func (c *calendar) index(x float64) int {
-	const rounding = 1e-9 // 0.3 / 0.1 is just below 3
+	const rounding = 1e-9 // absorbs float error: 0.3 / 0.1 is just below 3
 	return int(max(min(math.Floor((c.position(x)-c.start)/c.length+rounding), maxPeriodIndex), -1))
 }
 

@@ -100,8 +100,8 @@ func timeColumn(s *schemas.Schema) string {
 	return ""
 }
 
-// read parses the rows in the same way as an import. dates is true if their times are dates rather
-// than plain numbers.
+// read parses the rows in the same way as an import. It also reports whether their times are dates
+// rather than plain numbers.
 func (f *File) read() (rows []timedRow, dates bool, err error) {
 	s, wide := f.source, *f.source.Schema
 	when, err := includeColumn(&wide, s.Time, "--time")
@@ -169,8 +169,8 @@ func includeColumn(s *schemas.Schema, name, flag string) (int, error) {
 	}
 }
 
-// ownerColumn returns the name of the row owner column if that column is required, and otherwise
-// "".
+// ownerColumn returns the name of the column that identifies the row owner. It returns "" if there
+// is no such column, or if its values may be missing.
 func ownerColumn(s *schemas.Schema) string {
 	for _, c := range s.Columns {
 		if c.Owner && c.Required {
@@ -245,8 +245,8 @@ func (f *File) assignNodes(rows []timedRow) ([]int, error) {
 	return nodes, nil
 }
 
-// maxPeriods limits the simulated days so that the coordinator's certificate does not expire during
-// a replay.
+// maxPeriods is the maximum number of scored periods. Each lasts one simulated day, and the
+// coordinator's certificate must not expire during a replay.
 const maxPeriods = 1500
 
 // splitPeriods groups the rows into periods and finds the first period to score.
@@ -283,7 +283,8 @@ func (f *File) splitPeriods(rows []timedRow, nodes []int) error {
 		return usererr.WithHint(fmt.Errorf("all rows fall in a single period, %s", f.periods[0].Name),
 			"choose shorter periods with --every, or another column with --time")
 	case f.first == 0 || f.ScoredPeriods() == 0:
-		return usererr.Usage("--from must have rows both before and after it",
+		return usererr.Usage("--from is out of range: the file must have rows both before and after "+
+			"that time",
 			fmt.Sprintf("choose a value from %s to %s", f.periods[1].Name,
 				f.periods[len(f.periods)-1].Name))
 	case f.ScoredPeriods() > maxPeriods:

@@ -64,7 +64,7 @@ func StartFleet(
 	}
 	coordinators, heartbeat := cmp.Or(c.Coordinators, 1), time.Duration(0)
 	if coordinators == 1 {
-		heartbeat = 100 * time.Millisecond // a single coordinator has no peers to wait for
+		heartbeat = 100 * time.Millisecond // a short heartbeat is safe without Raft peers
 	}
 	f.Federation, err = federation.Start(ctx, federation.FederationConfig{
 		Dir: f.dir, Cluster: "replay", Coordinators: coordinators, Names: names, Deployed: true,

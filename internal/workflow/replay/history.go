@@ -9,8 +9,8 @@ import (
 )
 
 // query is a row to predict. For a recommender it also holds the customer's earlier purchases.
-// These include earlier rows of the same period, because a till sees the basket before the node
-// imports it.
+// These include earlier rows of the same period, which the node has not imported yet: a real
+// checkout system would already have them.
 type query struct {
 	Row
 	customer *customer // nil unless the label is an item
@@ -87,7 +87,7 @@ func (q query) history(t *table) any {
 	if len(t.schema.LabelColumn().Categories) == 0 {
 		return strings.Join(newest, " ")
 	}
-	// JSON preserves names with spaces; marshalling strings cannot fail
+	// Use JSON, which preserves item names that contain spaces. Marshalling strings cannot fail.
 	text, _ := json.Marshal(newest)
 	return string(text)
 }

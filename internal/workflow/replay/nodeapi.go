@@ -21,7 +21,7 @@ import (
 // This file calls a node's API as a shop's software would: it imports rows, requests predictions
 // and sends feedback.
 
-// Import imports rows as one file into the node with index at. Validation warnings are ignored,
+// Import imports rows as one file into the node f.Members[at]. Validation warnings are ignored,
 // because there is no user to confirm them.
 func (f *Fleet) Import(ctx context.Context, at int, period string, rows []Row) error {
 	if len(rows) == 0 {
@@ -75,8 +75,8 @@ func (r *inferResponse) decodeScored(into any) error {
 	return errors.New("the model has no output that can be scored")
 }
 
-// predict sends rows without their labels to a node's prediction server. repeats is true if a
-// recommender may recommend items that the customer already has.
+// predict sends rows without their labels to a node's prediction server. The repeats argument
+// allows a recommender to recommend items that the customer already has.
 func (f *Fleet) predict(
 	ctx context.Context, at int, queries []query, repeats bool,
 ) (predictions []prediction, pending []pendingFeedback, err error) {
@@ -120,7 +120,8 @@ func (f *Fleet) decodeValues(
 		return nil, err
 	}
 	if len(numbers) != rows*max(len(labels), 1) {
-		return nil, fmt.Errorf("got %d numbers for %d rows", len(numbers), rows)
+		return nil, fmt.Errorf("the response has %d numbers for %d rows; expected one per row, or one "+
+			"per row and class", len(numbers), rows)
 	}
 	for own := range slices.Chunk(numbers, max(len(labels), 1)) {
 		predictions = append(predictions, prediction{values: own, classes: labels})
@@ -128,9 +129,9 @@ func (f *Fleet) decodeValues(
 	return predictions, nil
 }
 
-// itemsToRequest returns how many items to request so that topK remain after removing the items
-// that a customer bought in this period. This is necessary because a request cannot exclude items
-// per row.
+// itemsToRequest returns how many recommendations to request for each row. A request cannot exclude
+// items per row, so items that the customer bought in this period are removed afterwards. The
+// result includes enough spare items to leave topK.
 func itemsToRequest(queries []query) int {
 	const limit = 100 // maximum number of items that a node returns
 	spare := 0
@@ -149,7 +150,8 @@ func (r *inferResponse) recommendations(
 		return nil, err
 	}
 	if len(items) == 0 || len(items)%len(queries) != 0 {
-		return nil, fmt.Errorf("got %d items for %d rows", len(items), len(queries))
+		return nil, fmt.Errorf("the response has %d items for %d rows; expected the same, non-zero "+
+			"number for each row", len(items), len(queries))
 	}
 	for own := range slices.Chunk(items, len(items)/len(queries)) {
 		if !repeats {

@@ -67,8 +67,8 @@ func (p *Player) Begin(ctx context.Context, batches []Batch) (err error) {
 	return nil
 }
 
-// Play scores the predictions for a period's rows, and then delivers the rows to the nodes: as
-// feedback if feedback is true, and otherwise as imports.
+// Play scores the predictions for a period's rows, and then delivers the rows to the nodes. The
+// rows are imported or, if the feedback argument is true, sent as feedback on the predictions.
 func (p *Player) Play(ctx context.Context, batch Batch, feedback bool) (*Period, error) {
 	scored := &Period{Name: batch.Name, x: batch.x}
 	var arrived []string

@@ -50,7 +50,7 @@ func Run(ctx context.Context, f *File, c Config) (_ *Result, err error) {
 	}
 	for i := f.first; i < len(f.periods); i++ {
 		scored, err := p.Play(ctx, f.periods[i], c.Feedback)
-		// skip the run after the last period: no rows remain to score it
+		// Skip the job's run after the last period, because no rows remain to score its release.
 		if err == nil && i+1 < len(f.periods) {
 			scored.Activity, err = p.NextDay(ctx)
 		}

@@ -37,8 +37,8 @@ func (r *Result) UnscoredNote() string {
 	if r.Repeated == 0 {
 		return ""
 	}
-	return fmt.Sprintf("not scored: %s; only a job with repeats: true recommends items that a "+
-		"customer already has",
+	return fmt.Sprintf("not scored: %s; to recommend items that a customer already has, set "+
+		"repeats: true in the job",
 		format.Count(r.Repeated, "repeat purchase"))
 }
 

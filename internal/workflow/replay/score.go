@@ -34,7 +34,7 @@ type rowScore struct {
 	predicted float64 // probability of true, or the predicted number
 	label     float64 // 1 for true, 0 for false, or the number
 	logLoss   float64 // only for a boolean or category label
-	rank      int     // rank of the true item; for a category, 1 if correct, else missed
+	rank      int     // rank of the true item; for a class, 1 if correct, else the constant missed
 }
 
 // missed is the rank given to a true class that was not predicted, or to a true item that was not
@@ -63,7 +63,7 @@ var (
 		func(c columns) float64 { return eval.Mean(c.predicted) / eval.Mean(c.labels) }}
 
 	// metricsByKind lists the metrics for each kind of label. The first is the main metric, which
-	// the page tabulates by period.
+	// the HTML report shows for each period.
 	metricsByKind = map[schemas.Kind][]metric{
 		schemas.Boolean:  {logLoss, {"auc", "AUC", ofValues(eval.AUC)}},
 		schemas.Category: {logLoss, {"accuracy", "accuracy", ofRanks(eval.HitRate, 1)}},

@@ -20,12 +20,12 @@ import (
 	"choir.example/simulate"
 )
 
-// matchEarlierRuns compares each cell's input files with those of its earlier run, and returns an
-// error if any have changed. A cell that has no directory yet reuses an earlier run whose inputs
-// differ only in their paths.
+// matchEarlierRuns compares each cell's input files with those of the cell's earlier run, and
+// returns an error if any have changed. It also handles input files that have moved: if a cell has
+// no directory yet, it reuses an earlier run that differs only in the paths of its inputs.
 func (s *sweeper) matchEarlierRuns(ctx context.Context, cells []cell) error {
 	entries, _ := os.ReadDir(s.cfg.Dir) // if this fails, each cell reports the error later
-	found := map[string][]string{}      // directories by their name without the digest
+	found := map[string][]string{}      // directory names, keyed by the name without its digest
 	for _, e := range entries {
 		found[withoutDigest(e.Name())] = append(found[withoutDigest(e.Name())], e.Name())
 	}
@@ -38,7 +38,8 @@ func (s *sweeper) matchEarlierRuns(ctx context.Context, cells []cell) error {
 			continue
 		}
 		if _, known := bySetup[c.setup]; !known {
-			// After an error the cell has no digests, and its run reports the error.
+			// Ignore an error: the cell then has no input digests, and running it reports the same
+			// error.
 			bySetup[c.setup], _ = simulate.Inputs(c.experiment,
 				simulate.RunConfig{Seed: c.seed(), Loader: s.cfg.Loader})
 		}
@@ -65,7 +66,7 @@ func (s *sweeper) matchEarlierRuns(ctx context.Context, cells []cell) error {
 	if len(stale) > shown {
 		stale = append(stale[:shown], "…")
 	}
-	return usererr.WithHint(fmt.Errorf("%s changed after %s ran in %s: %s",
+	return usererr.WithHint(fmt.Errorf("%s changed since %s ran in %s; affected cells: %s",
 		strings.Join(slices.Compact(changes), ", "), count, s.cfg.Dir, strings.Join(stale, ", ")),
 		"choose another --out, or move these cells' directories elsewhere to run them again")
 }
@@ -78,8 +79,8 @@ func (s *sweeper) runDir(name string) *runDir {
 // withoutDigest removes the digest suffix from the name of a cell's directory.
 func withoutDigest(name string) string { return name[:strings.LastIndexByte(name, '_')+1] }
 
-// adoptRelocated assigns c the first of the named directories that holds the same run with its
-// inputs at different paths, and that no other cell uses.
+// adoptRelocated points cell c at the directory of an earlier run that differs only in the paths of
+// its inputs. It picks the first such directory in the names argument that no other cell uses.
 func (s *sweeper) adoptRelocated(c *cell, names []string, cells []cell) {
 	for _, name := range names {
 		if maps.Equal(s.runDir(name).relocatedInputs(&c.experiment, s.cfg.Fidelity), c.inputs) &&
@@ -102,8 +103,8 @@ func (d *runDir) recordedInputs() map[string]string {
 	return nil
 }
 
-// relocatedInputs returns the recorded digests if the run's experiment differs from x only in the
-// paths of its inputs, and nil otherwise.
+// relocatedInputs returns the input digests that the run in this directory recorded, provided that
+// its experiment differs from x only in the paths of the inputs. Otherwise it returns nil.
 func (d *runDir) relocatedInputs(
 	x *simulate.Experiment, fidelity simulate.Fidelity,
 ) map[string]string {
@@ -113,8 +114,9 @@ func (d *runDir) relocatedInputs(
 		yamlfile.Read(d.file(experimentFile), &earlier) != nil {
 		return nil
 	}
-	// A trainer may read files from its directory that have no recorded digest. If the old
-	// directory still exists, it was not moved, and may hold a different experiment.
+	// Accept a different trainer directory only if the old one no longer exists, which indicates a
+	// move. Two existing directories may hold different experiments, because a trainer can read
+	// files that have no recorded digest.
 	if earlier.Trainer.Dir != x.Trainer.Dir {
 		if _, err := os.Stat(earlier.Trainer.Dir); !errors.Is(err, fs.ErrNotExist) {
 			return nil

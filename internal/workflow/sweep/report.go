@@ -82,7 +82,8 @@ func (d *runDir) readReportRun(r *simulate.Result) (*report.Run, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", d.file(partitionFile), err)
 	}
-	// only older versions, which used plain clipping, omit it
+	// An experiment without a clipping setting was stored by an older version, which used plain
+	// clipping.
 	x = *withClipping(x, mechanism.PlainClipping)
 	return &report.Run{Experiment: x, Result: r, Points: points, Picture: picture}, nil
 }

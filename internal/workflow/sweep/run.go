@@ -29,10 +29,11 @@ type RunConfig struct {
 	// The callbacks may be nil.
 	Note  func(text string) // receives one-line notes and warnings for the user
 	Stage func(name string) // called for each stage before the first round
-	// Opened receives the experiment as stored in Dir, which may use an older default, and the
-	// rounds restored from an earlier run.
-	Opened   func(x simulate.Experiment, restored []simulate.Point)
-	Progress func(first int, p simulate.Point) // first is the round at which this call started
+	// Opened receives the experiment as stored in Dir, and the rounds restored from an earlier run.
+	// The stored experiment may use the defaults of an older version of choir.
+	Opened func(x simulate.Experiment, restored []simulate.Point)
+	// first is the round at which the run started or resumed
+	Progress func(first int, p simulate.Point)
 
 	inputs map[string]string // digests of the current inputs; nil if they are not known yet
 }
@@ -59,7 +60,8 @@ func RunOne(ctx context.Context, cfg RunConfig) (*RunResult, error) {
 	defer d.unlock()
 	name := cfg.Experiment.Name
 	if cfg.Experiment.Privacy.Clipping != clipping {
-		cfg.notef("%s: the run in %s started with plain clipping and keeps using it", name, cfg.Dir)
+		cfg.notef("%s: the run in %s was started by an older version of choir, so it continues with "+
+			"plain instead of calibrated clipping", name, cfg.Dir)
 	}
 	if d.noLocks {
 		cfg.notef("%s: the file system of %s does not support locks; make sure that no other process "+
@@ -114,7 +116,7 @@ func (cfg *RunConfig) train(
 		return nil, err
 	}
 	cfg.warnIfUnverified(r)
-	r.Version = cfg.Version // set here because only the command knows the linked-in version
+	r.Version = cfg.Version // package simulate has no access to the binary's version
 	run := report.Run{Experiment: cfg.Experiment, Result: r, Points: d.points}
 	picture, pictureErr := simulate.Picture(cfg.Experiment,
 		simulate.RunConfig{Seed: sim.Seed, Loader: cfg.Loader})

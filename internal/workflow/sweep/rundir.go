@@ -36,9 +36,9 @@ type runDir struct {
 	noLocks      bool // the file system does not support locks
 }
 
-// openRunDir starts a run in a directory, or resumes the run in it. It returns the run's last
-// snapshot in start and, if the run has finished, its result in done; either may be nil. x must
-// have exactly one seed.
+// openRunDir starts a run in a directory, or resumes the run in it. Besides the directory, it
+// returns the run's last snapshot (start) and, if the run has finished, its result (done). Either
+// may be nil. The experiment must have exactly one seed.
 func openRunDir(
 	path string, x *simulate.Experiment, fidelity simulate.Fidelity, resume bool,
 ) (d *runDir, start *simulate.Snapshot, done *simulate.Result, err error) {
@@ -46,7 +46,7 @@ func openRunDir(
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	// as an older version would have written it
+	// The experiment file as an older version of choir would have written it.
 	earlier, _ := experimentText(withoutPersonal(*x), fidelity)
 	d = &runDir{path: path, system: fidelity == simulate.System, lastSnapshot: time.Now(),
 		unlock: func() {}}
@@ -138,8 +138,8 @@ func fidelityLine(fidelity simulate.Fidelity) []byte {
 	return fmt.Appendf(nil, "# run with --fidelity %s\n", fidelity)
 }
 
-// withoutPersonal returns x without personalise: true, which does not affect any round. This keeps
-// run directories valid that were written before it became the default.
+// withoutPersonal returns x with the setting personalise: true removed; the setting does not affect
+// any round. This lets choir resume runs that were stored before the setting became the default.
 func withoutPersonal(x simulate.Experiment) *simulate.Experiment {
 	if x.Personalise != nil && *x.Personalise {
 		x.Personalise = nil
@@ -147,8 +147,8 @@ func withoutPersonal(x simulate.Experiment) *simulate.Experiment {
 	return &x
 }
 
-// withClipping returns x with privacy.clipping set to clipping, if x is a private experiment that
-// does not specify it.
+// withClipping returns x with a default for privacy.clipping. It changes only a private experiment
+// that does not specify this setting.
 func withClipping(x simulate.Experiment, clipping string) *simulate.Experiment {
 	if x.Privacy.Clipping == "" && mechanism.Calibrates(x.Privacy) {
 		x.Privacy.Clipping = clipping

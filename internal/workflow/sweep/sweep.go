@@ -115,9 +115,9 @@ type sweeper struct {
 	progress Progress
 }
 
-// check rejects cells with invalid settings, so that they are reported before the sweep starts, and
-// counts the rounds of the rest. It checks the first seed of each setup, and the others only if the
-// first is invalid. Cells that were started before are not checked again.
+// check rejects cells with invalid settings, so that they are reported before the sweep starts. It
+// also counts the rounds of the valid cells. Once one seed of a setup has passed, the setup's
+// remaining seeds are not checked. Cells that were started before are not checked either.
 func (s *sweeper) check(ctx context.Context, cells []cell) (valid []cell) {
 	validSetup := -1 // index of the last setup that passed the check
 	for _, c := range cells {
@@ -136,7 +136,7 @@ func (s *sweeper) check(ctx context.Context, cells []cell) (valid []cell) {
 	}
 	for i := range valid {
 		x := &valid[i].experiment
-		// On error x is unchanged, and its run reports the error later.
+		// Ignore an error: x is then unchanged, and running the cell reports the same error.
 		*x, _ = simulate.Resolve(*x, simulate.RunConfig{Seed: x.Seeds[0], Loader: s.cfg.Loader})
 		s.progress.Rounds += Rounds(x)
 	}
@@ -204,7 +204,8 @@ func (s *sweeper) runCell(ctx context.Context, c cell, workers int) {
 	}
 }
 
-// addRounds adds finished rounds to the progress. skipped is how many of them did not need to run.
+// addRounds adds finished rounds to the progress. The skipped argument is how many of those rounds
+// did not need to run.
 func (s *sweeper) addRounds(rounds, skipped int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

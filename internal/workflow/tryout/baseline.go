@@ -35,7 +35,8 @@ func (f *fleet) trainVal() (all []*record) {
 }
 
 // recentMeans returns a predictor for a node's test rows that predicts the recent mean of each
-// row's series. It falls back to other for a series that has no earlier rows.
+// row's series. For a series without earlier rows, it uses the fallback predictor (the other
+// argument).
 func (s scorer) recentMeans(
 	n *node, histories [][]float64, window int, other rowPredictor,
 ) rowPredictor {
@@ -50,8 +51,8 @@ func (s scorer) recentMeans(
 	}
 }
 
-// encodeLabel returns the model outputs that encode a value of a numeric label. like is any valid
-// row, used as a template.
+// encodeLabel returns the model outputs that encode a value of a numeric label. The like argument
+// is any valid row, used as a template.
 func (s scorer) encodeLabel(like schemas.Row, value float64) []float32 {
 	row, y := slices.Clone(like), make([]float32, 1)
 	row[s.data.Schema.LabelPlace()] = value
@@ -77,7 +78,8 @@ func (s scorer) constant(records []*record) rowPredictor {
 	case schemas.Boolean:
 		one = baseline.Logits(1)
 	default:
-		// Tied items all get the worst rank, so break ties between equally popular items.
+		// Break ties between equally popular items, because the ranking metrics would give all tied
+		// items the worst of their ranks.
 		for i := range baseline.Counts {
 			baseline.Counts[i] -= .25 * float64(i) / float64(s.outputs)
 		}

@@ -36,8 +36,8 @@ func treesCanSplit(c schemas.Column) bool {
 	return c.Kind == schemas.Numeric || c.Kind == schemas.Category || c.Kind == schemas.Boolean
 }
 
-// recommenders returns the candidate recommenders. They may recommend items that a customer already
-// has if at least a tenth of the validation rows are repeat purchases.
+// recommenders returns the candidate recommenders. If at least a tenth of the validation rows are
+// repeat purchases, the candidates are allowed to recommend items that a customer already has.
 func recommenders(d *dataset.Dataset) (all []candidate) {
 	repeats := 0
 	for i, has := range d.ValidationHas {
@@ -56,15 +56,15 @@ func recommenders(d *dataset.Dataset) (all []candidate) {
 	return all
 }
 
-// JobFile returns the YAML of a job that trains the model on real nodes once a day. name is the
-// job's name, and schema is the path of the schema relative to the job file.
+// JobFile returns the YAML of a job that trains the model on real nodes once a day. Its arguments
+// are the job's name and the path of the schema, relative to the job file.
 func (m *Model) JobFile(name, schema string) []byte {
 	return fmt.Appendf(nil, `# Best model found by choir try: %s. Other settings use defaults.
 name: %q
 schema: %s
 # Interval between runs. Each run retrains the model with the rows that nodes have imported since.
-# A new model is served if it is better on the newest rows. If it recomputes the statistics or
-# includes older rows again, it may be up to one standard error worse.
+# A new model is served if it is better on the newest rows. If its run recomputed the statistics or
+# included older rows again, the model is served even if it is up to one standard error worse.
 # To train only once, remove the next line.
 every: 24h
 %s`, m.Name, name, schema, m.candidate.yaml)

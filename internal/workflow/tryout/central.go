@@ -27,7 +27,7 @@ type centralModel struct {
 type localResult struct {
 	test, validation scores
 	losses           []float32      // loss of each validation row
-	minEffect        eval.MinEffect // smallest difference in these losses that matters
+	minEffect        eval.MinEffect // smallest loss difference that counts as an improvement
 }
 
 // runLocal trains and evaluates the local model of node i. If training diverges, the node has no

@@ -21,7 +21,8 @@ func (c Config) encode(f *fleet) (hashed *fleet, err error) {
 	for _, part := range [][]schemas.Row{f.data.TrainRows, f.data.ValidationRows, f.data.TestRows} {
 		rows = append(rows, part...)
 	}
-	// The hashed schema accepts the same rows, so the same seed gives the same partition and split.
+	// The hashed schema accepts exactly the same rows as the original, so loading them again with
+	// the same seed gives the same nodes and splits.
 	c.Schema, c.Skipped = vectors.HashedSchema(c.Schema, rows, true), nil
 	if hashed, err = loadFleet(c); err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ const (
 	defaultNodes   = 10  // number of nodes if no column assigns rows to nodes
 	maxNodes       = 100 // if that column has more values, several values share a node
 	minRows        = 30  // minimum number of rows needed to compare models
-	minRowsPerNode = 80  // target minimum per node when rows are assigned at random
+	minRowsPerNode = 80  // preferred minimum, when rows are assigned to nodes at random
 )
 
 // fleet is a data set in which every row is assigned to a node.
@@ -140,7 +140,8 @@ func mergeGroups(groups [][]*record, nodes int) []shard {
 	return merged
 }
 
-// withNodeColumn returns a copy of the data set whose natural partition is the given nodes.
+// withNodeColumn returns a copy of the data set with an extra column that records each row's node.
+// The simulator uses that column to partition the rows.
 func withNodeColumn(d *dataset.Dataset, nodes []node) *dataset.Dataset {
 	const column = "node"
 	e := *d
@@ -158,8 +159,9 @@ func withNodeColumn(d *dataset.Dataset, nodes []node) *dataset.Dataset {
 	return &e
 }
 
-// subset returns the node's rows of a data set whose features have been computed. It keeps the
-// statistics of the whole federation, so that the metrics of all nodes can be combined.
+// subset returns a data set with only this node's rows of d. The features of d must already be
+// computed. The result keeps the column statistics of the whole federation, so that the metrics of
+// all nodes can be combined.
 func (n *node) subset(d *dataset.Dataset) *dataset.Dataset {
 	return &dataset.Dataset{Schema: d.Schema, Statistics: d.Statistics, Tables: d.Tables,
 		Train: pickExamples(d.Train, n.train), TrainRows: pick(d.TrainRows, n.train),

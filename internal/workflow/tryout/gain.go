@@ -42,14 +42,15 @@ const (
 	// minGroups is the number of independent groups of rows needed for a confidence interval. A
 	// boolean label also needs this many rows of each value.
 	minGroups = 5
-	// maxPeriods is the maximum number of periods that test rows are grouped into. Periods can span
-	// several days, because neighbouring days are correlated too.
+	// maxPeriods is the maximum number of time periods into which test rows are grouped for the
+	// confidence interval. A period can span several days, because rows of neighbouring days are
+	// correlated.
 	maxPeriods = 12
 )
 
-// gain compares two models' scores on the test rows of the given nodes. Its 95 % confidence
-// interval accounts for correlated rows. It returns nil if the metric cannot be computed on these
-// rows.
+// gain returns the improvement of one model's scores (with) over another's (without) on the test
+// rows of the given nodes. The 95 % confidence interval accounts for correlated rows. gain returns
+// nil if the metric cannot be computed on these rows.
 func (s scorer) gain(nodes []node, with, without []scores) *Gain {
 	own := metricsOf(s.task, with...)
 	g := &Gain{Value: own.advantage(metricsOf(s.task, without...))}

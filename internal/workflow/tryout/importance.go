@@ -56,7 +56,8 @@ func (m *Model) importance(nodes []node, seed uint64) (all []Importance) {
 	return all
 }
 
-// rotated returns copies of rows, each with the next row's values in [from, to).
+// rotated returns copies of the rows in which the values at indices [from, to) come from the next
+// row. This shuffles one column.
 func rotated(rows []schemas.Row, from, to int) []schemas.Row {
 	out := make([]schemas.Row, len(rows))
 	for i, row := range rows {
@@ -77,8 +78,9 @@ const (
 	// a perfect one. That corresponds to an AUC of 0.98, or to 1/25 of the constant prediction's
 	// RMSE.
 	suspectSkill = .96
-	// A model is also suspicious if it closes dependentSkill of that gap, and shuffling a single
-	// column removes dependentShare of its gain.
+	// A model is also suspicious if it is slightly less good but depends on one column. It must
+	// close the fraction dependentSkill of the same gap, and lose the fraction dependentShare of
+	// that improvement when the column is shuffled.
 	dependentSkill, dependentShare = .9, .8
 )
 

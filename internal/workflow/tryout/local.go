@@ -13,16 +13,17 @@ type localModels struct {
 	perNode []scores // scores on each node's test rows
 }
 
-// minSwitchZScore is the number of standard errors by which another model must be better on a
-// node's validation rows before the node prefers it to the model that is best across all nodes.
+// By default, each node uses the kind of local model that is best across all nodes. A node switches
+// to another kind only if that is better on its validation rows by minSwitchZScore standard errors.
 // Without this margin, small nodes would often choose badly, and local training would look weaker
 // than it is.
 const minSwitchZScore = 1
 
-// bestLocal returns the nodes' best local models. Each node chooses its model on its validation
-// rows. If using one kind of model, or the baseline, on every node scores better on the test rows,
-// that choice is returned instead, because the federated model must beat these too. The test rows
-// can therefore only strengthen the local result, and never select a model for an individual node.
+// bestLocal returns the nodes' best local models. First, each node chooses a model on its
+// validation rows. This selection is then compared, on the test rows, with using the same kind of
+// model (or the baseline) on every node. The best of these options is returned, because the
+// federated model must beat them all. The test rows can therefore only strengthen the local result,
+// and never select a model for an individual node.
 func (r *Result) bestLocal(trivial []scores) localModels {
 	best := r.selectLocal()
 	consider := func(name string, perNode []scores) {
@@ -68,7 +69,8 @@ func (r *Result) selectLocal() (chosen localModels) {
 	return chosen
 }
 
-// clearlyBeats reports whether l is significantly better than other on the node's validation rows.
+// clearlyBeats reports whether this local model is significantly better than the other one on the
+// node's validation rows.
 func (l *localResult) clearlyBeats(other *localResult) bool {
 	if l.losses == nil || other.losses == nil {
 		return l.losses != nil

@@ -46,8 +46,8 @@ func weightedNodeMean(t task.Task, perNode []scores, metric int) int64 {
 	return (sum + rows/2) / rows
 }
 
-// advantage returns how much better the primary metric is in f than in others, or NaN if either is
-// unknown.
+// advantage returns how much better the receiver's primary metric is than the argument's, or NaN if
+// either is unknown.
 func (f Metrics) advantage(others Metrics) float64 {
 	if f.kinds[0].Lower {
 		f, others = others, f

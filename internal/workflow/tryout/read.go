@@ -53,8 +53,8 @@ func (c Config) readRecords() (all []*record, err error) {
 	return all, nil
 }
 
-// readRows calls the function each for every row of a file, and reports skipped rows and warnings
-// to c.Skipped.
+// readRows passes every row of a file to a callback, and reports skipped rows and warnings to
+// c.Skipped.
 func (c Config) readRows(file File, each func(line int, row schemas.Row) error) error {
 	return c.open(file, func(f io.Reader, format readers.Format, how readers.CSV) error {
 		s, err := format.Read(f, file.Path, c.Schema, how, each)
@@ -95,7 +95,7 @@ func (c Config) readColumn(name string, records []*record) ([]string, error) {
 	return texts, nil
 }
 
-// open opens a file, or a directory of images, and passes it to read.
+// open opens a file, or a directory of images, and passes it to the read callback.
 func (c Config) open(file File, read func(io.Reader, readers.Format, readers.CSV) error) error {
 	format, how, err := readers.Configure(file.Options)
 	if err != nil {
@@ -109,8 +109,8 @@ func (c Config) open(file File, read func(io.Reader, readers.Format, readers.CSV
 	return read(f, format, how)
 }
 
-// columnOffset returns the offset in a row of the first column that satisfies is, or -1 if there is
-// none.
+// columnOffset returns the offset in a row of the first column that satisfies the predicate, or -1
+// if there is none.
 func columnOffset(s *schemas.Schema, is func(schemas.Column) bool) int {
 	for _, c := range s.Columns {
 		if is(c) {

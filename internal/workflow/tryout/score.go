@@ -9,12 +9,12 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// A rowPredictor writes the outputs for a batch of rows with features x. at is the index of the
-// batch's first row among all rows being predicted.
+// A rowPredictor writes the outputs for a batch of rows with features x. The at argument is the
+// index of the batch's first row among all rows being predicted.
 type rowPredictor func(at int, rows []schemas.Row, x, outputs []float32)
 
-// modelPredictor returns a rowPredictor for p. adjust, which may be nil, applies a personal model
-// to the outputs.
+// modelPredictor returns a rowPredictor for p. The optional adjust callback applies a personal
+// model to the outputs.
 func modelPredictor(p task.Predictor, adjust func([]schemas.Row, []float32)) rowPredictor {
 	return func(_ int, rows []schemas.Row, x, outputs []float32) {
 		p.Predict(x, outputs)
@@ -46,8 +46,8 @@ func (s scorer) validation(n *node, predict rowPredictor) scores {
 		pick(s.data.ValidationHas, n.validation), predict)
 }
 
-// score scores the predictions for rows. has lists the items that each row's owner already has; see
-// task.LeaveOut.
+// score scores the predictions for the given rows. The has argument lists the items that each row's
+// owner already has; see task.LeaveOut.
 func (s scorer) score(rows []schemas.Row, has [][]int32, predict rowPredictor) (sh scores) {
 	stats, width := s.data.Statistics, s.data.Schema.Features()
 	batch := min(len(rows), family.ChunkRows(max(width, s.outputs)))
@@ -82,8 +82,9 @@ type predictFunc func(x, outputs []float32)
 
 func (p predictFunc) Predict(x, outputs []float32) { p(x, outputs) }
 
-// addRows adds a batch with a non-boolean label to sh. Each row is scored by its primary metric:
-// whether the class is correct, the squared error, or the discounted gain of the item's rank.
+// addRows adds the scores of a batch to sh. The label must not be boolean. A row's score is its
+// contribution to the primary metric: whether the class is correct, the squared error, or the NDCG
+// of the true item.
 func (s scorer) addRows(sh *scores, outputs, y []float32) {
 	for i := range y {
 		one := s.task.Measure(outputs[i*s.outputs:][:s.outputs], y[i:i+1])

@@ -18,12 +18,13 @@ type Series struct {
 }
 
 const (
-	// A series has one row per time step. maxRepeatShare is the tolerated fraction of rows that
-	// repeat a step.
+	// A series should have one row per time step. maxRepeatShare is the tolerated fraction of rows
+	// whose series already has a row at the same step.
 	maxRepeatShare = .02
-	// minRegularShare is the minimum fraction of rows that follow a row at the previous step. It is
-	// low because shops omit days without sales. Random events that reach this fraction have far
-	// more repeats than maxRepeatShare allows.
+	// minRegularShare is the minimum fraction of rows whose series also has a row at the previous
+	// time step. It is low because shops omit days without sales. Randomly timed events are still
+	// not mistaken for series: if they are dense enough to reach this fraction, they far exceed
+	// maxRepeatShare.
 	minRegularShare = .3
 	minSteps        = 8 // minimum number of time steps in a series
 
@@ -39,8 +40,9 @@ type keyColumn struct {
 }
 
 // findSeries detects time series in records with a numeric label, and sets each record's series
-// number. It returns nil if the records are not time series. It chooses the smallest set of key
-// columns for which each series has one row per step, at regular steps.
+// number. It returns nil if the records are not time series. A series is identified by its values
+// in some key columns. findSeries chooses the fewest key columns that give each series one row per
+// time step, at regular intervals.
 func (c Config) findSeries(records []*record) *Series {
 	if c.Schema.LabelColumn().Kind != schemas.Numeric {
 		return nil
@@ -73,9 +75,9 @@ func (c Config) findSeries(records []*record) *Series {
 	return s
 }
 
-// stepsOf numbers the distinct times of each node from 1, and returns each record's step, or 0 if
-// it has no time. It returns nil unless most times are a regular interval apart, such as a day or a
-// month.
+// stepsOf returns each record's time step. Each node's distinct times are numbered from 1, and a
+// record without a time gets 0. stepsOf returns nil unless most times are a regular interval apart,
+// such as a day or a month.
 func stepsOf(records []*record) []int32 {
 	times := map[string][]float64{}
 	var gaps []float64
@@ -104,8 +106,8 @@ func stepsOf(records []*record) []int32 {
 	return steps
 }
 
-// newestRows returns the indices of about the newest maxSearchRows records. It always includes each
-// node's last minSteps steps.
+// newestRows returns the indices of the newest records, about maxSearchRows of them. It always
+// includes the last minSteps time steps of each node.
 func newestRows(records []*record, steps []int32) (rows []int) {
 	last := map[string]int32{}
 	for i, r := range records {
@@ -180,8 +182,9 @@ type seriesSearch struct {
 	rows  []int   // indices of the records to use, newest first within each node
 }
 
-// best extends key by the combination of more candidates that gives the most regular series. found
-// is false if no combination is regular enough.
+// best adds candidate columns to a key; the more argument is the number of columns to add. It
+// returns the extended key that gives the most regular series, and reports whether those series are
+// regular enough.
 func (s seriesSearch) best(key, candidates []keyColumn, more int) (best []keyColumn, found bool) {
 	highest := 0.0
 	var extend func(key, candidates []keyColumn, more int)
@@ -221,8 +224,8 @@ func (s seriesSearch) regularity(key []keyColumn) float64 {
 	return regular / rows
 }
 
-// chooseWindow sets the window of the recent mean using only the rows before the test rows. It
-// picks the window that best predicts the newest of these rows.
+// chooseWindow sets the number of rows over which the recent mean is taken. It uses only rows that
+// are older than the test rows, and picks the window that best predicts the newest of them.
 func (s *Series) chooseWindow(schema *schemas.Schema, older []*record) {
 	histories, lowest := historiesOf(schema, older), math.Inf(1)
 	for _, window := range []int{7, 14, 28, 56} {

@@ -95,7 +95,7 @@ func holdOut(s *schemas.Schema, records []*record, rng *rand.Rand) (kept, taken 
 		})
 	}
 	aside := map[*record]bool{}
-	// never hold out the only row
+	// Start at index 1 or later, so that a single row is never held out.
 	for i := 1 + rng.IntN(holdoutEvery-1); i < len(order); i += holdoutEvery {
 		aside[order[i]] = true
 	}
@@ -104,8 +104,8 @@ func holdOut(s *schemas.Schema, records []*record, rng *rand.Rand) (kept, taken 
 
 // timeCutoffs returns, for each node, the time at which its test rows start, or nil if the rows
 // cannot be split by time. Normally all nodes share one cutoff, so that no model trains on the
-// period it is tested on. Each node gets its own cutoff only if most nodes' rows are entirely on
-// one side of the shared one.
+// period it is tested on. However, if most nodes have all their rows on one side of the shared
+// cutoff, each node gets its own.
 func (t *Split) timeCutoffs(s *schemas.Schema, shards []shard) (cuts []float64) {
 	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	if at < 0 {
@@ -202,8 +202,9 @@ func (c calendar) holdoutCutoff(times []float64) float64 {
 	return math.NaN()
 }
 
-// nearestCutoff considers the start of each period as a cutoff. It returns the cutoff for which the
-// fraction of later times is closest to 1/holdoutEvery, and that fraction.
+// nearestCutoff chooses a cutoff at the start of a period, such as a day; the start callback maps a
+// time to the start of its period. The fraction of times after the cutoff is as close as possible
+// to 1/holdoutEvery. nearestCutoff returns the cutoff and this fraction.
 func nearestCutoff(times []float64, start func(float64) float64) (cut, share float64) {
 	for i := 1; i < len(times); i++ {
 		from, newer := start(times[i]), float64(len(times)-i)/float64(len(times))

@@ -93,7 +93,8 @@ func (t *trial) runFederation(ctx context.Context, d *dataset.Dataset) (err erro
 	x := simulate.Experiment{Name: "try", Partition: partition.Settings{Kind: "natural"},
 		Evaluation: simulate.EvaluationSettings{Every: int(t.job.Rounds)}}
 	t.job.ToExperiment(&x)
-	// personalise does this later, using each node's own rows
+	// Disable the simulator's personalisation. trial.personalise trains the personal models later,
+	// on each node's own rows.
 	x.Own.Data, x.Personalise = d, new(false)
 	t.federated.Result, err = simulate.Run(ctx, x, simulate.RunConfig{Seed: t.Seed,
 		Progress: func(p simulate.Point) { t.updateProgress(func() { t.round = p.Round }) },
@@ -124,7 +125,8 @@ func (t *trial) personalise(ctx context.Context) error {
 	return g.Wait()
 }
 
-// updateProgress calls change under the lock and then reports the new progress.
+// updateProgress runs the change callback while holding the lock, and then reports the new
+// progress.
 func (t *trial) updateProgress(change func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

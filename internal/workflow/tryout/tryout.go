@@ -86,14 +86,14 @@ type Result struct {
 	// Importance lists the columns that the best model relies on, most important first.
 	Importance []Importance `json:"importance,omitempty"`
 	Leak       *Leak        `json:"leak,omitempty"`
-	// Groups is set only with NodesBy. It lists all nodes, including those with too few rows to be
-	// evaluated.
+	// Groups is set only if Config.NodesBy is set. It lists all nodes, including those with too few
+	// rows to be evaluated.
 	Groups    []Group `json:"-"`
 	BestModel *Model  `json:"-"` // the model named by Best
 
 	task            task.Task
 	nodePerFile     bool // each file is one node
-	lacksNodeColumn bool // nodes differ, but no column identifies a row's node
+	lacksNodeColumn bool // the nodes' data differ, but no column identifies a row's node
 
 	englishEncoder bool // an encoder supports only English
 }
@@ -121,7 +121,7 @@ type Model struct {
 	candidate candidate
 	// These slices are indexed by node.
 	predictors   []rowPredictor // the personal model if there is one, else the federated model
-	servedScores []scores       // test scores of predictors
+	servedScores []scores       // test scores of the models in the predictors field
 	sharedScores []scores       // test scores of the federated model without personalisation
 	local        []*localResult
 	personalised bool // at least one node has a personal model
@@ -197,7 +197,8 @@ func (m *Model) ImprovedNodes() string {
 
 func (m *Model) countImproved() (improved, evaluated int) {
 	for _, n := range m.Nodes {
-		// skip exact ties, which are common with few rows
+		// Do not count a node with an exact tie and too few rows for a confidence interval. Such
+		// ties are common.
 		if n.Gain != nil && (n.Gain.Value != 0 || n.Gain.Low != nil) {
 			evaluated++
 		}

@@ -76,9 +76,10 @@ func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 // Limits that keep memory use proportional to the file size.
 const (
 	// maxMembers limits the total number of categories in all splits. A category takes only one bit
-	// in the file but can expand to four of a forest's 2^24 nodes. With LightGBM's default
-	// settings, a split has at most 32 categories and takes more than two bytes of the file per
-	// category.
+	// in the file, but can expand to four tree nodes, and a forest holds at most 2^24 nodes. The
+	// total is also limited to baseMembers plus one category per two bytes of the file. Models with
+	// LightGBM's default settings stay within that ratio, because their splits have at most 32
+	// categories.
 	maxMembers  = 1 << 22
 	baseMembers = 1 << 18 // categories allowed regardless of the file size
 
@@ -170,9 +171,10 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 			found := bound[feature].Match(categories)
 			return slices.ContainsFunc(found, func(at int) bool { return at >= 0 })
 		}
-		// In the file, ordered categories look the same as a numeric column, which may happen to
-		// have the same values. So prefer the next unordered categorical feature, unless too few of
-		// them remain or it does not match the list.
+		// Find the feature that this category list belongs to. The file marks unordered categorical
+		// features, but an ordered one looks like a numeric feature, and a numeric feature may
+		// match the list by coincidence. So prefer the next unordered feature, provided that it
+		// matches the list and that enough unordered features remain for the remaining lists.
 		next, _ := slices.BinarySearch(unordered, at)
 		if len(unordered)-next >= len(lists)-i && fits(unordered[next]) {
 			at = unordered[next]
@@ -276,11 +278,12 @@ func (e *ensemble) addComparison(s split, kind int, threshold float64) nodeRef {
 // float32Threshold converts a float64 threshold to the float32 threshold that splits the input
 // values in the same way.
 //
-// Only the float32 nearest to the threshold could fall on either side. If the model was trained on
-// float32 data, its thresholds lie just above the midpoint of two float32 values, and the nearest
-// value is compared exactly. Otherwise it is compared as its shortest decimal representation.
+// The only input in doubt is the float32 nearest to the threshold. If the model was trained on
+// float32 data, that input's exact value is compared with the threshold. Such a model is recognised
+// by its thresholds, which lie just above the midpoint of two float32 values. For other models, the
+// input is first converted to its shortest decimal representation.
 func float32Threshold(threshold float64) float32 {
-	const spareBits = 22 // low bits of a float64 that are zero in most sums of two float32 values
+	const spareBits = 22 // a midpoint of two float32 values usually has this many trailing zero bits
 	threshold = min(max(threshold, -math.MaxFloat32), math.MaxFloat32)
 	near := float32(threshold)
 	stands, middle := float64(near), math.Nextafter(threshold, math.Inf(-1))

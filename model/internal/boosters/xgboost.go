@@ -80,9 +80,11 @@ type xgbCategories struct {
 }
 
 func readXGBoost(file []byte, columns []classic.Column) (*booster, error) {
-	const minBytes = 16 // minimum file bytes per JSON object; an empty tree needs far more memory
+	// Limit memory use by requiring this many bytes of the file per JSON object. An empty tree
+	// takes far more memory than file space.
+	const minBytes = 16
 	if bytes.Count(file, []byte("{")) > len(file)/minBytes {
-		return nil, malformed(xgboost, "it contains empty objects")
+		return nil, malformed(xgboost, "it contains too many JSON objects for its size")
 	}
 	var whole struct{ Learner xgbLearner }
 	if err := json.Unmarshal(replaceNonFinite(file), &whole); err != nil {
@@ -202,9 +204,9 @@ func (c xgbCategories) names(column classic.Column) (names []string, _ error) {
 		}
 	}
 	if beyondASCII && slices.Contains(listed, false) {
-		return nil, fmt.Errorf("the model file has categories of %s that are not in the schema, and "+
-			"XGBoost may have corrupted the non-ASCII names; list all categories in the schema, or train "+
-			"the model on each category's index in the schema", column.Name)
+		return nil, fmt.Errorf("column %s: the model file has categories that are not in the schema, "+
+			"and XGBoost may have corrupted their non-ASCII names; list all categories in the schema, or "+
+			"train the model on each category's index in the schema", column.Name)
 	}
 	return names, nil
 }
@@ -237,7 +239,8 @@ func (l *xgbLearner) readObjective(b *booster) error {
 		b.baseScore = slices.Repeat(b.baseScore, scores)
 	}
 	if len(b.baseScore) != scores {
-		return malformed(xgboost, fmt.Sprintf("%d base scores for %d classes", len(b.baseScore), scores))
+		return malformed(xgboost, fmt.Sprintf("it has %d base scores; expected %d",
+			len(b.baseScore), scores))
 	}
 	return nil
 }
@@ -279,8 +282,8 @@ func (t *xgbTree) addTo(e *ensemble, score int, weight float32) error {
 	return nil
 }
 
-// sets returns the category set of each categorical split, keyed by node index. ok is false if the
-// arrays are inconsistent.
+// sets returns the category set of each categorical split, keyed by node index. It returns false if
+// the tree's arrays are inconsistent.
 func (t *xgbTree) sets() (byNode map[int][]float32, ok bool) {
 	if len(t.SetsFrom) != len(t.SetNodes) || len(t.SetSizes) != len(t.SetNodes) {
 		return nil, false

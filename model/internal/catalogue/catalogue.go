@@ -231,9 +231,9 @@ func shuffleNet(b *builder, outputs int) {
 	b.addClassifier(outputs)
 }
 
-// shuffleUnit adds a bottleneck block with a shortcut connection. If from equals to, the shortcut
-// is the identity. Otherwise the block halves the image size and adds channels, and the shortcut is
-// an average pool.
+// shuffleUnit adds a bottleneck block with a shortcut connection. The from and to arguments are the
+// numbers of input and output channels. If they are equal, the shortcut is the identity. Otherwise
+// the block halves the image size and adds channels, and the shortcut is an average pool.
 func (b *builder) shuffleUnit(name string, from, to, groups int) {
 	input, stride, made := b.nameLast(name+".in"), 1, to
 	if from != to {

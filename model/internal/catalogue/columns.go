@@ -9,7 +9,8 @@ import (
 func CheckNamed(name string, s *schemas.Schema) error {
 	named, ok := architectures[name]
 	if !ok || name == WideDeep || named.supportsColumns(s) {
-		// Architecture.Spec reports unknown names, and Network.CheckColumns checks the layers.
+		// An unknown name is not an error here, because Architecture.Spec reports it.
+		// Network.CheckColumns checks custom layers.
 		return nil
 	}
 	ids, plain := s.IDColumn()

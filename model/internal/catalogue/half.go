@@ -10,10 +10,10 @@ import (
 // Half returns a copy of s in which every layer except the last is half as wide and no layer is
 // frozen.
 //
-// It adjusts groups and spans to match the narrower layers, and keeps the width of layers that
-// determine the output shape. Neither adjustment is made for architectures that older versions of
-// choir can run, because those versions derive a job's student themselves and must get the same
-// result.
+// If s needs protocol.ExtendedLayers, Half also adjusts channel groups and channel ranges (Spans)
+// to match the narrower layers, and keeps the width of layers that determine the output shape.
+// Other architectures get neither adjustment. Older versions of choir can run those and derive a
+// job's student themselves, so all versions must get the same result.
 func Half(s nn.Spec) nn.Spec {
 	half := s
 	half.Layers = slices.Clone(s.Layers)
@@ -42,7 +42,7 @@ type halver struct {
 
 func newHalver(layers []nn.LayerInfo, s nn.Spec) halver {
 	h := halver{s, layers, map[string]int{"input": s.Input[len(s.Input)-1]}, map[string]bool{}}
-	given := map[string]bool{"input": true} // whether the width depends only on the input
+	given := map[string]bool{"input": true} // whether a layer's width is fixed by the network's input
 	for i, l := range layers {
 		h.oldWidth[l.Name] = l.Output[len(l.Output)-1]
 		given[l.Name] = !h.setsWidth(i) &&
@@ -70,8 +70,8 @@ func (h halver) depthwise(i int) bool {
 	return l.Kind == "conv" && l.Groups > 1 && l.Groups == h.oldWidth[h.layers[i].From[0]]
 }
 
-// narrow narrows the layers in order. It stops at the first layer whose inputs no longer fit;
-// Compile later reports that layer.
+// narrow narrows the layers in order. It stops at the first layer that cannot accept its narrowed
+// inputs; Compile later reports an error for that layer.
 func (h halver) narrow() {
 	shapes := map[string][]int{"input": h.spec.Input}
 	for i, info := range h.layers {
@@ -87,7 +87,8 @@ func (h halver) narrow() {
 	}
 }
 
-// narrowLayer narrows layer i. channels is the new number of channels of the layer's first input.
+// narrowLayer narrows layer i. The channels argument is the new number of channels of the layer's
+// first input.
 func (h halver) narrowLayer(i, channels int) {
 	l, info := &h.spec.Layers[i], h.layers[i]
 	l.Frozen = false
@@ -102,7 +103,7 @@ func (h halver) narrowLayer(i, channels int) {
 		l.Groups--
 	}
 	if l.Kind == "shuffle" && l.Groups == 1 {
-		l.Groups = channels // a shuffle that keeps the channel order
+		l.Groups = channels // one channel per group leaves the order unchanged
 	}
 	before := h.oldWidth[info.From[0]]
 	if l.Spans != nil {

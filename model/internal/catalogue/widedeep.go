@@ -31,8 +31,8 @@ const (
 // numeric.
 func wideDeep(b *builder, outputs int) { b.wideDeep(nil, nil, outputs) }
 
-// WideDeepFor returns the wide-deep architecture for the schema s, which may be nil. hidden lists
-// the widths of the hidden layers; nil selects the default of one layer.
+// WideDeepFor returns the wide-deep architecture for the schema s, which may be nil. The hidden
+// argument lists the widths of the hidden layers; nil selects the default of one layer.
 func WideDeepFor(s *schemas.Schema, input, hidden []int, outputs int) nn.Spec {
 	b := &builder{spec: nn.Spec{Input: slices.Clone(input)}}
 	b.wideDeep(s, hidden, outputs)
@@ -61,9 +61,9 @@ func (b *builder) wideDeep(s *schemas.Schema, hidden []int, outputs int) {
 			b.add(nn.LayerSpec{Name: name, Kind: "dense", From: from, Units: units, Activation: "relu"})
 			from = []string{name}
 		}
-		// For regression, only the embeddings take the linear path. Squared error has more
-		// curvature than cross entropy, so SGD would overshoot on a linear path with many
-		// correlated numeric inputs.
+		// For regression, connect only the embeddings directly to the output layer. Squared error
+		// has more curvature than cross entropy, so SGD would overshoot if many correlated numeric
+		// inputs were connected directly too.
 		if s != nil && s.LabelColumn().Kind == schemas.Numeric {
 			wide = tables
 		}
@@ -115,8 +115,9 @@ func (b *builder) embedColumns(columns []schemas.Column, classes int) (tables, p
 }
 
 // embedBag adds an embedding bag for a text or sequence column. Each n-gram receives only a small
-// share of the gradient, and the share shrinks as the number of classes grows. The layer's gain
-// compensates for this, so that one learning rate suits both text and numeric columns.
+// share of the gradient, and the share shrinks as the number of classes grows. The layer's gain (a
+// constant scale factor) compensates for this, so that one learning rate suits both text and
+// numeric columns.
 func (b *builder) embedBag(c *schemas.Column, at, classes int) string {
 	greatest, _ := nn.MaxID(c)
 	l := nn.LayerSpec{Name: fmt.Sprint(c.Kind, len(b.spec.Layers)+1), Kind: "embedding-bag",

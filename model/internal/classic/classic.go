@@ -26,7 +26,7 @@ import (
 
 const domain = "ai.onnx.ml"
 
-// Limits that stop a small graph from expanding into a huge model.
+// Limits on the size of the imported model, so that a small graph cannot exhaust memory.
 const (
 	maxFeatures = 1 << 21 // total features in all intermediate values
 	maxSteps    = 16      // preprocessing steps between a column and a feature
@@ -75,15 +75,15 @@ type value struct {
 
 // scorer is the model stage of a graph, which computes scores from features.
 type scorer interface {
-	// build returns the imported model, which adds bias to the scores and then applies link, one of
-	// the link functions of package forest.
+	// build returns the imported model. The model adds the bias to the scores and then applies the
+	// link function, which is one of those in package forest.
 	build(bias []float32, link string) (Model, error)
-	// scaled returns a copy of the model with each score multiplied by its factor in by. It also
-	// returns the number of values copied.
+	// scaled returns a copy of the model in which score i is multiplied by by[i]. It also returns
+	// the number of values copied.
 	scaled(by []float32) (scorer, int)
-	// concatScores returns a model that outputs this model's scores followed by the single score of
-	// other, and the number of values copied. It returns nil if the two models are of different
-	// kinds.
+	// concatScores joins this model with another model that has a single score. The joined model
+	// outputs this model's scores, followed by that score. concatScores also returns the number of
+	// values copied. It returns nil if the two models are of different kinds.
 	concatScores(other scorer, scores int) (scorer, int)
 }
 
@@ -129,8 +129,8 @@ var operators = map[string]operator{
 }
 
 // Import converts a graph to a Model. Graph inputs are matched to columns by name, or else by
-// position. If numbers is true, the outputs are regression values rather than probabilities, so a
-// final sigmoid is kept.
+// position. If the numbers argument is true, the outputs are regression values rather than
+// probabilities, so a final sigmoid is kept.
 func Import(g *onnxfile.Graph, columns []Column, numbers bool) (Model, error) {
 	output, err := predictionOutput(g)
 	if err != nil {
@@ -158,7 +158,8 @@ func Import(g *onnxfile.Graph, columns []Column, numbers bool) (Model, error) {
 	}
 	m.Classes, m.Unmatched = classesOf(g), r.unmatched
 	if m.Classes != nil && len(m.Classes) != max(len(v.bias), 2) {
-		err = cmp.Or(err, fmt.Errorf("the model outputs %d scores for %d classes",
+		err = cmp.Or(err, fmt.Errorf("the model outputs %d scores, which does not match its %d "+
+			"class labels",
 			len(v.bias), len(m.Classes)))
 	}
 	return m, err
@@ -191,8 +192,8 @@ func dependencies(g *onnxfile.Graph, name string) (nodes []*onnxfile.Node) {
 	return nodes
 }
 
-// checkOperators returns an error that lists every operator that is in neither operators nor
-// postOperators.
+// checkOperators returns an error that lists all unsupported operators. An operator is supported if
+// it is in the operators map or in postOperators.
 func checkOperators(nodes []*onnxfile.Node) error {
 	counts := map[string]int{}
 	for _, n := range nodes {
@@ -231,7 +232,8 @@ func (r *graphReader) evalNode(n *onnxfile.Node) (err error) {
 	x, ok := r.values[n.Inputs[i]]
 	switch {
 	case !ok:
-		return fmt.Errorf("input %.80q is neither a feature nor a score", n.Inputs[i])
+		return fmt.Errorf("input %.80q is not computed from the graph's inputs by any earlier operator",
+			n.Inputs[i])
 	case x.scorer != nil:
 		x, err = r.applyPostOp(n, x)
 	case operators[n.Op] == nil || i > 0 && n.Op != "Add" && n.Op != "Mul":
@@ -260,8 +262,9 @@ func (r *graphReader) tensor(name string) *onnxfile.Tensor {
 	return cmp.Or(r.graph.Constants[name], r.folded[name])
 }
 
-// foldConstant evaluates the two constant nodes that skl2onnx leaves to the runtime: the standard
-// deviations of a PCA, and the fill value of a string imputer.
+// foldConstant evaluates a node whose inputs are all constant. It supports the two such nodes that
+// skl2onnx emits: one computes the standard deviations of a PCA, and the other the fill value of a
+// string imputer.
 func (r *graphReader) foldConstant(n *onnxfile.Node) error {
 	t, words := *r.constant(n, 0), n.Strings("values_strings")
 	if r.features += len(t.Floats); r.features > maxFeatures {

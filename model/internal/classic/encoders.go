@@ -42,8 +42,8 @@ func (r *graphReader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
 		f.strict = f.find(opImpute) < 0 && (f.table == nil || f.missingValue != f.missingValue)
 	}
 	if len(codes) == 0 || len(codes) > maxFeatures {
-		return x, errors.Join(err, fmt.Errorf("the encoder lists %d categories of its input's type, "+
-			"which is not supported", len(codes)))
+		return x, errors.Join(err, fmt.Errorf("the encoder lists %d categories that have the same type "+
+			"as its input; expected at least one, and no more than the limit on features", len(codes)))
 	}
 	if f.text {
 		f.strict = !slices.ContainsFunc(codes, func(code float32) bool { return code != code })
@@ -79,9 +79,10 @@ func (r *graphReader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
 	return value{features: []feature{f}, rank: x.rank}, err
 }
 
-// lookUp returns a feature that maps each category to the entry of values for its matching key, or
-// to other if no key matches. It uses the string keys in texts if f is a string feature, and the
-// numeric keys otherwise. The result is strict if no key matches a missing value.
+// lookUp returns a feature that encodes each category as a number. A category that matches key i
+// becomes values[i], and a category without a matching key becomes the other argument. The keys are
+// the texts argument for a string feature, and the keys argument otherwise. If no key matches a
+// missing value, the result has its strict field set.
 func (r *graphReader) lookUp(
 	f feature, texts []string, keys []float64, values []float32, other float32,
 ) (_ feature, err error) {
@@ -110,8 +111,9 @@ func (r *graphReader) lookUp(
 		strict: found[last] < 0}, err
 }
 
-// stringKeyIndices returns the index in keys of each of the column's categories, followed by the
-// index of the key for missing values. The index is -1 if no key matches.
+// stringKeyIndices matches the column's categories to an encoder's keys. It returns one key index
+// per category, followed by the index of the key for missing values. An index is -1 if no key
+// matches.
 func (f feature) stringKeyIndices(keys []string, c Column) ([]int, error) {
 	codes, err := codesOf(keys, c)
 	found := append(c.Match(keys), slices.IndexFunc(codes, func(code float32) bool {
@@ -124,7 +126,8 @@ func (f feature) stringKeyIndices(keys []string, c Column) ([]int, error) {
 			found[at] = key
 		}
 	}
-	// an imputer's only key is its missing-value marker, which need not be a category
+	// An encoder with a single key is an imputer. That key is its marker for missing values, so it
+	// need not match a category.
 	if len(keys) == 1 && f.fill == "" {
 		err = nil
 	}
@@ -133,7 +136,7 @@ func (f feature) stringKeyIndices(keys []string, c Column) ([]int, error) {
 
 // numberKeyIndices is like stringKeyIndices but for numeric keys.
 func (f feature) numberKeyIndices(keys []float64, c Column) (found []int) {
-	places, gap := map[float64]int{}, float64(f.eval(missing)) // places holds 1-based indices
+	places, gap := map[float64]int{}, float64(f.eval(missing)) // places maps each key to its index + 1
 	for i, key := range keys {
 		places[key] = i + 1
 	}
@@ -152,8 +155,8 @@ func (f feature) numberKeyIndices(keys []float64, c Column) (found []int) {
 }
 
 // keysAreCategories reports whether an encoder's numeric keys are the column's category names read
-// as numbers (store "205" is key 205). It returns false if the keys could also be category indices,
-// which is the documented interpretation.
+// as numbers (store "205" is key 205). If the keys could equally be category indices, it returns
+// false, because choir's documentation specifies indices in that case.
 func keysAreCategories(keys []float64, f feature, c Column) bool {
 	changes := func(s step) bool { return s.op != opTruncate && s.op != opImpute }
 	if f.table != nil || slices.ContainsFunc(f.steps, changes) {
@@ -223,9 +226,9 @@ func (r *graphReader) where(n *onnxfile.Node, x value) (value, error) {
 // missingTokens are the strings that skl2onnx writes for missing values in pandas.
 var missingTokens = []string{"", "nan", "None", "<NA>"}
 
-// codesOf returns the raw input value that corresponds to each text. For a category, this is its
-// index in the column. For the missing-value token it is NaN. For any other text it is -1, which
-// never occurs in a row.
+// codesOf returns the value that a row holds for each of the given strings. For a category, this is
+// its index in the column. For the missing-value token it is NaN. For any other string it is -1,
+// which never occurs in a row.
 func codesOf(texts []string, c Column) (codes []float32, err error) {
 	places := map[string]float32{}
 	for _, gap := range missingTokens {

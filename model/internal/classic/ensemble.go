@@ -93,8 +93,9 @@ func (r *graphReader) treeClassifier(n *onnxfile.Node, x value) (value, error) {
 	case !two || slices.Contains(ids, 0) && slices.Contains(ids, 1) && base == nil:
 		return e.scores(count, base, "SUM", transform)
 	case slices.Contains(ids, 1) || len(base) > 1 || transform == "SOFTMAX":
-		return x, errors.New("ONNX runtimes interpret these two-class leaf weights differently; train " +
-			"the model with a binary objective and convert it with an up-to-date converter")
+		return x, errors.New("the leaf weights of this binary classifier are ambiguous, and ONNX " +
+			"runtimes disagree on their meaning; train the model with a binary objective and convert it " +
+			"with an up-to-date converter")
 	}
 	v, err := e.scores(1, base, "SUM", transform)
 	switch {
@@ -116,8 +117,8 @@ func floats(n *onnxfile.Node, name string) []float32 {
 	return n.Floats(name)
 }
 
-// splitsOf reads the attributes that are common to all three tree operators. modes and values have
-// one entry per tree node.
+// splitsOf reads the attributes that are common to all three tree operators. The modes and values
+// arguments have one entry per tree node.
 func (r *graphReader) splitsOf(n *onnxfile.Node, x value, modes []int64, values []float32) (
 	*ensemble, error,
 ) {
@@ -147,8 +148,8 @@ func allHaveLen(n int, lists ...[]int64) bool {
 }
 
 // readLegacyEnsemble reads a TreeEnsembleClassifier or TreeEnsembleRegressor. These operators
-// identify a tree node by its tree id and node id, and the first node of each tree is its root.
-// prefix is the prefix of the leaf weight attributes, "class" or "target".
+// identify a tree node by its tree id and node id, and the first node of each tree is its root. The
+// names of the leaf weight attributes start with the given prefix, "class" or "target".
 func (r *graphReader) readLegacyEnsemble(
 	n *onnxfile.Node, x value, prefix string, count int64,
 ) (*ensemble, error) {
@@ -236,8 +237,8 @@ func (r *graphReader) treeEnsemble(n *onnxfile.Node, x value) (value, error) {
 		transforms[n.Int("post_transform", 0)])
 }
 
-// readSets assigns a set of values to each modeMember split, in order. In sets, each set is
-// terminated by a NaN.
+// readSets assigns a set of values to each modeMember split, in order. The argument holds all sets
+// concatenated, each terminated by a NaN.
 func (e *ensemble) readSets(sets []float32) (ok bool) {
 	for i := range e.nodes {
 		if n := &e.nodes[i]; n.mode == modeMember {
@@ -251,7 +252,8 @@ func (e *ensemble) readSets(sets []float32) (ok bool) {
 	return true
 }
 
-// scores returns the ensemble's output: count scores, offset by base and passed through transform.
+// scores returns the ensemble's output, which has the given number of scores. It adds the base
+// values to them and then applies the named post_transform.
 func (e *ensemble) scores(count int, base []float32, aggregate, transform string) (value, error) {
 	if e.average = aggregate == "AVERAGE"; !e.average && aggregate != "SUM" {
 		return value{}, fmt.Errorf("aggregate_function is %.40s; expected SUM or AVERAGE", aggregate)

@@ -18,8 +18,9 @@ type feature struct {
 	table        []float32
 	missingValue float32
 	steps        []step
-	// replaced and fill are set by a string imputer. fill replaces missing values, and also the
-	// category named by replaced, if any.
+	// The fields replaced and fill describe a string imputer. The imputer substitutes the string in
+	// fill for missing values. If replaced is not empty, it does the same for the category with
+	// that name.
 	replaced, fill string
 	strict         bool // whether the graph defines no output for a missing category
 }
@@ -79,10 +80,10 @@ func (f feature) find(op string) int {
 	return slices.IndexFunc(f.steps, func(s step) bool { return s.op == op })
 }
 
-// breakpoints returns two column values that divide the column's range into three intervals: up to
-// below, up to upTo, and the rest. Within each interval, comparing the feature with v always gives
-// the same result. This converts a split on a scaled feature to a split on the raw column without
-// rounding error.
+// breakpoints returns two column values that divide the column's range into three intervals: (-∞,
+// below], (below, upTo] and (upTo, +∞). Within each interval, comparing the feature with v always
+// gives the same result. This converts a split on a scaled feature to a split on the raw column
+// without rounding error.
 func (f feature) breakpoints(v float32) (below, upTo float32) {
 	if i := f.find(opEquals); i >= 0 {
 		f.steps, v = f.steps[:i], f.steps[i].operand
@@ -102,8 +103,8 @@ func (f feature) breakpoints(v float32) (below, upTo float32) {
 
 func finite(x float32) float32 { return min(max(x, -math.MaxFloat32), math.MaxFloat32) }
 
-// lastWhere returns the largest float32 for which holds is true. holds must also be true for all
-// smaller values.
+// lastWhere returns the largest float32 that satisfies the predicate. The predicate must also be
+// true for all smaller values.
 func lastWhere(holds func(float32) bool) float32 {
 	top, from := forest.SortKey(math.MaxFloat32), int32(0)
 	if !holds(0) {
@@ -114,8 +115,8 @@ func lastWhere(holds func(float32) bool) float32 {
 	return forest.FromSortKey(from + int32(n))
 }
 
-// affine returns the feature as gain·x + shift. ok is false if the feature does not have this form
-// for non-missing values.
+// affine returns the coefficients that express the feature as gain·x + shift. It returns false if
+// the feature does not have this form for non-missing values.
 func (f feature) affine() (gain, shift float64, ok bool) {
 	if f.table != nil {
 		return 0, 0, false
@@ -139,7 +140,7 @@ func (f feature) affine() (gain, shift float64, ok bool) {
 	return gain, shift, true
 }
 
-// imputed returns the column value that gives the same feature value as a missing value does. It
+// imputed returns the column value that the imputer effectively substitutes for a missing value. It
 // returns NaN if there is no imputer or the value cannot be computed.
 func (f feature) imputed() float32 {
 	i := f.find(opImpute)

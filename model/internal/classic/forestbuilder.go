@@ -48,7 +48,8 @@ func (e *ensemble) build(bias []float32, link string) (Model, error) {
 	}
 	f.Sums, f.Outputs, f.Link = len(bias), len(bias), link
 	f.Base, f.Mix, f.Shift = bias, identity(len(bias)), make([]float32, len(bias))
-	if link == forest.MeanLogit { // this link makes all scores equal, so output only the first
+	// This link averages all scores into one value, so a single output suffices.
+	if link == forest.MeanLogit {
 		f.Outputs, f.Mix, f.Shift = 1, f.Mix[:len(bias)], f.Shift[:1]
 	}
 	if err := f.Check(); err != nil {
@@ -62,7 +63,7 @@ func (e *ensemble) build(bias []float32, link string) (Model, error) {
 	return m, err
 }
 
-// buildTrees converts the ensemble to a forest with width values per leaf.
+// buildTrees converts the ensemble to a forest with the given number of values per leaf.
 func (e *ensemble) buildTrees(width int) (*forest.Forest, error) {
 	p := &forestBuilder{ensemble: e, width: width, converted: make([]forestNode, len(e.nodes)),
 		leaves: map[string]int{}}
@@ -177,8 +178,8 @@ func (p *forestBuilder) branch(n *treeNode, depth int) (forestNode, error) {
 	return rest, nil
 }
 
-// breakpoints returns, in ascending order, the column values after which the result of n's test may
-// change.
+// breakpoints returns, in ascending order, the column values at which split n may switch from one
+// branch to the other. The switch occurs just above each value.
 func breakpoints(n *treeNode, f feature) (cuts []float32) {
 	if f.table != nil {
 		for place := range f.table {

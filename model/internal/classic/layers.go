@@ -105,7 +105,8 @@ func (l *linear) missingInputs() ([]float32, error) {
 	return gaps, nil
 }
 
-// add adds feature f to the layers. weight returns the feature's coefficient in each score.
+// add adds feature f to the layers. The weight callback returns the feature's coefficient for a
+// given score.
 func (l *layerBuilder) add(f feature, c Column, weight func(score int) float32) error {
 	gain, shift, ok := f.affine()
 	values := len(c.Categories)
@@ -177,8 +178,8 @@ func (l *layerBuilder) model(activation string) (m Model, err error) {
 	return m, nil
 }
 
-// finish appends the remaining dense layers and the link function. scores is the number of outputs
-// before the link.
+// finish appends the remaining dense layers and the link function. The scores argument is the
+// number of outputs before the link function.
 func (m *Model) finish(rest []dense, link string, scores int) {
 	for i, d := range rest {
 		m.add(nn.LayerSpec{Name: fmt.Sprint("linear", i+2), Kind: "dense", Units: len(d.bias),

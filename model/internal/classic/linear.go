@@ -41,7 +41,8 @@ func (x value) width() int { return len(x.features) + len(x.bias) }
 func (r *graphReader) linear(x value, weights, bias []float32, transform string) (value, error) {
 	count := len(weights) / x.width()
 	if count == 0 || count*x.width() != len(weights) || bias != nil && len(bias) != count {
-		return x, fmt.Errorf("%d coefficients and %d intercepts do not match %d features", len(weights),
+		return x, fmt.Errorf("the operator has %d coefficients and %d intercepts, which do not match "+
+			"its %d input features", len(weights),
 			len(bias), x.width())
 	}
 	if bias == nil {
@@ -52,7 +53,8 @@ func (r *graphReader) linear(x value, weights, bias []float32, transform string)
 		before, isLinear := x.scorer.(*linear)
 		activation, known := activations[x.expr]
 		if !isLinear || !known || len(before.hidden) >= maxHidden {
-			return x, errors.New("the operator reads the outputs of another model; " + unsupportedHint)
+			return x, errors.New("the operator reads the outputs of another model, which is not " +
+				"supported; " + unsupportedHint)
 		}
 		l.features = before.features
 		l.hidden = append(slices.Clip(before.hidden), dense{before.weights, x.bias, activation})
@@ -65,7 +67,8 @@ func (r *graphReader) linear(x value, weights, bias []float32, transform string)
 func (r *graphReader) matMul(n *onnxfile.Node, x value) (value, error) {
 	t := r.constant(n, 1)
 	if len(t.Shape) == 0 || len(t.Shape) > 2 || t.Shape[0] != x.width() {
-		return x, fmt.Errorf("weights of shape %v do not match %d features", t.Shape, x.width())
+		return x, fmt.Errorf("the operator's weights have shape %v, which does not match its %d input "+
+			"features", t.Shape, x.width())
 	}
 	return r.linear(x, transposed(t.Floats, x.width()), nil, "NONE")
 }

@@ -10,8 +10,9 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// Expressions for the recognised post-processing patterns, in terms of the scores z. The pair
-// patterns belong to binary classifiers with a single score.
+// Expressions for the recognised post-processing patterns, in terms of the scores z. The constants
+// whose names start with "pair" describe binary classifiers that derive two outputs from a single
+// score.
 const (
 	scores            = "z"
 	probabilities     = "Shares(z)" // the scores are already probabilities
@@ -80,8 +81,8 @@ func (r *graphReader) applyPostOp(n *onnxfile.Node, x value) (value, error) {
 		case t != nil && t.Len() == 1:
 			forms = append(forms, strings.Trim(fmt.Sprint(t.Floats, t.Ints), "[ ]"))
 		case v.scorer != x.scorer || !slices.Equal(v.bias, x.bias) || len(forms) > 2:
-			return x, errors.New("the operator combines the output of a model or PCA with other " +
-				"values; " + unsupportedHint)
+			return x, errors.New("the operator combines the output of a model or PCA with other values, " +
+				"which is not supported; " + unsupportedHint)
 		default:
 			forms = append(forms, v.expr)
 		}
@@ -125,8 +126,8 @@ func (r *graphReader) isRowWise(n *onnxfile.Node) bool {
 	return true
 }
 
-// link returns the link function of package forest that converts the scores to logits, or to
-// regression values if numbers is true.
+// link returns the link function of package forest that converts the scores to logits. If the
+// numbers argument is true, the function converts them to regression values instead.
 func (x value) link(numbers bool) (string, error) {
 	if x.scorer == nil {
 		return "", errors.New("the graph has no trees and no linear model; convert the whole pipeline")
@@ -153,7 +154,7 @@ func (x value) link(numbers bool) (string, error) {
 			x.expr)
 	case !ok && numbers:
 		return "", fmt.Errorf("the label is numeric, but the graph is a classifier that computes "+
-			"%.200s from its scores z; push a regressor, or make the label a category", x.expr)
+			"%.200s from its scores z; import a regression model, or make the label a category", x.expr)
 	case !ok:
 		return "", x.errPostOp()
 	}

@@ -11,12 +11,14 @@ import (
 	"choir.example/internal/modelimport"
 )
 
-// Match returns, for each of the column's categories, the index of the matching key in keys, or -1
-// if there is none.
+// Match matches the column's categories to an encoder's keys. It returns one key index per
+// category, or -1 if no key matches. It tries these rules in order:
 //
-// An exact match takes priority. Failing that, a category matches the only key that is equal to it
-// after trimming spaces and Unicode normalisation, and failing that, the only key that denotes the
-// same number or boolean. Several categories may therefore match the same key.
+//   - the key equals the category
+//   - exactly one key equals the category after trimming spaces and Unicode normalisation
+//   - exactly one key denotes the same number or boolean
+//
+// Several categories may therefore match the same key.
 func (c Column) Match(keys []string) []int {
 	const several = -1
 	found, open := slices.Repeat([]int{-1}, len(c.Categories)), make([]int, len(c.Categories))
@@ -90,7 +92,8 @@ func (r *graphReader) recordUnmatchedKeys(f feature, texts []string, numbers []f
 
 func (r *graphReader) recordUnmatchedStrings(f feature, keys []string) {
 	if len(keys) > 1 || f.fill != "" { // a single key is an imputer's missing-value marker
-		found, _ := f.stringKeyIndices(keys, r.columns[f.column]) // the encoder reports the error
+		// importing the encoder reports this error
+		found, _ := f.stringKeyIndices(keys, r.columns[f.column])
 		r.recordUnmatched(r.columns[f.column], keys, found, func(key string) bool {
 			return slices.Contains(missingTokens, key)
 		})
@@ -113,8 +116,8 @@ func (r *graphReader) recordUnmatchedNumbers(f feature, keys []float64) {
 }
 
 // recordUnmatched records the unmatched keys and categories of a column, unless the column already
-// has an entry. found holds the key index of each category, followed by the key index for missing
-// values.
+// has an entry. The found argument holds the key index of each category, followed by the key index
+// for missing values.
 func (r *graphReader) recordUnmatched(
 	c Column, keys []string, found []int, isGap func(string) bool,
 ) {

@@ -46,8 +46,8 @@ func (r *graphReader) reshape(n *onnxfile.Node, x value) (value, error) {
 	return x, nil
 }
 
-// keepsRows reports whether reshaping to shape preserves the batch axis and puts all width values
-// of a row on the last axis.
+// keepsRows reports whether a Reshape to the given shape preserves the batch axis and puts all
+// values of a row on the last axis. The width argument is the number of values in a row.
 func keepsRows(shape []int64, width int) bool {
 	if len(shape) < 2 {
 		return width == 1 && slices.Equal(shape, []int64{-1})
@@ -103,7 +103,8 @@ func (r *graphReader) arithmetic(n *onnxfile.Node, x value) (value, error) {
 		by = r.constant(n, 0)
 	}
 	if by.Floats == nil || len(by.Shape) > 0 && by.Shape[len(by.Shape)-1] != by.Len() {
-		return x, errors.New("the operator combines several columns with each other; " + unsupportedHint)
+		return x, errors.New("the operator combines several columns with each other, which is not " +
+			"supported; " + unsupportedHint)
 	}
 	return x.appendStep(n.Op, by.Floats)
 }
@@ -124,11 +125,12 @@ func (*graphReader) imputer(n *onnxfile.Node, x value) (value, error) {
 	return x.appendStep(opImpute, n.Floats("imputed_value_floats"))
 }
 
-// appendStep returns x with a step appended to each feature. by holds either one operand for all
-// features or one operand per feature.
+// appendStep returns x with a step appended to each feature. The by argument holds either one
+// operand for all features or one operand per feature.
 func (x value) appendStep(op string, by []float32) (value, error) {
 	if len(by) != 1 && len(by) != len(x.features) || !flat.Finite(by) {
-		return x, fmt.Errorf("the operator has %d constants for %d features, or a constant is not finite",
+		return x, fmt.Errorf("the operator has %d constants for %d features; expected finite "+
+			"constants, either one in total or one per feature",
 			len(by),
 			len(x.features))
 	}

@@ -41,7 +41,7 @@ func (r *graphReader) rescaled(n *onnxfile.Node, x value) (_ value, ok bool) {
 	case plain && (len(by) > 1 || by[0] != -1), x.expr == secondScore, x.expr == secondProbability:
 		x.expr = scores
 		return r.scaled(x, by), true
-	case x.expr == "Exp(z)" && len(by) == 1 && by[0] > 0: // XGBoost's base score
+	case x.expr == "Exp(z)" && len(by) == 1 && by[0] > 0: // the factor is XGBoost's base score
 		return x.shifted([]float32{float32(math.Log(float64(by[0])))}, 1), true
 	}
 	return x, false
