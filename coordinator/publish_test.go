@@ -28,7 +28,7 @@ func TestDistillationThatFailsEndsTheJob(t *testing.T) {
 		s := f.wait("c1", "ended",
 			func(s *state.State) bool { return s.Jobs["job"].State != state.JobRunning })
 		if j := s.Jobs["job"]; j.State != state.JobFailed ||
-			!strings.Contains(j.Reason, "distil model toy: requested 0 rows of 1 features") {
+			!strings.Contains(j.Reason, "distil model toy: cannot distil on 0 rows of 1 features") {
 			t.Errorf("job is %v: %s", j.State, j.Reason)
 		}
 	})

@@ -60,9 +60,9 @@ func FuzzExternalFile(f *testing.F) {
 func TestBadExternalModels(t *testing.T) {
 	start := startFile(t)
 	for want, a := range map[string]Architecture{
-		"external requires model":   {},
-		"not a safetensors file":    {Model: "external.go"},
-		`"haed*", which matches no`: {Model: start, Personal: []string{"haed*"}},
+		"requires architecture.model": {},
+		"not a safetensors file":      {Model: "external.go"},
+		`"haed*", which matches no`:   {Model: start, Personal: []string{"haed*"}},
 		"and frozen both match tensor w": {Model: start, Personal: []string{"w"},
 			Frozen: []string{"w"}},
 		"has no floating-point tensor left": {Model: start, Frozen: []string{"*"}},

@@ -148,7 +148,7 @@ func TestRefusalsNameMissingAndDamagedFiles(t *testing.T) {
 		"not a sentence-transformers model":    func(f fstest.MapFS) { delete(f, "modules.json") },
 		"neither tokenizer.json nor vocab.txt": func(f fstest.MapFS) { delete(f, "tokenizer.json") },
 		`does not contain the token "[MASK]"`:  func(f fstest.MapFS) { listed(f, special) },
-		"added tokens in addition to vocab.txt": func(f fstest.MapFS) {
+		"extra tokens outside vocab.txt": func(f fstest.MapFS) {
 			listed(f, special+"[MASK]")
 			patch(f, "added_tokens.json", "", `{"more":5}`)
 		},

@@ -284,7 +284,7 @@ func TestDistilRefuses(t *testing.T) {
 		want    string
 	}{
 		{"no rows", m, func(c *DistilConfig) { c.Rows = 0 },
-			"0 rows of 4 features; expected 1 to 67108864 rows"},
+			"0 rows of 4 features; the number of rows must be between 1 and 67108864"},
 		{"negative rows", m, func(c *DistilConfig) { c.Rows = -1 }, "-1 rows"},
 		{"more rows than memory", m, func(c *DistilConfig) { c.Rows = 1<<26 + 1 },
 			"67108865 rows of 4 features"},
@@ -302,7 +302,7 @@ func TestDistilRefuses(t *testing.T) {
 		{"rate far too high", m, func(c *DistilConfig) { c.Rate = 1e35 }, "lower the learning rate"},
 		{"teacher without sense", wild, func(c *DistilConfig) {}, "the teacher's outputs are not finite"},
 		{"temperature beyond a float", m, func(c *DistilConfig) { c.Temperature = 1e300 },
-			"the student's parameters are not finite"},
+			"training the student produced NaN or infinite parameters"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cfg := quick()

@@ -153,7 +153,7 @@ func TestDistilRowsOfIDs(t *testing.T) {
 func TestDistilRefusesAnotherShape(t *testing.T) {
 	teacher := random(t, defaults(t), []int{4}, 1)
 	for want, spec := range map[string]model.Spec{
-		"the student maps shape [3] to [1], but the teacher maps [4] to [1]": model.MLP(3, 2),
+		"the student has input shape [3] and output shape [1]; expected [4] and [1]": model.MLP(3, 2),
 		"layer dense1: units is 0": {Input: []int{4}, Layers: []model.LayerSpec{{Kind: "dense"}}},
 	} {
 		cfg := quick()

@@ -132,7 +132,7 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 		{`objective=regression\n`, "objective=regression sqrt\n", "regression sqrt is not supported"},
 		{`objective=multiclass `, "objective=multiclassova ", "multiclassova"},
 		{`is_linear=0`, "is_linear=1", "linear_tree"},
-		{`"trees":\[`, `"trees":[` + strings.Repeat("{},", 1e5), "empty objects"},
+		{`"trees":\[`, `"trees":[` + strings.Repeat("{},", 1e5), "too many JSON objects"},
 		{`cat_threshold=`, "cat_threshold=" + strings.Repeat("-1 ", 1<<17+1), "this many categories"},
 		{`cat_threshold=`, "cat_threshold=" + strings.Repeat("-1 ", 1<<14), "this many categories"},
 		{`\nend of trees`, strings.Repeat("\nTree", 1e4) + "\nend of trees", "empty trees"},

@@ -203,7 +203,7 @@ func TestRefusals(t *testing.T) {
 		{"xgboost-two", "too deep", first("nodes_truenodeids", 0)},
 		{"xgboost-two", "the trees are malformed", first("nodes_falsenodeids", 999)},
 		{"xgboost-two", "uses feature 4, but there are only 4 features", first("nodes_featureids", 4)},
-		{"xgboost-two", "runtimes interpret these two-class leaf weights differently",
+		{"xgboost-two", "the leaf weights of this binary classifier are ambiguous",
 			first("class_ids", 1)},
 		{"xgboost-two", "expects 5 input values, but the schema has 4",
 			func(g *onnxfile.Graph, _ []Column) { g.Inputs[0].Shape[1]++ }},
