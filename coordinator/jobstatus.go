@@ -104,8 +104,8 @@ func (c operatorsService) WatchJob(
 // status is expensive, because it queries all coordinators about all nodes.
 const largeCohort = 100
 
-// onlyCountsChanged reports whether the same attempt with a large cohort is still open, so that
-// only its update counts can have changed.
+// onlyCountsChanged reports whether two versions of a job have the same open attempt and that
+// attempt has a large cohort. In that case only the update counts can have changed.
 func onlyCountsChanged(was, now *state.Job) bool {
 	r := now.Active()
 	return was != nil && was.Attempts() == now.Attempts() && !now.Ended() && r != nil &&

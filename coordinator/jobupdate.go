@@ -28,18 +28,20 @@ func (c *Coordinator) update(
 	j := s.Jobs[name]
 	switch {
 	case !protocol.JobUpdates.In(s.Speaks()):
-		return nil, status.Errorf(codes.FailedPrecondition, "%s: this requires protocol %d, but the "+
-			"coordinators use protocol %d; upgrade all coordinators", doing,
+		return nil, status.Errorf(codes.FailedPrecondition, "%s: this requires protocol version %d, "+
+			"but the coordinators use protocol version %d; upgrade all coordinators", doing,
 			protocol.JobUpdates.Version(), s.Speaks())
 	case j == nil:
 		return nil, status.Errorf(codes.NotFound, "job %q does not exist", name)
 	case j.MustSpec().EveryMs == 0:
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: only recurring jobs can be "+
-			"updated; submit a job with a different name and model: %s", doing, name, j.MustSpec().Model)
+			"updated; submit a job with a different name, and set model: %s in its job file",
+			doing, name, j.MustSpec().Model)
 	case !protocol.SwitchToMasking.In(s.Speaks()) && !j.Declared().Guarded() &&
 		jobspec.Declare(req.Spec).NeedsSets():
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: switching to secure aggregation "+
-			"requires protocol %d, but the coordinators use protocol %d; upgrade all coordinators",
+			"requires protocol version %d, but the coordinators use protocol version %d; upgrade all "+
+			"coordinators",
 			doing, name,
 			protocol.SwitchToMasking.Version(), s.Speaks())
 	}
@@ -90,14 +92,14 @@ func inheritDefaults(req *choirv1.SubmitJobRequest, present *choirv1.JobSpec) {
 		spec.Protocol = max(spec.Protocol, protocol.LargeJobs.Version())
 	}
 	if len(present.StartStatistics) > 0 && protocol.ImputationValues.In(present.Protocol) &&
-		// required by the job's stored statistics
+		// Only the job's stored statistics require this protocol version.
 		!protocol.ImputationValues.In(state.SpecNeeds(present)) {
 		spec.Protocol = max(spec.Protocol, present.Protocol)
 	}
 }
 
-// describeCommitted describes a committed job update, which may already have taken effect. before
-// is the job as it was before the update.
+// describeCommitted describes a committed job update, which may already have taken effect. The
+// before argument is the job without the update.
 func (c *Coordinator) describeCommitted(
 	ctx context.Context, before *state.Job, cmd *choirv1.SubmitJob,
 ) (*choirv1.JobUpdate, error) {

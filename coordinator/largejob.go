@@ -39,7 +39,7 @@ func (c *Coordinator) offloadSchema(ctx context.Context, cmd *choirv1.SubmitJob)
 	}
 	if speaks := c.replica.State().Speaks(); !protocol.LargeJobs.In(speaks) {
 		return status.Errorf(codes.FailedPrecondition, "submit job: a schema of %d bytes requires "+
-			"protocol %d, but the coordinators use protocol %d; upgrade all coordinators",
+			"protocol version %d, but the coordinators use protocol version %d; upgrade all coordinators",
 			len(schema), protocol.LargeJobs.Version(), speaks)
 	}
 	if _, err := c.rounds.StoreBlob(ctx, schema); err != nil {

@@ -25,7 +25,8 @@ var ErrRemoved = errors.New("this coordinator was removed from the federation; t
 	"join again with an empty directory")
 
 const (
-	// how long a removed coordinator stays connected, so that it can receive its own removal
+	// removalGrace is how long a removed coordinator stays connected, so that it can receive the
+	// log entry that removes it.
 	removalGrace      = time.Second
 	leavePollInterval = 50 * time.Millisecond
 )
@@ -68,8 +69,8 @@ func (c *Coordinator) admit(id seal.Identity) error {
 		}
 		if print := seal.KeyFingerprint(id.Key); id.Role == seal.RoleOfficer &&
 			!s.CountsOfficer(print[:]) {
-			return fmt.Errorf("officer %s: key %x was replaced, or is neither an initial nor an admitted "+
-				"officer key: %w", id.Name, print, seal.ErrRevoked)
+			return fmt.Errorf("officer %s: key %x was replaced, or was never registered as an "+
+				"officer's key: %w", id.Name, print, seal.ErrRevoked)
 		}
 		if s.Revoked[seal.Fingerprint(id.Certificate.Raw)] {
 			return fmt.Errorf("%s %s: %w", id.Role, id.Name, seal.ErrRevoked)
@@ -85,14 +86,14 @@ var errRetired = fmt.Errorf("the certificate was signed by a retired root key: %
 // admitHandshake is a more lenient version of admit for TLS handshakes.
 //
 // A replica that was offline may not know about newer coordinators, one of which may be the leader.
-// While the replica has no leader that is on its roster, it therefore accepts every coordinator
-// that the root has certified and that is not known to be removed. Such a peer can use only Raft
-// and gossip, because every RPC calls admit. The replica learns the current membership through
-// Raft.
+// As long as the replica knows of no leader on its own roster, it therefore accepts any coordinator
+// that the root has certified, unless that coordinator is known to be removed. Such a peer can use
+// only Raft and gossip, because every RPC calls admit. The replica learns the current membership
+// through Raft.
 //
-// A removed coordinator is accepted until Raft has dropped its vote. A node or officer whose
-// membership cannot be checked until the log has been replayed is also accepted, so that its call
-// can return an error that explains the rejection.
+// A removed coordinator is accepted until Raft has dropped its vote. A node or officer is also
+// accepted if its membership cannot be checked until the log has been replayed. Its call can then
+// return an error that explains the rejection.
 func (c *Coordinator) admitHandshake(id seal.Identity) error {
 	if c.mayBeUnapplied(id) && status.Code(c.admitReplayed(context.Background(), id)) == codes.Unavailable {
 		return nil
@@ -228,9 +229,9 @@ func (c *Coordinator) watchMembership(ctx context.Context) error {
 			c.wire.Recheck(func(id seal.Identity) error {
 				err := c.admit(id)
 				if id.Role == seal.RoleCoordinator || errors.Is(err, errRetired) {
-					// Keep these connections for now. A removed peer should still receive its
-					// removal, and the operator who is rotating the root still has a certificate
-					// from the old root.
+					// Keep these connections for now. A removed peer should still receive the log
+					// entry that removes it. The operator who is rotating the root still has a
+					// certificate from the old root.
 					return nil
 				}
 				return err
@@ -249,7 +250,7 @@ func (c *Coordinator) watchMembership(ctx context.Context) error {
 				return ErrRemoved
 			}
 			leaving = time.After(leavePollInterval)
-		case <-farewell: // a removed coordinator has had time to receive its removal
+		case <-farewell: // a removed coordinator has had time to learn of its removal
 			farewell = nil
 			c.wire.Recheck(c.admitHandshake)
 			c.peers.CloseExcept(c.voters())

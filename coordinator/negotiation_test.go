@@ -70,7 +70,8 @@ func TestOldNodeIsLeftOutOfAJob(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := "the node supports protocol 1, but the job needs protocol 2; upgrade choir on the node"
+		want := "the node supports protocol version 1, but the job needs protocol version 2; " +
+			"upgrade choir on the node"
 		if len(job.LeftOut) != 1 || job.LeftOut[0].Node != "old" || job.LeftOut[0].Reason != want {
 			t.Errorf("left out: %v", job.LeftOut)
 		}

@@ -19,9 +19,9 @@ import (
 // maxOlderNodeNames is the maximum number of outdated nodes that a status lists by name.
 const maxOlderNodeNames = 3
 
-// addOlderNodes adds to out the nodes whose protocol version is below than; 0 means
-// protocol.Current. If all coordinators support the newest protocol, it first waits until they have
-// adopted it.
+// addOlderNodes adds to the status the nodes whose protocol version is below the given version,
+// where 0 means protocol.Current. If all coordinators support the newest protocol version, it first
+// waits until they have adopted it.
 func (c *Coordinator) addOlderNodes(ctx context.Context, than uint32, out *choirv1.StatusReply) {
 	if !slices.ContainsFunc(out.Replicas,
 		func(r *choirv1.ReplicaStatus) bool { return r.Protocol < protocol.Current }) {
@@ -36,8 +36,8 @@ func (c *Coordinator) addOlderNodes(ctx context.Context, than uint32, out *choir
 	out.OlderNodes = older[:min(len(older), maxOlderNodeNames)]
 }
 
-// olderNodes returns the enrolled nodes whose last known protocol version is below than. It also
-// returns the lowest of their versions, or 0 if there are no such nodes.
+// olderNodes returns the enrolled nodes whose last known protocol version is below the given
+// version. It also returns the lowest of their versions, or 0 if there are no such nodes.
 func (c *Coordinator) olderNodes(
 	ctx context.Context, s *state.State, than uint32,
 ) (names []string, oldest uint32) {
@@ -56,9 +56,9 @@ func (c *Coordinator) olderNodes(
 	return names, oldest
 }
 
-// algorithmOf returns encoded settings that hold a release's architecture and inputs. It takes them
-// from the release's job. If the job was deleted or may have changed since the release, it takes
-// them from the released model.
+// algorithmOf returns a release's architecture and inputs as encoded algorithm settings. It
+// normally reads them from the release's job. If the job was deleted or may have changed since the
+// release, it reads them from the released model.
 func (c *Coordinator) algorithmOf(ctx context.Context, rel *choirv1.Release) ([]byte, error) {
 	j := c.replica.State().Jobs[rel.Job]
 	if j != nil && (j.Updated == nil || rel.Version > j.Updated.Over && rel.From == 0) {

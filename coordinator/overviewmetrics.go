@@ -49,8 +49,8 @@ func (g *gauges) setQuality(m *choirv1.ModelOverview) {
 		float64(m.LiveNodes), model)
 }
 
-// nodeStates returns a predicate for each value of the "state" label. Every node is exactly one of
-// present, resting and away, and may also match any of the other values.
+// nodeStates returns a predicate for each value of the "state" label. Every node matches exactly
+// one of the values "present", "resting" and "away", and may also match any of the other values.
 func nodeStates() map[string]func(monitor.Node) bool {
 	return map[string]func(monitor.Node) bool{
 		"present": func(n monitor.Node) bool { return n.Present },

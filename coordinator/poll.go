@@ -34,7 +34,7 @@ func (c nodesService) Poll(
 	c.presence.NoteReport(ctx, node, req.Report, caller(ctx).Certificate.NotAfter)
 	c.canaries.Record(c.replica.State(), node, req.Serving, c.deps.Now())
 	if len(req.Declined) > 0 {
-		// first, as a decline may end the round
+		// Store the trainer output first, because recording a decline may end the round.
 		c.presence.NoteTrainerFailures(c.replica.State(), node, req.Declined)
 		c.rounds.NoteDeclines(c.replica.State(), node, req.Declined)
 	}
@@ -59,7 +59,7 @@ func (c nodesService) Poll(
 		if err != nil {
 			return nil, status.Errorf(codes.Internal, "poll: %v", err)
 		}
-		// ctx may have expired, so the proof uses its own timeout
+		// The poll's context may have expired, so the proof of the regrouping uses its own timeout.
 		if t := reply.GetTask(); t.GetGrouping() > 1 {
 			t.Regrouping = c.attester.prove(context.WithoutCancel(ctx),
 				func(held *attestedHead) (uint64, bool) { return t.Grouping, t.Grouping < held.Size })
@@ -72,7 +72,7 @@ func (c nodesService) Poll(
 			return reply, nil
 		}
 		if !req.Onward || !isWantedElsewhere(s, req.Working.GetKey().GetJob(), node) {
-			changed = nil // wake on a counted update only if another job is waiting for this node
+			changed = nil // reply early to a counted update only if another job is waiting for this node
 		}
 		select {
 		case <-roundsChanged:
@@ -86,7 +86,7 @@ func (c nodesService) Poll(
 }
 
 // pollReply builds the reply to a poll. It returns nil if there is nothing new for the node, unless
-// due is true.
+// the poll's wait time has run out (due).
 func (c nodesService) pollReply(
 	s *state.State, node string, req *choirv1.PollRequest, due bool,
 ) (_ *choirv1.PollReply, err error) {
@@ -172,7 +172,7 @@ func attemptOutcomes(
 		if r := j.Find(k.Round, k.Attempt); r != nil && r.Over() {
 			out = append(out, &choirv1.RoundEnd{Key: k, Closed: rounds.KeepsUpdate(r, node)})
 		} else if j.HasDropped(k.Round) {
-			// outcome unknown: the node must assume that its update was used
+			// The outcome is unknown, so the node must assume that its update was used.
 			out = append(out, &choirv1.RoundEnd{Key: k, Closed: true})
 		}
 	}
@@ -190,7 +190,7 @@ func newerReleases(
 			if protocol.Of(r.Protocol) > speaks {
 				continue
 			}
-			if r.Ends(node) { // only a rollback reinstates an earlier release
+			if r.Ends(node) { // r was recalled; offer no earlier release without a rollback
 				break
 			}
 			if r.Deleted || r.Withheld() != "" || !r.Gets(node) {
@@ -216,11 +216,15 @@ func (c nodesService) taskFor(
 	return c.task(s, node, protocol.Of(req.Protocol), append(req.Finished, req.Done))
 }
 
-// task returns the node's next task, or nil if there is none. A task is an open round that invites
-// the node, has not counted an update from it, and is later than the last round that the node
-// finished for that job. If several jobs have a task, the job that the node served least recently
-// comes first. If the node's protocol is too old for a job, task records a decline on the node's
-// behalf.
+// task returns the node's next task, or nil if there is none. An open round is a task for the node
+// if all of the following are true:
+//
+//   - The round invites the node.
+//   - It has not counted an update from the node.
+//   - It is later than the last round that the node finished for that job.
+//
+// If several jobs have a task, the job that the node worked on least recently comes first. If the
+// node's protocol version is too old for a job, a decline is recorded on the node's behalf.
 func (c nodesService) task(
 	s *state.State, node string, speaks uint32, finished []*choirv1.RoundKey,
 ) (*choirv1.Task, error) {
@@ -241,7 +245,8 @@ func (c nodesService) task(
 		}
 		t.Keys, t.RemainingMs = epochKeys(s, r), c.rounds.RemainingMs(t.Job, t.Key, speaks)
 		t.Protocol, t.Grouped = min(speaks, protocol.Of(r.Protocol)), rounds.IsGrouped(r)
-		if !protocol.TreeEdits.In(t.Protocol) && r.Shadow == r.Model { // the node cannot apply tree edits
+		// the node cannot apply tree differences
+		if !protocol.TreeEdits.In(t.Protocol) && r.Shadow == r.Model {
 			t.Shadowed = false
 		}
 		t.Next = c.rounds.Next(s, name, r)
@@ -257,15 +262,16 @@ func (c nodesService) task(
 // job, and then by name. Jobs that the node has never worked on come first.
 func leastRecentlyServed(jobs map[string]*state.Job, finished []*choirv1.RoundKey) []string {
 	last := map[string]int{}
-	for i, k := range finished { // finished is ordered from oldest to newest
+	for i, k := range finished { // the list is ordered from oldest to newest
 		last[k.GetJob()] = i + 1
 	}
 	return slices.SortedFunc(maps.Keys(jobs),
 		func(a, b string) int { return cmp.Or(cmp.Compare(last[a], last[b]), cmp.Compare(a, b)) })
 }
 
-// isLaterAttempt reports whether r is later than the attempt that a node has finished. It compares
-// restore numbers first, because rounds that were lost in a restore may have had higher numbers.
+// isLaterAttempt reports whether r is later than the attempt that a node has finished. It first
+// compares how many restores from backup preceded each attempt, because rounds that were lost in a
+// restore may have had higher numbers.
 func isLaterAttempt(r *state.Round, done *choirv1.RoundKey) bool {
 	if now, then := audit.RestoreOf(r.Attempt), audit.RestoreOf(done.Attempt); now != then {
 		return now > then

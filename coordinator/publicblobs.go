@@ -51,7 +51,7 @@ func isPublicBlob(s *state.State, id state.Digest) bool {
 	return false
 }
 
-// streamPublic sends a public blob or a live encoder in chunks.
+// streamPublic sends a blob in chunks. The blob must be public, or an encoder that is still in use.
 func (c *Coordinator) streamPublic(
 	req *choirv1.BlobRequest, stream grpc.ServerStreamingServer[choirv1.BlobChunk],
 ) error {
@@ -65,7 +65,7 @@ func (c *Coordinator) streamPublic(
 	shared := c.blobs.IsShared([32]byte(req.Id))
 	if s, id := c.replica.State(), state.Digest(req.Id); !isPublicBlob(s, id) {
 		if !slices.Contains(liveEncoders(s), id) {
-			return status.Errorf(codes.NotFound, "blob %x is not public", req.Id)
+			return status.Errorf(codes.NotFound, "blob %x does not exist or is not public", req.Id)
 		}
 		shared = false // caching an encoder would evict the rounds' models
 	}
@@ -82,7 +82,8 @@ func (c *Coordinator) streamPublic(
 	err := serve(ctx, [32]byte(req.Id), req.Offset, minPublicChunk,
 		func(m *choirv1.BlobChunk) error {
 			total = max(total, m.Total)
-			// trim the omitted suffix, but never send an empty chunk
+			// Drop the last req.Omit bytes, which the receiver already has, but never send an empty
+			// chunk.
 			if left := total - req.Offset - sent; left > req.Omit {
 				m.Data = m.Data[:min(uint64(len(m.Data)), left-req.Omit)]
 			}

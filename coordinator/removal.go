@@ -23,11 +23,12 @@ import (
 )
 
 const (
-	// how often a coordinator without a leader checks whether it has been removed
+	// removalCheckInterval is how often a coordinator without a leader checks whether it has been
+	// removed.
 	removalCheckInterval = 2 * time.Second
 	// restoreCheckInterval is how often every coordinator checks whether the federation was
-	// restored from a backup without it. The check runs even if there is a leader, because a
-	// majority that was presumed lost elects its own leader when it comes back.
+	// restored from a backup without it. The check runs even if there is a leader: if a majority of
+	// the old coordinators was presumed lost but comes back, it elects a leader of its own.
 	restoreCheckInterval = time.Minute
 )
 
@@ -100,9 +101,11 @@ func (c enrolmentService) membershipEnded(id seal.Identity) bool {
 }
 
 // awaitRemoval blocks until another coordinator reports that this coordinator was removed, or
-// proves that the federation was restored without it. Polling is necessary because the other
-// coordinators reject a removed one, which may therefore never receive the log entry. A single
-// response is enough, because a removal is final. awaitRemoval returns false when ctx is cancelled.
+// proves that the federation was restored without it. It returns false when ctx is cancelled.
+//
+// Polling is necessary because a removed coordinator may never receive the log entry that removes
+// it: the others already reject its connections. A single response is enough, because a removal is
+// final.
 func (c *Coordinator) awaitRemoval(ctx context.Context) bool {
 	var asked time.Time
 	for {
@@ -162,9 +165,9 @@ func (c *Coordinator) queryMembership(
 	return reply, err
 }
 
-// provesLaterRestore reports whether the coordinator at address presents a root-signed record of a
-// restore that this coordinator has not applied. The other coordinator need not be on the local
-// roster.
+// provesLaterRestore reports whether the coordinator at the given address can prove a restore that
+// this coordinator has not applied. The proof is a restore record signed by the root key. The other
+// coordinator need not be on the local roster.
 func (c *Coordinator) provesLaterRestore(ctx context.Context, address string) bool {
 	root, restored := c.roots().Present(), false
 	stranger := seal.ClientTLS(nil, root, c.deps.Now, cluster.ProtoGRPC, nil)

@@ -36,12 +36,13 @@ const restoredTerm = 1
 
 // Restore recreates a federation from a backup. It initialises cfg.Dir for a new, single
 // coordinator, and authorises the restore with the root key. The coordinators in the backup are no
-// longer members, and none of them may be running. number is the sequence number of the restore; 0
-// means one more than the last restore in the backup. cfg must set Name, Dir and Address; deps must
-// set Log, Now and Rand.
+// longer members, and none of them may be running.
 //
-// Running nodes may have seen events that are newer than the backup. All counters that nodes
-// remember therefore resume above any value that a node can have seen; see audit.Restored.
+// The number argument is the sequence number of the restore; 0 means one more than the last restore
+// in the backup. cfg must set Name, Dir and Address; deps must set Log, Now and Rand.
+//
+// Running nodes may have seen events that are newer than the backup. Every counter that nodes keep
+// track of therefore resumes above any value that a node can have seen; see audit.Restored.
 func Restore(
 	cfg Config, deps Deps, root *seal.Root, backup io.Reader, number uint64,
 ) (*Restoration, error) {
@@ -154,7 +155,7 @@ func readState(backup io.Reader) (*state.State, error) {
 	return s, err
 }
 
-// badBackup returns an error that wraps both ErrBadBackup and cause, which may be nil.
+// badBackup returns an error that wraps both ErrBadBackup and the given cause, which may be nil.
 func badBackup(cause error) error {
 	switch {
 	case cause == nil:
@@ -236,8 +237,8 @@ func restoreBlobs(cfg Config, deps Deps, box *seal.Box, backup io.Reader, s *sta
 		func(id state.Digest, body []byte) error { return store.PutWithID(id, body) })
 }
 
-// readBlobs calls take for each blob in a backup, and checks that the backup contains every blob
-// that s needs.
+// readBlobs calls the take callback for each blob in a backup, and checks that the backup contains
+// every blob that the state s needs.
 func readBlobs(backup io.Reader, s *state.State, take func(state.Digest, []byte) error) error {
 	missing := backupBlobs(s)
 	for {

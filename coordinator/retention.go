@@ -33,7 +33,7 @@ type obsoleteBlobs struct {
 	held  map[state.Digest]int // number of running backups that need each blob
 }
 
-// hold prevents the deletion of blobs until release is called.
+// hold prevents the deletion of the given blobs until the returned function is called.
 func (p *obsoleteBlobs) hold(ids []state.Digest) (release func()) {
 	count := func(by int) {
 		p.mu.Lock()
@@ -107,9 +107,10 @@ func (u *blobKeeper) collectGarbage(ctx context.Context) {
 	}
 }
 
-// sweepBlobs deletes blobs that have been unused for long enough. If a job has no retention limit,
-// sweepBlobs returns that job's name and deletes only the secrets of erasure orders and recalled
-// models, because it cannot determine which batches belong to that job.
+// sweepBlobs deletes blobs that have been unused for long enough.
+//
+// If a job has no retention limit, sweepBlobs cannot determine which batches belong to that job. It
+// then returns the job's name and deletes only recalled models and the secrets of erasure orders.
 func (u *blobKeeper) sweepBlobs(now time.Time) (legacyJob string, err error) {
 	u.blobs.ForgetOlder(obsoleteBlobGrace)
 	if !u.freshness.hasChecked() { // the log is still being replayed
@@ -130,7 +131,8 @@ func (u *blobKeeper) sweepBlobs(now time.Time) (legacyJob string, err error) {
 			}
 		}
 	}
-	ahead := time.Until(u.now()) // offset of a simulated clock from file timestamps
+	// how far a simulated clock is ahead of the real time of file timestamps
+	ahead := time.Until(u.now())
 	err = u.blobs.Each(func(id state.Digest, written time.Time) error {
 		// Training from scratch may reproduce a blob of a past round before any log entry
 		// references it, so recently stored blobs are kept.
@@ -176,9 +178,9 @@ func (u *blobKeeper) removeRecalled(s *state.State) (failed error) {
 	return failed
 }
 
-// neededBlobs returns the blobs that must be kept: live blobs, idle blobs and the models that jobs
-// retain. If a job predates retention limits and therefore keeps everything, it returns that job's
-// name instead.
+// neededBlobs returns the blobs that must be kept: those listed by liveBlobs and idleBlobs, and the
+// models that jobs retain. If a job predates retention limits and therefore keeps everything, it
+// returns that job's name instead.
 func neededBlobs(s *state.State) (needed map[state.Digest]bool, legacyJob string) {
 	needed = map[state.Digest]bool{}
 	for _, j := range s.Jobs {
@@ -200,10 +202,13 @@ func neededBlobs(s *state.State) (needed map[state.Digest]bool, legacyJob string
 	return needed, ""
 }
 
-// idleBlobs returns the blobs that a job needs if it is resumed, approved or continued: its public
-// datasets and its evaluated variants. They do not count as live, because older versions may
-// already have deleted them. The result also includes the differences between shadow models. These
-// are not live either, because a node that cannot get them fetches the whole shadow model.
+// idleBlobs returns the blobs of a job that should be kept but are not listed by liveBlobs, because
+// they may be missing:
+//
+//   - Its public datasets and evaluated variants, which it needs if it is resumed, approved or
+//     continued. Older versions of choir may already have deleted them.
+//   - The differences from which nodes update their approximate copy of the model (the shadow
+//     model). A node that cannot get them fetches the whole shadow model.
 func idleBlobs(j *state.Job) (ids []state.Digest) {
 	ids = j.Shadow.Blobs()
 	for _, spec := range j.Specs() {

@@ -67,9 +67,9 @@ func (c *Coordinator) publicKey() ed25519.PublicKey {
 	return c.certificates.Load().key().Public().(ed25519.PublicKey)
 }
 
-// resign returns this coordinator's signed consent to its own removal. It returns nil while a
-// roster in the chain still lacks this coordinator's signature, because it cannot sign after its
-// removal.
+// resign returns this coordinator's signed consent to its own removal. It returns nil until the
+// coordinator has signed every roster in the chain, because a removed coordinator can no longer
+// sign them.
 func (c *Coordinator) resign(s *state.State) []byte {
 	if _, owes := c.unsignedRoster(s); owes {
 		return nil

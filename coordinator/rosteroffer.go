@@ -40,8 +40,9 @@ func (c nodesService) offerRoster(
 	return len(reply.Roster) > 0
 }
 
-// rosterAfter returns the first roster after version held that a majority of its own coordinators
-// has signed. It falls back to the current roster.
+// rosterAfter returns the next roster to offer to a node that holds the given roster version. This
+// is the first newer roster that a majority of the coordinators listed in it has signed. It falls
+// back to the current roster.
 func (c nodesService) rosterAfter(held uint64, present *signedRoster) []byte {
 	for _, l := range c.replica.State().RosterChain {
 		if r := l.Roster; held < r.Version && r.Version < present.Version && r.SignedByMajorityOf(r) {

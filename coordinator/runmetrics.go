@@ -20,8 +20,8 @@ type runMetrics struct {
 	failed, overdue, age *prometheus.Desc
 
 	mu sync.Mutex // guards due
-	// when each job became due, as first seen by this coordinator; used until a job's first run has
-	// ended
+	// The due map records when this coordinator first saw that each job was due. It is used until a
+	// job's first run has ended.
 	due map[string]int64
 }
 

@@ -12,16 +12,16 @@ import (
 )
 
 const (
-	scrubInterval = 24 * time.Hour        // how often each live blob is verified
+	scrubInterval = 24 * time.Hour        // how often each blob that is in use is verified
 	minScrubPause = 10 * time.Millisecond // minimum pause after each blob
 )
 
 // readTimes tracks which blobs are due to be verified again.
 type readTimes map[state.Digest]time.Time // time of each blob's last verification
 
-// due returns the live blobs that have not been verified within scrubInterval. A blob that is new
-// since the last call was just written, so it is not due. Blobs that are no longer live are dropped
-// from the map.
+// due returns those of the given blobs that have not been verified within scrubInterval. A blob
+// that is new since the last call was just written, so it is not due. Blobs that are no longer in
+// the list are dropped from the map.
 func (r *readTimes) due(live []state.Digest, now time.Time) (out []state.Digest) {
 	next := readTimes{}
 	for _, id := range live {
@@ -39,8 +39,8 @@ func (r *readTimes) due(live []state.Digest, now time.Time) (out []state.Digest)
 	return out
 }
 
-// scrub verifies each live blob at startup and then once a day, at a limited rate. A damaged blob
-// can then be fetched again while other coordinators still have a copy.
+// scrub verifies each blob that is in use, at startup and then once a day, at a limited rate. A
+// damaged blob can then be fetched again while other coordinators still have a copy.
 func (u *blobKeeper) scrub(ctx context.Context) {
 	select {
 	case <-u.freshness.firstSet:
@@ -103,9 +103,9 @@ func (d *damageLog) summary() string {
 // scrubRetry is the retry delay after a failed repair of the Raft log.
 const scrubRetry = 10 * time.Minute
 
-// scrubLog verifies the Raft log and snapshots once a day; startup has already read them. A single
-// damaged entry would prevent this coordinator from restarting, so damage should be found while the
-// other coordinators are running.
+// scrubLog verifies the Raft log and snapshots once a day. It does not do so at startup, when they
+// have just been read. A single damaged entry would prevent this coordinator from restarting, so
+// damage should be found while the other coordinators are running.
 func (c *Coordinator) scrubLog(ctx context.Context) {
 	last := c.deps.Now()
 	for ctx.Err() == nil {

@@ -92,9 +92,10 @@ func (c *Coordinator) authorise(ctx context.Context, method string) (context.Con
 	return context.WithValue(ctx, identityKey{}, id), nil
 }
 
-// admitReplayed is like admit but returns a gRPC status error. A partly replayed log may lack nodes
-// and officers, so it waits for the replay before rejecting one of them. If the wait fails, it
-// returns Unavailable, and the caller tries another coordinator.
+// admitReplayed is like admit but returns a gRPC status error. While the log is being replayed, the
+// state may not list all nodes and officers yet, so admitReplayed waits for the replay before
+// rejecting one. If the wait fails, it returns Unavailable, and the client tries another
+// coordinator.
 func (c *Coordinator) admitReplayed(ctx context.Context, id seal.Identity) error {
 	early := c.mayBeUnapplied(id)
 	err := c.admit(id)
@@ -110,8 +111,8 @@ func (c *Coordinator) admitReplayed(ctx context.Context, id seal.Identity) error
 	return nil
 }
 
-// mayBeUnapplied reports whether id is a node or an officer whose admission this coordinator may
-// not have replayed from the log yet.
+// mayBeUnapplied reports whether id is a node or an officer that may be missing from the state only
+// because the log has not been replayed yet.
 func (c *Coordinator) mayBeUnapplied(id seal.Identity) bool {
 	return (id.Role == seal.RoleNode || id.Role == seal.RoleOfficer) &&
 		c.freshness.firstFreshState() == nil
@@ -179,8 +180,9 @@ type identifiedStream struct {
 
 func (s *identifiedStream) Context() context.Context { return s.ctx }
 
-// rpcError converts a command's error to a gRPC status error, prefixed with the action in doing. It
-// is the only place where such errors are mapped to gRPC codes.
+// rpcError converts a command's error to a gRPC status error. The first argument names the failed
+// action and becomes the message's prefix. This is the only place where such errors are mapped to
+// gRPC codes.
 func rpcError(doing string, err error) error {
 	code := codes.Unavailable
 	switch {

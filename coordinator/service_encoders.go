@@ -30,8 +30,8 @@ func (c encodersService) Put(stream choirv1.Encoders_PutServer) error {
 	case err != nil:
 		return err
 	case !protocol.TextEncoders.In(speaks):
-		return status.Errorf(codes.FailedPrecondition, "%s: text encoders require protocol %d, but the "+
-			"coordinators use protocol %d; upgrade all coordinators", doing,
+		return status.Errorf(codes.FailedPrecondition, "%s: text encoders require protocol version %d, "+
+			"but the coordinators use protocol version %d; upgrade all coordinators", doing,
 			protocol.TextEncoders.Version(), speaks)
 	case len(first.Id) != len(state.Digest{}) || first.Total > textencoder.MaxBytes:
 		return status.Errorf(codes.InvalidArgument,

@@ -96,8 +96,8 @@ func (c enrolmentService) Join(
 	}
 	if speaks, want := protocol.Of(req.Protocol), c.replica.State().Speaks(); speaks < want {
 		return nil, status.Errorf(codes.InvalidArgument,
-			"join: %s supports only protocol %d, but the coordinators use protocol %d; install the "+
-				"version of choir that they run",
+			"join: %s supports only protocol version %d, but the coordinators use protocol version %d; "+
+				"install the version of choir that they run",
 			req.Name, speaks, want)
 	}
 	secret := sha256.Sum256(req.TokenSecret)

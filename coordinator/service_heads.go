@@ -15,7 +15,7 @@ import (
 
 const (
 	headMaxAge  = time.Minute // how long a signed head is cached and served as the newest
-	maxPrefixes = 2           // one for the node's own head, one for the head of a proof
+	maxPrefixes = 2           // log sizes per request: one for the node's head, one for a proof's head
 )
 
 // headsService gives nodes consistency proofs, which show that the audit log extends the log heads
@@ -23,13 +23,13 @@ const (
 type headsService struct {
 	choirv1.UnimplementedHeadsServer
 	*Coordinator
-	turn chan *cachedHead // acts as a lock: only the holder of the value collects signatures
+	turn chan *cachedHead // acts as a lock: take the value before collecting signatures
 }
 
 // cachedHead is the last log head that was signed in response to a node's request.
 type cachedHead struct {
 	audit.Head
-	roster uint64    // version of the roster whose majority signed
+	roster uint64    // roster version under which a majority signed the head
 	tried  time.Time // time of the last attempt to collect signatures
 	err    error     // error of that attempt
 }
@@ -75,9 +75,9 @@ func (c headsService) Prove(
 	return reply, nil
 }
 
-// coveringHead returns a signed log head that covers as many of the requested sizes as the local
-// log allows, and a state that contains the head's records. If no majority signs, it returns an
-// older head, provided that this head is large enough.
+// coveringHead returns a signed log head that covers as many of the requested log sizes as the
+// local log allows. It also returns a state whose audit log contains all records up to that head.
+// If no majority signs a new head, it returns an older one, provided that it is large enough.
 func (c headsService) coveringHead(
 	ctx context.Context, req *choirv1.ProveHeadRequest,
 ) (*state.State, audit.Head, error) {
@@ -89,7 +89,7 @@ func (c headsService) coveringHead(
 		return nil, audit.Head{}, ctx.Err()
 	}
 	attested := c.attester.latest.Load()
-	s := c.replica.State() // read after the heads, so that it contains their records
+	s := c.replica.State() // read after the signed heads, so that its log is at least as long
 	if held.roster != s.RosterVersion() {
 		*held = cachedHead{roster: s.RosterVersion()}
 	}

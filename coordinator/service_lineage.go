@@ -56,8 +56,9 @@ func (c *lineageService) Learnt(
 	return reply, nil
 }
 
-// keptContributions returns a node's last contribution to any model that j retains, keyed by the
-// job in which the contribution was made. A pushed model is omitted once it has become a release.
+// keptContributions returns a node's last contribution to any model that job j retains. The result
+// is keyed by the job in which the contribution was made. A model that an operator has uploaded is
+// omitted once it has become a release.
 func keptContributions(
 	contributed audit.Taught, s *state.State, j *state.Job,
 ) map[string]audit.Contribution {

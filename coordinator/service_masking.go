@@ -74,12 +74,13 @@ type exchange struct {
 	*Coordinator
 	node string
 	req  *choirv1.ExchangeRequest
-	// closed when the leader that received the message is gone; nil until delivery
+	// delivered is closed when the leader that received the message is gone. It is nil until the
+	// message has been delivered.
 	delivered <-chan struct{}
 }
 
 // advance returns the reply if it is ready. Otherwise it delivers the message to the current
-// leader. If delivery fails, the channel again fires when it is time to retry.
+// leader. If delivery fails, the returned channel fires when it is time to retry.
 func (e *exchange) advance(
 	ctx context.Context, s *state.State, reign context.Context,
 ) (reply *choirv1.ExchangeReply, again <-chan time.Time, err error) {

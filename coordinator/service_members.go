@@ -99,7 +99,7 @@ func (c operatorsService) createToken(ctx context.Context, role seal.Role,
 	token.Officers = s.OfficerKeys()
 	hash, uses := token.SecretHash(), req.Uses
 	if uses == 1 {
-		uses = 0 // 0 also means single use, and older coordinators understand it
+		uses = 0 // equivalent to 1, and older coordinators understand it
 	}
 	err = c.proposer.Commit(ctx,
 		&choirv1.Command{Body: &choirv1.Command_CreateToken{CreateToken: &choirv1.CreateToken{
@@ -249,8 +249,8 @@ func (c operatorsService) ApproveCoordinator(
 	return &choirv1.ApproveCoordinatorReply{}, nil
 }
 
-// RemoveCoordinator removes a voter from the cluster. It first ensures that every live blob is
-// stored on a majority of the remaining voters.
+// RemoveCoordinator removes a voter from the cluster. It first ensures that every blob that is in
+// use is stored on a majority of the remaining voters.
 func (c operatorsService) RemoveCoordinator(
 	ctx context.Context, req *choirv1.RemoveCoordinatorRequest,
 ) (*choirv1.RemoveCoordinatorReply, error) {

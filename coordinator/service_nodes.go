@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// how long a replica waits to catch up with something that a node has seen on another replica
+	// replicaLagTimeout is how long this replica waits to catch up when a node has already seen a
+	// newer state on another replica.
 	replicaLagTimeout = 2 * time.Second
 )
 

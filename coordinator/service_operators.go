@@ -98,8 +98,9 @@ func (c operatorsService) GetBlob(
 	return c.streamPublic(req, stream)
 }
 
-// GetStatus returns this coordinator's view of the cluster. If no leader confirms that the view is
-// up to date, the call fails unless req.Unconfirmed is set, and the reply then names no leader.
+// GetStatus returns this coordinator's view of the cluster. The call fails if no leader confirms
+// that the view is up to date. If req.Unconfirmed is set, it returns the unconfirmed view instead,
+// which names no leader if none was found.
 func (c operatorsService) GetStatus(
 	ctx context.Context, req *choirv1.StatusRequest,
 ) (*choirv1.StatusReply, error) {

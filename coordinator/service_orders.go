@@ -20,7 +20,7 @@ import (
 const (
 	maxSecretBytes    = 4 << 10 // maximum size of an order's secret
 	maxOrdersPerReply = 16      // maximum number of orders in one reply to a node
-	maxUnanswered     = 256     // limit on a node's listed orders, and on confirmations per request
+	maxUnanswered     = 256     // maximum orders listed for a node, and confirmations per request
 )
 
 // ordersService delivers erasure and recall orders from users to nodes, and collects the nodes'
@@ -61,8 +61,8 @@ func (c ordersService) Give(
 	return &choirv1.GiveOrderReply{}, nil
 }
 
-// unrecordedWeights returns the weight digests of a release that the log does not contain yet, as
-// is the case just after an upgrade. They must be computed now, because the recall deletes the
+// unrecordedWeights returns those weights digests of a release that are not in the log yet, as
+// happens just after an upgrade. They must be computed now, because the recall deletes the
 // release's files.
 func (c ordersService) unrecordedWeights(
 	ctx context.Context, recall *audit.Order,

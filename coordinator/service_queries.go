@@ -30,7 +30,7 @@ func (c queriesService) Ask(
 			"submit query: the specification contains no query")
 	case !protocol.Queries.In(s.Speaks()):
 		return nil, status.Errorf(codes.FailedPrecondition, "submit query: queries require protocol "+
-			"%d, but the coordinators use protocol %d; upgrade all coordinators",
+			"version %d, but the coordinators use protocol version %d; upgrade all coordinators",
 			protocol.Queries.Version(), s.Speaks())
 	case c.isSubmitted(req.Spec): // a retry after a lost reply
 		return &choirv1.AskReply{}, nil
@@ -53,8 +53,8 @@ func (c queriesService) isSubmitted(spec *choirv1.JobSpec) bool {
 // resultChunkBytes is the size of the chunks in which a query result is streamed.
 const resultChunkBytes = 256 << 10
 
-// GetAnswer streams a query's specification and result. An open round always runs to completion, so
-// an officer's halt or a new policy is enforced here, by withholding the result.
+// GetAnswer streams a query's specification and result. An officer's halt or a new policy does not
+// interrupt an open round, so GetAnswer enforces them by withholding the result.
 func (c queriesService) GetAnswer(
 	req *choirv1.GetAnswerRequest, stream choirv1.Queries_GetAnswerServer,
 ) error {

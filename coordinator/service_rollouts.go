@@ -30,7 +30,8 @@ func (c rolloutsService) RollBack(
 		return nil, status.Errorf(codes.NotFound, "model %q has no release %d", req.Model, req.Version)
 	}
 	before, _ := s.Release(req.Model, 0)
-	// made returns the version that this call has created, or 0 if it does not exist yet.
+	// The made function returns the release version that this call has created, or 0 if it does not
+	// exist yet.
 	made := func(s *state.State) (version uint64) {
 		for _, r := range s.Releases[req.Model] {
 			if r.Version > before.Version && r.From == req.Version {

@@ -16,8 +16,8 @@ import (
 )
 
 // ListCertificates lists the root certificates, the coordinators' certificates, the officers' keys
-// and the revoked certificates. The state does not contain an initial coordinator's issuing
-// certificate until that certificate is replaced, so it is requested from the coordinator itself.
+// and the revoked certificates. The original issuing certificates of the initial coordinators are
+// not in the state, so they are requested from those coordinators.
 func (c operatorsService) ListCertificates(
 	ctx context.Context, _ *choirv1.ListCertificatesRequest,
 ) (*choirv1.ListCertificatesReply, error) {

@@ -40,7 +40,7 @@ func (c successionsService) Succeed(
 	case s.Nodes[r.From].Key == nil || len(req.Key) > 0 && !bytes.Equal(req.Key, s.Nodes[r.From].Key):
 		return nil, status.Errorf(codes.NotFound, "node %.64q was never a member of this federation",
 			r.From)
-	case r.From != r.Node: // a node that lost its own ledger only reads its spending
+	case r.From != r.Node: // nothing to commit if a node only recovers its own lost ledger
 		if err := c.commitSuccession(ctx, r); err != nil {
 			return nil, err
 		}
@@ -74,8 +74,8 @@ func paidByJob(l audit.Ledger, nodes []string) map[string]protect.Spent {
 func (c successionsService) commitSuccession(ctx context.Context, r *audit.Succeeded) error {
 	s := c.replica.State()
 	known, err := s.CheckSuccession(r) // check first, so that a rejection uses no Raft entry
-	// If the rows have spent no budget, skip the commit on older protocols instead of requiring an
-	// upgrade.
+	// If the rows have spent no budget and the protocol version is too old to record the takeover,
+	// skip the commit instead of requiring an upgrade.
 	if err == nil && !known &&
 		(r.Basis != audit.BasisUnspent || protocol.Successions.In(s.Speaks())) {
 		err = c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_SucceedNode{

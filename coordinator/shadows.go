@@ -12,8 +12,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// streamChain sends the chain of differences from a node's shadow model to a later one,
-// concatenated into one blob. The blob is empty if no job has such a chain.
+// streamChain sends the differences that update a node's shadow model to a later one, concatenated
+// into one blob. A shadow model is the approximation of the global model that nodes train from. The
+// blob is empty if no job has such a chain of differences.
 func (c *Coordinator) streamChain(
 	ctx context.Context, req *choirv1.BlobRequest, send func(*choirv1.BlobChunk) error,
 ) error {
@@ -51,8 +52,8 @@ func (c *Coordinator) streamChain(
 	return nil
 }
 
-// chainBetween returns the differences that lead from one shadow model to another, and their total
-// size.
+// chainBetween returns the differences that lead from one shadow model to another (see
+// streamChain), and their total size.
 func chainBetween(s *state.State, from, to state.Digest) (chain []state.Difference, bytes uint64) {
 	for _, j := range s.Jobs {
 		if chain = j.Shadow.Between(from, to); chain != nil {
@@ -65,8 +66,8 @@ func chainBetween(s *state.State, from, to state.Digest) (chain []state.Differen
 	return chain, bytes
 }
 
-// droppedShadows returns the blobs of the shadow model and its differences that the job referenced
-// before but no longer does.
+// droppedShadows compares two versions of a job. It returns the blobs of the shadow model and its
+// differences (see streamChain) that only the earlier version references.
 func droppedShadows(was, now *state.Job) []state.Digest {
 	if was.Shadow.Blob == now.Shadow.Blob {
 		return nil
@@ -76,8 +77,8 @@ func droppedShadows(was, now *state.Job) []state.Digest {
 		func(id state.Digest) bool { return slices.Contains(stay, id) })
 }
 
-// releasableJobs returns the subset of jobs whose models a node may delete. These jobs have ended,
-// and have no canary release that the node might still receive.
+// releasableJobs returns those of the given jobs whose models a node may delete. These jobs have
+// ended, and have no canary release that the node might still receive.
 func releasableJobs(s *state.State, jobs []string) (done []string) {
 	for _, name := range jobs[:min(len(jobs), maxOutcomeQueries)] {
 		if s.Jobs[name].Ended() && !slices.ContainsFunc(canary.Running(s),

@@ -288,7 +288,7 @@ func (u *upgrade) leavesOut(old string) {
 	u.submit("picky", keys)
 	eventually(u.t, tier.Timeout, "the job names who is left out", func() error {
 		if out := u.choir("job", "show", "picky"); !strings.Contains(out,
-			fmt.Sprintf("%s is excluded: the node supports protocol %d", old, spoken)) {
+			fmt.Sprintf("%s is excluded: the node supports protocol version %d", old, spoken)) {
 			return errors.New(out)
 		}
 		return nil
@@ -308,7 +308,7 @@ func (u *upgrade) masksLeaveOut(old string, spoken int) {
 	u.submit("masked", keys)
 	eventually(u.t, tier.Timeout, "the masked job names who is left out", func() error {
 		if out := u.choir("job", "show", "masked"); !strings.Contains(out,
-			fmt.Sprintf("%s is excluded: the node supports protocol %d", old, spoken)) {
+			fmt.Sprintf("%s is excluded: the node supports protocol version %d", old, spoken)) {
 			return errors.New(out)
 		}
 		return nil

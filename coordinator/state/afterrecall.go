@@ -33,8 +33,9 @@ func (s *State) heldByRecall(j *Job, r Release) *reasons.Reason {
 	return holdReason(r, reasons.BaselineRecalled, fix)
 }
 
-// reasonAfterRecall returns a job's reason, corrected if a recall has made it outdated. If the
-// job's last release was recalled, recall describes that.
+// reasonAfterRecall returns the reason shown in a job's status, corrected if a recall has made it
+// outdated. If the job's last release was recalled, the second result is a message about the
+// recall.
 func (s *State) reasonAfterRecall(j *Job) (reason *reasons.Reason, recall string) {
 	newest, _ := s.Newest(j.MustSpec().Model)
 	made, ok := s.Made(j)

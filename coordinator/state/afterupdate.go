@@ -12,20 +12,20 @@ import (
 )
 
 // After a job update, the served release may no longer be compatible with the job. This lasts until
-// one of the job's runs is released, and applies again after a rollback. Such a run starts from a
-// version of the release that the leader has converted, or else from scratch. It must still beat
-// the release, unless the two models cannot be compared.
+// the job publishes a new release, and can happen again after a rollback. In the meantime, a run
+// starts from a copy of the release that the leader has converted, or else from scratch. The run's
+// model must still outperform the release, unless the two cannot be compared.
 
 // Updated holds the information that a job keeps about its last applied update.
 type Updated struct {
 	Over      uint64 `json:",omitempty"` // version of the release served at the time of the update
-	NeedsPlan bool   `json:",omitempty"` // the next run needs a non-zero plan
+	NeedsPlan bool   `json:",omitempty"` // the next run must have a run plan
 }
 
 // OldSchema identifies a schema that a job update has replaced.
 type OldSchema struct {
 	Digest Digest
-	Until  uint64 `json:",omitempty"` // version of the release served when it was replaced
+	Until  uint64 `json:",omitempty"` // version of the release served when the schema was replaced
 }
 
 func schemaDigest(spec *choirv1.JobSpec) Digest {
@@ -88,9 +88,9 @@ func (j *Job) startsWithoutBaseline(b *choirv1.Baseline) bool {
 	return j.Updated != nil && (len(b.GetStart()) == 0 || b.Version == j.Replaces)
 }
 
-// PrefersAnew reports whether a job that cannot start from the served release trains from scratch
-// even if its own last model is compatible. A private job continues from that model instead,
-// because its runs are short and new statistics would spend privacy budget.
+// PrefersAnew applies to a job that cannot start from the served release. It reports whether the
+// job trains from scratch even if its own last model is compatible. A private job continues from
+// its last model instead, because its runs are short and new statistics would spend privacy budget.
 func (j *Job) PrefersAnew() bool { return j.MayRenew() && !j.Declared().Privacy.Protects() }
 
 // planUpdated adjusts a run's plan for an updated job. It returns the reason if the job must be put
@@ -116,8 +116,8 @@ func (j *Job) planUpdated(
 	return nil
 }
 
-// startWithoutBaseline replaces chooseStart when startsWithoutBaseline is true. The job keeps its
-// own model. It returns the action for the audit log.
+// startWithoutBaseline is called instead of chooseStart when startsWithoutBaseline is true. The job
+// keeps its own model. The result is the action to record in the audit log.
 func (j *Job) startWithoutBaseline() string {
 	j.Served, j.From, j.Onward = Digest{}, Digest{}, 0
 	if j.Model.IsZero() {

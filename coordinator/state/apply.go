@@ -191,9 +191,9 @@ func (t *transition) record(r audit.Record) {
 	t.Log, t.Ledger = t.Log.Append(audit.Encode(r)), t.Ledger.After(r)
 }
 
-// recordDate appends a timestamp record if the command has a time (ms, in Unix milliseconds) that
-// falls on a different day from the last such record. It does nothing for a person's command, whose
-// time applyAs has already recorded.
+// recordDate appends a timestamp record if the command's time, in Unix milliseconds, falls on a
+// different day from the last such record. It does nothing for a command without a time. It also
+// does nothing for a person's command, because applyAs has already recorded its time.
 func (t *transition) recordDate(ms int64) {
 	if day := ms / dayMS; ms > 0 && day != t.Day && t.by.person == nil {
 		t.Day = day

@@ -91,7 +91,7 @@ func (s *State) TermRecords(job string) (records []audit.Record) {
 		raw := s.Log.Record(i)
 		kind := audit.Kind(raw[1]) // byte 0 is the version, byte 1 the kind; both are below 128
 		if !slices.Contains(termKinds, kind) ||
-			kind != audit.KindRestored && !bytes.Contains(raw, []byte(job)) { // avoids decoding
+			kind != audit.KindRestored && !bytes.Contains(raw, []byte(job)) { // cheaper than decoding
 			continue
 		}
 		if r, _ := audit.Decode(raw); isAboutJob(r, job) {
@@ -179,8 +179,8 @@ func (s *State) WhyUnapproved(j *Job, now time.Time) string {
 	return s.whyUnapproved(j, now.UnixMilli()/dayMS)
 }
 
-// NotApproved is the reason that WhyUnapproved returns unless an earlier approval has expired or
-// its limits were exceeded.
+// NotApproved is the default reason that WhyUnapproved returns. Other reasons are used if an
+// earlier approval has expired or its limits were exceeded.
 const NotApproved = "has not been approved by an officer"
 
 func (s *State) whyUnapproved(j *Job, day int64) string {

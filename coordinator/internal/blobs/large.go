@@ -32,8 +32,8 @@ func (s *Store) Replicate(ctx context.Context, id [32]byte) error {
 	return err
 }
 
-// touch marks a blob as recently stored, because a Raft command may soon refer to it. See
-// StoredWithin.
+// touch marks a blob as recently stored, so that it is not deleted while a Raft command may be
+// about to refer to it. See StoredWithin.
 func (s *Store) touch(id [32]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,8 +55,8 @@ func (s *Store) ReadOnce(ctx context.Context, id [32]byte) ([]byte, error) {
 	return body, err
 }
 
-// ServeFromDisk is like Serve but reads the blob from its file. send must not retain the data of a
-// chunk.
+// ServeFromDisk is like Serve but reads the blob from its file. The send callback must not retain
+// the data of a chunk.
 func (s *Store) ServeFromDisk(
 	ctx context.Context, id [32]byte, offset uint64, size int, send func(*choirv1.BlobChunk) error,
 ) error {

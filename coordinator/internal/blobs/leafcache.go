@@ -35,7 +35,7 @@ type leafSlot struct {
 	buf  []byte
 }
 
-// read fills b with the blob's data, starting at offset at.
+// read fills b with the blob's data, starting at the given byte offset.
 func (c *leafCache) read(f leafFile, b []byte, at int64) (n int, err error) {
 	for n < len(b) && err == nil {
 		from, m := at+int64(n), 0
@@ -82,9 +82,9 @@ func (c *leafCache) drop() {
 	c.slots = nil
 }
 
-// lengthCache records the lengths of recently written or verified blobs. Leaves are authenticated
-// individually, so only the length reveals a file that was truncated between two leaves. The zero
-// value is an empty cache.
+// lengthCache records the lengths of recently written or verified blobs. Each leaf is authenticated
+// on its own, so a file that was cut off at a leaf boundary can be detected only by its length. The
+// zero value is an empty cache.
 type lengthCache struct {
 	mu    sync.Mutex // guards known
 	known map[[32]byte]int64

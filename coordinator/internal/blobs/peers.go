@@ -71,7 +71,8 @@ func (s *Store) receive(id [32]byte, first *choirv1.BlobChunk, recv blobStream) 
 	return d.err
 }
 
-// tryPeers requests a blob from each peer in turn until take succeeds.
+// tryPeers requests a blob from each peer in turn and passes the stream to the take callback. It
+// stops when the callback succeeds or the local disk fails.
 func (s *Store) tryPeers(ctx context.Context, id [32]byte, take func(blobStream) error) error {
 	reasons := []error{fmt.Errorf("get blob %x: %w", id, ErrMissing)}
 	for _, p := range s.Peers() {
@@ -111,10 +112,10 @@ func fetch(ctx context.Context, p Peer, id [32]byte, take func(blobStream) error
 func (s *Store) PutQuorum(
 	ctx context.Context, body []byte,
 ) (_ [32]byte, holders []string, err error) {
-	// id is not a named result, because returning would write to it while background goroutines
-	// that send to slow peers still read it.
+	// The id variable must not be a named result. A return statement would write to it while the
+	// background goroutines that send to slow peers are still reading it.
 	id := blob.ID(body)
-	if len(body) > cacheBytes { // send from disk, so that a slow peer does not pin it in memory
+	if len(body) > cacheBytes { // send from disk, so that slow peers do not keep body in memory
 		if err := s.PutWithID(id, body); err != nil {
 			return id, nil, &LocalDiskError{err}
 		}
@@ -133,8 +134,8 @@ func (s *Store) replicate(ctx context.Context, id [32]byte) ([32]byte, []string,
 		func(ctx context.Context, p Peer) error { return s.Send(ctx, p, id) })
 }
 
-// writeQuorum calls keep to store the blob locally and send for each peer. It waits until a
-// majority of the voters hold the blob.
+// writeQuorum stores a blob locally with the keep callback, and sends it to each peer with the send
+// callback. It waits until a majority of the voters hold the blob.
 func (s *Store) writeQuorum(
 	ctx context.Context, id [32]byte, keep func() error, send func(context.Context, Peer) error,
 ) (_ [32]byte, holders []string, err error) {
@@ -155,7 +156,7 @@ func (s *Store) writeQuorum(
 	if err := keep(); err != nil {
 		return id, nil, &LocalDiskError{err}
 	}
-	holders = []string{s.Self} // state.Apply requires the proposer to be a holder
+	holders = []string{s.Self} // state.Apply requires this coordinator to hold the blob
 	var reasons []error
 	for range peers {
 		if len(holders) >= majority {
@@ -186,8 +187,9 @@ type LocalDiskError struct{ error }
 
 func (e *LocalDiskError) Unwrap() error { return e.error }
 
-// offer waits for a free send slot for the peer, and gives up when the caller stops waiting for the
-// quorum. Once offer has a slot, it sends the blob even if the caller has returned.
+// offer sends a blob to a peer, subject to the limit of maxSendsPerPeer concurrent sends. If the
+// caller context is done before the send can start, offer gives up. A send that has started
+// continues in the background.
 func (s *Store) offer(
 	background, caller context.Context, p Peer, send func(context.Context, Peer) error,
 ) error {

@@ -153,7 +153,8 @@ func (f leafFile) close() { _ = f.f.Close() } // the file is read-only
 // count returns the number of leaves.
 func (f leafFile) count() int { return int((f.size + blob.LeafBytes - 1) / blob.LeafBytes) }
 
-// leaf reads and decrypts the i-th leaf in buf, which must be large enough for the encrypted leaf.
+// leaf reads the i-th leaf into buf and decrypts it in place. The buffer must be large enough for
+// the encrypted leaf.
 func (f leafFile) leaf(i int, buf []byte) ([]byte, error) {
 	buf = buf[:min(f.size-int64(i)*blob.LeafBytes, blob.LeafBytes)+seal.Overhead]
 	if _, err := f.f.ReadAt(buf, int64(i)*sealedLeafBytes); errors.Is(err, io.EOF) {
@@ -164,8 +165,8 @@ func (f leafFile) leaf(i int, buf []byte) ([]byte, error) {
 	return f.store.Box.OpenInPlace(leafAssociatedData(f.id, i), buf)
 }
 
-// verify passes each leaf to use and checks that the content matches the blob's id. use must not
-// retain the leaf.
+// verify calls the use callback for each leaf and checks that the content matches the blob's id.
+// The callback must not retain the leaf.
 func (f leafFile) verify(use func(leaf []byte)) error {
 	var leaves blob.Leaves
 	buf := make([]byte, min(f.size+seal.Overhead, sealedLeafBytes))

@@ -60,7 +60,7 @@ type Store struct {
 	slotsByPeer map[string]chan struct{}   // semaphores that limit concurrent sends
 	reading     map[[32]byte]chan struct{} // per-blob locks, closed on release; see Acquire
 	cache       blobCache
-	storedAt    map[[32]byte]time.Time // see StoredWithin
+	storedAt    map[[32]byte]time.Time // when each recent blob was last stored
 }
 
 // Peer is another voter that stores blobs.

@@ -20,9 +20,9 @@ import (
 // maxBufferedBytes is the size up to which a blobWriter buffers a blob in memory.
 const maxBufferedBytes = 8 << 20
 
-// PutQuorumFrom is like PutQuorum for the bytes that write produces. about is an estimate of their
-// size, or 0 if unknown. A large blob is never held in memory. write may ignore errors from the
-// io.Writer, because PutQuorumFrom returns them.
+// PutQuorumFrom is like PutQuorum, but the write callback produces the blob's content. The about
+// argument is the estimated size in bytes, or 0 if unknown. A large blob is never held in memory.
+// The callback may ignore errors from its io.Writer, because PutQuorumFrom returns them.
 func (s *Store) PutQuorumFrom(
 	ctx context.Context, about int, write func(io.Writer) error,
 ) (id [32]byte, holders []string, err error) {
@@ -138,8 +138,9 @@ func tooLargeError(bytes int) error {
 	return fmt.Errorf("cannot store a blob of %d bytes; the maximum is %d", bytes, MaxBytes)
 }
 
-// sealedFile is the temporary file of a blob. It enters the store's disk.Gate separately for each
-// write, so the caller may block on the network between writes.
+// sealedFile is the encrypted temporary file of a blob. Each write passes through the store's
+// disk.Gate on its own. The gate is not held between writes, so the caller may wait for the
+// network.
 type sealedFile struct {
 	store *Store
 	id    [32]byte // the id that the sealed leaves are bound to

@@ -11,17 +11,19 @@ import (
 )
 
 const (
-	minOutcomeNodes   = 2   // minimum number of nodes for reporting accuracy
+	minOutcomeNodes   = 2   // accuracy is reported only if at least this many nodes have feedback
 	minRequests       = 100 // minimum number of requests for a comparison
 	minOutcomes       = 50  // minimum number of predictions with feedback for a comparison
-	minEvents         = 5   // minimum number of failures or wrong predictions to be worse
+	minEvents         = 5   // a canary with fewer failures or wrong predictions is never worse
 	latencyPercentile = 95  // the percentile of response times that is compared
-	// Because machines differ, a canary counts as slower only if its latency exceeds both
-	// latencyFactor times that of the previous release and latencyAllowance.
+	// Machines differ in speed, so a canary counts as slower only if two conditions hold. Its
+	// latency must be more than latencyFactor times the previous release's latency, and it must be
+	// more than latencyAllowance.
 	latencyFactor    = 2
 	latencyAllowance = 10 * time.Millisecond
-	// Failure and error rates vary at random. A canary is worse only if its rate is higher by more
-	// than minZScore standard errors, which happens at random once in 44 comparisons.
+	// Failure and error rates vary at random. A canary is worse only if its rate exceeds the
+	// previous release's rate by more than minZScore standard errors. For two equally good
+	// releases, this happens in 1 of 44 comparisons.
 	minZScore = 2
 )
 

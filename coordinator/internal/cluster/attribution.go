@@ -19,8 +19,8 @@ func WithPerson(ctx context.Context, person seal.Identity) context.Context {
 	return context.WithValue(ctx, personKey{}, person)
 }
 
-// attribute records the person in ctx and the current time in cmd, if the federation's protocol
-// version supports attribution.
+// attribute adds the current time and the person set by WithPerson to the command. It does nothing
+// if ctx has no person or the federation's protocol version does not support attribution.
 func (p *Proposer) attribute(ctx context.Context, cmd *choirv1.Command) {
 	person, ok := ctx.Value(personKey{}).(seal.Identity)
 	if !ok || !protocol.Attribution.In(p.Replica.State().Speaks()) {

@@ -153,7 +153,7 @@ func frame(b []byte) []byte {
 // WriteToAddress queues a packet for a peer. Delivery is not guaranteed.
 func (t *gossipTransport) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error) {
 	if _, known := t.addressOf(to.Name); !known {
-		return time.Time{}, fmt.Errorf("gossip with %s: not a voter", to.Name)
+		return time.Time{}, fmt.Errorf("gossip with %s: it is not a voter in the Raft cluster", to.Name)
 	}
 	t.mu.Lock()
 	queue, ok := t.peers[to.Name]
@@ -170,8 +170,9 @@ func (t *gossipTransport) WriteToAddress(b []byte, to memberlist.Address) (time.
 	return time.Now(), nil
 }
 
-// send writes the packets for one peer to a single connection. When the transport stops, send
-// flushes the queue if the connection is still open, because the queue may contain a leave message.
+// send writes the packets for one peer to a single connection. When the transport stops, the queue
+// may still contain the message that this member is leaving, so send flushes the queue if the
+// connection is still open.
 func (t *gossipTransport) send(name string, queue <-chan []byte) {
 	p := packetConn{}
 	defer p.close()
@@ -241,7 +242,7 @@ func (t *gossipTransport) DialAddressTimeout(
 ) (net.Conn, error) {
 	address, ok := t.addressOf(to.Name)
 	if !ok {
-		return nil, fmt.Errorf("gossip with %s: not a voter", to.Name)
+		return nil, fmt.Errorf("gossip with %s: it is not a voter in the Raft cluster", to.Name)
 	}
 	conn, err := t.open(address, gossipStream, timeout)
 	if err != nil {

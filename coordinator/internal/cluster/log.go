@@ -192,7 +192,7 @@ func (s *LogStore) verify() error {
 				DamageHint)
 		}
 		if k, _ := tx.Cursor().First(); k == nil {
-			return nil // created, but never written
+			return nil // the database was created but never written to
 		}
 		if tx.Bucket(LogBucket) == nil || tx.Bucket(stableBucket) == nil {
 			return fmt.Errorf("a database bucket is missing; %s", DamageHint)
@@ -292,7 +292,7 @@ func (s *LogStore) StoreLogs(ls []*raft.Log) error {
 	})
 }
 
-// update runs a write transaction, unless the coordinator was killed.
+// update runs a write transaction. It returns disk.ErrKilled if the store no longer accepts writes.
 func (s *LogStore) update(f func(tx *bbolt.Tx) error) error {
 	if s.ReadOnly.Load() {
 		return disk.ErrKilled
@@ -373,8 +373,7 @@ func (s *LogStore) DeleteRange(lo, hi uint64) error {
 	return nil
 }
 
-// Set writes a value to the stable store. See keyTerm for how it handles a failure to store the
-// Raft term.
+// Set writes a value to the stable store. A failed write of the Raft term is retried; see keyTerm.
 func (s *LogStore) Set(k, v []byte) error {
 	put := func() error {
 		return s.update(func(tx *bbolt.Tx) error {
@@ -392,7 +391,7 @@ func (s *LogStore) Set(k, v []byte) error {
 		time.Sleep(wait)
 		err = put()
 	}
-	// shutting down, and the term is still not stored
+	// The coordinator is shutting down and the term is still not stored, so block all later writes.
 	if err != nil && !errors.Is(err, disk.ErrKilled) {
 		s.ReadOnly.Store(true)
 	}

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	gossipTimeout = 3 * time.Second        // for a dial, a full state sync or sending a packet
-	leaveTimeout  = 500 * time.Millisecond // for broadcasting a leave or update message
+	gossipTimeout = 3 * time.Second        // timeout for a dial, a full state sync or sending a packet
+	leaveTimeout  = 500 * time.Millisecond // timeout for broadcasting a leave or update message
 	loadPeriod    = 100 * time.Millisecond // minimum interval between load updates
 	joinPeriod    = time.Second
 )

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// maxIdleOnTimeout is the idle time after which a timed-out call closes its connection.
+// When a call times out, its connection is closed if no data has arrived for maxIdleOnTimeout.
 const maxIdleOnTimeout = 1500 * time.Millisecond
 
 // peerDialer manages the connection that a gRPC client uses to reach another coordinator. If a call
@@ -27,7 +27,7 @@ type peerDialer struct {
 type idleTrackingConn struct {
 	net.Conn
 	since    time.Time
-	lastRead atomic.Int64 // time of the last read, in nanoseconds relative to the since field
+	lastRead atomic.Int64 // time of the last read, in nanoseconds after the time in the since field
 }
 
 func (c *idleTrackingConn) Read(b []byte) (int, error) {

@@ -13,7 +13,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// broadcastTimeout is the timeout for a presence request to the other coordinators.
+// broadcastTimeout is the timeout for requesting status and node presence from the other
+// coordinators.
 const broadcastTimeout = time.Second
 
 // maxReplyBytes is the maximum size of a response. The reports of thousands of nodes can exceed

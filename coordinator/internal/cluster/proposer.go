@@ -46,9 +46,12 @@ func (p *Proposer) Propose(ctx context.Context, cmd *choirv1.Command) error {
 }
 
 // Commit appends a command to the log, retrying across leader changes until ctx is done or
-// CommitTimeout expires. An attempt with an unknown outcome may have been committed, in which case
-// state.Apply rejects the retry as a duplicate. To detect this, Commit calls done, which reports
-// whether the command has taken effect in the given state. done may be nil for idempotent commands.
+// CommitTimeout expires.
+//
+// An attempt with an unknown outcome may have been committed, in which case state.Apply rejects the
+// retry as a duplicate. To detect this case, Commit calls the done callback, which must report
+// whether the command has taken effect in the given state. The callback may be nil for idempotent
+// commands.
 func (p *Proposer) Commit(
 	ctx context.Context, cmd *choirv1.Command, done func(*state.State) bool,
 ) error {

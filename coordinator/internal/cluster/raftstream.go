@@ -108,7 +108,7 @@ func (c *raftRequests) Read(b []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(b)
 	if err != nil {
-		_ = c.Close() // otherwise Raft would keep reading to drain the message
+		_ = c.Close() // otherwise Raft would keep waiting for the rest of the message
 	}
 	c.begun.Store(true)
 	return n, err

@@ -12,7 +12,7 @@ const maxAppendBytes = 512 << 10
 // and Raft continues after the last entry that was sent.
 type raftTransport struct {
 	*raft.NetworkTransport
-	acks *acks // observes every heartbeat, because Raft never pipelines heartbeats
+	acks *acks // sees all heartbeat responses, since Raft never sends heartbeats in a pipeline
 }
 
 // AppendEntries sends as many of the request's entries as fit in maxAppendBytes.

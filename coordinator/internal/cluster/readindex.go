@@ -13,10 +13,12 @@ import (
 const leaderCheckInterval = 50 * time.Millisecond
 
 // ReadIndex returns the index of the last committed command, as of some moment during the call. A
-// replica that has applied this index can serve a linearisable read: it reflects every result
-// returned before the call (Ongaro, Consensus: Bridging Theory and Practice, §6.4). ReadIndex
-// writes nothing, so it works when disks are full. It returns ErrNotLeader if this replica is not
-// the leader, or has not yet learned what earlier leaders committed.
+// replica that has applied this index can serve a linearisable read, meaning a read that reflects
+// every operation completed before the call (Ongaro, Consensus: Bridging Theory and Practice,
+// §6.4).
+//
+// ReadIndex writes nothing, so it works when disks are full. It returns ErrNotLeader if this
+// replica is not the leader, or has not yet learned what earlier leaders committed.
 func (r *Replica) ReadIndex(ctx context.Context) (uint64, error) {
 	term := r.Term()
 	if !r.isLeaderIn(term) || r.leadTerm.Load() != term {
@@ -67,7 +69,7 @@ type acks struct {
 	mu     sync.Mutex // guards the fields below
 	issued uint64     // number of the latest stamp
 	latest map[raft.ServerID]stamp
-	more   chan struct{} // closed when latest changes
+	more   chan struct{} // closed when the latest field changes
 }
 
 func newAcks() *acks {
@@ -100,9 +102,9 @@ func (a *acks) send(
 	return nil
 }
 
-// majority reports whether a majority of the voters have acknowledged a message stamped later than
-// since in the same term. The leader always counts towards the majority. The channel more is closed
-// at the next acknowledgement.
+// majority reports whether a majority of the voters have acknowledged a message that is newer than
+// the given stamp (since) and from the same term. The leader always counts towards the majority.
+// The returned channel is closed at the next acknowledgement.
 func (a *acks) majority(
 	servers []raft.Server, leader raft.ServerID, since stamp,
 ) (more <-chan struct{}, enough bool) {

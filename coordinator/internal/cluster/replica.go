@@ -56,7 +56,7 @@ type Replica struct {
 	mu              sync.Mutex // guards changed, leaderCtx and cancelLeaderCtx
 	changed         chan struct{}
 	leaderCtx       context.Context
-	cancelLeaderCtx context.CancelFunc // nil until LeaderContext is called after a leader change
+	cancelLeaderCtx context.CancelFunc // set by LeaderContext; reset to nil when the leader changes
 	refused         refusals
 	// haltError is the reason why this replica has stopped applying entries, or nil. Only Raft's
 	// state machine goroutine uses it.
@@ -109,7 +109,7 @@ func (r *refusals) of(index uint64) error {
 type ReplicaConfig struct {
 	Name      string
 	Dir       string
-	Voters    []Voter // initial voters to bootstrap an empty log; if none, peers send the log
+	Voters    []Voter // initial voters for an empty log; if none, the replica waits for a peer's log
 	Heartbeat time.Duration
 	Box       *seal.Box
 	Stream    raft.StreamLayer
@@ -287,9 +287,9 @@ func (r *Replica) Propose(ctx context.Context, command []byte) (index uint64, er
 	return f.Index(), nil
 }
 
-// AnnounceCommit sends the current commit index to the other replicas immediately. Raft sends the
-// index with the next entry, or otherwise after up to 100 ms, so AnnounceCommit appends a barrier
-// entry.
+// AnnounceCommit sends the current commit index to the other replicas immediately. Raft normally
+// sends the index with the next entry, or after up to 100 ms if there is none. AnnounceCommit
+// avoids that delay by appending a barrier entry.
 func (r *Replica) AnnounceCommit() { r.Raft.Barrier(ApplyTimeout) }
 
 // await starts a Raft operation and waits until it completes or ctx is done. If ctx is done first,
@@ -319,8 +319,8 @@ func await[F raft.Future](ctx context.Context, r *Replica, ask func() F) (none F
 	}
 }
 
-// lastCommand returns the index of the last command at or before the index commit. It skips Raft's
-// internal entries, which do not advance State.Index.
+// lastCommand returns the index of the last command at or before the given commit index. It skips
+// Raft's internal entries, which do not advance State.Index.
 func (r *Replica) lastCommand(commit uint64) (uint64, error) {
 	for i := commit; i > r.State().Index; i-- {
 		var l raft.Log
@@ -418,7 +418,7 @@ func (r *Replica) RunWhileLeader(ctx context.Context, f func(ctx context.Context
 		select {
 		case <-ctx.Done():
 			return
-		case <-r.Raft.LeaderCh(): // changes can be coalesced, so always stop the previous call of f
+		case <-r.Raft.LeaderCh(): // Raft may drop a notification, so always stop the previous call of f
 			stop()
 			stop = func() {}
 			term, leads := r.awaitLeaderBarrier(ctx)
@@ -436,8 +436,8 @@ func (r *Replica) RunWhileLeader(ctx context.Context, f func(ctx context.Context
 	}
 }
 
-// awaitLeaderBarrier waits until this replica has applied all previously committed entries. leads
-// is false if the replica lost leadership while waiting.
+// awaitLeaderBarrier waits until this replica has applied all previously committed entries. It
+// returns the current term and true, or false if the replica lost leadership while waiting.
 func (r *Replica) awaitLeaderBarrier(ctx context.Context) (term uint64, leads bool) {
 	for ctx.Err() == nil && r.Raft.State() == raft.Leader {
 		term := r.Term()
@@ -516,9 +516,9 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	return fsmSnapshot{r.State()}, r.haltError
 }
 
-// Restore replaces the state with the content of a snapshot. Once it has seen a snapshot from a
-// newer version of choir, it also rejects earlier snapshots, because the log entries that follow
-// them have been deleted.
+// Restore replaces the state with the content of a snapshot. A snapshot from a newer version of
+// choir halts the replica. Restore then also rejects older snapshots, because the log entries
+// needed to catch up from them have been deleted.
 func (f *FSM) Restore(rc io.ReadCloser) error {
 	if f.haltError != nil {
 		return errors.Join(f.haltError, rc.Close())

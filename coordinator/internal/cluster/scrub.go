@@ -47,7 +47,8 @@ func (r *Replica) Scrub(ctx context.Context, found func(what string)) error {
 		return err
 	}
 	if entry > meta.Index {
-		return fmt.Errorf("damaged raft entry %d has not been applied yet", entry)
+		return fmt.Errorf("cannot repair damaged raft entry %d, because it has not been applied yet",
+			entry)
 	}
 	if entry > 0 {
 		if err := r.Snapshots.logs.DeleteRange(0, entry); err != nil {

@@ -108,19 +108,19 @@ func (s *SnapshotStore) Verify() (newest raft.SnapshotMeta, err error) {
 	return newest, nil
 }
 
-// anchor makes sure that the log has an entry with the index and term of the newest snapshot. A
-// snapshot received from another replica arrives without that entry. If the leader then resent the
-// entries that follow it, Raft would find no preceding entry and would request the same snapshot
-// forever.
+// anchor makes sure that the log has an entry with the index and term of the newest snapshot, and
+// adds a no-op entry if it does not. A snapshot received from another replica arrives without such
+// an entry. If the leader then resent the entries after the snapshot, Raft would find no preceding
+// entry and would request the same snapshot forever.
 //
-// The anchor becomes the first entry in the log. A replica that needs this entry receives the
-// snapshot instead, so the anchor is never sent or applied.
+// The no-op entry becomes the first entry in the log. It is never sent or applied, because a
+// replica that needs this index receives the snapshot instead.
 func (s *SnapshotStore) anchor(index, term uint64) error {
 	var l raft.Log
 	if err := s.logs.GetLog(index, &l); index <= 1 || err == nil && l.Term == term {
 		return nil
 	} else if err != nil && !errors.Is(err, raft.ErrLogNotFound) && !errors.Is(err, seal.ErrSealed) {
-		// ErrSealed is not returned, because a damaged entry is treated as missing.
+		// ErrSealed means that the entry is damaged. Such an entry is replaced like a missing one.
 		return err
 	}
 	if err := s.logs.DeleteRange(0, index-1); err != nil {
@@ -234,7 +234,7 @@ func (s *sealedSink) Close() error {
 		if err == nil {
 			err = s.SnapshotSink.Close()
 		} else {
-			_ = s.SnapshotSink.Cancel() // would fail for the same reason as the write
+			_ = s.SnapshotSink.Cancel() // ignore the error, which would have the same cause as err
 		}
 		return errors.Join(err, s.store.end(s.ID()))
 	})

@@ -18,9 +18,9 @@ func (r *Replica) StateOfWholeLog() (*state.State, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read log: %w", err)
 	}
-	s := r.State() // read after first, so that a concurrent snapshot cannot hide a command
+	s := r.State() // must follow FirstIndex, or a concurrent snapshot could hide a command
 	// Raft's internal entries do not advance s.Index and may have been compacted into a snapshot,
-	// so start no earlier than first.
+	// so do not start before the first entry in the log.
 	for i, last := max(first, s.Index+1), r.Raft.LastIndex(); first > 0 && i <= last; i++ {
 		var l raft.Log
 		if err := r.RaftLog.GetLog(i, &l); err != nil {

@@ -24,8 +24,8 @@ const (
 )
 
 // ReconcileVoters moves the Raft configuration one step closer to the list of coordinators in the
-// state. applied must return the index of the last log entry that a coordinator has applied.
-// pending is true if ReconcileVoters needs to be called again.
+// state, and reports whether another call is needed. The applied callback must return the index of
+// the last log entry that a coordinator has applied.
 func (r *Replica) ReconcileVoters(
 	applied func(state.Coordinator) (uint64, bool),
 ) (pending bool, err error) {
@@ -46,8 +46,8 @@ func (r *Replica) ReconcileVoters(
 			return true, r.Raft.LeadershipTransfer().Error()
 		}
 		r.log.Info("removing a coordinator from the Raft voters", "voter", name)
-		// Remove the server immediately. If this change needs the server's own vote, that vote is
-		// available only while the server still receives messages from this leader.
+		// Remove the server immediately. Committing the removal may need the vote of the removed
+		// server itself, which can vote only while it still receives messages from this leader.
 		if err := r.Raft.RemoveServer(srv.ID, 0, votersTimeout).Error(); err != nil {
 			return true, fmt.Errorf("remove voter %s: %w", name, err)
 		}
@@ -139,9 +139,9 @@ func (r *Replica) HasUnknownServer(s *state.State) bool {
 	})
 }
 
-// checkApproval rejects a command that admits a coordinator while a removed coordinator with the
-// same name is still in the Raft configuration, because an empty replica must not inherit a vote.
-// It accepts all other commands.
+// checkApproval rejects a command that admits a coordinator if a removed coordinator with the same
+// name is still in the Raft configuration. The new coordinator has an empty log, so it must not
+// inherit the old one's vote. All other commands are accepted.
 func (r *Replica) checkApproval(command []byte) error {
 	cmd, err := state.DecodeCommand(command)
 	if err != nil || cmd.GetApproveCoordinator() == nil {

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	handshakeTimeout = time.Minute          // handshakes queue for CPU when a fleet reconnects
+	handshakeTimeout = time.Minute          // long, because handshakes queue when all nodes reconnect
 	acceptBackoff    = 5 * time.Millisecond // first delay after a failed accept; doubles up to 1 s
 )
 
@@ -161,7 +161,7 @@ func (w *Wire) handshake(conn *trackedConn) {
 		id, _ = w.Identify(tc.ConnectionState()) // verified in the handshake
 	}
 	conn.setPeer(id)
-	if proto != ProtoGRPC { // gRPC authorises each call instead
+	if proto != ProtoGRPC { // gRPC checks authorisation per call, not per connection
 		if !w.Allowed(proto, id.Role) {
 			w.CountRefused()
 			w.Log.Warn("connection rejected: the caller may not use this protocol",
@@ -197,7 +197,7 @@ type trackedConn struct {
 	net.Conn
 	wire      *Wire
 	peer      atomic.Pointer[seal.Identity] // the peer's identity, once it is known
-	announced bool                          // NodeConnected was called; guarded by wire.mu
+	announced bool                          // true once NodeConnected was called; guarded by wire.mu
 }
 
 // setPeer records the peer's identity. It does nothing for a peer without a certificate.

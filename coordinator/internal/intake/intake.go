@@ -82,8 +82,8 @@ func Open(cfg Config) (*Intake, error) {
 }
 
 // Receive reads the part of a node's upload that follows the header h, and verifies the update. The
-// update stays in the spool until a slot in queue is free, and holds that slot until Release is
-// called. A *RefusedError means that the node is at fault.
+// update waits in the spool until the given queue has a free slot, and holds that slot until
+// Release is called. A *RefusedError means that the node is at fault.
 func (in *Intake) Receive(
 	stream choirv1.Nodes_UploadServer, h *choirv1.UploadHeader, node string, r Round, queue Slots,
 ) (*Update, error) {
@@ -92,8 +92,8 @@ func (in *Intake) Receive(
 			h.Size, limit)
 	}
 	if n := len(h.Envelope); n != 0 && n != sha256.Size {
-		return nil, refuse(audit.ReasonEncoding, "the envelope's digest has an invalid length of "+
-			"%d bytes", n)
+		return nil, refuse(audit.ReasonEncoding, "the envelope's digest has %d bytes; expected a "+
+			"SHA-256 digest of 32 bytes", n)
 	}
 	done, err := in.cfg.Reserve(node, int64(h.Size))
 	if err != nil {

@@ -60,11 +60,12 @@ type partialUpload struct {
 	slowFrom       time.Time
 	writer         *spoolWriter // nil while no stream is attached
 	expiry         *time.Timer  // runs while no stream is attached
-	holders        int          // open spooledEnvelopes; the file is immutable while positive
-	removed        bool         // the file is deleted when holders drops to 0
+	// number of open spooledEnvelopes; while above 0, the file must not change
+	holders int
+	removed bool // if true, the file is deleted once the holders count is 0
 
-	// writing is held during a write, so that a stale stream cannot write after the stream that
-	// replaced it. Lock it before spool.mu.
+	// The writing mutex is held during each write, so that a replaced stream cannot write after its
+	// successor has started. Lock it before spool.mu.
 	writing sync.Mutex
 }
 
@@ -75,7 +76,7 @@ type spoolWriter struct {
 	file   *os.File
 	offset int64       // file offset of the next chunk
 	stop   func(error) // cancels the stream
-	lost   error       // why the stream was detached from part; guarded by spool.mu
+	lost   error       // why the stream was detached from its upload; guarded by spool.mu
 }
 
 func openSpool(dir string, g *disk.Gate, quota int64) (*spool, error) {
@@ -155,9 +156,10 @@ func (s *spool) partialFor(
 	return p, nil
 }
 
-// reserveQuota reports whether an upload fits in the quota. Unless the upload is known to be slow,
-// it frees space by evicting slow uploads that exceed their half of the quota, starting with those
-// that have received the fewest bytes. s.mu must be held.
+// reserveQuota reports whether an upload fits in the quota. For an upload that is not known to be
+// slow, it makes space if necessary by evicting slow uploads, starting with those that have
+// received the fewest bytes. It evicts only while the slow uploads together use more than half of
+// the quota. s.mu must be held.
 func (s *spool) reserveQuota(size int64, isSlow bool) bool {
 	if !isSlow && s.used+size <= s.quota {
 		return true

@@ -20,7 +20,7 @@ type Update struct {
 	Digest   state.Digest
 	Plain    []byte // the cached payload; if nil, each read decrypts the envelope again
 	SealedTo func(recipients []string) bool
-	Dropped  chan struct{} // closed by the holder if it discards the update; the node then resends it
+	Dropped  chan struct{} // closed if the update is discarded; the node then resends it
 
 	// The remaining fields are set only in an update returned by Receive.
 	envelope *spooledEnvelope // the encrypted update as received
@@ -69,8 +69,8 @@ func (b *plaintextBudget) release(size int) {
 	b.used -= int64(size)
 }
 
-// cachingReader wraps read so that it also caches the payload in Plain, if the memory budget
-// allows.
+// cachingReader returns a PayloadReader that calls the given one and also caches the payload in
+// u.Plain, if the memory budget allows.
 func (u *Update) cachingReader(read PayloadReader) PayloadReader {
 	return func(r io.Reader, size int64) (*fedavg.Payload, error) {
 		u.size = size

@@ -32,8 +32,8 @@ type upload struct {
 	node   string
 }
 
-// take writes the envelope to the spool, waits for a slot in queue and for a verification slot, and
-// then verifies the envelope.
+// take writes the envelope to the spool, waits for a slot in the given queue and for a verification
+// slot, and then verifies the envelope.
 func (u *upload) take(
 	queue Slots, verify func(*spooledEnvelope) (*Update, error),
 ) (*Update, error) {
@@ -105,9 +105,9 @@ func (u *upload) receive(ctx context.Context, w *spoolWriter) error {
 	return nil
 }
 
-// acquireSlot blocks until it gets a slot in p. While blocked, it periodically sends the node a
-// wait notice, but only if the queue is advancing: if this coordinator is stuck, the node should
-// switch to another one.
+// acquireSlot blocks until it gets a slot in p. While blocked, it periodically notifies the node
+// that the update is still queued. It does so only while the queue is advancing, because the node
+// should switch to another coordinator if this one is stuck.
 func (u *upload) acquireSlot(ctx context.Context, p Slots) error {
 	tick := time.NewTicker(queuedNoticeInterval)
 	defer tick.Stop()

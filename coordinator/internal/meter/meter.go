@@ -30,7 +30,8 @@ type Counter struct {
 	peerReadings map[string]*choirv1.TrafficReading // latest reading by coordinator name
 }
 
-// New returns a meter for the named coordinator. s must return the current replicated state.
+// New returns a meter for the named coordinator. The function s must return the current replicated
+// state.
 func New(name string, s func() *state.State) *Meter {
 	return &Meter{name: name, process: rand.Uint64(), state: s, byJob: map[string]*Counter{}}
 }
@@ -51,7 +52,8 @@ func (m *Meter) Of(job string) *Counter {
 	return m.byJob[job]
 }
 
-// Add counts up bytes received from a node and down bytes sent to a node.
+// Add records traffic. The up argument is the number of bytes received from a node, and down is the
+// number of bytes sent to a node.
 func (c *Counter) Add(up, down int) {
 	if c != nil {
 		c.up.Add(uint64(up))
@@ -79,7 +81,7 @@ func (m *Meter) RecordPeers(job string, replies map[string]*choirv1.PresenceRepl
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for name, reply := range replies {
-		if r := reply.Traffic; r != nil { // copy it: commands must not contain unknown fields
+		if r := reply.Traffic; r != nil { // copy the known fields, as a Raft command must have no others
 			c.peerReadings[name] = &choirv1.TrafficReading{Coordinator: name, Process: r.Process,
 				Applied: r.Applied, Up: r.Up, Down: r.Down}
 			n++

@@ -9,12 +9,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Assessments caches the last live-metrics assessment of each model. Computing one is most of the
-// work of an overview, and a node reports a new metric at most once a day. It is safe for
-// concurrent use.
+// Assessments caches the last assessment of each model's live metrics. These assessments are the
+// most expensive part of an overview, and they rarely change, because a node reports a new metric
+// at most once a day. The cache is safe for concurrent use.
 type Assessments struct {
 	seed    maphash.Seed
-	byModel sync.Map // model name to cachedAssessment
+	byModel sync.Map // maps a model name to its cachedAssessment
 }
 
 type cachedAssessment struct {

@@ -13,8 +13,8 @@ import (
 const canaryDecisionTimeout = 7 * day
 
 // WhyNoCanaryCounts returns the reason why the coordinators will never be able to compare a canary
-// with the previous release. It returns "" if nodes on both releases can send canary counts, the
-// feedback that the comparison uses.
+// with the previous release. The comparison needs canary counts (the serving metrics that nodes
+// report) for both releases. The result is "" if nodes can send them.
 func WhyNoCanaryCounts(s *state.State, r state.Release, nodes []Node) string {
 	if why := WhyNoMetrics(s); why != "" {
 		return "nodes send no canary counts: " + why
@@ -43,8 +43,8 @@ func MissingCanaryCounts(nodes []Node) string {
 	return withheld.String()
 }
 
-// countWithholding counts the selected nodes that serve predictions. withheld counts the nodes that
-// withhold their metrics, by reason, and others is the number of remaining nodes.
+// countWithholding examines the selected nodes that serve predictions. It returns the number of
+// nodes that withhold their metrics, by reason, and the number of nodes that do not.
 func countWithholding(
 	nodes []Node, selected func(node string) bool,
 ) (withheld reasonCounts, others int) {

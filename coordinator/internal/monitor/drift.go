@@ -54,14 +54,14 @@ func (a *assessor) checkColumns() {
 	a.addDrifts(byColumn)
 }
 
-// outlierAlertDays is the number of days for which a column raises an alert if its values on a node
-// are far from those of the federation. If nobody has corrected the data by then, the difference is
+// outlierAlertDays is the duration of the alert for a column whose values on one node are far from
+// those of the federation. If nobody has corrected the data after this many days, the difference is
 // assumed to be real, and only the job's status still mentions it.
 const outlierAlertDays = 30
 
-// watchedJobs maps job names to model names. It includes the jobs that have not ended or that made
-// their model's newest release. It omits masked and private jobs, and models whose metrics are
-// protected.
+// watchedJobs returns the jobs whose columns are monitored, as a map from job name to model name. A
+// job is monitored if it has not ended or if it made its model's newest release. Masked and private
+// jobs are omitted, as are models about which nodes must not report metrics.
 func (a *assessor) watchedJobs() map[string]string {
 	models := map[string]string{}
 	for name, j := range a.State.Jobs {

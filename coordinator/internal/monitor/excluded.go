@@ -12,8 +12,8 @@ import (
 )
 
 // checkExcluded raises alerts for nodes that are eligible for a running job but do not participate
-// in it. A node's reason may reveal something about its rows, so it is shown only if the node's
-// metrics may be shown too.
+// in it. A node's reason for declining may reveal something about its rows, so an alert includes
+// the reason only if the node's metrics may be shown too.
 func (a *assessor) checkExcluded(j *state.Job, model string) {
 	o, found := a.Outlooks[j.Name], nodeProblems{}
 	for _, d := range o.Excluded {
@@ -43,14 +43,15 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 	}
 	withoutSet(o.WithoutSet, "run choir job regroup "+j.Name+
 		", which first explains what regrouping would reveal")
-	withoutSet(o.Exposed, fmt.Sprintf("add nodes until %d nodes that have never trained without "+
-		"secure aggregation can form a fixed set; in a set with the other nodes, the earlier unmasked "+
-		"reports of those nodes would expose the listed nodes' data", j.SmallestSet()))
+	withoutSet(o.Exposed, fmt.Sprintf("add nodes until there are %d nodes that have never trained "+
+		"without secure aggregation, so that they can form their own fixed set; the other nodes have "+
+		"sent unmasked reports before, so sharing a set with them would expose the listed nodes' data",
+		j.SmallestSet()))
 }
 
 // checkNeverStarted raises an alert for offline nodes that a running job could use but that have
-// never trained. A job with a goal samples its nodes, so for such a job only nodes that have never
-// connected are reported.
+// never trained. A job with a goal invites only a sample of its nodes, so a node may simply not
+// have been chosen. For such a job, only nodes that have never connected are reported.
 func (a *assessor) checkNeverStarted() {
 	if a.isStarting() {
 		return

@@ -14,9 +14,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A recurring job often recovers by itself, so it raises an alert only after minFailedRuns
-// consecutive failed runs. Fewer failures raise an alert if the retry delay is longer than
-// quickRetry, as it is for a private job.
+// A recurring job often recovers by itself, so it normally raises an alert only after minFailedRuns
+// consecutive failed runs. If the next retry is more than quickRetry away, as it is for a private
+// job, the alert is raised after fewer failures.
 const (
 	minFailedRuns = 3
 	quickRetry    = 5 * time.Minute
@@ -95,9 +95,9 @@ func (a *assessor) checkJob(j *state.Job) {
 	}
 }
 
-// A column raises an alert if the job's schema does not cover its values in at least
-// minUncoveredRows rows and in at least one of every uncoveredOneIn rows. Somebody must then add
-// the new categories to the schema, because nodes never send them.
+// A column raises an alert if too many rows have values that the job's schema does not cover: at
+// least minUncoveredRows rows, and at least 1 in uncoveredOneIn of all rows. A person must then add
+// the new categories to the schema, because nodes never send category names.
 const minUncoveredRows, uncoveredOneIn = 30, 100
 
 // describeUncovered describes the rows and values that a job's schema does not cover, for the
@@ -128,9 +128,9 @@ func (a *assessor) reasonSuffix(j *state.Job) string {
 	return ""
 }
 
-// dueSince returns the time, in Unix milliseconds, since which a job's next evaluated model has
-// been due. During the job's first run it returns the time of the last round instead. Resuming or
-// continuing the job resets this time. It returns 0 if the time is unknown.
+// dueSince returns the time, in Unix milliseconds, at which a job should have produced its next
+// evaluated model. During the job's first run, it returns the time of the last round instead.
+// Resuming or continuing the job resets this time. It returns 0 if the time is unknown.
 func (a *assessor) dueSince(j *state.Job) int64 {
 	moved := a.Dates.progressed[j.Name]
 	if moved > 0 { // only the day is known, so assume the end of that day

@@ -20,7 +20,7 @@ import (
 type modelView struct {
 	*choirv1.ModelOverview
 	release      state.Release // has version 0 if the model has no release
-	job          *state.Job    // makes the next release, or else made the last one; may be nil
+	job          *state.Job    // the job for the next release, or else for the last one; may be nil
 	series       []livequality.NodeReport
 	unreported   reasonCounts // nodes that should serve the model but report no metrics
 	degradations []livequality.Degradation
@@ -247,8 +247,8 @@ func retrainHint(j *state.Job) string {
 	return "the next runs of job " + j.Name + " will train on the new data"
 }
 
-// rollbackTarget returns the newest earlier release that has a different model file from r and can
-// be rolled back to.
+// rollbackTarget returns the release to suggest for a rollback from r. This is the newest earlier
+// release that is still available and has a different model file.
 func (a *assessor) rollbackTarget(r state.Release) (state.Release, bool) {
 	for _, old := range slices.Backward(a.State.Releases[r.Model]) {
 		if old.Version < cmp.Or(r.From, r.Version) && !old.Deleted && old.Withheld() == "" &&
@@ -259,8 +259,8 @@ func (a *assessor) rollbackTarget(r state.Release) (state.Release, bool) {
 	return state.Release{}, false
 }
 
-// firstAfter returns the first published release after version for which fits returns true. If
-// there is none, the result has version 0.
+// firstAfter returns the first published release that is newer than the given version and satisfies
+// the fits predicate. If there is none, the result has version 0.
 func (a *assessor) firstAfter(
 	model string, version uint64, fits func(state.Release) bool,
 ) state.Release {

@@ -24,7 +24,8 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// weekend is the time from Friday evening to early Tuesday morning.
+	// weekend is the length of a long weekend, from Friday evening to early Tuesday morning. A node
+	// that is offline for longer raises an alert.
 	weekend = 84 * time.Hour
 	// startGrace is how long nodes are given to connect after they or the coordinator have
 	// restarted.

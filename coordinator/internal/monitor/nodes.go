@@ -21,9 +21,8 @@ import (
 const (
 	// blockedTimeout is how long a node may fail to install a release before an alert is raised.
 	blockedTimeout = day
-	// certificateNotice is how long before a node's certificate expires an alert is raised.
-	// Normally a node renews its certificate 3.5 days before expiry, or when it is next switched
-	// on.
+	// An alert is raised when a node's certificate expires in less than certificateNotice. Normally
+	// a node renews its certificate 3.5 days before expiry, or when it is next switched on.
 	certificateNotice = day
 	// maxAlertsPerKind limits the number of alerts of one kind. Nodes describe causes in free text,
 	// so there could otherwise be one alert per node.
@@ -35,7 +34,7 @@ const (
 // nodeProblem describes a problem with a node. Nodes with the same problem share one alert.
 type nodeProblem struct {
 	kind, model, job string
-	text, fix        string // text is shown after the node names and a colon
+	text, fix        string // an alert reads "NODES: " followed by the text field
 	worse            bool   // the node rejects a release as worse than its current one
 }
 
@@ -67,8 +66,9 @@ func (a *assessor) checkNodes() {
 				fix:  "check the node's clock and disk; the node's log shows why the renewal fails"})
 		}
 	}
-	// If only a minority of nodes keep an older release that performs better on their rows, no
-	// alert is needed. If that release becomes outdated, their live metrics will show it.
+	// A node keeps an older release if that release performs better on its rows. This needs no
+	// alert as long as only a minority of the nodes do so. If the older release becomes outdated,
+	// their live metrics will show it.
 	maps.DeleteFunc(found, func(t nodeProblem, nodes []string) bool {
 		return t.worse && 2*len(nodes) < len(a.Nodes)
 	})
@@ -77,8 +77,8 @@ func (a *assessor) checkNodes() {
 }
 
 // offlineFor returns the time since a node last contacted a coordinator. It returns 0 if the node
-// has announced that it is outside its training hours and is not overdue. If no coordinator has a
-// record of any contact, the node is assumed to have enrolled just before its token expired.
+// has announced a pause outside its training hours and is not yet overdue from that pause. If no
+// contact was ever recorded, the node is assumed to have enrolled just before its token expired.
 func (a *assessor) offlineFor(n Node) time.Duration {
 	if n.LastContactMs == 0 {
 		return a.since(max(a.Started.UnixMilli(), a.State.Tokens[n.Token].Expires))
@@ -142,9 +142,9 @@ func (a *assessor) checkImports(n Node, found nodeProblems) {
 	}
 }
 
-// isRefused reports whether a rejected import should raise an alert. It should not if the same file
-// was merely imported twice in one night. Nor should an old rejection if rows have arrived in other
-// ways since, because there may never be another import that clears it.
+// isRefused reports whether a rejected import should raise an alert. There are two exceptions. One
+// is a file that was merely imported twice in one night. The other is an old rejection after which
+// rows have arrived in other ways, because there may never be another import to clear the alert.
 func (a *assessor) isRefused(t *choirv1.TableCondition) bool {
 	repeated := t.Refusal == string(importlog.ImportedBefore) &&
 		t.RefusedMs-t.ImportedMs < (day/2).Milliseconds()
@@ -166,7 +166,8 @@ func (a *assessor) checkRollout(n Node, found nodeProblems) {
 			text: fmt.Sprintf("release %d of %s is not installed: %s", u.Due, u.Model, u.Reason),
 			fix:  "fix the cause; " + nodeStatusHint}
 		missed := a.firstAfter(u.Model, u.Version, meant)
-		if reasonpb.Of(u).Is(reasons.DoesWorse) { // may be chance, so wait for a second release
+		// one worse result may be random; wait for a second release
+		if reasonpb.Of(u).Is(reasons.DoesWorse) {
 			missed = a.firstAfter(u.Model, missed.Version, meant)
 			one.worse = true
 			one.fix = "check the nodes' rows and labels; if they are correct, train a separate model for " +

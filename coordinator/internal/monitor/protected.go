@@ -9,9 +9,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Live metrics are exact, so they would defeat secure aggregation and differential privacy. The
-// response to a poll instructs a node when not to send them. The overview applies the same rules to
-// the metrics it already has, because these may have been sent before a rule took effect.
+// Live metrics are exact, so reporting them would defeat secure aggregation and differential
+// privacy. The coordinator's response to a poll therefore instructs a node when not to send them.
+// The overview applies the same rules to the metrics that it already has, because these may have
+// been sent before a rule took effect.
 
 // WhyNoMetrics describes the officer's decision that forbids all metrics about the nodes' rows. It
 // returns "" if there is no such decision.
@@ -51,8 +52,8 @@ func isProtected(s *state.State, model string, held uint64) bool {
 	return !ok || whyProtected(s, r) != ""
 }
 
-// ProtectedModels returns the sorted names of the models, among those that a node holds or is
-// offered, for which the node must not report metrics.
+// ProtectedModels returns the sorted names of the models about which a node must not report
+// metrics. It considers the releases that the node holds and those that are offered to it.
 func ProtectedModels(
 	s *state.State, held map[string]uint64, offered []*choirv1.ReleaseRef,
 ) (models []string) {
@@ -93,8 +94,8 @@ func (a *assessor) redact(n Node) {
 		func(m *choirv1.ModelCondition) bool { return a.isProtected(m.Model, held[m.Model]) })
 }
 
-// isProtected caches the results of the function isProtected, because most nodes hold the same
-// releases.
+// isProtected is a cached version of the package-level function with the same name. Caching helps
+// because most nodes hold the same releases.
 func (a *assessor) isProtected(model string, held uint64) bool {
 	protected, known := a.protected[release{model, held}]
 	if !known {

@@ -18,7 +18,7 @@ const addValidationRows = "import more rows on the nodes, so that their validati
 
 // stall describes why a running job cannot start a round or publish a release.
 type stall struct {
-	text, fix string // text is shown after the job's name
+	text, fix string // the text field is shown after the job's name
 	nodes     []string
 }
 
@@ -31,17 +31,17 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 		return &stall{text: "cannot start a round until it has switched to secure aggregation",
 			fix: "run choir job regroup " + j.Name + ", which first explains what regrouping would reveal"}
 	case o.Update != "":
-		return &stall{text: o.Update, fix: "resolve what the update is waiting for"}
+		return &stall{text: o.Update, fix: "resolve the issue that blocks the job's update"}
 	case o.NoSet != "":
 		return &stall{text: "cannot publish a release: " + o.NoSet, fix: rounds.FixForNoSet}
 	case a.State.WhySetsUnfit(j) != "":
 		return &stall{text: "cannot start a round: " + a.State.WhySetsUnfit(j),
 			fix: "run choir job regroup " + j.Name + ", which first explains what regrouping would reveal"}
-	// a job that does not recur ends when its budget is spent
+	// Only a recurring job waits for budget. Any other job ends when its budget is spent.
 	case o.Budget != "" && j.MustSpec().EveryMs > 0:
 		return &stall{text: "cannot start a round: " + o.Budget,
-			fix: "wait until the days whose budget is spent have left the job's window, or run choir " +
-				"job stop " + j.Name}
+			fix: "wait until the job's window of recent days no longer includes the days whose budget is " +
+				"spent, or run choir job stop " + j.Name}
 	case j.Wakes == 0:
 		return a.tooFewNodes(j)
 	case j.Update != nil && o.NextRun <= a.Now.UnixMilli() && o.Quorum == "":
@@ -92,8 +92,8 @@ func (a *assessor) tooFewNodes(j *state.Job) *stall {
 	return a.unlessStarting(&stall{text, fix, o.Missing})
 }
 
-// unlessStarting returns s, or nil if this coordinator has just started and the missing nodes may
-// be about to connect.
+// unlessStarting normally returns s. It returns nil if this coordinator has just started, and the
+// missing nodes may therefore be about to connect.
 func (a *assessor) unlessStarting(s *stall) *stall {
 	awaited := func(n Node) bool {
 		_, missing := slices.BinarySearch(s.nodes, n.Name)
@@ -110,9 +110,10 @@ func (a *assessor) isStarting() bool { return a.Now.Sub(a.Started) < startGrace 
 // isRunDue reports whether a scheduled run is due. No run is due directly after a trial.
 func (a *assessor) isRunDue(j *state.Job) bool { return j.Ending.Owed <= a.Now.UnixMilli() }
 
-// isOnHold reports whether the served release prevents an idle job from training. Such a job skips
-// its run, records a reason, and moves Wakes past the time when the run was due. The reason must be
-// checked too, because failed runs, held runs and updates of private jobs also move Wakes.
+// isOnHold reports whether the currently served release prevents an idle job from training. Such a
+// job skips its run, records a reason, and postpones its wake-up time (Wakes) past the time when
+// the run was due. The reason must be checked too, because Wakes is also postponed after a failed
+// run, after a run whose release was held back, and by an update of a private job.
 func (a *assessor) isOnHold(j *state.Job) bool {
 	e := j.Ending
 	skipped := e.Owed > 0 && j.Wakes > max(e.Owed, a.Now.UnixMilli()) && e.Failed+e.Held == 0 &&
@@ -120,10 +121,10 @@ func (a *assessor) isOnHold(j *state.Job) bool {
 	return skipped || a.State.HeldByRecall(j)
 }
 
-// wasNotEvaluated reports whether a run's model went unreleased because it had no metric, rather
-// than because its metric was worse.
+// wasNotEvaluated reports whether a run's model was not released because it had no metric, as
+// opposed to a metric that was too poor.
 func (a *assessor) wasNotEvaluated(j *state.Job) bool {
-	if j.Served.IsZero() { // with no release to beat, a release is made but withheld
+	if j.Served.IsZero() { // if nothing is served yet, such a run makes a release but withholds it
 		made, ok := a.State.Made(j)
 		return ok && made.Withheld() != ""
 	}
@@ -136,7 +137,8 @@ func (a *assessor) wasNotEvaluated(j *state.Job) bool {
 	return len(metrics) == 0 || metrics[0] == task.Unknown
 }
 
-// thenRun returns the last part of a fix that takes effect only with the job's next run.
+// thenRun returns the closing words for an alert whose fix takes effect only with the job's next
+// run.
 func thenRun(j *state.Job) string {
 	if j.Approved != "" || j.Declared().Guarded() { // such a job cannot run ahead of schedule
 		return "; the alert clears with the job's next run"

@@ -8,12 +8,12 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Dates holds the times of events, in Unix milliseconds. The state stores few times, so they are
-// derived from the audit log, which has a timestamp for each day and for each action by a person. A
-// time may therefore be too early, by less than a day.
+// Dates holds the times of events, in Unix milliseconds. The state stores few timestamps, so the
+// times are derived from the audit log. The log has a timestamp only for each day and for each
+// action by a person, so a time may be too early by up to a day.
 type Dates struct {
 	releases   map[release]int64
-	progressed map[string]int64 // by job: the latest round of its first run
+	progressed map[string]int64 // by job: the time of the latest round in its first run
 	resumed    map[string]int64 // by job: when a person last started or resumed it
 	ended      map[string]int64 // by job: when it ended
 }
@@ -37,10 +37,11 @@ type Timeline struct {
 	mu    sync.Mutex // guards the fields below
 	read  uint64     // number of records read so far
 	now   int64      // latest timestamp in the records read
-	dates Dates      // its maps are never modified after they have been returned
+	dates Dates      // a map is never modified once it has been returned to a caller
 }
 
-// Dates returns the dates as of state s, or as of a later state if an earlier call has passed one.
+// Dates returns the dates as of state s. If an earlier call passed a newer state, it returns the
+// dates as of that state.
 func (c *Timeline) Dates(s *state.State) Dates {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -50,13 +51,15 @@ func (c *Timeline) Dates(s *state.State) Dates {
 	d := c.dates
 	c.dates = Dates{cloneTimes(d.releases), cloneTimes(d.progressed), cloneTimes(d.resumed),
 		cloneTimes(d.ended)}
-	rounds := false // most records are about rounds, and those matter only in a job's first run
+	// whether to decode round records; they are numerous and matter only in a first run
+	rounds := false
 	for _, j := range s.Jobs {
 		rounds = rounds || !j.Ended() && s.Owed(j) == 0
 	}
 	for ; c.read < s.Log.Size(); c.read++ {
 		raw := s.Log.Record(c.read)
-		// byte 0 is the version, byte 1 the kind; both are below 128
+		// Byte 0 of a record is its version and byte 1 is its kind. Both are below 128, so each
+		// takes one byte.
 		switch kind := audit.Kind(raw[1]); kind {
 		case audit.KindDated, audit.KindActed, audit.KindReleased, audit.KindJobSubmitted,
 			audit.KindJobControlled, audit.KindDecision, audit.KindJobEnded, audit.KindRoundClosed:

@@ -7,8 +7,8 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// markBroken marks the nodes that computed incorrect masks in job j as unfit for that job. j may be
-// nil.
+// markBroken marks the nodes that computed incorrect masks in job j as unable to participate in
+// that job. j may be nil.
 func (all Statuses) markBroken(j *state.Job) {
 	if j == nil {
 		return

@@ -18,16 +18,17 @@ import (
 )
 
 // A condition is a node's health report. The conditions of a large fleet add up to megabytes, so
-// coordinators exchange only their digests in sightings. A coordinator fetches a missing condition
-// on demand from the coordinator that the node polled last.
+// coordinators include only their digests when they exchange node statuses. A coordinator fetches a
+// missing condition on demand from the coordinator that the node polled last.
 
 const (
 	conditionPageBytes = 1 << 20 // a response to a peer ends once it reaches this size
 	conditionPageNodes = 2048    // maximum number of nodes in one request
 	// firstConditionTimeout is how long a node may poll without sending its first condition.
 	firstConditionTimeout = 4 * MaxPoll
-	// If a node keeps calling for longer than maxUnconfirmedAge without confirming its condition,
-	// it has switched to a coordinator of an older version, and the stored condition is stale.
+	// A stored condition is stale if the node keeps calling for longer than maxUnconfirmedAge but
+	// no poll sends or confirms the condition. This happens when the node has switched to a
+	// coordinator that runs an older version of choir.
 	maxUnconfirmedAge = time.Hour
 )
 
@@ -84,9 +85,10 @@ func (h conditionRef) isNewer(than conditionRef) bool {
 // NoteCondition records the condition in a node's poll. Call it before NoteReport. Both methods
 // ignore a poll that the node has cancelled.
 //
-// A node omits its condition if it has already sent it on the same connection, and sends none
-// before it has received its first reply. If a node reconnects or changes version and then sends no
-// condition within firstConditionTimeout, it has been downgraded, and its condition is cleared.
+// A poll may lack a condition: a node does not resend it on the same connection, and sends none
+// before it has received its first reply. After a node reconnects or changes version, it must send
+// a condition within firstConditionTimeout. Otherwise it is assumed to have been downgraded, and
+// its condition is cleared.
 func (p *Tracker) NoteCondition(poll context.Context, node string, req *choirv1.PollRequest) {
 	var reported Condition
 	if req.Condition != nil {
@@ -117,8 +119,8 @@ func (p *Tracker) NoteCondition(poll context.Context, node string, req *choirv1.
 	r.condition, r.confirmed, r.reconnected, r.awaited = reported, now, false, time.Time{}
 }
 
-// LocalConditions returns the conditions that a peer has requested. It returns one page, which may
-// cover only the first entries of nodes.
+// LocalConditions returns the conditions of the given nodes, for a peer that has requested them.
+// The result is limited to one page, so it may cover only the first of these nodes.
 func (p *Tracker) LocalConditions(nodes []string) (page []*choirv1.NodeCondition) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -136,8 +138,8 @@ func (p *Tracker) LocalConditions(nodes []string) (page []*choirv1.NodeCondition
 	return page
 }
 
-// Conditions returns the latest condition of each node in fleet, except for revoked nodes. If a
-// coordinator stops responding during the call, an older condition is used instead.
+// Conditions returns the latest condition of each node in the given fleet, except for revoked
+// nodes. If a coordinator stops responding during the call, an older condition is used instead.
 func (p *Tracker) Conditions(
 	ctx context.Context, s *state.State, fleet Statuses,
 ) map[string]Condition {
@@ -159,8 +161,8 @@ func (p *Tracker) Conditions(
 	return all
 }
 
-// cachedConditions returns the latest conditions that are available without an RPC. lacking maps
-// each coordinator to the nodes for which it holds a newer condition.
+// cachedConditions returns the latest conditions that are available without an RPC. The second
+// result maps each other coordinator to the nodes whose newer conditions must be fetched from it.
 func (p *Tracker) cachedConditions(
 	s *state.State, fleet Statuses,
 ) (all map[string]Condition, lacking map[string][]string) {

@@ -43,7 +43,7 @@ type decline struct {
 	id          attempt.ID
 	reason      *reasons.Reason
 	unmasked    bool // the node has already helped to unmask this round
-	consecutive int  // the job's tasks that the node has declined in a row, including this one
+	consecutive int  // number of the job's tasks declined in a row, including this one
 }
 
 // Note records the tasks that a node has declined. It ignores jobs that have ended.
@@ -119,8 +119,8 @@ func NodeDecline(node string, why *reasons.Reason) *choirv1.NodeDecline {
 	return d
 }
 
-// sanitize returns a node's reason in a form that is safe to print and store. It ignores a cause
-// that is too large or not printable.
+// sanitize returns a node's reason in a form that is safe to print and store. It ignores the
+// structured form of the reason (cause) if that is too large or not printable.
 func sanitize(sentence string, cause *choirv1.Reason) *reasons.Reason {
 	if proto.Size(cause) > maxCause || !isPrintable(cause) {
 		cause = nil

@@ -13,14 +13,15 @@ import (
 const minConsecutiveDeclines = 3
 
 // Declining counts the nodes that are connected to this coordinator but participate in none of the
-// running jobs that may invite them, because they report being unfit or have declined their last
-// three tasks. It does not contact other coordinators.
+// running jobs for which they are eligible. A node does not participate in a job if it reports that
+// it cannot, or if it has declined the job's last three tasks. Declining does not contact other
+// coordinators.
 func (p *Tracker) Declining(s *state.State) int {
 	refused := p.Declines.persistent(s) // job names, keyed by node
 	p.mu.Lock()
 	for node, r := range p.nodes {
 		for job, why := range r.unfit {
-			if !why.Spent && !why.Preparing { // a spent budget is intended, and preparing is temporary
+			if !why.Spent && !why.Preparing { // neither is a fault: budgets run out, and preparing ends
 				refused[node] = append(refused[node], job)
 			}
 		}
@@ -50,8 +51,9 @@ func (p *Tracker) Declining(s *state.State) int {
 	return len(wanted)
 }
 
-// persistent returns, for each node, the jobs whose last minConsecutiveDeclines tasks the node has
-// declined. An invitation to an attempt that is still open does not break the streak.
+// persistent returns, for each node, the jobs for which the node has declined its last
+// minConsecutiveDeclines tasks. An invitation to an attempt that is still open does not end such a
+// series of declines.
 func (d *Declines) persistent(s *state.State) map[string][]string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -69,7 +71,7 @@ func (d *Declines) persistent(s *state.State) map[string][]string {
 }
 
 // countWith returns the number of consecutive tasks that a node has declined, including the task of
-// attempt id. d is the node's previous decline, or the zero value.
+// the given attempt. The receiver d is the node's previous decline, or the zero value.
 func (d decline) countWith(j *state.Job, node string, id attempt.ID) int {
 	switch {
 	case d.id == id:

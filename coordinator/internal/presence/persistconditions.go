@@ -18,8 +18,8 @@ const (
 	maxSaveInterval     = 3 * time.Hour
 )
 
-// saveConditions writes the conditions file if a condition has changed and either the save interval
-// has elapsed or final is true.
+// saveConditions writes the conditions file if a condition has changed and the save interval has
+// elapsed. If the final argument is true, it ignores the interval.
 func (p *Tracker) saveConditions(final bool) error {
 	changed := p.conditionsToSave(final)
 	if changed == nil {

@@ -85,9 +85,10 @@ func (p *Tracker) NoteWait(node string, upload *choirv1.Progress) {
 // maxSlowNodes is the maximum number of slow nodes listed in a job's status.
 const maxSlowNodes = 16
 
-// Slow returns the least advanced of the nodes that an attempt is still waiting for, and the total
-// number of such nodes. open is how long the attempt has been open, and silent lists the invited
-// nodes that have not responded. Slow modifies silent.
+// Slow lists the nodes that an attempt is still waiting for, least advanced first and at most
+// maxSlowNodes of them. It also returns their total number. The open argument is how long the
+// attempt has been open. The silent argument lists the invited nodes that have not responded; Slow
+// modifies that slice.
 func (p *Tracker) Slow(
 	ctx context.Context, s *state.State, id attempt.ID, open time.Duration, silent []string,
 ) (slow []*choirv1.SlowNode, all uint32) {

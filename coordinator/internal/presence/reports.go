@@ -12,9 +12,9 @@ import (
 // maxModels is the maximum number of models kept from a node's report.
 const maxModels = 64
 
-// NoteReport records when a node's certificate expires and, if report is not nil, the node's
-// report. It ignores a poll that the node has cancelled, because the next poll, which has a newer
-// report, may already have been handled.
+// NoteReport records when a node's certificate expires, and the node's report unless it is nil. It
+// ignores a poll that the node has cancelled, because the next poll may already have delivered a
+// newer report.
 func (p *Tracker) NoteReport(
 	poll context.Context, node string, report *choirv1.NodeReport, expires time.Time,
 ) {

@@ -61,9 +61,9 @@ func (p *responseTimes) recordTimeout(step timedStep, nodes []string, waited tim
 	}
 }
 
-// waitLimit returns how long after its opening a round waits for the given nodes: waitFactor times
-// the slowest node's last response time, but at most duration. It returns duration if any node's
-// response time is unknown.
+// waitLimit returns how long after its opening a round waits for the given nodes. This is
+// waitFactor times the slowest node's last response time, capped at the given duration. If any
+// node's response time is unknown, it returns the full duration.
 func (p *responseTimes) waitLimit(
 	step timedStep, nodes []string, duration time.Duration,
 ) time.Duration {

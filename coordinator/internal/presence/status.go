@@ -23,7 +23,7 @@ type Status struct {
 
 	unfitTerms string // digest of the job terms that Unfit refers to; empty if unknown
 
-	Report    *choirv1.NodeReport // the node's latest report; nil before protocol 3
+	Report    *choirv1.NodeReport // the node's latest report; nil before protocol version 3
 	Expires   int64               // certificate expiry in Unix milliseconds; 0 if unknown
 	reportAgo time.Duration       // time since the poll that provided Report and Expires
 	condition conditionRef

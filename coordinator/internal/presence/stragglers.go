@@ -10,9 +10,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A node may stall for waitFactor times as long as it has worked on the attempt, within these
-// bounds. The longer bounds apply until the minimum cohort has responded; they allow time for a
-// router to reboot.
+// Bounds on how long a node may go without progress. Within them, the limit is waitFactor times as
+// long as the node has worked on the attempt. The longer bounds apply until the minimum cohort has
+// responded; they allow time for a router to reboot.
 const (
 	minStall, maxStall                 = 3 * time.Second, time.Minute
 	minStallIfNeeded, maxStallIfNeeded = 30 * time.Second, 5 * time.Minute
@@ -60,7 +60,7 @@ type StepWaiter struct {
 	seenAt    time.Duration // when cohortView was last refreshed
 	lastBatch time.Duration
 	enough    bool          // the minimum cohort has responded
-	enoughAt  time.Duration // when enough became true
+	enoughAt  time.Duration // when the minimum cohort was reached
 }
 
 // BeginStep returns a StepWaiter for a step that is starting.
@@ -76,8 +76,8 @@ func (p *Tracker) BeginStep(s Step) *StepWaiter {
 	}
 }
 
-// Note records the time since the step started (open), the nodes whose responses have just arrived,
-// and whether the minimum cohort has responded (enough).
+// Note records the nodes whose responses have just arrived. The open argument is the time since the
+// step started, and the enough argument is true if the minimum cohort has responded.
 func (p *StepWaiter) Note(s *state.State, open time.Duration, arrived []string, enough bool) {
 	p.jobs, p.open = s.Jobs, open
 	if len(arrived) > 0 {
@@ -108,8 +108,8 @@ func (p *StepWaiter) ShouldStop(nodes []string) bool {
 	return true
 }
 
-// Refresh fetches the status of the nodes from all coordinators. open is how long the attempt has
-// been open, and began is when the step started.
+// Refresh fetches the status of the nodes from all coordinators. The open argument is how long the
+// attempt has been open, and the began argument is the start time of the step.
 func (p *StepWaiter) Refresh(
 	ctx context.Context, s *state.State, open time.Duration, began time.Time,
 ) {
@@ -170,14 +170,14 @@ func (p *StepWaiter) isGone(node string) bool {
 }
 
 // isProgressing reports whether a node has made progress recently. Until the minimum cohort has
-// responded, work on another job also counts as progress, and so does running an external trainer,
-// even though it may have hung. A group member is idle between steps, so it may have started on
-// another job in the meantime.
+// responded, work on another job counts as progress, and so does running an external trainer that
+// may have hung. For a member of a masking group, work on another job also counts after that point,
+// because members are idle between steps and may start other work.
 func (p *StepWaiter) isProgressing(node string) bool {
 	one := p.nodes[node]
-	// A member of an adopted group may lose its connection before it has reported any progress.
-	// Keep waiting: a new attempt would need that member too, and every node would have to repeat
-	// its work.
+	// If the groups were prepared in the previous round, a member may lose its connection before it
+	// has reported any progress. Keep waiting: a new attempt would need that member too, and every
+	// node would have to repeat its work.
 	if p.adopted && p.allNeeded && p.open < minStallIfNeeded {
 		return true
 	}
@@ -185,8 +185,9 @@ func (p *StepWaiter) isProgressing(node string) bool {
 		return false
 	}
 	own := attempt.Of(one.Progress.Key) == p.key
-	// Wait for a busy node if either job is a query. A query has no next round that the node could
-	// join, and running a query must not make the node miss another job's round.
+	// Wait for a node that is busy with another job if that job or this one is a query. A query has
+	// no next round that the node could join, and running a query must not make the node miss
+	// another job's round.
 	if !own && !one.Left && p.open < p.duration && one.Stalled < minStallIfNeeded &&
 		(p.jobs[p.key.Job].IsQuery() || p.jobs[one.Progress.Key.GetJob()].IsQuery()) {
 		return true
@@ -196,7 +197,7 @@ func (p *StepWaiter) isProgressing(node string) bool {
 	}
 	earned := waitFactor * (p.open - one.Stalled)
 	switch stage := one.Progress.Stage; {
-	// the progress was made in an earlier step
+	// The node has made no progress since this step started.
 	case own && p.enough && p.grouped && one.Stalled > p.open:
 		return false
 	case !own && p.enough && p.grouped && !one.Left:

@@ -20,7 +20,7 @@ type Peers interface {
 }
 
 // Survey returns the status of the nodes that any coordinator has seen within the given time,
-// including whether each node can participate in job.
+// including whether each node can participate in the given job.
 func (p *Tracker) Survey(
 	ctx context.Context, s *state.State, job string, within time.Duration,
 ) Statuses {
@@ -34,9 +34,9 @@ func (p *Tracker) Survey(
 	return all
 }
 
-// dropOutdated clears the reasons for being unfit that refer to the job's terms before an update,
-// because the update may have removed the cause. Such nodes are invited again and check the new
-// terms. j may be nil.
+// dropOutdated clears a node's reason for not participating if the job's terms have been updated
+// since the node reported it, because the update may have removed the cause. Such nodes are invited
+// again and check the new terms. j may be nil.
 func (s Statuses) dropOutdated(j *state.Job) {
 	for node, one := range s {
 		if j != nil && one.unfitTerms != "" && one.unfitTerms != string(j.Terms[:]) {

@@ -33,8 +33,8 @@ const (
 	// Window is how long a node counts as present after its last call, while it is connected.
 	Window = MaxPoll + 15*time.Second
 	// ReturnWindow is how long a node counts as present after its last connection has closed,
-	// because it may be switching coordinators. returnTrips network round trips are added to allow
-	// for slow connections.
+	// because it may be switching coordinators. To allow for slow connections, the window is
+	// extended by returnTrips times the node's round-trip time.
 	ReturnWindow = 2 * time.Second
 	returnTrips  = 5
 	// MoveTime is the time within which a node finds another coordinator.
@@ -102,8 +102,8 @@ type nodeRecord struct {
 	task      taskProgress
 
 	condition   Condition
-	confirmed   time.Time // time of the last poll that sent or confirmed condition
-	reconnected bool      // the node has reconnected since it sent condition
+	confirmed   time.Time // time of the last poll that sent or confirmed the condition
+	reconnected bool      // the node has reconnected since it sent its condition
 	awaited     time.Time // when a restarted node first polled without a condition, or zero
 }
 
@@ -139,7 +139,8 @@ func (p *Tracker) BeginExchange(node string) (done func()) {
 	defer p.mu.Unlock()
 	r := p.recordOf(node)
 	r.calls, r.exchanges, r.restored = r.calls+1, r.exchanges+1, false
-	// The node may have reported its protocol version only to another coordinator.
+	// A node in a masked round supports secure aggregation, even if it has reported its protocol
+	// version only to another coordinator.
 	r.protocol = max(r.protocol, protocol.SecureAggregation.Version())
 	return func() {
 		p.mu.Lock()
@@ -208,7 +209,8 @@ func (p *Tracker) NoteConnection(node string, connected bool) {
 }
 
 // Recent returns the status of the nodes that this coordinator has seen within the given time or
-// Window, whichever is longer, including whether each node can participate in job.
+// Window, whichever is longer. The status includes whether each node can participate in the given
+// job.
 func (p *Tracker) Recent(now time.Time, within time.Duration, job string) Statuses {
 	p.mu.Lock()
 	defer p.mu.Unlock()

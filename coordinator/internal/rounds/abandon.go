@@ -26,7 +26,7 @@ func abandon(err error) *abandonError {
 	return abandonf("%v", err)
 }
 
-// abandonf returns an abandonError whose reason has no code.
+// abandonf returns an abandonError with a free-text reason, which has no reason code.
 func abandonf(format string, args ...any) *abandonError {
 	return &abandonError{reasons.Plain(fmt.Sprintf(format, args...))}
 }
@@ -41,9 +41,9 @@ func abandonReason(err error) *reasons.Reason {
 	return reasons.Plain(err.Error())
 }
 
-// encodeReason converts a reason to the Reason and Cause fields of a command. It enforces the Raft
-// log's size limit, because a rejected command would leave the round open. It omits the cause if
-// older coordinators are present, because they would stop on reading it.
+// encodeReason converts a reason to the Reason (text) and Cause (structured) fields of a command.
+// It enforces the Raft log's size limit, because a rejected command would leave the round open. It
+// omits Cause if there are older coordinators, because they would halt on reading it.
 func encodeReason(s *state.State, r *reasons.Reason) (string, *choirv1.Reason) {
 	text, cause := reasonpb.Encode(r)
 	if !protocol.ReasonCodes.In(s.Speaks()) || max(len(text), proto.Size(cause)) > state.MaxReason {
@@ -52,7 +52,7 @@ func encodeReason(s *state.State, r *reasons.Reason) (string, *choirv1.Reason) {
 	return strings.ToValidUTF8(text[:min(len(text), state.MaxReason)], ""), cause
 }
 
-// uncountedError abandons an attempt that does not count as failed; see choirv1.AbandonRound.
+// uncountedError abandons an attempt without counting it as a failure; see choirv1.AbandonRound.
 type uncountedError struct {
 	*abandonError
 	waits, skip, wrapped bool

@@ -23,8 +23,8 @@ type aggregation interface {
 	// prepare adds to the CutRound command any groups that the nodes have prepared for the next
 	// round.
 	prepare(ctx context.Context, c *choirv1.CutRound) error
-	// combine charges the privacy budget for a round that has been cut, and only then returns the
-	// sum of its updates.
+	// combine charges the privacy budget for a round that is closed to updates, and only then
+	// returns the sum of its updates.
 	combine(ctx context.Context) (*roundUpdates, error)
 }
 
@@ -64,7 +64,7 @@ func (a leaderAttempt) charge(ctx context.Context, c *choirv1.Charge) error {
 }
 
 // tooFewError returns the error that abandons an attempt with fewer nodes than the minimum cohort.
-// have describes what was received, such as "2 of 5 updates".
+// The have argument describes what was received, such as "2 of 5 updates".
 func (a leaderAttempt) tooFewError(ctx context.Context, have string) *abandonError {
 	why := reasons.New(reasons.TooFewUpdates, have, a.spec.MinimumCohort)
 	return &abandonError{reasons.Join(why,
@@ -118,20 +118,23 @@ func (p plainAggregation) combine(ctx context.Context) (*roundUpdates, error) {
 	return all, err
 }
 
-// roundUpdates holds the aggregated updates of a round that has been cut.
+// roundUpdates holds the aggregated updates of a round that has been cut (closed to further
+// updates).
 type roundUpdates struct {
 	sum    *fedavg.Sum
 	digest [32]byte       // digest of sum; set by store
 	byNode []fedavg.Named // individual updates sorted by node, if the algorithm needs them
-	// counted is true for each group of a masked round that is included in sum.
+	// counted has one entry for each group of a masked round, which is true if the group is
+	// included in the sum.
 	counted      []bool
 	steps        []int32 // adaptive codec's quantisation steps, derived from a masked round's sums
-	underflowPPM uint32  // see the function underflowPPM
+	underflowPPM uint32  // fraction of coordinates rounded to zero; see underflowPPM
 	// sets lists the fixed sets whose evaluations are included in sum.
 	sets []*choirv1.SetEvaluation
 }
 
-// merge adds up the committed batches of a round after its cut. It modifies the sums in own.
+// merge adds up the committed batches of a round that is closed to updates. The own argument holds
+// this coordinator's cached batch sums, which merge modifies.
 func (rs *Rounds) merge(
 	ctx context.Context, s *state.State, j *state.Job, r *state.Round, own map[state.Digest]PartialSum,
 ) (*roundUpdates, error) {

@@ -10,9 +10,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// FirstBaseline checks whether a new recurring job can be compared with, and start from, the
-// release that is currently served. If the job can start from that release and spec names no
-// starting model, FirstBaseline sets the release as the starting model in spec.
+// FirstBaseline checks how a new recurring job relates to the currently served release: whether the
+// job's models can be compared with it, and whether the job can start from it. If the job can start
+// from it and spec names no starting model, FirstBaseline sets the release as the starting model in
+// spec.
 func (rs *Rounds) FirstBaseline(
 	ctx context.Context, spec *choirv1.JobSpec,
 ) (*choirv1.Baseline, error) {
@@ -37,12 +38,14 @@ func (rs *Rounds) FirstBaseline(
 	return b, nil
 }
 
-// baseline checks whether a recurring job can be compared with, and start from, the served release.
-// It returns nil if no release is served. If the job can start from the release, baseline stores
-// the release's parameters and statistics as a model of the job.
+// baseline checks how a recurring job relates to the served release: whether the job's models can
+// be compared with it, and whether the job can start from it. It returns nil if no release is
+// served. If the job can start from the release, baseline stores the release's parameters and
+// statistics as a model of the job.
 //
-// Only an updated job is compared with a release that has an older schema. A private job is not
-// compared with a non-private release, unless the job names such a release as its starting model.
+// A release with an older schema is comparable only if the job has been updated. A private job is
+// not compared with a non-private release, unless the job names such a release as its starting
+// model.
 func (rs *Rounds) baseline(
 	ctx context.Context, p *ParsedJob, updated bool,
 ) (*choirv1.Baseline, error) {
@@ -66,7 +69,8 @@ func (rs *Rounds) baseline(
 	native := capability.Check(capability.Part{Needs: capability.Native},
 		family.Part(p.Network.Family()), family.Part(m.Network.Family())) == nil
 	b.Comparable = (sameSchema || updated && p.hasOutgrown(m)) && (sameNetwork || native)
-	if p.Network.Repeats() != m.Network.Repeats() { // their metrics cover different purchases
+	// only one of them is evaluated on repeat purchases
+	if p.Network.Repeats() != m.Network.Repeats() {
 		b.Comparable = false
 	}
 	if grown, err := m.CarryOver(p.Schema, p.Network); err == nil && grown != m {

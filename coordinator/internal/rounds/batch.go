@@ -25,15 +25,16 @@ const (
 	batchPayloads  = 3
 )
 
-// batchBody streams the content of a batch to a writer. write may be called more than once.
+// batchBody streams the content of a batch to a writer. Its write function may be called more than
+// once.
 type batchBody struct {
 	maxSize int64 // upper bound on the bytes written
 	write   func(io.Writer) error
 }
 
 // newBatchBody returns the smallest form of a batch that all recipients (the voters' epoch keys)
-// can decrypt. sumSize is the encoded size of sum. each is true if the algorithm needs individual
-// updates.
+// can decrypt. sumSize is the encoded size of the sum. The each argument is true if the algorithm
+// needs individual updates.
 func newBatchBody(
 	updates []*intake.Update, sum updatecodec.Sum, sumSize int64, each bool, recipients []string,
 ) batchBody {

@@ -22,14 +22,14 @@ type budgetError struct{ reason string }
 
 func (e *budgetError) Error() string { return e.reason }
 
-// Today returns the state s as of the current day. The day determines which window of periods a
-// private job's new rounds read.
+// Today returns the state s as of the current day. The day determines which periods (days of rows)
+// the new rounds of a private job read.
 func (rs *Rounds) Today(s *state.State) *state.State { return s.On(dp.DayOf(rs.Config.Now())) }
 
 // checkBudgets returns a budgetError if some nodes' privacy budgets have run out in the middle of a
 // job and too few other nodes remain. An absent node counts as remaining if it was seen recently.
-// Until waited reaches presence.Window, unseen nodes count too, because they may be switching from
-// a failed coordinator.
+// Until the round has waited for presence.Window, nodes that have not been seen count too, because
+// they may be switching from a failed coordinator.
 func checkBudgets(
 	s *state.State, j *state.Job, spec *choirv1.JobSpec, all presence.Statuses, waited time.Duration,
 ) error {

@@ -24,8 +24,8 @@ type Collector struct {
 	key      attempt.ID
 	adder    updatecodec.Adder
 	keepEach bool          // batches hold individual updates rather than their sum
-	queue    intake.Slots  // limits verified updates; further uploads wait in the spool
-	busy     chan struct{} // full while the collector holds a sum in memory
+	queue    intake.Slots  // limits the verified updates held; other uploads wait in the spool
+	busy     chan struct{} // a semaphore, held while the collector has a sum in memory
 	expected int           // expected number of updates; see expectedUpdates
 
 	mu        sync.Mutex // guards the fields below
@@ -202,15 +202,16 @@ func (k *Collector) settle(ctx context.Context, batch []*intake.Update, err erro
 // none in progress.
 const batchIdleDelay = 20 * time.Millisecond
 
-// nextBatch waits for the next batch, summing its updates into ahead as they arrive. A batch is
-// ready when any of the following is true:
+// nextBatch waits for the next batch. It adds the updates to a running sum (ahead) as they arrive.
+// A batch is ready when any of the following is true:
 //
 //   - It has BatchUpdates updates.
 //   - It completes the round, or this coordinator's usual share of the round.
 //   - Its first update has waited for BatchDelay.
 //   - This coordinator has had no upload in progress for batchIdleDelay.
 //
-// The delays are longer for large updates. ok is false once the attempt no longer accepts updates.
+// The delays are longer for large updates. nextBatch returns false once the attempt no longer
+// accepts updates.
 func (k *Collector) nextBatch(
 	ctx context.Context, ahead *presum,
 ) (batch []*intake.Update, ok bool) {

@@ -21,8 +21,8 @@ import (
 // rejected because some nodes have already been counted, commit starts again without them. It
 // retries across leader changes until the attempt is over.
 //
-// The sum contains only this batch until the log has accepted it. An update that fails to be reread
-// therefore cannot corrupt a committed sum.
+// The batch has its own sum until the log has accepted it, so a failure to reread an update cannot
+// corrupt a committed sum.
 func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead presum) error {
 	if ahead.sum == nil && !k.isOpen() {
 		return k.staleError()

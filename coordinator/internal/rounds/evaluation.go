@@ -53,8 +53,8 @@ func evaluationSum(nodes int64, e model.Evaluation) *choirv1.EvaluationSum {
 	}
 }
 
-// evaluatePublic evaluates the release candidates on public or synthetic rows, and records in cmd
-// which round's model to release.
+// evaluatePublic evaluates the release candidates on public or synthetic rows. It then records in
+// cmd the round whose model is to be released.
 func (rs *Rounds) evaluatePublic(
 	ctx context.Context, j *state.Job, p *ParsedJob, cmd *choirv1.PublishRelease,
 ) error {
@@ -148,7 +148,7 @@ func (rs *Rounds) publicEvaluator(
 				return model.Evaluation{}, err
 			}
 			x, y := x, y
-			// m was distilled from a model that takes raw inputs
+			// The student m takes standardised inputs, unlike the model that it was distilled from.
 			if m.Schema.Inputs() != float.Schema.Inputs() {
 				if _, x, y, err = float.Statistics.Standardised(x, y); err != nil {
 					return model.Evaluation{}, err

@@ -78,7 +78,8 @@ func (rs *Rounds) Reply(
 	ctx context.Context, s *state.State, r *state.Round, node string, req *choirv1.ExchangeRequest,
 ) (*choirv1.ExchangeReply, error) {
 	if r.Masks == nil {
-		return nil, status.Error(codes.InvalidArgument, "exchange: the round is not masked")
+		return nil, status.Error(codes.InvalidArgument,
+			"exchange: the round does not use secure aggregation, so it accepts no masking messages")
 	}
 	if req.Ahead {
 		return rs.replyAhead(ctx, s, r, node, req)
@@ -117,7 +118,7 @@ func whyUncounted(r *state.Round, node string) string {
 	case r.Phase == state.PhaseAbandoned:
 		return "abandoned: " + r.Reason
 	case r.Accepted == nil:
-		return "the round is too old to answer for"
+		return "the round is too old; its outcome is no longer stored"
 	case !r.Invites(node):
 		return "the node is not in the cohort"
 	case r.Masks.Step == stepKeys:

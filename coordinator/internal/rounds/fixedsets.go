@@ -15,10 +15,12 @@ import (
 // A masked job sums its evaluations and statistics over fixed sets of nodes. Package state enforces
 // the rules for these sets, and the leader forms them.
 
-// planSets reports whether a job's next round is the first to use fixed sets, and returns the free
-// nodes that the round may invite. Nodes with an older protocol cannot contribute to a set's
-// evaluation. If there are too few of them to form their own set, they are excluded from rounds in
-// which they would join a set of newer nodes.
+// planSets reports whether a job's next round is the first to use fixed sets, and returns the
+// available nodes that the round may invite.
+//
+// Nodes with an older protocol version cannot contribute to a set's evaluation. If there are too
+// few of them to form their own set, they are not invited to rounds that would put them in a set
+// with newer nodes.
 func planSets(
 	s *state.State, j *state.Job, all presence.Statuses, nodes selection,
 ) (begins bool, free []string) {
@@ -42,8 +44,8 @@ func planSets(
 	return j.Grouping == 0, free
 }
 
-// nextWholeSets returns the fixed sets that can participate in a job's next round only if all their
-// members do.
+// nextWholeSets returns the fixed sets that must be complete in a job's next round. Such a set
+// participates with all its members or not at all.
 func nextWholeSets(j *state.Job) [][]string {
 	if len(j.Fixed) == 0 {
 		return nil
@@ -52,8 +54,8 @@ func nextWholeSets(j *state.Job) [][]string {
 	return j.WholeIn(kind, key.GetRound())
 }
 
-// barredSuccessors returns the nodes that have taken over the rows of a fixed set's member and so
-// cannot be invited. It returns nil unless the job's next round requires complete sets.
+// barredSuccessors returns the nodes that cannot be invited because they have taken over the rows
+// of a member of a fixed set. It returns nil unless the job's next round requires complete sets.
 func barredSuccessors(s *state.State, j *state.Job) map[string]bool {
 	if len(nextWholeSets(j)) == 0 {
 		return nil
@@ -61,8 +63,8 @@ func barredSuccessors(s *state.State, j *state.Job) map[string]bool {
 	return s.Successors(j)
 }
 
-// formGroups forms the masking groups and fixed sets for this round, or for the next round if that
-// is of the same kind.
+// formGroups forms the masking groups and fixed sets for this round. It can also form them for the
+// next round, if both rounds are of the same kind.
 func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcement) (k fixedKeys) {
 	s := m.Replica.State()
 	j, terms, own := s.Jobs[m.job], updatecodec.Terms(m.declared.Masks), m.initial.Masks
@@ -84,9 +86,10 @@ func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcemen
 	return k
 }
 
-// evaluates reports whether a round that has reached its goal has enough keys for an evaluation.
-// The first nodes to respond may leave most fixed sets incomplete, so the round waits until
-// complete sets contain half of the goal.
+// evaluates reports whether enough nodes have sent their keys for the round to produce an
+// evaluation. Reaching the goal is not sufficient, because the first nodes to respond may leave
+// most fixed sets incomplete. The round therefore waits until the members of complete sets make up
+// half of the goal.
 func (m maskedAggregation) evaluates(
 	r *state.Round, k fixedKeys, nodes []*secagg.Announcement,
 ) bool {

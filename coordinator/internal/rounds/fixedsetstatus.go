@@ -25,7 +25,7 @@ func (u *unmasking) explainSets() {
 }
 
 // whyUnevaluated explains why the fixed sets in the round's cohort produced no evaluation, and
-// names the nodes responsible. absence is true if the cause is that members were missing.
+// names the nodes responsible. The second result is true if the cause is that members were missing.
 func (u *unmasking) whyUnevaluated(
 	j *state.Job, validates map[string]bool,
 ) (why string, absence bool) {
@@ -77,13 +77,14 @@ func WithoutSet(
 	regroup := " choir job regroup " + j.Name
 	if len(moved) > 0 {
 		notes = append(notes,
-			fmt.Sprintf(note, firstNames(moved), "a node that replaces a set's member gets a set "+
-				"only after"+regroup))
+			fmt.Sprintf(note, firstNames(moved), "a node that replaces a member of a set is placed in a "+
+				"set only after you run"+regroup))
 	}
 	if len(exposed) > 0 {
 		notes = append(notes, fmt.Sprintf(note, firstNames(exposed),
 			fmt.Sprintf("the other nodes' unmasked reports could be subtracted from a shared sum, so add "+
-				"nodes until %d that have sent no unmasked reports can form a set", j.SmallestSet())))
+				"nodes until a set can be formed from %d nodes that have sent no unmasked reports",
+				j.SmallestSet())))
 	}
 	if len(newcomers) > 0 {
 		fix := fmt.Sprintf("add nodes until there are %d to form a new set, or see", j.SmallestSet())
@@ -96,9 +97,14 @@ func WithoutSet(
 	return notes
 }
 
-// withoutSet returns the nodes that WithoutSet reports: new nodes that are too few to form their
-// own set, nodes that replace a set's member, and nodes whose values the other nodes' unmasked
-// reports would expose in any set. Regrouping helps only the first two kinds.
+// withoutSet returns the three kinds of nodes that WithoutSet reports:
+//
+//   - New nodes that are too few to form their own set.
+//   - Nodes that replace a member of a set.
+//   - Nodes whose values would be exposed in any set, because the other members have sent unmasked
+//     reports.
+//
+// Regrouping helps only the first two kinds.
 func withoutSet(
 	s *state.State, j *state.Job, all presence.Statuses, leftOut []*choirv1.NodeDecline,
 ) (newcomers, moved, exposed []string) {

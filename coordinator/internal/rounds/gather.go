@@ -25,15 +25,15 @@ type stepRequest struct {
 	adopted  bool // see presence.Step.Adopted
 	answered func(r *state.Round, node string) bool
 	// evaluate returns the nodes that the step still waits for, and reports whether the round could
-	// continue without them. silent lists the nodes that have not responded, and pending the subset
-	// that may still respond.
+	// continue without them. The silent argument lists the nodes that have not responded, and the
+	// pending argument lists those among them that may still respond.
 	evaluate func(r *state.Round, silent, pending []string) (awaited []string, enough bool)
 	timeout  time.Duration // overrides the job's time limit unless it is 0
 }
 
 // gatherResult describes how the wait for a step's responses ended.
 type gatherResult struct {
-	// after a timeout, a message suffix such as " in 30s"; otherwise empty
+	// within is a message suffix such as " in 30s" if the wait timed out, and empty otherwise.
 	within string
 	lost   func(node string) bool // reports whether a node has declined or left
 }
@@ -99,8 +99,8 @@ func (rs *Rounds) gather(
 	}
 }
 
-// partition splits all into the nodes that do not match and those that do. others reuses the memory
-// of all.
+// partition splits a list of nodes into those that do not match and those that do. The first result
+// reuses the memory of the input slice.
 func partition(all []string, matches func(string) bool) (others, matching []string) {
 	others = slices.DeleteFunc(all, func(node string) bool {
 		is := matches(node)
@@ -112,8 +112,8 @@ func partition(all []string, matches func(string) bool) (others, matching []stri
 	return others, matching
 }
 
-// openFor returns how long this leader has been waiting in an attempt whose current step started at
-// began.
+// openFor returns how long this leader has been waiting in an attempt. The began argument is the
+// start time of the attempt's current step.
 func (rs *Rounds) openFor(key *choirv1.RoundKey, began time.Time) time.Duration {
 	open := time.Since(began)
 	if o := rs.Openings.Of(key); !o.At.IsZero() && o.term == rs.Replica.Term() {

@@ -33,13 +33,13 @@ func SeenWindow(job *choirv1.JobSpec) time.Duration {
 type selection struct {
 	free []string // nodes that can be invited now, sorted by name
 	need int      // minimum number of free nodes to open the round
-	// coming counts the absent nodes that are expected shortly, because they participated in the
-	// last round or because the job has only just started.
+	// The coming field counts the absent nodes that are expected shortly, because they participated
+	// in the last round or because the job has only just started.
 	coming   int
 	seen     int // recently seen nodes that could participate if present
 	excluded []*choirv1.NodeDecline
-	// preparing counts the present nodes that are still fetching the job's encoder or encoding
-	// their texts. ready counts the nodes that could be invited.
+	// The preparing field counts the present nodes that are still fetching the job's encoder or
+	// encoding their texts. The ready field counts the nodes that could be invited.
 	preparing, ready int
 }
 
@@ -84,7 +84,7 @@ func (rs *Rounds) selection(
 			}
 		case one.Working == job.Name: // still working on an earlier round
 			if j.Current().Adopted() && key.Attempt > j.Past+1 && waited < presence.MoveTime {
-				out.coming++ // the node is about to learn that the adopted groups have failed
+				out.coming++ // it will be free once it learns that the last attempt failed
 			}
 		case tried[name]:
 			again = append(again, name)
@@ -110,9 +110,10 @@ func (rs *Rounds) selection(
 	return out
 }
 
-// countInWholeGroups returns how many of the given nodes a round could use. nodes must be sorted.
-// Without fixed sets, it counts every node for which able is true. With fixed sets, it counts the
-// members of complete sets, plus the new nodes if there are enough of them to form a set.
+// countInWholeGroups returns how many of the given nodes, which must be sorted, a round could use.
+// Without fixed sets, it counts every node that satisfies the able predicate. With fixed sets, it
+// counts the members of complete sets, plus the new nodes if there are enough of them to form a
+// set.
 func countInWholeGroups(j *state.Job, nodes []string, able func(node string) bool) int {
 	return countInWhole(nextWholeSets(j), j.SmallestSet(), nodes, able)
 }
@@ -180,13 +181,13 @@ func failedEarlier(j *state.Job, number uint64) map[string]bool {
 		if r.Number != number || r.Phase != state.PhaseAbandoned || r.Attempt <= j.Past {
 			break
 		}
-		if r.Adopted() { // its nodes get another try with fresh keys
+		if r.Adopted() { // it used groups prepared in advance, so let its nodes retry with fresh keys
 			break
 		}
 		whole := len(j.WholeIn(r.Kind, r.Number)) > 0
 		for _, name := range r.Cohort {
-			// Fixed sets are retried indefinitely, so a failure after the cut must also cause a
-			// backoff.
+			// Rounds with fixed sets are retried indefinitely, so they need a backoff even if the
+			// attempt failed after its updates were accepted.
 			if _, counted := r.Accepted[name]; !counted || whole && r.CutAt > 0 {
 				tried[name] = true
 			}
@@ -224,8 +225,8 @@ func (rs *Rounds) logExcluded(s *state.State, job string, nodes []*choirv1.NodeD
 	}
 }
 
-// bitmap returns one bit for each name in roster. A bit is set if the name is also in names, which
-// must be sorted.
+// bitmap returns one bit for each name in the roster argument. A bit is set if that name is also in
+// the second list, which must be sorted.
 func bitmap(roster, names []string) []byte {
 	out := make([]byte, (len(roster)+7)/8)
 	for i, name := range roster {
@@ -247,13 +248,13 @@ func (rs *Rounds) survey(
 	return rs.Survey(ctx, s, j, within)
 }
 
-// CheckProtocol returns an error if a node's version of choir is too old for a job. speaks is the
-// node's protocol version, or 0 for an absent node, which passes the check.
+// CheckProtocol returns an error if a node's version of choir is too old for a job. The speaks
+// argument is the node's protocol version. It is 0 for an absent node, which passes the check.
 func CheckProtocol(spec *choirv1.JobSpec, speaks uint32) error {
 	if speaks == 0 || speaks >= protocol.Of(spec.Protocol) {
 		return nil
 	}
-	return fmt.Errorf("the node supports protocol %d, but the job needs protocol %d; upgrade choir "+
-		"on the node", speaks,
+	return fmt.Errorf("the node supports protocol version %d, but the job needs protocol version "+
+		"%d; upgrade choir on the node", speaks,
 		spec.Protocol)
 }

@@ -16,9 +16,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// PrepareUpdate validates an update to job j and completes the command cmd. It records in cmd
-// whether the update changes the model's shape or renews the statistics, and copies the starting
-// model that the job was submitted with into cmd.Spec.
+// PrepareUpdate validates an update to job j and fills in the rest of cmd. It records whether the
+// update changes the model's shape or renews the statistics. It also copies the job's original
+// starting model into cmd.Spec.
 func (rs *Rounds) PrepareUpdate(
 	ctx context.Context, j *state.Job, cmd *choirv1.SubmitJob, req *choirv1.SubmitJobRequest,
 ) error {
@@ -33,7 +33,8 @@ func (rs *Rounds) PrepareUpdate(
 	if err := cmp.Or(was.checkSameTask(now), was.checkShape(now)); err != nil {
 		return err
 	}
-	// enabling secure aggregation cannot be undone
+	// Enabling secure aggregation cannot be undone, so first check that the nodes can form a fixed
+	// set.
 	if !was.Declared.Guarded() && now.Declared.NeedsSets() {
 		if why := whyNoSet(rs.Replica.State(), j, now.spec); why != "" {
 			return errors.New(why + "; " + FixForNoSet)
@@ -114,11 +115,13 @@ func (p *ParsedJob) checkSameTask(next *ParsedJob) error {
 		return fmt.Errorf("the job's table is %s, but the new schema is named %s; write name: %s in "+
 			"the schema, or %s", was.Name, now.Name, was.Name, newJobHint)
 	case was.Label != now.Label || was.LabelColumn().Kind != now.LabelColumn().Kind:
-		return fmt.Errorf("the job's label is %s (%s), not %s (%s); to predict a different label, %s",
+		return fmt.Errorf("the job's label is %s (%s), but the new schema's label is %s (%s); to "+
+			"predict a different label, %s",
 			was.Label,
 			was.LabelColumn().Kind, now.Label, now.LabelColumn().Kind, newJobHint)
 	case was.Unit != now.Unit:
-		return fmt.Errorf("the job's schema has the unit %s, not %s; keep the unit, or %s",
+		return fmt.Errorf("the job's schema has the unit %s, but the new schema has %s; keep the "+
+			"unit, or %s",
 			was.Unit, now.Unit,
 			newJobHint)
 	}
@@ -136,14 +139,14 @@ func (p *ParsedJob) checkShape(next *ParsedJob) error {
 			"trainer's model, because only a new job can start from " +
 			"a file; " + newJobHint + " and the same model name")
 	case p.Declared.FixedGroups && next.Declared.FixedGroups && now < was:
-		return fmt.Errorf("architecture.leaf_rows %d would let secure aggregation hide fewer rows than "+
-			"the current %d; keep the current value, or %s", now, was, newJobHint)
+		return fmt.Errorf("architecture.leaf_rows cannot be lowered to %d from %d, because secure "+
+			"aggregation would then hide fewer rows; keep the current value, or %s", now, was, newJobHint)
 	}
 	return nil
 }
 
-// keepStart copies the starting model of the original job, was, into the update p. It keeps the
-// initial weights only if they still fit the architecture.
+// keepStart copies the starting model from the original job (was) into the updated job (p). It
+// keeps the initial weights only if they still fit the architecture.
 func (p *ParsedJob) keepStart(was *ParsedJob) error {
 	named, own := p.spec.Start, was.spec.Start
 	if named != nil && (named.Model != own.GetModel() ||
@@ -158,7 +161,8 @@ func (p *ParsedJob) keepStart(was *ParsedJob) error {
 	return nil
 }
 
-// reshapedBy reports whether the job's model files would differ in more than their weights.
+// reshapedBy reports whether the model files of the updated job (next) would differ from the
+// current ones in more than their weights.
 func (p *ParsedJob) reshapedBy(next *ParsedJob) bool {
 	was, now := p.spec, next.spec
 	return p.Schema != nil && (schemaDifference(p.Schema, next.Schema) != "" ||
@@ -191,7 +195,8 @@ func (rs *Rounds) updateBegins(ctx context.Context, s *state.State, j *state.Job
 		return now
 	case trial, j.Ending.Failed+j.Ending.Held > 0, j.Why().Is(reasons.OnHold),
 		s.HeldByRecall(j):
-		// Apply the update at once, because it may fix the problem.
+		// A trial is due, or the job is failing or on hold. Apply the update at once,
+		// because it may fix the problem.
 		return now
 	}
 	return max(j.Wakes-int64(j.MustSpec().EveryMs)+int64(j.Update.MustSpec().EveryMs), 1)
@@ -212,8 +217,8 @@ func (rs *Rounds) updateIsDue(ctx context.Context, s *state.State, j *state.Job)
 	return at > 0 && at <= rs.Config.Now().UnixMilli()
 }
 
-// whyUpdateWaits extends State.WhyUpdateWaits with a check that needs the nodes' live status: too
-// few of the job's nodes may be new enough for the first run after the update.
+// whyUpdateWaits is like State.WhyUpdateWaits but also checks the nodes' live status. The update
+// waits if too few nodes run a version of choir that supports the first run after the update.
 func (rs *Rounds) whyUpdateWaits(ctx context.Context, s *state.State, j *state.Job) string {
 	if why := s.WhyUpdateWaits(j); why != "" || !j.BetweenRuns() || !j.UpdateNeedsPlan() {
 		return why
@@ -277,9 +282,9 @@ func (rs *Rounds) DescribeUpdate(
 	return out, nil
 }
 
-// PreviewUpdate adds to out how the first run after the update would start in the current state:
-// whether it replaces the served release, and whether it trains from scratch. It loads the served
-// model.
+// PreviewUpdate predicts, from the current state, how the first run after the update would start.
+// It records in the out argument whether the run would replace the served release and whether it
+// would train from scratch. It loads the served model.
 func (rs *Rounds) PreviewUpdate(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobUpdate,
 ) error {

@@ -17,21 +17,21 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Before protocol V4, the audit log recorded the digest of each model file but not the digest of
-// its weights. Coordinators backfill the weights digests for the files that they still have. A
-// deleted file can still be matched to a copy: re-encoded with the old metadata, the copy has the
-// file digest that is in the log.
+// Before protocol version 4, the audit log recorded the digest of each model file but not the
+// digest of its weights. Coordinators backfill the weights digests for the files that they still
+// have. A copy of a deleted file can still be recognised: if the copy is re-encoded with the old
+// metadata, its digest matches the file digest in the log.
 
 const (
 	maxWeightsPerCommand = 256 // maximum number of files in one command
-	// lateCommandGrace is how long after the switch to protocol V4 a command that was created
-	// before the switch may still be applied.
+	// A command that was created before the switch to protocol version 4 may still be applied up to
+	// lateCommandGrace after the switch.
 	lateCommandGrace = time.Minute
 )
 
 // BackfillWeights records the weights digests of older model files in the audit log. The leader
-// calls it once protocol V4 is active. It retries until it has read every file that should still
-// exist.
+// calls it once protocol version 4 is active. It retries until it has read every file that should
+// still exist.
 func (rs *Rounds) BackfillWeights(ctx context.Context) {
 	for wait := lateCommandGrace; ctx.Err() == nil; wait = min(4*wait, 24*time.Hour) {
 		err := rs.backfillWeights(ctx)
@@ -94,9 +94,9 @@ func (rs *Rounds) recordWeights(ctx context.Context, all []*choirv1.FileWeights)
 	return nil
 }
 
-// matchLegacyFiles records the weights digest of each older model file that an operator's uploaded
-// file is a copy of. It returns the recall order that covers these weights, or nil if there is
-// none.
+// matchLegacyFiles checks whether a file that an operator has uploaded is a copy of any older model
+// files, and records the weights digest for each match. It returns the recall order that covers
+// these weights, or nil if there is none.
 func (rs *Rounds) matchLegacyFiles(
 	ctx context.Context, m *model.Model, file []byte,
 ) (*audit.Order, error) {
@@ -201,8 +201,8 @@ type modelMetadata struct {
 	job          string // set only in an external trainer's model
 }
 
-// matchingFiles returns the files in older that differ from model m only in their metadata and
-// variant name.
+// matchingFiles returns those of the given older files that differ from model m only in their
+// metadata and variant name.
 func matchingFiles(
 	s *state.State, m model.Model, older map[state.Digest]legacyFile,
 ) (ids []state.Digest) {

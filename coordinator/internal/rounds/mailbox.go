@@ -27,8 +27,8 @@ type stepMessages struct {
 // nodeMessage is a node's verified message.
 type nodeMessage struct {
 	message []byte               // in the unmask step, this is decrypted and secret
-	keys    *secagg.Announcement // set in the keys step; in the input step, keys for the next round
-	probe   bool                 // the message is a probe, sent during the unmask step
+	keys    *secagg.Announcement // this round's keys (keys step) or the next round's (input step)
+	probe   bool                 // the message tests the node's masks; see probe.go
 }
 
 // put stores a message for a round's current step and drops the messages of earlier steps. It

@@ -126,7 +126,8 @@ func (m maskedAggregation) fixGroups(ctx context.Context, r *state.Round) error 
 	return m.commit(ctx, &choirv1.Command{Body: &choirv1.Command_FixGroups{FixGroups: c}})
 }
 
-// announcedKeys returns the keys in the mailbox, except those of nodes for which lost is true.
+// announcedKeys returns the keys in the mailbox. It skips the nodes that satisfy the lost
+// predicate.
 func (m maskedAggregation) announcedKeys(
 	r *state.Round, lost func(string) bool,
 ) (nodes []*secagg.Announcement) {
@@ -208,9 +209,9 @@ func (m maskedAggregation) fixSharers(ctx context.Context, r *state.Round) error
 	return err
 }
 
-// completeGroups returns the messages of each group that has enough of them, ignoring nodes for
-// which lost is true, and the total number of these messages. The entries of the other groups are
-// nil.
+// completeGroups returns the messages of each group that has enough of them, and the total number
+// of these messages. The entries of the other groups are nil. Messages from nodes that satisfy the
+// lost predicate are ignored.
 func (m maskedAggregation) completeGroups(
 	r *state.Round, lost func(string) bool,
 ) (groups []secagg.Messages, n int) {
@@ -318,8 +319,8 @@ func (m maskedAggregation) requiredReplies(r *state.Round) []int {
 }
 
 // gatherGroups waits until each group has the number of responses that it needs, skipping groups
-// that cannot reach that number. Before the cut it also waits for stragglers, because each of them
-// adds an update.
+// that cannot reach that number. While the round still accepts updates, it also waits for
+// stragglers, because each of them adds an update.
 func (m maskedAggregation) gatherGroups(
 	ctx context.Context, r *state.Round, needs []int, limit time.Duration,
 ) (gatherResult, error) {
@@ -331,7 +332,8 @@ func (m maskedAggregation) gatherGroups(
 		}
 	}
 	q.evaluate = func(_ *state.Round, silent, pending []string) (awaited []string, enough bool) {
-		// nodes without a response in viable and non-viable groups, respectively
+		// Nodes that have not responded are listed in missing if their group can still succeed, and
+		// in lost if it cannot.
 		var missing, lost []string
 		enough = true
 		isSilent, isPending, viable := setOf(silent), setOf(pending), 0
@@ -366,9 +368,9 @@ func setOf(names []string) map[string]bool {
 	return set
 }
 
-// tooFewBeforeCharge returns the error that abandons an attempt that falls below the minimum cohort
-// before its budget is charged. A round that requires complete fixed sets waits for them, so the
-// attempt does not count as a failure.
+// tooFewBeforeCharge returns the error that abandons an attempt with too few nodes, before its
+// budget is charged. If the round requires complete fixed sets, the job waits for their members, so
+// the attempt does not count as a failure.
 func (m maskedAggregation) tooFewBeforeCharge(ctx context.Context, have string) error {
 	err := m.tooFewError(ctx, have+m.missingClause())
 	if len(m.fixedSets()) > 0 {
@@ -397,9 +399,9 @@ func firstNames(nodes []string) string {
 	return strings.Join(nodes, ", ")
 }
 
-// checkUnused returns an error that skips the round if a node has already helped to unmask it and a
-// restore from backup then lost that result. A second sum without that node would reveal the node's
-// update.
+// checkUnused returns an error that skips the round if one of its nodes has already helped to
+// unmask it. This can happen when a restore from backup has lost the round's result. A second sum
+// without that node would reveal the node's update.
 func (m maskedAggregation) checkUnused(ctx context.Context) error {
 	s := m.Replica.State()
 	if j := s.Jobs[m.job]; j == nil || j.Past == 0 {

@@ -20,9 +20,9 @@ func (u *unmasking) adaptSteps(group int, sum *fedavg.Sum) error {
 	return nil
 }
 
-// overflowError returns the error that voids a round in which a group's sum overflowed the narrow
-// modulus used for compression. Continuing with the other groups would drop precisely the largest
-// updates.
+// overflowError returns the error that voids a round because a group's sum has overflowed the small
+// modulus used for compression. The round does not continue with the other groups, because that
+// would drop precisely the largest updates.
 func overflowError(group int) error {
 	return &uncountedError{wrapped: true, abandonError: abandonf(
 		"group %d: %v because its updates grew; the next round uses the exact encoding",

@@ -14,9 +14,9 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// maskedSetup caches the data that the committed steps of a masked attempt have established. Each
-// blob is read and decoded once, on first use. The round passed to a method must have reached the
-// step that commits the blob which the method reads.
+// maskedSetup caches the results of the committed steps of a masked attempt, such as keys and
+// shares. Each result is a blob, which is read and decoded once, on first use. A method that reads
+// a blob may be called only after the round has committed that blob.
 type maskedSetup struct {
 	rounds *Rounds
 	job    *state.Job

@@ -24,14 +24,15 @@ type maskingReports struct {
 type stepReport struct {
 	*choirv1.MaskingReport
 	began time.Time // when the step started
-	// whether each node has validation rows, as announced with its latest keys
+	// validates records whether each node has validation rows, as announced with its latest keys.
 	validates map[string]bool
-	// Evaluations blames nodes that were present; keep it until the next training round
+	// silenced is true if the Evaluations message is about nodes that were present but contributed
+	// no evaluation. Such a message is kept until the next training round.
 	silenced bool
 }
 
-// edit calls change with a job's report. change must replace slices rather than modify them in
-// place.
+// edit calls the change callback with a job's report. The callback must replace slices rather than
+// modify them in place.
 func (m *maskingReports) edit(job string, change func(*stepReport)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -98,8 +99,8 @@ func (m maskedAggregation) explainZeros(ctx context.Context, r *state.Round) {
 			func(m secagg.Member) bool { return m.Evaluated }) && sharers != 0 {
 			blind++
 			text = fmt.Sprintf("%d of %d groups send zeros instead of evaluations, because too few of "+
-				"their nodes have validation rows to conceal individual results; any %d nodes of a group "+
-				"must include %d that have validation rows",
+				"their nodes have validation rows to conceal individual results; among any %d nodes of a "+
+				"group, at least %d must have validation rows",
 				blind, len(k.roster.Groups), g.Threshold(), g.HideAmong+g.Colluders)
 		}
 	}

@@ -20,8 +20,8 @@ func (rs *Rounds) ProposeAsLeader(ctx context.Context, cmd *choirv1.Command) err
 }
 
 // Measure attaches the current time and the traffic so far to a command that starts or ends a round
-// or a job's work. It fetches the other coordinators' traffic only if there may be no further
-// round, because planning a round fetches it anyway.
+// or a job's work. The other coordinators' traffic readings are normally fetched when the next
+// round is planned. Measure therefore fetches them only if there may be no next round.
 func (rs *Rounds) Measure(ctx context.Context, cmd *choirv1.Command) {
 	s, job := rs.Replica.State(), tally.JobOf(cmd)
 	if job == "" || rs.meter.Of(job) == nil || s.Jobs[job] == nil {

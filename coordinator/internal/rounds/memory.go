@@ -41,8 +41,8 @@ type memoryNeed struct {
 	updates int   // updates held in memory at once; 0 if only their sum is held
 }
 
-// needOf estimates the memory that a job needs. file is the size of its model file, or 0 if
-// unknown.
+// needOf estimates the memory that a job needs. The file argument is the size of the job's model
+// file, or 0 if unknown.
 func (m *Memory) needOf(p *ParsedJob, file int64) memoryNeed {
 	if p.Query != nil {
 		return memoryNeed{bytes: 2 * p.Query.Memory()}
@@ -77,8 +77,8 @@ func (m *Memory) checkNeed(n memoryNeed) error {
 }
 
 // Check returns the memory that a new job needs, and an error if this coordinator has too little.
-// file is the size of the job's starting model, or 0 if it has none. Check accepts a job that it
-// cannot parse, because other checks reject such a job.
+// The file argument is the size of the job's starting model, or 0 if it has none. Check accepts a
+// job that it cannot parse, because other checks reject such a job.
 func (m *Memory) Check(spec *choirv1.JobSpec, file int64) (bytes int64, err error) {
 	if spec == nil {
 		return 0, nil
@@ -110,7 +110,7 @@ func (m *Memory) isLarge(job string) bool {
 }
 
 // reserve waits until there is enough memory to run a job's step alongside the steps of other jobs.
-// done frees the step's garbage and then releases the reservation.
+// The returned function frees the memory that the step used and then releases the reservation.
 func (m *Memory) reserve(ctx context.Context, job string) (done func(), err error) {
 	j := m.jobs.state().Jobs[job]
 	if j == nil || !m.isLarge(job) { // small jobs never wait

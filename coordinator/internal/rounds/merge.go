@@ -17,10 +17,12 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// addBatches sums the committed batches of one group. own holds the partial sums that this
-// coordinator already has in memory; one of them is reused for the result. The other batches are
-// streamed from their blobs and checked against the Raft log. If each is not nil, it is called with
-// every payload, and a batch that holds only a sum is an error.
+// addBatches sums the committed batches of one group. The own argument holds the partial sums that
+// this coordinator already has in memory; one of them is reused for the result. The other batches
+// are streamed from their blobs and checked against the Raft log.
+//
+// The last argument is an optional callback that receives every payload. If it is set, a batch that
+// holds only a sum is an error.
 func (rs *Rounds) addBatches(
 	ctx context.Context, s *state.State, r *state.Round, adder updatecodec.Adder,
 	batches []state.Batch,
@@ -100,7 +102,8 @@ func (m *merger) add(r *canon.Reader, b state.Batch) (err error) {
 			return m.addSum(plain, size, b)
 		})
 	default:
-		err = fmt.Errorf("batch format %d is unknown or does not suit the algorithm", form)
+		err = fmt.Errorf("batch format %d is unknown, or holds only a sum although the algorithm needs "+
+			"individual updates", form)
 	}
 	if err == nil {
 		err = r.Close()
@@ -133,8 +136,8 @@ func (m *merger) addSum(r io.Reader, size int64, b state.Batch) error {
 	return nil
 }
 
-// updateReader reads one update from the next size bytes of r and passes its payload to read. It
-// returns the update's node and digest.
+// updateReader reads one update from the next size bytes of r and passes its payload to the read
+// callback. It returns the update's node and digest.
 type updateReader func(
 	r io.Reader, size int64, read intake.PayloadReader,
 ) (string, state.Digest, error)
@@ -158,9 +161,9 @@ func readBarePayload(
 	return p.Node, state.Digest(h.Sum(nil)), nil
 }
 
-// addUpdates adds a list of updates, which must be exactly those that the Raft log has accepted for
-// the batch. This check alone determines the sum. The sum's digest is compared as well, unless that
-// would require a second sum that does not fit in memory.
+// addUpdates adds a list of updates and checks that they are exactly those that the Raft log has
+// accepted for the batch. That check is enough to guarantee the correct sum. The sum's digest is
+// compared as well, unless this would require a second sum that does not fit in memory.
 func (m *merger) addUpdates(r *canon.Reader, b state.Batch, next updateReader) error {
 	into, missing := m.sumFor(), slices.Clone(b.Nodes)
 	for n := r.Len(1); n > 0; n-- {

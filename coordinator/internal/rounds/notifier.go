@@ -36,8 +36,8 @@ func (n *Notifier) Notify() {
 	}
 }
 
-// ShouldNotify reports whether a state change may complete a waiting poll or exchange. Committed
-// batches and enrolments cannot, and they make up nearly all changes in a large fleet.
+// ShouldNotify reports whether a state change may complete a waiting poll or exchange. It returns
+// false for committed batches and enrolments, which make up nearly all changes in a large fleet.
 func ShouldNotify(old, now *state.State) bool {
 	sameRound := func(a, b *state.Job) bool {
 		return a.Attempts() == b.Attempts() && isCollecting(a) == isCollecting(b) &&

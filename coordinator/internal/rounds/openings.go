@@ -51,8 +51,9 @@ func (o *Openings) Of(key *choirv1.RoundKey) Opening {
 	return Opening{}
 }
 
-// RemainingMs returns the maximum number of milliseconds that a node has left for an attempt.
-// speaks is the node's protocol version. The result is at least 1, because 0 means unknown.
+// RemainingMs returns the maximum number of milliseconds that a node has left for an attempt. The
+// speaks argument is the node's protocol version. The result is at least 1, because 0 means
+// unknown.
 func (rs *Rounds) RemainingMs(job *choirv1.JobSpec, key *choirv1.RoundKey, speaks uint32) uint64 {
 	whole := job.DurationMs
 	if protocol.ExtendedAttempts.In(speaks) {

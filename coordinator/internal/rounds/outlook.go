@@ -78,14 +78,14 @@ func (rs *Rounds) excluded(
 	return out
 }
 
-// A node is failing if it was invited to each of the job's last two or three training rounds and
-// contributed an update to none. Missing a single round is normal, for example when the node is
-// stopped.
+// A node is failing if it was invited to each of the job's last three training rounds and
+// contributed an update to none. If the job has had only two rounds, these two suffice. Missing a
+// single round is normal, for example when the node is stopped.
 const minMissedRounds, maxMissedRounds = 2, 3
 
-// failing returns the failing nodes with their reasons. Unlike unfit nodes, they keep being
-// invited. A job with a goal does not wait for all invited nodes, so in such a job a node counts as
-// failing only if it declines.
+// failing returns the failing nodes with their reasons. Unlike nodes that report being unable to
+// participate, they keep being invited. A job with a goal does not wait for all invited nodes, so
+// in such a job a node counts as failing only if it declines.
 func (rs *Rounds) failing(
 	ctx context.Context, s *state.State, j *state.Job,
 ) map[string]*reasons.Reason {

@@ -36,8 +36,8 @@ type PartialSum struct {
 var spareBatchID state.Digest
 
 // maxPartialSumBytes limits the memory for an attempt's cached sums, although one sum is always
-// allowed. It fits eight batches of a model with a million parameters, at eight bytes each. Further
-// batches are reloaded from their blobs.
+// allowed. The limit fits eight sums for a model with a million parameters, at eight bytes per
+// parameter. Further batches are reloaded from their blobs.
 const maxPartialSumBytes = 64 << 20
 
 // capacity returns how many sums of a round may be in memory at once.

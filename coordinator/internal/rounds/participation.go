@@ -18,11 +18,11 @@ type Participation struct {
 	read     uint64                   // number of records read so far
 	enrolled map[string]uint64        // index of each node's first enrolment record
 	counted  map[attempt.ID][]string  // accepted nodes of each training round that is still open
-	closed   map[string]*closedRounds // keyed by the job's where filter on nodes
+	closed   map[string]*closedRounds // keyed by the job's node filter (its "where" setting)
 }
 
-// closedRounds holds the record indexes, in order, of the closed training rounds of all jobs that
-// have the same where filter on nodes.
+// closedRounds lists the closed training rounds of all jobs that have the same node filter (the
+// "where" setting). Rounds are identified by the index of their audit record, in ascending order.
 type closedRounds struct {
 	spec         *choirv1.JobSpec
 	records      []uint64

@@ -15,18 +15,21 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Masked rounds are pipelined: nodes prepare the next round during the current one, which cuts the
-// sequential exchanges per round from five to three. They send the next round's keys during the
-// input step, and the cut commits its groups. Their shares then wait in long-running calls. If the
-// next round draws the same cohort, it adopts these groups and opens at the shares step, with the
-// shares already available. Otherwise it starts with fresh keys.
+// Masked rounds are pipelined: nodes prepare the next round during the current one, which reduces
+// the sequential exchanges per round from five to three.
+//
+// Nodes send the next round's keys during the input step. The next round's groups are committed
+// with the cut, the command that closes the current round to updates. Nodes then send their shares
+// in calls that stay open until the next round. If that round draws the same cohort, it adopts the
+// prepared groups and opens at the shares step, with the shares already available. Otherwise it
+// starts with fresh keys.
 
-// adoptionWindow is how long after a cut the next round may adopt the prepared groups. After that,
+// adoptionWindow is how long after groups were prepared the next round may adopt them. After that,
 // a node is more likely to have restarted or imported rows.
 const adoptionWindow = time.Minute
 
-// nextKeysTimeout is how long the cut waits for the next round's keys. A node sends them before its
-// update, but a small update may arrive first.
+// nextKeysTimeout is how long the leader waits for the next round's keys before it closes a round
+// to updates. A node sends these keys before its update, but a small update may arrive first.
 const nextKeysTimeout = 20 * time.Millisecond
 
 // nextAttempt identifies the attempt that nodes prepare during the current round.
@@ -61,7 +64,8 @@ func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nex
 		return next
 	}
 	isTally := func(number uint64) bool { return p.Round(r.Kind, number, 0).Tally != nil }
-	if isTally(r.Number) != isTally(r.Number+1) { // nodes announce different weights in a tally round
+	// a round with an unweighted sum announces other weights
+	if isTally(r.Number) != isTally(r.Number+1) {
 		return next
 	}
 	next.key = &choirv1.RoundKey{Job: j.Name, Round: r.Number + 1, Attempt: j.Past + 1}
@@ -129,8 +133,8 @@ func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 		return
 	}
 	if cmp.Or(j.Shadow.Blob, j.Model) == last.Start() {
-		// nodes without fixed sets would withhold a second evaluation of the same model, although
-		// they have announced one
+		// The model has not changed since the last round. Nodes without fixed sets would withhold a
+		// second evaluation of it, although their prepared keys announce an evaluation.
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
@@ -147,9 +151,9 @@ func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 	}
 }
 
-// Adopter converts a request that a node sent in advance, during round r, into an ordinary request
-// of the round that has adopted the keys, and returns that round with it. For any other request it
-// returns r and req unchanged.
+// Adopter handles a request that a node sent during round r in advance of the next round. If the
+// next round has adopted the prepared keys, Adopter returns that round and the request converted
+// into an ordinary one. Otherwise it returns r and req unchanged.
 func Adopter(
 	j *state.Job, r *state.Round, req *choirv1.ExchangeRequest,
 ) (*state.Round, *choirv1.ExchangeRequest) {
@@ -174,7 +178,7 @@ func (rs *Rounds) replyAhead(
 		return over, nil
 	case r.Phase == state.PhaseOpen && rs.Next(s, j.Name, r) != nil:
 		return nil, nil
-	// doubled to allow for clock skew
+	// The window is doubled to allow for clock skew.
 	case r.Masks.Ahead.IsZero() || rs.sinceNextGroups(r) > 2*adoptionWindow:
 		return over, nil
 	case req.Step == stepShares:

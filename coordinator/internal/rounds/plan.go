@@ -75,8 +75,8 @@ func (rs *Rounds) plan(
 				}
 			}
 			if err := rs.dryRunOpen(s, open); err == nil || !errors.Is(err, state.ErrCohort) {
-				// propose even a round that can never open, so that its rejection records the
-				// reason
+				// Propose the round even if it can never open, so that the rejection records the
+				// reason.
 				return open, nil
 			}
 			// Other rounds may yet spend or release their reserved budget. Wait for them without

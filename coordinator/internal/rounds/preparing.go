@@ -20,8 +20,8 @@ const (
 	// preparingWait is how long a job waits for preparing nodes. After that, they are treated as
 	// absent.
 	preparingWait = 10 * time.Minute
-	// A job waits only while at least one in preparingShare nodes is preparing, so that a few new
-	// nodes do not stall a large fleet.
+	// A job waits only while at least 1/preparingShare of its nodes are preparing, so that a few
+	// new nodes do not stall a large fleet.
 	preparingShare = 10
 )
 
@@ -60,9 +60,9 @@ func isPreparing(j *state.Job, one presence.Status) bool {
 	return one.Preparing && one.Unfit != nil && len(state.EncoderBlobs(j.MustSpec())) > 0
 }
 
-// invitedPreparingNodes reports whether an attempt invited nodes that were still preparing, in
-// which case it does not count as a failure. An honest node causes this only once, so the number of
-// such attempts is limited: a Byzantine node must not be able to keep the job from failing.
+// invitedPreparingNodes reports whether an attempt invited nodes that were still preparing. Such an
+// attempt does not count as a failure. The number of these attempts is limited, so that a Byzantine
+// node cannot keep the job from failing forever. An honest node causes at most one.
 func (rs *Rounds) invitedPreparingNodes(
 	ctx context.Context, s *state.State, j *state.Job, r *state.Round,
 ) bool {

@@ -14,8 +14,8 @@ import (
 // stored and later merged. Large updates therefore wait longer for a batch to fill, and are summed
 // while they wait.
 
-// presum is the running sum of the first updates of the next batch. The collector's busy channel is
-// full while it exists.
+// presum is the running sum of the first updates of the next batch. The collector's busy semaphore
+// is held while the sum exists.
 type presum struct {
 	sum   updatecodec.Sum
 	added []*intake.Update

@@ -72,8 +72,8 @@ func maskedJobWarnings(s *state.State, j *state.Job) []string {
 const FixForNoSet = "add nodes, or first let the new nodes participate in one unmasked run"
 
 // whyNoSet explains why the enrolled nodes could not form a fixed set if job j used the masked
-// specification spec. This happens if too few nodes have sent unmasked reports and too few have
-// not. It returns "" otherwise.
+// specification spec. It returns "" if they could. A set needs enough nodes of one kind: either
+// nodes that have sent unmasked reports, or nodes that have not.
 func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 	plain := s.PlainReporters(j)
 	smallest := max(secagg.MinGroup, jobspec.Declare(spec).Masks.LeastSum())

@@ -64,8 +64,8 @@ func (rs *Rounds) CheckPublicSets(spec *choirv1.JobSpec, sets []PublicSet) error
 		case len(rows) == 0:
 			return fmt.Errorf("%s: the file has no rows", s.field)
 		case s.field == "public" && p.rootSize > len(rows):
-			return fmt.Errorf("robust: root is %d, but public has only %d rows; omit root to use "+
-				"all of them",
+			return fmt.Errorf("robust: root is %d, but the file in public has only %d rows; omit root to "+
+				"use all of them",
 				p.rootSize, len(rows))
 		}
 	}
@@ -77,8 +77,8 @@ func (rs *Rounds) CheckPublicSets(spec *choirv1.JobSpec, sets []PublicSet) error
 func (s PublicSet) rows(
 	schema *schemas.Schema, spec *choirv1.JobSpec,
 ) (rows []schemas.Row, err error) {
-	// Numbers in a set always use a decimal point, whatever the format of the original file.
-	// the submitter has already validated the data
+	// Numbers in a set always use a decimal point, whatever the format of the original file. AsIs
+	// is set because the submitter has already validated the data.
 	how := readers.CSV{Numbers: dialects.NumbersPoint, AsIs: true,
 		Unlabelled: s.field == "public" && spec.GetRounds() == 0}
 	limit := jobspec.MaxPublicRows(schema)

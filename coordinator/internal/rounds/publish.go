@@ -10,9 +10,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// candidates returns the models that a job may release: the variants of the last round's model and,
-// if the job releases its best round and that model differs, the variants of the best round's
-// model. If the job continued training from the served model, that model comes last.
+// candidates returns the models that a job may release, in this order:
+//
+//   - The variants of the last round's model.
+//   - The variants of the best round's model, if the job releases its best round and that model
+//     differs.
+//   - The served model, if the job continued training from it.
 func (rs *Rounds) candidates(ctx context.Context, job string) ([]*choirv1.Variant, error) {
 	j := rs.Replica.State().Jobs[job]
 	p, err := rs.ParsedJob(j)
@@ -33,8 +36,8 @@ func (rs *Rounds) candidates(ctx context.Context, job string) ([]*choirv1.Varian
 	return append(out, &choirv1.Variant{Name: state.VariantFloat32, Blob: j.Served[:]}), nil
 }
 
-// withBest appends the variants of the best round's model to out, which holds those of the last
-// round's model.
+// withBest appends the variants of the best round's model to the given list, which holds the
+// variants of the last round's model.
 func (rs *Rounds) withBest(
 	ctx context.Context, p *ParsedJob, j *state.Job, out []*choirv1.Variant,
 ) ([]*choirv1.Variant, error) {
@@ -46,8 +49,8 @@ func (rs *Rounds) withBest(
 		return nil, err
 	}
 	for i := range best {
-		// Models that compress to the same variant are equally good, and the state machine rejects
-		// duplicate candidates.
+		// If both models compress to the same variant, they are equally good. Omit the best round's
+		// model, because the state machine rejects duplicate candidates.
 		if bytes.Equal(best[i].Blob, out[i].Blob) {
 			return out, nil
 		}
@@ -57,8 +60,8 @@ func (rs *Rounds) withBest(
 
 // publish commits the release of a job whose rounds have all closed. Only digests and sums go into
 // the Raft log; the state machine uses exact integer arithmetic to decide whether each variant
-// passes its quality gate. spent is the reason if a private job is ending early, and empty
-// otherwise.
+// passes its quality gate. The spent argument explains why a private job is ending early, and is
+// empty otherwise.
 func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) error {
 	s := rs.Replica.State()
 	j := s.Jobs[job]

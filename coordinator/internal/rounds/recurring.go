@@ -74,8 +74,8 @@ func (rs *Rounds) WhyCannotRun(ctx context.Context, s *state.State, j *state.Job
 	return next.Jobs[j.Name].Why().String(), nil
 }
 
-// trialOf returns the plan of a trial that an idle job should run before its next scheduled run,
-// and reports whether there is one.
+// trialOf reports whether an idle job should run a trial before its next scheduled run, and returns
+// the trial's plan.
 func (rs *Rounds) trialOf(
 	ctx context.Context, s *state.State, j *state.Job, now int64,
 ) (review.Plan, bool) {
@@ -94,22 +94,23 @@ func (rs *Rounds) scheduledPlan(
 		return review.Plan{}
 	}
 	plan, _ := review.Next(s.PastOf(j), now, true)
-	plan.Trial, plan.Why = false, cmp.Or(plan.Why, review.Due) // ensures a non-zero plan
+	plan.Trial, plan.Why = false, cmp.Or(plan.Why, review.Due) // the zero value would mean "no plan"
 	return plan
 }
 
-// mayPlan reports whether a job's next run may have a non-zero plan, such as training on a window
-// of recent rows. Sums over different windows can be subtracted from each other, just like renewed
-// statistics, so a masked job needs the same approval in its job terms for both.
+// mayPlan reports whether a job's next run may follow a run plan, such as training on a window of
+// recent rows. Sums over different windows can be subtracted from each other, just like renewed
+// statistics. A masked job may therefore use plans only if its job terms allow renewing statistics.
 func (rs *Rounds) mayPlan(ctx context.Context, s *state.State, j *state.Job) bool {
 	spec := j.MustSpec()
 	return s.RunsByPlan(j) && j.MayRenew() && !skipsPlansFor(s, spec,
 		olderNodes(s, spec, rs.presence.Survey(ctx, s, j.Name, SeenWindow(spec))))
 }
 
-// skipsPlansFor reports whether a job runs without plans so that its older nodes can keep
-// participating. If the served release was trained on recent rows only, a run on all rows would
-// undo that, so the job excludes the older nodes instead, if enough other nodes remain.
+// skipsPlansFor reports whether a job does without run plans so that its older nodes can keep
+// participating. There is one exception: if the served release was trained on recent rows only, a
+// run on all rows would undo that. The job then excludes the older nodes instead, provided that
+// enough other nodes remain.
 func skipsPlansFor(s *state.State, spec *choirv1.JobSpec, older []string) bool {
 	served, _ := s.Baseline(spec)
 	return len(older) > 0 && (served.Train == review.Window{} || dependsOnNodes(s, spec, older))
@@ -133,7 +134,7 @@ func olderNodes(s *state.State, spec *choirv1.JobSpec, all presence.Statuses) []
 
 // CheckPlan returns an error if a node's version of choir is too old for a job's current run. Such
 // a node would ignore the run's plan: it would read all its rows and count rounds from the start of
-// the job. speaks is the node's protocol version, or 0 for an absent node.
+// the job. The speaks argument is the node's protocol version, or 0 for an absent node.
 func CheckPlan(j *state.Job, speaks uint32) error {
 	if j.Began == 0 {
 		return nil
@@ -142,7 +143,7 @@ func CheckPlan(j *state.Job, speaks uint32) error {
 }
 
 // Survey collects from all coordinators the status of the nodes seen within the given time. It
-// marks nodes that are too old for the job's current run as unfit.
+// marks nodes whose version of choir is too old for the job's current run as unable to participate.
 func (rs *Rounds) Survey(
 	ctx context.Context, s *state.State, j *state.Job, within time.Duration,
 ) presence.Statuses {
@@ -198,7 +199,8 @@ func WhyUnplanned(s *state.State, j *state.Job, all presence.Statuses) []string 
 	switch older := olderNodes(s, spec, all); {
 	case skipsPlansFor(s, spec, older):
 		return []string{"the job trains on all rows and keeps its statistics, because some nodes run a " +
-			"version of choir that supports nothing else; upgrade " + firstNames(older)}
+			"version of choir that cannot train on recent rows only or renew statistics; " +
+			"upgrade " + firstNames(older)}
 	case len(older) > 0:
 		return []string{"the job trains on recent rows only, and excludes nodes whose version of choir " +
 			"does not support that; upgrade " + firstNames(older)}

@@ -24,7 +24,7 @@ type roundResult struct {
 func (rs *Rounds) storeResult(
 	ctx context.Context, job string, r *state.Round, all *roundUpdates,
 ) (m roundResult, err error) {
-	var background sync.WaitGroup // all nodes are waiting, so a second processor is free
+	var background sync.WaitGroup // hash concurrently; a processor is free while the nodes wait
 	background.Go(func() { all.digest = all.sum.Digest() })
 	defer background.Wait()
 	j := rs.Replica.State().Jobs[job]
@@ -47,8 +47,8 @@ func (rs *Rounds) storeResult(
 	return m, err
 }
 
-// storeStatistics computes and stores the federated statistics and the initial model. The initial
-// model takes its weights from the model start, unless start is zero.
+// storeStatistics computes and stores the federated statistics and the initial model. If the start
+// argument is not zero, the initial model takes its weights from the model with that digest.
 func (rs *Rounds) storeStatistics(
 	ctx context.Context, p *ParsedJob, start state.Digest, sum *fedavg.Sum,
 ) (m roundResult, err error) {
@@ -86,7 +86,7 @@ func (rs *Rounds) storeNextModel(
 		return m, err
 	}
 	all.underflowPPM = roundUnderflow(p, r, all.sum)
-	if r.Masks == nil { // masked updates carry no votes on the quantisation steps; unmask has set them
+	if r.Masks == nil { // in a masked round, unmask has already set the next quantisation steps
 		all.steps = p.WithSteps(r.Steps).NextSteps(r.Number, all.sum)
 	}
 	if m.model, err = rs.storeModel(ctx, global); err != nil || len(kept) == 0 {
@@ -96,8 +96,8 @@ func (rs *Rounds) storeNextModel(
 	return m, err
 }
 
-// nextModel combines a round's updates into the next global model. It modifies kept, the strategy's
-// state.
+// nextModel combines a round's updates into the next global model. It modifies the strategy's state
+// (kept) in place.
 func (rs *Rounds) nextModel(
 	ctx context.Context, j *state.Job, p *ParsedJob, r *state.Round, global []float32,
 	kept [][]float32,

@@ -8,8 +8,8 @@ import (
 )
 
 // failureTime returns the timestamp for a command that may make a job fail. A recurring job
-// schedules its retry from this time. It returns 0 for other jobs, and while older coordinators
-// would reject the field.
+// schedules its retry from this time. The result is 0 for other jobs. It is also 0 while the
+// federation has older coordinators, which would reject the timestamp.
 func (rs *Rounds) failureTime(s *state.State, job string) int64 {
 	j := s.Jobs[job]
 	if j == nil || j.MustSpec().EveryMs == 0 || !protocol.RunOutcomes.In(s.Speaks()) {

@@ -10,10 +10,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// reviewed returns the candidates that nodes will review, that is, compare row by row, in a planned
-// evaluation round. An older node sends no review, which counts as zeros in an unmasked round. In a
-// masked round its update would differ in length from its peers', so a masked round that may invite
-// an older node has no review.
+// reviewed returns the candidate models that nodes will review in a planned evaluation round. In a
+// review, a node compares the candidates row by row.
+//
+// An older node sends no review. In an unmasked round, the missing review counts as zeros. In a
+// masked round, that node's update would be shorter than the others, so there is no review if the
+// round may invite an older node.
 func (rs *Rounds) reviewed(ctx context.Context, plan *choirv1.OpenRound) []uint32 {
 	s := rs.Replica.State()
 	j := s.Jobs[plan.Key.Job]
@@ -62,8 +64,8 @@ func (rs *Rounds) reviewOf(
 	return read.Message(), nil
 }
 
-// addDistances copies into a round's published evaluations the distances between each variant's
-// predictions and the float32 model's, which nodes send with the review.
+// addDistances adds to a round's published evaluations how far each variant's predictions deviate
+// from those of the float32 model. Nodes send these distances with the review.
 func (rs *Rounds) addDistances(
 	j *state.Job, r *state.Round, sum *fedavg.Sum, to []*choirv1.EvaluationSum,
 ) error {

@@ -129,7 +129,8 @@ func (rs *Rounds) close(
 		cmd.Sets = all.sets
 	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && sum.Cut.Updates >= int64(spec.MinimumCohort) {
-		// With fewer updates, the clipped share would reveal too much about individual nodes.
+		// With fewer updates, the fraction of coordinates that were outside the quantisation grid
+		// would reveal too much about individual nodes.
 		cmd.CutPpm = sum.CutMillionths()
 	}
 	return rs.ProposeAsLeader(ctx,

@@ -13,10 +13,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// storeShadow updates the shadow model, an approximation of the global model that nodes train from
-// and download as small differences. It moves the round's starting model towards the new model,
-// made, and stores both the result and the difference. It returns nil if the next round trains from
-// the exact model instead.
+// storeShadow updates the shadow model. This is an approximation of the global model that nodes
+// train from, and that they keep up to date by downloading small differences. storeShadow moves the
+// round's starting model towards the new global model (made), and stores both the result and the
+// difference. It returns nil if the next round trains from the exact model instead.
 func (rs *Rounds) storeShadow(
 	ctx context.Context, p *ParsedJob, r *state.Round, made state.Digest,
 ) (*choirv1.Shadow, error) {
@@ -28,7 +28,7 @@ func (rs *Rounds) storeShadow(
 	}
 	defer memory.Release(4 * p.Network.Size())
 	file, err := rs.mutableBlob(ctx, r.Start())
-	if err != nil { // nodes will download the full model, which starts a new shadow
+	if err != nil { // nodes download the exact model instead, and later differences build on it
 		rs.Config.Log.Warn("cannot load the shadow model; nodes will download the full model",
 			"job", p.spec.Name, "error", err)
 		return nil, ctx.Err()
@@ -41,7 +41,7 @@ func (rs *Rounds) storeShadow(
 	if !ok {
 		return nil, nil
 	}
-	id, err := rs.storeUncached(ctx, file) // few nodes download the full shadow
+	id, err := rs.storeUncached(ctx, file) // most nodes download only the difference
 	if err != nil {
 		return nil, err
 	}
@@ -50,8 +50,8 @@ func (rs *Rounds) storeShadow(
 		Difference: link[:], DifferenceBytes: uint64(len(difference))}, err
 }
 
-// storeEdits stores the exact difference between a round's starting model and the new model, made.
-// The new model serves as its own shadow.
+// storeEdits stores the exact difference between a round's starting model and the new model (made).
+// No approximation is needed, so the new model also serves as the shadow model; see storeShadow.
 func (rs *Rounds) storeEdits(
 	ctx context.Context, p *ParsedJob, r *state.Round, made state.Digest,
 ) (*choirv1.Shadow, error) {

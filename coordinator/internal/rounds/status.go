@@ -64,7 +64,8 @@ func (rs *Rounds) Describe(
 const slowAfter = 5 * time.Second
 
 // slowNodes returns the least advanced of the nodes that an open round is still waiting for, and
-// the total number of such nodes. It modifies silent, the list of nodes that have not responded.
+// the total number of such nodes. It modifies the given list of nodes that have not responded
+// (silent).
 func (rs *Rounds) slowNodes(
 	ctx context.Context, s *state.State, job string, r *state.Round, silent []string,
 ) (slow []*choirv1.SlowNode, all uint32) {

@@ -8,8 +8,8 @@ import (
 	"choir.example/model"
 )
 
-// Quality gates use syntheticRows synthetic rows, or fewer if their features and outputs would
-// total more than syntheticValues values.
+// Quality gates are evaluated on syntheticRows generated rows. Fewer rows are used if the total
+// number of features and outputs in all rows would exceed syntheticValues.
 const (
 	syntheticRows   = 20_000
 	syntheticValues = 1 << 24

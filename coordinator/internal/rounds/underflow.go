@@ -7,9 +7,10 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// roundUnderflow returns the value of CloseRound.erased_ppm for a training round: the share of the
-// update that quantisation rounded to zero. Only rounding to the nearest integer has this problem.
-// Stochastic rounding preserves small changes on average, and tallies are not rounded.
+// roundUnderflow returns the value of CloseRound.erased_ppm for a training round: the fraction of
+// the update that quantisation rounded to zero. Only rounding to the nearest integer has this
+// problem. Stochastic rounding preserves small changes on average, and tallies (unweighted sums
+// such as tree histograms) are not rounded.
 func roundUnderflow(p *ParsedJob, r *state.Round, sum *fedavg.Sum) uint32 {
 	tally := family.Of(p.Network.Family()).Tally(family.RoundInRun(r.Number, p.Began), p.Recount)
 	if !protocol.UpdateCodec.In(r.Protocol) || p.Stochastic || p.Adaptive || tally != nil {
@@ -18,14 +19,14 @@ func roundUnderflow(p *ParsedJob, r *state.Round, sum *fedavg.Sum) uint32 {
 	return underflowPPM(sum)
 }
 
-// underflowPPM returns the share of a sum's coordinates that are zero, in parts per million, if the
-// cause is a quantisation grid that is too coarse. Otherwise it returns 0. It reads only the sum,
-// so it also works with secure aggregation and with older nodes.
+// underflowPPM returns the fraction of a sum's coordinates that are zero, in parts per million, if
+// the cause is a quantisation grid that is too coarse. Otherwise it returns 0. It reads only the
+// sum, so it also works with secure aggregation and with older nodes.
 //
 // Zeros alone are not evidence, because most rows of an embedding table are never updated. But on a
-// fine enough grid, the non-zero coordinates are many steps large. The grid counts as too coarse if
-// most coordinates are zero and at least a quarter of the rest are no larger than two steps from
-// one node of average weight.
+// fine enough grid, the non-zero coordinates span many grid steps. The grid counts as too coarse if
+// most coordinates are zero and at least a quarter of the rest are tiny. A coordinate is tiny if
+// one node of average weight could have produced it with at most two steps.
 func underflowPPM(sum *fedavg.Sum) uint32 {
 	if len(sum.Vectors) == 0 || sum.Count == 0 {
 		return 0

@@ -36,7 +36,8 @@ type unmasking struct {
 	localSums map[state.Digest]PartialSum // cached batch sums; each is used only once
 
 	mu sync.Mutex // guards localSums and the fields below while groups are unmasked
-	// responses needed for each group's next try; 0 if it is unmasked or has failed
+	// needs holds the number of responses that each group needs for its next try. It is 0 for a
+	// group that is unmasked or has failed.
 	needs     []int
 	all       roundUpdates
 	needsMore bool  // a group needs another response because a share was invalid
@@ -210,9 +211,9 @@ func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Mess
 	return nil
 }
 
-// unmaskGroup merges a group's batches and removes the masks. If the round sums evaluations
-// separately over fixed sets, the returned sum contains the evaluations of the group's complete
-// sets, and the sums of these sets are returned as well.
+// unmaskGroup merges a group's batches and removes the masks. Some rounds sum evaluations
+// separately for each fixed set. In such a round, the group's sum includes the evaluations of its
+// complete sets, and the second result holds the sum of each of these sets.
 func (u *unmasking) unmaskGroup(
 	ctx context.Context, group int, answers secagg.Messages,
 ) (*fedavg.Sum, []updatecodec.SetSum, []secagg.Fault, error) {
@@ -252,8 +253,8 @@ func (u *unmasking) unmaskGroup(
 	return total, sets, faults, nil
 }
 
-// blame records an incident for each member that sent invalid shares and, if bad is true, one for
-// the group's invalid sum.
+// blame records an incident for each member that sent invalid shares. If the bad argument is true,
+// it also records that the group's sum is invalid.
 func (u *unmasking) blame(ctx context.Context, group int, faults []secagg.Fault, bad bool) error {
 	members := u.round.Masks.Groups[group].Members
 	var incidents []*choirv1.RecordIncident

@@ -40,7 +40,7 @@ func overBudget(s *state.State, spec *choirv1.JobSpec, node string) string {
 		return ""
 	}
 	if r := j.Active(); r != nil && r.Number == j.Passed()+1 && r.Invites(node) {
-		return "" // already charged; with shared noise the ledger would count a second attempt
+		return "" // the node is already charged for this round; checking again could count it twice
 	}
 	if limit := s.Ledger.Refuses(j.Name, node, j.Passed()+1); limit != "" {
 		return "another round would exceed " + limit
@@ -55,8 +55,8 @@ func WaitsForNodes(j *state.Job) bool {
 	return more
 }
 
-// nextRoundKind returns the kind of the round that a job would open next. more is false if it would
-// open none.
+// nextRoundKind returns the kind of the round that a job would open next. The last result is false
+// if the job would not open a round.
 func nextRoundKind(j *state.Job) (spec *choirv1.JobSpec, kind choirv1.RoundKind, more bool) {
 	if j.Active() != nil || !HasWork(j) {
 		return nil, 0, false
@@ -75,8 +75,8 @@ type availability struct {
 	reserved      int // present nodes whose remaining budget is all reserved
 	resting       int // nodes that are not accepting tasks, e.g. outside their training hours
 	busyElsewhere int // absent nodes that are working on an open round of another job
-	// late counts the nodes that are still working on an earlier round of this job. They are not
-	// included in present.
+	// The late field counts the nodes that are still working on an earlier round of this job. They
+	// are not counted as present.
 	late      int
 	leftOut   int // nodes that are online but cannot participate
 	seen      int // eligible nodes that were seen recently
@@ -166,8 +166,8 @@ func reserves(node string) func(*state.Round) bool {
 	}
 }
 
-// addCompetingJobs adds to the set every job, other than the named one, whose active round
-// satisfies matches. It reports whether it found any.
+// addCompetingJobs finds the jobs, other than the named one, whose active round satisfies the
+// predicate. It adds them to the given set and reports whether it found any.
 func addCompetingJobs(
 	s *state.State, job string, to map[string]bool, matches func(*state.Round) bool,
 ) (any bool) {
@@ -236,7 +236,7 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 	return reasons.New(reasons.AwaitsNodes, lack)
 }
 
-// formatWhere formats a job's where filter on nodes, in the syntax of the job file.
+// formatWhere formats a job's node filter (its "where" setting) in the syntax of the job file.
 func formatWhere(spec *choirv1.JobSpec) string {
 	var all []string
 	for _, m := range spec.Where {

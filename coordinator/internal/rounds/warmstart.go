@@ -116,8 +116,8 @@ func (rs *Rounds) startExternal(ctx context.Context, spec *choirv1.JobSpec, m *m
 	return err
 }
 
-// startFrom stores m as a job's starting model. named describes m in error messages. architecture
-// is an optional hint, appended to errors, that names the architecture which the job should use.
+// startFrom stores m as a job's starting model. The last two arguments are for error messages: a
+// description of m, and an optional hint that names the architecture which the job should use.
 func (rs *Rounds) startFrom(
 	ctx context.Context, spec *choirv1.JobSpec, m *model.Model, named, architecture string,
 ) error {
@@ -155,7 +155,8 @@ func (rs *Rounds) startFrom(
 
 // requireProtocolFor raises a job's protocol version, if necessary, so that its nodes can read the
 // statistics that it starts with. Version 3 of the statistics format adds a model's own imputation
-// values, which cannot be detected from the job's specification.
+// values. The job's specification does not show whether these are used, so the statistics are
+// inspected.
 func requireProtocolFor(spec *choirv1.JobSpec, statistics *schemas.Statistics) {
 	if canon.NewReader(statistics.Encode()).Uint() >= 3 {
 		spec.Protocol = max(spec.Protocol, protocol.ImputationValues.Version())

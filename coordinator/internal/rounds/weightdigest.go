@@ -20,7 +20,7 @@ import (
 
 // Weights returns the weights digests of stored model files, to attach to a command that refers to
 // these files. It skips files whose digest is already in the state and files that it cannot read.
-// It returns nil if no file remains, or before protocol V4.
+// It returns nil if no file remains, or before protocol version 4.
 func (rs *Rounds) Weights(ctx context.Context, blobs ...[]byte) *choirv1.Weights {
 	s := rs.Replica.State()
 	if !protocol.WeightDigests.In(s.Speaks()) {
