@@ -12,8 +12,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// rootCache caches the lineage of root certificates, together with the inputs from which it was
-// built.
+// rootCache caches the list of current and earlier root certificates, together with the inputs from
+// which it was built.
 type rootCache struct {
 	present []byte // the state's current root certificate
 	own     *x509.Certificate
@@ -37,8 +37,8 @@ func (c *Coordinator) roots() seal.Lineage {
 	return t.roots
 }
 
-// lineageOf returns the lineage of root certificates in s. It does not verify them again: each was
-// verified when it was applied, at the time given in its command.
+// lineageOf returns the current and earlier root certificates in s. It does not verify them again:
+// each was verified when it was applied, at the time given in its command.
 func lineageOf(s *state.State) (seal.Lineage, error) {
 	var certificates [][]byte
 	for _, r := range s.Roots {
@@ -77,7 +77,7 @@ func (c *Coordinator) clientTLS(proto string, want func(seal.Identity) error) *t
 			err = fmt.Errorf("the server does not support protocol %s", proto)
 		}
 		if err == nil && id.Role != seal.RoleCoordinator {
-			err = fmt.Errorf("the server is %s: %w", cluster.CallerName(id), seal.ErrRole)
+			err = fmt.Errorf("the server is %s, not a coordinator: %w", cluster.CallerName(id), seal.ErrRole)
 		}
 		if err == nil && want != nil {
 			err = want(id)
@@ -95,9 +95,10 @@ func (c *Coordinator) identify(cs tls.ConnectionState) (seal.Identity, error) {
 	return c.callers.PeerIdentity(cs, c.roots(), c.deps.Now())
 }
 
-// identifyAndNote is like identify, but also records a follower's new gRPC connection as a call for
-// the handover check. The followers of a slow leader reconnect, and may time out before they can
-// send a real call.
+// identifyAndNote is like identify, but also counts a new gRPC connection from another coordinator
+// as a call. The leader uses these calls to decide whether to hand over leadership. Connections
+// count because the followers of a slow leader reconnect, and may time out before they can send a
+// real call.
 func (c *Coordinator) identifyAndNote(conn tls.ConnectionState) (seal.Identity, error) {
 	id, err := c.identify(conn)
 	if err == nil && id.Role == seal.RoleCoordinator && conn.NegotiatedProtocol == cluster.ProtoGRPC {

@@ -61,8 +61,8 @@ func (c *Coordinator) reportJob(was, now *state.Job) {
 	}
 }
 
-// retainedRounds returns the rounds of was, without those that now has dropped from its history.
-// was may be nil.
+// retainedRounds returns the rounds of an earlier version of a job (was), without those that the
+// current version (now) has dropped from its history. The earlier version may be nil.
 func retainedRounds(was, now *state.Job) []*state.Round {
 	if was == nil {
 		return nil

@@ -13,9 +13,10 @@ import (
 // to the magnitude of the updates.
 const CodecAdaptive = "adaptive"
 
-// At returns the algorithm for a round that uses the given step sizes of the adaptive codec, one
-// for each vector of an update. The shapes, grids and Combine method of the result apply to that
-// round. For the first round, steps is empty. Validate untrusted steps with CheckSteps first.
+// At returns the algorithm to use in one round of a job with the adaptive codec. The steps argument
+// holds that round's quantisation step sizes, one for each vector of an update, and is empty in the
+// first round. The result's shapes, grids and Combine method use these step sizes. Validate
+// untrusted step sizes with CheckSteps first.
 func (a *Algorithm) At(steps []int32) *Algorithm {
 	if !a.usesAdaptiveSteps() {
 		return a
@@ -26,8 +27,8 @@ func (a *Algorithm) At(steps []int32) *Algorithm {
 }
 
 // usesAdaptiveSteps reports whether the quantisation grids depend on the adaptive codec's step
-// sizes. They do not with secure aggregation: updates then stay on the fine grid, and the masked
-// encoding rounds them.
+// sizes. It returns false with secure aggregation. Updates then stay on the fixed, fine grid, and
+// are rounded later, when they are masked.
 func (a *Algorithm) usesAdaptiveSteps() bool {
 	return a.Adaptive && !mechanism.MasksOf(a.Privacy).On
 }
@@ -54,8 +55,8 @@ func (a *Algorithm) GridOf(i int) codec.Grid {
 
 func gridAt(step int32) codec.Grid { return codec.Grid{Range: intcodec.StepSize(step) * MaxQ} }
 
-// stepOf returns the step size of the i-th vector. With a clip norm, all vectors use the delta's
-// step size, because a single integer norm bound applies to all of them.
+// stepOf returns the step size of an update's i-th vector. If updates are clipped, all vectors use
+// the step size of the first one (the delta), because they share one norm limit in grid units.
 func (a *Algorithm) stepOf(i int) int32 {
 	if a.Clip > 0 {
 		i = 0
@@ -66,8 +67,9 @@ func (a *Algorithm) stepOf(i int) int32 {
 	return min(intcodec.NearestStep(a.Grid.Step()), a.maxStep())
 }
 
-// maxStep returns the largest allowed step size. Rounding adds up to step²/4 to the square of each
-// coordinate. The limit keeps the total below a sixteenth of the squared clip norm.
+// maxStep returns the largest allowed step size. Rounding can increase the square of each
+// coordinate by step²/4. If updates are clipped, the limit keeps the total increase below a
+// sixteenth of the squared clip norm.
 func (a *Algorithm) maxStep() int32 {
 	if a.Clip == 0 {
 		return intcodec.CoarsestStep

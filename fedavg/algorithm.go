@@ -32,10 +32,10 @@ type Algorithm struct {
 	// Public holds unlabelled inputs for strategies that need them on the server. It is nil on
 	// nodes.
 	Public  []float32
-	Privacy Privacy   // only the secure aggregation settings, unless nodes must use Work.Private
+	Privacy Privacy   // all settings if nodes use DP-SGD; otherwise only secure aggregation
 	Sparse  bool      // whether zeros are omitted from encoded updates
 	Recount uint64    // number of rounds between rebuilds of a model's counts; 0 means never
-	Began   uint64    // round number at which the current run of a recurring job starts counting
+	Began   uint64    // last round before the current run's training rounds; see Work.Round
 	First   []float32 // initial parameters; if nil, Initial generates them
 
 	runningStats []model.Range // see Settings.Running
@@ -152,9 +152,9 @@ func (a *Algorithm) zeros(n int) [][]float32 {
 	return vs
 }
 
-// FirstState returns the server's initial state, which is all zeros. The strategy's vectors come
-// first. If the robust rule keeps its previous result, they are followed by one vector, in grid
-// units, for each vector of an update.
+// FirstState returns the server's initial state, which is all zeros. The state starts with the
+// strategy's vectors. Some robust rules keep their previous result; the state then continues with
+// that result, which has one vector in grid units for each vector of an update.
 func (a *Algorithm) FirstState() [][]float32 { return a.zeros(a.stateVectors()) }
 
 // stateVectors returns the number of vectors in the server's state.
@@ -197,6 +197,7 @@ func (a *Algorithm) trainedNetwork() *model.Network {
 	return cmp.Or(a.Network.Trained(), a.Network)
 }
 
-// Size returns the length of a delta and of each state vector of a strategy. These vectors cover,
-// in order, the parameters that are trained by gradients. They exclude frozen layers and counts.
+// Size returns the length of a delta and of each state vector of a strategy. These vectors have one
+// element for each parameter that is trained by gradients. They exclude frozen layers, and
+// parameters that are computed by counting.
 func (a *Algorithm) Size() int { return a.trainedNetwork().Size() - a.trainedNetwork().Frozen() }

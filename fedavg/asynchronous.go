@@ -77,9 +77,9 @@ type Buffered struct {
 }
 
 // Arrived performs the server step of an asynchronous strategy. It computes the next model from a
-// buffer of discounted updates and returns it in a new slice. It does not modify global, but
-// updates state in place; the initial state comes from FirstState. It returns ErrServerDiverged if
-// a result is not finite.
+// buffer of discounted updates and returns it in a new slice. It does not modify the global
+// argument, but updates the state argument in place. The initial state comes from FirstState. It
+// returns ErrServerDiverged if a result is not finite.
 func (a *Algorithm) Arrived(global []float32, state [][]float32, b Buffered) ([]float32, error) {
 	strategy, ok := a.Strategy.(Asynchronous)
 	s, selected := b.Sum, a.trainable(len(global))

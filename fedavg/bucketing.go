@@ -24,13 +24,14 @@ type Bucketing struct {
 func (r Bucketing) Check(updates int) error {
 	if r.F > 0 && r.Size > updates/(2*r.F) {
 		return setting.Errorf("bucket",
-			" is %d with f %d and %d updates; expected at most %d, so that at most half of the buckets "+
-				"can contain a Byzantine update", r.Size,
+			" is %d, which is too large for f = %d and %d updates; expected at most %d, so that at most "+
+				"half of the buckets can contain a Byzantine update", r.Size,
 			r.F, updates, updates/(2*r.F))
 	}
 	if r.Size >= updates {
 		return setting.Errorf("bucket",
-			" is %d with %d updates; expected at most %d, because the rule needs more than one bucket",
+			" is %d, which is too large for %d updates; expected at most %d, because the rule needs more "+
+				"than one bucket",
 			r.Size, updates,
 			updates-1)
 	}

@@ -33,17 +33,19 @@ func (r Bulyan) Combine(c *Combination) error {
 	return nil
 }
 
-// meanAroundMedian writes to out, for each coordinate, the mean of the count values closest to the
-// median. After sorting, these values form a contiguous window. The window starts at the smallest
-// values and slides up while the value that enters is closer to the median than the value that
-// leaves. All columns of a tile are processed at once, without branches.
+// meanAroundMedian averages, for each coordinate, the values that are closest to the median, and
+// writes the results to out. The count argument is the number of values to average.
+//
+// After sorting, these values form a contiguous window. The window starts at the smallest values,
+// and slides up as long as the entering value is closer to the median than the leaving one. Several
+// coordinates are processed at once, without branches.
 func meanAroundMedian(vectors [][]int32, count int, out []float64) {
 	n := len(vectors)
 	network := kernel.NewNetwork(n, 0, n)
 	forEachTile(vectors, func(at, lanes int, tile []int32) {
 		network.Sort(tile)
 		row := func(i int) *[kernel.Lanes]int32 { return (*[kernel.Lanes]int32)(tile[i*kernel.Lanes:]) }
-		var sum, twice [kernel.Lanes]int64 // twice the median
+		var sum, twice [kernel.Lanes]int64 // twice holds 2·median, which is an integer
 		kernel.AddRows(&twice, row((n - 1) / 2)[:])
 		kernel.AddRows(&twice, row(n / 2)[:])
 		kernel.AddRows(&sum, tile[:count*kernel.Lanes])

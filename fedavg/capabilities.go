@@ -12,8 +12,9 @@ import (
 // explicitSettings records which settings the user gave explicitly. Algorithm does not otherwise
 // keep this information, and compatibility errors need it.
 type explicitSettings struct {
-	strategy, rule                    string // names as given in the settings
-	epochs, batch, local, compression bool   // whether each was set (a codec alone does not count)
+	strategy, rule string // names as given in the settings
+	// whether each was set; compression.codec alone does not count
+	epochs, batch, local, compression bool
 	settings                          bool
 }
 
@@ -50,7 +51,7 @@ func (a *Algorithm) strategyPart() capability.Part {
 		Needs:   capability.Gradients, Offers: capability.Rounds | capability.NoMemory}
 	needs := a.Strategy.Needs()
 	if _, ok := a.Strategy.(FedAvg); ok {
-		p.Needs = 0 // FedAvg also works for families that sum tallies instead of gradients
+		p.Needs = 0 // FedAvg also suits models that sum counts, such as trees
 	}
 	if _, ok := a.Strategy.(Personal); ok {
 		p.Needs, p.Instead = p.Needs|capability.Native,
@@ -76,15 +77,16 @@ func (a *Algorithm) strategyPart() capability.Part {
 	if needs.Memory > 0 {
 		p.Offers &^= capability.NoMemory
 	}
-	// weights are public, and q-FedAvg derives them from each node's loss
+	// The weight of an update is public, and q-FedAvg derives it from the node's loss. This reveals
+	// each node's exact loss.
 	if _, ok := a.Strategy.(QFedAvg); ok {
 		p.Needs |= capability.ExactMetrics | capability.SingleReports
 	}
 	return p
 }
 
-// checkUnclipped rejects privacy.clip on behalf of the named strategy, which does not support
-// clipping.
+// checkUnclipped returns an error if privacy.clip is set. Strategies that do not support clipping
+// call it with their name.
 func (a *Algorithm) checkUnclipped(name string) error {
 	return capability.Check(capability.Setting("privacy.clip", a.Clip > 0, capability.Clipping),
 		capability.Part{Role: capability.Strategy, Name: "strategy " + name,

@@ -46,8 +46,8 @@ func (r CentredClipping) Combine(c *Combination) error {
 	return nil
 }
 
-// clipFactors returns the factors that clip vectors of the given lengths to bound. A bound of 0
-// selects the median length.
+// clipFactors returns, for each of the given vector lengths, the factor that scales the vector down
+// to a length of at most bound. If bound is 0, the median length is used instead.
 func clipFactors(lengths []float64, bound float64) []float64 {
 	if bound == 0 {
 		order := slices.Sorted(slices.Values(lengths))

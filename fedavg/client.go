@@ -18,7 +18,7 @@ import (
 // Client per core and uses each for many nodes in turn.
 type Client struct {
 	a            *Algorithm
-	round        *Algorithm // a, with the codec step sizes of the last update
+	round        *Algorithm // copy of the algorithm with the last update's step sizes
 	trainable    trainableRanges
 	engine       trainEngine
 	learner      learner // the learner that produced the last update
@@ -77,9 +77,10 @@ type Work struct {
 	Examples int            // with Private, a noisy example count used instead of the exact count
 
 	Trainer Trainer // trains an external model; replaces X and Y
-	// Spend allows Update to overwrite Global, which saves one model-sized buffer. With an external
-	// model, a strategy that has no extra vectors, scalars or memory must then not read Global or
-	// Params after Train.
+	// Spend allows Update to overwrite Global, which saves one model-sized buffer.
+	//
+	// With an external model, this restricts strategies that have no extra vectors, scalars or
+	// memory: they must not read Global or Params after calling Train.
 	Spend bool
 }
 
@@ -108,13 +109,13 @@ func (c *Client) Update(ctx context.Context, w Work) (*Update, error) {
 	return u, nil
 }
 
-// Memory returns the strategy state that the node must save if the last Update is accepted, and
-// pass as Work.Memory in its next round. The client owns the result, which is valid until the next
-// call.
+// Memory returns the strategy state that results from the last Update. If that update is accepted,
+// the node must save the state and pass it as Work.Memory in its next round. The client owns the
+// result, which is valid until the next call.
 //
-// The caller copies the state, and replaces the old state only once the round has closed and
-// includes this update. An update that arrived too late, or whose round was abandoned, then affects
-// neither the node's state nor the server's.
+// The caller must copy the new state, and keep the old one until the round has closed and includes
+// this update. A late update, or one from an abandoned round, then affects neither the node's state
+// nor the server's.
 func (c *Client) Memory() [][]float32 { return c.local.Memory }
 
 // Saturated returns the number of coordinates in the last Update that were outside the grid's range
@@ -158,8 +159,8 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 	}
 	if len(w.Global) != c.a.Network.Size() || len(w.Shared) != needs.Shared || w.Memory != nil &&
 		len(w.Memory) != needs.Memory {
-		return fmt.Errorf("got %d parameters, %d shared vectors and %d memory vectors; expected %d, "+
-			"%d and %d",
+		return fmt.Errorf("the round's input has %d parameters, %d shared state vectors and %d node "+
+			"state vectors; expected %d, %d and %d",
 			len(w.Global), len(w.Shared), len(w.Memory),
 			c.a.Network.Size(), needs.Shared, needs.Memory)
 	}
@@ -242,8 +243,8 @@ func (c *Client) encode(seed uint64) (*Update, error) {
 	return u, nil
 }
 
-// quantise writes the changed ranges of v, the i-th vector, to q as grid integers, and clips q. The
-// rest of q is zero.
+// quantise converts v, the i-th vector of the update, to grid integers, writes them to q and clips
+// them. Only the ranges in c.changed are converted; the rest of q is zero.
 func (c *Client) quantise(v []float32, q []int32, seed uint64, i int) error {
 	a, grid, random := c.round, c.round.GridOf(i), rand.NewPCG(seed, 0x726f756e64+uint64(i))
 	for _, r := range c.changed {

@@ -2,9 +2,10 @@ package fedavg
 
 import "choir.example/model/kernel"
 
-// forEachTile calls f for each tile in order. A tile has one row per vector and kernel.Lanes
-// columns, which hold the coordinates starting at index at. The last tile may use fewer lanes. f
-// may modify the tile.
+// forEachTile splits the coordinates into blocks of kernel.Lanes, and calls f for each block in
+// order. It passes the block as a tile: a matrix with one row per vector and one column per
+// coordinate. f also receives the index of the first coordinate (at) and the number of columns in
+// use (lanes), which may be smaller in the last tile. f may modify the tile.
 func forEachTile(vectors [][]int32, f func(at, lanes int, tile []int32)) {
 	// Fill several tiles at a time, because long sequential reads from one vector are faster than
 	// short reads from each vector.

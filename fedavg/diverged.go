@@ -20,8 +20,9 @@ func (divergedError) Error() string {
 
 func (divergedError) Is(target error) bool { return target == model.ErrDiverged }
 
-// serverError converts a divergence error from training inside Strategy.Server to
-// ErrServerDiverged, because the learning rate to lower is the server's, not the nodes'.
+// serverError converts a divergence error to ErrServerDiverged. It is for errors from
+// Strategy.Server, which may train a model too. The user must then lower the server's learning
+// rate, not that of the nodes.
 func serverError(err error) error {
 	var training *model.DivergedError
 	switch {

@@ -10,9 +10,9 @@ import (
 	"choir.example/model/codec"
 )
 
-// Bytes returns the encoded size of the update's numbers, which is the part of a payload that grows
-// with the model. Names, digests, signatures and encryption add a few hundred bytes. The size of an
-// entropy-coded update includes the padding to its size class.
+// Bytes returns the encoded size of the update's numbers. This is the part of a payload that grows
+// with the model. Names, digests, signatures and encryption add a few hundred bytes. For an
+// entropy-coded update, the result includes the padding that hides its exact length.
 func (u *Update) Bytes() int {
 	f, scalars := u.format(), canon.Writer{}
 	f.writeScalars(&scalars, u)

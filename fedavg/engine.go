@@ -21,8 +21,8 @@ type trainEngine interface {
 	touchedRanges() []model.Range
 	// subtract turns the trained parameters into the delta, and sets Client.changed.
 	subtract()
-	// unaliased returns part, copied if necessary so that it shares no memory with the quantised
-	// vector.
+	// unaliased returns the given slice, or a copy of it if the slice shares memory with the
+	// quantised vector.
 	unaliased(part []float32) []float32
 }
 
@@ -69,7 +69,8 @@ func (c *nativeEngine) train(ctx context.Context, cfg model.TrainConfig) (model.
 // global returns the global model's parameters for the network that is being trained.
 func (c *nativeEngine) global() []float32 { return c.local.work.Global[:c.local.Network.Size()] }
 
-// trainParams trains params, which have the same layout as the result of global.
+// trainParams trains the given parameters, which must have the same layout as the slice that
+// c.global returns.
 func (c *nativeEngine) trainParams(
 	ctx context.Context, params []float32, cfg model.TrainConfig, private *model.Private,
 ) (model.Training, error) {

@@ -8,8 +8,8 @@ import (
 )
 
 // In a coded payload, all integer lists are entropy-coded. The exact length would leak information
-// about the node's data, so the payload is padded with zeros to a size class. The node's signature
-// covers the padding.
+// about the node's data, so the payload is padded with zeros to one of a limited set of lengths,
+// called size classes. The node's signature covers the padding.
 
 // writeCoded writes a count and the entropy-coded integers.
 func writeCoded[T int32 | int64](w *canon.Writer, v []T) {

@@ -10,11 +10,12 @@ import (
 	"choir.example/model/kernel"
 )
 
-// A Trainer is an external program that holds Work.Global and a node's examples. A Client calls it
-// instead of choir's built-in training, and never makes concurrent calls.
+// A Trainer is an external program that trains a model in place of choir's built-in training. It
+// already has the global model (Work.Global) and the node's examples. A Client never calls it
+// concurrently.
 type Trainer interface {
-	// Train trains the model and then passes all trained parameters to take, in consecutive chunks.
-	// The parameters must be finite. take does not retain the slices.
+	// Train trains the model and then passes all trained parameters to the take callback, in
+	// consecutive chunks. The parameters must be finite. The callback does not retain the slices.
 	Train(ctx context.Context, l LocalConfig,
 		take func(at int, params []float32)) (steps, examples int, err error)
 	// Loss returns the model's mean loss on the training examples. It is called before Train.

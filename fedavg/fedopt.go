@@ -20,7 +20,8 @@ func (f FedOpt) Needs() Needs { return Needs{Uniform: f.Uniform, State: 2} }
 // Local implements Strategy.
 func (FedOpt) Local(l *Local) error { return FedAvg{}.Local(l) }
 
-// step applies the server step. second computes the new v from the old v and the squared delta.
+// step applies the server step. The second callback computes the new second moment v from the old v
+// and the squared delta.
 func (f FedOpt) step(r *Round, second func(v, square float64) float64) {
 	m, v := r.State[0], r.State[1]
 	for i, d := range r.Delta() {

@@ -94,8 +94,8 @@ func (f FedPer) personalRanges(n *model.Network) ([]model.Range, error) {
 	}
 	if len(personal) == 0 || len(personal) == len(all) {
 		return nil, setting.Errorf("strategy",
-			": %d of the %d layers with parameters are personal; expected 1 to %d; set personal_last, or "+
-				"list some of %s in personal",
+			": %d of the %d layers with parameters are personal, but 1 to %d must be; set personal_last, "+
+				"or set personal to some of these layers: %s",
 			len(personal), len(all), len(all)-1, strings.Join(known, ", "))
 	}
 	return personal, nil

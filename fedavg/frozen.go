@@ -7,9 +7,10 @@ import (
 	"choir.example/model"
 )
 
-// trainableRanges lists the ranges of a model's parameters that are trained by gradients, which
-// excludes frozen layers and counts. Strategies, rules and updates work only on the concatenation
-// of these ranges, called the trainable vector, so they cannot change the other parameters.
+// trainableRanges lists the ranges of a model's parameters that are trained by gradients. This
+// excludes frozen layers, and parameters that are computed by counting. The concatenation of these
+// ranges is called the trainable vector. Strategies, rules and updates work only on that vector, so
+// they cannot change the other parameters.
 type trainableRanges []model.Range
 
 // trainable returns the trainable ranges of a model with the given number of parameters.
@@ -61,8 +62,9 @@ func (s trainableRanges) scatter(params, vector []float32) {
 	}
 }
 
-// merged returns a copy of params with the trainable ranges replaced by vector. If all parameters
-// are trainable, it returns vector itself.
+// merged returns a copy of all parameters (params) in which the trainable ones are taken from the
+// given trainable vector. If all parameters are trainable, it returns that vector without copying
+// it.
 func (s trainableRanges) merged(params, vector []float32) []float32 {
 	if len(vector) == len(params) {
 		return vector
@@ -80,8 +82,8 @@ func (s trainableRanges) index(parameter int) (at int) {
 	return at
 }
 
-// withFrozen returns all parameters of r.Network by merging the frozen layers with vector, which
-// has the same layout as r.Global.
+// withFrozen expands a trainable vector, laid out like r.Global, to all parameters of r.Network by
+// inserting those of the frozen layers.
 func (r *Round) withFrozen(vector []float32) []float32 {
 	if r.Network.Frozen() == 0 {
 		return vector

@@ -22,10 +22,11 @@ type intReader[T codec.Int] struct {
 	r             *canon.Reader
 	length, width int
 	read          int
-	// lastBits and allBits are the bitwise ORs that intcodec.Unpack returns, for the last block and
-	// for all blocks so far.
+	// lastBits bounds the magnitudes of the integers in the last block, and allBits those in all
+	// blocks so far. Both are the bitwise ORs that intcodec.Unpack returns.
 	lastBits, allBits uint64
-	// decode, if set, reads a block in another format from r and returns the value for lastBits.
+	// decode, if set, replaces the default decoding. It reads one block from r, and returns the new
+	// value of lastBits.
 	decode func(block []T) uint64
 }
 
@@ -73,8 +74,9 @@ func (v *intReader[T]) next(block []T) []T {
 	return block
 }
 
-// skipBlocks skips whole blocks without decoding them, as long as their integer width or their
-// bitwise OR proves that all values are within ±bound. It never skips the last block.
+// skipBlocks skips whole blocks without decoding them, as long as all their values are certainly
+// within ±bound. It determines this from the integers' width or from their bitwise OR. It never
+// skips the last block.
 func (v *intReader[T]) skipBlocks(bound int64) {
 	for v.decode == nil && v.length-v.read > blockLength && v.r.Err() == nil {
 		switch {
@@ -93,7 +95,7 @@ func (v *intReader[T]) skipBlocks(bound int64) {
 }
 
 // blocks yields the remaining integers one block at a time, together with the index of each block's
-// first integer. It uses block as its buffer.
+// first integer. It uses the given slice as its buffer.
 func (v *intReader[T]) blocks(block []T) iter.Seq2[int, []T] {
 	return func(yield func(int, []T) bool) {
 		for q := v.next(block); len(q) > 0 && yield(v.read-len(q), q); {
@@ -143,9 +145,9 @@ func (s *Sum) WriteTo(to io.Writer) (n int64, err error) {
 	return n, err
 }
 
-// MergeFrom reads an encoded sum of size bytes and adds it to s as it reads. It is equivalent to
-// DecodeSum followed by Merge, but does not hold a second sum in memory. After an error, s may be
-// partially updated and must be discarded.
+// MergeFrom reads an encoded sum of the given size in bytes, and adds it to s as it reads. It is
+// equivalent to DecodeSum followed by Merge, but does not hold a second sum in memory. After an
+// error, s may be partially updated and must be discarded.
 func (s *Sum) MergeFrom(from io.Reader, size int64) error {
 	r := canon.NewStream(from, size, maxNonVectorBytes(len(s.Scalars), len(s.Evaluations)))
 	o, err := readSum(r, func(o *Sum) {

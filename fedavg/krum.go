@@ -85,8 +85,9 @@ func newNeighbours(squared []float64, n, f int) *neighbours {
 	return k
 }
 
-// score returns the Krum score of vector i: the sum of the squared distances to its remaining-f-2
-// nearest remaining vectors. It always uses at least one neighbour.
+// score returns the Krum score of vector i: the sum of the squared distances to its m-f-2 nearest
+// neighbours, where m is the number of vectors that have not been removed. It always uses at least
+// one neighbour.
 func (k *neighbours) score(i int) (sum float64) {
 	count := max(k.remaining-k.f-2, 1)
 	for _, j := range k.nearest[i] {

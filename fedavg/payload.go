@@ -19,9 +19,10 @@ type Payload struct {
 	Update
 }
 
-// An encoded payload or sum starts with its version. The version depends only on the content, so a
-// sum of the same updates always has the same encoding. Without a count of saturated coordinates
-// (Cut), the encoding is that of protocol V1.
+// An encoded payload or sum starts with its format version. The version depends only on the
+// content, so a sum of the same updates always has the same encoding. versionPlain is the encoding
+// of protocol version 1. The later versions append fields, starting with Cut, the count of
+// coordinates that were clamped to the grid's range.
 const (
 	versionPlain = 3
 	versionCut   = 4 // ends with Cut
@@ -83,7 +84,8 @@ func (f wireFormat) readTrailer(r *canon.Reader, version uint64, es []model.Eval
 		}
 	}
 	if versionFor(c, es) != version {
-		r.Fail("version %d is declared, but the fields that it adds are empty", version)
+		r.Fail("the encoding declares version %d, but the fields that this version adds are empty; "+
+			"expected an earlier version", version)
 	}
 	return c
 }
@@ -114,10 +116,10 @@ func (p *Payload) Encode() []byte {
 	return w.Buf
 }
 
-// DecodePayload decodes a payload written by Encode. It accepts only the canonical encoding, except
-// that the same integers have several valid encodings with Bits or Coded. It rejects lengths that
-// exceed what b can hold. The result shares no memory with b. DecodePayload does not validate the
-// shape, so call Check on the result.
+// DecodePayload decodes a payload written by Encode. It accepts only the canonical encoding. The
+// exceptions are bit-packed and entropy-coded payloads (Bits and Coded), in which the same integers
+// have several valid encodings. It rejects lengths that exceed what b can hold. The result shares
+// no memory with b. DecodePayload does not validate the shape, so call Check on the result.
 func DecodePayload(b []byte) (*Payload, error) {
 	return decodePayload(b, decodeLimits{maxCoordinates, maxCoordinates, MaxParts})
 }
@@ -140,8 +142,9 @@ func decodePayload(b []byte, maxN decodeLimits) (*Payload, error) {
 	})
 }
 
-// readPayload reads a whole payload. It calls vectors to read the vectors into p, after it has set
-// all the fields of p that precede them in the encoding.
+// readPayload reads a whole payload. It leaves the vectors to the given callback, which reads them
+// into p. When the callback runs, all fields that precede the vectors in the encoding are already
+// set.
 func readPayload(
 	r *canon.Reader, maxN decodeLimits, vectors func(r *canon.Reader, f wireFormat, p *Payload),
 ) (*Payload, error) {

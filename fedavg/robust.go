@@ -35,8 +35,8 @@ type RobustSettings struct {
 	Root int `json:"root,omitempty" yaml:"root" usual:"100, or all public rows of a job"`
 }
 
-// ruleKind describes one robust rule. fields lists the settings that the rule accepts, and any
-// other setting is an error. A name that ends in ! is required.
+// ruleKind describes one robust rule. Its fields string lists the settings that the rule accepts;
+// any other setting is an error. A setting whose name is followed by "!" is required.
 type ruleKind struct {
 	fields string
 	build  func(s RobustSettings, step float64) Rule
@@ -167,11 +167,11 @@ func checkMinUpdates(rule string, f, updates int, needs minUpdatesFunc) error {
 	}
 	if near == 0 {
 		return setting.At("f",
-			fmt.Errorf("%s with f %d needs %d updates but gets only %d, which is too few for any f",
+			fmt.Errorf("%s with f = %d needs %d updates but gets only %d, which is too few for any f",
 				rule, f, want, updates))
 	}
 	return setting.At("f",
-		fmt.Errorf("%s with f %d needs %d updates but gets only %d; set f to at most %d, or use "+
+		fmt.Errorf("%s with f = %d needs %d updates but gets only %d; set f to at most %d, or use "+
 			"%d updates",
 			rule, f, want, updates, near, want))
 }

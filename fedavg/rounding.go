@@ -8,9 +8,10 @@ import (
 	"choir.example/model/kernel"
 )
 
-// A stateMirror is a strategy whose server tracks the mean of the nodes' states by accumulating one
-// vector of their updates. Each node must update its state with the quantised vector rather than
-// the exact one. Otherwise the server's state would drift away from the nodes' states.
+// A stateMirror is a strategy whose server tracks the mean of the nodes' states, as in SCAFFOLD.
+// Each node adds one vector of its update to its own state, and the server adds the same vectors to
+// the mean. A node must add the quantised vector rather than the exact one. Otherwise the server's
+// state would drift away from the nodes' states.
 type stateMirror interface {
 	// mirroredVector returns the index of the update vector that a node adds to Memory[0], and the
 	// factor by which it is multiplied.
@@ -47,8 +48,9 @@ func normWithin(v []float32, parts []model.Range) float64 {
 	return math.Sqrt(squared)
 }
 
-// mirrorRounding adds the rounding errors of a range of the i-th vector to the node's state, if the
-// strategy is a stateMirror for that vector. The range starts at parameter index at.
+// mirrorRounding adds rounding errors to the node's state, so that the state matches the quantised
+// values that the server receives. It handles one range of the i-th vector, starting at the given
+// parameter index (at). It does nothing unless the strategy is a stateMirror for that vector.
 func (c *Client) mirrorRounding(i, at int, part []float32, q []int32) {
 	m, ok := c.a.Strategy.(stateMirror)
 	if !ok {

@@ -28,11 +28,13 @@ func (s *Settings) FitTo(e *model.External) error {
 	case len(running) == 0 || averages && grid.Range == defaults.Range && grid.Bits == defaults.Bits:
 	case s.Privacy.Clip == 0 && name != "fedasync" && name != "fedbuff":
 		s.Running = running
-	// variances start at 1, which is within the grid's range
+	// The statistics can stay in the delta if the strategy only averages and the grid's range is at
+	// least 1, the initial value of a variance.
 	case averages && grid.Range >= 1 && grid.Codec == "":
 	case s.Privacy.Clip != 0:
-		return setting.Errorf("privacy.clip", " requires running statistics to be sent in the delta, "+
-			"where this strategy or compression would distort them; remove one of these settings"+hint)
+		return setting.Errorf("privacy.clip", " requires the model's running statistics (as in "+
+			"BatchNorm) to be sent as part of the delta, but this strategy or compression would distort "+
+			"them there; remove one of these settings"+hint)
 	default:
 		return setting.Errorf("strategy.name", " selects an asynchronous strategy, which would distort "+
 			"running statistics with these settings; choose a synchronous strategy"+hint)
@@ -44,7 +46,8 @@ func (s *Settings) FitTo(e *model.External) error {
 // them if there is a clip norm, which they would bypass.
 func (a *Algorithm) checkRunningStats() error {
 	if len(a.runningStats) > 0 && a.Clip > 0 {
-		return errors.New("running statistics would bypass privacy.clip")
+		return errors.New("running statistics cannot be sent separately when privacy.clip is set, " +
+			"because they would not be clipped")
 	}
 	at := 0
 	for _, r := range a.runningStats {
@@ -66,8 +69,8 @@ func (a *Algorithm) scalarCount() int {
 	return n
 }
 
-// extractRunningStats saves any running statistics in trained, a chunk of parameters starting at
-// index at, and sets their delta to zero.
+// extractRunningStats saves the running statistics that are in one chunk of trained parameters, and
+// sets their delta to zero. The at argument is the index of the chunk's first parameter.
 func (c *externalEngine) extractRunningStats(at int, trained []float32) {
 	l, kept := &c.local, c.runningStats
 	for _, r := range c.a.runningStats {

@@ -7,9 +7,10 @@ import (
 	"choir.example/model"
 )
 
-// A strategy's scalar is rounded to a multiple of 2^-23 and sent as two entries of Update.Scalars,
-// each a digit in base 2^23. A digit multiplied by the update's weight stays within the allowed
-// range, and the sums of the two digits give the exact sum of the scalars.
+// A strategy's scalar is rounded to a multiple of 2^-23 and sent as two digits in base 2^23, each
+// in its own entry of Update.Scalars. The split keeps each entry within the allowed range after it
+// is multiplied by the update's weight. The server recovers the exact sum of the scalars from the
+// sums of the two digits.
 const (
 	scalarDigits = 2
 	scalarBase   = MaxQ           // base of the digits; a scalar of 1 is sent as scalarBase

@@ -11,9 +11,10 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Scan reads an encoded payload of size bytes from r and validates it, like Decode followed by
-// Check. It never holds a whole vector in memory, so the vectors of the result are empty. If the
-// payload decodes but does not match the shape, Scan returns both the payload and an error.
+// Scan reads an encoded payload of the given size in bytes from r and validates it, like Decode
+// followed by Check. It never holds a whole vector in memory, so the vectors of the result are
+// empty. If the payload decodes but does not match the shape, Scan returns both the payload and an
+// error.
 func (s Shape) Scan(r io.Reader, size int64) (*Payload, error) {
 	return (&payloadScanner{shape: s}).read(r, size)
 }
@@ -108,8 +109,9 @@ func (c *payloadScanner) begin(length int) {
 	}
 }
 
-// check validates the next values of the vector. at is the index of the first value, or -1 if it is
-// unknown. narrow is true if the values are already known to be within the shape's limit.
+// check validates the next values of the vector. The at argument is the index of the first value,
+// or -1 if it is unknown. The narrow argument is true if the values are already known to be within
+// the shape's limit.
 func (c *payloadScanner) check(q []int32, at int, narrow bool) {
 	limit := c.shape.maxMagnitude()
 	if !narrow {
@@ -131,8 +133,8 @@ func (c *payloadScanner) check(q []int32, at int, narrow bool) {
 
 func (c *payloadScanner) adds() bool { return c.into != nil && c.shapeErr == nil }
 
-// accumulate validates the coordinates that start at index at, and adds them to the sum if there is
-// one.
+// accumulate validates the next coordinates of the vector, and adds them to the sum if there is
+// one. The arguments are those of check.
 func (c *payloadScanner) accumulate(q []int32, at int, narrow bool) {
 	c.check(q, at, narrow)
 	if c.adds() {

@@ -20,8 +20,9 @@ type Counted struct {
 }
 
 // Combine performs the server step of a round. It computes the next model from the cohort's updates
-// and returns it in a new slice. It does not modify global, but updates state in place; the initial
-// state comes from FirstState. It returns ErrServerDiverged if a result is not finite.
+// and returns it in a new slice. It does not modify the global argument, but updates the state
+// argument in place. The initial state comes from FirstState. It returns ErrServerDiverged if a
+// result is not finite.
 func (a *Algorithm) Combine(global []float32, state [][]float32, c Counted) ([]float32, error) {
 	return a.learner(c.Round).serverUpdate(global, state, c)
 }
@@ -90,7 +91,7 @@ type Named struct {
 }
 
 // combineVector aggregates the i-th vectors of the updates, by weighted mean or by the robust rule.
-// The result is in grid units. memory is the rule's state.
+// The result is in grid units. The memory argument is the state that the rule keeps between rounds.
 func (a *Algorithm) combineVector(
 	i int, c *Counted, each []Named, memory [][]float32,
 ) ([]float64, error) {

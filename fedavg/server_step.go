@@ -26,10 +26,11 @@ func (a *Algorithm) serverStep(
 	return serverError(a.Strategy.Server(r))
 }
 
-// stepsInBlocks reports whether the server step can be computed block by block. This requires each
-// coordinate of the next model and of the state to depend only on the same coordinate of the sum.
-// It uses a type switch because a marker method would be inherited by a custom strategy that embeds
-// one of these types but overrides Server.
+// stepsInBlocks reports whether the server step can be computed block by block. For that, each
+// coordinate of the next model and of the state must depend only on the same coordinate of the sum.
+//
+// The strategies are listed in a type switch instead of having a marker method. A custom strategy
+// that embeds one of them would inherit such a method, even if it overrides Server.
 func (a *Algorithm) stepsInBlocks() bool {
 	switch a.Strategy.(type) {
 	case FedAvg, FedSGD, FedProx, FedPer, Scaffold, FedNova, FedAvgM, FedAdagrad, FedAdam, FedYogi,

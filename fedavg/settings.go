@@ -93,7 +93,8 @@ func (s LocalSettings) check() error {
 }
 
 // Algorithm validates the settings and builds the algorithm for the given input shape and number of
-// outputs. See model.Named for ids. Errors refer to settings by their YAML keys.
+// outputs. For models that read ids, the ids argument gives the numbers of distinct ids (see
+// model.Named). Errors refer to settings by their YAML keys.
 func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, error) {
 	spec, err := s.Head.Spec(s.Architecture, input, outputs, ids...)
 	if err != nil {

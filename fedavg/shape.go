@@ -17,7 +17,7 @@ import (
 type Shape struct {
 	Vectors     []int // length of each vector
 	Scalars     int   // number of scalars
-	Ballots     int   // number of step size ballots of the adaptive codec, at the end of the scalars
+	Ballots     int   // number of votes on the next step sizes; they follow the other scalars
 	Evaluations int   // number of evaluations, at most MaxParts
 	// Task is the prediction task of the evaluated model. If it is nil, it is derived from Classes.
 	Task task.Task
@@ -35,8 +35,8 @@ type Shape struct {
 
 	Reported bool // whether evaluations may include an external trainer's own metrics
 	// Review is set if the scalars hold extra statistics about the evaluated models, such as their
-	// loss by row age. Its Check method validates the scalars of a sum of the given number of
-	// updates. An update may omit these scalars, in which case they count as zeros.
+	// loss by row age. An update may omit these scalars, in which case they count as zeros. The
+	// Check method validates the scalars of a sum, given the number of updates in that sum.
 	Review interface {
 		Check(scalars []int64, updates int64) error
 	}
@@ -112,7 +112,8 @@ func (u *Update) checkScalars(s Shape) error {
 	}
 	for i, v := range u.Scalars {
 		if bound := u.Weight * MaxQ; v > bound || v < -bound {
-			return fmt.Errorf("scalar %d: %d is outside ±weight·2^23", i, v)
+			return fmt.Errorf("scalar %d is %d; expected a magnitude of at most 2^23 times the "+
+				"update's weight", i, v)
 		}
 	}
 	if s.Review != nil {

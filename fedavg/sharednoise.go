@@ -9,9 +9,9 @@ import (
 )
 
 // sharedNoiseLearner implements DP-SGD with shared noise. Each node sends the sum of its clipped
-// gradients plus its share of the noise. The node takes no optimiser step, because any processing
-// of the noisy integers would stop the shares from adding up to the full noise. The server divides
-// the total by the noisy example counts and passes the resulting step to the strategy.
+// gradients plus its share of the noise. The node takes no optimiser step: if it changed the noisy
+// integers in any way, the shares would no longer add up to the full noise. The server divides the
+// total by the noisy example counts and passes the resulting step to the strategy.
 type sharedNoiseLearner struct{ gradientLearner }
 
 func (n sharedNoiseLearner) clientUpdate(c *Client, w *Work) (*Update, error) {
@@ -28,7 +28,7 @@ func (n sharedNoiseLearner) clientUpdate(c *Client, w *Work) (*Update, error) {
 		for i, v := range sum {
 			q[i] = int32(v)
 		}
-		clear(sum) // so that the trainer's own step cannot diverge
+		clear(sum) // the trainer's step is unused; zero it so that it cannot diverge
 	}
 	w.Private = &private
 	copy(l.Params, l.Global)

@@ -49,7 +49,7 @@ func DecodeState(b []byte, n, length int) ([][]float32, error) {
 		v := make([]float32, length)
 		copy(raw.Bytes(v), body)
 		if i := firstNonFinite(v); i >= 0 {
-			return nil, fmt.Errorf("decode state: value %d is %v", i, v[i])
+			return nil, fmt.Errorf("decode state: value %d is %v; expected a finite number", i, v[i])
 		}
 		vectors = append(vectors, v)
 	}

@@ -27,9 +27,10 @@ const (
 	// singleToRMS applies where rounding errors do not average out. For example, robust rules
 	// compare individual updates, and the median of values that are mostly zero is zero.
 	singleToRMS = 1.0 / 16
-	// noisedToRMS applies to a differentially private update, which is mostly noise. stepToRMS
-	// would triple its variance. The median node's step size must also suit a much larger node,
-	// which has less noise and a larger weight.
+	// noisedToRMS applies to a differentially private update, which is mostly noise. Rounding with
+	// stepToRMS would triple the update's variance. In addition, all nodes use the step size of the
+	// median node. That step size must also suit a much larger node, which has less noise and a
+	// larger weight.
 	noisedToRMS = 1.0 / 32
 )
 
@@ -37,16 +38,16 @@ const (
 const noisedBits = 7
 
 // largeModelParams is the number of parameters at which the size of updates starts to matter.
-// Smaller models use a proportionally finer step size. Halving the model then costs one more bit
-// per parameter, but still reduces the total size.
+// Smaller models use a proportionally finer step size. A model of half the size therefore needs one
+// more bit per parameter, but its updates are still smaller.
 const largeModelParams = 1 << 16
 
 // ballotLen is the number of choices on a ballot.
 const ballotLen = 32
 
-// ballotChoices defines how each choice on a ballot changes the step size. In the first round,
-// adjacent choices differ by a factor of two, so that any model reaches a suitable step size by the
-// second round.
+// ballotChoices defines the options with which nodes vote on the next step size, and how each
+// option changes it. In the first round, adjacent options differ by a factor of two, so that any
+// model reaches a suitable step size by the second round.
 type ballotChoices struct{ stay, spacing, maxMove int32 }
 
 var (
@@ -55,7 +56,8 @@ var (
 		maxMove: intcodec.MaxStepFall + intcodec.MaxStepRise}
 )
 
-// ballots returns the number of ballots in an update.
+// ballots returns the number of votes on step sizes in an update: one per vector with the adaptive
+// codec, and none otherwise.
 func (a *Algorithm) ballots() int {
 	if !a.usesAdaptiveSteps() {
 		return 0
@@ -124,9 +126,9 @@ func ballotOf(scalars []int64, i, n int) []int64 {
 	return scalars[len(scalars)-(n-i)*ballotLen:][:ballotLen]
 }
 
-// NextSteps returns the adaptive codec's step sizes for the round that follows the given training
-// round. sum is the sum that Combine accepted. Call NextSteps on the algorithm that At returned for
-// the given round. Masked updates contain no votes, so NextSteps computes no step sizes for them.
+// NextSteps returns the adaptive codec's step sizes for the round after the given training round.
+// Call it on the algorithm that At returned for the given round, with the sum that Combine
+// accepted. Masked updates contain no votes on step sizes, so NextSteps computes none for them.
 func (a *Algorithm) NextSteps(round uint64, sum *Sum) []int32 {
 	n := a.ShapeIn(round).Ballots
 	if n == 0 {
@@ -143,15 +145,16 @@ func (a *Algorithm) NextSteps(round uint64, sum *Sum) []int32 {
 		next[i] = max(min(from+(choice-c.stay)*c.spacing, a.maxStep()), intcodec.FinestStep)
 		moved = moved || choice != c.stay
 	}
-	if !moved { // if the first round was all zeros, the next round still uses firstChoices
+	if !moved { // keep steps empty after an all-zero first round, to reuse firstChoices
 		return a.steps
 	}
 	return next
 }
 
-// medianChoice returns the median choice in a histogram of votes. If the two middle votes differ,
-// it returns the choice between them that is nearest to stay, so that exactly half of the nodes
-// cannot change the step size.
+// medianChoice returns the median choice in a histogram of votes. The stay argument is the choice
+// that keeps the current step size. If the two middle votes differ, the result is the choice
+// between them that is nearest to stay. Changing the step size therefore requires more than half of
+// the nodes.
 func medianChoice(votes []int64, stay int32) int32 {
 	var all int64
 	for _, n := range votes {

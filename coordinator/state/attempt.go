@@ -7,9 +7,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Phases of a round. An open round collects updates. A cut round accepts no more of them. A charged
-// round has been charged to the nodes' budgets. A round ends as closed, with a result, or as
-// abandoned.
+// Phases of a round. A round collects updates while it is open, and stops accepting them when the
+// leader cuts it. It becomes charged when its cost has been deducted from the nodes' budgets. It
+// ends either as closed, with a result, or as abandoned.
 const (
 	PhaseOpen      = "open"
 	PhaseCut       = "cut"
@@ -73,21 +73,21 @@ type Round struct {
 	// jobs with a privacy window.
 	Day int64 `json:",omitempty"`
 
-	Shadow Digest `json:",omitzero"` // Job.Shadow.Blob when the training round opened
-	// DifferenceBytes is the size of the shadow [Difference] that the round produced, or 0 if there
-	// was none.
+	Shadow Digest `json:",omitzero"` // rounded model that nodes train from (Job.Shadow.Blob)
+	// DifferenceBytes is the size of the patch that updates the nodes' rounded copy of the model
+	// after this round (see [Difference]). It is 0 if the round produced no patch.
 	DifferenceBytes uint64 `json:",omitempty"`
 
 	// Spare lists the available nodes that the round did not invite. It is set only for the
 	// evaluation round of a job with a goal.
 	Spare []string `json:",omitempty"`
 
-	// Reviewed holds the indexes of the candidates that nodes compare row by row. AgainstServed is
-	// true if the last of them is the served model.
+	// Reviewed holds the indexes in Candidates of the models that nodes compare row by row.
+	// AgainstServed is true if the last of these models is the one that nodes currently serve.
 	Reviewed      []uint32 `json:",omitempty"`
 	AgainstServed bool     `json:",omitempty"`
 
-	Time *tally.Round `json:",omitempty"` // nil before protocol V4
+	Time *tally.Round `json:",omitempty"` // nil before protocol version 4
 
 	// Masks is nil unless the round uses secure aggregation. In a masked round, Goal is set to the
 	// number of group members and later to the number of sharers. Closing the round reduces Count

@@ -48,7 +48,7 @@ func (t *transition) attribute(r audit.Record) {
 	by := &t.by
 	switch r.(type) {
 	case *audit.Acted, *audit.Dated, *audit.ProtocolAdopted, *audit.OfficerRequired, *audit.Weights:
-		return // these only precede the record of the action itself
+		return // these records are not actions; they only precede an action's record
 	}
 	switch {
 	case by.person != nil && !by.recorded:

@@ -13,11 +13,11 @@ import (
 )
 
 // A recurring job starts from the release that is served under its model's name and must beat that
-// release, regardless of which job made it. Apply reads no files, so each command states whether
-// the release is compatible with the job.
+// release, regardless of which job made it. Apply cannot check whether the release is compatible
+// with the job, because it reads no files. The command therefore carries the result of that check.
 
-// Baseline returns the release that a recurring job must beat. Before protocol V3 there is no
-// baseline, and a job is compared only with its own releases.
+// Baseline returns the release that a recurring job must beat. Before protocol version 3 there is
+// no baseline, and a job is compared only with its own releases.
 func (s *State) Baseline(spec *choirv1.JobSpec) (Release, bool) {
 	if !protocol.ServedBaselines.In(s.Speaks()) || spec.GetEveryMs() == 0 {
 		return Release{}, false
@@ -35,10 +35,11 @@ func (s *State) IsPrivate(r Release) bool {
 	return s.AvoidsPlain(j.MustSpec())
 }
 
-// AvoidsPlain reports whether a job is differentially private and does not name a non-private
-// release as its starting point. A new job of this kind never starts from a non-private release,
-// because its epsilon would not cover the initial weights. It does not have to beat such a release
-// either, because it would usually lose.
+// AvoidsPlain reports whether a job ignores non-private releases. That is the case if the job is
+// differentially private and its specification does not name a non-private release as the starting
+// point. Such a job must not start from a non-private release, because the job's epsilon would not
+// cover the initial weights. It does not have to beat a non-private release either, because it
+// would usually lose.
 func (s *State) AvoidsPlain(spec *choirv1.JobSpec) bool {
 	if !jobspec.Declare(spec).Privacy.Protects() {
 		return false
@@ -55,7 +56,7 @@ func (s *State) AvoidsPlain(spec *choirv1.JobSpec) bool {
 // the served release, it is assumed to be intended as a replacement for that release.
 func (t *transition) firstBaseline(j *Job, c *choirv1.SubmitJob) {
 	switch r, ok := t.Baseline(c.Spec); {
-	case !ok || r.Version != c.Baseline.GetVersion(): // whySuperseded handles a newer release
+	case !ok || r.Version != c.Baseline.GetVersion(): // if the release has changed, see whySuperseded
 	case c.Baseline.Comparable && !r.Deleted:
 		j.Served = r.Variants[0].Blob
 		t.record(&audit.Baseline{Job: j.Name, Model: r.Model, Version: r.Version})
@@ -90,7 +91,8 @@ func (s *State) whyHeld(
 		return holdReason(r, reasons.BaselineNotPrivate), nil
 	case !b.Comparable:
 		return holdReason(r, reasons.BaselineOtherSchema, fix), nil
-	// the job's model was rolled back or replaced
+	// The job has released a model before, but it cannot start from the served release: a person
+	// has rolled back or replaced the job's model.
 	case len(b.Start) == 0 && released && !j.mayLeaveBaseline(r):
 		return holdReason(r, reasons.BaselineOtherArchitecture, fix), nil
 	}
@@ -144,7 +146,8 @@ func (t *transition) startFromServed(
 
 // continuedBaseline returns the model that a job must beat after an operator has added rounds.
 // These rounds continue from the job's last model. If a person has released another model in the
-// meantime, it returns zero, and whySuperseded prevents the result from being released.
+// meantime, continuedBaseline returns the zero digest. whySuperseded then prevents the newly
+// trained model from being released.
 func (s *State) continuedBaseline(j *Job, spec *choirv1.JobSpec) Digest {
 	r, ok := s.Baseline(spec)
 	switch {
@@ -156,8 +159,9 @@ func (s *State) continuedBaseline(j *Job, spec *choirv1.JobSpec) Digest {
 	return Digest{}
 }
 
-// whySuperseded returns the reason why a run cannot be released regardless of its metrics. It
-// returns nil if the metrics decide.
+// whySuperseded returns the reason why a run's model cannot be released, however good its metrics
+// are. For example, a newer release may have appeared during the run. It returns nil if the release
+// depends only on the metrics.
 func (s *State) whySuperseded(j *Job, spec *choirv1.JobSpec) *reasons.Reason {
 	r, ok := s.Baseline(spec)
 	switch {
@@ -169,8 +173,8 @@ func (s *State) whySuperseded(j *Job, spec *choirv1.JobSpec) *reasons.Reason {
 	return s.whyUndecided(j, r)
 }
 
-// checkNoBaseline returns an error if a release must not be deleted because a canary or a recurring
-// job is compared with it.
+// checkNoBaseline returns an error if a release is still needed as the baseline of a canary or of a
+// recurring job. Such a release must not be deleted.
 func (s *State) checkNoBaseline(r Release) error {
 	if r.Deleted {
 		return nil

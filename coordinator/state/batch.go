@@ -39,7 +39,8 @@ func (t *transition) acceptBatch(c *choirv1.AcceptBatch) error {
 			return fmt.Errorf("node %s is not in the cohort of round %d", a.Node, r.Number)
 		}
 		if a.Weight < 1 || a.Weight > spec.WeightCap {
-			return fmt.Errorf("node %s: weight %d is outside [1, %d]", a.Node, a.Weight, spec.WeightCap)
+			return fmt.Errorf("the update of node %s has weight %d; expected 1 to %d",
+				a.Node, a.Weight, spec.WeightCap)
 		}
 		_, counted := r.Accepted[a.Node]
 		if t.Nodes[a.Node].Revoked && !counted {
@@ -73,9 +74,9 @@ func (t *transition) acceptBatch(c *choirv1.AcceptBatch) error {
 	return nil
 }
 
-// readBatch runs the checks on a batch that do not depend on its round. The digests must be valid
-// and the nodes sorted. A majority of the voters must store the batch, including the coordinator
-// that summed it. Holders that are not voters are ignored.
+// readBatch runs those checks on a batch that do not depend on its round. The digests must be
+// valid, and the nodes must be sorted. A majority of the voting coordinators must store the batch,
+// including the coordinator that summed it. Copies on other coordinators are not counted.
 func (t *transition) readBatch(
 	c *choirv1.AcceptBatch,
 ) (b Batch, accepted []audit.Accepted, err error) {
@@ -121,7 +122,7 @@ func (t *transition) readBatch(
 // there is none. An update contains the name of its node, so a valid batch never has such a
 // duplicate, and an audit would reject it.
 func (r *Round) sharedUpdate(accepted []audit.Accepted) string {
-	// index only the batch, as a round may have thousands
+	// Index only the batch's updates, because the round may have thousands.
 	counted := make(map[Digest]bool, len(accepted))
 	for _, a := range accepted {
 		counted[a.Update] = false

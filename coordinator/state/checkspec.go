@@ -134,10 +134,10 @@ type fieldRange struct {
 	low, high float64
 }
 
-// checkRunnable checks the rules that Apply enforces for a job. If inside is false, it skips the
-// contents of the schema and the layers. Apply passes false from protocol V2 on, because the rules
-// for these contents change between versions, and all replicas must reach the same result for a log
-// entry.
+// checkRunnable checks the rules that Apply enforces for a job. The inside argument selects whether
+// the contents of the schema and of the layers are checked too. Apply skips these contents from
+// protocol version 2 on: their rules change between versions of choir, and all replicas must reach
+// the same result for a log entry.
 func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 	if err := CheckName("job", s.Name); err != nil {
 		return err
@@ -268,7 +268,8 @@ func checkReleaseSettings(s *choirv1.JobSpec) error {
 	case s.CanaryPercent > 0 && !jobspec.Publishes(s):
 		return fieldError(s, "canary", " requires a release, but publish is %s", jobspec.PublishNone)
 	case s.Release != "" && !jobspec.Publishes(s):
-		return fieldError(s, "release", " is %s, but publish is %s", s.Release, jobspec.PublishNone)
+		return fieldError(s, "release", " is %s, but publish is %s, so the job makes no release; "+
+			"remove one of the two settings", s.Release, jobspec.PublishNone)
 	}
 	return nil
 }
@@ -293,7 +294,7 @@ func releaseBounds(s *choirv1.JobSpec) []fieldRange {
 }
 
 // maxAlgorithmBytes is the maximum size of an algorithm's settings, which are stored in the Raft
-// log and sent in every task. maxLargeAlgorithmBytes applies from protocol V3 on, where the
+// log and sent in every task. maxLargeAlgorithmBytes applies from protocol version 3 on, where the
 // settings may list the many layers of an imported network.
 const (
 	maxAlgorithmBytes      = 16 << 10
@@ -350,8 +351,8 @@ func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]field
 func checkExamples(s *choirv1.JobSpec, d jobspec.Declared) error {
 	switch x := s.Examples; {
 	case x == nil || len(x.Input) < 1 || len(x.Input) > 8 || len(x.Ids) > 64:
-		return fmt.Errorf("job %s: expected a schema, or examples with 1 to 8 dimensions and at most "+
-			"64 kinds of ids", s.Name)
+		return fmt.Errorf("job %s: expected either a schema, or examples whose input has 1 to 8 "+
+			"dimensions and whose ids list has at most 64 entries", s.Name)
 	case s.MinimumExamples > 0:
 		return fmt.Errorf("job %s: minimum_examples requires a schema, but the job has none", s.Name)
 	case jobspec.Publishes(s):

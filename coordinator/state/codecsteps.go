@@ -9,9 +9,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// stepsFor returns the quantisation step sizes for a round that is opening. A masked run starts
-// with an exact round, for which it returns nil: the size of the updates is not known yet, and an
-// overflow of the sum would leave the run without a model to release.
+// stepsFor returns the quantisation step sizes for a round that is opening. It returns nil for the
+// first round of a masked run, which makes that round exact: its sum cannot overflow. The size of
+// the updates is not known yet at that point, and an overflow would leave the run without a model
+// to release.
 func (j *Job) stepsFor(r *Round) []int32 {
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Masks != nil && !j.Unjudged {
 		return nil
@@ -20,8 +21,8 @@ func (j *Job) stepsFor(r *Round) []int32 {
 }
 
 // failed reports whether the sum of any group failed its integrity check. The next round must then
-// be exact: with a small modulus, incorrect masks would look like an overflow and make that round
-// void.
+// run without the adaptive codec's step sizes. With them, the masked sum has a small modulus, so
+// incorrect masks would look like an overflow and would make the round void.
 func (m *Masks) failed() bool {
 	return slices.ContainsFunc(m.Groups, func(g Group) bool { return g.Failed })
 }
@@ -32,7 +33,8 @@ func (m *Masks) failed() bool {
 func (j *Job) updateSteps(r *Round, next []int32) error {
 	switch {
 	case r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN && len(next) > 0:
-		return fmt.Errorf("%w: step sizes are not allowed after a %v round", ErrFormat, r.Kind)
+		return fmt.Errorf("%w: a %v round cannot set quantisation step sizes; only a training round can",
+			ErrFormat, r.Kind)
 	case r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN:
 	case r.Masks != nil && (len(next) == 0 || r.Masks.Repeats || r.Masks.failed()):
 		j.Steps = nil

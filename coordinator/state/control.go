@@ -91,8 +91,8 @@ func (j *Job) stateError(action string) error {
 	return fmt.Errorf("%s job %s, which is %s: %w", action, j.Name, is, ErrState)
 }
 
-// pauseOrResume moves the job from state from to state to. It does nothing if the job is already in
-// state to.
+// pauseOrResume changes the job's state to the to argument, provided that the current state equals
+// the from argument. It does nothing if the job is already in the target state.
 func (j *Job) pauseOrResume(from, to string) (changed bool, err error) {
 	switch {
 	case j.State == to && !j.Stopping:
@@ -187,9 +187,9 @@ func (j *Job) resetAttempts(spec *choirv1.JobSpec) {
 }
 
 // lastRound returns the highest round number in use: that of the evaluation round if there was one,
-// or else that of the last training round. Additional training rounds are numbered from there,
-// because round numbers are never reused. Before protocol V2, planned rounds that had not started
-// were dropped.
+// or else that of the last training round. Additional training rounds get higher numbers, because
+// round numbers are never reused. Before protocol version 2, it always returns the number of a
+// current evaluation round, even if training rounds with higher numbers are planned.
 func (t *transition) lastRound(j *Job, spec *choirv1.JobSpec) uint64 {
 	if r := j.Current(); r != nil && r.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE &&
 		(r.Number > spec.Rounds || !protocol.ContinueFailed.In(t.Speaks())) {

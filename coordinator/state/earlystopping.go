@@ -27,8 +27,8 @@ type Best struct {
 	Rarest int64  `json:",omitempty"`
 	Since  uint64 `json:",omitempty"`
 
-	// Sets holds the loss of Evaluation on each fixed set, keyed by the set's first node. It is nil
-	// for jobs without fixed sets.
+	// Sets holds the model's loss on each fixed set, keyed by the name of the set's first node. It
+	// is nil for jobs without fixed sets.
 	Sets map[string]stopping.SetLoss `json:",omitempty"`
 }
 
@@ -56,7 +56,7 @@ func (e *Evaluation) point(labelTask task.Task, round uint64) stopping.Point {
 func (j *Job) curve(labelTask task.Task) (points []stopping.Point) {
 	made := uint64(0)
 	for _, r := range j.trainingRounds() {
-		if made > 0 && (r.Masks == nil || !r.Masks.Blind) { // a missing evaluation is not a plateau
+		if made > 0 && (r.Masks == nil || !r.Masks.Blind) { // skip rounds without an evaluation
 			points = append(points, r.Evaluation[0].point(labelTask, made))
 		}
 		made = r.Number
@@ -132,9 +132,11 @@ func (t *transition) stopEarly(j *Job, spec *choirv1.JobSpec, r *Round) error {
 	return nil
 }
 
-// hasPlateaued reports whether the job's models have stopped improving. For a planned run that
-// continues from the served model, the curve is padded at the start with that model's evaluation. A
-// run without any gain then stops after patience rounds instead of twice as many.
+// hasPlateaued reports whether the job's models have stopped improving.
+//
+// If a run has a Plan and continues from the served model, copies of that model's evaluation are
+// put at the start of the learning curve. A run without any gain then stops after spec.Patience
+// rounds instead of twice as many.
 func (j *Job) hasPlateaued(spec *choirv1.JobSpec) bool {
 	labelTask := j.task()
 	curve := j.curve(labelTask)
@@ -146,9 +148,9 @@ func (j *Job) hasPlateaued(spec *choirv1.JobSpec) bool {
 	return jobspec.StopRule(spec).Ends(labelTask, curve, j.Best.Worse)
 }
 
-// outOfRounds reports whether too few nodes have budget_rounds left for another round of a job with
-// min_gain. The number of rounds of such a job is only an upper limit, so the job finishes instead
-// of failing.
+// outOfRounds reports whether a job with min_gain must end because too few nodes have any of their
+// budget_rounds left. For such a job, the configured number of rounds is only an upper limit, so
+// the job finishes normally instead of failing.
 func (s *State) outOfRounds(spec *choirv1.JobSpec) bool {
 	if spec.MinGainPpm == 0 || spec.BudgetRounds == 0 {
 		return false
@@ -173,10 +175,12 @@ type Contender struct {
 	Evaluations []Evaluation
 }
 
-// Winner returns the model that the job should release after its evaluation round. This is the last
-// round's model, or the best round's model if the job is configured to release the best and that
-// model scored better on the same nodes. served is the evaluation of the served model, if the round
-// included it. ok is false if no evaluation round has closed.
+// Winner returns the model that the job should release after its evaluation round. By default, this
+// is the last round's model. A job that is configured to release the best round gets that round's
+// model instead, provided that it scored better on the same nodes.
+//
+// The served result is the evaluation of the currently served model, if the round included that
+// model. ok is false if no evaluation round has closed.
 func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok bool) {
 	r := j.Closed(spec.Rounds + 1)
 	if r == nil {
@@ -188,7 +192,7 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	} else if i := slices.Index(ids, j.Served); i >= 0 && protocol.RunPlans.In(r.Protocol) {
 		served = evaluations[i] // the run reproduced the served model from the same rows
 	}
-	at := slices.Index(ids, j.Best.Model) // its variants come after those of the last round's model
+	at := slices.Index(ids, j.Best.Model) // the best model's variants follow the last model's
 	labelTask := j.task()
 	switch {
 	case !jobspec.ReleasesBest(spec) || at <= 0:

@@ -23,7 +23,7 @@ type Evaluation struct {
 	Positives, Negatives           []int64 `json:",omitempty"`
 	AUC                            int64   // in millionths, computed from the histograms
 	Sums                           []int64 `json:",omitempty"` // see model.Evaluation
-	// Values holds the task's metrics in millionths. It is nil for rounds of protocol V1.
+	// Values holds the task's metrics in millionths. It is nil for rounds of protocol version 1.
 	Values []int64 `json:",omitempty"`
 	// Reported holds the means of the metrics that external trainers report, in millionths, by
 	// name. They are for information only.
@@ -106,8 +106,8 @@ func (t *transition) readEvaluation(
 	case err != nil:
 		return e, fmt.Errorf("%w: evaluation: %w", ErrFormat, err)
 	case !slices.Equal(m.Sums, updatecodec.EvaluationForProtocol(t.Speaks(), labelTask, m).Sums):
-		return e, fmt.Errorf("%w: evaluation: the sums for %d examples are not valid in the current "+
-			"protocol", ErrFormat, m.Examples)
+		return e, fmt.Errorf("%w: evaluation: the sums for %d examples are not in the form that the "+
+			"protocol version in force requires", ErrFormat, m.Examples)
 	case !gate.ValidDistance(e.Distance) || e.Distance > 0 && e.Examples == 0:
 		return e, fmt.Errorf("%w: evaluation: invalid distance of %d millionths for %d examples",
 			ErrFormat,
@@ -161,8 +161,8 @@ func checkNodes(s *choirv1.EvaluationSum, updates, minimum uint32) error {
 	return nil
 }
 
-// addMetrics computes an evaluation's metrics from its sums. Protocol V1 supports only the AUC, and
-// uses 0.5 if all examples were of the same class.
+// addMetrics computes an evaluation's metrics from its sums. Protocol version 1 supports only the
+// AUC, and uses 0.5 if all examples were of the same class.
 func (t *transition) addMetrics(labelTask task.Task, e *Evaluation) {
 	counts := e.counts()
 	if !protocol.AllLabelKinds.In(t.Speaks()) {

@@ -16,25 +16,26 @@ import (
 // only if at least half of the backers have evaluated the new model. Otherwise two small nodes that
 // stay online over a weekend could replace the model for the whole federation.
 //
-// Backers belong to a model name, not to one release. They therefore also apply after a pushed
-// release or a rollback, and their number does not shrink when only half of them evaluate a
-// release.
+// Backers are tracked per model name, not per release. The rule therefore still applies after a
+// release was pushed or rolled back. A backer also remains one if it misses a release, so the
+// required number does not halve with each release.
 
 // Backers tracks the nodes that have evaluated a model's releases and are neither revoked nor
 // absent for too long. At least half of them must evaluate a recurring job's new model before it is
 // released.
 type Backers struct {
-	// Nodes maps each backer to the time of the first run that it has missed since it last
-	// evaluated one, in Unix milliseconds. The time is 0 if it has missed none.
+	// Nodes maps each backer (a node that has evaluated this model) to the start of its current
+	// absence, in Unix milliseconds. An absence starts with the first run that the node misses. The
+	// value is 0 if the node is not absent.
 	Nodes map[string]int64 `json:",omitempty"`
-	// Count is the largest number of backers that had validation rows in a single run. The log does
-	// not record which nodes these were.
+	// Count is the largest number of these nodes that had validation rows in a single run. The log
+	// does not record which nodes they were.
 	Count int64 `json:",omitempty"`
-	// Short is the time of the first run in the current series of held runs (see RunHeld), or 0 if
-	// the last run was not held.
+	// Short is the time since which too few of these nodes have evaluated the runs (see RunHeld).
+	// It is 0 if enough of them evaluated the last run.
 	Short int64 `json:",omitempty"`
-	// Judged is the time of the last evaluated run. If the next run is late, the times above are
-	// moved forward, so that the delay does not count as absence.
+	// Judged is the time of the last evaluated run. If the next run is late, the times in Nodes and
+	// Short are moved forward, so that the delay does not count as absence.
 	Judged int64 `json:",omitempty"`
 }
 
@@ -42,23 +43,25 @@ type Backers struct {
 // overrides it.
 const DefaultSeen = 24 * time.Hour
 
-// absenceTimeout returns how long a node must miss a job's runs before it stops being a backer, in
-// milliseconds. The timeout is long enough to cover weekends and holidays.
+// absenceTimeout returns how long a node must miss a job's runs before it is removed from the
+// model's [Backers], in milliseconds. The timeout is long enough to cover weekends and holidays.
 func absenceTimeout(spec *choirv1.JobSpec) int64 {
 	seen := cmp.Or(int64(min(spec.SeenMs, 1<<50)), DefaultSeen.Milliseconds())
 	return max(14*seen, 3*int64(spec.EveryMs))
 }
 
-// maxAbsenceStep returns the maximum that the interval between two evaluated runs can add to a
-// node's absence, in milliseconds. A node therefore misses at least four runs before it stops being
-// a backer, no matter how long the job was unapproved, failing or on hold, or how far the leader's
-// clock has jumped.
+// maxAbsenceStep returns the maximum amount by which a node's absence can grow between two
+// evaluated runs, in milliseconds. The limit ensures that a node misses at least four runs before
+// it is removed from the model's [Backers]. This holds even if the job was unapproved, failing or
+// on hold for a long time, or if the leader's clock has jumped.
 func maxAbsenceStep(spec *choirv1.JobSpec) int64 { return (absenceTimeout(spec) + 2) / 3 }
 
-// backers returns a copy of a model's backers at time now, without nodes that are revoked or absent
-// for too long. Members of the job's fixed sets never time out, because their absence also stops
-// the rest of their set from reporting until an operator regroups the job. left is the number of
-// revoked backers that were removed.
+// backers returns a copy of a model's [Backers], the nodes that have evaluated its releases, as of
+// the given time. The copy omits nodes that are revoked or have been absent for too long. The left
+// result is the number of revoked nodes that were omitted.
+//
+// Members of the job's fixed sets never time out. While one member is absent, the rest of its set
+// cannot report either, until an operator regroups the job.
 func (s *State) backers(j *Job, spec *choirv1.JobSpec, now int64) (b Backers, left int64) {
 	b, known := s.Backers[spec.Model]
 	if !known {
@@ -102,8 +105,8 @@ func (b *Backers) excuse(ms int64) {
 	}
 }
 
-// assumedBackers estimates the backers of a model that was released before protocol V4. Such
-// releases record how many nodes evaluated them, but not which.
+// assumedBackers estimates which nodes have evaluated a model that was released before protocol
+// version 4. Such releases record only the number of these nodes.
 func (s *State) assumedBackers(spec *choirv1.JobSpec) Backers {
 	b := Backers{Nodes: map[string]int64{}}
 	r, ok := s.newest(spec.Model, func(r Release) bool { return r.Variants[0].Evaluation.Nodes > 0 })
@@ -119,7 +122,8 @@ func (s *State) assumedBackers(spec *choirv1.JobSpec) Backers {
 	return b
 }
 
-// A quorum counts how many of the backers that are eligible for a job are present.
+// A quorum counts how many of a model's earlier evaluators (see [Backers]) are present. It
+// considers only nodes that are eligible for the job.
 type quorum struct {
 	present, total int64
 	missing        []string // sorted
@@ -141,10 +145,13 @@ func (s *State) quorum(b Backers, spec *choirv1.JobSpec, there map[string]bool) 
 	return q
 }
 
-// evaluators returns the nodes that a job's closed evaluation round represents, and how many of
-// them are taken to have had validation rows. measured is that number for the round's own
-// participants. In a masked job, only members of complete fixed sets are included. A sampled round
-// that reached at least half of its goal represents all nodes that it was drawn from.
+// evaluators returns the nodes that count as having evaluated a job's run, and an estimate of how
+// many of them had validation rows. The measured argument is the number of actual participants that
+// had such rows.
+//
+// In a masked job, only members of complete fixed sets count. A round may invite only a sample of
+// the nodes. If it then reaches at least half of its goal, all nodes from which the sample was
+// drawn count.
 func (j *Job) evaluators(
 	spec *choirv1.JobSpec, measured int64,
 ) (nodes map[string]bool, count int64) {
@@ -211,9 +218,10 @@ func (t *transition) noteSpare(r *Round, spec *choirv1.JobSpec, available []byte
 	}
 }
 
-// recordEvaluators records which backers have evaluated a job's run. measured is the number of
-// nodes that had validation rows. If too few backers took part, it returns the reason. Otherwise it
-// returns nil, and the new evaluators become backers too.
+// recordEvaluators updates a model's [Backers] with the nodes that have evaluated a job's run. The
+// measured argument is the number of nodes that had validation rows. If too few of the earlier
+// evaluators participated, it returns the reason for not releasing the model. Otherwise it adds the
+// new evaluators to the Backers and returns nil.
 func (t *transition) recordEvaluators(
 	j *Job, spec *choirv1.JobSpec, now, measured int64,
 ) *reasons.Reason {
@@ -226,7 +234,7 @@ func (t *transition) recordEvaluators(
 		b = Backers{}
 	}
 	q := t.quorum(b, spec, evaluators)
-	if len(q.missing) == 0 && count > 0 { // any other node that had validation rows has left
+	if len(q.missing) == 0 && count > 0 { // all are present, so b.Count may include nodes that left
 		if b.Short > 0 && now-b.Short >= absenceTimeout(spec) {
 			left = b.Count
 		}
@@ -257,9 +265,9 @@ func (t *transition) recordEvaluators(
 	return notReleased(reasons.New(reasons.TooFewBackers, q.present, q.total, j.quorumFix(spec, q)))
 }
 
-// ignoresEarlierEvaluators reports whether a recurring job does not need a quorum of the existing
-// backers. This is the case if no release is served, or if the job was submitted to replace a
-// release that it cannot be compared with.
+// ignoresEarlierEvaluators reports whether a recurring job may release a model without a quorum of
+// the nodes that evaluated earlier releases. It may if no release is served. It also may if the job
+// was submitted to replace a release, and the two cannot be compared.
 func (s *State) ignoresEarlierEvaluators(j *Job, spec *choirv1.JobSpec) bool {
 	if spec.EveryMs == 0 || !j.Served.IsZero() {
 		return false
@@ -269,13 +277,14 @@ func (s *State) ignoresEarlierEvaluators(j *Job, spec *choirv1.JobSpec) bool {
 	return !ok || r.Recalled > 0 || !compared
 }
 
-// WhyTooFew returns the reason why a job whose last run was held (see [RunHeld]) would be held
-// again with the nodes that are present. The leader then skips the run to save the nodes the work.
-// It returns "" if a run should take place.
+// WhyTooFew applies to a job whose last run was not released because too few nodes evaluated it
+// (see [RunHeld]). If there are still too few nodes present, it returns an explanation, and the
+// leader skips the next run to save the nodes the work. It returns "" if a run should take place.
 //
-// Absences are recorded only at the end of a run. A run therefore takes place despite a missing
-// quorum after every_ms if a backer's absence has not been recorded yet, and after maxAbsenceStep
-// if a missing backer could time out.
+// Absences are recorded only at the end of a run, so a run sometimes takes place without a quorum:
+//
+//   - after every_ms, if the absence of one of the model's [Backers] has not been recorded yet;
+//   - after maxAbsenceStep, if one of the absent nodes could time out.
 func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool) string {
 	if j.Wakes == 0 || j.Ending.Outcome != RunHeld {
 		return ""
@@ -320,8 +329,8 @@ func (j *Job) quorumFix(spec *choirv1.JobSpec, q quorum) string {
 		"cluster revoke NAME", names, patience)
 }
 
-// resetAbsences restarts the absence timeout of all backers, because they cannot have missed a run
-// while the job was paused or stopped.
+// resetAbsences restarts the absence timeout of all nodes in the model's [Backers], because they
+// cannot have missed a run while the job was paused or stopped.
 func (t *transition) resetAbsences(j *Job) {
 	spec := j.MustSpec()
 	b, known := t.Backers[spec.Model]

@@ -11,14 +11,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Statistics, counts, tree histograms and parts of evaluations are the same in every round. If a
-// node missed one round, the difference between two sums would reveal that node's values. A masked
-// job therefore has fixed sets: such values are summed over exactly the members of one set, or not
-// at all. In a round that sums only such values, each group is a fixed set, and becomes fixed when
-// the round is charged. See fixedsets.go for the other rounds.
+// Some values that a node reports are the same in every round: statistics, counts, tree histograms
+// and parts of evaluations. If a node missed one round, the difference between two sums would
+// reveal that node's values. A masked job therefore has fixed sets of nodes, and sums such values
+// either over all members of a set or not at all.
+//
+// This file handles rounds that sum only such values. In these rounds, each group is one fixed set.
+// A new group becomes a fixed set when the round is charged. See fixedsets.go for the other rounds.
 
-// WholeIn returns the fixed sets that can participate in the given round only if all their members
-// do. It returns nil if the round has no such restriction.
+// WholeIn returns the job's fixed sets if the given round accepts only complete sets, so that one
+// missing member excludes its whole set. It returns nil if the round has no such restriction.
 func (j *Job) WholeIn(kind choirv1.RoundKind, round uint64) [][]string {
 	if j == nil || !j.Declared().WholeGroups(kind, round) {
 		return nil
@@ -80,9 +82,9 @@ func (j *Job) Missing(present func(node string) bool) []string {
 	return slices.Sorted(slices.Values(slices.DeleteFunc(slices.Concat(j.Fixed...), present)))
 }
 
-// Successors returns the nodes that have no fixed set but have inherited the rows of a set's
-// member, directly or through a chain of successions. The sum of a new set containing them could be
-// subtracted from the sum of the existing set, so they must wait until the job is regrouped.
+// Successors returns the nodes that belong to no fixed set but have inherited the rows of a set's
+// member, directly or through other nodes. These nodes must wait until the job is regrouped. If
+// they formed a new set, its sum could be subtracted from the sum of the existing set.
 func (s *State) Successors(j *Job) map[string]bool {
 	if j == nil || len(s.Ledger.Successions) == 0 {
 		return nil
@@ -111,9 +113,9 @@ func (s *State) linkedBySuccession(nodes []string) map[string]bool {
 	return found
 }
 
-// drawWholeSets draws the cohort of a job with fixed sets from the available nodes in free, which
-// must be sorted. It invites complete sets in an order determined by the seed, and then nodes
-// without a set if there are enough of them to form one.
+// drawWholeSets draws the cohort of a job with fixed sets. The free argument lists the available
+// nodes and must be sorted. Complete sets are invited first, in an order that the seed determines.
+// Nodes without a set are invited after them, if there are enough to form a new set.
 func (j *Job) drawWholeSets(spec *choirv1.JobSpec, seed uint64, free []string) ([]string, error) {
 	isFree := func(node string) bool { _, ok := slices.BinarySearch(free, node); return ok }
 	fixed, whole := map[string]bool{}, map[string][]string{} // whole is keyed by first member
@@ -128,7 +130,8 @@ func (j *Job) drawWholeSets(spec *choirv1.JobSpec, seed uint64, free []string) (
 	}
 	want := Invite(spec)
 	for len(firsts) > 0 && len(cohort) < want {
-		// Draw as many sets as would be needed if all had the maximum size.
+		// Assume that every set has the maximum size, so that this pass does not draw more sets
+		// than are needed.
 		drawn := fedavg.Cohort(seed, firsts, (want-len(cohort)-1)/secagg.MaxGroup+1)
 		for _, first := range drawn {
 			if len(cohort)+len(whole[first]) <= MaxMasked {

@@ -84,16 +84,18 @@ func (m *Masks) wholeSets(group int) []uint64 {
 }
 
 // regroup dissolves a job's fixed sets at an operator's request, as soon as the job has no open
-// round. Sums over the new sets can be subtracted from sums over the old ones, so an officer's
-// approval is cancelled. The same command allows an unmasked job to switch to secure aggregation:
-// in effect, each node was a set of its own before.
+// round. It cancels an officer's approval, because subtracting sums over the new sets from sums
+// over the old ones can reveal the values of individual nodes.
+//
+// The same command confirms an unmasked job's switch to secure aggregation. That switch is in
+// effect a regrouping, because each node has so far reported as a set of one.
 func (t *transition) regroup(j *Job) error {
 	switches := j.Update.AwaitsRegrouping()
 	switch {
 	case j.Regroups > 0:
 		return nil
 	case switches:
-	case j.Grouping == 0 && len(j.Fixed) == 0: // after a restore, the sets may exist only on nodes
+	case j.Grouping == 0 && len(j.Fixed) == 0: // Grouping > 0 suffices: a restore may lose Fixed
 		return fmt.Errorf("regroup job %s: %w: the job has no fixed sets", j.Name, ErrState)
 	}
 	t.record(&audit.JobControlled{Job: j.Name, Action: ActionRegroup, Spec: sha256.Sum256(j.Spec)})
@@ -105,7 +107,7 @@ func (t *transition) regroup(j *Job) error {
 	}
 	j.Regroups = t.Log.Size() - 1
 	j.regroupIfRequested()
-	if j.Regroups == 0 { // done; adopt the sets of any job that was regrouped earlier
+	if j.Regroups == 0 { // regrouped now; copy the sets of the job's table
 		t.inheritSets(j)
 	}
 	return nil

@@ -13,27 +13,28 @@ import (
 // first three steps: keys, shares and input.
 type Masks struct {
 	Step choirv1.Step // current step; kept after the round has ended
-	// Unit is the weight that corresponds to one unit of the masked integers.
+	// Unit is a power of two that no node's weight in the round exceeds. See secagg.Group.
 	Unit int64 `json:",omitempty"`
 	// Keys, Shares and Confirmations are the blobs that hold the members' signed keys, their
 	// encrypted shares and the survivors' signatures.
 	Keys, Shares, Confirmations Digest  `json:",omitzero"`
 	Groups                      []Group `json:",omitempty"`
 
-	// Grouping is the value of Job.Grouping when the round opened, and 0 if the round uses no fixed
-	// sets. Otherwise, if Whole is true, each group is a fixed set. If Whole is false, the fixed
-	// sets are listed in each group's Sets.
+	// Grouping is the value of Job.Grouping when the round opened. It is 0 if the round uses no
+	// fixed sets. In a round that uses them, Whole is true if each group is exactly one fixed set,
+	// and false if each group lists its fixed sets in Group.Sets.
 	Grouping uint64 `json:",omitempty"`
 	Whole    bool   `json:",omitempty"`
 	// Blind is true if the round closed without an evaluation because too few fixed sets provided
 	// one.
 	Blind bool `json:",omitempty"`
 
-	// Repeats is true if another round would sum the same values. The run then cannot continue if
-	// this round is void.
+	// Repeats is true if the nodes would send the same values again in another round. If such a
+	// round is void, the run fails instead of continuing with a new round.
 	Repeats bool `json:",omitempty"`
 	// Void is true if the round was abandoned and its number cannot be used again. Skipped is true
-	// if that is because nodes had already unmasked the round before a restore from backup.
+	// if the round is void because the federation was restored from a backup, and nodes had already
+	// unmasked a round with this number.
 	Void, Skipped bool `json:",omitempty"`
 	// Wrapped is true if the round is void because a group's sum overflowed its modulus.
 	Wrapped bool `json:",omitempty"`
@@ -44,7 +45,8 @@ type Masks struct {
 	// leader's clock at that time.
 	Ahead   Digest `json:",omitzero"`
 	AheadAt int64  `json:",omitempty"`
-	// Adopted is true if Keys was prepared during the previous round, as that round's Ahead.
+	// Adopted is true if this round uses keys that were prepared during the previous round (see
+	// Ahead).
 	Adopted bool `json:",omitempty"`
 }
 
@@ -102,7 +104,7 @@ func (m *Masks) Place(node string) (group, member int, ok bool) {
 type Totals struct {
 	Groups, GroupsCounted       uint32
 	Members, Sharers, Survivors uint32
-	Viable, Confirmed, Counted  uint32 // survivors in groups with that flag set
+	Viable, Confirmed, Counted  uint32 // survivors in the groups whose flag of this name is set
 }
 
 // Totals returns the round's counts of groups and nodes. It works even after the round's details
@@ -160,8 +162,8 @@ func (r *Round) Counts(node string) bool {
 	return !grouped || r.Masks.Groups[g].Counted
 }
 
-// Wants reports whether the round is open, has invited the node, and has not moved to a later step
-// without it.
+// Wants reports whether an open round still includes the node. The node must be invited and, in a
+// masked round, must not have dropped out at an earlier step.
 func (r *Round) Wants(node string) bool {
 	if r.Phase != PhaseOpen {
 		return false

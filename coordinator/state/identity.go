@@ -153,7 +153,8 @@ func (t *transition) enrol(c *choirv1.Enrol) error {
 	}
 	token := t.Tokens[c.TokenId]
 	t.Nodes = maps.Clone(t.Nodes)
-	old.Key, old.Token, old.Labels = c.PublicKey, c.TokenId, token.Labels // keep Spent
+	// an existing node keeps its Spent
+	old.Key, old.Token, old.Labels = c.PublicKey, c.TokenId, token.Labels
 	t.Nodes[c.Name] = old
 	if !again {
 		t.Roster++

@@ -46,15 +46,16 @@ func (t *transition) recordIncident(c *choirv1.RecordIncident) error {
 	return nil
 }
 
-// checkIncident rejects an incident whose reason does not apply to a round, and an equivocation
-// that does not name two different updates.
+// checkIncident validates an incident. Its reason must be one that can occur in a round. An
+// equivocation (a node sent two different updates in one attempt) must name both updates.
 func checkIncident(c *choirv1.RecordIncident) error {
 	if !audit.KnownReason(c.Reason) || c.Reason == audit.ReasonTokenReuse {
 		return fmt.Errorf("%w: unsupported incident reason %q", ErrFormat, c.Reason)
 	}
 	if c.Reason != audit.ReasonEquivocation {
 		if len(c.First)+len(c.Second) > 0 {
-			return fmt.Errorf("%w: incident %s must not name updates", ErrFormat, c.Reason)
+			return fmt.Errorf("%w: an incident with reason %s must not include update digests",
+				ErrFormat, c.Reason)
 		}
 		return nil
 	}
@@ -64,7 +65,8 @@ func checkIncident(c *choirv1.RecordIncident) error {
 		}
 	}
 	if bytes.Equal(c.First, c.Second) {
-		return fmt.Errorf("%w: an equivocation must name two different updates", ErrFormat)
+		return fmt.Errorf("%w: an incident about conflicting updates must include two different "+
+			"update digests", ErrFormat)
 	}
 	return nil
 }

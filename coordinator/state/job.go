@@ -71,8 +71,8 @@ type Job struct {
 	// whose budget was spent.
 	Forgiven uint32 `json:",omitempty"`
 
-	// Past is a lower bound for attempt numbers: new attempts are numbered above it, because nodes
-	// may have seen the lower numbers before a restore.
+	// Past is the highest attempt number that nodes may have seen before the federation was
+	// restored from a backup. New attempts get higher numbers.
 	Past uint32 `json:",omitempty"`
 
 	Terms    Digest       `json:",omitzero"`  // digest of the job's audit.JobTerms
@@ -82,7 +82,7 @@ type Job struct {
 	Renews   bool         `json:",omitempty"` // the terms allow collecting statistics again
 
 	// Table identifies the rows that the job reads, as a key of State.Tables. It is empty for
-	// queries and before protocol V5.
+	// queries and before protocol version 5.
 	Table string `json:",omitempty"`
 	// PrivateOnly is true if the job neither starts from nor is compared with a non-private
 	// release. See State.AvoidsPlain.
@@ -99,18 +99,18 @@ type Job struct {
 
 	// The following fields apply to masked jobs.
 	Fixed [][]string `json:",omitempty"` // the sorted members of each fixed set; see Whole
-	// Grouping identifies the current fixed sets. It is 0 before the job's first round with fixed
-	// sets and 1 from then on. After a regrouping, it is the index of that regrouping's audit
-	// record.
+	// Grouping identifies the current division of the nodes into fixed sets. It is 0 until the job
+	// first uses fixed sets, and then 1. Each regrouping sets it to the index of the regrouping's
+	// audit record.
 	Grouping uint64 `json:",omitempty"`
-	// Regroups is the Grouping that takes effect when the open round ends, or 0 if no regrouping is
-	// pending.
+	// Regroups is the value that Grouping will get when the open round ends. It is 0 if no
+	// regrouping is pending.
 	Regroups uint64 `json:",omitempty"`
 	// Former holds the fixed sets from before the last regrouping. They are formed again where
 	// possible.
 	Former [][]string `json:",omitempty"`
 
-	Voided uint64 `json:",omitempty"` // last round that is void or that a failed run gave up
+	Voided uint64 `json:",omitempty"` // last round that was void or abandoned by a failed run
 	Voids  uint32 `json:",omitempty"` // consecutive void rounds, limited by max_attempts
 	// Unjudged is true if a training round has closed since the last evaluation or release.
 	Unjudged bool   `json:",omitempty"`
@@ -125,8 +125,8 @@ type Job struct {
 	Plan   review.Plan    `json:",omitzero"`  // plan of the current or most recent run
 	Review *review.Review `json:",omitempty"` // from the last evaluation round; may be nil
 	Runs   Runs           `json:",omitzero"`
-	// Began is the round number that precedes the training rounds of that run: the number of its
-	// statistics round if it has one, or else of the previous round. It is 0 if Plan is zero.
+	// Began is the number of the round before the first training round of the run that Plan
+	// describes. This is the run's statistics round if it has one. Began is 0 if Plan is zero.
 	Began uint64 `json:",omitempty"`
 
 	Update  *Update  `json:",omitempty"` // pending job update; nil if there is none
@@ -134,11 +134,11 @@ type Job struct {
 	// OldSchemas lists the schemas that job updates have replaced, oldest first.
 	OldSchemas []OldSchema `json:",omitempty"`
 
-	// Cause holds the code and arguments of Reason. It is nil before protocol V5. Use Why to read
-	// it.
+	// Cause holds the code and arguments of Reason. It is nil before protocol version 5. Use Why to
+	// read it.
 	Cause *reasons.Reason `json:",omitempty"`
 
-	Tally tally.Job `json:",omitzero"` // time and traffic totals; empty before protocol V4
+	Tally tally.Job `json:",omitzero"` // time and traffic totals; empty before protocol version 4
 
 	parsed *parsedSpec // cached result of parsing Spec
 }
@@ -244,7 +244,8 @@ func (t *transition) endJob(c *choirv1.EndJob) error {
 		return err
 	}
 	if c.State != JobFinished && c.State != JobFailed {
-		return fmt.Errorf("%w: a job cannot be ended with state %q", ErrFormat, c.State)
+		return fmt.Errorf("%w: a job cannot be ended with state %q; expected finished or failed",
+			ErrFormat, c.State)
 	}
 	if c.State == JobFailed {
 		t.fail(j, j.MustSpec(), c.TimeMs, reasonpb.Of(c))

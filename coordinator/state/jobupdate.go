@@ -29,9 +29,9 @@ type Update struct {
 
 	Renews   bool `json:",omitempty"` // the new terms allow collecting statistics again
 	Reshapes bool `json:",omitempty"` // the job's models and statistics become incompatible
-	Beyond   bool `json:",omitempty"` // an approval of the current terms does not cover it
-	Narrows  bool `json:",omitempty"` // the new terms forbid something that the current allow
-	Approved bool `json:",omitempty"` // the latest officer's decision approves this update
+	Beyond   bool `json:",omitempty"` // an approval of the old terms does not cover the new ones
+	Narrows  bool `json:",omitempty"` // the new terms forbid something that the old ones allow
+	Approved bool `json:",omitempty"` // the most recent officer decision approves this update
 	// Interrupts is true if the update ends a run in progress. That is the case if it strengthens
 	// secure aggregation, or if an operator has continued the job in the middle of a run.
 	Interrupts bool `json:",omitempty"`
@@ -51,10 +51,12 @@ func UpdateOf(c *choirv1.SubmitJob) *Update {
 // MustSpec decodes the update's specification, like [Job.MustSpec].
 func (u *Update) MustSpec() *choirv1.JobSpec { return (&Job{Spec: u.Spec}).MustSpec() }
 
-// Binds reports whether an officer has approved this update and it narrows the job's terms. The
-// officer may have approved the job only because of the update, so the job must not continue under
-// its wider terms. Operators therefore cannot withdraw such an update, it ends a run in progress,
-// and no round opens until it has taken effect. u may be nil.
+// Binds reports whether the update is mandatory, because it narrows the job's terms and an officer
+// has approved it. The officer may have approved the job only because of the update, so the job
+// must not continue under its wider terms.
+//
+// Operators cannot withdraw a mandatory update. The update ends any run in progress, and no round
+// opens until it has taken effect. u may be nil.
 func (u *Update) Binds() bool { return u != nil && u.Approved && u.Narrows }
 
 // AwaitsRegrouping reports whether the update switches the job to secure aggregation and still
@@ -88,9 +90,9 @@ func (j *Job) restsAsPlanned() bool {
 	return j.Wakes > 0 && j.Ending.Owed > 0 && j.Ending.Failed+j.Ending.Held == 0
 }
 
-// Owed returns the due time of a recurring job's oldest outstanding run, in Unix milliseconds. It
-// returns 0 during the job's first run. A pending update with a longer every_ms postpones the due
-// time.
+// Owed returns the time, in Unix milliseconds, at which a recurring job's oldest uncompleted run is
+// or was due. It returns 0 during the job's first run. If a pending update lengthens the interval
+// between runs (every_ms), the time is postponed accordingly.
 func (s *State) Owed(j *Job) int64 {
 	owed := cmp.Or(j.Ending.Owed, j.Wakes)
 	if j.Update == nil || !j.restsAsPlanned() || s.WhyUpdateWaits(j) != "" {
@@ -142,8 +144,8 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	return nil
 }
 
-// checkUpdate returns an error if the job cannot be updated to the new terms. was holds the current
-// terms, or is nil if the audit log has none for the job.
+// checkUpdate returns an error if the job cannot be updated to the new terms. The was argument
+// holds the current terms, and is nil if the audit log has none for the job.
 func (j *Job) checkUpdate(was, terms *audit.JobTerms) error {
 	switch spec := j.MustSpec(); {
 	case j.Final != "":
@@ -180,8 +182,9 @@ func (s *State) termsOf(job string) (terms *audit.JobTerms) {
 	return terms
 }
 
-// termsNamed returns the digest of the terms that an officer's decision is checked against: those
-// of the pending update if the decision refers to them, and otherwise the job's current terms.
+// termsNamed returns the digest of the terms that an officer's decision must match. If the decision
+// refers to the pending update, these are the update's terms. Otherwise they are the job's current
+// terms.
 func (j *Job) termsNamed(d *audit.Decision) Digest {
 	if j.Update != nil && d.Terms == j.Update.Terms {
 		return d.Terms
@@ -198,8 +201,8 @@ func (j *Job) applyDecisionToUpdate(d *audit.Decision) {
 	}
 }
 
-// interruptForUpdate allows a pending update to end the current run of a job that is being
-// continued.
+// interruptForUpdate is called when an operator continues a job. If the job is in the middle of a
+// run, it allows a pending update to end that run instead of waiting for it.
 func (j *Job) interruptForUpdate() {
 	if j.Update != nil && j.Wakes == 0 {
 		u := *j.Update
@@ -259,7 +262,7 @@ func (j *Job) BetweenRuns() bool {
 	if j.Active() != nil || j.Wakes > 0 {
 		return j.Wakes > 0
 	}
-	if j.lastClosed() == nil { // only the job's own first round can register a trainer's model
+	if j.lastClosed() == nil { // a job with a trainer must first read the trainer's model
 		return !j.Declared().Family.Has(capability.Trainer) || !j.Statistics.IsZero()
 	}
 	return !j.runHasClosedRound() || j.Update.Binds() || j.Update != nil && j.Update.Interrupts
@@ -284,9 +287,10 @@ func (j *Job) lastClosed() *Round {
 	return nil
 }
 
-// UpdateNeedsPlan reports whether the first run after a job's pending update needs a non-zero plan,
-// which requires nodes with protocol V4. A plan makes nodes discard their local strategy state, and
-// numbers the run's rounds after those of an unfinished run.
+// UpdateNeedsPlan reports whether the first run after a job's pending update needs a run plan (see
+// review.Plan). A plan makes nodes discard their local strategy state, and lets the run's round
+// numbers follow those of an unfinished run. Only nodes with protocol version 4 or later support
+// plans.
 func (j *Job) UpdateNeedsPlan() bool {
 	var was, now struct{ Strategy, Compression json.RawMessage }
 	_ = json.Unmarshal(j.MustSpec().Algorithm, &was) // malformed JSON compares as different
@@ -299,16 +303,16 @@ func (j *Job) UpdateNeedsPlan() bool {
 const actionUpdate = "update"
 
 // BeginUpdate returns the command that applies a job's pending update and makes its next run due.
-// time is the leader's clock in Unix milliseconds.
+// The time argument is the leader's clock in Unix milliseconds.
 func BeginUpdate(job string, time int64, term uint64) *choirv1.Command {
 	return &choirv1.Command{Body: &choirv1.Command_ControlJob{ControlJob: &choirv1.ControlJob{
 		Job: job, Action: actionUpdate, TimeMs: time, Term: term,
 	}}}
 }
 
-// beginUpdate replaces a job's specification and terms with those of its pending update. A private
-// job keeps its schedule: if the update ends a run that has closed a round, that run counts as the
-// one run of the current period.
+// beginUpdate replaces a job's specification and terms with those of its pending update. An update
+// does not give a private job an extra run. If the update interrupts a run that has already closed
+// a round, the job waits for its next scheduled run.
 func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	u := j.Update
 	if u == nil || c.Term != t.term || t.WhyUpdateWaits(j) != "" || !j.BetweenRuns() ||
@@ -350,7 +354,7 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	j.Voids, j.Unjudged, j.Steps = 0, false, nil
 	j.restartFrom(j.Model)
 	if old := schemaDigest(was); old != schemaDigest(spec) {
-		j.Review = nil // its counts refer to the old schema
+		j.Review = nil // the review's counts refer to the old schema
 		j.OldSchemas = append(slices.Clip(j.OldSchemas), OldSchema{old, served.Version})
 	}
 	if u.Reshapes {

@@ -68,7 +68,8 @@ func (j *Job) Stated() *audit.JobTerms {
 }
 
 // Epsilon returns the largest privacy loss that any row has incurred in a job, at the job's delta.
-// The guarantee does not rely on trusting any other party. The value is for display only.
+// This bound holds even if the coordinators and all other nodes are dishonest. The value is for
+// display only.
 func (s *State) Epsilon(j *Job) float64 {
 	epsilon, _ := s.Epsilons(j)
 	return epsilon
@@ -125,9 +126,9 @@ func (s *State) HasNewModel(j *Job) bool {
 	return j.Trained > last.Round
 }
 
-// writeOff charges a private job, after a restore, for the rounds that may have run since the
-// backup. This includes a job that had ended before its last round, because it may have been
-// continued.
+// writeOff runs after a restore from backup. It charges a private job for the rounds that may have
+// run since the backup was made. A job that had ended before its last round is charged too, because
+// an operator may have continued it.
 func (t *transition) writeOff(j *Job) {
 	spec := j.MustSpec()
 	if t.Ledger.Accounts[j.Name] == nil ||
@@ -141,9 +142,9 @@ func (t *transition) writeOff(j *Job) {
 	t.record(r)
 }
 
-// On returns a copy of the state whose ledger checks rounds as if they opened on the given day,
-// which determines each job's privacy window. By default, the ledger uses the last date in the
-// audit log.
+// On returns a copy of the state in which the ledger treats the given day as today. The day
+// determines which days of rows are in each job's privacy window. By default, the ledger uses the
+// last date in the audit log.
 func (s *State) On(day dp.Day) *State {
 	then := *s
 	then.Ledger = s.Ledger.On(day)

@@ -123,8 +123,8 @@ func (m maskedRules) checkStep(s choirv1.Step) error {
 	return nil
 }
 
-// advance moves the round to step s if the number of remaining nodes reaches the minimum cohort.
-// what describes these nodes in the error.
+// advance moves the round to step s, or returns an error if fewer nodes remain than the minimum
+// cohort. The what argument describes the remaining nodes in that error.
 func (m maskedRules) advance(s choirv1.Step, nodes uint32, what string) error {
 	if nodes < m.spec.MinimumCohort {
 		return fmt.Errorf("%w: there are %d %s, but the minimum cohort is %d",
@@ -134,8 +134,8 @@ func (m maskedRules) advance(s choirv1.Step, nodes uint32, what string) error {
 	return nil
 }
 
-// fixGroups ends the keys step by assigning nodes to groups. This also ends over-selection: from
-// now on, the round's goal is the number of group members.
+// fixGroups ends the keys step by assigning nodes to groups. From now on, the round waits for all
+// group members: its goal becomes their number, even if it invited more nodes than it needed.
 func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 	m, err := t.editMasked(c.Key, c.Term, choirv1.Step_STEP_KEYS)
 	if err != nil {
@@ -163,12 +163,12 @@ func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 			return fmt.Errorf("node %s of group %d was revoked: %w", members[k], i+1, ErrStale)
 		}
 		if m.groupsAreSets() && !sets.allow(members) {
-			return fmt.Errorf("%w: group %d would change one of the job's fixed sets", ErrFormat, i+1)
+			return fmt.Errorf("%w: group %d does not match the job's fixed sets of nodes", ErrFormat, i+1)
 		}
 		share := c.Groups[i].GetShare()
 		if share != nil && (share.Ppm > 1e6 || !slices.Contains(members, share.Node)) {
-			return fmt.Errorf("%w: the largest weight share in group %d is above 100%% or names a node "+
-				"outside the group", ErrFormat, i+1)
+			return fmt.Errorf("%w: the heaviest node of group %d is invalid; it must be a member and have "+
+				"at most 100%% of the group's weight", ErrFormat, i+1)
 		}
 		g := record.Groups[i]
 		own.Groups = append(own.Groups, Group{Members: members, Size: uint32(len(members)),
@@ -178,7 +178,7 @@ func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 			Sets: c.Groups[i].Sets})
 		for _, set := range c.Groups[i].Sets {
 			if !sets.allow(own.Groups[i].Names(set)) {
-				return fmt.Errorf("%w: group %d would change one of the job's fixed sets", ErrFormat, i+1)
+				return fmt.Errorf("%w: group %d does not match the job's fixed sets of nodes", ErrFormat, i+1)
 			}
 		}
 	}
@@ -215,7 +215,7 @@ func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 				ErrCohort, i+1)
 		}
 		g.Sharers, g.Sets = set, setsWithin(g.Sets, set)
-		for _, within := range g.Sets { // fix them now: their sums are revealed without another step
+		for _, within := range g.Sets { // store now: no later step precedes revealing their sums
 			m.j.addFixedSet(sets, g.Names(within))
 		}
 	}
@@ -237,8 +237,8 @@ func (m maskedRules) accept(b Batch) error {
 	for _, node := range b.Nodes {
 		i, ok := slices.BinarySearch(g.Members, node)
 		if !ok || g.Sharers>>i&1 == 0 {
-			return fmt.Errorf("%w: a batch must contain only sharers from one group, and node %s is not "+
-				"one of them",
+			return fmt.Errorf("%w: all nodes of a batch must be in the same group and have distributed "+
+				"their secret shares; this is not true of node %s",
 				ErrFormat, node)
 		}
 		g.Survivors |= 1 << i
@@ -262,7 +262,7 @@ func (m maskedRules) charge(c *choirv1.Charge) (nodes []string, err error) {
 		return nil, err
 	}
 	if !isBitmap(c.Confirmed, len(own.Groups)) {
-		return nil, fmt.Errorf("%w: confirmed is not a valid bitmap for %d groups",
+		return nil, fmt.Errorf("%w: the bitmap of confirmed groups is not valid for %d groups",
 			ErrFormat, len(own.Groups))
 	}
 	record := &audit.GroupsConfirmed{Job: m.j.Name, Round: m.r.Number, Attempt: m.r.Attempt,
@@ -274,8 +274,8 @@ func (m maskedRules) charge(c *choirv1.Charge) (nodes []string, err error) {
 			continue
 		}
 		if !g.Viable {
-			return nil, fmt.Errorf("%w: group %d has too few survivors, or is a fixed set with "+
-				"missing members",
+			return nil, fmt.Errorf("%w: group %d cannot be unmasked: it has too few accepted updates, or "+
+				"is a fixed set with missing members",
 				ErrCohort, i+1)
 		}
 		survivors := g.Names(g.Survivors)
@@ -294,7 +294,8 @@ func (m maskedRules) charge(c *choirv1.Charge) (nodes []string, err error) {
 func (m maskedRules) close(c *choirv1.CloseRound) error {
 	r, own := m.r, m.r.Masks
 	if !isBitmap(c.Counted, len(own.Groups)) {
-		return fmt.Errorf("%w: counted is not a valid bitmap for %d groups", ErrFormat, len(own.Groups))
+		return fmt.Errorf("%w: the bitmap of counted groups is not valid for %d groups",
+			ErrFormat, len(own.Groups))
 	}
 	record := &audit.GroupsCounted{Job: m.j.Name, Round: r.Number, Attempt: r.Attempt}
 	for i := range own.Groups {
@@ -328,7 +329,8 @@ func (t *transition) failGroup(j *Job, r *Round, node string) error {
 	switch g := &r.Masks.Groups[i]; {
 	case g.Failed:
 	case !g.Confirmed || r.Phase != PhaseCharged:
-		return fmt.Errorf("group %d of round %d is not being unmasked: %w", i+1, r.Number, ErrStale)
+		return fmt.Errorf("cannot record a failed sum for group %d of round %d, because the group is "+
+			"not being unmasked: %w", i+1, r.Number, ErrStale)
 	default:
 		g.Failed = true
 		t.record(&audit.Incident{Job: j.Name, Round: r.Number, Attempt: r.Attempt,

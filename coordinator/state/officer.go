@@ -122,8 +122,10 @@ func (t *transition) requireOfficer(c *choirv1.RequireOfficer) error {
 }
 
 // beginOversight must be called before each change to the policy. Before the first change, it
-// records the protocol version in the audit log. This is not done earlier because permitRelease
-// rejects nothing without a policy, and older versions of choir can then still read the log.
+// records the protocol version in the audit log.
+//
+// The record is not needed earlier, because permitRelease rejects nothing until there is a policy.
+// Delaying the record keeps the log readable for older versions of choir.
 func (t *transition) beginOversight() {
 	if t.Policy == (Policy{}) {
 		t.recordProtocol()

@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// CheckRemoval returns an error if the coordinator is the only one left that can decrypt the shares
-// of a round that is being unmasked. Such a round cannot be retried, and might never finish.
+// CheckRemoval returns an error if removing a coordinator would block a round that is being
+// unmasked. That is the case if no other coordinator can decrypt the round's secret shares. Such a
+// round cannot be retried, so it might never finish.
 func (s *State) CheckRemoval(coordinator string) error {
 	for _, job := range slices.Sorted(maps.Keys(s.Jobs)) {
 		r := s.Jobs[job].Active()

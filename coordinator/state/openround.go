@@ -19,8 +19,9 @@ import (
 )
 
 // maxCandidates returns the maximum number of models in an evaluation round. The limit exists
-// because the CloseRound command carries two histograms per model. A limit of 8 covers the variants
-// of two models; protocol V2 adds more variants and the served model.
+// because the CloseRound command carries two histograms per model. The original limit of 8 covers
+// the variants of two models. Protocol version 2 raises it to cover more variants and the served
+// model.
 func (t *transition) maxCandidates() int {
 	if protocol.SmallVariants.In(t.Speaks()) {
 		return 16
@@ -95,7 +96,8 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	case t.LacksMasks(j) != "":
 		return t.permitRounds(j, spec)
 	case len(c.NoiseSeed) > 0:
-		return fmt.Errorf("%w: a noise seed is set, but no mechanism uses it", ErrFormat)
+		return fmt.Errorf("%w: the round has a noise seed, but no privacy mechanism uses one; the seed "+
+			"must be empty", ErrFormat)
 	}
 	if err := j.beginSets(c); err != nil {
 		return err
@@ -120,7 +122,8 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	}
 	if kind == choirv1.RoundKind_ROUND_KIND_TRAIN && r.Model != j.Model ||
 		kind == choirv1.RoundKind_ROUND_KIND_EVALUATE && r.Candidates[0] != j.Model {
-		return fmt.Errorf("open round %d of job %s: the model is not the job's current model: %w",
+		return fmt.Errorf("open round %d of job %s: the proposed model differs from the job's current "+
+			"model: %w",
 			r.Number, j.Name, ErrStale)
 	}
 	if r.Strategy, err = optionalDigest("strategy_state", c.StrategyState); err != nil {
@@ -128,7 +131,8 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	}
 	if want := (kind == choirv1.RoundKind_ROUND_KIND_TRAIN); want && r.Strategy != j.Strategy ||
 		!want && !r.Strategy.IsZero() {
-		return fmt.Errorf("open round %d of job %s: the strategy state is not the job's current one: %w",
+		return fmt.Errorf("open round %d of job %s: the proposed strategy state differs from the job's "+
+			"current one: %w",
 			r.Number, j.Name, ErrStale)
 	}
 	r.Steps = j.stepsFor(r)
@@ -193,7 +197,8 @@ func (t *transition) roundModels(c *choirv1.OpenRound) (Digest, []Digest, error)
 	train, evaluate := c.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN,
 		c.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE
 	if train == m.IsZero() || evaluate == (len(ds) == 0) || len(ds) > t.maxCandidates() {
-		return m, nil, fmt.Errorf("%w: a %v round cannot have model %v and %d candidates",
+		return m, nil, fmt.Errorf("%w: a %v round cannot have model %v and %d candidates; only a "+
+			"training round has a model, and only an evaluation round has a limited number of candidates",
 			ErrFormat, c.Kind, m, len(ds))
 	}
 	return m, ds, nil
@@ -235,7 +240,7 @@ func (t *transition) cohort(
 	}
 	var free []string
 	ledger := t.Ledger.On(dp.DayOf(time.UnixMilli(c.TimeMs)))
-	eligible, left := 0, 0 // left counts nodes with budget, even if unavailable or reserved
+	eligible, left := 0, 0 // left: nodes with budget, even if they cannot be invited now
 	for i, name := range names {
 		n := t.Nodes[name]
 		if !n.May(spec) {
@@ -336,9 +341,10 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 	return sha256.Sum256(w.Buf)
 }
 
-// compact returns a copy of rounds without the details that are too old to be needed for receipts.
-// It keeps the details of rounds that closed within the last KeepRounds rounds. A round may have
-// many abandoned attempts, so their details are kept only for the last KeepRounds attempts.
+// compact returns a copy of the rounds in which old attempts have lost their details, because
+// receipts no longer need them. A closed attempt keeps its details for KeepRounds rounds. An
+// abandoned attempt must also be among the last KeepRounds attempts, because one round may have
+// many of them.
 func compact(rounds []*Round, number uint64) []*Round {
 	rounds = slices.Clone(rounds)
 	for i, r := range rounds {

@@ -24,8 +24,9 @@ func (s *State) NextOrder() uint64 { return s.Orders.Next(s.Restored.number()) }
 // NodeKey returns the public key of a node, revoked or not. It is nil if the node never enrolled.
 func (s *State) NodeKey(name string) []byte { return s.Nodes[name].Key }
 
-// OrderSecrets returns the secret blobs of the orders that at least one non-revoked node has not
-// confirmed yet. These blobs must be kept.
+// OrderSecrets returns the blobs that hold the secrets of outstanding orders. These blobs must be
+// kept. An order is outstanding until every node that must confirm it has done so or has been
+// revoked.
 func (s *State) OrderSecrets() (ids []Digest) {
 	for _, o := range s.Orders {
 		waits := func(node string) bool {
@@ -86,7 +87,8 @@ func (s *State) SiftConfirmations(batch []audit.Confirmation) ([]audit.Confirmat
 		if c.Gaps == "" || protocol.ConfirmationGaps.In(s.Speaks()) {
 			return false
 		}
-		early = fmt.Errorf("confirmation of order %d by node %.64q: reporting gaps requires protocol 4",
+		early = fmt.Errorf("confirmation of order %d by node %.64q: the confirmation reports gaps, "+
+			"which requires protocol version 4",
 			c.Order,
 			c.Node)
 		return true

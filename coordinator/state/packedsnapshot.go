@@ -121,7 +121,7 @@ func unpack(r *bufio.Reader) (*State, error) {
 			s.Protocol, protocol.Current, ErrNewer)
 	}
 	if s.Jobs == nil {
-		return nil, errors.New("the snapshot has no map of jobs")
+		return nil, errors.New("the snapshot is incomplete: its Jobs field is missing")
 	}
 	for {
 		j, err := decodeStrict[Job](d)
@@ -160,8 +160,8 @@ func readLog(r *bufio.Reader) (audit.Log, error) {
 	return log.Log(), nil
 }
 
-// unexpectedEnd converts io.EOF to io.ErrUnexpectedEOF, for reads at which a complete snapshot
-// cannot end.
+// unexpectedEnd converts io.EOF to io.ErrUnexpectedEOF. It is used where more data must follow, so
+// that the end of the file means a truncated snapshot.
 func unexpectedEnd(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF

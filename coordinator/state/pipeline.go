@@ -27,8 +27,9 @@ func (r *Round) noteAhead(c *choirv1.CutRound) (err error) {
 	return err
 }
 
-// Preparer returns the previous round if it has prepared keys that the given attempt may use, and
-// nil otherwise. Keys may mask only one input, so only the first attempt at a round can use them.
+// Preparer returns the previous round if the given attempt may use keys that were prepared during
+// that round. Otherwise it returns nil. Only the first attempt at a round may use them, because a
+// key must never mask two different inputs.
 func (j *Job) Preparer(key *choirv1.RoundKey, kind choirv1.RoundKind) *Round {
 	if key.Round == 0 || key.Attempt != j.Past+1 || kind != choirv1.RoundKind_ROUND_KIND_TRAIN {
 		return nil

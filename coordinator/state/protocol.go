@@ -302,7 +302,7 @@ func SpecNeeds(s *choirv1.JobSpec) uint32 {
 		protocol.ImportedModels.NeededIf(s.GetImported()),
 		protocol.LargeJobs.NeededIf(len(s.GetAlgorithm()) > maxAlgorithmBytes),
 	)
-	if later > protocol.Oldest { // ignore the student's layers, or existing logs would not replay
+	if later > protocol.Oldest { // skip StudentNeeds, so that existing logs still replay
 		return max(base, later)
 	}
 	label := task.LabelKind(s.GetSchema())
@@ -431,8 +431,8 @@ func writtenByNewer(c *choirv1.Command) bool {
 		hasNewKeys(spec.GetAlgorithm(), &fedavg.Settings{})
 }
 
-// hasNewKeys reports whether b is valid JSON for the type of into, but has keys that the type does
-// not define.
+// hasNewKeys reports whether b can be decoded as JSON into the target (into), but has keys that the
+// target's type does not define.
 func hasNewKeys(b []byte, into any) bool {
 	if len(b) == 0 || json.Unmarshal(b, into) != nil {
 		return false

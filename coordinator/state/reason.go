@@ -37,7 +37,8 @@ func (t *transition) setReason(j *Job, r *reasons.Reason) {
 // does not depend on which codes this version of choir defines.
 func checkReason(c reasonpb.Message) error {
 	if size := proto.Size(c.GetCause()); size > MaxReason {
-		return fmt.Errorf("%w: cause has %d bytes, but the limit is %d", ErrFormat, size, MaxReason)
+		return fmt.Errorf("%w: the reason's code and arguments have %d bytes, but the limit is %d",
+			ErrFormat, size, MaxReason)
 	}
 	return checkText("reason", c.GetReason(), MaxReason)
 }

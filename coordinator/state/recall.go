@@ -13,10 +13,11 @@ import (
 )
 
 // A recall order permanently withdraws a model. It applies to every release with the same model
-// file, ends the jobs that train from its weights, and releases an earlier model instead. A copy of
-// the model under another name is a different file, and nodes identify models only by file.
-// Removing such a copy from the nodes therefore takes its own recall order; until then, no new job
-// or release may use it.
+// file, ends the jobs that train from the model's weights, and releases an earlier model instead.
+//
+// Nodes identify models only by file, and a copy of the model under another name is a different
+// file. Removing such a copy from the nodes therefore requires a separate recall order. No new job
+// or release may use the copy in the meantime.
 
 // Blobs returns the blob digest of each variant.
 func (r Release) Blobs() (blobs [][32]byte) {
@@ -46,7 +47,8 @@ func (s *State) checkRecall(o *audit.Order) error {
 	}
 	err := s.Orders.CheckRecall(o, of, s.Restored.number())
 	earlier := s.Orders.Recalling(o.Model, o.Version, o.Blobs...)
-	if err == nil && earlier != nil && len(s.Weights) == 0 { // this rule applied before protocol V4
+	// this rule applied before protocol version 4
+	if err == nil && earlier != nil && len(s.Weights) == 0 {
 		return fmt.Errorf("the release was already recalled by order %d", earlier.Number)
 	}
 	return err
@@ -55,7 +57,7 @@ func (s *State) checkRecall(o *audit.Order) error {
 // recall carries out a recall order that was just recorded. oldest is the lowest protocol version
 // among the nodes.
 func (t *transition) recall(o *audit.Order, oldest uint32) error {
-	first := uint64(0) // first recalled release; all models derived from it are later
+	first := uint64(0) // lowest recalled version; earlier ones cannot derive from it
 	for _, r := range t.Releases[o.Model] {
 		if r.Recalled == 0 && o.Recalls(r.Model, r.Version, r.Blobs()...) {
 			r.Recalled, r.Deleted, first = o.Number, true, cmp.Or(first, r.Version)
@@ -81,8 +83,9 @@ func (s *State) recalledBy(model string, version uint64) uint64 {
 }
 
 // fallBack moves nodes off a recalled model by adding rollback releases, which nodes of every
-// protocol version support. Older nodes cannot read every release, so they may need a separate
-// rollback. That rollback is added first, and newer nodes skip it.
+// protocol version support. Nodes with an older protocol version may be unable to read the
+// replacement, and then get a separate rollback to a release that they can read. This separate
+// rollback is added first, so newer nodes skip it.
 func (t *transition) fallBack(o *audit.Order, before uint64, oldest uint32) error {
 	next, ok := t.Newest(o.Model)
 	moves := next.Recalled == o.Number || t.recalledBy(o.Model, next.Canary.After) == o.Number
@@ -106,8 +109,9 @@ func (t *transition) fallBack(o *audit.Order, before uint64, oldest uint32) erro
 	return t.republish(next)
 }
 
-// replacement returns the newest release with a version below before that can be rolled back to,
-// and that nodes with protocol version speaks can use.
+// replacement returns the newest release that can replace a recalled one. Its version must be lower
+// than the before argument, and it must not require a newer protocol version than the speaks
+// argument.
 func (t *transition) replacement(model string, before uint64, speaks uint32) (Release, bool) {
 	return t.newest(model, func(r Release) bool {
 		return r.Version < before && protocol.Of(r.Protocol) <= speaks && t.canRollBackTo(r)
@@ -121,8 +125,8 @@ func (t *transition) canRollBackTo(r Release) bool {
 		t.permitRelease(r) == nil
 }
 
-// strandsNodes reports whether a recall leaves nodes with protocol version speaks without a later
-// release to switch to.
+// strandsNodes reports whether a recall leaves nodes with the given protocol version without a
+// later release to switch to.
 func (s *State) strandsNodes(o *audit.Order, speaks uint32) bool {
 	last, _ := s.newest(o.Model, func(r Release) bool {
 		return protocol.Of(r.Protocol) <= speaks &&
@@ -136,9 +140,11 @@ func (t *transition) republish(r Release) error {
 	return t.addRelease(r)
 }
 
-// trainsFrom reports whether a job's next round would use a recalled model, or a model trained from
-// it since the job's last release. An idle job normally would not, because it continues from the
-// served release. After a failed run, however, it may continue from its own model.
+// trainsFrom reports whether a job's next round would build on a recalled model. This includes
+// models that the job has trained from the recalled one since its last release.
+//
+// The result is normally false for an idle job, because its next run starts from the served
+// release. After a failed run, however, the job may continue from its own model.
 func (s *State) trainsFrom(j *Job, o *audit.Order) bool {
 	spec := j.MustSpec()
 	switch {
@@ -176,8 +182,8 @@ func (t *transition) endRecalled(name string, o *audit.Order) error {
 }
 
 // endIfRecalled ends a job whose current model is a recalled one, for example because the same
-// updates have reproduced it. It runs after a command about the job. refused is that command's
-// error, and is returned unchanged if it is not nil.
+// updates have reproduced that model. It runs after a command about the job. The refused argument
+// is the command's error; if it is not nil, endIfRecalled returns it and does nothing else.
 func (t *transition) endIfRecalled(name string, refused error) error {
 	j := t.Jobs[name]
 	if refused != nil || j.Ended() || j.Wakes > 0 {
@@ -202,8 +208,9 @@ func (s *State) checkStart(spec *choirv1.JobSpec, model Digest) error {
 	return nil
 }
 
-// Ends reports whether the release was intended for the node and has been recalled. In that case,
-// the node is not offered any earlier release.
+// Ends reports whether the search for a release to offer the node ends at this release. It does if
+// the release was intended for the node and has been recalled. The node is then not offered any
+// earlier release.
 func (r Release) Ends(node string) bool {
 	return r.Recalled > 0 && r.Withheld() == "" && r.Gets(node)
 }

@@ -27,16 +27,16 @@ const actionRetrainUnreleased = "onward"
 // actionRest is the action in the audit record of a job that becomes idle.
 const actionRest = "rest"
 
-// Again returns the command that starts the next run of an idle recurring job. time is the leader's
-// clock in Unix milliseconds.
+// Again returns the command that starts the next run of an idle recurring job. The time argument is
+// the leader's clock in Unix milliseconds.
 func Again(job string, time int64, term uint64) *choirv1.Command {
 	return &choirv1.Command{Body: &choirv1.Command_ControlJob{ControlJob: &choirv1.ControlJob{
 		Job: job, Action: actionRetrain, TimeMs: time, Term: term,
 	}}}
 }
 
-// beginRest makes a job idle and schedules its next run for every_ms after from, a time in Unix
-// milliseconds.
+// beginRest makes a job idle and schedules its next run. That run is due every_ms after the given
+// time (from), which is in Unix milliseconds.
 func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason *reasons.Reason) {
 	j.Wakes, j.Runs.MayTry = from+int64(spec.EveryMs), false
 	t.setReason(j, reason)
@@ -47,8 +47,8 @@ func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason
 }
 
 // runNow makes an idle job's next run due immediately, for example because new rows have arrived.
-// It reports whether that was allowed. Before protocol V4 no run has an Ending, so replaying an old
-// log still rejects the request.
+// It reports whether that was allowed. It is never allowed before protocol version 4, where runs
+// have no Ending, so a replay of an old log rejects the request as it originally did.
 func (s *State) runNow(j *Job) bool {
 	if j.Wakes == 0 || j.Ending.Time == 0 || j.hasFixedSchedule() || s.HeldByRecall(j) {
 		return false
@@ -57,9 +57,10 @@ func (s *State) runNow(j *Job) bool {
 	return true
 }
 
-// hasFixedSchedule reports whether a job must not run more often than its terms allow. Privacy
-// budgets are calculated per period, and the masked sums of runs in quick succession would differ
-// by the rows of only a few nodes.
+// hasFixedSchedule reports whether a job must not run more often than its terms allow. This applies
+// to approved, private and masked jobs. A private job's budget is calculated per period. In a
+// masked job, the sums of two runs in quick succession would differ by the rows of only a few
+// nodes, and could expose those rows.
 func (j *Job) hasFixedSchedule() bool { return j.Approved != "" || j.Declared().Guarded() }
 
 // retrain starts the next run of an idle job.
@@ -143,11 +144,13 @@ func (t *transition) chooseStart(j *Job, spec *choirv1.JobSpec, b *choirv1.Basel
 	return actionRetrain
 }
 
-// keepsUnreleasedModel reports whether a job continues from a model that did not beat the job's own
-// release. A private job with a window does so: its runs are short and noisy, so good runs often
-// lose, and discarding them could leave a poor release in place indefinitely. After losing for a
-// whole window, the job restarts from the release, so that a bad model does not persist. A rollback
-// is a newer release, so it also causes a restart.
+// keepsUnreleasedModel reports whether a job's next run continues from the job's last model, even
+// though that model did not beat the job's own release.
+//
+// Only a private job with a privacy window does so. Its runs are short and noisy, so good runs
+// often fail to beat the release. Discarding them could leave a poor release in place indefinitely.
+// If no run beats the release for a whole window, the job restarts from the release, so that a bad
+// model does not persist. The job also restarts after a rollback, which counts as a newer release.
 func (s *State) keepsUnreleasedModel(j *Job, spec *choirv1.JobSpec) bool {
 	r, ok := s.Baseline(spec)
 	if !ok || r.Version != j.Release || j.Declared().Privacy.Window == 0 || j.Statistics.IsZero() ||

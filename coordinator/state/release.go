@@ -52,8 +52,8 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	spec := j.MustSpec()
 	model, ok := j.releasableModel(spec, c.Round)
 	spent := t.BudgetSpent(j)
-	// Only the leader learns when the nodes' own budgets are spent, so the command carries that
-	// reason.
+	// Nodes report only to the leader that their own privacy budgets are spent, so the leader puts
+	// that reason in the command.
 	if c.Spent != "" && j.Declared().Privacy.Protects() {
 		if err := checkText("reason", c.Spent, MaxReason); err != nil {
 			return err

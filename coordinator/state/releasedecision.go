@@ -68,10 +68,12 @@ func (j *Job) whyNotReleased(labelTask task.Task, served, own Evaluation) *reaso
 	return nil
 }
 
-// whyNotByReview returns the reason why the review, the nodes' row-by-row comparison of the two
-// models, prevents a release. It returns nil if the model may be released. byFigures is the result
-// of comparing only the metrics. It is used if the review misses more than a quarter of the
-// evaluating nodes or rows, for example because nodes run an older version.
+// whyNotByReview returns the reason why the review prevents a release, or nil if the model may be
+// released. In the review, nodes compare the new model with the served model row by row.
+//
+// The byFigures argument is the result of comparing only the models' metrics. It decides instead if
+// the review covers less than three quarters of the evaluating nodes or rows, for example because
+// some nodes run an older version.
 func (j *Job) whyNotByReview(
 	m review.Model, served, own Evaluation, byFigures *reasons.Reason,
 ) *reasons.Reason {
@@ -94,9 +96,11 @@ func (j *Job) whyNotByReview(
 }
 
 // isSignificantlyWorse reports whether a model's primary metric is below that of the served model
-// by more than sampling noise. It always returns false for error metrics, where lower is better:
-// the review has already compared the loss, and the sums of two models are in different units if
-// their statistics differ.
+// by more than sampling noise.
+//
+// It always returns false for metrics where lower is better, such as RMSE. The row-by-row review
+// has already compared the loss in that case. Also, the error sums of two models are in different
+// units if the models use different column statistics.
 func isSignificantlyWorse(labelTask task.Task, served, own Evaluation) bool {
 	before, after := served.counts(), own.counts()
 	return !labelTask.Figures()[0].Lower &&

@@ -27,9 +27,9 @@ func (r Restoration) number() uint64 {
 	return r.Numbers[len(r.Numbers)-1]
 }
 
-// LostIn returns the number of the restore in which an attempt was lost, for an attempt number that
-// is not in the log. It returns 0 if no restore lost the attempt, in which case it may still be
-// opened.
+// LostIn is for an attempt number that is not in the log. If the attempt was lost because the
+// federation was restored from a backup, LostIn returns the number of that restore. Otherwise it
+// returns 0, and the attempt may still be opened later.
 func (s *State) LostIn(attempt uint32) uint64 {
 	for _, number := range s.Restored.Numbers {
 		if number > audit.RestoreOf(attempt) {

@@ -55,7 +55,8 @@ func (j *Job) Notes() (notes []string) {
 }
 
 // SchemaNotes returns a note if nodes still serve a model from before the job's schema was updated.
-// The job's counts of rows that its schema does not cover then do not apply to that model.
+// The note is needed because the job counts the rows that its new schema does not cover, and these
+// counts do not apply to the served model.
 func (s *State) SchemaNotes(j *Job) []string {
 	r, ok := s.Baseline(j.MustSpec())
 	first := r

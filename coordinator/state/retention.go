@@ -16,8 +16,8 @@ import (
 // ActionKeep is the ControlJob action that changes how many models from past rounds a job keeps.
 const ActionKeep = "keep"
 
-// modelsToKeep returns the number of past models that a new job keeps. Before protocol V2 it is 0:
-// such jobs keep all models until an operator sets a number.
+// modelsToKeep returns the number of past models that a new job keeps. Before protocol version 2 it
+// is 0: such jobs keep all models until an operator sets a number.
 func (t *transition) modelsToKeep(spec *choirv1.JobSpec) uint32 {
 	if !protocol.Retention.In(t.Speaks()) {
 		return 0
@@ -74,8 +74,8 @@ func (t *transition) deleteJob(c *choirv1.DeleteJob) error {
 	t.Jobs, t.Deleted = maps.Clone(t.Jobs), put(t.Deleted, j.Name, true)
 	delete(t.Jobs, j.Name)
 	if protocol.FixedSets.In(t.Speaks()) && !j.Declared().Guarded() {
-		// An update never weakens a job's protection, so this job has always been unprotected, and
-		// nodes may continue to report metrics for its releases.
+		// The job is unprotected now, and a job update never weakens protection, so it has always
+		// been unprotected. Nodes may therefore continue to report metrics for its releases.
 		t.editReleasesOf(j, func(r *Release) { r.WasPlain = true })
 	}
 	if protocol.PrivateLineage.In(t.Speaks()) && t.AvoidsPlain(j.MustSpec()) {

@@ -11,26 +11,32 @@ import (
 )
 
 // A recurring job keeps retrying. If a run fails, or too few nodes evaluate it, the job waits and
-// tries again, with an exponential backoff of at most every_ms. It ends only because of a recall,
-// an officer's halt, spent budget_rounds, or a masked sum that must not be repeated (see Outlasts).
+// tries again. The delay grows exponentially, up to every_ms. The job ends only in these cases:
+//
+//   - its model is recalled;
+//   - an officer halts it;
+//   - its nodes have used up their budget_rounds;
+//   - continuing would repeat a masked sum and could expose a node (see Outlasts).
 
 // Outcomes of a recurring job's run.
 const (
 	RunReleased  = "released"
 	RunLost      = "lost"      // the model was evaluated and was not good enough
 	RunOvertaken = "overtaken" // a person changed the served release, or must decide on it
-	RunHeld      = "held"      // too few of the model's Backers evaluated the new model
+	RunHeld      = "held"      // too few of the earlier evaluators evaluated the new model
 	RunFailed    = "failed"
 )
 
-// Ending describes how the last run of a recurring job ended. It is empty before protocol V4.
+// Ending describes how the last run of a recurring job ended. It is empty before protocol version
+// 4.
 type Ending struct {
 	Outcome string `json:",omitempty"`
-	// Time is the leader's clock when the run ended, and Owed is the due time of the oldest
-	// outstanding run, both in Unix milliseconds. Held and failed runs do not advance Owed.
+	// Time is the leader's clock when the run ended. Owed is the due time of the oldest run that
+	// has not been completed; it does not advance if a run ends as RunHeld or RunFailed. Both are
+	// in Unix milliseconds.
 	Time, Owed int64 `json:",omitempty"`
 
-	Failed, Held uint32 `json:",omitempty"` // numbers of consecutive failed and held runs
+	Failed, Held uint32 `json:",omitempty"` // consecutive runs that ended as RunFailed and RunHeld
 	// Interrupted is true if the job is idle because a run failed part of the way through. Resumes
 	// is true if the job will finish that run instead of starting a new one; only private jobs do
 	// so.
@@ -40,8 +46,8 @@ type Ending struct {
 // maxFirstRetryDelay is the maximum delay before the first retry.
 const maxFirstRetryDelay = time.Minute
 
-// retryDelay returns how long a job waits before a retry, in milliseconds. runs is the number of
-// consecutive failed or held runs.
+// retryDelay returns how long a job waits before a retry, in milliseconds. The runs argument is the
+// number of consecutive runs that ended as RunFailed or RunHeld.
 func retryDelay(spec *choirv1.JobSpec, runs uint32) int64 {
 	every := int64(spec.EveryMs)
 	return min(min(maxFirstRetryDelay.Milliseconds(), every/8)<<min(runs-1, 30), every)
@@ -65,8 +71,8 @@ func (t *transition) finishRun(
 	j.retryAt(now+retryDelay(spec, j.Ending.Held), j.Runs.Due)
 }
 
-// retryAt schedules a job's next run for time at. After a trial, due is the time of the next
-// scheduled run, and the job does not run before then.
+// retryAt schedules a job's next run for the later of two times. The first (at) is the time of the
+// retry. The second (due) is set only after a trial, and is the time of the next scheduled run.
 func (j *Job) retryAt(at, due int64) {
 	j.Wakes = max(at, due)
 	if due > j.Ending.Time {
@@ -76,9 +82,11 @@ func (j *Job) retryAt(at, due int64) {
 
 func (e Ending) overdueSince(now int64) int64 { return min(cmp.Or(e.Owed, now), now) }
 
-// fail ends a job as failed. For a recurring job it ends only the current run and schedules a
-// retry. now is the leader's clock in Unix milliseconds. It is 0 in older logs and for permanent
-// failures, which end a recurring job too.
+// fail ends a job as failed. For a recurring job, it ends only the current run and schedules a
+// retry.
+//
+// The now argument is the leader's clock in Unix milliseconds. It is 0 for a permanent failure and
+// in older logs, and fail then ends even a recurring job.
 func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reasons.Reason) {
 	if now <= 0 || spec.EveryMs == 0 {
 		t.end(j, JobFailed, reason)
@@ -91,9 +99,9 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reas
 		e.Outcome, e.Held, e.Interrupted = RunFailed, 0, true
 		t.record(&audit.JobControlled{Job: j.Name, Action: audit.ActionFail,
 			Spec: sha256.Sum256(j.Spec)})
-		// A private job's budget covers one run per period. Within the period, the job can
-		// therefore only finish the failed run. With shared noise it cannot even do that, because
-		// every attempt is charged.
+		// A private job's budget covers one run per period. Until the next period, the job may
+		// therefore finish the failed run, but not start a new one. A job with shared noise may not
+		// even finish the run, because each of its attempts is charged.
 		if a := t.Ledger.Accounts[j.Name]; a != nil {
 			e.Resumes = pause < int64(spec.EveryMs) && !a.Shared && !j.hasOnlyVoidRounds(spec)
 			if !e.Resumes {

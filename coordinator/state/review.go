@@ -9,10 +9,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Reviewable returns the indexes of the evaluation round's candidates that are included in the
-// review, in which nodes compare models row by row. These are the float32 models of the last round
-// and of the best round, followed by the served model. The result is empty if the job does not
-// support reviews. sets is true if the round enables fixed sets for the job.
+// Reviewable returns the indexes of the candidates that nodes compare row by row (the review) in an
+// evaluation round. These are the float32 models of the last round and of the best round, followed
+// by the served model. The result is empty if the job does not support reviews. The sets argument
+// is true if the round enables fixed sets for the job.
 func (j *Job) Reviewable(
 	spec *choirv1.JobSpec, candidates []Digest, sets bool,
 ) (reviewed []uint32, againstServed bool) {

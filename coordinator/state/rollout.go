@@ -23,14 +23,15 @@ import (
 type Canary struct {
 	Percent uint32 // percentage of the nodes that receive the release
 	After   uint64 // version that the other nodes keep
-	Last    Digest // a node receives the release if its canaryTicket is at most this
+	Last    Digest // highest canaryTicket of the nodes that receive the release
 }
 
 // maxCanaryPercent is the maximum percentage of the nodes that can receive a canary.
 const maxCanaryPercent = 99
 
 // minCanaryNodes is the minimum number of nodes that receive a canary, provided that there are more
-// nodes than that. Feedback from a single node is never shown.
+// nodes than that. A canary on one node would be useless, because feedback from a single node is
+// never shown.
 const minCanaryNodes = 2
 
 // IsCanary reports whether only some nodes receive the release.
@@ -77,10 +78,11 @@ func (s *State) drawCanary(model, job string, percent uint32) Canary {
 	return c
 }
 
-// canaryCandidates returns the nodes from which a canary is drawn: those that participated in its
-// job. The job of a pushed model may have no participants, so those of earlier releases' jobs are
-// added, newest first, until there are enough. If there are still too few, it returns all nodes.
-// Revoked nodes are always excluded.
+// canaryCandidates returns the nodes that may be selected for a canary. These are the nodes that
+// recently trained in the release's job. That may not be enough: the job of a pushed model, for
+// example, may have no participants. In that case, the participants in the jobs of earlier releases
+// are added, newest release first. If there are still too few, it returns all nodes. Revoked nodes
+// are always excluded.
 func (s *State) canaryCandidates(model, job string) (names []string) {
 	revoked := func(name string) bool { return s.Nodes[name].Revoked }
 	jobs := []string{job}
@@ -113,7 +115,7 @@ func (s *State) recentTrainers(job string) (names []string) {
 	return slices.Sorted(maps.Keys(of))
 }
 
-// newest returns the newest published release of a model for which fits returns true.
+// newest returns the newest published release of a model that satisfies the predicate fits.
 func (s *State) newest(model string, fits func(Release) bool) (Release, bool) {
 	for _, r := range slices.Backward(s.Releases[model]) {
 		if r.Withheld() == "" && fits(r) {
@@ -175,9 +177,9 @@ func (t *transition) whyNoRollback(old Release) string {
 	return ""
 }
 
-// mayBeSuperseded reports whether a release predates the last restore. Nodes may then be serving a
-// later release that is missing from the backup, and only a release with a higher version can
-// replace it.
+// mayBeSuperseded reports whether a release was made before the federation was last restored from a
+// backup. If so, nodes may be serving a later release that is missing from the backup. Only a
+// release with a higher version can replace that lost release.
 func (s *State) mayBeSuperseded(r Release) bool {
 	return protocol.RestoredRollbacks.In(s.Speaks()) &&
 		r.Version <= audit.NumbersAfter(s.Restored.number())

@@ -21,7 +21,8 @@ func (s *State) PresentRoster() audit.Roster {
 }
 
 // extendChain appends the current roster to RosterChain, unless it is already there. The initial
-// roster needs no link, because no node can have an older roster.
+// roster is not added: the chain lets nodes verify a roster from an older one, and no older one
+// exists.
 func (t *transition) extendChain(resignation []byte) {
 	n := len(t.RosterChain)
 	if !protocol.RosterChain.In(t.Speaks()) || t.Voters == 0 ||

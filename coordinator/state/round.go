@@ -128,8 +128,8 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 	r.CutPPM, r.ErasedPPM = c.CutPpm, c.ErasedPpm
 	if lost := max(r.CutPPM, r.ErasedPPM); lost > 1e6 || lost > 0 &&
 		r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN {
-		return fmt.Errorf("%w: invalid fraction of clipped or zeroed coordinates, %d millionths, for a "+
-			"%v round",
+		return fmt.Errorf("%w: %d millionths of the coordinates were clipped or zeroed in a %v round; "+
+			"expected at most 1000000 in a training round, and 0 in any other",
 			ErrFormat, lost, r.Kind)
 	}
 	if r.Next, err = optionalDigest("model", c.Model); err != nil {
@@ -146,7 +146,8 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 	wantModel := r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE && !j.IsQuery()
 	wantStatistics := r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS
 	if r.Next.IsZero() == wantModel || statistics.IsZero() == wantStatistics {
-		return fmt.Errorf("%w: a %v round cannot close with model %v and statistics %v",
+		return fmt.Errorf("%w: a %v round cannot close with model %v and statistics %v; a result is "+
+			"missing or does not belong to this kind of round",
 			ErrFormat, r.Kind, r.Next, statistics)
 	}
 	if wantModel {
@@ -186,7 +187,8 @@ func (t *transition) roundEnded(j *Job, r *Round) {
 func strategyState(spec *choirv1.JobSpec, r *Round, c *choirv1.CloseRound) (Digest, error) {
 	if len(c.StrategyState) > 0 &&
 		(jobspec.IsLegacy(spec) || r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN) {
-		return Digest{}, fmt.Errorf("%w: a strategy state is not allowed for this job or round",
+		return Digest{}, fmt.Errorf("%w: a strategy state is allowed only in a training round of a job "+
+			"with an algorithm",
 			ErrFormat)
 	}
 	return optionalDigest("strategy_state", c.StrategyState)
@@ -277,13 +279,14 @@ func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 func (t *transition) countAttempt(
 	j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound,
 ) {
-	// An honest node reports a spent budget only once. Limit these exemptions to the number of
-	// nodes, so that a Byzantine node cannot prevent the job from failing.
+	// An attempt that invited a node with a spent budget is exempt. An honest node reports a spent
+	// budget only once, so the number of nodes limits these exemptions. Otherwise a Byzantine node
+	// could prevent the job from ever failing.
 	if c.Waits || c.Spent && j.Declared().Privacy.Protects() &&
 		int64(r.Attempt-j.Past) <= int64(len(t.Nodes)) {
 		j.Forgiven = max(j.Forgiven, j.Past) + 1
 	}
-	if r.Adopted() { // prepared groups may fail where new ones would not; first attempt only
+	if r.Adopted() { // exempt: groups prepared in advance may fail where new ones would not
 		j.Forgiven = max(j.Forgiven, r.Attempt)
 	}
 	if tries := r.Attempt - max(j.Forgiven, j.Past); tries >= spec.MaxAttempts {

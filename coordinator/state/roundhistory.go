@@ -43,6 +43,7 @@ func (j *Job) DroppedNotes() []string {
 	if j.Dropped == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("attempts before round %d that are listed only in the audit log: %d",
+	return []string{fmt.Sprintf("the attempts before round %d (%d in total) are listed only in the "+
+		"audit log",
 		j.Rounds[0].Number, j.Dropped)}
 }

@@ -13,9 +13,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// The leader chooses a plan for each run of a recurring job. Apply checks only that the plan is
-// within bounds, so that later versions of choir can choose plans differently. A run with the zero
-// plan reads all rows and works with nodes of every protocol version.
+// The leader chooses a plan for each run of a recurring job, such as which rows to train on. Apply
+// checks only that the plan is within bounds, so that later versions of choir can choose plans
+// differently. A run without a plan (the zero review.Plan) reads all rows and works with nodes of
+// every protocol version.
 
 // Runs holds the history of a recurring job's runs that is needed to plan the next ones.
 type Runs struct {
@@ -26,15 +27,16 @@ type Runs struct {
 	review.Memory
 }
 
-// Bounds on plans.
+// Limits on the Margin of a run's plan and on the length of its Why text.
 const (
 	maxMargin      = 1000 // in tenths of a standard error
 	maxReasonBytes = 512  // in bytes
 )
 
-// RunsByPlan reports whether a job's runs may have non-zero plans. This requires a recurring job
-// with a schema whose models are evaluated by nodes: a private job runs on a fixed schedule, and
-// only nodes can determine which of their rows are the newest.
+// RunsByPlan reports whether a job's runs may have plans (see review.Plan). The job must be
+// recurring and have a schema, and nodes must evaluate its models. Private jobs are excluded
+// because they run on a fixed schedule. Jobs with public validation rows are excluded because only
+// nodes can determine which of their rows are the newest.
 func (s *State) RunsByPlan(j *Job) bool {
 	spec := j.MustSpec()
 	return protocol.RunPlans.In(s.Speaks()) && spec.EveryMs > 0 && len(spec.Schema) > 0 &&
@@ -63,11 +65,11 @@ func (s *State) checkPlan(j *Job, p review.Plan) (err error) {
 		err = fmt.Errorf("%w: a job cannot have a plan if it is private, uses public validation rows "+
 			"or has no schema", ErrFormat)
 	case !valid(p.Train) || !valid(p.Judge):
-		err = fmt.Errorf("%w: a row window must have a time and cover 1 to 1000000 millionths of "+
-			"the rows", ErrFormat)
+		err = fmt.Errorf("%w: the plan's window of recent rows is invalid; it must have a time and "+
+			"cover 1 to 1000000 millionths of the rows", ErrFormat)
 	case p.Margin < -maxMargin || p.Margin > maxMargin || len(p.Why) > maxReasonBytes:
-		err = fmt.Errorf("%w: the margin is %d tenths of a standard error and the reason has %d bytes; "+
-			"the limits are %d and %d",
+		err = fmt.Errorf("%w: the plan's margin (%d tenths of a standard error) or reason (%d bytes) "+
+			"is too large; the limits are %d and %d",
 			ErrFormat, p.Margin, len(p.Why), maxMargin, maxReasonBytes)
 	case p.Anew && !j.MayRenew():
 		err = fmt.Errorf("%w: the job's terms do not allow collecting new statistics", ErrState)
@@ -77,8 +79,8 @@ func (s *State) checkPlan(j *Job, p review.Plan) (err error) {
 	return fmt.Errorf("plan a run of job %s: %w", j.Name, err)
 }
 
-// numberRun assigns round numbers to a new run, above all that the job has used. It updates
-// spec.Rounds and returns the value for Job.Began.
+// numberRun assigns round numbers to a new run. They are higher than any that the job has used. It
+// updates spec.Rounds and returns the value for Job.Began.
 func (t *transition) numberRun(j *Job, spec *choirv1.JobSpec, p review.Plan) (began uint64) {
 	if p == (review.Plan{}) {
 		spec.Rounds = t.lastRound(j, spec) + spec.EveryRounds
@@ -142,9 +144,9 @@ func (s *State) keepsWeights(j *Job, spec *choirv1.JobSpec) bool {
 	return family.Has(capability.Gradients) && (s.pretrained(spec) || family.Has(capability.Trainer))
 }
 
-// pretrained reports whether a job starts from weights that may have been trained on other data
-// than its own. That is not the case if an earlier job for the same model trained them from
-// scratch.
+// pretrained reports whether a job starts from weights that may have been trained on data other
+// than the job's own. It returns false if the starting weights come from an earlier job that
+// trained the same model from scratch.
 func (s *State) pretrained(spec *choirv1.JobSpec) bool {
 	if len(spec.StartModel) == 0 {
 		return false
@@ -168,8 +170,7 @@ func (t *transition) resetModel(j *Job, spec *choirv1.JobSpec) {
 	j.Statistics, j.From, j.Steps = Digest{}, Digest{}, nil
 }
 
-// firstRound returns the number of the current run's first round, or 0 if the run has the zero
-// plan.
+// firstRound returns the number of the current run's first round, or 0 if the run has no plan.
 func (j *Job) firstRound() uint64 {
 	if j.Began == 0 || j.Plan.Anew {
 		return j.Began
@@ -178,7 +179,7 @@ func (j *Job) firstRound() uint64 {
 }
 
 // endRun makes a job idle after its model was evaluated, and records the result for planning later
-// runs. why is nil if the model was released.
+// runs. The why argument is the reason for not releasing the model, or nil if it was released.
 func (t *transition) endRun(j *Job, spec *choirv1.JobSpec, now int64, why *reasons.Reason) {
 	t.beginRest(j, spec, now, why)
 	if !t.RunsByPlan(j) {

@@ -13,15 +13,16 @@ import (
 // codec. Nodes update their copy by downloading small differences. For tree models, the shadow is
 // the model itself. Shadow is zero if nodes download the whole model.
 type Shadow struct {
-	Blob Digest // the shadow's model file
-	// Chain holds the most recent differences that led to this shadow, oldest first. Their total
-	// size is less than that of the model file.
+	Blob Digest // model file of the rounded copy
+	// Chain holds the most recent patches that led to this copy, oldest first. Their total size is
+	// less than that of the model file.
 	Chain []Difference `json:",omitempty"`
 }
 
-// Difference is a patch that turns one shadow into the next.
+// Difference is a patch that turns the rounded copy of a model (see [Shadow]) into its next
+// version.
 type Difference struct {
-	From  Digest // the shadow or model to which the patch applies
+	From  Digest // the model file to which the patch applies
 	Blob  Digest
 	Bytes uint64
 }
@@ -29,8 +30,8 @@ type Difference struct {
 // Start returns the blob of the model that the nodes of a training round start from.
 func (r *Round) Start() Digest { return cmp.Or(r.Shadow, r.Model) }
 
-// Between returns the differences that lead from one shadow to a later one, or nil if the chain
-// does not contain both.
+// Between returns the patches that turn one version of the rounded model into a later one. It
+// returns nil if Chain does not contain both versions.
 func (s Shadow) Between(from, to Digest) []Difference {
 	end := len(s.Chain)
 	if to != s.Blob {
@@ -51,7 +52,7 @@ func lastFrom(chain []Difference, id Digest) int {
 	return -1
 }
 
-// Blobs returns the blobs of the shadow's model file and of its differences.
+// Blobs returns the blobs of the rounded model and of its patches.
 func (s Shadow) Blobs() (ids []Digest) {
 	for _, d := range s.Chain {
 		ids = append(ids, d.Blob)
@@ -62,8 +63,8 @@ func (s Shadow) Blobs() (ids []Digest) {
 	return ids
 }
 
-// advanceShadow updates the job's shadow to the one that a closing round produced. c is nil if the
-// round produced none.
+// advanceShadow replaces the job's rounded model (see [Shadow]) with the one that a closing round
+// produced. c is nil if the round produced none.
 func (j *Job) advanceShadow(r *Round, c *choirv1.Shadow) error {
 	training := r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN
 	if c == nil {
@@ -79,8 +80,8 @@ func (j *Job) advanceShadow(r *Round, c *choirv1.Shadow) error {
 	}
 	if !training || file.IsZero() || c.DifferenceBytes == 0 ||
 		max(c.Bytes, c.DifferenceBytes) > 1<<40 {
-		return fmt.Errorf("%w: a shadow of %d bytes with a difference of %d bytes is not valid after a "+
-			"%v round",
+		return fmt.Errorf("%w: invalid rounded model (%d bytes) or patch (%d bytes) in a %v round; "+
+			"only a training round may have them, and they must not be empty or exceed 1 TiB",
 			ErrFormat, c.Bytes, c.DifferenceBytes, r.Kind)
 	}
 	r.DifferenceBytes = c.DifferenceBytes
@@ -89,8 +90,8 @@ func (j *Job) advanceShadow(r *Round, c *choirv1.Shadow) error {
 	return nil
 }
 
-// smallerThanFile returns the longest suffix of a chain whose total size is less than file, the
-// size of the full model file.
+// smallerThanFile returns as many of the newest patches in a chain as possible, such that they are
+// together smaller than the full model file. The file argument is that file's size in bytes.
 func smallerThanFile(chain []Difference, file uint64) []Difference {
 	start, sum := len(chain), uint64(0)
 	for start > 0 && len(chain)-start < shadow.MaxChain && sum+chain[start-1].Bytes < file {
@@ -104,7 +105,7 @@ func smallerThanFile(chain []Difference, file uint64) []Difference {
 }
 
 // restartFrom makes a job continue from the given model instead of its last round's. It discards
-// the strategy state and the shadow, which belong to the previous model.
+// the strategy state and the rounded copy (Shadow), which belong to the previous model.
 func (j *Job) restartFrom(model Digest) {
 	j.Model, j.Strategy, j.Shadow = model, Digest{}, Shadow{}
 }

@@ -76,11 +76,12 @@ func Decode(b []byte) (*State, error) {
 // omit: the ledger's running sums and the parsed job specifications.
 func (s *State) check() error {
 	if s.Tokens == nil || s.Nodes == nil || s.Jobs == nil || s.Releases == nil {
-		return errors.New("the snapshot has no map of tokens, nodes, jobs or releases")
+		return errors.New("the snapshot is incomplete: its Tokens, Nodes, Jobs or Releases field " +
+			"is missing")
 	}
 	for i, c := range s.Coordinators {
 		if i > 0 && s.Coordinators[i-1].Name >= c.Name {
-			return fmt.Errorf("coordinator %s is out of order", c.Name)
+			return fmt.Errorf("the coordinators are not sorted by name, or %s is listed twice", c.Name)
 		}
 		if len(c.Chain) == 0 {
 			return fmt.Errorf("coordinator %s has no certificate", c.Name)
@@ -98,7 +99,8 @@ func (s *State) check() error {
 		for i, r := range rs {
 			follows := i == 0 || r.Version > rs[i-1].Version
 			if r.Model != model || !follows || len(s.Restored.Numbers) == 0 && r.Version != uint64(i)+1 {
-				return fmt.Errorf("release %d of model %s is out of order", i+1, model)
+				return fmt.Errorf("release %d of model %s has an unexpected version number or model name",
+					i+1, model)
 			}
 		}
 	}
@@ -130,8 +132,8 @@ func (s *State) checkJob(name string, j *Job) error {
 	}
 	for i, r := range j.Rounds {
 		if r == nil || !r.Over() && i < len(j.Rounds)-1 || r.Accepted == nil && i == len(j.Rounds)-1 {
-			return fmt.Errorf("the round at index %d is missing, is open but not the last, or is the last "+
-				"but has no details", i)
+			return fmt.Errorf("the round at index %d is invalid; every round must be present, only the "+
+				"last may be open, and the last must have its details", i)
 		}
 		if err := s.checkRound(r); err != nil {
 			return fmt.Errorf("round %d attempt %d: %w", r.Number, r.Attempt, err)

@@ -31,8 +31,9 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// KeepRounds is the number of a job's recent closed rounds, and of its recent abandoned attempts,
-// that keep their details. Coordinators need these details to issue receipts and refusals.
+// KeepRounds is the number of a job's recent closed rounds whose details, such as the accepted
+// updates, stay in the state. The same number applies to abandoned attempts. Coordinators need
+// these details to issue receipts and refusals.
 const KeepRounds = 8
 
 // Digest is a SHA-256 digest. Snapshots encode it in hex.
@@ -78,14 +79,14 @@ type State struct {
 	Revoked map[string]bool `json:",omitempty"`
 
 	Deleted map[string]bool `json:",omitempty"` // names of deleted jobs; they cannot be reused
-	// Protocol is the protocol version in force, where 0 means V1. Use Speaks to read it.
+	// Protocol is the protocol version in force, where 0 means version 1. Use Speaks to read it.
 	Protocol uint32 `json:",omitempty"`
 
 	Roots    []EarlierRoot      `json:",omitempty"` // replaced roots, oldest first
 	Officers map[string]Officer `json:",omitempty"` // keyed by the hex SHA-256 of the public key
 
 	Restored Restoration `json:",omitzero"`
-	// RosterChain holds every list of coordinators since protocol V3, oldest first.
+	// RosterChain holds every list of coordinators since protocol version 3, oldest first.
 	RosterChain []audit.RosterLink `json:",omitempty"`
 
 	Ledger audit.Ledger `json:",omitzero"`
@@ -93,13 +94,13 @@ type State struct {
 	Day    int64        `json:",omitempty"` // last date in the audit log, in days since 1970
 
 	Orders audit.Orders `json:",omitempty"`
-	Named  bool         `json:",omitempty"` // set once actions must name the person who took them
+	Named  bool         `json:",omitempty"` // true once every action must record who took it
 
 	// Weights maps the hex digest of a model file to the digest of the weights in it. It covers the
 	// variants of releases and the initial models of jobs.
 	Weights map[string]Digest `json:",omitempty"`
 
-	Backers map[string]Backers `json:",omitempty"` // by model name
+	Backers map[string]Backers `json:",omitempty"` // nodes that evaluated each model, by model name
 
 	Tables map[string]TableReports `json:",omitempty"` // by Job.Table
 }
@@ -155,7 +156,7 @@ type Release struct {
 	Index    uint64
 	Variants []Variant
 	// Protocol is the oldest protocol version that a node must support to serve the release. 0
-	// means V1.
+	// means version 1.
 	Protocol uint32 `json:",omitempty"`
 	Deleted  bool   `json:",omitempty"` // its files were deleted; the version is not reused
 	// Recalled is the number of the order that recalled this release or another one with the same
@@ -178,10 +179,10 @@ type Release struct {
 
 	Personalise bool `json:",omitempty"` // nodes train a personal model from this release
 	// WasPlain is true if the release's job has been deleted and was neither masked nor private. It
-	// is recorded from protocol V4 on.
+	// is recorded from protocol version 4 on.
 	WasPlain bool `json:",omitempty"`
 	// WasPrivate is true if the release's job has been deleted and State.IsPrivate was true for the
-	// release. It is recorded from protocol V5 on.
+	// release. It is recorded from protocol version 5 on.
 	WasPrivate bool `json:",omitempty"`
 
 	Encoders []Digest `json:",omitempty"` // blobs of the text encoders that its models need

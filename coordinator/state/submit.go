@@ -32,7 +32,7 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 		return fmt.Errorf("job %s %w", c.Spec.Name, ErrExists)
 	}
 	if t.Deleted[c.Spec.Name] {
-		return fmt.Errorf("job %s was deleted, and its name cannot be reused: it %w",
+		return fmt.Errorf("job %s was deleted, but its name %w and cannot be reused",
 			c.Spec.Name, ErrExists)
 	}
 	if p := c.Spec.Protocol; p > t.Speaks() {

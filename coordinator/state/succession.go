@@ -8,8 +8,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// CheckSuccession returns an error if a node cannot take over another node's privacy account. known
-// is true if the audit log already contains this succession.
+// CheckSuccession returns an error if a node cannot take over another node's privacy account. The
+// known result is true if the audit log already records this transfer.
 func (s *State) CheckSuccession(r *audit.Succeeded) (known bool, err error) {
 	err = r.Check(s.Cluster, s.Ledger,
 		func(node string) ([]byte, bool) { return s.Nodes[node].Key, s.Nodes[node].Revoked })

@@ -13,9 +13,9 @@ import (
 )
 
 // Two jobs on the same table read the same rows, so the sums of one job can be subtracted from
-// those of the other. From protocol V5 on, the state therefore records for each table which nodes
-// have sent unmasked reports and which fixed sets have been summed. This information is kept even
-// after the jobs are deleted.
+// those of the other. From protocol version 5 on, the state therefore records for each table which
+// nodes have sent unmasked reports and which fixed sets have been summed. This information is kept
+// even after the jobs are deleted.
 
 // TableReports records how nodes have reported on one table: unmasked, or in fixed sets. It is
 // immutable once it is part of a State.
@@ -33,8 +33,8 @@ func tableKey(s audit.Scope) string {
 	return cmp.Or(s.Table, "model "+s.Model)
 }
 
-// PlainReporters returns the nodes whose rows in a job's table have been reported without secure
-// aggregation or noise, either by the node itself or by a predecessor. j may be nil.
+// PlainReporters returns the nodes whose rows in a job's table have been reported on without secure
+// aggregation or noise. This includes reports from a node that held the rows earlier. j may be nil.
 func (s *State) PlainReporters(j *Job) map[string]bool {
 	if j == nil {
 		return nil
@@ -97,9 +97,11 @@ func (t *transition) inheritSets(j *Job) {
 }
 
 // WhySetsUnfit returns the reason why a job cannot open a round until it is regrouped, or "" if its
-// fixed sets are safe to use. A set inherited from another job may be too small. A set is also
-// unsafe if some members have sent unmasked reports and too few have not, because subtracting those
-// reports would expose the remaining members.
+// fixed sets are safe to use.
+//
+// A set that was inherited from another job may be too small. A set is also unsafe if some of its
+// members have sent unmasked reports, and only a few others remain. Subtracting those reports from
+// the set's sum would expose the remaining members.
 func (s *State) WhySetsUnfit(j *Job) string {
 	if len(j.Fixed) == 0 || j.Table == "" || !j.Declared().NeedsSets() {
 		return ""
@@ -119,7 +121,8 @@ func (s *State) WhySetsUnfit(j *Job) string {
 	return ""
 }
 
-// disjointFrom returns the sets that share no node with any of the others.
+// disjointFrom returns the elements of sets that share no node with any set in the second list
+// (others).
 func disjointFrom(sets, others [][]string) [][]string {
 	taken := map[string]bool{}
 	for _, node := range slices.Concat(others...) {
@@ -155,9 +158,9 @@ func (j *Job) withoutSet(nodes []string) []string {
 	return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return sets[node] != nil })
 }
 
-// indexTables populates Tables and each job's Table from the audit log when protocol V5 is adopted.
-// Jobs from before protocol V3 have no table in their terms, and the fixed sets of deleted jobs are
-// not recovered.
+// indexTables fills in State.Tables and each job's Table from the audit log when protocol version 5
+// is adopted. The result may be incomplete: jobs from before protocol version 3 have no table in
+// their terms, and the fixed sets of deleted jobs are not recovered.
 func (t *transition) indexTables() {
 	terms, pending := map[string]*audit.JobTerms{}, map[string]*audit.JobTerms{}
 	plain := map[string]map[string]bool{} // by table

@@ -69,8 +69,8 @@ type tokenUse struct {
 	time   int64 // Unix milliseconds
 }
 
-// useToken validates a token and binds it to the first name and key that use it. fresh is false if
-// the same name and key have used it before.
+// useToken validates a token and binds it to the first name and key that use it. The fresh result
+// is false if the same name and key have used it before.
 func (t *transition) useToken(u tokenUse) (fresh bool, err error) {
 	token, ok := t.Tokens[u.id]
 	switch {

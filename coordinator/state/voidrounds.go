@@ -24,23 +24,25 @@ func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
 	switch charged := r.Phase == PhaseCharged; {
 	case c.Waits && (charged || c.Skip ||
 		len(j.WholeIn(r.Kind, r.Number))+len(jobspec.Encoders(j.MustSpec())) == 0):
-		return fmt.Errorf("%w: waits is allowed only for a job with fixed sets or encoders, before the "+
-			"round is charged",
+		return fmt.Errorf("%w: the waits flag is allowed only for a job with fixed sets or encoders, "+
+			"and only before the round is charged",
 			ErrFormat)
 	case c.Skip && (r.Masks == nil || j.Past == 0 || charged):
-		return fmt.Errorf("%w: skip is allowed only for a masked round after a restore, before the "+
-			"round is charged",
+		return fmt.Errorf("%w: the skip flag is allowed only for a masked round after a restore, and "+
+			"only before the round is charged",
 			ErrFormat)
 	case c.Wrapped && (r.Masks == nil || !charged):
-		return fmt.Errorf("%w: wrapped is allowed only for a masked round that has been charged",
+		return fmt.Errorf("%w: the wrapped flag (the sum overflowed) is allowed only for a masked "+
+			"round that has been charged",
 			ErrFormat)
 	}
 	return nil
 }
 
-// Outlasts reports whether a job can continue after abandoning a masked round that nodes may have
-// unmasked. If the next round would sum the same values again, the job can continue only with the
-// same fixed sets and in a later run.
+// Outlasts reports whether a job can continue after it has abandoned a masked round that nodes may
+// have unmasked. It always can if the next round would sum different values. If the values would
+// repeat, the job must be recurring and each group must be a fixed set, so that a later run sums
+// exactly the same nodes.
 func (j *Job) Outlasts(r *Round) bool {
 	return !r.Masks.Repeats || r.Masks.Whole && j.MustSpec().EveryMs > 0
 }
@@ -63,8 +65,9 @@ func (t *transition) consumeRound(
 		return nil
 	}
 	r.Masks.Void, r.Masks.Skipped, r.Masks.Wrapped = true, c.Skip, c.Wrapped
-	// Do not count a round that was lost in a restore. Do not count a round with quantisation steps
-	// either: its sum may have overflowed, which cannot happen in the exact round that follows.
+	// Two kinds of void rounds do not count toward max_attempts. One is a round that was lost in a
+	// restore. The other is a round with quantisation steps: its sum may have overflowed, and the
+	// next round runs without steps so that it cannot overflow.
 	if !c.Skip && r.Attempt > j.Forgiven && len(r.Steps) == 0 {
 		j.Voids++
 	}
@@ -107,7 +110,7 @@ func (j *Job) voidNotes() []string {
 	if void == 0 || j.State != JobFinished || j.Early > 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("void rounds (they produced no model): %d; %s", void,
+	return []string{fmt.Sprintf("rounds that were void and produced no model: %d; %s", void,
 		j.moreRoundsHint())}
 }
 
@@ -129,9 +132,9 @@ func (j *Job) requiredVoidRound() *Round {
 	return nil
 }
 
-// planAfterVoidRound makes a run's plan non-zero if the run needs new round numbers: to collect
-// statistics in a round other than 0, or to skip the rounds that were lost in a restore. p.Why is
-// stored in the state and the audit log, so its text must not be reworded.
+// planAfterVoidRound gives a run a plan if it needs new round numbers after a void round. It needs
+// them to collect statistics in a round other than 0, or to skip the rounds that were lost in a
+// restore. p.Why is stored in the state and the audit log, so its text must not be reworded.
 func (j *Job) planAfterVoidRound(p *review.Plan) {
 	r := j.requiredVoidRound()
 	if r != nil && (r.Number == 0 || r.Masks.Skipped) && *p == (review.Plan{}) {

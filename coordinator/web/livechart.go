@@ -12,8 +12,8 @@ import (
 
 const dayMS = 24 * 60 * 60 * 1000
 
-// dayAt converts Unix milliseconds to a position on a chart's day axis, where each integer is noon
-// of that day.
+// dayAt converts Unix milliseconds to a position on a chart's day axis. The unit is days since
+// 1970, shifted so that integers fall on noon UTC.
 func dayAt(ms int64) float64 { return float64(ms)/dayMS - .5 }
 
 // fleetLine returns a chart line of a model's live metric across all nodes.

@@ -44,9 +44,9 @@ func meanRatio(e state.Evaluation) metricValue {
 	return f
 }
 
-// onlyLoss reports whether an evaluation has only an accuracy and a loss, with zero correct
-// predictions. A trainer that uses its own data produces such an evaluation if it does not count
-// correct predictions.
+// onlyLoss reports whether the loss is the only meaningful metric of an evaluation: its only other
+// metric is an accuracy with zero correct predictions. This happens if an external trainer uses its
+// own data and does not count correct predictions.
 func onlyLoss(labelTask task.Task, e state.Evaluation) bool {
 	var known []string
 	for i, value := range e.Figures(labelTask) {

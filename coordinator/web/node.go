@@ -14,9 +14,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// conditionSource is an optional interface of a Source. Condition returns a node's last condition
-// report (nil if there is none), the alerts that involve the node, and the overview to which those
-// alerts belong.
+// conditionSource is an optional interface of a Source. Condition returns a node's last status
+// report (nil if there is none), the alerts that involve the node, and the federation's overview,
+// which contains those alerts.
 type conditionSource interface {
 	Condition(ctx context.Context, s *state.State, node string) (
 		*choirv1.Condition, []*choirv1.Concern, *choirv1.Overview)
@@ -25,7 +25,7 @@ type conditionSource interface {
 // nodeBody is the data for a node's page.
 type nodeBody struct {
 	nodeRow
-	Condition *choirv1.Condition // nil if the node has not reported its condition
+	Condition *choirv1.Condition // the node's last status report; nil if there is none
 	Concerns  []*choirv1.Concern
 	Models    []nodeModel
 	Tables    []tableRow
@@ -67,7 +67,8 @@ func (c *console) node(r *http.Request, s *state.State) (view, error) {
 	}
 	now := c.now(s)
 	for _, t := range b.Condition.GetTables() {
-		// An offline node cannot report imports, so check as of its last contact.
+		// An offline node cannot report new imports, so check whether an import was overdue at the
+		// time of the node's last contact.
 		b.Tables = append(b.Tables, tableRow{t,
 			livequality.IsOverdue(t, time.UnixMilli(b.LastContactMs))})
 	}

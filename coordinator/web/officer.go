@@ -131,7 +131,8 @@ func approved(r *http.Request, s *state.State, now time.Time) (rows []approvedRo
 }
 
 // openOrders returns one page of the orders that some nodes have not carried out. The newest come
-// first, because an order that a node has rejected stays open permanently.
+// first. Otherwise old orders could fill the page, because an order that a node has rejected stays
+// open permanently.
 func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 	var open audit.Orders
 	for _, o := range slices.Backward(s.Orders) {
@@ -147,8 +148,9 @@ func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 	return rows, p
 }
 
-// orderAdvice returns advice on how to complete the shown orders. It also reports the number of
-// erasures that nodes confirmed under the rules of older versions, which do not count as open.
+// orderAdvice returns advice on how to complete the shown orders. It adds a note on the number of
+// erasure orders that nodes confirmed under the rules of older versions of choir. Those orders are
+// not listed as open.
 func orderAdvice(s *state.State, shown []orderRow) []string {
 	var orders []oversight.Order
 	for _, row := range shown {

@@ -59,7 +59,7 @@ func actAt(s *state.State, index uint64) string {
 	for i := first; i < min(index+2, s.Log.Size()); i++ {
 		r, err := audit.Decode(s.Log.Record(i))
 		if err != nil {
-			return "" // the error is reported for that record's own row
+			return "" // the row of the undecodable record shows the error
 		}
 		around = append(around, r)
 	}

@@ -81,7 +81,8 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 	version, err := strconv.ParseUint(r.PathValue("version"), 10, 64)
 	rel, ok := s.Release(model, version)
 	if err != nil || version == 0 || !ok {
-		// Version 0 selects the newest release, but that page already has its own URL.
+		// Reject version 0 too. It would select the newest release, whose page already has a URL
+		// with its real version.
 		return view{}, errNotFound
 	}
 	body := releaseBody{Release: rel, Columns: metricValues(rel.Task(), state.Evaluation{})}

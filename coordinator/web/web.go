@@ -40,9 +40,9 @@ type Source interface {
 	Present(ctx context.Context) map[string]bool
 }
 
-// Waiting is an optional interface of a Source. Its method returns what a job is waiting for ("" if
-// the job is not waiting), and the reason why each excluded online node is excluded, keyed by node
-// name.
+// Waiting is an optional interface of a Source. Its method returns what a job is waiting for, or ""
+// if the job is not waiting. The second result lists the online nodes that the job does not invite,
+// and maps each name to the reason.
 type Waiting interface {
 	Waiting(ctx context.Context, job string) (reason string, leftOut map[string]string)
 }
@@ -116,7 +116,8 @@ type console struct {
 	icon   []byte
 }
 
-// New returns the console's HTTP handler. self is the name of the coordinator that serves it.
+// New returns the console's HTTP handler. The self argument is the name of the coordinator that
+// serves the console.
 func New(self string, source Source, log *slog.Logger) http.Handler {
 	c := &console{self: self, source: source, log: log, pages: map[string]*template.Template{},
 		icon: file("icon.svg")}
@@ -147,8 +148,8 @@ func New(self string, source Source, log *slog.Logger) http.Handler {
 	return securityHeaders(mux)
 }
 
-// securityHeaders sets the security headers on every response. The patterns in New allow only GET
-// and HEAD.
+// securityHeaders sets the security headers on every response. It need not check the HTTP method,
+// because the routes in New allow only GET and HEAD.
 func securityHeaders(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -182,8 +183,8 @@ func (c *console) static(kind string, body []byte) http.HandlerFunc {
 // leader confirmed its state. The client can then try another coordinator.
 const Unconfirmed = "Choir-Unconfirmed"
 
-// page returns a handler that renders the view returned by make. If the request has the "follow"
-// parameter, the page reloads itself every few seconds.
+// page returns a handler that calls the given function to build a view, and renders that view. If
+// the request has the "follow" parameter, the page reloads itself every few seconds.
 func (c *console) page(make func(r *http.Request, s *state.State) (view, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		s, staleErr := c.source.State(r.Context())
