@@ -78,7 +78,7 @@ func TestAnImpossibleReviewIsRefused(t *testing.T) {
 		for want, change := range map[string]func(*fedavg.Payload){
 			"scalars; expected":       func(p *fedavg.Payload) { p.Scalars = p.Scalars[1:] },
 			"band 1 is inconsistent":  func(p *fedavg.Payload) { p.Scalars[0] = 1 },
-			"is outside ±weight·2^23": func(p *fedavg.Payload) { p.Scalars[1] = math.MaxInt64 },
+			"2^23 times the update's": func(p *fedavg.Payload) { p.Scalars[1] = math.MaxInt64 },
 		} {
 			p := node.payload(task, 0)
 			p.Scalars = reviewOfOne(t)

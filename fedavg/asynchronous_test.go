@@ -62,7 +62,7 @@ func TestFedBuffWithARule(t *testing.T) {
 	a.Rule = CoordinateMedian{F: 2}
 	if _, err := a.Arrived(global, nil, Buffered{Sum: s, Each: each, Begun: global,
 		Fleet: 5}); err == nil ||
-		!strings.Contains(err.Error(), "median with f 2 needs 5 updates but gets only 3") {
+		!strings.Contains(err.Error(), "median with f = 2 needs 5 updates but gets only 3") {
 		t.Errorf("%v", err)
 	}
 	a.Rule = remember{}

@@ -89,7 +89,7 @@ func TestFedPerRefusesLayers(t *testing.T) {
 		s    StrategySettings
 		want string
 	}{
-		{StrategySettings{}, "0 of the 3 layers with parameters are personal; expected 1 to 2"},
+		{StrategySettings{}, "0 of the 3 layers with parameters are personal, but 1 to 2 must be"},
 		{StrategySettings{PersonalLast: 3}, "3 of the 3 layers"},
 		{StrategySettings{PersonalLast: math.MaxInt32}, "3 of the 3 layers"},
 		{StrategySettings{PersonalLast: 1, Personal: []string{"layers.0", "layers.1"}},

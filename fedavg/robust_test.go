@@ -478,24 +478,27 @@ func TestRulesRefuseImpossibleNumbers(t *testing.T) {
 		want    string
 	}{
 		{CoordinateMedian{4}, 8,
-			"median with f 4 needs 9 updates but gets only 8; set f to at most 3, or use 9 updates"},
-		{TrimmedMean{4}, 8, "trimmed-mean with f 4 needs 9 updates"},
-		{Krum{4}, 10, "krum with f 4 needs 11 updates but gets only 10; set f to at most 3, or use " +
+			"median with f = 4 needs 9 updates but gets only 8; set f to at most 3, or use 9 updates"},
+		{TrimmedMean{4}, 8, "trimmed-mean with f = 4 needs 9 updates"},
+		{Krum{4}, 10, "krum with f = 4 needs 11 updates but gets only 10; set f to at most 3, or use " +
 			"11 updates"},
-		{Krum{1}, 4, "krum with f 1 needs 5 updates but gets only 4, which is too few for any f"},
-		{MultiKrum{F: 4}, 10, "multi-krum with f 4 needs 11 updates"},
+		{Krum{1}, 4, "krum with f = 1 needs 5 updates but gets only 4, which is too few for any f"},
+		{MultiKrum{F: 4}, 10, "multi-krum with f = 4 needs 11 updates"},
 		{MultiKrum{F: 4, Select: 17}, 20, "multi-krum: select is 17; expected at most 16 with " +
 			"20 updates"},
-		{Bulyan{4}, 18, "bulyan with f 4 needs 19 updates but gets only 18; set f to at most 3, or use " +
-			"19 updates"},
-		{GeometricMedian{F: 10}, 20, "geometric-median with f 10 needs 21 updates"},
-		{CentredClipping{F: 10}, 20, "centred-clipping with f 10 needs 21 updates"},
-		{NormBound{F: 10}, 20, "norm-bound with f 10 needs 21 updates"},
-		{Bucketing{CoordinateMedian{4}, 4, 3}, 20, "bucket is 3 with f 4 and 20 updates; expected " +
-			"at most 2"},
-		{Bucketing{CoordinateMedian{}, 0, 30}, 20, "bucket is 30 with 20 updates; expected at most 19"},
+		{Bulyan{4}, 18,
+			"bulyan with f = 4 needs 19 updates but gets only 18; set f to at most 3, or use " +
+				"19 updates"},
+		{GeometricMedian{F: 10}, 20, "geometric-median with f = 10 needs 21 updates"},
+		{CentredClipping{F: 10}, 20, "centred-clipping with f = 10 needs 21 updates"},
+		{NormBound{F: 10}, 20, "norm-bound with f = 10 needs 21 updates"},
+		{Bucketing{CoordinateMedian{4}, 4, 3}, 20,
+			"bucket is 3, which is too large for f = 4 and 20 updates; expected " +
+				"at most 2"},
+		{Bucketing{CoordinateMedian{}, 0, 30}, 20,
+			"bucket is 30, which is too large for 20 updates; expected at most 19"},
 		{Bucketing{Krum{4}, 4, 2}, 20,
-			"20 updates in buckets of 2: krum with f 4 needs 11 updates but gets only 10; set f to " +
+			"20 updates in buckets of 2: krum with f = 4 needs 11 updates but gets only 10; set f to " +
 				"at most 3"},
 	} {
 		if err := c.rule.Check(c.updates); err == nil || !strings.HasPrefix(err.Error(), c.want) {
@@ -604,7 +607,7 @@ func TestRuleKeepsStateBetweenRounds(t *testing.T) {
 func TestCombineRefusesTooFewUpdatesForARule(t *testing.T) {
 	a := line(t, Settings{Robust: RobustSettings{Rule: "krum", F: 1}})
 	if _, err := a.Combine(make([]float32, 2), nil, nodesOfThree(t, a)); err == nil ||
-		err.Error() != "robust: krum with f 1 needs 5 updates but gets only 3, which is too few "+
+		err.Error() != "robust: krum with f = 1 needs 5 updates but gets only 3, which is too few "+
 			"for any f" {
 		t.Errorf("%v, want the refusal of krum", err)
 	}

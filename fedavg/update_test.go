@@ -63,9 +63,9 @@ func TestCheckRefuses(t *testing.T) {
 			"vector 0: coordinate 2: -2147483648 is outside ±2^23"},
 		{"a scalar too few", func(u *Update) { u.Scalars = nil }, "got 0 scalars; expected 2"},
 		{"scalar above", func(u *Update) { u.Scalars[0]++ },
-			"scalar 0: 83886081 is outside ±weight·2^23"},
+			"scalar 0 is 83886081; expected a magnitude of at most 2^23 times the update's weight"},
 		{"least scalar", func(u *Update) { u.Scalars[1] = math.MinInt64 },
-			"scalar 1: -9223372036854775808 is outside ±weight·2^23"},
+			"scalar 1 is -9223372036854775808; expected a magnitude of at most 2^23"},
 		{"no evaluation", func(u *Update) { u.Evaluations = nil }, "got 0 evaluations; expected 1"},
 	} {
 		u := good()

@@ -216,7 +216,7 @@ func TestAsynchronousRefusals(t *testing.T) {
 			"use fedbuff with a larger buffer, or use rule mean"},
 		{func(x *Experiment, _ *RunConfig) {
 			x.Strategy.Name, x.Robust = "fedbuff", fedavg.RobustSettings{Rule: "krum", F: 4}
-		}, "robust: krum with f 4 needs 11 updates but gets only 10; set f to at most 3, or use " +
+		}, "robust: krum with f = 4 needs 11 updates but gets only 10; set f to at most 3, or use " +
 			"11 updates"},
 		{func(x *Experiment, _ *RunConfig) { x.Strategy.Name, x.Robust.Rule = "fedbuff", "fltrust" },
 			"robust rule fltrust needs synchronous rounds"},

@@ -190,13 +190,14 @@ func TestRobustExperimentsAreRefused(t *testing.T) {
 		want      string
 	}{
 		{fedavg.RobustSettings{Rule: "krum", F: 9}, four, nil,
-			": krum with f 9 needs 21 updates but gets only 20; set f to at most 8, or use 21 updates"},
+			": krum with f = 9 needs 21 updates but gets only 20; set f to at most 8, or use 21 updates"},
 		{fedavg.RobustSettings{Rule: "bulyan", F: 4}, four, func(x *Experiment) { x.Cohort.Nodes = 18 },
-			": bulyan with f 4 needs 19 updates but gets only 18; set f to at most 3, or use 19 updates"},
+			": bulyan with f = 4 needs 19 updates but gets only 18; set f to at most 3, " +
+				"or use 19 updates"},
 		{fedavg.RobustSettings{Rule: "krum", F: 4, Bucket: 2}, four, nil,
-			": 20 updates in buckets of 2: krum with f 4 needs 11 updates but gets only 10"},
+			": 20 updates in buckets of 2: krum with f = 4 needs 11 updates but gets only 10"},
 		{fedavg.RobustSettings{Rule: "krum", F: 8}, four, func(x *Experiment) { x.Fleet.Dropout = .2 },
-			"robust: krum with f 8 needs 19 updates but gets only 16"},
+			"robust: krum with f = 8 needs 19 updates but gets only 16"},
 		{fedavg.RobustSettings{Rule: "fltrust", Root: 1001}, four, nil,
 			"robust: root is 1001; expected at most 1000, which is half of the examples"},
 		{fedavg.RobustSettings{Rule: "fltrust"}, four,
@@ -229,7 +230,7 @@ func TestRuleMissesUpdates(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(r.Skipped) == 0 || len(r.Skipped) == 30 ||
-		!strings.Contains(r.Skipped[0].Reason, "krum with f 8 needs 19 updates but gets only") {
+		!strings.Contains(r.Skipped[0].Reason, "krum with f = 8 needs 19 updates but gets only") {
 		t.Errorf("%d of 30 rounds were skipped: %+v", len(r.Skipped), r.Skipped)
 	}
 }

@@ -22,7 +22,7 @@ func TestGuardFixedGroupsTakePartWholeOrNotAtAll(t *testing.T) {
 	f := grove(t, "")
 	f.must(f.open("abcdefgh"))
 	for _, groups := range []string{"abc efg", "abce", "abcdefg"} {
-		f.refuses(f.group(groups), "would change one of the job's fixed sets")
+		f.refuses(f.group(groups), "does not match the job's fixed sets")
 	}
 	f.must(f.group("abcd efg"))
 	f.refuses(f.share("abc efg"), "group 1 is a fixed set, but some of its members are missing")

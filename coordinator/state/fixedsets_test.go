@@ -59,9 +59,9 @@ func TestGuardEvaluationsAreOfWholeFixedSets(t *testing.T) {
 	}
 	f.must(closeWith(fmt.Sprintf(set, 1, 7)))
 	f.refuses(f.inSets("abcdeg", "56"),
-		"would change one of the job's fixed sets") // bitmap of the set d, e, g
+		"does not match the job's fixed sets") // bitmap of the set d, e, g
 	f.refuses(f.inSets("abcdeg", "39"),
-		"would change one of the job's fixed sets") // bitmap of the set a, b, c, g
+		"does not match the job's fixed sets") // bitmap of the set a, b, c, g
 	f.must(f.inSets("abcdeg", "7"))
 }
 
@@ -72,10 +72,10 @@ func TestGuardOnlyARegroupingDissolvesSets(t *testing.T) {
 	f.must(f.inSets("abcd", "15"))
 	f.must(f.share("abcd"))
 	f.must(f.abandon(""))
-	f.refuses(f.inSets("abc", "7"), "would change one of the job's fixed sets")
+	f.refuses(f.inSets("abc", "7"), "does not match the job's fixed sets")
 	f.must(f.control("regroup", 0))
 	f.must(f.control("regroup", 0))
-	f.refuses(f.inSets("abc", "7"), "would change one of the job's fixed sets")
+	f.refuses(f.inSets("abc", "7"), "does not match the job's fixed sets")
 	f.must(f.abandon(""))
 	f.must(f.inSets("abc", "7"))
 	f.must(f.share("abc"))

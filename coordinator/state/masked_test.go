@@ -80,13 +80,13 @@ func TestBadCommandsOfMaskedRoundsAreRefusedWhole(t *testing.T) {
 		{"shares", "[7,0]", "[23,0]", "sharers that are not among its members"},
 		{"shares", "[7,0]", "[7,3]", "group 2 has 2 sharers, but its threshold is 3"},
 		{"shares", "[7,0]", "[0,0]", "0 sharers, but the minimum cohort is 3"},
-		{"input", `node: "b"`, `node: "e"`, "sharers from one group, and node e is not one of them"},
-		{"input", `node: "b"`, `node: "h"`, "sharers from one group, and node h is not one of them"},
+		{"input", `node: "b"`, `node: "e"`, "secret shares; this is not true of node e"},
+		{"input", `node: "b"`, `node: "h"`, "secret shares; this is not true of node h"},
 		{"confirm", "confirmations: @signatures", "", "confirmations: the digest has 0 bytes"},
-		{"confirm", "$bits(01)", "$bits(011)", "not a valid bitmap for 2 groups"},
-		{"confirm", "$bits(01)", `""`, "not a valid bitmap for 2 groups"},
+		{"confirm", "$bits(01)", "$bits(011)", "groups is not valid for 2 groups"},
+		{"confirm", "$bits(01)", `""`, "groups is not valid for 2 groups"},
 		{"confirm", "$bits(01)", "$bits(00)", "0 updates in confirmed groups"},
-		{"unmask", "$bits(10)", `""`, "not a valid bitmap for 2 groups"},
+		{"unmask", "$bits(10)", `""`, "groups is not valid for 2 groups"},
 		{"unmask", "$bits(10)", "$bits(00)", "0 updates in counted groups"},
 		{"unmask", "updates: 3", "updates: 6", "a round with 6 updates; expected 3"},
 	} {
@@ -346,7 +346,7 @@ func TestAMaskedRoundCountsOnlyItsUnmaskedGroups(t *testing.T) {
 	f.refuses(f.try(`cut_round { KEY }`), "0 updates in groups that can be unmasked")
 	f.must(f.send("c"))
 	f.tell(`cut_round { KEY }`)
-	f.refuses(f.confirm("11"), "group 2 has too few survivors")
+	f.refuses(f.confirm("11"), "group 2 cannot be unmasked")
 	f.must(f.confirm("10"))
 	f.refuses(f.confirm("10"), "out of date")
 	f.refuses(f.close("11", 0), "group 2 was not confirmed")
@@ -388,7 +388,7 @@ func TestOverSelectionEndsWhenGroupsAreFixed(t *testing.T) {
 	wanted("abcdef")
 	f.must(f.share("abcde"))
 	wanted("abcde")
-	f.refuses(f.send("f"), "node f is not one of them")
+	f.refuses(f.send("f"), "this is not true of node f")
 	for _, node := range "abcde" {
 		if f.job().Current().Full() {
 			t.Fatalf("the round is full before sharer %c", node)

@@ -55,10 +55,10 @@ func TestASnapshotOfAnImpossibleStateIsRefused(t *testing.T) {
 		{`{"Index"`, `{"Extra":1,"Index"`, `unknown field "Extra"`},
 		{`{"Index"`, `{"Index":-1,"Index"`, `cannot unmarshal`},
 		{body, body + "{}", `unexpected data after the state`},
-		{body, `null`, `the snapshot has no map of`},
-		{body, `{}`, `the snapshot has no map of`},
+		{body, `null`, `the snapshot is incomplete`},
+		{body, `{}`, `the snapshot is incomplete`},
 		{`"Nodes":{`, `"Nodes":null,"N":{`, `unknown field "N"`},
-		{`"Name":"ada"`, `"Name":"zoe"`, `coordinator bob is out of order`},
+		{`"Name":"ada"`, `"Name":"zoe"`, `not sorted by name, or bob is listed twice`},
 		{`"Chain":["YWRhJ3M="]`, `"Chain":[]`, `coordinator ada has no certificate`},
 		{`"Chain":["YWRhJ3M="]`, `"Chain":null`, `coordinator ada has no certificate`},
 		{`"purchase":{`, `"purchase":{"Stopping":true,`,
@@ -74,7 +74,7 @@ func TestASnapshotOfAnImpossibleStateIsRefused(t *testing.T) {
 		{`"Count":3`, `"Count":4`, `the round's count is 4, but it has 3 accepted updates`},
 		{`"Cohort":["east","north","south","west"]`, `"Cohort":["east","north","south"]`,
 			`has an update from node west, which is not in its cohort`},
-		{`"Version":1`, `"Version":2`, `release 1 of model buyer is out of order`},
+		{`"Version":1`, `"Version":2`, `release 1 of model buyer has an unexpected version number`},
 		{`"Records":["`, `"Records":["","`, `does not match`},
 	} {
 		if !strings.Contains(body, c.old) {
@@ -91,7 +91,7 @@ func TestAJobsLastRoundHasItsDetails(t *testing.T) {
 	s, _ := stateAt(t, "job", "statistics open")
 	body := strings.Replace(bodyOf(t, s), `"Accepted":{}`, `"Accepted":null`, 1)
 	if _, err := state.Decode(framed(body)); err == nil ||
-		!strings.Contains(err.Error(), "has no details") {
+		!strings.Contains(err.Error(), "must have its details") {
 		t.Errorf("restored, or %v", err)
 	}
 }
