@@ -42,7 +42,7 @@ func fineTuningSettings(schema *schemas.Schema, s fedavg.Settings) fedavg.Settin
 	}
 	l := &s.Local
 	switch kind := l.Optimiser.Kind; {
-	// the server takes one step per round instead
+	// Nodes take no local steps under this protection, so set the server's learning rate instead.
 	case !mechanism.Of(s.Privacy).Part.Has(capability.OwnSteps):
 		if reflect.ValueOf(s.Strategy).IsZero() {
 			s.Strategy = fedavg.StrategySettings{Name: "fedadagrad", ServerRate: 10 * rate, Tau: .025}

@@ -8,8 +8,9 @@ import (
 	"choir.example/model"
 )
 
-// ForPush returns a job with 0 rounds that releases an already trained model and its variants. A
-// zero student or studentEpochs selects the default. The caller sets Name and Model.
+// ForPush returns a job with 0 rounds that releases an already trained model and its variants. The
+// student and studentEpochs arguments may be zero to select their defaults. The caller sets Name
+// and Model.
 func ForPush(
 	m *model.Model, prune setting.Percent, student model.Architecture, studentEpochs uint32,
 ) Description {

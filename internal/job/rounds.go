@@ -13,15 +13,15 @@ import (
 // FixedRounds is the number of rounds of a job that neither sets rounds nor uses early stopping.
 const FixedRounds = 20
 
-// DefaultRounds returns the default number of rounds of the protection, if it has one, and
-// otherwise FixedRounds.
+// DefaultRounds returns the default number of rounds for the given privacy settings. This is
+// FixedRounds unless the kind of protection has its own default.
 func DefaultRounds(p fedavg.Privacy) uint64 {
 	return cmp.Or(mechanism.Of(p).Part.UsualRounds, FixedRounds)
 }
 
-// runsPerBudget is the factor by which each run of a recurring private job is shorter than a job
-// that runs once. Each run continues from the last release, and many runs read the same row, so
-// shorter runs need less noise.
+// runsPerBudget divides the default number of rounds for each run of a recurring private job. Short
+// runs are enough because each run continues from the last release. They also need less noise,
+// which matters because many runs read the same row.
 const runsPerBudget = 10
 
 // trainingLength is the default training length of a job that does not set rounds.

@@ -26,7 +26,7 @@ func SchemaRemovals(was, now *schemas.Schema) string {
 		switch values := missingIn(c.Categories, old.Categories); {
 		case !ok:
 			lost = append(lost, "column "+old.Name)
-		case c.Kind != old.Kind: // a changed kind is deliberate, not the sign of an outdated file
+		case c.Kind != old.Kind: // changing the kind is deliberate, so do not report it as a removal
 		case values != "":
 			lost = append(lost, fmt.Sprintf("values of %s (%s)", old.Name, values))
 		case c.Min > old.Min || c.Max < old.Max:

@@ -84,7 +84,7 @@ func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
 	}
 	if d.Publish == jobspec.PublishNone && d.Validation != "" {
 		return nil, setting.Errorf("publish", " is %s, but validation applies only to jobs that "+
-			"publish a release",
+			"publish a release; remove one of the two keys",
 			jobspec.PublishNone)
 	}
 	if err := d.checkPersonalise(schema); err != nil {
@@ -97,7 +97,7 @@ func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
 		}
 	}
 	if s.PrunePercent == 0 {
-		s.GatePrunedPpm = 0 // protocol 1 coordinators do not have this field
+		s.GatePrunedPpm = 0 // coordinators of protocol version 1 do not have this field
 	}
 	if schema == nil {
 		s.Examples = TrainerDataSchema()
@@ -132,8 +132,8 @@ func TrainerDataSchema() *choirv1.Examples {
 	return &choirv1.Examples{Input: []uint32{1}, Outputs: 2}
 }
 
-// algorithm binds the algorithm sections and the window key, which the specification stores in the
-// privacy settings.
+// algorithm binds the keys that configure the algorithm. It also binds the window key, because the
+// specification stores the window in the algorithm's privacy settings.
 func (d *Description) algorithm(s *choirv1.JobSpec) binding {
 	return binding{
 		write: func() (err error) {

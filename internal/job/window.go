@@ -29,8 +29,8 @@ func (d *Description) windowDays() (int, error) {
 	return days, nil
 }
 
-// planPrivacy chooses the noise level that keeps each row within epsilon over all runs that can
-// read it, and a matching learning rate.
+// planPrivacy chooses the noise level and a matching learning rate. The noise keeps the privacy
+// loss of each row within epsilon, summed over all runs that can read the row.
 func (d *Description) planPrivacy(s *fedavg.Settings) (err error) {
 	p := d.Privacy
 	if p.Window, err = d.windowDays(); err != nil {
@@ -38,7 +38,7 @@ func (d *Description) planPrivacy(s *fedavg.Settings) (err error) {
 	}
 	runs := 1
 	if d.Every != 0 {
-		// a shorter interval is rejected later
+		// An interval below one minute is rejected later, so assume at least a minute.
 		runs = mechanism.MaxRunsPerRow(p.Window, max(d.Every, time.Minute))
 	}
 	rounds := min(d.Rounds, 1e6) * uint64(runs)
@@ -53,18 +53,19 @@ func (d *Description) planPrivacy(s *fedavg.Settings) (err error) {
 	return nil
 }
 
-// fullRateRounds is the largest number of rounds per row for which a recurring job still uses the
-// default learning rate.
+// fullRateRounds is the threshold above which a recurring job lowers its default learning rate. It
+// counts the rounds that read the same row.
 const fullRateRounds = 15
 
-// recurringRate returns the learning rate of a recurring private job in which the given total
-// numbers of runs and rounds read each row. For other jobs it returns the rate in the settings.
-// s.Privacy must come from protect.Plan.
+// recurringRate returns the learning rate of a recurring private job. The runs and rounds arguments
+// are the total numbers of runs and rounds that read each row. For other jobs it returns the rate
+// in the settings. s.Privacy must come from protect.Plan.
 //
 // DP-SGD's default rate suits a short training. A recurring job has time to converge, and benefits
-// from smaller steps, which average out the noise. With much noise, the default rate also falls
-// with the square root of the number of rounds, so the steps within one window add up to about the
-// same total length.
+// from smaller steps, which average out the noise. The rate is therefore divided by the square root
+// of the number of rounds. When the noise is high, the default rate already falls by that factor
+// too, so the steps within one window add up to about the same distance however many rounds there
+// are.
 func recurringRate(s fedavg.Settings, runs, rounds int) float64 {
 	p, l, part := s.Privacy, s.Local, mechanism.Of(s.Privacy).Part
 	if runs < 2 || rounds <= fullRateRounds || part.Has(capability.Rereading) ||

@@ -13,8 +13,8 @@ import (
 // checked.
 type Layout map[string]string
 
-// AddJSON records the path of every key in file that is not in layout. It stops silently at a
-// syntax error, which the file's reader reports.
+// AddJSON records the path of every key in the JSON file that the layout does not list. It stops
+// silently at a syntax error, which the file's reader reports.
 func (k *UnknownKeys) AddJSON(file []byte, layout Layout) {
 	w := walker{Decoder: json.NewDecoder(bytes.NewReader(file)), unknown: k,
 		known: map[string][]string{}}

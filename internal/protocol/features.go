@@ -4,7 +4,7 @@ package protocol
 const (
 	// Jobs
 	NodeRequirements Feature = V2 // jobs set a minimum node version and a number of nodes to wait for
-	OpaqueSpecs      Feature = V2 // the receiving coordinator, not Apply, validates schema and layers
+	OpaqueSpecs      Feature = V2 // schema and layers are validated on submission, not by Apply
 	ContinueFailed   Feature = V2 // failed jobs can resume and keep their planned rounds
 	EarlyStopping    Feature = V2 // early stopping, and releasing the best round's model
 	RecurringJobs    Feature = V2 // jobs retrain periodically
@@ -40,11 +40,11 @@ const (
 	LargeJobs        Feature = V3 // schemas stored as blobs, and longer algorithm settings
 	TunedDefaults    Feature = V3 // tuned default models and settings
 	MinGain          Feature = V3 // early stopping ignores gains below a threshold
-	ServedBaselines  Feature = V3 // recurring jobs must beat the release in use, from any job
+	ServedBaselines  Feature = V3 // recurring jobs must beat the release in use, whoever made it
 	ExtendedAttempts Feature = V3 // attempts continue while nodes make progress
 
 	// Models and training
-	ExtendedColumns Feature = V3 // open categories, image columns and keys
+	ExtendedColumns Feature = V3 // categories that allow unlisted values, image columns and keys
 	ExtendedLayers  Feature = V3 // frozen, scaled and multiplied layers, and more activations
 	ModelOptions    Feature = V3 // the settings repeats, running, inputs and init
 	Trees           Feature = V3 // boosted trees and imported forests
@@ -53,12 +53,12 @@ const (
 
 	// Transport
 	UpdateCodec      Feature = V3 // the adaptive codec, and updates with fewer bits
-	DeltaDownloads   Feature = V3 // nodes download differences between shadow models
+	DeltaDownloads   Feature = V3 // nodes download quantised differences instead of whole models
 	ResumableUploads Feature = V3 // an interrupted upload resumes where it stopped
 
 	// Privacy
 	SecureAggregation Feature = V3 // masked updates and distributed noise
-	PrivacyFilters    Feature = V3 // a Rényi filter enforces the cap; budgets may have a window
+	PrivacyFilters    Feature = V3 // Rényi DP accounting enforces the cap; jobs may have a window
 	ScopedApprovals   Feature = V3 // jobs declare what they read; approvals have limits
 	ReleasePermits    Feature = V3 // a halted or unapproved job's model cannot be released
 	Orders            Feature = V3 // signed orders to erase rows or recall a release
@@ -100,23 +100,25 @@ const (
 	FineSquaredErrors Feature = V4 // evaluations send squared errors with extra precision
 
 	// Privacy
-	FixedSets          Feature = V4 // masked jobs sum evaluations and statistics over fixed sets
-	WeightShares       Feature = V4 // masked weights are rounded; groups record the largest share
+	FixedSets Feature = V4 // masked jobs sum evaluations and statistics over fixed sets
+	// masked weights are rounded; groups log their largest weight share
+	WeightShares       Feature = V4
 	CalibratedClipping Feature = V4 // the setting privacy.clipping
 	PrivateCodec       Feature = V4 // the adaptive codec quantises private updates more finely
-	NamedWriteOffs     Feature = V4 // a write-off lists every node that may have spent budget
+	NamedWriteOffs     Feature = V4 // after a restore, the log names each node charged for lost rounds
 	ConfirmationGaps   Feature = V4 // erasure confirmations list rows that may not have been erased
 
 	// Cluster
 	Measurements     Feature = V4 // commands include the time and traffic of rounds
-	NodeConditions   Feature = V4 // nodes report their condition whenever it changes
+	NodeConditions   Feature = V4 // nodes report their health whenever it changes
 	CoordinatorMoves Feature = V4 // a coordinator can change its address
 )
 
 // Features of version 5.
 const (
 	// Privacy
-	TableHistory    Feature = V5 // the state records each table's unmasked reporters and fixed sets
+	// each table records its fixed sets and the nodes that sent unmasked data
+	TableHistory    Feature = V5
 	PrivateLineage  Feature = V5 // new private jobs do not build on non-private releases
 	SwitchToMasking Feature = V5 // a job update or a pause can add protection to an unmasked job
 

@@ -1,8 +1,8 @@
 package reasons
 
 // Reasons why a node declines a task. Coordinators see these reasons, so they must reveal nothing
-// about a protected row. About the number of rows, they reveal only that it is below the job's
-// minimum.
+// about any row that secure aggregation or differential privacy protects. The most that they reveal
+// about the number of rows is that it is below the job's minimum.
 const (
 	TaskFailed          Code = "TASK_FAILED"
 	Stopped             Code = "STOPPED"

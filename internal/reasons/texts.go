@@ -16,8 +16,8 @@ var texts = map[Code]string{
 		"the node",
 	TablesOnly:     "the node's trainer may read only the node's tables",
 	MaskingRefused: "%s",
-	// The reason is kept longer than the trainer's output, and a coordinator may not have the
-	// output at all, so the text does not guarantee that it is available.
+	// This text does not guarantee that the trainer's output is available. The reason is kept
+	// longer than the output, and a coordinator may never have received the output.
 	TrainerFailedShared: "the node's trainer failed; see the node's log; operators can see its last " +
 		"lines with choir job show, if a coordinator has them",
 
@@ -45,7 +45,7 @@ var texts = map[Code]string{
 	BadPeersFile: "the node's peers file cannot be used; run choir node status on the node " +
 		"for details",
 
-	TooFewCounted: "%s; a job counts rows only once, so after adding rows, submit a new job",
+	TooFewCounted: "%s; a job counts a node's rows only once, so submit a new job after adding rows",
 	EnteredElsewhere: "the node's rows were already used in this job on a machine that was lost; " +
 		"submit a new job under a new name",
 	RoundOverBudget: "the node has spent budget on %s rounds, and another would exceed the job's " +
@@ -58,8 +58,8 @@ var texts = map[Code]string{
 	EncoderTooLarge:       "the encoder does not fit in the node's memory: %s",
 	EncoderUnmappable:     "the node cannot map the encoder into memory",
 	EncoderUnreadable:     "the node's version of choir cannot read the encoder",
-	EncoderUnwanted: "the node does not download the encoder, because it neither lists the model " +
-		"nor has a table for it",
+	EncoderUnwanted: "the node does not download the encoder, because the model is not listed in " +
+		"its configuration and it has no table for the model",
 
 	DataDamaged:     "the node's data is damaged",
 	LostLedger:      "the node has lost its privacy ledger",
@@ -85,7 +85,7 @@ var texts = map[Code]string{
 
 	AwaitsNodes:  "waits for nodes: %s",
 	AwaitsGoal:   "waits up to %s for more nodes: %s; the goal is %s",
-	AwaitsWindow: "waits for days whose budget is spent to leave its window: %s",
+	AwaitsWindow: "waits until its window no longer includes days whose privacy budget is spent: %s",
 	AwaitsBudget: "waits for privacy budget: %s; nodes with budget left: %s; nodes with budget " +
 		"reserved by rounds of %s: %s; the minimum cohort is %s",
 
@@ -132,8 +132,8 @@ var texts = map[Code]string{
 		"but too few nodes have compared the models row by row",
 	LossNotLower:   "%s; on the newest %s validation rows, the new model's loss is %s",
 	MetricDegraded: "%s; the new model is clearly worse on this metric, although its loss is not",
-	TooFewBackers: "only %s of the %s nodes behind the release have evaluated the new model, " +
-		"and at least half must; %s",
+	TooFewBackers: "only %s of the %s nodes that evaluated earlier releases have evaluated the new " +
+		"model, and at least half must; %s",
 	WorseForRows: "the new model is clearly worse for %s of %s nodes, " +
 		"which have most of the %s evaluated rows; %s",
 

@@ -17,8 +17,9 @@ type sizeClass struct {
 	free sync.Pool // holds *[]byte values whose capacity is size
 }
 
-// newBufferPool returns a pool with size classes for small messages, HTTP/2 frames, read and write
-// buffers, and half and whole chunks including their message overhead.
+// newBufferPool returns a pool with several size classes. They fit small messages, HTTP/2 frames,
+// read and write buffers, half chunks and whole chunks. The chunk classes include the message
+// overhead.
 func newBufferPool() bufferPool {
 	var b bufferPool
 	for _, size := range []int{1 << 10, 4 << 10, 16 << 10, 32 << 10, ChunkBytes/2 + 4<<10,

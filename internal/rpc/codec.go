@@ -89,8 +89,8 @@ func merge(m proto.Message, rest []byte) error {
 }
 
 // firstBytes returns the value of a message's first field and the bytes that follow it. It returns
-// nil if the first field is not the given field or is malformed. The value is stored in room if it
-// fits.
+// nil if the first field is malformed or does not have the given field number. The room argument is
+// a buffer that is reused for the value if it is large enough.
 func firstBytes(data mem.BufferSlice, field protowire.Number, room []byte) (chunk, rest []byte) {
 	r := data.Reader()
 	defer r.Close()

@@ -16,7 +16,7 @@ import (
 
 // Limits on a node's poll request.
 const (
-	MaxKnown       = 8        // maximum number of cached parts, and of cached models, listed
+	MaxKnown       = 8        // maximum length of the lists of cached task parts and cached models
 	MaxInlineBytes = 64 << 10 // maximum size of a model sent inline in the response
 )
 
@@ -26,8 +26,8 @@ func Parts(t *choirv1.Task) []*choirv1.Task {
 	return []*choirv1.Task{{Job: t.Job}, {Keys: t.Keys}}
 }
 
-// OmitParts removes from t the parts whose digests are in known, and returns the digests of the
-// removed parts.
+// OmitParts removes from the task t each part whose digest the node has listed as cached (known).
+// It returns the digests of the removed parts.
 func OmitParts(t *choirv1.Task, known [][]byte) (omitted [][]byte) {
 	if known = known[:min(len(known), MaxKnown)]; len(known) == 0 {
 		return nil

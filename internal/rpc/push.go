@@ -22,7 +22,7 @@ const (
 
 // Push submits a job together with the file of its initial model. If the job does not fit in one
 // message, its validation and public data sets are sent in separate chunks, which requires protocol
-// 4 or later.
+// version 4 or later.
 func Push(
 	ctx context.Context, to choirv1.RolloutsClient, job *choirv1.SubmitJobRequest, model []byte,
 ) (*choirv1.SubmitJobReply, error) {
@@ -67,8 +67,8 @@ func jobMessages(job *choirv1.SubmitJobRequest) []*choirv1.PushRequest {
 	return all
 }
 
-// NextOfModel returns the next message of a push that is not a chunk of the validation or public
-// data set. It appends any such chunks to job.
+// NextOfModel returns the next message of a push, skipping chunks of the validation and public data
+// sets. It appends the skipped chunks to the job's data sets.
 func NextOfModel(
 	stream interface {
 		Recv() (*choirv1.PushRequest, error)

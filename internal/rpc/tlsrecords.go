@@ -19,8 +19,8 @@ type RecordBatcher struct {
 	buffered     []byte       // guarded by the TLS connection, which writes one record at a time
 }
 
-// Over wraps secure, the TLS connection on top of r, so that r learns the size of each write. Write
-// to the returned connection instead of secure.
+// Over wraps the TLS connection that runs on top of r, so that r learns the size of each write.
+// Write to the returned connection, not directly to the TLS connection.
 func (r *RecordBatcher) Over(secure net.Conn) net.Conn { return sizeReportingConn{secure, r} }
 
 // Write buffers a TLS record. It flushes the buffer when the record may be the last one of the

@@ -88,9 +88,11 @@ type Bounded interface {
 	Examples(vector []int32) int64
 }
 
-// Span describes Len numbers between Min and Max, stored in a vector at the indexes At, At+Stride,
-// and so on. Min is at most 0. If High is not 0, each number is split in two: a signed 16-bit low
-// part at its index, and the remaining high part High positions later.
+// Span describes a sequence of numbers in a vector. There are Len numbers, each between Min and
+// Max, at the indexes At, At+Stride, and so on. Min is at most 0.
+//
+// If High is not 0, each number occupies two elements. The element at its index i holds the low 16
+// bits as a signed value, and the element at i+High holds the remaining high bits.
 type Span struct {
 	At, Len, Stride, High int
 	Min, Max              int64
@@ -119,8 +121,9 @@ func CacheBytes(s Source) int64 {
 	return 1 << 62
 }
 
-// EachChunk reads a source in its stored order and calls do with at most rows examples at a time.
-// An example has width values and one target. do must not retain x or y.
+// EachChunk reads a source in its stored order and passes the examples to the callback in chunks.
+// The rows argument is the maximum number of examples in a chunk, and width is the number of values
+// in an example. Each example also has one target. The callback must not retain x or y.
 func EachChunk(s Source, width, rows int, do func(x, y []float32) error) error {
 	rows = min(rows, s.Len())
 	x, y := make([]float32, rows*width), make([]float32, rows)
@@ -170,7 +173,7 @@ type Handle struct {
 	family Family // nil if the architecture has not been compiled
 }
 
-// Wrap returns a handle for the family f with the capabilities in part.
+// Wrap returns a handle for the family f. The part argument declares the family's capabilities.
 func Wrap(part capability.Part, f Family) Handle { return Handle{part, f} }
 
 // String returns the human-readable name of the family.
@@ -188,5 +191,5 @@ func ForTraining(h Handle, coarse bool) Family {
 	return h.family
 }
 
-// Part returns what the architecture needs and offers.
+// Part returns the capabilities that the architecture requires and provides.
 func Part(h Handle) capability.Part { return h.part }

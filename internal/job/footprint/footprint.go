@@ -44,11 +44,12 @@ func hasTrait(a *fedavg.Algorithm, t capability.Traits) bool {
 // Node returns the bytes that a node needs for a training round. Rounds are numbered from 1.
 func Node(a *fedavg.Algorithm, round uint64) int64 {
 	s := sizesOf(a, round)
-	sending := 2 * s.update  // first the integers and the payload, then the payload and the envelope
-	if s.trained < s.model { // the model stays in memory, unless a full delta overwrites it
+	// two copies coexist: quantised update and payload, then payload and envelope
+	sending := 2 * s.update
+	if s.trained < s.model { // the model stays in memory, unless the update replaces all of it
 		sending += s.model
 	}
-	// the retained update, and a masked payload with wider integers
+	// Secure aggregation also retains the update, and its payload uses wider integers.
 	if mechanism.MasksOf(a.Privacy).On {
 		sending += 3 * s.update
 	}
@@ -58,8 +59,9 @@ func Node(a *fedavg.Algorithm, round uint64) int64 {
 // trainingBytes returns the bytes that a client holds during local training.
 func trainingBytes(a *fedavg.Algorithm, s sizes) int64 {
 	needs, native := a.Strategy.Needs(), hasTrait(a, capability.Native)
-	// Each additional vector also has an integer copy. State that the strategy keeps on the node is
-	// copied as it is read, modified, encoded and encrypted.
+	// Each additional vector of the strategy counts twice, as floats and as integers. Each vector
+	// of state that the strategy keeps on the node counts five times, because it is copied as it is
+	// read, modified, encoded and encrypted.
 	copies := 2*needs.Vectors + 5*needs.Memory
 	bytes, frozen := s.model, 4*int64(a.Network.Frozen())
 	switch {
@@ -72,7 +74,8 @@ func trainingBytes(a *fedavg.Algorithm, s sizes) int64 {
 	case copies+needs.Scalars > 0: // an external trainer's parameters and its gradient correction
 		copies += 2
 	}
-	// a per-unit gradient, float64 sum, int64 noise and the integer result
+	// DP-SGD also needs the gradient of one row or user, a float64 sum, int64 noise and the integer
+	// result.
 	if a.Privacy.Protect != "" {
 		copies, bytes = copies+6, bytes+3*frozen
 	}
@@ -134,11 +137,13 @@ func Coordinator(a *fedavg.Algorithm, p Plan) int64 {
 	if mechanism.MasksOf(a.Privacy).On {
 		adding = 4*sum + s.update // a group's masked, unmasked and integer sums, and the total
 	}
-	// In addition to the sum, memory holds a file and its model, then two models, then a model and
-	// its file. The shadow model and the server state are copied in the same way.
+	// The server step holds the sum and two model-sized objects at a time: the old model's file and
+	// the old model, then the old and new models, then the new model and its file. The server state
+	// and the shadow model (see package shadow) also exist twice.
 	step := sum + 2*s.model + 2*s.state + 3*frozen + robustRuleBytes(a, s, p.Updates)
 	var variants int64
-	// the model, a copy to prune, sorted magnitudes, a transposed tensor and int8 weights
+	// Building the variants needs the model, a copy to prune, the sorted weight magnitudes, a
+	// transposed tensor and the int8 weights.
 	if p.Variants {
 		variants = s.model * 9 / 2
 	}

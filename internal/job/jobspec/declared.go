@@ -12,9 +12,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Declared holds the properties that a job's model family and protection declare. It can be derived
-// from a specification of any version without compiling a model, so the replicated state machine
-// may use it. Methods that take a specification must be given the one that it was derived from.
+// Declared holds the properties that a job's model family and privacy protection declare. It can be
+// derived from a specification of any version without compiling a model, so the replicated state
+// machine may use it. Some methods take a specification, which must be the one that was passed to
+// Declare.
 //
 // The public method state.Job.Declared returns this type, so its exported names must not change.
 type Declared struct {
@@ -22,8 +23,8 @@ type Declared struct {
 	Protection protection
 	Privacy    fedavg.Privacy // only Protect and Window are set
 	Terms      string         // the privacy settings as they appear in the job terms
-	// LeastEvaluated is the minimum number of nodes with examples that is required to publish the
-	// sum of their evaluations.
+	// LeastEvaluated is the minimum number of nodes that must have evaluated at least one example
+	// before the sum of their evaluations is published.
 	LeastEvaluated int64
 	// NodesEvaluate is true if the quality gates compare variants on the nodes' rows, and Synthetic
 	// is true if they use synthetic rows. Both are false if the job has public validation rows.
@@ -127,16 +128,16 @@ func (d Declared) Guarded() bool { return d.Masks.On || d.Privacy.Protects() }
 func (d Declared) NeedsSets() bool { return d.Masks.On && !d.Privacy.Protects() }
 
 // WholeGroups reports whether each masking group of a round is exactly one of the job's fixed sets,
-// if the job has any. Otherwise the sets are subsets of the groups, and only the evaluations are
-// summed per set.
+// if the job has any. If it returns false, a group may contain several fixed sets, and only the
+// evaluations are summed per set.
 func (d Declared) WholeGroups(kind choirv1.RoundKind, round uint64) bool {
 	return d.FixedGroups || d.sendsNoGradients(kind, round)
 }
 
-// Check returns an error for the first setting that needs a trait that the family or the protection
-// does not offer.
+// Check returns an error for the first setting that requires a capability which the job's model
+// family or privacy protection lacks.
 func (d Declared) Check(settings ...capability.Part) error {
-	// the protection's own needs can only be checked against a compiled model
+	// Skip the protection's own requirements, which can be checked only against a compiled model.
 	d.Protection.Part.Needs = 0
 	return capability.Check(append(settings, d.Family, d.Protection.Part)...)
 }
@@ -145,8 +146,9 @@ func (d Declared) Check(settings ...capability.Part) error {
 var WithoutSchema = capability.Part{Key: "schema", Name: "a release without a schema",
 	Needs: capability.Trainer, Instead: "set schema to a schema file"}
 
-// Evaluated returns the settings that depend on evaluations. state.Apply rejects jobs based on
-// these settings, so their needs must never change.
+// Evaluated returns the capability requirements of the job settings that depend on evaluations,
+// such as canary and stop_early. state.Apply rejects jobs based on these requirements, so they must
+// never change.
 func (d Declared) Evaluated(spec *choirv1.JobSpec) []capability.Part {
 	best := capability.Setting("release", ReleasesBest(spec), capability.Evaluations)
 	best.Name = "release: best"

@@ -15,9 +15,9 @@ type Encoder struct {
 	Blob   [32]byte
 }
 
-// Encoders returns the encoders that a job refers to by digest. It also works on an outline, and
-// returns nil for a query. The state machine uses the result, so it depends on only three schema
-// keys: name, encoder and digest.
+// Encoders returns the encoders that a job refers to by digest, or nil for a query. It also accepts
+// the compact specification that Outline produces. Because the state machine uses the result,
+// Encoders reads only three schema keys: name, encoder and digest.
 func Encoders(spec *choirv1.JobSpec) (all []Encoder) {
 	if !bytes.Contains(spec.GetSchema(), []byte(`"digest"`)) || IsQuery(spec) {
 		return nil

@@ -14,10 +14,12 @@ type Sets struct {
 	MinSize int        // size of a new set
 }
 
-// Sample selects want nodes from the sorted list of free nodes. It may select a few more, but at
-// most maxN. It never splits a set whose members are all free, and it selects new nodes in groups
-// large enough to form a set. Each node has about the same probability of being selected.
-// Coordinators call Sample when they replay their logs, so its result must never change.
+// Sample selects a cohort from the sorted list of available nodes (free). The want argument is the
+// target size. The cohort may be slightly larger, but never exceeds maxN.
+//
+// A fixed set whose members are all available is never split. Nodes that belong to no set are
+// selected in groups large enough to form one. Each node has about the same probability of being
+// selected. Coordinators call Sample when they replay their logs, so its result must never change.
 func (s Sets) Sample(seed uint64, free []string, want, maxN int) (cohort []string) {
 	order := make(map[string]uint64, len(free))
 	for _, node := range free {
@@ -56,7 +58,8 @@ func (s Sets) samplingUnits(free []string, order map[string]uint64) (lots [][]st
 		}
 	}
 	newcomers := slices.DeleteFunc(slices.Clone(free), unable)
-	slices.SortStableFunc(newcomers, // sort by the low bits, because the high bits order the groups
+	// use the low bits, because Sample orders the groups by the high bits
+	slices.SortStableFunc(newcomers,
 		func(a, b string) int { return cmp.Compare(uint32(order[a]), uint32(order[b])) })
 	return slices.AppendSeq(lots, slices.Chunk(newcomers, s.MinSize))
 }

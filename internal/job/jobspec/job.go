@@ -112,8 +112,9 @@ func (j Job) WithReview(models int, served bool) Job {
 	return j
 }
 
-// Distances returns the layout of the prediction distances between variants, for an evaluation
-// round that has a review and the given number of candidates.
+// Distances returns the layout of the values that measure how far the predictions of a release's
+// variants differ. It applies to an evaluation round that compares models row by row (see
+// WithReview). The candidates argument is the number of models that the round evaluates.
 func (j Job) Distances(candidates int) gate.Layout {
 	if j.compared < 2 {
 		return gate.Layout{}
@@ -122,8 +123,8 @@ func (j Job) Distances(candidates int) gate.Layout {
 		Outputs: j.Network.Outputs()}
 }
 
-// reviewScalars describes the scalars of an evaluation round: first the review, then the prediction
-// distances.
+// reviewScalars describes the scalars in an evaluation update. The row-by-row comparison of models
+// (see WithReview) comes first, followed by the distances between the variants' predictions.
 type reviewScalars struct {
 	review    review.Layout
 	distances gate.Layout
@@ -209,7 +210,7 @@ func (j Job) Round(kind choirv1.RoundKind, number uint64, candidates int) update
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		r = updatecodec.Training(j.Algorithm, number)
 		r.Steps = j.steps
-	// other input encodings only add counts to the standard statistics
+	// Any statistics beyond those of the standard input encoding are counts.
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		if standard, err := j.Schema.WithInputs(schemas.InputsStandard); err == nil {
 			r.Counts = j.Schema.StatLen() - standard.StatLen()

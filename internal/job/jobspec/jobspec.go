@@ -81,7 +81,8 @@ func Settings(spec *choirv1.JobSpec) (*fedavg.Settings, error) {
 		return nil, fmt.Errorf("job %s: algorithm: %w", spec.Name, err)
 	}
 	if canonical, err := Encode(s); err != nil || !bytes.Equal(canonical, spec.Algorithm) {
-		return nil, fmt.Errorf("job %s: algorithm is not in canonical form", spec.Name)
+		return nil, fmt.Errorf("job %s: the algorithm settings are not in the canonical JSON encoding",
+			spec.Name)
 	}
 	return s, nil
 }
@@ -141,8 +142,8 @@ func Schema(spec *choirv1.JobSpec) (*schemas.Schema, error) {
 	return s, nil
 }
 
-// shape returns the shape of one example, the number of outputs of the model, and the number of ids
-// of each kind.
+// shape returns the shape of one example, the number of outputs of the model, and the number of
+// rows in each embedding table.
 func shape(
 	spec *choirv1.JobSpec, schema *schemas.Schema,
 ) (input []int, outputs int, ids []int, err error) {

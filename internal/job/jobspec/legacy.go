@@ -47,14 +47,15 @@ func copyUnchanged(a *fedavg.Algorithm, spec *choirv1.JobSpec) error {
 
 func hiddenSizes(spec *choirv1.JobSpec) (widths []int) {
 	for _, h := range spec.Hidden {
-		widths = append(widths, int(min(h, 1<<30))) // fits a 32-bit int and is still out of range
+		// avoid int overflow; a capped width is still rejected
+		widths = append(widths, int(min(h, 1<<30)))
 	}
 	return widths
 }
 
-// CheckLegacy rejects a legacy job whose fields are out of range. It checks the schema only if
-// inside is true. Its rules must never change, because replaying old logs must give the same
-// decisions.
+// CheckLegacy rejects a legacy job whose fields are out of range. If the inside argument is true,
+// it also checks the schema that the specification contains. Its rules must never change, because
+// replaying old logs must give the same decisions.
 func CheckLegacy(s *choirv1.JobSpec, inside bool) error {
 	if inside {
 		schema, err := schemas.ParseSchema(s.Schema)

@@ -7,9 +7,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// PreparedKeysDigest replaces WorkDigest when nodes sign their keys for an attempt that has not
-// opened yet. It covers the federation, job and round kind of task t, and the given attempt, but no
-// model.
+// PreparedKeysDigest is used instead of WorkDigest when nodes sign their keys in advance, for an
+// attempt that has not started. The digest covers the given attempt, and the federation, job and
+// round kind of task t. It does not cover a model.
 func PreparedKeysDigest(t *choirv1.Task, attempt *choirv1.RoundKey) [32]byte {
 	var w canon.Writer
 	w.String("choir/ahead/v1")

@@ -16,7 +16,7 @@ func MaxPublicRows(s *schemas.Schema) int {
 		slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.KeepsText() }):
 	case s.ImageInput() == "":
 		return math.MaxInt
-	case from == to: // one column per pixel; the limit exceeds what a numeric set can unpack to
+	case from == to: // one column per pixel; no numeric data set is large enough to reach this limit
 		return 1 << 29 / s.Values()
 	}
 	return 1 << 24 / s.Values() // 128 MiB

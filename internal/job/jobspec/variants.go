@@ -53,9 +53,9 @@ func SpecifiesStudent(spec *choirv1.JobSpec) bool {
 // applies to imported forests.
 func studentOnly(family capability.Part) bool { return family.Inputs == schemas.InputsRawNaN }
 
-// DistilsOnPublic reports whether a job's student is trained on the job's public rows. If synthetic
-// rows are available, public rows are used only in a job with 0 rounds, where they have no other
-// purpose.
+// DistilsOnPublic reports whether a job's student is trained on the job's public rows. This is the
+// case if the coordinators cannot generate synthetic rows. It is also the case in a job with 0
+// rounds, whose public rows have no other purpose.
 func DistilsOnPublic(spec *choirv1.JobSpec) bool {
 	return len(spec.Public) > 0 && Publishes(spec) && !DisablesStudent(spec) &&
 		(spec.Rounds == 0 || !SynthesisesRows(spec))
@@ -81,8 +81,10 @@ func SamplesFeatures(spec *choirv1.JobSpec) bool {
 
 // Student returns the architecture of a job's student, or nil for the default, a perceptron with
 // one hidden layer. For a model that reads ids, texts or images, the default is the same network at
-// half the width; see Imported for the exceptions. A student recommends repeat purchases if its
-// model does, so that the quality gate compares both on the same examples.
+// half the width; see Imported for the exceptions.
+//
+// If the full model may recommend items that a user has already bought, so may the student. The
+// quality gate then compares both on the same examples.
 func (j Job) Student(spec *choirv1.JobSpec) (*model.Spec, error) {
 	s, err := j.student(spec)
 	if s != nil && err == nil && len(s.Layers) > 0 {
@@ -110,7 +112,7 @@ func (j Job) student(spec *choirv1.JobSpec) (*model.Spec, error) {
 		return half, nil
 	}
 	s, err := model.DefaultArchitecture(j.Schema).Spec(j.Schema.Input(), j.Schema.Classes(),
-		j.Schema.Tables()...) // for a model that consists only of counts
+		j.Schema.Tables()...) // the model has only counts, so there is no network to halve
 	return &s, studentError(err)
 }
 
@@ -120,8 +122,8 @@ func IsPlain(s *schemas.Schema) bool {
 	return ids < 0 && s.Image == nil
 }
 
-// studentFor calls choose with the student's view of the schema, and builds the architecture that
-// it returns.
+// studentFor builds the student architecture that the choose callback returns. The callback
+// receives the schema as the student reads it (see studentView).
 func (j Job) studentFor(
 	spec *choirv1.JobSpec, choose func(*schemas.Schema) model.Architecture,
 ) (_ *model.Spec, err error) {
@@ -171,7 +173,7 @@ func decodeStudent(b []byte) (a model.Architecture, err error) {
 		return a, setting.Errorf("student", ": %w", err)
 	}
 	if canonical, err := json.Marshal(a); err != nil || !bytes.Equal(canonical, b) {
-		return a, setting.Errorf("student", " is not in canonical form")
+		return a, setting.Errorf("student", " is not in the canonical JSON encoding")
 	}
 	return a, nil
 }

@@ -20,7 +20,7 @@ func (d Declared) Runs(spec *choirv1.JobSpec) (runs, rounds int) {
 		int(min(spec.EveryRounds, 1<<30))
 }
 
-// RoundsOfRow returns the maximum number of a private job's training rounds that can read the same
+// RoundsOfRow returns the maximum number of training rounds in which a private job can read any one
 // row.
 func (d Declared) RoundsOfRow(spec *choirv1.JobSpec) int64 {
 	runs, rounds := d.Runs(spec)
@@ -38,8 +38,8 @@ func (d Declared) CheckWindow(spec *choirv1.JobSpec) error {
 	case len(spec.Schema) == 0:
 		return setting.Errorf("window", " selects rows of a table, but the job has no schema; set schema")
 	case spec.MinimumExamples > 0:
-		return setting.Errorf("minimum_examples", " cannot be combined with window, because the rows "+
-			"in the window would decide whether a node participates; remove minimum_examples")
+		return setting.Errorf("minimum_examples", " cannot be combined with window, because a node's "+
+			"participation would then depend on how many rows it has in the window; remove minimum_examples")
 	}
 	return nil
 }

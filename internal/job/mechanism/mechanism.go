@@ -21,7 +21,8 @@ type Privacy struct {
 	// one row or user instead, and is 1 unless set
 	Clip float64 `json:"clip,omitempty" yaml:"clip"`
 
-	// example enables DP-SGD, which the keys below configure; none disables it; default: none
+	// the value example enables DP-SGD, which the keys below configure; none disables it; default:
+	// none
 	Protect string `json:"protect,omitempty" yaml:"protect"`
 	// column that identifies users, so that all rows of a user are protected together; default:
 	// each row is protected individually
@@ -69,8 +70,8 @@ const (
 // Protects reports whether nodes train with differential privacy.
 func (p Privacy) Protects() bool { return p.Protect == Example }
 
-// Values of Privacy.Clipping. Settings returned by protect.Plan omit PlainClipping and always have
-// Clip set.
+// Values of Privacy.Clipping. In the settings that protect.Plan returns, plain clipping is stored
+// as an empty string, and Clip is always set.
 const (
 	CalibratedClipping = "calibrated"
 	PlainClipping      = "plain"
@@ -120,7 +121,7 @@ func Check(p Privacy) error {
 // Kind describes one kind of protection: none, DP-SGD, or DP-SGD with shared noise.
 type Kind struct {
 	Part  capability.Part
-	Noise string // name of the noise mechanism in the log's charges and a node's journal
+	Noise string // name of the noise mechanism, as recorded in the log and in a node's journal
 	// Start is the caveat to show for a job that starts from an existing model. It may be empty.
 	Start string
 	// Guarantee describes the privacy guarantee in words.

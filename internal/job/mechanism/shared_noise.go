@@ -67,18 +67,20 @@ func checkShared(p Privacy) error {
 type Grid struct {
 	Clip      int64 // the clip norm
 	Deviation int64 // the standard deviation of one node's noise
-	// Sum and Noise bound each coordinate of the gradient sum and of the noise. The two are clamped
-	// separately before they are added. The bounds add up to MaxCoordinate, so the rows cannot
-	// cause an overflow or a rejection, or affect a check word.
+	// Sum bounds each coordinate of the gradient sum, and Noise bounds each coordinate of the
+	// noise. The two are clamped separately before they are added, and the bounds add up to
+	// MaxCoordinate. A node's rows therefore cannot cause an overflow, cause the update to be
+	// rejected, or affect a check word (a checksum in the masked update).
 	Sum, Noise int64
 }
 
 const (
 	// MaxCoordinate is the largest magnitude of a coordinate in an update.
 	MaxCoordinate = 1 << 23
-	// MaxSampled is the maximum expected number of rows or users in one node's step. A larger node
-	// scales its sum down, as it does under a weight cap. The grid then has space for four times
-	// the average coordinate of a sum whose gradients all point in the same direction.
+	// MaxSampled is the maximum expected number of rows or users in one node's step. A node that
+	// samples more scales its sum down, as it does under a weight cap. The limit leaves enough
+	// headroom even if all gradients point in the same direction: the grid can then hold four times
+	// the average coordinate of their sum.
 	MaxSampled = 1 << 15
 	// tailDeviations is the number of standard deviations at which the noise is truncated. A sample
 	// exceeds it with probability 1e-57.

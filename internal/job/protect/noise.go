@@ -153,9 +153,9 @@ func SampleUsers(p fedavg.Privacy, round uint64, random RandSource) func() func(
 	}
 }
 
-// CheckEnough returns an error if a step would sample less than one privacy unit on average, or if
-// the node has fewer than minimum units. It uses only the noised count, so the error text is safe
-// to send to the coordinators.
+// CheckEnough returns an error if the node has too few privacy units (rows or users). The node
+// needs at least the given minimum, and enough for a step to sample one unit on average. The check
+// uses only the noised count, so the error text is safe to send to the coordinators.
 func (e NoisedStats) CheckEnough(p fedavg.Privacy, minimum int64) error {
 	if want := max(minimum, minUnits(p)); e.Units < want {
 		return fmt.Errorf("the node's noised count is below the %d rows or users that the job needs at "+
@@ -184,10 +184,12 @@ const (
 )
 
 // ConfigureDPSGD configures w to train with DP-SGD (Abadi et al. 2016, "Deep Learning with
-// Differential Privacy", Algorithm 1). It differs from the paper in two ways: the noise is a
+// Differential Privacy", Algorithm 1). It differs from the paper in two ways. The noise is a
 // discrete Gaussian, which is not vulnerable to floating-point attacks (Canonne, Kamath and Steinke
-// 2020), and the divisor is noised too. users is nil if each row is a privacy unit. The algorithm
-// must have passed its Check method.
+// 2020). The batch size by which the gradient sum is divided is also noised.
+//
+// The users argument groups the rows by user, and is nil if each row is a privacy unit. The
+// algorithm must have passed its Check method.
 func (e NoisedStats) ConfigureDPSGD(
 	w *fedavg.Work, a *fedavg.Algorithm, users [][]int32, random RandSource,
 ) {
@@ -221,12 +223,13 @@ const (
 )
 
 // expectedBatchSize returns the average number of privacy units that a step samples, based on the
-// noised count.
+// noised count. The gradient sum is divided by this number.
 //
-// With calibrated clipping it returns a larger divisor for a small node. Noise spreads out the
-// logits of the node's local model, which raises the mean probability of a rare class, and training
-// compensates by lowering all logits. Averaging the nodes' models removes the spread but keeps the
-// drop, so the federated model's predictions would be too low.
+// With calibrated clipping, it returns a larger number for a node with few rows, which shortens
+// that node's steps. Otherwise the federated model's predictions would be too low, for the
+// following reason. Noise spreads out the logits of the node's model, which raises the mean
+// probability of a rare class. Training compensates by lowering all logits. Averaging the nodes'
+// models then removes the spread, but the logits stay lowered.
 func (e NoisedStats) expectedBatchSize(p fedavg.Privacy, rate float64) float64 {
 	sampled := p.SampleRate * float64(e.Units)
 	if !mechanism.Calibrates(p) {

@@ -22,9 +22,9 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Plan fills in the default privacy settings, and the smallest noise multiplier with which the
-// given number of rounds stays within epsilon. For a job with a window, rounds is the maximum
-// number of rounds that read the same row.
+// Plan fills in the default privacy settings. It also chooses the smallest noise multiplier that
+// keeps the given number of rounds within epsilon. For a job with a window, the rounds argument is
+// the maximum number of rounds that read the same row.
 func Plan(p fedavg.Privacy, rounds int) (fedavg.Privacy, error) {
 	if p.Updates == mechanism.Plain {
 		p.Updates = "" // omit the default, because older versions reject the key
@@ -85,8 +85,8 @@ func withMaxNoise(p fedavg.Privacy, rounds int) fedavg.Privacy {
 	return p
 }
 
-// searchMin returns the smallest multiple of 0.001 between low and high for which enough returns
-// true. It returns high if there is none.
+// searchMin returns the smallest multiple of 0.001 between low and high that satisfies the
+// predicate. It returns high if there is none.
 func searchMin(low, high float64, enough func(float64) bool) float64 {
 	from, to := int(low*1000), int(high*1000)
 	return float64(from+sort.Search(to-from,
@@ -119,8 +119,8 @@ func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 	return nil
 }
 
-// Events lists the noised releases of a job with the given number of training rounds, as input for
-// a privacy accountant.
+// Events lists the noised results that a node sends during a job with the given number of training
+// rounds. The list is the input of a privacy accountant.
 func Events(p fedavg.Privacy, rounds int) []dp.Event {
 	events := []dp.Event{{Multiplier: mechanism.CountNoise, Rate: 1, Steps: 1},
 		{Multiplier: p.StatisticsNoise, Rate: 1, Steps: 1},

@@ -13,8 +13,8 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Protection is the behaviour of a job's privacy protection on the coordinators and at submission.
-// Its counterpart on a node is the guard in package node.
+// Protection implements the steps of a job's privacy protection that run at submission and on the
+// coordinators. The steps that run on a node are implemented by the guard in package node.
 type Protection interface {
 	// Check returns an error unless the settings have been completed by Plan and are compatible
 	// with the schema. schema may be nil.
@@ -83,9 +83,9 @@ func (p dpSGD) Statistics(schema *schemas.Schema, sum *fedavg.Sum) (*schemas.Sta
 }
 
 // plausiblePositives returns the noised count of positive labels, which is the last scalar of the
-// sum. It clamps the count so that each class has at least one standard deviation of the noise.
-// Otherwise noise could make a rare class vanish. The initial model would then rule that class out,
-// and its few rows would be too weak to correct this.
+// sum. It clamps the count so that neither class is smaller than one standard deviation of the
+// noise. Otherwise noise could reduce a rare class to zero. The initial model would then never
+// predict that class, and the class has too few rows for training to correct this.
 func (p dpSGD) plausiblePositives(schema *schemas.Schema, sum *fedavg.Sum) int64 {
 	norm := schemas.CollectBounded(schema, nil, nil).Shares.Norm
 	all := sum.Weight * mechanism.StatisticsGrid

@@ -35,11 +35,12 @@ func distributedNoise(
 	}, float64(g.Clip)
 }
 
-// sharedCaveat returns a note with both epsilons of a job with shared noise: with and without
-// enough honest peers.
+// sharedCaveat returns a note that states the two epsilons of a job with shared noise. The lower
+// one holds if each sum includes enough honest nodes, and the higher one holds otherwise.
 func sharedCaveat(job string, p fedavg.Privacy) string {
 	_, _, budget := dp.Charges(p)
-	return fmt.Sprintf("note: job %s has %s, and epsilon %.2f otherwise. The higher epsilon is "+
-		"charged against the officer's cap, and by each node that does not set policy.noise: shared", job,
+	return fmt.Sprintf("note: job %s has %s, and epsilon %.2f otherwise. The higher epsilon counts "+
+		"against the privacy officer's cap, and against the budget of each node that does not set "+
+		"policy.noise: shared", job,
 		mechanism.Of(p).Guarantee(p), math.Ceil(budget.Epsilon(p.Delta)*100)/100)
 }

@@ -21,17 +21,19 @@ type Training struct {
 	Rounds  int // number of rounds that read the same row
 	Nodes   int // number of nodes in a round
 
-	needsTexts bool // whether the hashed text columns are essential even if there are others
+	needsTexts bool // whether the model needs its hashed text columns even if it has other columns
 }
 
 const (
-	// rowsPerNoise is the number of rows needed per unit of noise. It is fitted to BANKING77, where
-	// this many rows let a head on a pretrained encoder reach an accuracy of one third.
+	// rowsPerNoise is the number of rows needed per unit of noise. It was measured on the BANKING77
+	// data set: with this many rows, a classifier on top of a pretrained encoder reaches an
+	// accuracy of one third.
 	rowsPerNoise = .4
 	// DefaultUnits is the number of rows or users to assume when the true number is unknown.
 	DefaultUnits = 10_000
-	// minReportedUnits is the smallest required number of rows or users that causes a warning. Jobs
-	// with texts always get the warning, because small federations often have fewer texts.
+	// minReportedUnits is the warning threshold: a job gets a warning if it needs at least this
+	// many rows or users. Jobs with text columns always get the warning, because small federations
+	// often have fewer texts than this.
 	minReportedUnits = 1000
 )
 
@@ -86,15 +88,16 @@ func (t Training) NoiseWarning(units int) string {
 		unit = "users"
 	}
 	digit := math.Pow(10, math.Floor(math.Log10(max(needed, 1))))
-	return fmt.Sprintf("at epsilon %v on %s, noise prevents a model with %s parameters from "+
-		"learning unless the nodes have about %s %s or more in total; %s",
+	return fmt.Sprintf("with epsilon %v and %s, a model with %s parameters needs about %s %s or "+
+		"more across all nodes to learn despite the noise; %s",
 		t.Privacy.Epsilon, format.Count(t.Nodes, "node"),
 		format.Thousands(fmt.Sprint(t.Network.Size()-t.Network.Frozen()), ","),
 		format.Thousands(fmt.Sprint(int64(math.Ceil(needed/digit)*digit)), ","), unit, t.hint())
 }
 
-// UnitsWarning is like NoiseWarning but leaves it to the user to compare the estimate with the
-// actual number of rows. It returns "" if the job has no texts and needs few rows.
+// UnitsWarning is like NoiseWarning, for use when the actual number of rows is unknown. The warning
+// states how many rows are needed. It returns "" if the job has no text columns and needs fewer
+// than minReportedUnits.
 func (t Training) UnitsWarning() string {
 	isText := func(c schemas.Column) bool { return c.Kind == schemas.Text }
 	if t.Schema == nil || !slices.ContainsFunc(t.Schema.Columns, isText) {

@@ -43,13 +43,14 @@ func NoisedCount(p fedavg.Privacy, units int, round uint64, random RandSource) N
 	return NoisedStats{Units: max(count[0], minUnits(p))}
 }
 
-// minUnits returns the number of privacy units at which a step samples one unit on average. A job
-// with a window raises lower counts to this value, so that a node also participates on days without
-// rows.
+// minUnits returns the number of privacy units (rows or users) that a node needs for a step to
+// sample one unit on average. In a job with a window, a lower count is raised to this value, so
+// that a node also participates on days without rows.
 func minUnits(p fedavg.Privacy) int64 { return int64(math.Ceil(1 / p.SampleRate)) }
 
-// countNoise returns the noise level at which the counts of all the given rounds together spend
-// less than half as much budget as the statistics.
+// countNoise returns the noise level for the count of rows or users that a node sends in each
+// round. At this level, the counts of all rounds together spend less than half as much budget as
+// the statistics.
 func countNoise(p fedavg.Privacy, rounds int) float64 {
 	noise := math.Ceil(1.5 * p.StatisticsNoise * math.Sqrt(float64(rounds)))
 	return min(max(noise, mechanism.CountNoise), mechanism.MaxCountNoise)
@@ -67,7 +68,8 @@ func ExplainRecurrence(p fedavg.Privacy, runs, rounds int) string {
 			p.NoiseMultiplier, round.Times(int64(rounds)).Epsilon(p.Delta), p.Epsilon)
 	}
 	if p.User != "" {
-		text += fmt.Sprintf(". A %s who returns on another day also spends that day's epsilon", p.User)
+		text += fmt.Sprintf(". If the same %s has rows on several days, each of those days has its own "+
+			"epsilon, and they add up", p.User)
 	}
 	return text
 }

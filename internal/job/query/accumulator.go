@@ -27,10 +27,10 @@ type Accumulator struct {
 
 type partLayout struct {
 	axes   []grouper
-	places []int // index of each measure's value in a row
+	places []int // position in a row of each aggregated column
 }
 
-// grouper maps a row to its group on one axis.
+// grouper assigns a row to a group based on the value of one column; see axis.
 type grouper struct {
 	axis
 	place  int   // index of the column's value in a row
@@ -68,7 +68,8 @@ func (p *Plan) Check(table *schemas.Schema) error {
 			return err
 		}
 		if own.Part != want.Part {
-			return &ColumnError{name, "has a different meaning in the query's schema"}
+			return &ColumnError{name, "does not represent the same part of a time (such as the weekday or " +
+				"month) as in the query's schema"}
 		}
 	}
 	return nil
@@ -166,7 +167,7 @@ func (d *dayReader) of(row schemas.Row) int {
 	}
 	year, month, day := t.Date()
 	switch float64(year*10_000 + int(month)*100 + day) {
-	// a number such as 20260331 is already a local date
+	// A number such as 20260331 is already a local date, so do not convert its time zone.
 	case math.Floor(x), math.Floor(x / 1e4), math.Floor(x / 1e6):
 		return DayOf(t)
 	}
@@ -264,8 +265,8 @@ func (t *Accumulator) Scalars() []int64 {
 	return t.scalars
 }
 
-// suppressSmall reports whether an aggregate may leave the node. If so, it sets the aggregate's
-// node count to 1. Otherwise it clears the aggregate's row count.
+// suppressSmall reports whether an aggregate covers enough row owners to leave the node. If so, it
+// sets the aggregate's node count to 1. Otherwise it clears the aggregate's row count.
 func (t *Accumulator) suppressSmall(own []int64, aggregate int) (stays bool) {
 	few := func(s ownerSet) bool { return s.n < MinOwners }
 	if own[offsetCount] < MinOwners ||

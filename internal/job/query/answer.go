@@ -20,16 +20,17 @@ type Answer struct {
 	Question string          `json:"question"`
 	Nodes    int             `json:"nodes"` // number of nodes that responded
 	Silent   []NonResponders `json:"not_answered"`
-	Tables   []Table         `json:"tables"` // one table for each part of the query
+	Tables   []Table         `json:"tables"` // one table for each element of Question.Parts
 }
 
-// NonResponders lists the nodes that did not respond for the same reason.
+// NonResponders groups the nodes that failed to respond by reason: it holds one reason and the
+// nodes to which it applies.
 type NonResponders struct {
 	Nodes  []string `json:"nodes"`
 	Reason string   `json:"reason"`
 }
 
-// Table holds the result of one part of a query. It contains the cells that at least one node
+// Table holds the result for one Part of a query. It contains the cells that at least one node
 // reported, in the schema's order.
 type Table struct {
 	By    []string `json:"by"`
@@ -62,9 +63,9 @@ type MeasureResult struct {
 	Coarse []float64 `json:"coarse_percents,omitempty"`
 }
 
-// minTailCount is the minimum number of values between a quantile and either end of its cell.
-// Without this limit, the p99 of a small cell would reveal its largest value. Every cell has enough
-// values for a median.
+// minTailCount is the minimum number of a cell's values that must lie on each side of a reported
+// quantile. Without this limit, the p99 of a small cell would reveal its largest value. Every cell
+// has enough values for a median.
 const minTailCount = MinOwners / 2
 
 // Answer computes the query's result from the sum of the nodes' vectors. The caller fills in the
@@ -136,12 +137,12 @@ func (p *Plan) measureResult(m measure, own, sum []int64, sketch int) MeasureRes
 // MaxRefinements is the maximum number of times that a query is repeated with finer bins.
 const MaxRefinements = 8
 
-// Refined returns a copy of the query with the zooms needed to improve the quantiles in a. It
-// returns nil if all quantiles are within Tolerance, or if the query with its zooms would exceed
-// MaxBytes.
+// Refined returns a copy of the query that requests finer histogram bins (see Zoom) around the
+// quantiles in the result a. It returns nil if all quantiles are within Tolerance, or if the new
+// query would exceed MaxBytes.
 //
-// In a cell with few values, a rank error of half a value already exceeds Tolerance. Such a
-// quantile is refined only once, which finds the exact value if it is a short decimal.
+// In a cell with few values, even an error of half a rank exceeds Tolerance. Such a quantile is
+// refined only once, which finds the exact value if that value has few decimal digits.
 func (q *Question) Refined(a *Answer) *Question {
 	next, needed := *q, false
 	next.Zooms = nil

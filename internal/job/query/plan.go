@@ -10,13 +10,14 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Limits on the size of a query. They ensure that all sketches and zooms fit on a node with the
-// minimum memory setting.
+// Limits on the size of a query. They ensure that all quantile histograms, including the refined
+// ones (see Zoom), fit on a node with the minimum memory setting.
 const (
 	maxBy         = 2
-	maxAggregates = 1 << 15 // number of cells plus their measures
+	maxAggregates = 1 << 15 // number of cells, plus one for each Measure of each cell
 	maxQuantiles  = 1000    // total over all cells
-	maxBins       = 1 << 18 // total over all sketches; zooms may use the same number again
+	// total over all quantile sketches; refinements (Zoom) may add as many again
+	maxBins = 1 << 18
 )
 
 // ErrTooLarge is returned for a query with too many cells or quantiles.
@@ -24,9 +25,10 @@ var ErrTooLarge = errors.New("the query is too large")
 
 // Plan is a validated query together with the layout of its vector. It is safe for concurrent use.
 //
-// The vector starts with the cells of each part in turn. A cell holds a node count and a row count,
-// followed for each measure by a node count, a value count and optionally a sum. The sketches
-// follow the cells, and the zooms come last.
+// The vector starts with the cells of each result table (Part) in turn. A cell holds a node count
+// and a row count. Then, for each Measure, it holds a node count, a value count and optionally a
+// sum. The histograms for quantiles (sketches) follow the cells, and their refinements (Zoom) come
+// last.
 type Plan struct {
 	Question
 	Schema *schemas.Schema
@@ -34,14 +36,14 @@ type Plan struct {
 	columns    map[string]bool
 	filters    []filter
 	parts      []part
-	aggregates int // number of cells plus their measures
+	aggregates int // number of cells, plus one for each Measure of each cell
 	sketches   []sketch
 	length     int
 }
 
 type filter struct {
 	column *schemas.Column
-	passes []bool // whether each group of the column's axis passes the filter
+	passes []bool // for each value of the column (each group of its axis), whether it passes
 }
 
 // axis groups rows by one column. It has one group for each listed value or day, then one for all
@@ -99,8 +101,8 @@ func (q *Question) Plan(schema *schemas.Schema) (*Plan, error) {
 	sketches, quantiles := 0, 0
 	for i, requested := range q.Parts {
 		if q.Describes && len(requested.By) != min(i, 1) {
-			return nil, errors.New("a describe query must have one ungrouped part, followed by parts that " +
-				"each group by one column")
+			return nil, errors.New("a query that describes a table must request one ungrouped result " +
+				"first, followed by results that each group by one column")
 		}
 		part, err := p.partOf(requested)
 		if err != nil {
@@ -108,7 +110,7 @@ func (q *Question) Plan(schema *schemas.Schema) (*Plan, error) {
 		}
 		part.at, part.firstAggregate, part.sketch = p.length, p.aggregates, sketches
 		if part.cells > (maxAggregates-p.aggregates)/(1+len(part.measures)) {
-			return nil, fmt.Errorf("%w: it has more than %d cells and measures in total",
+			return nil, fmt.Errorf("%w: it computes more than %d aggregates in total",
 				ErrTooLarge, maxAggregates)
 		}
 		for _, m := range part.measures {
@@ -232,12 +234,13 @@ func (p *part) sketchOf(cell int, m measure) int { return p.sketch + cell*p.sket
 
 func (p *Plan) addZooms(maxN int) error {
 	if len(p.Zooms) > maxN {
-		return errors.New("the query has more zooms than quantiles")
+		return errors.New("the query refines more ranges than it has quantiles")
 	}
 	for _, z := range p.Zooms {
 		i, from, to := z[0], z[1], z[2]
 		if i != math.Trunc(i) || i < 0 || i >= float64(len(p.sketches)) || !(from < to) {
-			return errors.New("a zoom has an invalid sketch index or an empty range")
+			return errors.New("a quantile refinement in the query has an invalid sketch index or an " +
+				"empty range")
 		}
 		edges := edgesBetween(from, to, min(maxBins/len(p.Zooms), maxZoomBins))
 		p.sketches[int(i)] = append(p.sketches[int(i)], p.addHistogram(edges))
@@ -252,8 +255,8 @@ func (p *Plan) addHistogram(edges []float64) histogram {
 	return h
 }
 
-// FitDays sets q.Days to the longest range ending on day last that the size limits allow, up to ten
-// years.
+// FitDays sets q.Days to the longest range of days that the size limits allow, up to ten years. The
+// last argument is the final day of the range.
 func (q *Question) FitDays(schema *schemas.Schema, last int) {
 	for n := 3660; ; n -= 1 + n/8 {
 		q.Days = &Days{max(last-n+1, AllDays().First), last}

@@ -8,8 +8,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A sketch summarises the values of one column in one cell. It has one histogram for the column's
-// whole range, and one for each zoom. Every histogram counts all values.
+// A sketch summarises the values of one column in one cell, to estimate quantiles. It has one
+// histogram for the column's whole range, and one for each refined range (see Zoom). Every
+// histogram counts all values.
 type sketch []histogram
 
 // histogram alternates between two kinds of bins: one for values strictly between two edges, and
@@ -32,7 +33,8 @@ func (h histogram) bin(x float64) int {
 	return h.at + 2*i
 }
 
-// maxZoomBins is the maximum number of bins in a zoom. It adds four or five digits of precision.
+// maxZoomBins is the maximum number of bins in a refined range (see Zoom). That many bins add four
+// or five digits of precision.
 const maxZoomBins = 1 << 16
 
 // edgesFor returns histogram edges for a column, using at most the given number of bins. The edges
@@ -92,8 +94,9 @@ func scaled(n int64, exponent int) float64 {
 	return max(min(x, math.MaxFloat64), -math.MaxFloat64)
 }
 
-// edgesBetween returns histogram edges for a zoom, using at most the given number of bins. The
-// edges are evenly spaced, or roughly logarithmically spaced if the range spans many powers of ten.
+// edgesBetween returns histogram edges for a refined range (see Zoom), using at most the given
+// number of bins. The edges are evenly spaced, or roughly logarithmically spaced if the range spans
+// many powers of ten.
 func edgesBetween(from, to float64, bins int) []float64 {
 	maxN := int64((bins-1)/2 - 4)
 	edges := []float64{from, to}
@@ -152,13 +155,13 @@ type Quantile struct {
 	// RankError is a guaranteed bound on the difference between the rank of Value and Percent, as a
 	// fraction of all values.
 	RankError float64 `json:"rank_error"`
-	// Zoom is the zoom that the next query needs in order to improve this quantile or preserve its
-	// precision. It is nil if no zoom is needed.
+	// Zoom is the range in which the next query needs finer bins, to improve this quantile or
+	// preserve its precision. It is nil if no finer bins are needed.
 	Zoom *Zoom `json:"zoom,omitempty"`
 }
 
-// quantile returns the best estimate of a quantile from the histograms of s. number is the index of
-// the sketch, and count is the number of values in it.
+// quantile returns the best estimate of a quantile from the histograms of s. The number argument is
+// the index of the sketch, and count is how many values the sketch summarises.
 func (s sketch) quantile(number int, sum []int64, count int64, percent float64) (best Quantile) {
 	best.RankError = math.Inf(1)
 	from, to := -math.MaxFloat64, math.MaxFloat64 // bounds on the true value
@@ -173,7 +176,8 @@ func (s sketch) quantile(number int, sum []int64, count int64, percent float64) 
 	switch {
 	case best.RankError > Tolerance && from < to:
 		best.Zoom = &Zoom{float64(number), from, to}
-	// the estimate came from a zoom, so it must remain an edge in the next query
+	// The estimate came from a refined histogram. Request that refinement again, so that the
+	// estimate is still a bin edge in the next query.
 	case used.at != s[0].at:
 		best.Zoom = &Zoom{float64(number), used.edges[0], used.edges[len(used.edges)-1]}
 		if from < to {
@@ -185,8 +189,8 @@ func (s sketch) quantile(number int, sum []int64, count int64, percent float64) 
 	return best
 }
 
-// find returns the edge that is closest to the given rank, and the difference between its rank and
-// the given one. The value with the given rank is between from and to.
+// find returns the bin edge whose rank is closest to the given rank, and the difference between the
+// two ranks. The results from and to bound the true value at the given rank.
 func (h histogram) find(sum []int64, rank float64) (edge, missed, from, to float64) {
 	bins, below, i := sum[h.at:h.at+h.bins()], 0.0, 0
 	for ; i < len(bins)-1 && below+float64(bins[i]) < rank; i++ {

@@ -16,12 +16,16 @@ const (
 	blockSize = 1 << 16 // number of integers that are entropy-coded together
 )
 
-var errTruncated = errors.New("the difference is truncated or longer than the model")
+var errTruncated = errors.New("the model difference is truncated, or has more values than " +
+	"the model")
 
-// Apply applies a chain of concatenated differences to the shadow model in file, and returns the
-// result. It modifies and returns file itself, unless the chain contains edits. After an error, the
-// content of file is undefined. A chain that was made for a different shadow does not always cause
-// an error, so check the digest of the result.
+// Apply applies a chain of concatenated differences to a node's approximate copy of the model (the
+// shadow model), and returns the result. The file argument holds that model's file. It is modified
+// in place and returned, unless the chain contains a difference made by Edits. After an error, its
+// content is undefined.
+//
+// A chain that was made for a different model does not always cause an error, so check the digest
+// of the result.
 func Apply(file, chain []byte) (_ []byte, err error) {
 	a := applier{rest: chain}
 	for i := 1; len(a.rest) > 0; i++ {
@@ -29,7 +33,7 @@ func Apply(file, chain []byte) (_ []byte, err error) {
 		case i > MaxChain:
 			return nil, fmt.Errorf("apply differences: the chain has more than %d differences", MaxChain)
 		case from == 0:
-			err = errors.New("the shadow model is not a valid model file")
+			err = errors.New("the model to which the difference applies is not a valid model file")
 		case a.rest[0] == versionEdits:
 			file, err = a.edit(file)
 		default:
@@ -51,7 +55,7 @@ type applier struct {
 // apply applies the next difference to a file's tensors.
 func (a *applier) apply(body []byte) error {
 	if len(a.rest) < 5 || a.rest[0] != version {
-		return errors.New("the difference is truncated or has an unknown version")
+		return errors.New("the model difference is truncated or has an unknown format version")
 	}
 	step := math.Float32frombits(binary.LittleEndian.Uint32(a.rest[1:]))
 	if !(step >= stepOf(minLevel) && step <= stepOf(maxLevel)) {
@@ -85,8 +89,9 @@ func (a *applier) readSpan(body *[]byte) ([]byte, error) {
 	return nil, errTruncated
 }
 
-// readItems reads a count from the chain, and removes and returns that many items of the given
-// width from the front of *from. from may point to the rest of the chain itself.
+// readItems reads a count from the chain of differences. It then removes that many items, each
+// width bytes long, from the front of *from and returns them. The from argument may point to the
+// unread part of the chain itself.
 func (a *applier) readItems(from *[]byte, width uint64) (front []byte, ok bool) {
 	n, size := binary.Uvarint(a.rest)
 	if size <= 0 {

@@ -12,8 +12,9 @@ import (
 // versionEdits is the first byte of a difference that is a list of edits.
 const versionEdits = 2
 
-// IsAppendOnly reports whether rounds only append to a job's model, as is the case for trees. Such
-// a model needs no separate shadow, and its differences are computed by Edits.
+// IsAppendOnly reports whether rounds only append to a job's model, as is the case for trees. Nodes
+// receive such a model exactly, through differences computed by Edits, so no approximate copy is
+// needed.
 func IsAppendOnly(a *fedavg.Algorithm) bool {
 	_, ok := family.Of(a.Network.Family()).(family.Growing)
 	return ok
@@ -21,8 +22,8 @@ func IsAppendOnly(a *fedavg.Algorithm) bool {
 
 // Edits returns a lossless difference that turns one model file into another. The difference is
 // small if the tensors have mostly grown at their ends and changed in few places. ok is false
-// unless both files have the same number of tensors. Only nodes of protocol 4 can apply such a
-// difference.
+// unless both files have the same number of tensors. Applying such a difference requires protocol
+// version 4.
 func Edits(from, to []byte) (difference []byte, ok bool) {
 	old, next := splitFile(from), splitFile(to)
 	if len(old) == 0 || len(old) != len(next) {

@@ -15,7 +15,8 @@ import (
 const (
 	minLevel = -100 * 8
 	maxLevel = 102 * 8
-	// largest allowed parameter; the coarsest step rounds every residual to zero
+	// maxMagnitude is the largest allowed magnitude of a parameter. Within this limit, the coarsest
+	// step rounds every residual to zero.
 	maxMagnitude = 1 << 100
 	// rmsPerStep is the ratio of a residual's root mean square to the finest step that is used for
 	// it. A finer step would cost bytes without any benefit.
@@ -25,8 +26,8 @@ const (
 // stepOf returns the quantisation step of a level. The step has four significant bits.
 func stepOf(level int) float32 { return float32(math.Ldexp(float64(8+level&7), level>>3-3)) }
 
-// residual is the exact model minus its shadow. Its methods give the same results on every
-// processor.
+// residual is the exact model minus the nodes' approximate copy (the shadow). Its methods give the
+// same results on every processor.
 type residual struct {
 	shadow, exact []float32
 	spans         []span
@@ -92,8 +93,8 @@ func (g *residual) rms() (_ float64, ok bool) {
 	return math.Sqrt(sum / float64(max(g.rounded, 1))), true
 }
 
-// round fills steps with the residual, starting at index at, rounded to the nearest multiple of
-// step.
+// round quantises part of the residual, starting at index at. It divides each value by step, rounds
+// it to the nearest integer, and writes the integers to the steps slice.
 func (g *residual) round(steps []int32, at int, step float32) {
 	exact, shadow, inverse := g.exact[at:][:len(steps)], g.shadow[at:][:len(steps)], 1/float64(step)
 	for i := range steps {

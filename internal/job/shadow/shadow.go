@@ -39,10 +39,13 @@ func HasDiff(a *fedavg.Algorithm, round uint64) bool {
 	return a.Adaptive && !a.Counts(round)
 }
 
-// Advance moves the shadow in file towards the exact model, and returns the difference that it
-// applied. Running statistics are copied exactly, because quantisation could make a variance
-// negative. ok is false, and file is unchanged, if the files differ in more than their trained
-// parameters or contain huge values.
+// Advance moves the nodes' approximate model (the shadow) towards the exact model, and returns the
+// difference that it applied. The file argument holds the shadow's model file and is modified in
+// place. Running statistics are copied exactly, because quantisation could make a variance
+// negative.
+//
+// ok is false, and nothing is modified, if the two files differ in more than their trained
+// parameters, or if a parameter's magnitude exceeds 2^100.
 func Advance(file, exact []byte, network *model.Network) (difference []byte, ok bool) {
 	from, to := bodyStart(exact), len(exact)-FrozenBytes(exact, network)
 	if from == 0 || len(file) != len(exact) || !bytes.Equal(file[:from], exact[:from]) ||

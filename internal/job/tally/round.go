@@ -30,8 +30,8 @@ type Straggler struct {
 // maxSteps limits the number of steps that one measurement can add to the state.
 const maxSteps = 8
 
-// End returns the timing of an attempt that has ended. It returns nil if r is nil, which means that
-// the start of the attempt was not measured.
+// End returns the final timing of an attempt that has ended. It returns nil if r is nil, which
+// means that the start of the attempt was not measured.
 func (r *Round) End(m *choirv1.Measurement, isNode func(string) bool) *Round {
 	if r == nil {
 		return nil
@@ -46,8 +46,9 @@ func (r *Round) End(m *choirv1.Measurement, isNode func(string) bool) *Round {
 	return out
 }
 
-// Message converts r to its protobuf form as of now, in Unix milliseconds. It returns nil if the
-// attempt's duration is unknown. r may be nil.
+// Message converts r to its protobuf form. The now argument is the current time in Unix
+// milliseconds, and over is true if the attempt has ended. Message returns nil if the attempt's
+// duration is unknown. r may be nil.
 func (r *Round) Message(now int64, over bool) *choirv1.RoundTime {
 	if r == nil || over && r.Ended == 0 {
 		return nil

@@ -30,8 +30,8 @@ type Usage struct {
 	LacksBytes, LacksStart bool   `json:",omitempty"`
 }
 
-// Reading holds the traffic counters of a coordinator process, as far as they have been added to
-// the totals. Counters only increase, so the next reading makes up for a lost one, and a repeated
+// Reading holds the last values of a coordinator process's traffic counters that were added to the
+// totals. The counters only increase, so the next reading makes up for a lost one, and a repeated
 // reading adds nothing.
 type Reading struct {
 	Process  uint64
@@ -79,7 +79,7 @@ func (j *Job) newBytes(readings []*choirv1.TrafficReading, c Change) (add Usage)
 	for _, r := range readings {
 		last, known := counted[r.Coordinator]
 		restarted := known && r.Process != last.Process
-		// the reading may be from the older process
+		// Ignore readings from non-voters, and readings that may predate the coordinator's restart.
 		if !c.IsVoter(r.Coordinator) || restarted && r.Applied < last.Since {
 			continue
 		}
@@ -115,13 +115,14 @@ func (u *Usage) add(more Usage) {
 // times may come from different clocks.
 func elapsedMs(from, to int64) uint64 { return uint64(max(to-from, 0)) }
 
-// Messages returns the usage of the current or most recent run, and of all runs, as of now in Unix
-// milliseconds. run is nil if nothing has been measured. total is nil unless there have been
-// several runs.
+// Messages returns the usage of the current or most recent run, and the usage of all runs. The now
+// argument is the current time in Unix milliseconds. The first result is nil if nothing has been
+// measured. The second is nil unless there have been several runs.
 func (j Job) Messages(now int64, works bool) (run, total *choirv1.Usage) {
 	var since Usage
 	if j.Working && !j.Due {
-		// A recall or a halt stops the job without a final measurement.
+		// A recall or a halt stops the job without a final measurement, so its traffic count is
+		// incomplete.
 		since.LacksBytes = !works
 		if works {
 			since.Ms = elapsedMs(j.At, now)

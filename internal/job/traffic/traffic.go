@@ -24,7 +24,8 @@ func Of(j jobspec.Job) Cost {
 	if shadow.HasDiff(j.Algorithm, 2) {
 		c.Down += int64(shadow.Budget(j.Size())) - 4*int64(j.Network.Size())
 	} else if shadow.IsAppendOnly(j.Algorithm) {
-		// assume 100 trees, of which one is new and one has new splits
+		// Assume a model of 100 trees in which two change per round: one is added and one gets new
+		// splits.
 		c.Down /= 50
 	} else {
 		c.Down -= 4 * int64(j.Network.Frozen())

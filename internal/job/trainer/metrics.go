@@ -36,8 +36,8 @@ func (p *Program) Dropped() string {
 	if names == "" {
 		return ""
 	}
-	return fmt.Sprintf("the trainer's metrics %s were dropped; expected at most %d numbers below "+
-		"1e12, with names of 1 to 40 letters, digits, spaces and _./@:+-",
+	return fmt.Sprintf("the trainer's metrics %s were dropped; a trainer may report at most %d "+
+		"metrics, each below 1e12 and named with 1 to 40 letters, digits, spaces or _./@:+-",
 		names, trainermetrics.MaxInReply)
 }
 

@@ -106,7 +106,8 @@ func (o *outputTail) finish() {
 	select {
 	case <-o.done:
 	case <-time.After(exitGracePeriod):
-		// unblocks the reader of a named pipe on systems where Close does not
+		// This write unblocks the reader of a named pipe on systems where Close does not unblock
+		// it.
 		_, _ = o.pipe.WriteString("\n")
 	}
 	_ = o.pipe.Close()

@@ -50,8 +50,8 @@ type Config struct {
 	// is set, every erasure is reported as partial
 	TablesOnly bool `json:"tables_only,omitempty" yaml:"tables_only"`
 	// on a node: when a trainer fails in a job without secure aggregation or differential privacy,
-	// show operators its last lines of output for up to an hour. The lines may contain rows. A node
-	// that sends no live metrics does not send them
+	// show operators its last lines of output for up to an hour. The lines may contain rows. If the
+	// node sends no live metrics, it does not send these lines either
 	ShareErrors bool `json:"share_errors,omitempty" yaml:"share_errors"`
 	// on a node: separate trainers for specific models, by model name
 	Models map[string]Config `json:"models,omitempty" yaml:"models"`
@@ -73,8 +73,8 @@ func (c Config) Check() error {
 		if !c.IsSet() || !own.IsSet() || own.Check() != nil || own.Models != nil || own.Files != "" ||
 			own.TablesOnly || own.ShareErrors {
 			return setting.Errorf("trainer.models."+name,
-				": set a command or a socket both here and in trainer, and set files, tables_only, "+
-					"share_errors and models only in trainer")
+				": this entry and the top-level trainer section each need either a command or a socket; "+
+					"files, tables_only, share_errors and models are allowed only at the top level")
 		}
 	}
 	return setting.CheckFreeform("trainer.settings", c.Settings)
@@ -139,7 +139,8 @@ func RemoveStale(files string) error {
 }
 
 // newPath returns a random path for a new file. A trainer may run as any user, so file permissions
-// cannot keep other users out. Instead, they can neither list the directory nor guess the name.
+// cannot keep other users out. The file is protected because other users can neither list its
+// directory nor guess its name.
 func (p *Program) newPath(suffix string) (string, error) {
 	if err := cmp.Or(os.MkdirAll(p.dir, 0o711), os.Chmod(p.dir, 0o711)); err != nil {
 		return "", fmt.Errorf("create the trainer's directory: %w", err)
@@ -157,7 +158,8 @@ func (p *Program) User() (id int, known bool) {
 	return id, id >= 0
 }
 
-// StopStarting makes all current and future requests that wait for the process to start fail.
+// StopStarting cancels waiting for the process to start. Any request that is waiting for the start
+// fails, as does any later request that would have to wait.
 func (p *Program) StopStarting() { p.end.Do(func() { close(p.closing) }) }
 
 // Close terminates the process and removes all of its files.

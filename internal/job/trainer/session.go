@@ -48,10 +48,13 @@ func (p *Program) Open(m *model.Model, who Caller) (_ *Session, err error) {
 	return s, err
 }
 
-// chunkBytes returns the write size for a part of the model file. Linux caches each write in the
-// largest folios that the write size allows. Huge folios are efficient, because the trainer maps
-// them as a whole. With any other large folio, ext4 scans all of its blocks for every page that the
-// trainer modifies, so smaller parts are written in small chunks.
+// chunkBytes returns the write size for a section of the model file, given the section's size.
+// Large sections are written at once, and smaller ones in 64 KiB chunks.
+//
+// The reason is that Linux caches each write in the largest folios (runs of pages) that the write
+// size allows. Folios of huge-page size are efficient, because the trainer maps them as a whole.
+// Folios of intermediate size are slow: for every page that the trainer modifies, ext4 scans all
+// blocks of the folio.
 func chunkBytes(part int) int {
 	if part >= memory.LargeBytes {
 		return part
@@ -147,8 +150,8 @@ func (s *Session) Evaluate(ctx context.Context) (e model.Evaluation, err error) 
 			return err
 		}
 		if r.Correct < 0 || r.Correct > r.Examples || r.Examples > fedavg.MaxExamples || r.Loss < 0 {
-			return fmt.Errorf("the process reported %d correct of %d examples and a loss of %v; expected "+
-				"at most %d examples, no more correct than examples, and no negative values",
+			return fmt.Errorf("the process reported %d correct of %d examples and a loss of %v; there may "+
+				"be at most %d examples, the correct count may not exceed them, and no value may be negative",
 				r.Correct, r.Examples, r.Loss, fedavg.MaxExamples)
 		}
 		e = model.Reported(r.Examples, r.Correct, r.Loss)
@@ -246,8 +249,8 @@ func (s *Session) Train(
 	return steps, examples, err
 }
 
-// readTrained reads the trained parameters in chunks and passes them to take. It does not use mmap,
-// so a trainer that truncates the file cannot crash this process.
+// readTrained reads the trained parameters in chunks and passes each chunk to the callback. It does
+// not use mmap, so a trainer that truncates the file cannot crash this process.
 func (s *Session) readTrained(take func(at int, params []float32)) error {
 	header := make([]byte, len(s.header))
 	ours, _ := s.file.Stat()

@@ -22,14 +22,14 @@ type stream struct {
 	next   int          // next row of source in the current epoch; 0 before the first read
 	labels []float32
 
-	epoch  uint64 // the epoch that order, or the current pass over source, belongs to
+	epoch  uint64 // the epoch being read, through either the order slice or the source
 	order  []int
 	buffer []float32
 }
 
-// read responds to a request for rows with their features followed by their labels. It may write
-// the start of the response directly to the writer. It returns the rest, which is valid until the
-// next call.
+// read builds the response to a trainer's request for rows: the rows' features, followed by their
+// labels. It may write the start of the response directly to the writer. It returns the rest, which
+// is valid until the next call.
 func (s *stream) read(r rowRequest, to io.Writer) (net.Buffers, error) {
 	if s == nil || r.From < 0 || r.Count < 1 || r.From > s.rows-r.Count {
 		return nil, fmt.Errorf("the process requested %d rows starting at row %d, which is out of range",
@@ -90,8 +90,8 @@ func (s *stream) readSource(r rowRequest, to io.Writer) (net.Buffers, error) {
 	}
 }
 
-// readChunk reads one chunk of rows, stopping at row end. It replaces s.buffer with their features
-// and appends their labels to s.labels.
+// readChunk reads one chunk of rows from the source, up to but excluding the row with index end. It
+// replaces s.buffer with their features and appends their labels to s.labels.
 func (s *stream) readChunk(end int) error {
 	n := min(end-s.next, family.ChunkRows(s.width))
 	s.buffer = append(s.buffer[:0], make([]float32, n*s.width)...)

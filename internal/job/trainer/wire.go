@@ -67,7 +67,8 @@ type reply struct {
 	Corrected bool    `json:"corrected"`
 	Correct   int     `json:"correct"`
 	Loss      float64 `json:"loss"`
-	// anything but an object of numbers is dropped without failing the round
+	// Metrics should be a JSON object of numbers. Anything else is dropped without failing the
+	// round.
 	Metrics any `json:"metrics"`
 
 	Bytes int `json:"bytes"`

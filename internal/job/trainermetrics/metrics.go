@@ -49,9 +49,10 @@ func ValidName(s string) bool { return namePattern.MatchString(s) }
 type Metric struct {
 	Name            string
 	Nodes, Examples int64
-	// Digits holds the weighted sum. Each value is converted to millionths and split into three
-	// digits, lowest first, that carry the value's sign. Each element is the sum of examples ×
-	// digit. With up to 2^16 nodes, it stays within 2^56.
+	// Digits holds the weighted sum. Each reported value is converted to millionths and split into
+	// three digits in base digitBase, lowest first. All three digits have the sign of the value.
+	// Each element is the sum over nodes of examples × digit, and stays within 2^56 for up to 2^16
+	// nodes.
 	Digits [3]int64
 }
 
@@ -88,8 +89,8 @@ func (m Metric) Millionths() int64 {
 	return sum.Quo(sum, big.NewInt(m.Examples)).Int64()
 }
 
-// Accumulate returns sum + sign × list. It keeps only the first MaxInSum names in sorted order, so
-// the result does not depend on the order of additions.
+// Accumulate returns sum + sign × list. It keeps at most MaxInSum metrics, choosing those whose
+// names sort first, so the result does not depend on the order of additions.
 func Accumulate(sum, list []Metric, sign int64) []Metric {
 	if len(list) == 0 {
 		return sum
@@ -116,7 +117,7 @@ func Accumulate(sum, list []Metric, sign int64) []Metric {
 // Check returns an error if the given number of nodes could not have reported the list.
 func Check(list []Metric, nodes int64) error {
 	if maxN := min(nodes*MaxInUpdate, MaxInSum); int64(len(list)) > maxN {
-		return fmt.Errorf("%d metrics; expected at most %d", len(list), maxN)
+		return fmt.Errorf("there are %d trainer metrics; expected at most %d", len(list), maxN)
 	}
 	for i, m := range list {
 		if !ValidName(m.Name) || i > 0 && list[i-1].Name >= m.Name {
@@ -146,7 +147,7 @@ func Write(w *canon.Writer, list []Metric) {
 func Read(r *canon.Reader) (list []Metric) {
 	n := r.Len(1)
 	if n > MaxInSum {
-		r.Fail("%d metrics; expected at most %d", n, MaxInSum)
+		r.Fail("there are %d trainer metrics; expected at most %d", n, MaxInSum)
 	}
 	for len(list) < n && r.Err() == nil {
 		list = append(list, Metric{r.String(), r.Int(), r.Int(), [3]int64{r.Int(), r.Int(), r.Int()}})

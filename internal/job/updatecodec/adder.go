@@ -65,8 +65,8 @@ func (a plainAdder) NewSum() Sum    { return &plainSum{fedavg.NewSum(a.shape), a
 func (a plainAdder) SumBytes() int  { return 8 * (a.shape.Scalars + int(coordinates(a.shape))) }
 func (plainAdder) Group(string) int { return 0 }
 
-// Limit allows for the header and for the histograms of evaluations. In the worst case, a sparse
-// vector has one run per coordinate and half as many values.
+// Limit includes space for the header and for the histograms of evaluations. For a sparse vector it
+// assumes the worst case: as many runs as coordinates, and values for half of the coordinates.
 func (a plainAdder) Limit() int64 {
 	s, width := a.shape, int64(4)
 	if s.Sparse || s.Coded {

@@ -5,8 +5,9 @@ import (
 	"choir.example/model"
 )
 
-// bandsPerLogit is the resolution of evaluation scores in a round with coarse histograms.
-// Probabilities within one band differ by less than 1.6 percentage points.
+// bandsPerLogit is the resolution of evaluation scores in a round with coarse histograms, where
+// adjacent bins are merged into bands. Probabilities within one band differ by less than 1.6
+// percentage points.
 const bandsPerLogit = 16
 
 // bandEdges groups the bins of an evaluation histogram into bands. It returns the first bin of each
@@ -25,8 +26,8 @@ func bandEdges() (edges []int) {
 	return edges
 }
 
-// banded returns the field for a histogram of evaluation i that is transmitted in bands. When
-// decoded, each band's total is assigned to its middle bin.
+// banded returns the field for a histogram of evaluation i whose bins are merged into bands for
+// transmission (see bandEdges). When decoded, each band's total is assigned to its middle bin.
 func banded(i int, of func(*model.Evaluation) []int64) field {
 	edges := bandEdges()
 	return field{name: "evaluation", length: len(edges) - 1, bounds: constantBounds(0,

@@ -20,11 +20,13 @@ type updatePass struct {
 
 // dither returns the random generator for the stochastic rounding of the update.
 //
-// The random numbers must be secret. A node whose values are far smaller than the rounding unit
-// sends mostly zeros, and its random numbers determine where it can send nonzero values. A
-// coordinator that knew every node's numbers could therefore find coordinates of the sum that come
-// from a single node. The numbers must also be reproducible, so that equal updates give equal
-// models. They are therefore derived from a hash of the update.
+// The random numbers must be secret. If a node's values are far smaller than the rounding unit,
+// most of them round to zero, and the random numbers determine which ones may not. A coordinator
+// that knew every node's random numbers could therefore find coordinates of the sum that come from
+// a single node.
+//
+// The random numbers must also be reproducible, so that equal updates give equal models. To meet
+// both requirements, they are derived from a hash of the update.
 func (u *updatePass) dither() *rand.ChaCha8 {
 	if u.random != nil {
 		return u.random

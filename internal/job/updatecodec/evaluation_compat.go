@@ -9,7 +9,8 @@ import (
 )
 
 // EvaluationForProtocol converts an evaluation to the form that coordinators with the given
-// protocol version accept. Versions before V4 reject the remainders of squared errors.
+// protocol version accept. Before protocol version 4, coordinators reject the extra sums that
+// record squared errors more precisely.
 func EvaluationForProtocol(version uint32, judge task.Task, e model.Evaluation) model.Evaluation {
 	fine, ok := judge.(interface{ Coarsen(*model.Evaluation) })
 	if ok && !protocol.FineSquaredErrors.In(version) {

@@ -26,12 +26,12 @@ type field struct {
 	// write stores the summed numbers src, starting at offset, in a sum that was allocated empty.
 	write func(s *fedavg.Sum, offset int, src []int64)
 
-	ring int     // bit width of the ring, which only the sum must fit; 0 derives it from bounds
+	ring int     // if not 0, values are sent modulo 2^ring and only their sum must fit
 	step float64 // quantisation step of a rounded vector, in the units of the sum
 }
 
-// fields lists all fields of an update. If evaluates is false, it omits the evaluations and their
-// review, whose sums are then zero.
+// fields lists all fields of an update. If the evaluates argument is false, it omits the
+// evaluations and the row-by-row comparison of models (the review), whose sums are then zero.
 func (r Round) fields(unit uint64, evaluates bool) (all []field) {
 	for i := range r.Shape.Vectors {
 		all = append(all, r.vectorField(i, unit)...)
@@ -75,8 +75,9 @@ func (r Round) vectorField(i int, unit uint64) (all []field) {
 
 // weightedField returns the field for a vector whose coordinates q are multiplied by the node's
 // weight. Weights are public, so an exact sum of weight·q over a few nodes could be decoded into
-// the individual values. The node therefore multiplies first and then rounds stochastically to a
-// multiple of the round's unit: it sends x = ⌊(weight·q + dither) / unit⌋.
+// the individual values. To prevent this, the node rounds each product stochastically to a multiple
+// of unit, a power of two that no weight exceeds. It sends x = ⌊(weight·q + dither) / unit⌋, where
+// dither is a random number below unit.
 func (r Round) weightedField(i int, unit uint64) field {
 	shift, limit := bits.TrailingZeros64(unit), r.Limit
 	if r.Shape.ClipSquared > 0 {
@@ -86,7 +87,7 @@ func (r Round) weightedField(i int, unit uint64) field {
 	if r.Shape.Summed {
 		shift, limit, factor = 0, fedavg.MaxQ, func(int64) int64 { return 1 }
 	}
-	largest := func(w int64) int64 { // the second bound is the one that fedavg.Sum enforces
+	largest := func(w int64) int64 { // also stay within w × MaxQ, the limit that fedavg.Sum enforces
 		return min((w*limit+1<<shift-1)>>shift, w*fedavg.MaxQ>>shift)
 	}
 	return field{name: "vector", length: r.Shape.Vectors[i], step: float64(unit),
@@ -111,8 +112,8 @@ func (r Round) weightedField(i int, unit uint64) field {
 // lowBits is the width of the low part of a number that is split in two; see family.Span.
 const lowBits = 16
 
-// tallyField returns the field for one span of a tally's vector. A number that the vector splits
-// into a low and a high part is sent as a single number.
+// tallyField returns the field for one family.Span of the vector that a family.Tally produces. If
+// the vector stores a number as a low and a high part, the parts are joined and sent as one number.
 func tallyField(p family.Span, bounds func(uint64) (minN, maxN int64)) field {
 	return field{name: "tally", length: p.Len, bounds: bounds,
 		read: func(u *updatePass, offset int, dst []int64) {

@@ -11,8 +11,9 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// frame maps the updates of one group to integers in the rings of secure aggregation, and maps
-// their total back to a fedavg.Sum. The resulting sum does not depend on which members are sharers.
+// frame converts the updates of one group to the modular integers that secure aggregation masks,
+// and converts their total back to a fedavg.Sum. The resulting sum depends only on the updates that
+// were added, not on which other members distributed secret shares.
 type frame struct {
 	round  Round
 	fields []field
@@ -61,7 +62,8 @@ func (f *field) check(offset int, numbers []int64, minN, maxN int64) error {
 		case f.ring > 0:
 			return secagg.ErrWrapped
 		default:
-			return fmt.Errorf("%s: number %d is outside [%d, %d]", f.name, offset+k, minN, maxN)
+			return fmt.Errorf("%s: the value at index %d is outside the allowed range [%d, %d]",
+				f.name, offset+k, minN, maxN)
 		}
 	}
 	return nil
@@ -100,8 +102,8 @@ func (f *frame) sum(weights []uint64, total secagg.Input) (*fedavg.Sum, error) {
 	return s, nil
 }
 
-// checkEvaluations replaces all-zero lists with nil, as fedavg.Sum does, and then has the task
-// validate each evaluation.
+// checkEvaluations replaces all-zero lists with nil, as fedavg.Sum does. It then validates each
+// evaluation against the job's prediction task.
 func (f *frame) checkEvaluations(s *fedavg.Sum) error {
 	zeros := func(v []int64) bool {
 		return !slices.ContainsFunc(v, func(n int64) bool { return n != 0 })
@@ -137,7 +139,7 @@ func (f *frame) checkClip(s *fedavg.Sum) error {
 		clipped := float64(float64(s.Weight) * math.Sqrt(float64(clipSquared)))
 		rounded := float64(moved * math.Sqrt(float64(len(s.Vectors[i]))))
 		if norm(s.Vectors[i]) > (clipped+rounded)*(1+1e-6) {
-			return fmt.Errorf("vector %d: norm exceeds the clip norm", i)
+			return fmt.Errorf("vector %d: the norm of the sum is too large for a sum of clipped updates", i)
 		}
 	}
 	return nil

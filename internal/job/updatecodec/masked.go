@@ -11,15 +11,15 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// Masked is the Adder for a masked round, once its sharers are fixed. It also unmasks the sum of
-// each group.
+// Masked is the Adder for a masked round. It can be created once it is known which nodes have
+// distributed their secret shares (the sharers). It also unmasks the sum of each group.
 type Masked struct {
 	round  Round
 	roster *secagg.Roster
 	groups []maskedGroup
 	limit  int64
-	// Maximum sizes in bytes of one second input (see sets.go), and of the sums of all sets in a
-	// group.
+	// setInput is the maximum size in bytes of one node's separately masked evaluations (see
+	// sets.go). setSums is the maximum size of their sums over all fixed sets in a group.
 	setInput, setSums int64
 }
 
@@ -35,10 +35,12 @@ type maskedGroup struct {
 // maxHeaderBytes is the maximum size of a payload's header.
 const maxHeaderBytes = 2 << 10
 
-// Masked returns the Adder for the round. sharers must have one set for each group of the roster.
+// Masked returns the Adder for the round. The sharers argument lists, for each group of the roster,
+// the members that distributed their secret shares.
 func (r Round) Masked(roster *secagg.Roster, sharers []secagg.Set) (*Masked, error) {
 	if len(sharers) != len(roster.Groups) {
-		return nil, fmt.Errorf("got sharers for %d groups; expected %d", len(sharers), len(roster.Groups))
+		return nil, fmt.Errorf("the nodes that sent secret shares are listed for %d groups; expected "+
+			"%d groups", len(sharers), len(roster.Groups))
 	}
 	m := &Masked{round: r, roster: roster, groups: make([]maskedGroup, len(sharers))}
 	for i, g := range roster.Groups {
@@ -58,8 +60,8 @@ func (r Round) Masked(roster *secagg.Roster, sharers []secagg.Set) (*Masked, err
 	return m, nil
 }
 
-// View returns the view of a group that its sharers agree on, or nil if the group has too few
-// sharers.
+// View returns the parameters on which a group's members must agree for their masks to cancel. It
+// returns nil if too few members distributed their secret shares.
 func (m *Masked) View(group int) *secagg.View { return m.groups[group].view }
 
 // Limit implements Adder.
@@ -78,7 +80,8 @@ func (m *Masked) Scan(r io.Reader, size int64) (*fedavg.Payload, error) {
 	return m.scan(r, size, nil)
 }
 
-// scan reads a payload and, if into is not nil, adds its input to that sum.
+// scan reads a payload. If the into argument is not nil, scan adds the payload's masked values to
+// it.
 func (m *Masked) scan(from io.Reader, size int64, into *maskedSum) (*fedavg.Payload, error) {
 	r := canon.NewStream(from, size, maxHeaderBytes)
 	p, err := readMaskedHeader(r)
@@ -112,9 +115,9 @@ func (m *Masked) NewSum() Sum { return &maskedSum{adder: m} }
 // SumBytes implements Adder.
 func (m *Masked) SumBytes() int { return int(m.limit + m.setSums) }
 
-// Unmask returns the unmasked sum of a group's survivors, which are the nodes in s. See
-// secagg.View.Unmask for shares, answers, the returned faults and the errors. Unmask also returns
-// secagg.ErrBadSum for a sum that valid updates could not have produced.
+// Unmask removes the masks from s, the sum of the updates of a group's survivors. See
+// secagg.View.Unmask for the shares and answers arguments, the returned faults and the errors.
+// Unmask also returns secagg.ErrBadSum for a sum that valid updates could not have produced.
 func (m *Masked) Unmask(
 	ctx context.Context, group int, s Sum, shares, answers secagg.Messages,
 ) (*fedavg.Sum, []secagg.Fault, error) {
@@ -146,7 +149,7 @@ type maskedSum struct {
 	adder *Masked
 	group int // valid only if the sum is not empty
 	sum   secagg.Sum
-	sets  []*secagg.Sum // sums of the second inputs, indexed by set; see setSum
+	sets  []*secagg.Sum // sums of the separately masked evaluations, by fixed set; see setSum
 }
 
 func (s *maskedSum) AddFrom(r io.Reader, size int64) (*fedavg.Payload, error) {
@@ -177,7 +180,8 @@ func (s *maskedSum) MergeFrom(from io.Reader, size int64) error {
 	version, group := r.Uint(), r.Uint()
 	if r.Err() != nil || version != versionMasked || group >= uint64(len(s.adder.groups)) ||
 		s.adder.groups[group].view == nil {
-		return errors.New("decode sum: not a masked sum of any group in this round")
+		return errors.New("decode sum: the data is not a masked sum, or belongs to no active group of " +
+			"this round")
 	}
 	if err := s.adder.groups[group].view.ScanSum(r, &s.sum); err != nil {
 		return fmt.Errorf("decode sum: %w", err)

@@ -7,13 +7,14 @@ import (
 	"choir.example/internal/encoding/intcodec"
 )
 
-// With secure aggregation, a round's steps encode the expected size of its sums. Each step is the
-// root mean square of a vector's weighted sum, divided by the group's sumNormFactor. The steps
-// depend only on earlier sums. All arithmetic in this file gives the same results on every
-// processor.
+// With secure aggregation, a round's quantisation steps reflect the expected magnitude of its sums.
+// Each step is the root mean square of a vector's weighted sum, divided by the group's
+// sumNormFactor. The steps depend only on the sums of earlier rounds. All arithmetic in this file
+// gives the same results on every processor.
 
-// maxStepDecrease is the maximum decrease of a step from one rotated round to the next. It is small
-// so that one round with small updates does not make the next round's sum overflow.
+// maxStepDecrease limits how much a quantisation step can shrink between two rounds that rotate
+// their vectors. It is small so that one round with small updates does not make the next round's
+// sum overflow.
 const maxStepDecrease = intcodec.StepsPerOctave / 2
 
 // sumNormFactor estimates the ratio of the norm of a weighted sum to the norm of one update. The
@@ -27,10 +28,10 @@ func sumNormFactor(weights []uint64) float64 {
 	return math.Sqrt(float64(sum) * math.Sqrt(float64(squares)))
 }
 
-// NextSteps returns the next round's steps. Call it once per group, with the group's sum and the
-// weights of its survivors. next is the result of the previous call, or nil for the first group.
-// The largest step over all groups is used. NextSteps returns nil if the round's vectors are never
-// rotated.
+// NextSteps returns the next round's quantisation steps. Call it once per group, with the group's
+// sum and the weights of its survivors. As the next argument, pass the result of the previous call,
+// or nil for the first group. The final result holds the largest step over all groups. NextSteps
+// returns nil if the round's vectors are never rotated.
 func (r Round) NextSteps(next []int32, sum *fedavg.Sum, weights []uint64) (all []int32) {
 	if !r.Rotates() {
 		return nil

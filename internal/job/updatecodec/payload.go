@@ -25,7 +25,7 @@ func appendMaskedHeader(dst []byte, h fedavg.Header, weight int64) []byte {
 func readMaskedHeader(r *canon.Reader) (*fedavg.Payload, error) {
 	p := &fedavg.Payload{}
 	if version := r.Uint(); version != versionMasked {
-		r.Fail("version %d is not a masked update", version)
+		r.Fail("the payload has format version %d; expected the format of a masked update", version)
 	}
 	h, weight := intcodec.ReadHeader(r)
 	if r.Err() != nil {

@@ -15,7 +15,8 @@ type PendingUpdate struct {
 	update  *fedavg.Update
 	rotated [][]float32 // if not nil, replaces the update's vectors
 	seed    uint64
-	// set if the evaluations have examples; see Round.SeparateEvaluations
+	// separateEvaluations is set if the evaluations are masked separately and cover at least one
+	// example; see Round.SeparateEvaluations.
 	separateEvaluations *PendingUpdate
 }
 
@@ -33,7 +34,7 @@ func (r Round) NewPending(u *fedavg.Update, seed uint64) (*PendingUpdate, error)
 	for i := range h.update.Evaluations {
 		e := &h.update.Evaluations[i]
 		if n := r.extraSums(); len(e.Sums) > 0 && len(e.Sums) != n {
-			return nil, fmt.Errorf("evaluation %d: %d task-specific sums; expected %d", i, len(e.Sums), n)
+			return nil, fmt.Errorf("evaluation %d has %d task-specific sums; expected %d", i, len(e.Sums), n)
 		}
 		e.Positives, e.Negatives = slices.Clone(e.Positives), slices.Clone(e.Negatives)
 		e.Sums = slices.Clone(e.Sums)
@@ -52,22 +53,23 @@ func (r Round) NewPending(u *fedavg.Update, seed uint64) (*PendingUpdate, error)
 // Weight returns the weight that the node announces with its keys.
 func (h *PendingUpdate) Weight() uint64 { return h.round.announcedWeight(h.update) }
 
-// Evaluated reports whether the update has evaluations, and all of them have examples.
+// Evaluated reports whether the update has evaluations, each of which covers at least one example.
 func (h *PendingUpdate) Evaluated() bool {
 	empty := func(e model.Evaluation) bool { return e.Examples == 0 }
 	return len(h.update.Evaluations) > 0 && !slices.ContainsFunc(h.update.Evaluations, empty)
 }
 
-// Encode masks the update and returns the payload that the node signs. n must already have
-// decrypted the boxes from the sharers. n masks only one update.
+// Encode masks the update and returns the payload that the node signs. The secure aggregation
+// session n must already have decrypted the secret shares from the other sharers. A session can
+// mask only one update.
 func (h *PendingUpdate) Encode(
 	head fedavg.Header, n *secagg.Node, sharers secagg.Set,
 ) ([]byte, error) {
 	return h.EncodeIn(head, n, sharers, 0)
 }
 
-// EncodeIn is like Encode for a node whose fixed set is a subset of its group. set is 0 if the node
-// has no fixed set.
+// EncodeIn is like Encode for a node whose fixed set is a subset of its group. The set argument
+// holds the members of that fixed set, or is 0 if the node has none.
 func (h *PendingUpdate) EncodeIn(
 	head fedavg.Header, n *secagg.Node, sharers, set secagg.Set,
 ) ([]byte, error) {
@@ -100,8 +102,9 @@ func (h *PendingUpdate) input(f *frame) secagg.Input {
 }
 
 // Unmasked computes the sum of one group's updates without masking them. The result is
-// bit-identical to that of secure aggregation. unit and evaluates are the group's values; see also
-// ForGroup. It returns secagg.ErrWrapped if the sum overflows its ring.
+// bit-identical to that of secure aggregation. The unit argument is the group's rounding unit
+// (secagg.Group.Unit), and evaluates is true if the sum includes evaluations; see also ForGroup. It
+// returns secagg.ErrWrapped if the modular sum wraps around.
 func (r Round) Unmasked(unit uint64, evaluates bool, group ...*PendingUpdate) (*fedavg.Sum, error) {
 	var weights []uint64
 	for _, h := range group {

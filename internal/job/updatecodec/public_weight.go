@@ -8,8 +8,9 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// ExactRows returns the number of rows that an update's exact weight would reveal. It returns 0 for
-// a tally whose vector does not contain that number.
+// ExactRows returns the number of rows that an update's exact weight would reveal. In a round that
+// uses a family.Tally, the number is read from the vector, and is 0 if the vector does not contain
+// it.
 func (r Round) ExactRows(u *fedavg.Update) int64 {
 	if r.Tally != nil {
 		return r.Tally.Examples(u.Vectors[0])
@@ -18,8 +19,10 @@ func (r Round) ExactRows(u *fedavg.Update) int64 {
 }
 
 // SetPublicWeight replaces an update's exact weight with a public weight, which must be at least
-// ExactRows. It modifies u and returns the Round to use for encoding it. capped is true if a tally
-// has counted at most weight_cap rows; otherwise the cap is not a valid bound for the tally.
+// ExactRows. It modifies u and returns the Round to use for encoding it.
+//
+// The capped argument matters only in a round that uses a family.Tally. Pass true if the node
+// counted at most weight_cap rows; otherwise weight_cap is not a valid bound on its counts.
 func (r Round) SetPublicWeight(u *fedavg.Update, public int64, capped bool) Round {
 	if r.Tally != nil {
 		r.public = hiddenExamplesWeight
@@ -45,9 +48,10 @@ func (r Round) SetCoarseWeight(u *fedavg.Update) Round {
 	return r
 }
 
-// announcedWeight returns the weight that a node publishes with its keys. A tally's update always
-// has weight 1, so the node instead announces an upper bound on its number of examples, which
-// bounds its sums. That bound is the one from SetPublicWeight, or else a power of two.
+// announcedWeight returns the weight that a node publishes with its keys. In a round that uses a
+// family.Tally, every update has weight 1. The node then announces an upper bound on its number of
+// examples instead, from which the range of its values follows. The bound comes from
+// SetPublicWeight if that was called, and is otherwise a power of two.
 func (r Round) announcedWeight(u *fedavg.Update) uint64 {
 	if r.Tally == nil {
 		return uint64(u.Weight)
@@ -62,9 +66,11 @@ func (r Round) announcedWeight(u *fedavg.Update) uint64 {
 	return 1 << bits.Len64(uint64(examples-1))
 }
 
-// SumOf returns the weights in a group's sum from the point of view of the sharer that announced
-// the weight own. Peers' weights are limited to weightCap, because a tally that announces more than
-// the cap may have barely more examples than the cap.
+// SumOf returns the weights in a group's sum from one node's point of view. The own argument is the
+// weight that this node announced.
+//
+// The weights of its peers are limited to weightCap. In a round that uses a family.Tally, a peer
+// may announce far more than the cap although it has barely more examples than the cap.
 func SumOf(g *secagg.Group, sharers secagg.Set, own uint64, weightCap int64) weight.Sum {
 	s, found := weight.Sum{Own: own, Honest: g.Threshold() - 1 - g.Colluders}, false
 	for _, w := range g.Weights(sharers) {

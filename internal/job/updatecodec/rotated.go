@@ -19,20 +19,21 @@ import (
 // around is detected and voids the round.
 
 const (
-	// headroomDeviations is the range of the ring, in expected standard deviations of the sum. The
-	// largest of a million normal samples is about 5 standard deviations, so updates may grow about
-	// fivefold from one round to the next. The cost is a quantisation error of a tenth of a
-	// standard deviation.
+	// headroomDeviations is the largest magnitude that a sum can have without wrapping around, in
+	// expected standard deviations of the sum. The largest of a million normal samples is about 5
+	// standard deviations, so updates may grow about fivefold from one round to the next. The cost
+	// is a quantisation error of a tenth of a standard deviation.
 	headroomDeviations = 32
 	// minRotatedLength is the minimum length of a vector that is rotated. For shorter vectors, the
 	// messages of the secure aggregation protocol outweigh the saving.
 	minRotatedLength = 4096
-	// maxStepRatio is the maximum ratio of the step to the ideal step for the case that only the
-	// members with the lowest weights survive.
+	// maxStepRatio limits the rounding error in the worst case, in which only the members with the
+	// lowest weights survive. The quantisation step is at most this many times the ideal step for
+	// that case.
 	maxStepRatio = 8
 )
 
-// Rotates reports whether the round's vectors are rotated when the round has steps. Vectors with
+// Rotates reports whether the round's vectors are rotated, provided that Steps is set. Vectors with
 // shared noise are never rotated, because they must not be rounded after the noise is added.
 func (r Round) Rotates() bool {
 	return r.Adaptive && !r.Shape.Summed && len(r.Shape.Vectors) > 0 &&
@@ -72,10 +73,10 @@ func (r Round) rotate(u *fedavg.Update) (all [][]float32) {
 	return all
 }
 
-// ring returns the step of a rotated vector, in the units of a fedavg.Sum, and the bit width of its
-// ring. Rounding errors grow with the square root of the group size, so four times as many nodes
-// need one more bit. More bits are added if the members with high weights could drop out and leave
-// a sum that is dominated by rounding errors.
+// ring returns the quantisation step of rotated vector i, in the units of a fedavg.Sum, and the bit
+// width of its modular integers. Rounding errors grow with the square root of the group size, so
+// four times as many nodes need one more bit. More bits are added if the members with high weights
+// could drop out and leave a sum that is dominated by rounding errors.
 func (r Round) ring(i int, unit uint64) (step float64, width int) {
 	half := headroomDeviations * intcodec.StepSize(r.Steps[i]) / r.Spacing
 	width = 8 + (bits.Len(uint(len(r.members)-1))+1)/2
@@ -84,7 +85,8 @@ func (r Round) ring(i int, unit uint64) (step float64, width int) {
 	for step = math.Ldexp(half*sumNormFactor(r.members), 1-width); step > maxN; step /= 2 {
 		width++
 	}
-	return max(step, float64(unit)), width // a finer step could be decoded; see weightedField
+	// a finer step could reveal individual values; see weightedField
+	return max(step, float64(unit)), width
 }
 
 // rotatedField returns the field for a rotated vector. The vector is weighted and then rounded as

@@ -17,24 +17,27 @@ type Round struct {
 	Masks mechanism.Masks
 	// Limit is the largest magnitude of a vector's coordinate.
 	Limit int64
-	// Tally provides tighter bounds for a tally's vector. It may be nil.
+	// Tally provides tighter bounds for the vector in a round that uses a family.Tally. It may be
+	// nil.
 	Tally family.Bounded
-	// WeightCap is the largest number of examples that a tally's announced weight may reveal.
+	// WeightCap is the largest number of examples that a node may reveal through its announced
+	// weight in a round that uses a family.Tally.
 	WeightCap int64
-	// Means is true if the scalars are pairs of digits multiplied by the update's weight, as in
-	// training rounds.
+	// Means is true if the scalars are to be averaged, as in training rounds. Each scalar is then
+	// stored as a high and a low digit, both multiplied by the update's weight.
 	Means bool
-	// Counts is the number of trailing scalars that count examples and are therefore at most the
-	// weight.
+	// Counts is the number of scalars, at the end of the list, that are counts of examples. None of
+	// them can exceed the update's weight.
 	Counts int
 	// Outputs is the number of outputs of the evaluated model.
 	Outputs int
-	// SeparateEvaluations is true if the evaluations are masked as a second input, which is summed
-	// over the node's fixed set.
+	// SeparateEvaluations is true if the evaluations are masked separately from the rest of the
+	// update, and are summed only over the node's fixed set.
 	SeparateEvaluations bool
 
-	// Adaptive is true if the job uses the adaptive codec and it is safe for this round to become
-	// void; see Rotates.
+	// Adaptive is true if the job uses the adaptive codec and this round may use it too. The codec
+	// can overflow and void the round, which is not safe for every round; see isDeterministic and
+	// Rotates.
 	Adaptive bool
 	// Steps holds the round's quantisation step for each vector, validated by intcodec.CheckStep.
 	// Without steps, vectors are not rotated or coarsely quantised.
@@ -47,7 +50,7 @@ type Round struct {
 	banded    bool     // whether evaluation histograms are sent in bands; see bandEdges
 	members   []uint64 // see ForGroup
 	threshold int
-	public    uint64 // public weight of a tally; see SetPublicWeight
+	public    uint64 // public weight in a family.Tally round; see SetPublicWeight
 }
 
 // Training returns the Round for a training round of an algorithm, without evaluations.
@@ -63,8 +66,9 @@ func Training(a *fedavg.Algorithm, number uint64) Round {
 	return r
 }
 
-// isDeterministic reports whether updates can depend on only the model and the rows. After a void
-// round the same updates would enter a second sum, so such rounds must not risk an overflow.
+// isDeterministic reports whether a node's update may be fully determined by the model and its
+// rows. Such rounds must not risk an overflow. An overflow voids the round, and the same updates
+// would then be part of a second sum.
 func isDeterministic(a *fedavg.Algorithm) bool {
 	_, once := a.Strategy.(fedavg.FedSGD)
 	return once || a.Local.Optimiser.Kind == "gd"
@@ -83,8 +87,8 @@ func Cipher(m mechanism.Masks) secagg.Cipher {
 	return secagg.AES
 }
 
-// hiddenExamplesWeight is the announced weight of a tally that does not reveal its number of
-// examples.
+// hiddenExamplesWeight is the weight that a node announces to hide its number of examples in a
+// round that uses a family.Tally.
 const hiddenExamplesWeight = fedavg.MaxWeight
 
 // weight converts an announced weight to the weight of the update.
@@ -107,18 +111,20 @@ func (r Round) CheckWeight(announced uint64) error {
 	return nil
 }
 
-// checkGroup rejects a unit and weights for which the encoding would not be exact, or would not
-// hide that each node's values are multiples of its weight.
+// checkGroup validates a group's rounding unit and weights. The unit must be a power of two, so
+// that the encoding is exact. No weight may exceed it, so that rounding hides that each node's
+// values are multiples of its weight.
 func (r Round) checkGroup(unit uint64, weights []uint64) error {
 	if bits.OnesCount64(unit) != 1 || unit > fedavg.MaxWeight {
-		return fmt.Errorf("unit %d is not a power of two up to %d", unit, fedavg.MaxWeight)
+		return fmt.Errorf("the rounding unit is %d; expected a power of two up to %d",
+			unit, fedavg.MaxWeight)
 	}
 	for _, w := range weights {
 		if err := r.CheckWeight(w); err != nil {
 			return err
 		}
 		if w > unit {
-			return fmt.Errorf("weight %d is above the unit %d", w, unit)
+			return fmt.Errorf("weight %d exceeds the group's rounding unit %d", w, unit)
 		}
 	}
 	return nil

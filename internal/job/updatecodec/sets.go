@@ -12,9 +12,10 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// An update may be summed with those of any survivors, but an evaluation may be summed only within
-// the node's fixed set. In a round with SeparateEvaluations, evaluations are therefore masked
-// separately, as a "second input" at the end of the payload. A node without evaluations omits it.
+// A node's update may be summed with the updates of any other survivors, but its evaluation may be
+// summed only within its fixed set. In a round with SeparateEvaluations, evaluations are therefore
+// masked separately, as a "second input" at the end of the payload. A node without evaluations
+// omits this input.
 
 // evaluations returns the frame for the separately masked evaluations of a set of n nodes.
 func (r Round) evaluations(n int) (*frame, error) {
@@ -79,7 +80,8 @@ type maskedSet struct {
 // it once, before any other method.
 func (m *Masked) WithSets(sets [][]secagg.Set) error {
 	if len(sets) != len(m.groups) {
-		return fmt.Errorf("got sets for %d groups; expected %d", len(sets), len(m.groups))
+		return fmt.Errorf("fixed sets of nodes are listed for %d groups; expected %d groups",
+			len(sets), len(m.groups))
 	}
 	for i, g := range m.roster.Groups {
 		var all int64
@@ -101,8 +103,8 @@ func (m *Masked) WithSets(sets [][]secagg.Set) error {
 	return nil
 }
 
-// scanSecond reads a member's separately masked evaluations and, if into is not nil, adds them to
-// that sum.
+// scanSecond reads a member's separately masked evaluations. If the into argument is not nil,
+// scanSecond adds them to it.
 func (g *maskedGroup) scanSecond(member int, r io.Reader, into *maskedSum) error {
 	for i, set := range g.sets {
 		if set.members.Has(member) {
@@ -145,7 +147,7 @@ func (s *maskedSum) mergeSets(r *canon.Reader) error {
 	for next := uint64(0); r.More(); next++ {
 		i := r.Uint()
 		if r.Err() != nil || i < next || i >= uint64(len(sets)) {
-			return errors.New("a set index is out of range or out of order")
+			return errors.New("the index of a fixed set is out of range or out of order")
 		}
 		if err := sets[i].view.ScanSum(r, s.setSum(int(i))); err != nil {
 			return err
@@ -161,8 +163,9 @@ type SetSum struct {
 	*fedavg.Sum
 }
 
-// Evaluations returns the summed evaluations of every fixed set whose members' evaluations are all
-// in s. It needs no secret shares. Sets whose masks do not cancel are skipped.
+// Evaluations returns the summed evaluations of each complete fixed set. A set is complete if s
+// contains the evaluations of all its members. No secret shares are needed. Sets whose masks do not
+// cancel are skipped.
 func (m *Masked) Evaluations(ctx context.Context, group int, s Sum) (whole []SetSum) {
 	masked, ok := s.(*maskedSum)
 	if !ok || masked.group != group {
@@ -181,7 +184,8 @@ func (m *Masked) Evaluations(ctx context.Context, group int, s Sum) (whole []Set
 	return whole
 }
 
-// Withheld returns the members of a group's fixed sets whose evaluations are missing from s.
+// Withheld returns the nodes that belong to one of a group's fixed sets but have no evaluation in
+// s.
 func (m *Masked) Withheld(group int, s Sum) (members secagg.Set) {
 	masked, ok := s.(*maskedSum)
 	if !ok || masked.group != group {

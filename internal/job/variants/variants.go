@@ -22,9 +22,9 @@ type Builder struct {
 	Spec   *choirv1.JobSpec
 	Float  *model.Model
 	Public []float32 // features of the public rows for training a student; may be nil
-	// TeacherOutputs holds a different teacher's outputs for the public rows, in the format of
-	// compress.DistilAnswers. It may be nil. If it is set, the default student has the architecture
-	// of Float.
+	// TeacherOutputs, if not nil, makes the student learn from a model other than Float. It holds
+	// that model's outputs for the public rows, in the format of compress.DistilAnswers. The
+	// default student then has the architecture of Float.
 	TeacherOutputs []float32
 	// TeacherItems is an alternative to TeacherOutputs for recommenders. It holds the teacher's top
 	// items for each public row, and may be nil.

@@ -26,10 +26,10 @@ func Coarse(rows int64) int64 {
 	return (rows + step - 1) / step * step
 }
 
-// Next returns a node's new public weight, given its last one (0 if there was none) and its number
-// of rows. The weight rises when the rows exceed it, but falls only when less than half of it would
-// suffice. Without this hysteresis, the weight would reveal each customer whose rows move the count
-// across a rounding boundary.
+// Next returns a node's new public weight, given its previous weight (0 if there was none) and its
+// number of rows. The weight rises as soon as the number of rows exceeds it. It falls only if the
+// new weight would be less than half the previous one. Without this hysteresis, the weight would
+// reveal each customer whose rows move the count across a rounding boundary.
 func Next(last, rows int64) int64 {
 	if now := Coarse(rows); now > last || 2*now < last {
 		return now

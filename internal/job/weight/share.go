@@ -10,8 +10,8 @@ import (
 // hides little of a node's update.
 const DominantShare = 0.75
 
-// UnknownPPM is the share, in millionths, that is assumed for a node whose number of rows in a sum
-// has no public bound.
+// UnknownPPM is a node's assumed share of a masked sum, in millionths, when no upper bound on its
+// number of rows is public.
 const UnknownPPM = 1_000_000
 
 // Sum holds the weights in a masked sum from one node's point of view, before it is known which
@@ -38,8 +38,8 @@ func (s Sum) capped(limit uint64) float64 {
 	return float64(own) / float64(all)
 }
 
-// CapFor returns the largest weight_cap that keeps the node's share within bound. It returns 0 if
-// the share exceeds the bound even with equal weights.
+// CapFor returns the largest weight_cap that keeps the node's share of the sum at or below the
+// given bound. It returns 0 if the share exceeds the bound even with equal weights.
 func (s Sum) CapFor(bound float64) int {
 	return sort.Search(int(s.Own), func(i int) bool { return s.capped(uint64(i+1)) > bound })
 }

@@ -54,7 +54,7 @@ func Make[T byte | float32 | int64](n int) []T {
 func takePooled(n int) (best []byte) {
 	pool.Lock()
 	defer pool.Unlock()
-	at, waste := -1, n/2 // limit waste: callers count only n against their memory limits
+	at, waste := -1, n/2 // limit unused capacity: callers' memory limits count only n bytes
 	if n >= LargeBytes {
 		waste = 2 * min(n, math.MaxInt/2) // lets an update payload reuse its model's buffer
 	}

@@ -11,9 +11,9 @@ import (
 // instead of waiting for the garbage collector.
 const LargeBytes = 16 << 20
 
-// Release returns unused memory to the operating system if bytes, the size of the data just
-// processed, is at least LargeBytes. Call it after finishing with one copy of a model and before
-// making the next.
+// Release returns unused memory to the operating system after large data has been processed. The
+// argument is the size of that data; below LargeBytes, Release does nothing. Call it after
+// finishing with one copy of a model and before making the next.
 func Release(bytes int) {
 	if bytes >= LargeBytes {
 		debug.FreeOSMemory()

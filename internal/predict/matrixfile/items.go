@@ -157,10 +157,12 @@ func cellOf(text string) cell {
 	return cell{text, x}
 }
 
-// isHeader reports whether the first line of a file is a header, that is, whether it contains no
-// numbers. If the file has one line more than expected, column numbers are also accepted as a
-// header. They start at 0, as pandas writes them, and may restart at 0 for the second half of the
-// columns.
+// isHeader reports whether the first line of a file is a header. A line without numbers is a
+// header.
+//
+// The extraLine argument is true if the file has one line more than expected. In that case, a line
+// of column numbers (0, 1, 2, …, as pandas writes them) is a header too. The numbers may restart at
+// 0 for the second half of the columns.
 func isHeader(line []cell, extraLine bool) bool {
 	words, counts := true, extraLine
 	for i, c := range line {
@@ -190,7 +192,8 @@ func (c catalogue) detectLayout(all lines, first int) (func([]cell) (Ranking, er
 	const sampleLines = 100
 	width := len(all.at(first))
 	k, dense := width/2, width == int(c.Max)+1
-	// whether the first or second half of a line may hold the items
+	// front is true while the first half of each line may hold the items, and back is the same for
+	// the second half.
 	front, back := width%2 == 0, width%2 == 0
 	for i := first; i < min(all.n, first+sampleLines); i++ {
 		line := all.at(i)
@@ -199,7 +202,7 @@ func (c catalogue) detectLayout(all lines, first int) (func([]cell) (Ranking, er
 	}
 	switch {
 	case (front || back) && c.onlyItems(all, first, min(all.n, first+sampleLines)):
-		return nil, errors.New("the rows seem to have only items, and no scores")
+		return nil, errors.New("the rows seem to list only items; expected a score for each item too")
 	case front:
 		return func(line []cell) (Ranking, error) { return c.parseTopK(line[:k], line[k:]) }, nil
 	case back:
@@ -237,8 +240,9 @@ func (c catalogue) onlyItems(all lines, from, to int) bool {
 	return longest > k && !frontFalls && !backFalls
 }
 
-// mayBeItems reports whether all cells are names or integers. orScores is true if the line could
-// also hold one score for every id; the cells must then be distinct as well.
+// mayBeItems reports whether all cells are names or integers. Pass true for orScores if the line
+// has the right length to hold one score for every id. The cells must then also be distinct to
+// count as items.
 func (c catalogue) mayBeItems(cells []cell, orScores bool) bool {
 	seen := map[cell]bool{}
 	for _, x := range cells {
@@ -276,7 +280,8 @@ var (
 	errDuplicate   = errors.New("an item appears twice")
 )
 
-// exactFloat32 is the smallest positive integer that may be the result of rounding to float32.
+// exactFloat32 is the limit below which float32 represents every integer exactly. A larger item
+// number in a .npy file may have been rounded.
 const exactFloat32 = 1 << 24
 
 // id returns the id of an item, or -1 if the item is unknown.
@@ -340,6 +345,6 @@ func (c catalogue) hint(err error) string {
 			"indices; give other items the score -inf", c.Name, c.Categories[0])
 	}
 	return fmt.Sprintf("write the item numbers of label %s (%d to %d), not the model's own indices; "+
-		"give padding and other items the score -inf before topk", c.Name, int(c.Min),
+		"give padding and other items the score -inf before selecting the top k", c.Name, int(c.Min),
 		int(c.Max))
 }

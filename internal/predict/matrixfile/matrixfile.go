@@ -117,8 +117,8 @@ func parseCSV(file []byte) (*Matrix, error) {
 	}
 }
 
-// TakeHeader turns the first row into the header if it lists the classes, in any order, or numbers
-// the columns from 0, as pandas does.
+// TakeHeader turns the first row into the header in two cases: if the row lists the given classes
+// in any order, or if it holds the column numbers 0, 1, 2, …, as pandas writes them.
 func (m *Matrix) TakeHeader(classes []string) {
 	counts := m.first != nil
 	for i, text := range m.first {
@@ -143,7 +143,7 @@ func (m *Matrix) ReorderColumns(classes []string) error {
 	case len(from) == 0 || len(m.Header) == 1 && m.Header[0] == classes[1]:
 		return nil
 	case len(from) < len(classes):
-		return usererr.WithHint(fmt.Errorf("the header names %d of the %d classes", len(from),
+		return usererr.WithHint(fmt.Errorf("the header names only %d of the %d classes", len(from),
 			len(classes)), "write one column for each class, with the class name from the schema as "+
 			"its header")
 	}
@@ -206,7 +206,8 @@ func parseNumPy(file []byte) (*Matrix, error) {
 	n, _ := strconv.Atoi(h[3])
 	width, _ := strconv.Atoi(h[4])
 	if width = max(width, 1); int64(n)*int64(width)*int64(size) != int64(len(values)) {
-		return nil, fmt.Errorf("%d bytes of data do not match the shape %d × %d", len(values), n,
+		return nil, fmt.Errorf("the file has %d bytes of data, which does not match its declared shape "+
+			"%d × %d", len(values), n,
 			width)
 	}
 	all := make([]float32, n*width)

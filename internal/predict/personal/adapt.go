@@ -13,8 +13,9 @@ import (
 // docs/explanation/personal-models.md gives the reasons for these numbers.
 const (
 	residualTrees = 20
-	// With fewer than minValidationRows validation rows, the scale of the residual trees is also
-	// cross-validated on the training rows, which are split into this number of folds.
+	// If there are fewer than minValidationRows validation rows, the scale factor of the residual
+	// trees is also cross-validated on the training rows. folds is the number of folds for that
+	// cross-validation.
 	minValidationRows = 1000
 	folds             = 3
 )

@@ -24,10 +24,11 @@ const (
 	minChildWeight = 1
 	// maxLeafValues bounds a tree's size, so labels with many classes get shallower trees.
 	maxLeafValues = 2048
-	// Limits on the number of columns that a tree may split on, and on columns × margins.
+	// maxColumns limits the number of columns that a tree may split on. maxHistograms limits that
+	// number times the number of margins (raw outputs per row; see label).
 	maxColumns, maxHistograms = 64, 256
-	// maxTreeWork limits rows × columns × margins for one tree. Above the limit, the tree is
-	// trained on a sample of the rows.
+	// maxTreeWork limits the product of the numbers of rows, columns and margins for one tree.
+	// Above the limit, the tree is trained on a sample of the rows.
 	maxTreeWork = 1 << 20
 )
 
@@ -53,8 +54,8 @@ func (g treeParams) bytes(l label, columns, trees int) int64 {
 }
 
 // booster grows trees by Newton steps on histograms, like XGBoost (Chen and Guestrin, 2016), but
-// with a vector in each leaf. The federated tree trainer cannot be reused here, because it works on
-// integer sums over several rounds and cannot start from existing margins.
+// with a vector in each leaf. The federated tree trainer cannot be reused for this. It works on
+// integer sums over several rounds, and cannot start from another model's raw outputs (margins).
 type booster struct {
 	treeParams
 	label     label
@@ -103,8 +104,8 @@ func (b *booster) next() tree {
 	return tree{slices.Clone(b.tree.Nodes), slices.Clone(b.tree.Values)}
 }
 
-// grow turns the node at index at into a split or a leaf. It takes ownership of the histogram,
-// which is nil if depth is 0.
+// grow turns the tree node with the given index into a split or a leaf. It takes ownership of the
+// histogram, which is nil if depth is 0.
 func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth int) {
 	var best split
 	if depth > 0 {
@@ -181,7 +182,8 @@ func (b *booster) free(histogram []gradient) {
 	}
 }
 
-// split sends a row to the right child if its bin in the column is in the bit set right.
+// split divides rows by their bin in one column. The field right is a bit set of the bins that go
+// to the right child.
 type split struct {
 	column int
 	right  uint64
@@ -189,8 +191,8 @@ type split struct {
 	gain   float32
 }
 
-// bestSplit returns the split that reduces the loss most. If no split reduces it, the field right
-// of the result is 0.
+// bestSplit returns the split that reduces the loss most. If no split reduces the loss, it returns
+// a split whose bit set (split.right) is empty.
 func (b *booster) bestSplit(histogram, sum []gradient) split {
 	k := b.label.Margins
 	best, right := split{sum: make([]gradient, k)}, make([]gradient, k)

@@ -16,8 +16,9 @@ const binCount = 64
 type column struct {
 	At      int  // index of the column in a row
 	Ordered bool // true for a numeric column
-	// Values is sorted in ascending order. For a numeric column it holds the lower bounds of bins
-	// 2, 3, …; otherwise it holds the categories of bins 1, 2, ….
+	// Values defines the bins, and is sorted in ascending order. For a numeric column it holds the
+	// lower bound of each bin, starting with bin 2. For other columns it holds the category of each
+	// bin, starting with bin 1.
 	Values []float32
 }
 

@@ -33,8 +33,8 @@ func NewExamples(release *model.Model, p task.Predictor) *Examples {
 		columns: columnsOf(release.Schema)}
 }
 
-// Limits on the rows and memory used for adapting. Only the newest rows are used, because more
-// would hardly improve so few trees or the choice of their weight.
+// Limits on the rows and memory used for adapting. Only the newest rows are used. A personal model
+// has so few trees that more rows would hardly improve them or the choice of their weight.
 const (
 	maxTrainingRows   = 1 << 17
 	maxValidationRows = 1 << 14
@@ -93,8 +93,8 @@ func (e *Examples) add(p *dataset, rows []schemas.Row) {
 	})
 }
 
-// eachBatch splits rows into batches, and calls do with each batch, the release's outputs for it
-// and its labels.
+// eachBatch splits rows into batches. It passes each batch to the callback, together with the
+// release's outputs and the labels for that batch.
 func eachBatch(
 	m *model.Model, p task.Predictor, rows []schemas.Row, scratch *[]float32,
 	do func(rows []schemas.Row, outputs, y []float32),

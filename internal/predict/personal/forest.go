@@ -20,8 +20,8 @@ type node struct {
 	Next   int32  `json:"n,omitempty"` // index of the left child, or of a leaf's first value
 }
 
-// add adds the predictions of the forest's first trees to the margins of one row. The parameter
-// trees is the number of trees to use.
+// add adds the forest's predictions to the margins of one row. The trees argument is the number of
+// trees to use, counted from the first.
 func (f *forest) add(margins []float32, bins []uint8, trees int) {
 	for i := range f.Trees[:trees] {
 		f.Trees[i].add(margins, bins)

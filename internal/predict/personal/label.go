@@ -62,8 +62,8 @@ const minProbability float32 = 1e-7
 
 func logOf(p float32) float64 { return math.Log(float64(max(p, minProbability))) }
 
-// mix computes the weighted mean of the predictions with margins a and b, and stores the margins of
-// the result in a. It overwrites b.
+// mix blends two predictions that are given as margins, a and b. It computes the weighted mean of
+// the predictions, converts it back to margins and stores them in a. It also overwrites b.
 func (l label) mix(a, b []float32, weightOfB float32) {
 	l.activate(a)
 	l.activate(b)

@@ -28,8 +28,8 @@ type Model struct {
 	Residual forest `json:"Top"` // added to the release's outputs
 	Local    forest `json:"Own"` // trained from scratch on the node's rows
 	Served   blend  // used for serving; selected on all validation rows
-	// ByFold holds the blend to use for the rows of each Fold. Each blend is selected on the other
-	// fold.
+	// ByFold holds one blend for each of the two folds of the validation rows (see Fold). The blend
+	// for a fold is selected on the rows of the other fold.
 	ByFold [2]blend `json:"Unchosen"`
 }
 

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// The scale factor of the residual trees (the step) is selected from a grid that starts at 0.
-	// These constants are the number of grid points and their spacing.
+	// The scale factor of the residual trees (called the step) is selected from evenly spaced
+	// candidates that start at 0. These constants are the number of candidates and their spacing.
 	steps    = 9
 	stepSize = .25
 	// The step has a normal prior with this mean and standard deviation.
@@ -18,12 +18,13 @@ const (
 	// If the selected step raises the validation loss by overruleZScore standard errors, the step
 	// is selected again on the validation rows only.
 	overruleZScore = 2
-	// halfWeightRows is the number of validation rows at which the local trees get half of their
-	// best weight.
+	// halfWeightRows controls how much the local trees' weight is reduced when there are few
+	// validation rows. With this many effective rows, the weight is half of the one that minimises
+	// the validation loss.
 	halfWeightRows = 100
-	// With at least minTestRows effective rows, the local trees' weight is shrunk only until the
-	// loss is shrinkageZScore standard errors above its minimum. This corresponds to three standard
-	// errors of the weight itself.
+	// If there are at least minTestRows effective validation rows, the reduction of the local
+	// trees' weight is limited. It may raise the loss by at most shrinkageZScore standard errors
+	// above the minimum. This corresponds to three standard errors of the weight itself.
 	minTestRows, shrinkageZScore = 20, 1.5
 )
 
@@ -34,7 +35,8 @@ type heldOut struct {
 	local    [5]float32 // indexed like localTreeCounts
 }
 
-// scoreSteps records the row's prediction for each candidate step. z is a scratch buffer.
+// scoreSteps records the row's prediction for each candidate scale factor (step) of the residual
+// trees. z is a scratch buffer.
 func (a *heldOut) scoreSteps(l label, shared, trees, z []float32) {
 	for i := range a.residual {
 		stepFrom(z, shared, trees, float32(i)*stepSize)
@@ -42,7 +44,8 @@ func (a *heldOut) scoreSteps(l label, shared, trees, z []float32) {
 	}
 }
 
-// predictHeldOut returns each component's predictions for rows. shared holds the release's margins.
+// predictHeldOut returns the predictions of the residual trees and the local trees for each row.
+// The shared argument holds the release's margins for these rows.
 func (m *Model) predictHeldOut(rows *binned, shared []float32) []heldOut {
 	k, all := m.Label.Margins, make([]heldOut, len(rows.y))
 	sum, z, counts := make([]float32, k), make([]float32, k), localTreeCounts()
@@ -64,7 +67,8 @@ func (m *Model) predictHeldOut(rows *binned, shared []float32) []heldOut {
 	return all
 }
 
-// stepLosses holds the loss of each candidate step, summed over rows.
+// stepLosses holds the loss, summed over rows, for each candidate scale factor (step) of the
+// residual trees.
 type stepLosses struct {
 	rows int
 	sums [steps]float64
@@ -77,8 +81,8 @@ func (s *stepLosses) add(l label, a *heldOut) {
 	}
 }
 
-// addOutOfFold adds the losses of the rows that b held out from training. shared holds b's initial
-// margins.
+// addOutOfFold adds the losses of the rows that the booster excluded from training. The shared
+// argument holds the release's margins, from which the booster started.
 func (s *stepLosses) addOutOfFold(b *booster, shared []float32) {
 	k := b.label.Margins
 	trees, z := make([]float32, k), make([]float32, k)
@@ -94,7 +98,8 @@ func (s *stepLosses) addOutOfFold(b *booster, shared []float32) {
 	}
 }
 
-// mapStep returns the step with the highest posterior probability.
+// mapStep returns the index of the candidate scale factor with the highest posterior probability
+// (the MAP estimate).
 func (s *stepLosses) mapStep(l label) int {
 	unit := 1.0 // divisor that converts the loss to a negative log likelihood
 	if lowest := slices.Min(s.sums[:]); l.Kind == schemas.Numeric && lowest > 0 {

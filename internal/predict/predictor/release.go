@@ -101,7 +101,8 @@ func (r *Release) Predict(q Request, w *Warnings, logits *[]float32) ([]task.Ten
 	rows, width := len(q.Features)/m.Network.Inputs(), m.Network.Outputs()
 	requested, err := task.WithItems(r.task, q.Items)
 	if err == nil && q.Reasons && rows > maxReasons {
-		err = fmt.Errorf("output %s: the request has %d rows; expected at most %d",
+		err = fmt.Errorf("output %s is requested for %d rows; it is available for at most %d rows "+
+			"per request",
 			Reasons, rows, maxReasons)
 	}
 	filter, unreadable := r.filter(q, w)

@@ -17,8 +17,9 @@ type columnWarning struct {
 	values      int
 }
 
-// Add records an unknown value in the given row, counted from 0. why explains why the value is
-// unknown, and taken describes what was used instead.
+// Add records an unknown value in the given column and row. Rows are counted from 0. The last two
+// arguments become part of the warning: the reason why the value is unknown, and a description of
+// what was used instead.
 func (u *Warnings) Add(column string, row int, why, taken string) {
 	if n := len(u.columns); n > 0 && u.columns[n-1].name == column { // calls arrive column by column
 		u.columns[n-1].values++

@@ -37,8 +37,8 @@ func Describe(m *model.Model) Model {
 }
 
 // WithTableOptions returns a copy of a release's schema that reads files the same way as a node's
-// table. The copy has the table's time zone and column aliases, and Grow is set if
-// FoldsAllCategories(table) is true. It contains none of the table's values.
+// table. The copy has the table's time zone and column aliases. Its Grow field is set to
+// FoldsAllCategories(table). No category or other value is copied from the table.
 func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 	s := *release.WithZone(table.Zone())
 	s.Grow, s.Columns, s.Ignore = FoldsAllCategories(table), slices.Clone(s.Columns), nil
@@ -66,8 +66,9 @@ func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 }
 
 // FoldsAllCategories reports whether a table treats spelling variants of a category as the same
-// value in every column. That is not so if a key column is a category, because key values must be
-// kept exactly as sent, and a release does not record which columns are keys.
+// value in every column. It returns false if a key column is a category, because key values must be
+// kept exactly as sent. The answer applies to all columns at once because a release does not record
+// which columns are keys.
 func FoldsAllCategories(table *schemas.Schema) bool {
 	for i := 0; table.Grow && i < len(table.Columns); i++ {
 		if c := &table.Columns[i]; c.Key && c.Kind == schemas.Category {
@@ -90,7 +91,7 @@ func MaxBatchRows(s *schemas.Schema) int {
 
 // Request holds the prediction options that apply to every row of a file.
 type Request struct {
-	Model      string   `json:"model"` // Model.Shared or Model.Personal; only this model may be used
+	Model      string   `json:"model"` // the model that must be used: Model.Shared or Model.Personal
 	Items      int      `json:"items"`
 	Reasons    bool     `json:"reasons"`
 	Exclude    []string `json:"exclude"`

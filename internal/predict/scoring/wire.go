@@ -41,7 +41,8 @@ func DecodeRequest(body []byte) (q Request, rows []byte, err error) {
 func DecodeRows(b []byte, s *schemas.Schema) ([]schemas.Row, error) {
 	width, limit := s.Values(), MaxBatchRows(s)
 	if len(b)%(8*width) != 0 || len(b) > 8*width*limit {
-		return nil, fmt.Errorf("the rows have %d bytes; expected up to %d rows of %d bytes each",
+		return nil, fmt.Errorf("the encoded rows take %d bytes; expected up to %d whole rows of %d "+
+			"bytes each",
 			len(b), limit, 8*width)
 	}
 	lenient := *s

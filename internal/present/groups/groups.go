@@ -17,7 +17,7 @@ type Group struct {
 	HideAmong uint32 `json:"hide_among"`
 	Colluders uint32 `json:"colluders"`
 	Members   uint32 `json:"members"`
-	Sharers   uint32 `json:"sharers"`   // members that shared their seeds
+	Sharers   uint32 `json:"sharers"`   // members that distributed their secret shares
 	Survivors uint32 `json:"survivors"` // sharers whose masked updates were accepted
 	Counted   bool   `json:"counted"`   // the round's final sum includes this group
 }
@@ -52,7 +52,7 @@ func Step(s choirv1.Step) string {
 	return strings.ToLower(strings.TrimPrefix(s.String(), "STEP_"))
 }
 
-// State returns "void" for a void attempt, and state otherwise.
+// State returns "void" if the attempt is void. Otherwise it returns its argument unchanged.
 func (a *Attempt) State(state string) string {
 	if a != nil && a.Void {
 		return "void"

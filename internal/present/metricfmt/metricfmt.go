@@ -41,7 +41,7 @@ func Of(e *choirv1.EvaluationSum) Quality {
 	return q
 }
 
-// legacyMetrics computes the metrics from the fields that coordinators of protocol V1 send.
+// legacyMetrics computes the metrics from the fields that coordinators of protocol version 1 send.
 func legacyMetrics(e *choirv1.EvaluationSum) (out []*choirv1.Figure) {
 	classification := task.ForClasses(1)
 	if e.AucMillionths == 0 { // multiclass, or only one of two classes occurred

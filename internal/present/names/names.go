@@ -33,8 +33,9 @@ var (
 	// codePoints matches two or more code points, because a single one, such as u1234, is more
 	// likely a user's own identifier.
 	codePoints = regexp.MustCompile(`\bu[0-9a-f]{4,5}(-u[0-9a-f]{4,5})+\b`)
-	// A word includes the characters of paths, URLs and KEY=VALUE pairs, so that Show skips those.
-	// It also includes a preceding YAML key, because configuration files need identifiers.
+	// word matches one word of a message. It treats a whole path, URL or KEY=VALUE pair as one
+	// word, so that Show leaves these unchanged. It also includes a preceding YAML key, so that
+	// configuration snippets keep their identifiers.
 	word     = regexp.MustCompile(`(\b(name|model|start): )?[\pL\pN_./\\=%-]*[\pL\pN_/\\=%-]`)
 	htmlPart = regexp.MustCompile(`(?s)<pre\b.*?</pre>|<[^>]*>|[^<]+`)
 )
@@ -68,8 +69,9 @@ func punycode(plain string) (id string, ok bool) {
 	return id, err == nil && len(id) <= maxPunycodeLength
 }
 
-// Slug returns a name with its non-Latin letters as code points, truncated to 40 characters.
-// Models that earlier versions of choir named after a label have this identifier.
+// Slug returns a name with its non-Latin letters written as code points, truncated to 40
+// characters. Earlier versions of choir used this form as the identifier of a model that was named
+// after its label.
 func Slug(name string) string {
 	var b strings.Builder
 	for _, r := range simplify(name) {
@@ -155,7 +157,7 @@ func simplify(name string) string {
 
 func tidy(text string) string { return strings.Trim(hyphens.ReplaceAllString(text, "-"), "-_") }
 
-// decodeCodePoints reverses the code points of Slug.
+// decodeCodePoints converts the code points that Slug writes, such as u5317-u4eac, back to letters.
 func decodeCodePoints(id string) string {
 	return codePoints.ReplaceAllStringFunc(id, func(run string) string {
 		if !strings.ContainsAny(run, "abcdef") { // u1001-u1002 is more likely a range of user ids

@@ -12,11 +12,12 @@ import (
 // Act is an action by a person, such as an operator or an officer, as recorded in the audit log.
 type Act struct {
 	Record int `json:"record"`
-	// Day is the UTC date, such as 2026-03-31. Before protocol 3, it is the last date recorded in
-	// the log before the action, so the action may have happened later.
+	// Day is the UTC date, such as 2026-03-31. Before protocol version 3, it is the last date
+	// recorded in the log before the action, so the action may have happened later.
 	Day  string `json:"day,omitempty"`
-	Time string `json:"time,omitempty"` // RFC 3339, to the second; absent before protocol 3
-	By   string `json:"by,omitempty"`   // such as "operator ada"; often absent before protocol 3
+	Time string `json:"time,omitempty"` // RFC 3339, to the second; absent before protocol version 3
+	// such as "operator ada"; often absent before protocol version 3
+	By   string `json:"by,omitempty"`
 	Text string `json:"text"`
 	// Changes is set for a job update. It lists the differences from the job terms that were in
 	// force when the update was submitted.
@@ -80,8 +81,8 @@ func Person(r *audit.Acted) string { return r.Role + " " + r.Name }
 
 func formatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
-// legacyPerson returns the person responsible for an action recorded before protocol 3, or "" if
-// the records do not name one.
+// legacyPerson returns the person responsible for an action recorded before protocol version 3, or
+// "" if the records do not name one.
 func legacyPerson(record, after audit.Record) string {
 	switch r := record.(type) {
 	case *audit.Decision:
@@ -95,8 +96,9 @@ func legacyPerson(record, after audit.Record) string {
 	return ""
 }
 
-// describe returns the text for the action in record. after is the next record in the log. holders
-// maps certificate fingerprints to the people who acted earlier.
+// describe returns the text for the action in an audit record. The after argument is the next
+// record in the log. The holders map gives the person for each certificate fingerprint seen in
+// earlier actions.
 func describe(record, after audit.Record, holders map[[32]byte]string) string {
 	switch r := record.(type) {
 	case *audit.TokenCreated:

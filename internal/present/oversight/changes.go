@@ -25,12 +25,12 @@ func (c Change) String() string {
 	return fmt.Sprintf("%s: from [%s] to [%s]", strings.ToLower(c.Name), c.From, c.To)
 }
 
-// Changes returns the differences between t and next, which are later terms of the same job. It
+// Changes returns the differences between the terms t and a later version of them (next). It
 // ignores what an update cannot change: added rounds, the end date and the initial model.
 func (t *Terms) Changes(next *Terms) (all []Change) {
 	was, now := t.updatable(), next.updatable()
 	for i, l := range was {
-		// Protection already shows newly enabled masking
+		// If the update enables masking, the Protection line shows that, so skip the Sums line.
 		if l == now[i] || l.Name == "Sums" && t.HideAmong == 0 {
 			continue
 		}

@@ -31,8 +31,8 @@ func GapOf(name string) Gap {
 			"send the owner column with every prediction request; earlier predictions are dropped " +
 				"after 24 hours or when the node restarts"},
 		audit.GapTrainer: {"the external trainer may read its own data",
-			"erase the customer from the trainer's data manually; only a node without a trainer, or with " +
-				"trainer: {tables_only: true}, can sign \"done\""},
+			"erase the customer from the trainer's data manually; a node can confirm a complete erasure " +
+				"only if it has no trainer or sets trainer: {tables_only: true}"},
 		audit.GapDamage: {"a table is damaged", "run choir data repair"},
 	}[name], Gap{"unknown cause " + format.OneLine(name), "upgrade choir to get an explanation"})
 }
@@ -60,11 +60,13 @@ const LegacyDoneNote = `A "done" by the older rules means only that every table 
 // older rules (see [LegacyDoneNote]), and the command that lists them.
 func DescribeLegacyErasures(erasures int) string {
 	return "Nodes have confirmed " + format.Count(erasures, "erasure") +
-		" by the older rules; run choir privacy erasures --all to list them."
+		" under the weaker rules of an older version of choir; run choir privacy erasures --all to " +
+		"list them."
 }
 
-// Unchecked returns the nodes of an erasure order that are in neither checked nor open. These nodes
-// confirmed the erasure by the older rules; see [LegacyDoneNote].
+// Unchecked returns the nodes that confirmed an erasure under the older, weaker rules; see
+// [LegacyDoneNote]. These are the order's nodes that are in neither of the other two lists:
+// confirmed under the current rules (checked), or still outstanding (open).
 func Unchecked(nodes, checked []string, open []Outstanding) []string {
 	known := map[string]bool{}
 	for _, node := range checked {

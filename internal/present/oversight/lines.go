@@ -18,7 +18,7 @@ import (
 // bidirectional control characters.
 type Line struct{ Name, Text string }
 
-const notRecordedText = "not recorded: the job is older than protocol 3"
+const notRecordedText = "not recorded: the job is older than protocol version 3"
 
 const exactQueryText = "none: results are exact, and differences between several results can " +
 	"reveal rows; each node suppresses groups with fewer than 10 customers"
@@ -32,7 +32,7 @@ func (t *Terms) Lines() []Line {
 	next := *t
 	next.setFromRecord(t.Update.record)
 	for _, l := range next.currentLines() {
-		// the Recurrence line shows the rounds per run
+		// Skip the Rounds line, because the Recurrence line already shows the rounds per run.
 		if l.Name != "Rounds" && !slices.Contains(lines, l) {
 			lines = append(lines, Line{"Update", l.Name + " from the next run: " + l.Text})
 		}
@@ -86,8 +86,8 @@ func (t *Terms) String() string {
 	return b.String()
 }
 
-// scoped returns text if the log records the job's scope (see Terms.Complete), and a "not recorded"
-// notice otherwise.
+// scoped returns its argument if the log records the job's scope (see Terms.Complete). Otherwise it
+// returns a "not recorded" notice.
 func (t *Terms) scoped(text string) string {
 	if !t.Complete {
 		return notRecordedText
@@ -218,9 +218,9 @@ func (t *Terms) renewal() string {
 	case t.Epsilon > 0:
 		return "collected again when a job update requires it, within the same epsilon"
 	}
-	return "may be collected again, and runs may read windows of the newest rows, summed over the " +
-		"same sets of nodes; if only one member's rows differ between two sums, the difference reveals " +
-		"that member's contribution"
+	return "may be collected again, and runs may read only the newest rows. The statistics are " +
+		"always summed over the same sets of nodes; if only one member's rows differ between two sums, " +
+		"the difference reveals that member's contribution"
 }
 
 func (t *Terms) trainer() string {

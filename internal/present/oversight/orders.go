@@ -75,7 +75,8 @@ func (n Outstanding) String() string {
 		"":                     "no response yet",
 		audit.OutcomeCancelled: "refused by the node owner",
 		audit.OutcomePartial:   "partial: " + gapsText(n.Gaps),
-		audit.OutcomeLost:      "a coordinator restore lost the id; run choir privacy erase --again",
+		audit.OutcomeLost: "the customer id was lost when the coordinators were restored; run " +
+			"choir privacy erase --again",
 		audit.OutcomeInherited: "holds rows restored from a node in the order; run choir privacy " +
 			"erase --again",
 	}[n.Outcome]

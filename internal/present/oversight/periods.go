@@ -14,8 +14,8 @@ const UnitNote = "A row's period is the UTC day on which its key first reached t
 	"epsilon applies to one row of that day on one node, over all private jobs. If all these jobs " +
 	"name a user column, it applies to one customer's rows of that day. A job without a window is " +
 	"charged to the rows of all days, including future days. A customer who returns on another day " +
-	"is charged again in each job with a window, and so is a customer who buys at another node, so " +
-	"the cap does not bound that customer's total privacy loss."
+	"is charged again in each job with a window. A customer who buys at another node is also " +
+	"charged again. The cap therefore does not bound such a customer's total privacy loss."
 
 // Period holds the epsilon spent by the rows that arrived in a range of days.
 type Period struct {

@@ -24,7 +24,7 @@ import (
 type Terms struct {
 	Purpose string `json:"purpose"`
 	// Complete is true if the log records the job's scope: table, columns, label, node selection,
-	// goal and recurrence. Logs do so from protocol 3 on.
+	// goal and recurrence. Logs record it from protocol version 3 on.
 	Complete bool `json:"complete"`
 
 	Question    string   `json:"question,omitempty"` // set only for a query
@@ -66,13 +66,13 @@ type Terms struct {
 	// last day of the latest approval; empty if it does not expire
 	Until string `json:"until,omitempty"`
 	// Unlimited is true if the latest approval also covers rounds that are added later, as
-	// approvals did before protocol 3.
+	// approvals did before protocol version 3.
 	Unlimited bool `json:"unlimited,omitempty"`
 
 	Updates int    `json:"updates,omitempty"` // number of updates that have taken effect
 	Update  *Terms `json:"update,omitempty"`  // terms of a pending update
 
-	record   *audit.JobTerms // nil in logs of protocol 1
+	record   *audit.JobTerms // nil in logs of protocol version 1
 	privacy  mechanism.Privacy
 	approved bool // the latest decision is an approval, possibly expired
 }
@@ -95,7 +95,7 @@ func (jobs Jobs) Read(record audit.Record) {
 		if t := jobs[job]; t != nil {
 			return t
 		}
-		return &Terms{} // a policy decision has no job, so discard its changes
+		return &Terms{} // a policy decision belongs to no job, so return throwaway terms
 	}
 	switch r := record.(type) {
 	case *audit.JobSubmitted:

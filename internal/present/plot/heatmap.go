@@ -92,8 +92,8 @@ func (h Heatmap) cell(b *strings.Builder, r, c int, side, rowHeight, share float
 		heatLeft+side*float64(c), heatTop+rowHeight*float64(r), side, rowHeight, share, html.EscapeString(words))
 }
 
-// labelStride returns n such that labelling every n-th cell avoids overlaps. room is the space that
-// a label needs, and side is the size of a cell.
+// labelStride returns n such that labelling every n-th cell avoids overlaps. Its arguments are the
+// space that a label needs and the side length of a cell.
 func labelStride(room, side float64) int { return max(1, int(math.Ceil(room/side))) }
 
 // maxNameLength returns the length of the longest name in characters, plus one.
@@ -112,8 +112,8 @@ func nameOf(names []string, i int) string {
 	return fmt.Sprint(i + 1)
 }
 
-// extent returns the values for the lightest and the darkest shade. any is false if there is no
-// value.
+// extent returns the values for the lightest and the darkest shade. The last result is false if the
+// heat map has no values.
 func (h Heatmap) extent() (low, high float64, any bool) {
 	high = math.Inf(-1)
 	for _, cells := range h.Cells {

@@ -32,7 +32,8 @@ const (
 	namesEnd, axisFrom, axisTo = 37.0, 41.0, 95.0
 	intervalsTop               = 42.0
 	maxNameLetters             = 15 // longer names are shortened
-	// above this count, rows are shorter and the axis is repeated below
+	// With more than manyIntervals rows, each row is less tall and the axis is repeated below the
+	// chart.
 	manyIntervals = 20
 )
 

@@ -23,8 +23,8 @@ import (
 	"time"
 )
 
-// Chart is a line chart with a common x axis. The legend below it lists the lines and levels that
-// have a name.
+// Chart is a line chart with a common x axis. The legend below it lists each Line and each
+// horizontal reference line (Level) that has a name.
 type Chart struct {
 	Title  string
 	XLabel string
@@ -215,9 +215,9 @@ func (c Chart) legend() (es []legendEntry) {
 	return es
 }
 
-// colour returns the colour index of the i-th line. Levels are numbered after the lines. A chart
-// with at most three lines and levels uses only the first three colours, because a page may not
-// define more.
+// colour returns the colour index of the i-th line. Reference lines (Level) are numbered after the
+// data lines. A chart with at most three lines of both kinds uses only the first three colours,
+// because its page might define no others.
 func (c Chart) colour(i int) int {
 	if len(c.Lines)+len(c.Levels) <= 3 {
 		return i % 3
@@ -359,8 +359,8 @@ func (c Chart) extent() (xLow, xHigh, yLow, yHigh float64, ok bool) {
 	return xLow, widen(xLow, xHigh, 1), yLow, widen(yLow, yHigh, 1e-3), true
 }
 
-// widen returns high, or a larger value if high is so close to low that the ticks between them
-// would be indistinguishable in float64.
+// widen returns the upper end of an axis that runs from low to high. It raises the upper end if the
+// range is so narrow that its ticks would be indistinguishable in float64.
 func widen(low, high, minSpan float64) float64 {
 	if size := max(math.Abs(low), math.Abs(high)); high-low <= max(size*1e-9, 1e-290) {
 		return high + max(size*.1, minSpan)

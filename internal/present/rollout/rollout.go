@@ -25,7 +25,7 @@ const (
 
 const (
 	maxNames   = 5  // node names listed per group
-	maxReasons = 20 // reasons are free text, so any further ones share a single group
+	maxReasons = 20 // distinct reasons that get their own group; the rest share one
 )
 
 // Release formats the version of the release that a node has, or returns "none" or "unknown".
@@ -61,7 +61,7 @@ func ExplainState(u *choirv1.Uptake) string {
 		return cmp.Or(u.Reason, "has no prediction server")
 	case Unknown:
 		return "no report: the node has not connected yet, or the node or coordinator is older than " +
-			"protocol 3"
+			"protocol version 3"
 	}
 	return ""
 }

@@ -19,7 +19,8 @@ type Column struct {
 	Name   string `json:"name"`
 	Rows   int64  `json:"left_out_rows,omitempty"`   // rows excluded because of this column
 	Values int64  `json:"left_out_values,omitempty"` // values clamped or treated as unknown
-	Beyond int64  `json:"beyond,omitempty"`          // newest values outside the job's statistics
+	// newest values outside the range that the statistics cover
+	Beyond int64 `json:"beyond,omitempty"`
 }
 
 // Outlier identifies a column whose values on one node are far from those of the federation as a
@@ -42,11 +43,12 @@ type Job struct {
 // MaxNamed is the maximum number of columns or nodes listed in a message.
 const MaxNamed = 5
 
-// Of builds the summary from a job's review and its outlier nodes. It returns nil if all rows fit.
+// Of builds the summary from the nodes' checks of their rows (the job's Review) and the list of
+// outlier nodes. It returns nil if all rows fit.
 func Of(r *choirv1.Review, outlier []*choirv1.OddNode) *Job {
 	j := &Job{LeftOutRows: r.GetLeftOutRows(), CheckedRows: r.GetCheckedRows()}
 	for _, c := range r.GetColumns() {
-		if c.Name != "" { // a masked job does not reveal which column is outside its statistics
+		if c.Name != "" { // skip unnamed columns: a masked job does not reveal the column
 			j.Columns = append(j.Columns, Column{c.Name, c.LeftOutRows, c.LeftOutValues, c.Beyond})
 		}
 	}
@@ -61,9 +63,9 @@ func Of(r *choirv1.Review, outlier []*choirv1.OddNode) *Job {
 	return j
 }
 
-// Lines describes the problems and their fixes for the job's operator. j may be nil. recurs is true
-// for a recurring job. external is true if the job uses an external trainer, whose model has fixed
-// inputs that a job update cannot extend.
+// Lines describes the problems and their fixes for the job's operator. j may be nil. The recurs
+// argument is true for a recurring job. The external argument is true if the job uses an external
+// trainer; a job update cannot add inputs to such a model.
 func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) {
 	if j == nil {
 		return nil

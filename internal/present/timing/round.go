@@ -12,9 +12,10 @@ import (
 
 // Round is the time breakdown of one attempt at a round.
 type Round struct {
-	Opened    time.Time  `json:"opened"`
-	Seconds   float64    `json:"seconds"`
-	Before    float64    `json:"seconds_before"`  // time before this attempt with no round open
+	Opened  time.Time `json:"opened"`
+	Seconds float64   `json:"seconds"`
+	// idle time between the previous attempt and this one
+	Before    float64    `json:"seconds_before"`
 	Parts     *Parts     `json:"parts,omitempty"` // nil if still open, or if the leader changed
 	WaitedFor *Straggler `json:"waited_for,omitempty"`
 }
@@ -36,7 +37,7 @@ type Step struct {
 type Straggler struct {
 	Node    string  `json:"node"`
 	Others  uint32  `json:"others,omitempty"` // number of other nodes that took equally long
-	Seconds float64 `json:"seconds"`          // extra wait after all remaining nodes
+	Seconds float64 `json:"seconds"`          // time waited after all other nodes had finished
 	Missed  bool    `json:"missed,omitempty"` // no update was received
 }
 
@@ -140,7 +141,7 @@ type attemptTotals struct {
 	earlierRuns      bool   // some attempts precede the latest run
 	parts            Parts
 	between, unknown float64
-	waited           map[string]float64 // seconds waited, by node, when it was the only straggler
+	waited           map[string]float64 // by node: seconds waited while it was the only straggler
 	waits            map[string]int     // number of attempts counted in waited, by node
 	slowest          string
 }
@@ -175,7 +176,7 @@ func (a *attemptTotals) text() string {
 	if a.last != a.first {
 		rounds = fmt.Sprintf("rounds %d to %d", a.first, a.last)
 	}
-	return fmt.Sprintf("%d attempts at %s%s took %s, %s between rounds%s%s", a.count, rounds,
+	return fmt.Sprintf("%d attempts at %s%s took %s, and %s between rounds%s%s", a.count, rounds,
 		textIf(a.earlierRuns, ", including earlier runs,"), a.parts.text(), Duration(a.between),
 		textIf(a.unknown > 0, ", "+Duration(a.unknown)+" during leader changes"),
 		textIf(a.slowest != "", fmt.Sprintf("; the longest total wait for a single node was for %s: "+

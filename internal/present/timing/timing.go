@@ -95,7 +95,7 @@ func Duration(s float64) string {
 
 func seconds(ms uint64) float64 { return float64(ms) / 1e3 }
 
-// textIf returns text if holds is true, and "" otherwise.
+// textIf returns the text if the condition is true, and "" otherwise.
 func textIf(holds bool, text string) string {
 	if holds {
 		return text

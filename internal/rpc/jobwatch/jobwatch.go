@@ -14,8 +14,8 @@ import (
 // message size limit is 4 MiB.
 const pageSize = 8192
 
-// Get returns a job's status. The status includes only the most recent round attempts, up to last
-// of them, or all attempts if last is 0.
+// Get returns a job's status. The last argument limits the status to that many of the most recent
+// round attempts; 0 includes all attempts.
 func Get(
 	ctx context.Context, c choirv1.OperatorsClient, name string, last int,
 ) (*choirv1.JobStatus, error) {
@@ -64,9 +64,9 @@ func (w *Watch) Recv() (*choirv1.JobStatus, error) {
 	return s, nil
 }
 
-// extend prepends to s.Rounds the earlier rounds that the coordinator omitted, starting at index
-// from. It takes rounds from known where possible and fetches the rest. Coordinators that use
-// protocol 1 never omit rounds.
+// extend prepends to s.Rounds the earlier rounds that the coordinator omitted. The from argument is
+// the index of the first round to include. Rounds that are already in the known slice are reused,
+// and the rest are fetched. Coordinators that use protocol version 1 never omit rounds.
 func extend(
 	ctx context.Context, c choirv1.OperatorsClient, s *choirv1.JobStatus, known []*choirv1.RoundStatus,
 	from uint64,

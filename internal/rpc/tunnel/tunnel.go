@@ -97,8 +97,8 @@ func sendConnect(conn net.Conn, proxy *url.URL, address string) error {
 	case reply.StatusCode != http.StatusOK:
 		return fmt.Errorf("the proxy responded with %q; check that it allows CONNECT to this port",
 			reply.Status)
-	case reader.Buffered() > 0: // in TLS, the client always sends first
-		return errors.New("the proxy sent data before the client did")
+	case reader.Buffered() > 0: // the server cannot have sent this: in TLS, the client sends first
+		return errors.New("the proxy sent unexpected data after its response to CONNECT")
 	}
 	return nil
 }

@@ -63,8 +63,9 @@ type Server struct {
 	http     *http.Server
 }
 
-// Listen opens the metrics port. It reads the token and the TLS key with private, which must reject
-// a file that other users can read. It returns a nil Server for the zero Config.
+// Listen opens the metrics port. It reads the token and the TLS key with the given function
+// (private), which must reject a file that other users can read. It returns a nil Server for the
+// zero Config.
 func Listen(
 	c Config, r *prometheus.Registry, private func(path string) ([]byte, error),
 ) (*Server, error) {

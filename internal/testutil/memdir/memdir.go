@@ -1,6 +1,6 @@
 // Package memdir gives tests a temporary directory on an in-memory file system. This speeds up
-// tests in virtual time: a federation syncs a dozen files per round, and virtual time cannot
-// advance during disk I/O.
+// tests that run in virtual time (with a simulated clock). A federation syncs a dozen files per
+// round, and the simulated clock cannot advance during disk I/O.
 package memdir
 
 import (
@@ -12,8 +12,8 @@ import (
 
 const (
 	parent = "/dev/shm"
-	// minFree is the free space required in /dev/shm. It excludes the default size in containers,
-	// which is only 64 MiB.
+	// minFree is the free space required in /dev/shm. A container's default /dev/shm has only 64
+	// MiB, and is therefore not used.
 	minFree = 2 << 30
 )
 

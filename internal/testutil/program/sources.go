@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// TrackSources makes the test's cached result depend on the sources of the packages and their
-// dependencies. Go's test cache does not see files that only a child process reads, such as the
-// compiler. It must be called from a test, not from TestMain.
+// TrackSources makes the test's cached result depend on the sources of the given packages and their
+// dependencies. This is needed because Go's test cache does not see files that only a child
+// process, such as the compiler, reads. Call it from a test, not from TestMain.
 func TrackSources(t testing.TB, packages ...string) {
 	t.Helper()
 	const format = `{{if and .Module .Module.Main}}{{println .Module.GoMod}}{{println .Dir}}` +

@@ -27,8 +27,9 @@ type command struct {
 
 var runFlag = regexp.MustCompile(`^--?run($|=)`)
 
-// plan returns the commands for a tier or a suite. A suite gets one command for each
-// package, so that a new test invalidates no other package's cached result.
+// plan returns the go test commands for a tier or a suite (see package tier). A suite gets one
+// command for each package, so that adding a test to one package does not invalidate the cached
+// results of the others.
 func plan(selection string, args []string) ([]*command, error) {
 	var all command
 	for _, arg := range args {

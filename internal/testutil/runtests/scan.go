@@ -90,7 +90,8 @@ func (s *scanner) file(name string) error {
 		isTest := ok && f.Recv == nil && f.Name.Name != "TestMain" && testName.MatchString(f.Name.Name)
 		switch {
 		case isTest && !built && !emulated.MatchString(name+" "+f.Name.Name):
-			s.addViolation(decl, "no tier builds %s on linux/amd64; require a suite instead", f.Name)
+			s.addViolation(decl, "no test tier builds %s on linux/amd64; replace its build constraint "+
+				"with a suite from package tier", f.Name)
 		case isTest && len(suites) > 0:
 			s.tests = append(s.tests, test{"./" + path.Dir(name), f.Name.Name, suites})
 		case len(suites) > 0:
@@ -100,8 +101,8 @@ func (s *scanner) file(name string) error {
 	return nil
 }
 
-// emulated matches the tests for other platforms that the CI stages arm and windows run. Its input
-// is a file name and a test name, separated by a space.
+// emulated matches the tests that are built only for other platforms and that the CI stages named
+// arm and windows run. Its input is a file name and a test name, separated by a space.
 var emulated = regexp.MustCompile(`^(model/kernel/\w+_arm64_test\.go|` +
 	`internal/platform/power/\w+_windows_test\.go|` +
 	`(node/store/internal/engine|privacy/seal)/\w+_windows_test\.go TestWindows)`)
@@ -118,7 +119,8 @@ func (s *scanner) builtInCI(name string) (bool, error) {
 func (s *scanner) inspect(decl ast.Decl) (suites []tier.Suite) {
 	ast.Inspect(decl, func(n ast.Node) bool {
 		if call, ok := n.(*ast.CallExpr); ok && bypass.MatchString(selector(call.Fun)) {
-			s.addViolation(n, "%s bypasses the tiers; require a suite, or use tier.Unsupported or tier.Size",
+			s.addViolation(n, "%s can keep a test from running in any tier; require a suite, or use "+
+				"tier.Unsupported or tier.Size",
 				selector(call.Fun))
 		}
 		name, ok := strings.CutPrefix(selector(n), "tier.")

@@ -69,9 +69,9 @@ func (l *Link) Cut(outage time.Duration) {
 // restarted.
 func (l *Link) Blackhole() { l.blackholes.Add(1) }
 
-// Relay copies data over the link between near, the machine's end of a connection, and far, the
-// remote end. When either end closes or the link is cut, Relay closes both and returns. The first
-// bytes are delayed by one round trip to simulate the TCP handshake.
+// Relay copies data over the link between the two ends of a connection: the machine's end (near)
+// and the remote end (far). When either end closes or the link is cut, Relay closes both and
+// returns. The first bytes are delayed by one round trip to simulate the TCP handshake.
 func (l *Link) Relay(near, far net.Conn) {
 	ctx, cut := context.WithCancel(context.Background())
 	l.mu.Lock()
@@ -161,8 +161,8 @@ func deliver(ctx context.Context, inFlight <-chan delayedPacket, to net.Conn) {
 	}
 }
 
-// TransferTime returns the time needed to transfer bytes at rate kbit/s. It returns 0 if rate is 0,
-// which means unlimited.
+// TransferTime returns the time needed to transfer the given number of bytes at the given rate in
+// kbit/s. A rate of 0 means unlimited, and gives a time of 0.
 func TransferTime(bytes, rate int) time.Duration {
 	if rate == 0 {
 		return 0

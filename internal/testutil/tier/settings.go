@@ -16,7 +16,7 @@ const SettingPrefix = "CHOIR_TEST_"
 func Setting(name string) string { return os.Getenv(SettingPrefix + name) }
 
 // Size returns the main size parameter of a test or benchmark, such as its number of seeds or rows.
-// It returns CHOIR_TEST_SIZE if that is set, and usual otherwise.
+// It returns CHOIR_TEST_SIZE if that is set, and the given default otherwise.
 func Size(usual int) int {
 	text := Setting("SIZE")
 	if text == "" {
