@@ -353,7 +353,7 @@ func (d *daily) awaitRest(day int) {
 		case strings.Contains(j.Reason, "next run at"):
 			d.runs++
 			return
-		case strings.Contains(j.Reason, "waits for days whose budget is spent"):
+		case strings.Contains(j.Reason, "days whose privacy budget is spent"):
 			d.t.Logf("day %d: %s", day, j.Reason)
 			return
 		}

@@ -34,7 +34,7 @@ func TestCheckSpecBoundsTheAlgorithm(t *testing.T) {
 		}
 	}
 	// the size check passed, and the next check rejects the padding
-	const fits = "not in canonical form"
+	const fits = "not in the canonical JSON encoding"
 	checkSpecs(t, usual, []checkedSpec{
 		{"16 KiB for older nodes", fits, padded(16<<10, 2)},
 		{"more for older nodes", "algorithm must be valid JSON of 1 to 16384 bytes", padded(16<<10+1, 2)},

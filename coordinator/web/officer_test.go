@@ -94,7 +94,7 @@ func TestOfficerSeesWhyAnErasureIsPartial(t *testing.T) {
 			{Node: "n1", Order: 1, Outcome: audit.OutcomeDone},
 			{Node: "n2", Order: 1, Outcome: audit.OutcomePartial, Gaps: audit.GapRows}}})
 	want(t, page(t, s, "/officer"), "n2 (partial: some rows have no customer id)", "--ownerless",
-		"confirmed 1 erasure by the older rules")
+		"confirmed 1 erasure under the weaker rules")
 }
 
 func TestOfficerSeesPeriods(t *testing.T) {

@@ -82,7 +82,7 @@ func TestOlderJob(t *testing.T) {
 func TestBadSpecifications(t *testing.T) {
 	for want, change := range map[string]func(*choirv1.JobSpec){
 		"algorithm: json: unknown field": func(s *choirv1.JobSpec) { s.Algorithm = []byte(`{"arhcitecture":{}}`) },
-		"algorithm is not in canonical form": func(s *choirv1.JobSpec) {
+		"not in the canonical JSON encoding": func(s *choirv1.JobSpec) {
 			s.Algorithm = append(s.Algorithm,
 				' ')
 		},

@@ -303,10 +303,10 @@ func TestANodeRefusesWhatCouldWrapOrShowItsWeight(t *testing.T) {
 		unit uint64
 		u    *fedavg.Update
 	}{
-		"vector: number 0 is outside": {8, update(8, 128)},
-		"above the unit":              {1, update(8, 1)},
-		"not a power of two":          {12, update(8, 1)},
-		"unit 2097152":                {2 * fedavg.MaxWeight, update(8, 1)},
+		"vector: the value at index 0 is outside": {8, update(8, 128)},
+		"exceeds the group's rounding unit":       {1, update(8, 1)},
+		"is 12; expected a power of two":          {12, update(8, 1)},
+		"unit is 2097152":                         {2 * fedavg.MaxWeight, update(8, 1)},
 	} {
 		_, err := r.Unmasked(c.unit, false, must(r.NewPending(c.u, 0))(t))
 		if err == nil || !strings.Contains(err.Error(), want) {

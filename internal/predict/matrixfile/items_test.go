@@ -45,7 +45,7 @@ func TestItemsAreReadOrRefusedWithAHint(t *testing.T) {
 		{named, oneRowOfNumPy(16777217, .5), `no item "16777216"`},
 		{named, "1,0.5", `no item "1"; write a CSV file with the item names`},
 		{numbered, "0,2,0.5,0.25", `row 1: the schema has no item "0"; write the item numbers`},
-		{numbered, "2,7,1,3", "only items, and no scores"},
+		{numbered, "2,7,1,3", "only items; expected a score"},
 		{numbered, oneRowOfNumPy(4, 9, 2, 1, 7, 0), "only items"},
 		{numbered, "10,0.5", `no item "10"`},
 		{numbered, "tea,0.5", `no item "tea"`},

@@ -83,13 +83,13 @@ func TestScanFindsSuites(t *testing.T) {
 
 func TestScanRejectsTestsOutsideTheTiers(t *testing.T) {
 	for text, want := range map[string]string{
-		`package a; var big = flag.Bool("big", false, "")`:            "flag.Bool bypasses",
+		`package a; var big = flag.Bool("big", false, "")`:            "flag.Bool can keep a test",
 		`package a; import tt "choir.example/internal/testutil/tier"`: "without an alias",
-		`package a; func TestA(t *testing.T) { t.Skip() }`:            "t.Skip bypasses",
-		`package a; func (s *site) f() { s.t.Skipf("") }`:             "t.Skipf bypasses",
-		`package a; func quick() bool { return testing.Short() }`:     "testing.Short bypasses",
+		`package a; func TestA(t *testing.T) { t.Skip() }`:            "t.Skip can keep a test",
+		`package a; func (s *site) f() { s.t.Skipf("") }`:             "t.Skipf can keep a test",
+		`package a; func quick() bool { return testing.Short() }`:     "testing.Short can keep a test",
 		`package a; func f(t *testing.T) { tier.Long.Require(t) }`:    "outside of a test",
-		"//go:build manual\n\npackage a; func TestA(t *testing.T) {}": "no tier builds TestA",
+		"//go:build manual\n\npackage a; func TestA(t *testing.T) {}": "no test tier builds TestA",
 	} {
 		if _, err := scanText(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)

@@ -67,7 +67,7 @@ func TestReadOutputs(t *testing.T) {
 		{abc, "1,0,0\n.5,.5,.5\n", "", "row 2 do not sum to 1"},
 		{number, "0.1\n-0.3\n", "", "2 of 2 outputs are outside the range"},
 		{number, "0,7\n1,8\n", "", "is a single number"},
-		{abc, npy(plain+"'shape': (999999999, 3)", []float32{1}), "", "do not match the shape"},
+		{abc, npy(plain+"'shape': (999999999, 3)", []float32{1}), "", "its declared shape"},
 		{abc, npy(plain+"'shape': (2, 3, 1)", []float32{1}), "", "one or two dimensions"},
 		{abc, npy("'|O', 'fortran_order': False, 'shape': (2,)", []byte{1}), "", `type "|O"`},
 		{abc, "\x93NUMPY\x01\x00\xff\xff{'de", "", "unexpected EOF"},

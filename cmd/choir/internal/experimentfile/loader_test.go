@@ -79,7 +79,7 @@ func TestHeadsLearnWithoutSettings(t *testing.T) {
 		}
 		got, notes := r.Figures[c.metric], strings.Join(r.Notes, "; ")
 		t.Log(c.label, c.keys, r.Rounds, r.Figures, notes)
-		if got < c.minScore || strings.Contains(notes, "noise prevents") {
+		if got < c.minScore || strings.Contains(notes, "despite the noise") {
 			t.Errorf("%s, %s: %s is %.3f, want at least %v; %s", c.label, c.keys, c.metric, got,
 				c.minScore, notes)
 		}

@@ -35,16 +35,18 @@ func TestWarningOfTooMuchNoise(t *testing.T) {
 		nodes   uint32
 		want    string
 	}{
-		{hashed, 77, "3", 10, "about 50,000 rows or more in total; give column q a pretrained encoder"},
+		{hashed, 77, "3", 10, "about 50,000 rows or more across all nodes to learn despite the " +
+			"noise; give column q a pretrained encoder"},
 		{hashed, 77, "3", 10, "import the nodes' files again, and then submit"},
-		{hashed, 77, "3", 2, "warning: at epsilon 3 on 2 nodes"},
-		{hashed, 5, "3", 3, "note: at epsilon 3 on 3 nodes"},
-		{hashed + ", " + number, 5, "3", 3, ",000 rows or more in total; give column q"},
-		{hashed, 2, "50", 2, "note: at epsilon 50"},
+		{hashed, 77, "3", 2, "warning: with epsilon 3 and 2 nodes"},
+		{hashed, 5, "3", 3, "note: with epsilon 3 and 3 nodes"},
+		{hashed + ", " + number, 5, "3", 3,
+			",000 rows or more across all nodes to learn despite the noise; give column q"},
+		{hashed, 2, "50", 2, "note: with epsilon 50"},
 		{hashed, 77, shared, 10, "about 20,000 rows"},
 		{number, 2, "1", 1000, ""},
 		{ids, 2, "1", 50, ""},
-		{number, 77, "3", 10, "note: at epsilon 3"},
+		{number, 77, "3", 10, "note: with epsilon 3"},
 		{number, 77, "0.5", 1000, "share the noise"},
 	} {
 		dir, classes := t.TempDir(), make([]string, c.classes)
