@@ -300,12 +300,12 @@ func TestDecodePayloadRefuses(t *testing.T) {
 					1)
 				w.Fixed([]byte{1, 1, 2, 5, 0, 0, 0})
 				return w
-			}, "integers are encoded in 2 bytes each but would fit in fewer"},
+			}, "integers are encoded in 2 bytes each; expected the smallest width"},
 		{"wider than the type", func() *canon.Writer {
 			w := header(versionPlain, 1)
 			w.Fixed([]byte{1, 1, 5, 0, 0, 0, 0, 1, 0, 0})
 			return w
-		}, "5-byte integers do not fit in 32 bits"},
+		}, "one of the 5-byte integers does not fit in 32 bits"},
 	} {
 		_, err := DecodePayload(c.body().Buf)
 		if err == nil || !strings.Contains(err.Error(), c.want) {

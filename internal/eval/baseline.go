@@ -64,8 +64,9 @@ func ChanceOf(y []float32, classes int) (c Chance) {
 	return c
 }
 
-// Beaten reports whether a model's accuracy, loss or AUC is clearly better than chance. auc may be
-// nil. If all labels belong to one class, no model can beat chance, and Beaten returns true.
+// Beaten reports whether a model's accuracy, loss or AUC is clearly better than chance. The auc
+// argument may be nil. If all labels belong to one class, the question is meaningless, because
+// chance is already perfect; Beaten then returns true.
 func (c Chance) Beaten(accuracy, loss float64, auc *float64) bool {
 	const minErrorReduction, maxLossRatio, minAUC = .2, .98, .55
 	return c.Accuracy == 1 || accuracy-c.Accuracy > minErrorReduction*(1-c.Accuracy) ||

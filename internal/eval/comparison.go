@@ -46,17 +46,19 @@ type MinEffect struct {
 	Absolute float64
 }
 
-// grossRatio is the ratio of mean losses at or above which Worse also tests the relative
-// differences. For squared errors, it corresponds to twice the RMSE.
+// grossRatio is how many times larger the candidate's mean loss must be than the reference's for
+// Worse to also test the rows' relative differences. For squared errors, it corresponds to twice
+// the RMSE.
 const grossRatio = 4
 
-// Worse reports whether the candidate's mean loss exceeds the reference's by at least effect, and
-// the difference is significant in a one-sided paired t-test. The significance level is the normal
-// tail probability at z standard errors, so small samples need a larger t statistic.
+// Worse reports whether the candidate is worse than the reference. Its mean loss must be higher by
+// at least the given minimum effect, and the difference must be significant in a one-sided paired
+// t-test. The significance level is the normal tail probability at z standard errors, so small
+// samples need a larger t statistic.
 //
 // Losses are heavy-tailed: among ten rows, one large loss can inflate the variance enough to hide
-// that every row is far worse. Therefore, if the mean loss has grown several times over, it is also
-// enough for the rows' relative differences to be significant.
+// that every row is far worse. If the mean loss has grown several times over, the test is therefore
+// repeated on the rows' relative differences. Either test is then enough.
 func (c Comparison) Worse(z float64, effect MinEffect) bool {
 	reference, candidate := c.MeanLosses()
 	if candidate-reference < max(effect.Relative*reference, effect.Absolute) {

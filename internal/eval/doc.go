@@ -21,8 +21,8 @@
 //   - choir try selects a node's local model: Comparison, z = 1 (internal/workflow/tryout).
 //   - choir try reports its verdict: [ClusteredInterval], 95 %, with at least 5 clusters
 //     (internal/workflow/tryout).
-//   - A personal model selects its blend: [Sample.MeanAboveZero], z = 2 for the step and 1.5 for
-//     the weight (internal/predict/personal).
+//   - A personal model selects its blend: [Sample.MeanAboveZero], z = 2 for the scale of the
+//     residual trees and 1.5 for the weight of the local trees (internal/predict/personal).
 //   - A canary is held back: [ProportionHigher], z = 2, with at least 5 events
 //     (coordinator/internal/canary).
 //   - A recurring job releases a model: [Moments.Exceeds], z = 0, or 1.5, -0.5 or -1 for a trial

@@ -114,8 +114,8 @@ func (e *Evaluation) Add(o Evaluation) {
 	e.Reported = trainermetrics.Accumulate(e.Reported, o.Reported, 1)
 }
 
-// added adds counts to sum element by element and returns the result. It allocates sum if it is
-// nil, and otherwise modifies it in place.
+// added adds the second slice to the first, element by element, and returns the result. It
+// allocates the first slice if it is nil, and otherwise modifies it in place.
 func added(sum, counts []int64) []int64 {
 	if sum == nil && counts != nil {
 		sum = make([]int64, len(counts))
@@ -170,8 +170,9 @@ func (e Evaluation) AUCMillionths() int64 {
 	return twice.Div(twice, pairs).Int64()
 }
 
-// LossOfAUCWithin reports whether the AUC of e is at most ppm millionths below the AUC of ref. It
-// uses exact integer arithmetic, and returns false if either evaluation lacks a class.
+// LossOfAUCWithin reports whether the AUC of e is no more than a tolerance below the AUC of the
+// reference evaluation (ref). The tolerance (ppm) is in millionths. It uses exact integer
+// arithmetic, and returns false if either evaluation lacks a class.
 func LossOfAUCWithin(ref, e Evaluation, ppm int64) bool {
 	a, m := ref.ranks() // AUC = a / 2m
 	b, n := e.ranks()

@@ -63,8 +63,8 @@ type ClusteredInterval struct {
 	Aggregate  Aggregate
 	Confidence float64 // such as 0.95
 	// MinClusters is the minimum number of clusters, and must be at least 2. A clustering with
-	// fewer clusters is ignored. No interval is computed for fewer than MinClusters rows or, for an
-	// AUC, fewer than MinClusters rows of either class.
+	// fewer clusters is ignored. It is also the minimum number of rows for computing an interval at
+	// all; for an AUC, each class needs that many rows.
 	MinClusters int
 }
 
@@ -118,7 +118,8 @@ func (a Aggregate) influences(rows []RowScore) (each []float64, effectiveRows in
 	}
 	mean, slope := sum/weights, 1.0
 	switch {
-	case a == MeanPlacement: // the placements of each class average to the AUC, hence the slope of 2
+	// each class alone estimates the AUC but has half the weight, so scale by 2
+	case a == MeanPlacement:
 		slope, effectiveRows = 2, min(positives, effectiveRows-positives)
 	case a == RootMean && mean > 0:
 		slope = .5 / math.Sqrt(mean)

@@ -43,9 +43,9 @@ func (m Moments) Consistent() bool {
 		product(m.Sum, m.Sum).Cmp(product(m.Count, Grid, m.Squares)) <= 0
 }
 
-// Exceeds reports whether the mean is greater than tenths/10 standard errors. tenths may be
-// negative. The result is false if there are no rows. It uses integer arithmetic, because
-// coordinators must get the same result when they replay the Raft log.
+// Exceeds reports whether the mean is greater than a threshold, given in tenths of a standard
+// error. The threshold may be negative. The result is false if there are no rows. It uses integer
+// arithmetic, because coordinators must get the same result when they replay the Raft log.
 func (m Moments) Exceeds(tenths int32) bool {
 	switch {
 	case m.Count < 1:

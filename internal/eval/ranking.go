@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Rank returns the rank of the target among the items that are not in seen. The highest score has
-// rank 1. The target is ranked below any item with an equal score.
+// Rank returns the rank of the target item, ignoring the items that the user has already seen. The
+// highest score has rank 1. The target is ranked below any item with an equal score.
 func Rank(scores []float32, target int, seen []int32) int {
 	rank := 0
 	for _, z := range scores {

@@ -33,8 +33,8 @@ func (s Sample) MeanAboveZero(z float64) bool {
 }
 
 // meanBelowZero reports whether the mean is significantly below 0 in a one-sided t-test. The
-// significance level is the normal tail probability at z standard errors. It returns false for
-// fewer than three values.
+// significance level is the probability that a normal variable exceeds its mean by z standard
+// deviations. It returns false for fewer than three values.
 func (s Sample) meanBelowZero(z float64) bool {
 	if s.Count < 3 || s.Sum >= 0 {
 		return false

@@ -62,8 +62,8 @@ func percent(value *setting.Percent, field *uint32) binding {
 	return same((*uint32)(value), field)
 }
 
-// milliseconds binds a duration between 0 and hi to a field in milliseconds. The field is left
-// empty when the duration equals fallback.
+// milliseconds binds a duration key to a field in milliseconds. The duration must be between 0 and
+// the maximum (hi). The field is left empty when the duration equals its default (fallback).
 func milliseconds(
 	key string, value *time.Duration, field *uint64, fallback, hi time.Duration,
 ) binding {

@@ -171,7 +171,7 @@ func columnChanges(was, now schemas.Column) string {
 		how = append(how, "drops "+dropped)
 	}
 	if how == nil && !slices.Equal(was.Categories, now.Categories) {
-		how = append(how, "its values are reordered")
+		how = append(how, "reorders its values")
 	}
 	was.Categories, now.Categories = nil, nil
 	var rest changeList
@@ -185,7 +185,8 @@ func columnChanges(was, now schemas.Column) string {
 // maxListedValues is the maximum number of values that missingIn lists.
 const maxListedValues = 8
 
-// missingIn returns the values that are not in list, separated by commas.
+// missingIn returns the elements of the second slice that are not in the first, separated by
+// commas.
 func missingIn(list, values []string) string {
 	has := make(map[string]bool, len(list))
 	for _, v := range list {

@@ -23,10 +23,10 @@ type Basis struct {
 	// Lines maps each key in the job file to its line, so that an explicit 0 is not replaced by a
 	// default. It may be nil.
 	Lines map[string]int
-	// LegacyDefaults selects the defaults of protocol 2, which older nodes support.
+	// LegacyDefaults selects the defaults of protocol version 2, which older nodes support.
 	LegacyDefaults bool
 	// SharedOnly disables personal models and gate_answers unless the job enables them. This was
-	// the behaviour before protocol 4.
+	// the behaviour before protocol version 4.
 	SharedOnly bool
 	// Codec selects the adaptive codec, where suitable, for a job that does not configure
 	// compression. Experiments leave it false.
@@ -40,8 +40,8 @@ type Basis struct {
 
 func (b Basis) hasKey(key string) bool { return b.Lines[key] > 0 }
 
-// Complete fills in the keys whose defaults depend on the basis or on other keys. The job stores
-// them like any other key, so changing these rules does not affect stored jobs.
+// Complete fills in the keys whose defaults depend on b or on other keys. These values are stored
+// with the job like explicit ones, so changing the defaults does not affect stored jobs.
 // docs/reference/defaults.md gives the reasons and the measurements.
 func (d Description) Complete(b Basis) Description {
 	if d.Start != "" && b.Start == nil && isUnspecified(d.Architecture) {
@@ -117,7 +117,8 @@ func (d *Description) completeSettings(b Basis) trainingLength {
 }
 
 // inherit copies the settings that define the model's structure from the release that the job
-// starts from, unless the job sets them. start may be nil.
+// continues training. It keeps any that the job sets itself. The argument holds the release's
+// settings, and may be nil.
 func (d *Description) inherit(start *fedavg.Settings) {
 	if start == nil {
 		return
@@ -162,9 +163,10 @@ func (d *Description) limitLeafSize() {
 	}
 }
 
-// completeCohort sets the minimum cohort and the over-selection of a masked job to suit its groups,
-// unless the job sets these keys. If the goal is barely larger than one group, the job invites 25%
-// more nodes than the minimum. Otherwise a single node that declines would make the attempt fail.
+// completeCohort sets defaults for minimum_cohort and over_selection_percent in a masked job, to
+// suit the size of its groups. If the goal is only just above the minimum cohort, a single node
+// that declines would make the attempt fail. In that case the job invites 25% more nodes than the
+// minimum cohort.
 func (d *Description) completeCohort(b Basis) {
 	m := mechanism.MasksOf(d.Privacy)
 	if !m.On {

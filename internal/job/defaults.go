@@ -14,8 +14,8 @@ import (
 
 // settingsFor completes the settings of a job that leaves architecture, local and strategy unset.
 // It keeps everything that the job does set, such as privacy, quantiles or a robust rule, and
-// chooses compatible values for the rest. The result may require the newest protocol version. If s
-// has an architecture, it comes from the release that the job starts from and only affects the
+// chooses compatible values for the rest. The result may require the newest protocol version. Any
+// architecture in s was inherited from the release that the job starts from, and only affects the
 // choice of optimiser.
 func settingsFor(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	chosen, private := architectureFor(schema, s.Privacy), s.Privacy.Protects()
@@ -53,8 +53,8 @@ func architectureFor(schema *schemas.Schema, p fedavg.Privacy) model.Architectur
 
 func isImage(c schemas.Column) bool { return c.Kind == schemas.Image }
 
-// WithOptimiser fills in the architecture's default optimiser. If the protection does not allow
-// local training steps, it chooses a server optimiser instead.
+// WithOptimiser fills in the architecture's default optimiser. If the job's privacy mechanism does
+// not allow local training steps, it chooses a server optimiser instead.
 func WithOptimiser(s fedavg.Settings) fedavg.Settings {
 	switch {
 	case mechanism.Of(s.Privacy).Part.Has(capability.OwnSteps):
@@ -65,10 +65,10 @@ func WithOptimiser(s fedavg.Settings) fedavg.Settings {
 	case needsAdam(s.Architecture):
 		s.Strategy.Name = "fedadam"
 	default:
-		// Adagrad divides by the magnitude of all past gradients, including their noise. Noise
-		// alone therefore moves a parameter by about server_rate, regardless of epsilon, rows and
-		// rounds, and steps that overshoot shrink. Tau limits the effective learning rate to 8
-		// where gradients and noise are small.
+		// Adagrad divides each step by the magnitude of all past gradients, including their noise.
+		// This has two benefits. Noise alone moves a parameter by only about server_rate,
+		// regardless of epsilon, rows and rounds. And steps become smaller after an overshoot.
+		// Where gradients and noise are small, Tau limits the effective learning rate to 8.
 		s.Strategy = fedavg.StrategySettings{Name: "fedadagrad", ServerRate: .2, Tau: .025}
 	}
 	return s
@@ -87,7 +87,7 @@ func needsAdam(a model.Architecture) bool {
 func settingsForTable(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	s.Architecture = model.Architecture{Name: model.WideDeepName}
 	s.Init = cmp.Or(s.Init, model.InitBaseRate)
-	// fails if there would be too many inputs
+	// Use piecewise inputs, unless they would produce too many features.
 	if _, err := schema.WithInputs(schemas.InputsPiecewise); err == nil {
 		s.Inputs = cmp.Or(s.Inputs, schemas.InputsPiecewise)
 	}
@@ -106,8 +106,8 @@ func settingsForTable(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings
 		s.Architecture.Hidden = []int{}
 	}
 	if schema.Classes() > 2 && slices.ContainsFunc(schema.Columns, isBag) {
-		// A node has few rows per class, and the gain factor of a text embedding increases the
-		// gradient norm.
+		// A node has few rows per class, so take more steps. Text embeddings are multiplied by a
+		// gain factor, which increases the gradient norm, so also clip less.
 		s.Local.Epochs, s.Local.Batch, s.Local.Clip = 2, 16, 10
 	}
 	return s

@@ -83,8 +83,8 @@ type Description struct {
 	// release to continue training from, such as purchase (the newest release) or purchase@3. The
 	// job inherits its architecture and inputs. With 0 rounds it is released unchanged
 	Start string `yaml:"start"`
-	// how predictions handle an unknown category or an out-of-range number: answer treats it as
-	// missing or as the nearest bound; refuse returns an error
+	// how predictions handle an unknown category or an out-of-range number. With the value answer,
+	// it is treated as missing or as the nearest bound; with refuse, the request returns an error
 	Unseen string `yaml:"unseen"`
 	// for a boolean label: predictions with at least this probability are flagged as alerts; 0
 	// means no alerts
@@ -98,8 +98,8 @@ type Description struct {
 	Personalise *bool `yaml:"personalise"`
 	// file of public rows on which variants are evaluated; default: the nodes' validation splits
 	Validation string `yaml:"validation"`
-	// file of rows that the coordinators may see. They are used for distillation by feddf, for
-	// training by fltrust, and to train student models for texts and images
+	// file of rows that the coordinators may see. The feddf strategy distils on them, the fltrust
+	// rule trains on them, and student models for texts and images are trained on them
 	Public string `yaml:"public"`
 	// format options for the validation and public files, for anything that choir cannot detect
 	Read dialects.Options `yaml:"read"`
@@ -113,8 +113,8 @@ type Description struct {
 	GatePruned  float64         `yaml:"gate_pruned"`  // like gate_int8, for pruned-int8
 	GateStudent float64         `yaml:"gate_student"` // like gate_int8, for student variants
 	// whether the quality gates also limit a variant's cross entropy and how far its predictions
-	// differ from float32's; see docs/reference/gates.md. Default: true; an update keeps the job's
-	// value
+	// differ from float32's; see docs/reference/gates.md. Default: true, but updating an existing
+	// job keeps its value
 	GateAnswers *bool `yaml:"gate_answers"`
 	// architecture of the student, a smaller network that is distilled from the model. It is
 	// trained on synthetic rows; for texts, histories and images it needs public rows. {name: none}
@@ -131,8 +131,9 @@ type Description struct {
 	// uses local.learning_rate
 	StudentRate float64 `yaml:"student_rate"`
 
-	// minimum protocol version that a node must support; 0 means any. 4 selects the newest defaults
-	// even if there are older nodes, and a lower value selects the defaults of that version
+	// minimum protocol version that a node must support; 0 means any. Setting it to 4 also selects
+	// the newest defaults, even if there are older nodes; a lower value selects the defaults of
+	// that protocol version
 	Protocol uint32 `yaml:"protocol"`
 	// if goal is not set: percentage of the active nodes that must be online for a round to open
 	PresentPercent uint32        `yaml:"present_percent"`

@@ -46,7 +46,7 @@ func settingsForVectors(schema *schemas.Schema, s fedavg.Settings) fedavg.Settin
 		s.Architecture.Hidden = []int{}
 	}
 	switch {
-	// the curvature of the squared error rules out larger steps
+	// Keep the small learning rate: the curvature of the squared error rules out larger steps.
 	case schema.LabelColumn().Kind == schemas.Numeric:
 	case alone:
 		s.Local.LearningRate, s.Strategy.Momentum = .5, .9

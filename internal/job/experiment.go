@@ -17,15 +17,15 @@ func FromExperiment(experiment any) Description {
 }
 
 // ToExperiment copies the keys that jobs and experiments have in common to the experiment. It skips
-// keys that have the job default: experiment runs are identified by their keys, so a new key must
-// not appear in old experiments.
+// keys whose value is the default for jobs. An experiment's runs are identified by its keys, so
+// filling in a newly added key would change the identity of existing runs.
 func (d Description) ToExperiment(experiment any) {
 	copyKeys(reflect.ValueOf(experiment).Elem(), reflect.ValueOf(d), reflect.ValueOf(Defaults()))
 }
 
-// copyKeys copies the keys that two structs have in common, skipping values that equal those in
-// unset. The two fields of a key may have different integer types, or different struct types, which
-// are copied key by key.
+// copyKeys copies the keys that two structs have in common. It skips a key if its value is the same
+// as in the third struct (unset). A key's source and destination fields may have different integer
+// types. They may also have different struct types, which are then copied key by key.
 func copyKeys(to, from, unset reflect.Value) {
 	targets := fieldsByKey(to.Type())
 	for key, index := range fieldsByKey(from.Type()) {

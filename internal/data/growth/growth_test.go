@@ -214,7 +214,7 @@ func TestColumnsMayComeAndGo(t *testing.T) {
 		{`{"id":"A","who":"u","x":"shoes","y":1}`, "NaN [] [n]"},
 		{"id,who,x,n,Menge,y\n", `"n" and "Menge" are aliases of the same column`},
 		{"id,who,x,count,y\n", `column n is absent; if it was renamed to "count", ` +
-			`give it aliases: ["Menge", "count"]`},
+			`set aliases: ["Menge", "count"]`},
 		{`{"id":"A","who":"u","x":"shoes","count":3,"y":1}`, `aliases: ["Menge", "count"]`},
 		{`{"id":"A","who":"u","x":"shoes","n":3,"outcome":1}`, `column y is absent`},
 		{`{"ID":"A","who":"u","x":"shoes","n":3,"y":1}`, `aliases: ["ID"]`},

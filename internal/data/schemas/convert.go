@@ -11,8 +11,8 @@ import (
 // Terms converts rows from one schema to another. It matches columns, categories and listed ids by
 // name, so their order does not matter. It is safe for concurrent use.
 //
-// If the source schema has Grow, its ranges and categories come from the imported data, so
-// conversion is more lenient. Numbers are clamped to the target's range, as in a prediction, and
+// If Grow is set in the source schema, the source's ranges and categories come from imported data,
+// so conversion is more lenient. Numbers are clamped to the target's range, as in a prediction, and
 // categories are matched regardless of case and whitespace.
 type Terms struct {
 	from, to           *Schema
@@ -40,7 +40,7 @@ func NewTerms(from, to *Schema) *Terms {
 		}
 	}
 	for i := range to.Columns {
-		if c := &to.Columns[i]; c.gathered() { // a history uses the id mapping of its source column
+		if c := &to.Columns[i]; c.gathered() { // a history maps ids like the column it is built from
 			of := to.column(c.Of)
 			t.words[i], t.same[i] = t.words[of], t.same[i] && t.same[of]
 			if t.source[of] < 0 {
@@ -51,8 +51,8 @@ func NewTerms(from, to *Schema) *Terms {
 	return t
 }
 
-// Confining returns a conversion that restricts rows to the categories and ranges of s. The rows
-// may come from a schema that started as s and is still growing.
+// Confining returns a conversion that restricts rows to the categories and ranges of s. Use it for
+// rows of a table whose schema started as s and may since have gained categories or wider ranges.
 func Confining(s *Schema) *Terms {
 	growing := *s
 	growing.Grow = true
@@ -71,7 +71,7 @@ func (c *Column) Alike(other *Column) bool {
 	meaning := func(c Column) Column {
 		c = essence(c)
 		c.Required, c.LongTail, c.Key, c.Open, c.Length = false, false, false, false, 0
-		if !c.Hashed { // hashes depend on the range
+		if !c.Hashed { // the range matters only for hashed ids, whose values depend on it
 			c.Min, c.Max = 0, 0
 		}
 		return c
@@ -79,8 +79,8 @@ func (c *Column) Alike(other *Column) bool {
 	return c.named() == other.named() && reflect.DeepEqual(meaning(*c), meaning(*other))
 }
 
-// valuesOf returns the number that encodes each word in this column, or NaN if the word is not
-// listed.
+// valuesOf returns the number that encodes each of the given categories or string ids in this
+// column. The number is NaN for any that the column does not list.
 func (c *Column) valuesOf(words []string) (values []float64) {
 	known := c.words()
 	for _, word := range words {
@@ -93,11 +93,13 @@ func (c *Column) valuesOf(words []string) (values []float64) {
 	return values
 }
 
-// respell updates values so that the categories of a growing table (words) match this column's
-// categories regardless of case and whitespace. The table lists whichever variant it imported
-// first, and that accident must not affect the conversion of later rows. The column's first
-// matching variant is therefore used. An exact match takes precedence only if the table lists
-// several variants, which only a user can configure.
+// respell matches a growing table's categories (words) to the categories of c, ignoring case and
+// whitespace. It writes the index of each match to the values slice.
+//
+// A table lists whichever spelling of a category it happened to import first, and this must not
+// affect how later rows are converted. So respell picks the first matching spelling in c, even if a
+// later one matches exactly. The exception is a table that lists several spellings of one category,
+// which only a user can configure. In that case exact matches are kept.
 func (c *Column) respell(words []string, values []float64) {
 	first, variants := map[string]float64{}, map[string]int{}
 	for i, word := range slices.Backward(c.Categories) {
@@ -155,7 +157,7 @@ func (t *Terms) takesAll(i int, from *Column) bool {
 		return !slices.ContainsFunc(t.words[i], math.IsNaN)
 	case c.Kind == Numeric && t.from.Grow:
 		return true
-	case from.KeepsText() && !c.KeepsText(): // a text without words hashes to a missing value
+	case from.KeepsText() && !c.KeepsText(): // a text with no words becomes missing when hashed
 		return false
 	default:
 		return c.Min <= from.Min && c.Max >= from.Max
@@ -171,9 +173,11 @@ func (t *Terms) Convert(row Row) Row {
 	return out
 }
 
-// Into is like Convert for a valid row, but writes to out instead of allocating. out must have the
-// length of a target row and must not overlap row. Into returns false if the label or a required
-// value is missing, or if the row has only hashed n-grams where the target schema needs the text.
+// Into is like Convert for a valid row, but writes the result to the out slice instead of
+// allocating. That slice must have the length of a target row and must not overlap the input row.
+//
+// Into returns false if the label or a required value is missing. It also returns false if the
+// target schema needs a text but the row stores only its hashed n-grams.
 func (t *Terms) Into(out, row Row) (valid bool) {
 	valid = true
 	for i := 0; i < len(t.source); i++ {
@@ -212,11 +216,11 @@ func (t *Terms) Put(row Row) bool {
 	return t.to.Check(row) == nil
 }
 
-// convert writes the converted values of target column i to into, which must be zeroed. values is
-// nil if the column has no source.
+// convert converts the source values for target column i. It writes the result to the into slice,
+// which must be zeroed. The values argument is nil if the source schema has no matching column.
 func (t *Terms) convert(i int, values, into []float64) {
 	switch c := &t.to.Columns[i]; {
-	case c.Kind == Text: // reached only without a source; zeros mean missing
+	case c.Kind == Text: // the source lacks this column; the zeros already mean missing
 	case c.Kind == Sequence:
 		free := len(into)
 		for _, id := range slices.Backward(values) {
@@ -238,8 +242,9 @@ func (t *Terms) convert(i int, values, into []float64) {
 	}
 }
 
-// word maps a source category or listed id, numbered from first, to its value in target column i.
-// If the column has no such list, x is returned unchanged.
+// word converts x, the number of a category or listed id in the source, to the corresponding number
+// in target column i. The source's numbering starts at the argument first. If the column has no
+// categories or listed ids, x is returned unchanged.
 func (t *Terms) word(i int, x, first float64) float64 {
 	switch words := t.words[i]; {
 	case words == nil:

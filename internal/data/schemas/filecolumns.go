@@ -7,8 +7,8 @@ func HasParts(s *Schema) bool {
 	return slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Part != "" })
 }
 
-// IsOptional reports whether a row stays valid without a value for column c, for example because
-// the file lacks the column or the value is not accepted.
+// IsOptional reports whether a row is valid without a value for column c. A value can be missing
+// because the file lacks the column or because the value was rejected, for example.
 func IsOptional(s *Schema, c *Column) bool {
 	return !c.Required && !c.Key && !c.Owner && c.Name != s.Label
 }

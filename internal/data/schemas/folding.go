@@ -15,8 +15,8 @@ func Folded(word string) string {
 // classes, keys and ids are always compared exactly.
 func Folds(s *Schema, c *Column) bool { return c.Kind == Category && !c.Key && c.Name != s.Label }
 
-// asListed returns the values with each variant of a category (in case or whitespace) replaced by
-// the form that the column lists. It does not modify v.
+// asListed returns v with every category spelled as in the column's list. It replaces categories
+// that differ from a listed one only in case or whitespace. It does not modify v.
 func (c *Column) asListed(v *Values) *Values {
 	var first map[string]string // maps each folded category to its listed form
 	out := v

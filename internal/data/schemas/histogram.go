@@ -28,8 +28,8 @@ const (
 	histogramLen     = wholes + levels*levelLen
 )
 
-// maxMagnitude bounds the absolute value of positions, so that the difference of any two is a
-// finite float32.
+// maxMagnitude is the largest absolute value that the position function returns. It ensures that
+// the difference of any two results is a finite float32.
 const maxMagnitude = 0x1p126
 
 // origin returns the offset that is subtracted from the column's values to preserve precision when
@@ -72,7 +72,8 @@ func checkHistogram(histogram []int64, values int64) error {
 	var total int64
 	for i, n := range histogram {
 		if n < 0 || n > values {
-			return fmt.Errorf("the histogram has a count of %d for %d values", n, values)
+			return fmt.Errorf("the histogram has a count of %d; expected 0 to %d, the number of values",
+				n, values)
 		}
 		if i < wholes+levelLen {
 			total += n
@@ -82,7 +83,7 @@ func checkHistogram(histogram []int64, values int64) error {
 		return fmt.Errorf("the histogram has %d values; expected %d", total, values)
 	}
 	for at := wholes + levelLen; at < histogramLen; at += levelLen {
-		var surplus [16]int64 // indexed by the four bits shared with the previous level
+		var surplus [16]int64 // this level's count minus the previous level's, by the 4 bits they share
 		for i := range levelLen {
 			surplus[i/16] += histogram[at+i]
 			surplus[i%16] -= histogram[at-levelLen+i]
@@ -101,8 +102,8 @@ type atom struct {
 	count float64
 }
 
-// minCellShare is the fraction of all values below which a cell is not subdivided. It is an eighth
-// of a bin.
+// minCellShare limits how far cells are subdivided. A cell that holds less than this fraction of
+// all values is left whole. The fraction is an eighth of what one quantile bin holds.
 const minCellShare = 1.0 / 2048
 
 // atomsOf decodes a validated histogram into atoms in increasing order. It distributes a cell's

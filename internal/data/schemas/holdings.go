@@ -7,9 +7,10 @@ import (
 	"sort"
 )
 
-// Holdings records which items each row owner already has, and when they were acquired. A history
-// column holds only the newest items, but a recommender must not recommend any of them again.
-// Holdings never leave their node. A Holdings is not safe for concurrent use.
+// Holdings records which items each row owner already has, and when they were acquired. A
+// recommender needs this so that it never recommends an item that the customer already has; a
+// history column is not enough, because it holds only the newest items. Holdings never leave their
+// node. A Holdings is not safe for concurrent use.
 type Holdings struct {
 	Owner string // name of the column that identifies the row owner
 
@@ -68,7 +69,7 @@ func (h *Holdings) Remove(row Row) {
 	of := h.byOwner[row[h.owner]]
 	for at, item := range of.items {
 		if float64(item) == row[h.item] && of.times[at] == row[h.time] {
-			// copy, as in Add
+			// Copy the items, because a caller may still hold the old slice.
 			h.byOwner[row[h.owner]] = holding{slices.Concat(of.items[:at], of.items[at+1:]),
 				slices.Delete(of.times, at, at+1)}
 			return
@@ -97,9 +98,9 @@ func (h *Holdings) Before(rows []Row) (items [][]int32) {
 }
 
 // Complete prepares a row for prediction. It fills an empty history with the owner's newest items,
-// and a missing time with now, which is in Unix seconds. It returns all of the owner's items, which
-// the caller must not modify. stranger is true if the row has no history and names an owner who has
-// no items.
+// and a missing time with the current time (now, in Unix seconds). It returns all of the owner's
+// items, which the caller must not modify. The stranger result is true if the row has no history
+// and no items are recorded for the owner that it names.
 func (h *Holdings) Complete(row Row, now float64) (items []int32, stranger bool) {
 	if row[h.time] != row[h.time] {
 		row[h.time] = h.present(row[h.owner], now)
@@ -114,8 +115,9 @@ func (h *Holdings) Complete(row Row, now float64) (items []int32, stranger bool)
 	return items, len(items) == 0 && row[h.owner] == row[h.owner]
 }
 
-// present converts now from Unix seconds to the time unit of the rows. The result is always after
-// the owner's last row, so that feedback becomes the newest item even if a file's clock was ahead.
+// present converts the current time (now, in Unix seconds) to the time unit of the rows. The result
+// is always later than the owner's last row, even if an imported file had times in the future. This
+// ensures that a row added as feedback becomes the owner's newest item.
 func (h *Holdings) present(owner, now float64) float64 {
 	_, unit := TimeOf(h.latest)
 	now = unit.number(now)

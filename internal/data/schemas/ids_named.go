@@ -89,8 +89,8 @@ func (c *Column) validateNamed() error {
 	return c.checkWords()
 }
 
-// checkWords returns an error if the categories contain duplicates, or a value that no field of a
-// file can match.
+// checkWords returns an error if a category is listed twice, or if it could never match a value in
+// a file (see Readable).
 func (c *Column) checkWords() error {
 	if sorted := slices.Sorted(slices.Values(c.Categories)); len(slices.Compact(sorted)) != len(c.Categories) {
 		return fmt.Errorf("the categories contain duplicates")
@@ -102,8 +102,8 @@ func (c *Column) checkWords() error {
 	return nil
 }
 
-// numbered converts the string ids in history values to numbers. It returns v unchanged unless c is
-// a history of string ids. See ReadInputs for the meaning of unseen.
+// numbered replaces the string ids in v with their numbers, if c is a history column of string ids.
+// For any other column it returns v unchanged. See ReadInputs for the unseen callback.
 func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) {
 	if !c.gathered() || !s.Columns[s.column(c.Of)].named() {
 		return v, nil
@@ -135,7 +135,8 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 	return out, nil
 }
 
-// names returns the ids of column of that are named in the value of row k. See namesIn.
+// names splits the value of row k into string ids. The argument named of is the id column to which
+// the ids belong. See namesIn.
 func (v *Values) names(k int, of *Column) ([]string, error) {
 	var value any = v.text(k)
 	if v.Mixed != nil && v.Mixed[k] != nil {

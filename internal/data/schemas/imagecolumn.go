@@ -52,14 +52,15 @@ func SetImage(s *Schema, row Row, f *imagefile.File) error {
 	return nil
 }
 
-// readImages decodes the images of a prediction request into rows, and marks the columns that they
-// fill in given.
+// readImages decodes the images of a prediction request into rows. For each column i that the
+// images fill, it sets given[i] to true.
 func (s *Schema) readImages(v *Values, rows []Row, given []bool) error {
 	name := s.ImageInput()
 	for i := range s.Columns {
 		if c := &s.Columns[i]; c.Name != s.Label && c.Feature() {
 			if given[i] {
-				return fmt.Errorf("input %s: given twice, or together with individual pixel columns", name)
+				return fmt.Errorf("input %s: the image is given twice, or together with individual pixel "+
+					"columns; give it only once", name)
 			}
 			given[i] = true
 		}

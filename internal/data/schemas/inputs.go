@@ -64,7 +64,8 @@ func (b *RowBuffer) make(n, width int) []Row {
 }
 
 // Unseen is a callback for a value that a column does not accept, such as a new category or an
-// out-of-range number. why describes the problem, and taken describes what was used instead.
+// out-of-range number. Its last two arguments describe the problem (why) and what was used in place
+// of the value (taken).
 type Unseen func(column string, row int, why, taken string)
 
 // RowsFromInputs builds n rows from the inputs of a prediction request. Each input is a column of n
@@ -175,9 +176,9 @@ func setMissing(values []float64) {
 	}
 }
 
-// plain is the fast path for reading many rows. It stops at the first value that is missing,
-// unknown or of a different type than the column, and returns the number of values read. fromValues
-// handles the rest.
+// plain is the fast path for reading a column's values into many rows. It stops at the first value
+// that is missing, is not accepted by the column or has the wrong type. It returns the number of
+// values read; fromValues handles the rest.
 func (c *Column) plain(v *Values, rows []Row, place int) int {
 	switch {
 	case c.Kind == Numeric && v.Numbers != nil:
@@ -207,8 +208,9 @@ func (c *Column) plain(v *Values, rows []Row, place int) int {
 	return min(len(rows), v.Len())
 }
 
-// fromValues parses the value of row k and writes the result to into. If unseen is not nil, it
-// replaces and reports a value that the column does not accept.
+// fromValues parses the value of row k and writes the result to the into slice. If the unseen
+// callback is not nil, a value that the column does not accept is replaced where possible and
+// reported to the callback.
 func (c *Column) fromValues(v *Values, k int, into []float64, unseen Unseen) (err error) {
 	switch {
 	case v.Mixed != nil:
@@ -225,7 +227,7 @@ func (c *Column) fromValues(v *Values, k int, into []float64, unseen Unseen) (er
 	if err == nil || unseen == nil {
 		return err
 	}
-	e, ok := err.(*unseenError) // the column's own error, never wrapped
+	e, ok := err.(*unseenError) // errors.As is not needed: this error is never wrapped
 	if !ok || e.instead == nil {
 		return err
 	}
@@ -239,10 +241,10 @@ func (c *Column) fromValues(v *Values, k int, into []float64, unseen Unseen) (er
 // categories or within its range.
 type unseenError struct {
 	why string
-	// instead is the replacement value, right-aligned in the column's values. It is nil if the
-	// value cannot be replaced.
+	// instead holds the replacement for the rejected value, or nil if there is none. If it is
+	// shorter than the column, as for a sequence, it is padded with leading zeros.
 	instead []float64
-	newID   bool // whether the value is an id that a grown schema would accept
+	newID   bool // whether the value is a valid id above the column's current Max
 }
 
 // ErrNewID is wrapped by errors about an id that is not in the schema yet.
@@ -258,7 +260,7 @@ func (c *Column) outside(x float64) error {
 	switch {
 	case c.Kind == Numeric:
 		e.instead = []float64{min(max(x, c.Min), c.Max)}
-	case c.Min > 0 && x == math.Trunc(x): // a missing id is encoded as 0, which needs Min > 0
+	case c.Min > 0 && x == math.Trunc(x): // models see a missing id as 0, so 0 must not be a real id
 		e.instead = []float64{math.NaN()}
 	}
 	return e

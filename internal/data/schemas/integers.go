@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/encoding/jsonvalue"
 )
 
-// fromDigits reads a JSON number that may not fit exactly in a float64. For string ids, categories
-// and keys, all digits are preserved.
+// fromDigits reads a JSON number that may not fit exactly in a float64. In a column of string ids,
+// categories or keys, it reads the number as text, so that no digits are lost.
 func (c *Column) fromDigits(n json.Number, into []float64) error {
 	if x, ok := jsonvalue.Number(string(n)).(float64); ok {
 		return c.fromFloat(x, into)

@@ -2,10 +2,13 @@ package schemas
 
 import "slices"
 
-// Join merges s with held, the current schema of a table, so that the original draft can still be
-// used after the table has grown. joined is s plus the categories, ranges, keys and columns that
-// the table has gained. older is held with Open and LongTail taken from s, which is safe because
-// stored values do not depend on them. If the schemas are compatible, joined covers older.
+// Join merges s with a table's current schema (held). This lets a user keep using the original
+// schema file after the table has grown.
+//
+// The first result is s plus the categories, ranges, keys and columns that the table has gained.
+// The second is the table's schema with the Open and LongTail settings of s. Changing these is
+// safe, because stored values do not depend on them. If the schemas are compatible, the first
+// result covers the second.
 func (s *Schema) Join(held *Schema) (joined, older *Schema) {
 	out, was := *s, *held
 	out.Columns, was.Columns = nil, slices.Clone(held.Columns)
@@ -35,8 +38,9 @@ func (s *Schema) Join(held *Schema) (joined, older *Schema) {
 	return &out, &was
 }
 
-// mayRename reports whether s may have renamed a column of held: each schema has a column that the
-// other neither lists nor ignores. Keeping both could split one column's data in two.
+// mayRename reports whether s may have renamed a column of the table's schema (held). This is the
+// case if each schema has a column that the other neither lists nor ignores. Keeping both columns
+// could then split one column's data in two.
 func (s *Schema) mayRename(held *Schema) bool {
 	beyond := func(s, other *Schema) bool {
 		return slices.ContainsFunc(s.Columns, func(c Column) bool {
@@ -46,8 +50,8 @@ func (s *Schema) mayRename(held *Schema) bool {
 	return beyond(s, held) && beyond(held, s)
 }
 
-// join merges column c of the schema with the table's column old, as described for Join. It
-// modifies old.
+// join merges column c of s with the table's column of the same name (old), as described for Join.
+// It modifies the table's column.
 func (s *Schema) join(c Column, old *Column) Column {
 	if c.Kind != old.Kind || c.Hashed != old.Hashed || c.named() != old.named() {
 		return c
@@ -68,9 +72,9 @@ func (s *Schema) join(c Column, old *Column) Column {
 	return c
 }
 
-// wordsBeyond returns the categories of c that the table's column old lacks. In a growing table, a
-// category that differs from an existing one only in case or whitespace is not new, unless c lists
-// both variants.
+// wordsBeyond returns the categories of c that are not in the table's column (old). In a growing
+// table, a category does not count as new if it differs from an existing one only in case or
+// whitespace, unless c lists both spellings.
 func (s *Schema) wordsBeyond(c, old *Column) []string {
 	known, listed, folded := old.words(), c.words(), map[string]bool{}
 	for word := range known {

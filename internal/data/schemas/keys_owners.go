@@ -30,7 +30,7 @@ func (c *Column) completeIdentity() {
 	switch {
 	case c.Owner && bare:
 		c.Kind, c.Hashed = ID, true
-	case c.Key && bare, c.Kind == Key: // required in files, but not in older rows or feedback
+	case c.Key && bare, c.Kind == Key: // files need the key, but older rows and feedback may lack it
 		c.Kind, c.Key, c.Hashed, c.Required = Key, true, false, false
 	}
 }
@@ -53,8 +53,8 @@ func (c *Column) checkKeyColumn(label bool) error {
 		return fmt.Errorf("ids hashed into %.0f buckets can collide, so they cannot be a key; list "+
 			"them in categories, or %s", c.Max, alone)
 	case c.Open:
-		return errors.New("an open category cannot be a key, because unlisted values are lost; list " +
-			"all values and remove open, or " + alone)
+		return errors.New("a category column with open: true cannot be a key, because unlisted values " +
+			"are lost; list all values and remove open, or " + alone)
 	case c.Kind == Image:
 		return errors.New("an image cannot be a key; add a column with the image's name and set key: " +
 			"true on that column")
@@ -92,7 +92,7 @@ func checkKeyValues(values []float64) error {
 	for _, x := range values {
 		hash := !math.Signbit(x) && x < 1<<keyBits && x == math.Trunc(x)
 		if math.IsNaN(x) != missing || !missing && !hash {
-			return fmt.Errorf("%v is not valid in a key hash", x)
+			return fmt.Errorf("the key hash is malformed: it contains %v", x)
 		}
 	}
 	return nil
@@ -109,9 +109,10 @@ func (s *Schema) Keyed() bool {
 }
 
 // WithoutKeys returns the form of the schema that jobs and models use. Columns of kind Key move to
-// Ignore, and Key is cleared on the other columns. Grow and aliases are also removed, but are
-// retained internally so that the result can still read the same files as the table. It returns s
-// itself if s has no keys, Grow or aliases.
+// the Ignore list, and the Key field is cleared on all other columns. The Grow setting and the
+// aliases are also removed from the exported fields. The result remembers them internally, so that
+// it can still read the same files as the table. If s has no keys, no aliases and Grow is not set,
+// WithoutKeys returns s itself.
 func (s *Schema) WithoutKeys() *Schema {
 	if plain := WithoutGrowth(s); plain != s {
 		plain.files = filesOf(s)

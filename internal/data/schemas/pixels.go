@@ -8,8 +8,8 @@ import (
 
 // Rows can be images, whose shape is in Schema.Image. Apart from the label, such a schema has
 // either one column of kind Image or one numeric column per pixel, in row-major order. Pixels are
-// scaled to [0, 1] rather than standardised, because standardising a pixel that is rarely set would
-// produce huge values.
+// scaled to [0, 1] rather than standardised. A pixel that is rarely set has a standard deviation
+// near zero, and dividing by it would produce extreme values.
 
 // MaxPixels is the maximum number of numeric pixel columns, and the maximum height and width of an
 // image.
@@ -126,7 +126,8 @@ func (s *Schema) checkImage() error {
 		}
 	}
 	if got, want := s.ownColumns()-1, pixelsOf(s.Image); got != want {
-		return fmt.Errorf("the schema has %d pixel columns, but the image has %d values", got, want)
+		return fmt.Errorf("the schema has %d pixel columns; expected %d, one per pixel and channel of "+
+			"the image", got, want)
 	}
 	return nil
 }

@@ -23,8 +23,8 @@ type Pieces struct {
 	// missing value is then treated as an average value.
 	Missing float32
 
-	// shares alternates between the fraction of values at each edge and the fraction between that
-	// edge and the next.
+	// shares holds two numbers per edge: the fraction of values that equal the edge, and the
+	// fraction that lie between it and the next edge.
 	shares []float32
 	// atEdges caches the values of all ramps at each edge. Between two edges, only one ramp
 	// changes.
@@ -42,17 +42,19 @@ func binsOf(atoms []atom, n int) *Pieces {
 }
 
 const (
-	// outerShare is the fraction of the most extreme values that is excluded when choosing the
-	// slope of the first and last ramp, so that an outlier does not flatten them.
+	// outerShare is the fraction of a ramp's values that is ignored as outliers when the slopes of
+	// the first and last ramp are chosen. Otherwise a single outlier could flatten those ramps.
 	outerShare = 1.0 / 16
-	// outerHeight is the maximum height to which the first and last ramp extend to cover extreme
-	// values, because the label may keep growing along a long tail.
+	// outerHeight limits how far the first and last ramp are extended, as a multiple of their
+	// normal height. They are extended to cover extreme values, because the label may keep growing
+	// along a column's long tail.
 	outerHeight = 4
 	// maxSlope keeps the slope finite when two edges are extremely close.
 	maxSlope = 0x1p100
 )
 
-// rampsOf returns at most n ramps. Each ramp has mean 0 and rises by height between two quantiles.
+// rampsOf returns at most n ramps for the distribution that the atoms describe. Each ramp has mean
+// 0. The height argument is how much a ramp rises from one quantile to the next.
 func rampsOf(atoms []atom, n int, height float64) *Pieces {
 	groups := divide(atoms, n)
 	if len(atoms) == n+1 { // n ramps have n+1 edges, so every value can be an edge
@@ -98,8 +100,8 @@ func (p *Pieces) ramp(k int, at float32) float32 {
 	return (min(max(at, p.Edges[k]), p.Edges[k+1]) - p.Centres[k]) * p.Slopes[k]
 }
 
-// stretched returns the position at which an outer ramp, extended beyond its outer edge, reaches
-// outerHeight.
+// stretched returns the position at which the first or last ramp reaches outerHeight if it is
+// extended beyond its outer edge.
 func stretched(inner, outer float32) float32 {
 	return position(float64(inner)+float64(outerHeight*(float64(outer)-float64(inner))), 0)
 }
@@ -139,8 +141,8 @@ func (p *Pieces) bin(x float32) int {
 	return k
 }
 
-// writeRows is like write for up to chunkRows rows, and also handles missing values. It runs a
-// branch-free binary search for all rows together, which is several times faster.
+// writeRows is like the write method, but handles up to chunkRows rows at once, including missing
+// values. It runs a branch-free binary search for all rows together, which is several times faster.
 func (p *Pieces) writeRows(v view, rows []Row, from int, x []float32, width int) {
 	var at [chunkRows]float32
 	var found [chunkRows]uint8
@@ -202,8 +204,8 @@ func (p *Pieces) draw(rng *rand.Rand) float32 {
 	return p.Edges[len(p.Edges)-1]
 }
 
-// check returns an error if decoded pieces do not match the view or could produce excessively large
-// inputs.
+// check validates Pieces that have been decoded. It returns an error if they do not match the input
+// encoding v, or if they could produce excessively large model inputs.
 func (p *Pieces) check(v view) error {
 	n, ramps := len(p.Edges), 0
 	if v.ramps > 0 {

@@ -13,8 +13,8 @@ import (
 // IsRaw reports whether the schema's inputs are [InputsRaw] or [InputsRawNaN].
 func IsRaw(s *Schema) bool { return s.view.raw != "" }
 
-// isRaw reports whether the column is passed to the model as a single raw input. Id columns are
-// not, because they are encoded in the same way in every view.
+// isRaw reports whether the column is passed to the model as a single raw input. This is never true
+// for id columns, because their encoding is the same for every kind of inputs.
 func (s *Schema) isRaw(c *Column) bool { return IsRaw(s) && (c.Kind == Numeric || c.choices() > 0) }
 
 // rawFeatures is like columnStats.features for raw column i.
@@ -100,9 +100,9 @@ func TargetOf(s *Schema) *Column {
 	return &linear
 }
 
-// withoutLogarithm converts the statistics of a long-tailed column to a linear scale. The new
-// standard deviation is the distance between the back-transformed values of the mean and of the
-// mean plus one standard deviation.
+// withoutLogarithm converts the statistics of a long-tailed column from the logarithmic scale to a
+// linear one. It transforms two points back: the mean, and the mean plus one standard deviation.
+// The distance between them is the new standard deviation.
 func (cs *columnStats) withoutLogarithm(c *Column) columnStats {
 	// Rounding to float32 hides differences between processors in the last bit of exp.
 	mean, high := float64(cs.unscaled(c, cs.mean)), float64(cs.unscaled(c, cs.mean+cs.std))
@@ -138,8 +138,8 @@ func Spreads(t *Statistics) (all []Spread) {
 	return all
 }
 
-// spread returns the Spread of a numeric column. For a skewed column, the deviation is taken from
-// the wider side.
+// spread returns the Spread of a numeric column. For a skewed column, the standard deviation is
+// estimated on the side of the mean where the values spread further.
 func (cs *columnStats) spread(c *Column) Spread {
 	mean := float64(cs.unscaled(c, cs.mean))
 	deviation := max(float64(cs.unscaled(c, cs.mean+2*cs.std))-mean,

@@ -7,10 +7,10 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// WithGaps returns a copy of raw-input statistics that uses an imported model's own fill values for
-// missing inputs. gaps is keyed by column name. A fill value is the constant of the model's imputer
-// or, for a category, the index after the last category. Other columns keep their default imputed
-// values.
+// WithGaps returns a copy of t, which must be statistics for raw inputs, that replaces missing
+// inputs with an imported model's own fill values. The gaps argument maps column names to fill
+// values. A fill value is the constant of the model's imputer or, for a category, the index after
+// the last category. Other columns keep their default imputed values.
 func WithGaps(t *Statistics, gaps map[string]float32) *Statistics {
 	own := *t
 	own.columns = slices.Clone(t.columns)
@@ -56,7 +56,7 @@ func (t *Statistics) writeGaps(w *canon.Writer) {
 func (t *Statistics) readGaps(r *canon.Reader) {
 	columns, next, n := t.schema.rawColumns(), uint64(0), r.Len(2)
 	if n == 0 {
-		r.Fail("version 3 requires at least one fill value")
+		r.Fail("encoding version 3 requires at least one fill value for missing inputs")
 	}
 	for range n {
 		at, bits := r.Uint(), r.Uint()

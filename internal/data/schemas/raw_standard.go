@@ -51,9 +51,9 @@ func (s *Schema) rawRow(row Row, places []int, x []float32) {
 		}
 		switch v := values[0]; {
 		case c.Kind == Numeric:
-			values[0] = min(max(v, c.Min), c.Max) // float32 rounding may leave the range
+			values[0] = min(max(v, c.Min), c.Max) // float32 rounding can push v out of range
 		case c.choices() > 0 && (v < 0 || v >= float64(c.choices()) || v != math.Trunc(v)):
-			values[0] = math.NaN() // the model's fill value for a missing input
+			values[0] = math.NaN() // v is the model's fill value, so the input was missing
 		}
 		x = x[len(values):]
 	}

@@ -14,8 +14,9 @@ import (
 // Most columns have one value: a number, an id, the index of a category, 0 or 1 for a boolean, or
 // seconds for a time. NaN means that the value is missing. A text or sequence has Length ids,
 // padded with zeros at the end for a text and at the start for a sequence. A key has two values,
-// which hold a hash of its text. An image column packs six pixels into each value, and a kept text
-// six bytes. In a stored row, the label is never missing.
+// which hold a hash of its text. An image column packs six pixels into each value. A text column
+// that stores the text itself packs six bytes into each value. In a stored row, the label is never
+// missing.
 type Row []float64
 
 // ParseNumber parses text with [strconv.ParseFloat] and stores the result in x.
@@ -74,9 +75,9 @@ func (c *Column) check(values []float64, label bool) error {
 	return c.checkValue(values[0], label)
 }
 
-// checkIDs returns an error if an id is invalid or the ids are not contiguous. If front is true, as
-// for a text, the ids must be at the start of values. Otherwise, as for a sequence, they must be at
-// the end.
+// checkIDs returns an error if an id is invalid or if there is padding (0) between the ids. For a
+// text, front is true and the ids must come before the padding. For a sequence, they must come
+// after it.
 func (c *Column) checkIDs(values []float64, top int, front bool) error {
 	used := 0
 	for _, x := range values {
@@ -92,7 +93,7 @@ func (c *Column) checkIDs(values []float64, top int, front bool) error {
 		ids = values[len(values)-used:]
 	}
 	if slices.Contains(ids, 0) {
-		return fmt.Errorf("the list of ids has a gap")
+		return fmt.Errorf("the list of ids has padding (0) in the wrong place")
 	}
 	if used == 0 && c.Required {
 		return fmt.Errorf("the value is missing")

@@ -95,9 +95,9 @@ type Column struct {
 	Seed       uint64 `json:"seed,omitempty"` // text: seed of the n-gram hash
 	// Hashed makes an id column accept strings and hash them to integers from Min to Max.
 	Hashed bool `json:"hashed,omitempty"`
-	// Of names the source of a derived column. For a sequence, it is the id column from which the
-	// history is built, or empty if files contain the sequence. For a category with Part, it is the
-	// time column.
+	// Of names the column from which this column is derived. For a sequence, it names the id column
+	// whose earlier values form the history; leave it empty if files contain the sequence. For a
+	// category that sets Part, it names the time column.
 	Of string `json:"of,omitempty"`
 	// By names the id column that groups rows into histories, such as the user. It applies to a
 	// sequence with Of.
@@ -252,7 +252,8 @@ func (c *Column) validate() error {
 			return fmt.Errorf("longTail requires min ≥ 0, got %v", c.Min)
 		}
 		if width := c.transform(c.Max) - c.transform(c.Min); width <= 0 || math.IsInf(width, 0) {
-			return fmt.Errorf("range [%v, %v] cannot be scaled to [0, 1]", c.Min, c.Max)
+			return fmt.Errorf("range [%v, %v] is too wide or too narrow to be scaled to [0, 1]",
+				c.Min, c.Max)
 		}
 	case Category:
 		if c.Part != "" && PartCategories(c.Part) == nil {
@@ -435,8 +436,8 @@ func (c *Column) values() int {
 	return 1
 }
 
-// Tables returns the number of embedding table rows for each id, sequence or hashed text feature,
-// in column order.
+// Tables returns the sizes, in rows, of the embedding tables that a model needs. There is one table
+// for each id, sequence or hashed text feature, in column order.
 func (s *Schema) Tables() (tables []int) {
 	for i := range s.Columns {
 		switch c := &s.Columns[i]; {
@@ -450,9 +451,9 @@ func (s *Schema) Tables() (tables []int) {
 	return tables
 }
 
-// IDColumn returns the index of the first feature column that needs an embedding (ids, sequences or
-// hashed text), and the index of the first other feature column. An index is -1 if there is no such
-// column.
+// IDColumn returns two column indices. The first is that of the first feature column that needs an
+// embedding (ids, sequences or hashed text). The second is that of the first feature column that
+// does not. An index is -1 if there is no such column.
 func (s *Schema) IDColumn() (ids, plain int) {
 	ids, plain = -1, -1
 	for i := range s.Columns {
@@ -495,8 +496,8 @@ func (s *Schema) CheckBinary() error {
 	})
 }
 
-// checkPlain returns an error for the first feature that holds ids, or if check rejects the label
-// column.
+// checkPlain returns an error if a feature column holds ids, or if the check callback rejects the
+// label column.
 func (s *Schema) checkPlain(check func(label *Column) error) error {
 	for i := range s.Columns {
 		c := &s.Columns[i]
@@ -550,7 +551,7 @@ func (c *Column) width() int {
 	case c.Kind == Image:
 		return pixelsOf(c.Shape)
 	case c.Encoder != "":
-		return max(c.Dim, 1) // Dim is 0 in a table's schema
+		return max(c.Dim, 1) // Dim is set only in a job's schema, not in a table's
 	case c.Kind == Text:
 		return c.Length
 	}

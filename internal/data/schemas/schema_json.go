@@ -30,8 +30,8 @@ func checkKeys(b []byte) error {
 	return nil
 }
 
-// checkValue checks one JSON value recursively. A schema has at most four levels: the object, its
-// columns, a column and its categories.
+// checkValue checks one JSON value recursively. A schema is nested at most four levels deep: the
+// top-level object, the list of columns, a column and its list of categories.
 func checkValue(d *json.Decoder, depth int) error {
 	t, err := d.Token()
 	if errors.Is(err, io.EOF) {

@@ -16,13 +16,16 @@ import (
 // A file may contain the sequence as a list of integers, oldest first. If the list is too long, the
 // newest ids are kept.
 //
-// Otherwise the sequence is a history, which is built ("gathered") from a file of events, each with
-// a user, an item and a time, for example. An event's history consists of the ids in column Of of
-// the earlier events that have the same id in column By. Events are sorted by the schema's time
-// column. Without a time column, or at equal times, they stay in file order. A store rebuilds the
-// histories across all of its files. If the label is boolean, only events whose label is true
-// count, so that a history contains what was bought and not what was merely shown. An event without
-// a value for By has no history, and an event without a value for Of is not added to any history.
+// A sequence that files do not contain is called a history. It is built ("gathered") from a file of
+// events, in which each row has, for example, a user, an item and a time. Column.By names the user
+// column and Column.Of names the item column. An event's history then lists the items of the same
+// user's earlier events.
+//
+// Events are sorted by the schema's time column. Without a time column, or at equal times, they
+// stay in file order. A store rebuilds the histories across all of its files. If the label is
+// boolean, only events whose label is true count, so that a history contains what was bought and
+// not what was merely shown. An event without a user has no history, and an event without an item
+// is not added to any history.
 
 // checkSequences validates each derived column against its source columns, and checks that there is
 // at most one time column.
@@ -61,8 +64,8 @@ func (s *Schema) checkSequence(c *Column) error {
 		return fmt.Errorf("by is %q; expected the name of an id column other than the source column",
 			c.By)
 	case s.Columns[of].Min < 1 || s.Columns[of].Max > c.Max:
-		return fmt.Errorf("source column %q has ids from %v to %v; they must be between 1 and this "+
-			"column's max, %v", c.Of,
+		return fmt.Errorf("source column %q has ids from %v to %v; expected ids from 1 to %v, the max "+
+			"of the history column", c.Of,
 			s.Columns[of].Min, s.Columns[of].Max, c.Max)
 	case c.Required:
 		return errors.New("a history cannot be required, because each user's first row has an " +
@@ -120,8 +123,8 @@ func (s *Schema) Gather(rows []Row) {
 // Add buffers a row. It returns an error if the memory limit is exceeded.
 func (g *Gathering) Add(line int, row Row) error {
 	if g.values += len(row); g.values > maxGathered {
-		return fmt.Errorf("line %d: the file is too large for building histories, which holds all rows "+
-			"in memory (at most %d values); split the file", line, maxGathered)
+		return fmt.Errorf("line %d: the file is too large: building histories needs all rows in "+
+			"memory, and the limit is %d values; split the file", line, maxGathered)
 	}
 	g.events = append(g.events, event{line, row})
 	return nil
@@ -170,7 +173,7 @@ func (g *Gathering) gather(i int, histories *map[float64][]float64, row Row) {
 	}
 	old := (*histories)[by]
 	into := row[g.places[i]:g.places[i+1]]
-	// otherwise keep the longer history
+	// Write the history, unless the row already has a longer one.
 	if empty := len(into) - len(old); empty == 0 || into[empty-1] == 0 {
 		copy(into[empty:], old)
 	}

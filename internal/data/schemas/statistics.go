@@ -131,7 +131,8 @@ type columnStats struct {
 	values    int64     // number of rows in which the value is not missing
 	pieces    *Pieces   // numeric: the quantile bins or ramps; nil for standard inputs
 	centre    []float32 // text with an encoder: the mean embedding; nil if there is no centring
-	gap       *float32  // raw inputs: the model's own fill value; nil means use standIn
+	// raw inputs: the model's fill value for a missing input; if nil, standIn is used
+	gap *float32
 }
 
 // maxStatRows is the maximum number of rows in statistics. It keeps every sum below 2^62.
@@ -228,7 +229,8 @@ func (c *Column) statistics(sums []int64, rows int64) (columnStats, error) {
 	}
 	for i, v := range sums {
 		if v < 0 || v > rows*StatGrid || (c.Kind != Numeric || i < 2) && v > rows {
-			return columnStats{}, fmt.Errorf("sum %d is %d, which is impossible for %d rows", i, v, rows)
+			return columnStats{}, fmt.Errorf("the sum at index %d is %d, which is impossible for %d rows",
+				i, v, rows)
 		}
 	}
 	switch c.Kind {
@@ -255,7 +257,8 @@ func (c *Column) statistics(sums []int64, rows int64) (columnStats, error) {
 		return cs, nil
 	}
 	if sums[1] > sums[0] {
-		return columnStats{}, fmt.Errorf("%d values are true, but there are only %d values",
+		return columnStats{}, fmt.Errorf("the count of true values is %d; expected at most %d, the "+
+			"count of all values",
 			sums[1], sums[0])
 	}
 	return columnStats{values: sums[0],
@@ -269,9 +272,11 @@ func checkNumeric(sums []int64) error {
 	count, atMin, sum, squares := sums[0], sums[1], sums[2], sums[3]
 	switch {
 	case atMin > count:
-		return fmt.Errorf("%d values are at the minimum, but there are only %d values", atMin, count)
+		return fmt.Errorf("the count of values at the minimum is %d; expected at most %d, the count of "+
+			"all values", atMin, count)
 	case sum > (count-atMin)*StatGrid:
-		return fmt.Errorf("sum %d is too large for %d values above the minimum", sum, count-atMin)
+		return fmt.Errorf("the sum %d is larger than the %d values above the minimum can add up to",
+			sum, count-atMin)
 	case squares > sum:
 		return fmt.Errorf("the sum of squares %d exceeds the sum %d", squares, sum)
 	}
@@ -339,14 +344,14 @@ func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
 	case v == 2 || v == 3:
 		inputs = r.String()
 		if inputs == "" || inputs == InputsStandard {
-			r.Fail("version 2 is not valid for standard inputs")
+			r.Fail("encoding versions 2 and 3 are not valid for standard inputs; expected version 1")
 		}
 	case v != 1 && r.Err() == nil:
 		return nil, fmt.Errorf("decode statistics: unknown version %d", v)
 	}
 	s, err := s.WithInputs(inputs)
 	if err != nil {
-		// %v, so that it is not reported as a bad setting
+		// Use %v rather than %w, so that the error is not reported as an invalid user setting.
 		return nil, fmt.Errorf("decode statistics: %v", err)
 	}
 	var sums []int64
@@ -439,7 +444,7 @@ func (cs *columnStats) features(c *Column, rows []Row, from, n int, x []float32,
 			}
 		}
 	case Numeric:
-		if cs.pixel { // bit-identical to the features of image data sets
+		if cs.pixel { // must give exactly the same bits as the features of image data sets
 			share := float32(1 / cs.span)
 			for k, row := range rows {
 				if v := row[from]; !math.IsNaN(v) {

@@ -14,11 +14,11 @@ import (
 // ones. All sums are in units of 1/boundedGrid.
 type Bounded struct {
 	Sums            []int64
-	Moments, Shares BoundedPart // sums that are in neither part are 0
+	Moments, Shares BoundedPart // two subsets of Sums, clipped separately; all other sums are 0
 }
 
-// BoundedPart describes a subset of the sums. Places holds their indices, and Norm is the maximum
-// L2 norm of one privacy unit's contribution to them.
+// BoundedPart describes a subset of Bounded.Sums. Places holds the indices of those sums. Norm is
+// the maximum L2 norm of one privacy unit's contribution to them.
 type BoundedPart struct {
 	Places []int
 	Norm   float64
@@ -27,8 +27,8 @@ type BoundedPart struct {
 const (
 	boundedGrid = mechanism.StatisticsGrid
 	// minDeviation is the lower bound on a column's standard deviation, as a fraction of its range.
-	// Noise could otherwise reduce a variance to zero, which would make the standardised features
-	// huge.
+	// Noise could otherwise reduce a variance to zero, and standardising would then divide the
+	// features by almost zero.
 	minDeviation = .03
 )
 
@@ -84,8 +84,9 @@ func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 			}
 		}
 	})
-	// Few numbers are near the top of their range, so clipping the moments costs less accuracy than
-	// more noise would. In Shares, a row contributes at most 1 per column.
+	// The norm for Moments is well below the worst case. Few numbers are near the top of their
+	// range, so clipping them costs less accuracy than the extra noise for a larger norm would. The
+	// norm for Shares is the worst case: a row contributes at most 1 per column.
 	norm := max(1.5, math.Sqrt(moments)/3)
 	if vectors > 0 { // each embedding has unit length
 		norm = math.Sqrt(vectors + min(moments, 1)*norm*norm)
@@ -116,8 +117,9 @@ func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 	return b
 }
 
-// add clips one privacy unit's contribution to a part of the sums and adds it. The unit's sums are
-// divided by the parameter named one. Clipping is done on integers, so the bound holds exactly.
+// add adds one privacy unit's sums to the given subset of b.Sums. It first divides the unit's sums
+// by the last argument, the value that represents 1, and clips them to the subset's norm. Clipping
+// is done on integers, so the bound holds exactly.
 func (b *Bounded) add(part BoundedPart, sums []int64, one int64) {
 	q := make([]int32, len(part.Places))
 	for k, at := range part.Places {
@@ -164,8 +166,9 @@ func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, erro
 	return NewStatistics(s, sums)
 }
 
-// nearestMoments sets the sum and sum of squares of a numeric column to the nearest feasible values
-// to the noisy ones. The counts in sums must already be set.
+// nearestMoments stores a numeric column's noisy sum and sum of squares in the sums slice. Noise
+// can make them impossible, so it first moves them to the nearest possible values. The counts in
+// the slice must already be set.
 func nearestMoments(sums []int64, sum, squares float64) {
 	const minVariance = minDeviation * minDeviation
 	n := float64(sums[0])

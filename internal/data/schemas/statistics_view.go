@@ -162,13 +162,14 @@ func (t *Statistics) LabelShares() []float64 { return slices.Clone(t.labelShares
 // Rows returns the number of rows that the statistics sum over.
 func (t *Statistics) Rows() int64 { return t.rows }
 
-// changes reports whether a piecewise or bins view encodes the column differently from standard
-// inputs.
+// changes reports whether the schema uses piecewise inputs or bins, and the column is therefore
+// encoded differently than with standard inputs.
 func (s *Schema) changes(c *Column) bool {
 	return s.hasQuantiles(c) || s.view.cuts() && c.choices() > 0
 }
 
-// viewFeatures is like features for a column that a piecewise or bins view encodes differently.
+// viewFeatures is like the features method, for a column whose encoding changes with piecewise
+// inputs or bins.
 func (cs *columnStats) viewFeatures(v view, rows []Row, from int, x []float32, width int) {
 	if cs.pieces != nil {
 		cs.pieces.writeRows(v, rows, from, x, width)
@@ -190,8 +191,8 @@ func (v view) choose(i int, x []float32) {
 	}
 }
 
-// viewDraw is like draw for a column that a piecewise or bins view encodes differently. Values are
-// missing at the same rate as in the real rows.
+// viewDraw is like the draw method, for a column whose encoding changes with piecewise inputs or
+// bins. Values are missing at the same rate as in the real rows.
 func (cs *columnStats) viewDraw(t *Statistics, c *Column, rng *rand.Rand, x []float32) {
 	v, missing := t.schema.view, rng.Int64N(t.rows) >= cs.values
 	switch {

@@ -209,8 +209,9 @@ func (c *Column) validateText() error {
 	return nil
 }
 
-// hash converts a text to n-gram ids. A text without words counts as missing. In a required column,
-// predictions treat such a text like an unknown category.
+// hash converts a text to n-gram ids. A text without words counts as missing. If the column is
+// required, such a text is an error, which a prediction tolerates with a warning, as it does an
+// unknown category.
 func (c *Column) hash(text string, into []float64) error {
 	if !utf8.ValidString(text) {
 		return errors.New("the text is not valid UTF-8")
@@ -223,7 +224,8 @@ func (c *Column) hash(text string, into []float64) error {
 		into[n] = float64(id)
 		n++
 	}
-	if n == 0 && c.Required && strings.TrimSpace(text) != "" { // real input can be just "???"
+	// a real text may have no words, such as "???"
+	if n == 0 && c.Required && strings.TrimSpace(text) != "" {
 		return &unseenError{why: "the value " + Quoted(text) + " contains no words",
 			instead: []float64{}}
 	}

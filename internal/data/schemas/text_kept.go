@@ -17,8 +17,8 @@ import (
 // features.
 
 // vectorGain is the L2 norm to which an embedding is scaled in a row's features. The embedding then
-// weighs as much as sixteen standardised numbers, so that one learning rate suits both. Existing
-// releases depend on this value.
+// has the same total variance as sixteen standardised numeric columns, so one learning rate suits
+// both kinds of feature. Existing releases depend on this value.
 const vectorGain = 4
 
 // KeepsText reports whether rows store the column's text itself, rather than only its hashed
@@ -32,7 +32,8 @@ func (c *Column) hashesText() bool { return c.Kind == Text && c.Encoder == "" }
 // an encoder.
 func (c *Column) keepsForTrainer() bool { return c.Keep && c.hashesText() }
 
-// passesText reports whether the column's features in this view are the text itself.
+// passesText reports whether the schema's kind of inputs passes the column's text itself to the
+// model.
 func (s *Schema) passesText(c *Column) bool { return s.view.texts && c.keepsForTrainer() }
 
 // holdsIDs reports whether the column's features are ids, which need an embedding table.
@@ -56,7 +57,7 @@ func (c *Column) validateEncoder() error {
 		return nil
 	case err != nil || len(digest) != 32 || hex.EncodeToString(digest) != c.Digest ||
 		c.Dim < 1 || c.Dim > textvalue.MaxDim:
-		return errors.New("digest and dim are not valid for an encoder; remove both")
+		return errors.New("the encoder's digest or dim is invalid; remove both settings")
 	}
 	return nil
 }
@@ -109,8 +110,8 @@ func (cs *columnStats) keptFeatures(c *Column, rows []Row, from int, x []float32
 	}
 }
 
-// textFeatures is like keptFeatures for a view that passes the text itself to the model. A row that
-// has only hashed n-grams gets NaN.
+// textFeatures is like keptFeatures, for the kind of inputs that passes the text itself to the
+// model. A row that stores only hashed n-grams gets NaN.
 func textFeatures(rows []Row, from int, x []float32, width int) {
 	for k, row := range rows {
 		switch textvalue.FormOf(row[from:]) {
@@ -151,9 +152,9 @@ func (c *Column) convertText(from *Column, values, into []float64) bool {
 	return true
 }
 
-// readsHashesOf reports whether the column accepts the hashed n-grams of column from. A table's
-// column can store n-grams even if it has an encoder. A job's column with an encoder, recognisable
-// by its digest, cannot use them.
+// readsHashesOf reports whether c can use the hashed n-grams that another column (from) has stored.
+// A table's column can hold n-grams even if it has an encoder. A job's column that has an encoder
+// cannot; such a column is recognised by its digest.
 func (c *Column) readsHashesOf(from *Column) bool {
 	return c.Digest == "" && c.tokeniser() == from.tokeniser()
 }

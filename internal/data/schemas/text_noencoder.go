@@ -2,12 +2,13 @@ package schemas
 
 import "fmt"
 
-// NoEncoder returns the error for a target that cannot run a column's encoder, including how to fix
-// it. place describes the target, such as "an ONNX file".
+// NoEncoder returns the error for exporting or running a model where the column's text encoder is
+// not available. The error includes a fix. The place argument describes the destination, such as
+// "an ONNX file".
 func NoEncoder(c *Column, place string) error {
 	return fmt.Errorf("column %s needs the encoder %s, which %s cannot include; distil a student "+
-		"model that uses hashed n-grams with choir model compress FILE --validation ROWS --public "+
-		"TEXTS --out small, then use small/student.safetensors", c.Name, c.Encoder, place)
+		"model that uses hashed n-grams instead: run choir model compress FILE --validation ROWS "+
+		"--public TEXTS --out small, then use small/student.safetensors", c.Name, c.Encoder, place)
 }
 
 // WithoutEncoder returns the [NoEncoder] error for the first column that has an encoder, or nil if

@@ -35,9 +35,9 @@ func (s *Schema) collectVectors(sums []int64, rows []Row) {
 	})
 }
 
-// nearestCentre sets the embedding sums of an encoded column from the noisy sums. The count in
-// sums[0] must already be set. A mean of unit vectors cannot be longer than 1, so a longer noisy
-// mean is mostly noise, and is divided by its squared length.
+// nearestCentre converts the noisy sums of a column's embeddings and stores them in sums[1:]. The
+// count in sums[0] must already be set. A mean of unit vectors cannot be longer than 1. If the
+// noisy mean is longer, it is mostly noise, so it is shrunk by dividing it by its squared length.
 func nearestCentre(sums, noised []int64) {
 	all, squares := float64(sums[0])*boundedGrid, 0.
 	for _, v := range noised {

@@ -20,8 +20,9 @@ const (
 // ErrDates is wrapped by errors about dates whose day/month order is ambiguous.
 var ErrDates = errors.New("the order of day and month is ambiguous")
 
-// The accepted layouts for year-first dates, after the space before the time is replaced by T.
-// localForms is indexed by the number of colons.
+// The accepted layouts for dates that start with the year. Before they are matched, the space
+// between date and time is replaced by T. A text with n colons and no zone is matched against
+// localForms[n].
 var (
 	localForms = []string{"2006-01-02", "2006-01-02T15:04", "2006-01-02T15:04:05"}
 	zonedForms = []string{time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07",
@@ -143,8 +144,8 @@ func splitDate(text string) (m [6]string, ok bool) {
 	return m, ok && (len(m[4]) == 2 || len(m[4]) == 4)
 }
 
-// yearLast returns the result of splitDate if text is a plausible date that ends with the year, and
-// nil otherwise. For example, 1.2.10 is treated as a version number.
+// yearLast returns the result of splitDate if text is a plausible date that ends with the year.
+// Otherwise it returns nil, for example for 1.2.10, which is more likely a version number.
 func yearLast(text string) []string {
 	parts, ok := splitDate(text)
 	if !ok {

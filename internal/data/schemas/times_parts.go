@@ -38,7 +38,7 @@ func (s *Schema) checkPart(c *Column) error {
 		return fmt.Errorf("of is %q; expected the name of the time column", c.Of)
 	}
 	if want := PartCategories(c.Part); !slices.Equal(c.Categories, want) {
-		return fmt.Errorf("the categories for part %s must be %s to %s",
+		return fmt.Errorf("a column with part: %s must have the categories %s to %s, in order",
 			c.Part, want[0], want[len(want)-1])
 	}
 	return nil

@@ -12,10 +12,11 @@ import (
 // Zones holds the time zones for deriving the hour, weekday and month from a time. Each field is a
 // valid zone or empty.
 type Zones struct {
-	// Hours is the zone in which the components are derived. If it is empty, they are used as
-	// written.
+	// Hours is the zone in which the hour, weekday and month are derived. If it is empty, they are
+	// taken from the time as written in the file.
 	Hours string
-	// Written is the zone of times that do not specify one. If it is empty, Hours is used.
+	// Written is the zone that is assumed for times written without a zone. If it is empty, the
+	// zone in Hours is assumed.
 	Written string
 }
 
@@ -25,7 +26,7 @@ type Zones struct {
 func (z Zones) wallTime(text string) time.Time {
 	var x float64
 	var t time.Time
-	var local, day bool // whether the text has no zone, and whether it has no time of day
+	var local, day bool // local: the text has no zone; day: it has no time of day
 	if isNumber(text, &x) {
 		var unit TimeUnit
 		t, unit = TimeOf(x)

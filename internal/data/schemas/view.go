@@ -35,8 +35,8 @@ const (
 const (
 	maxBins  = 255
 	maxRamps = 16
-	// rampsInAll is the budget of ramps that is divided among all numeric columns. It keeps the
-	// model and updates of a wide table small.
+	// rampsInAll is the total number of ramps (segments of the piecewise encoding) that all numeric
+	// columns share. It keeps the model and updates of a wide table small.
 	rampsInAll = 2048
 )
 
@@ -45,7 +45,7 @@ const (
 type view struct {
 	ramps, bins int    // maximum number per numeric column
 	raw         string // InputsRaw or InputsRawNaN
-	texts       bool   // standard inputs, with kept texts passed unchanged (textvalue.Inputs)
+	texts       bool   // like standard inputs, but stored texts are passed on (textvalue.Inputs)
 }
 
 // cuts reports whether the view divides numeric columns at their quantiles. Only such views need
@@ -162,7 +162,7 @@ func (c *Column) choices() int {
 	return 0
 }
 
-// width returns the number of features that a column has in this view.
+// width returns the number of features that a column has with the schema's kind of inputs.
 func (s *Schema) width(c *Column) int {
 	switch {
 	case s.view.ramps > 0 && s.hasQuantiles(c):

@@ -54,8 +54,8 @@ func portable(name string) bool {
 	return name != "Local"
 }
 
-// IsUTC reports whether name is one of the names for UTC. UTC only indicates how times were
-// recorded, not the local time zone of the events.
+// IsUTC reports whether name is one of the names for UTC. Callers need this because times recorded
+// in UTC do not reveal the local time zone of the events.
 func IsUTC(name string) bool {
 	switch strings.TrimPrefix(name, "Etc/") {
 	case "UTC", "GMT", "Z", "+00:00", "-00:00":

@@ -54,14 +54,15 @@ func (b *BadRow) Unwrap() error { return b.Err }
 // BadRowLimit skips the bad rows of a file, up to a maximum.
 type BadRowLimit struct {
 	Max int
-	// Handler, if not nil, receives every bad row. Max is then enforced only by Check.
+	// Handler, if not nil, receives every bad row. In that case Add does not stop at Max rows; only
+	// Check enforces the limit.
 	Handler BadRows
 
 	first error // error of the first row passed to Handler
 }
 
-// Add counts a bad row in skipped and returns an error if reading must stop. The argument err must
-// wrap bad.
+// Add records a bad row in the Skipped report. It returns an error if reading must stop. The err
+// argument is the error to report, and must wrap the BadRow.
 func (l *BadRowLimit) Add(bad *BadRow, err error, skipped *Skipped) error {
 	const maxListed = 5
 	switch {

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Changes collects the values that a file adds or replaces in one column of a table with a key. In
-// a full export, the rows that the table already has far outnumber the new ones and would hide
-// errors in them, so only new and changed values are validated.
+// Changes collects the values that a file adds or replaces in one column of a table with a key.
+// Only these values are validated. In a full export, unchanged rows far outnumber the new ones, so
+// errors in the new rows would not show in the statistics of the whole file.
 type Changes struct {
 	added         histogram
 	before, after histogram // old and new values of changed rows
@@ -29,7 +29,7 @@ func (n *Changes) Replace(line int, before, after float64) {
 }
 
 // CheckChanges returns the warning about a column's new and changed values, or nil. The result
-// supersedes the column's warning in Held.
+// replaces any warning about the column that CheckColumn deferred to r.Held.
 func (r *Review) CheckChanges(name string, n *Changes, asIs bool) *Warning {
 	past, held := r.Past[name], func(w Warning) bool { return w.Column == name }
 	if past == nil || n.after.n >= maxChanged && slices.ContainsFunc(r.Held, held) {

@@ -19,7 +19,7 @@ type Checker struct {
 	asIs     bool
 	columns  []Column
 	row      int   // sequence number of the current row; never 0
-	absentIn []int // per column, the last row from which the column was absent
+	absentIn []int // for each column, the number of the last row that lacked it
 }
 
 // NewChecker returns a Checker for one file. review may be nil. asIs is true if the user has
@@ -67,7 +67,7 @@ func (ch *Checker) Value(c *schemas.Column, k int, x float64) {
 // Absent records that column k is absent from the current row, as opposed to being empty.
 func (ch *Checker) Absent(k int) { ch.absentIn[k] = ch.row }
 
-// Check appends the warnings about all columns to found, the reader's own warnings.
+// Check returns the reader's own warnings (found), followed by the warnings about all columns.
 func (ch *Checker) Check(found []Warning) []Warning {
 	checkPixels := ch.majorityOfPixelsFail()
 	for k := range ch.columns {

@@ -45,8 +45,8 @@ func (c *Column) Amount(line int, text string) {
 func (c *Column) ID(line int, text string) { c.ids.observe(line, text) }
 
 // CheckColumn returns the warnings about a column and updates the review's Notes. Call it after the
-// column's last value. asIs is true if the user has confirmed the file, in which case similar files
-// are accepted later.
+// column's last value. The asIs argument is true if the user has confirmed that the file is
+// correct. Later files that resemble it are then accepted too.
 func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) {
 	past := r.Past[name]
 	if past == nil {
@@ -61,7 +61,7 @@ func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) 
 	emptied := past.checkEmptied(c, r.Open)
 	note.Void = emptied != nil && asIs
 	switch warning = cmp.Or(warning, emptied, past.checkExtreme(&c.magnitudes)); {
-	case warning != nil: // this warning explains any jump, so the jump is not reported
+	case warning != nil: // this warning also explains any jump in scale, so report only it
 	case jump == nil:
 		warning = past.checkTooSmall(&c.magnitudes)
 	case r.Keyed:

@@ -12,23 +12,25 @@ type fillRate struct{ rows, filled int }
 // isEmpty reports whether all values are 0 or missing, in enough rows to rule out chance.
 func (f fillRate) isEmpty() bool { return f.rows >= 5 && f.filled == 0 }
 
-// checkEmptied returns a warning if a column that used to have numbers is now all 0 or missing, and
-// otherwise nil. open is the number of rows without a label, which may lack other values too.
+// checkEmptied returns a warning if a column that used to have numbers is now all 0 or missing.
+// Otherwise it returns nil. The open argument is the number of rows that have no label yet. They
+// are not counted, because they may legitimately lack other values too.
 func (p *History) checkEmptied(c *Column, open int) *Warning {
 	if c.magnitudes.n > 0 || c.magnitudes.zeros+c.missing-open < minHistory || p.wasEmpty ||
 		p.currentFill.isEmpty() {
 		return nil
 	}
-	// Require a column that was usually filled and had many different values. A daily value, such
-	// as rainfall, repeats in many rows and is weak evidence, and discounts can legitimately end.
+	// Warn only if the column was usually filled and had many different values. A column that was
+	// often empty, such as a discount, can legitimately become all empty. A daily value, such as
+	// rainfall, repeats in many rows, so those rows are weak evidence.
 	if 2*p.fill.filled < p.fill.rows || p.since.all().runs+p.before.all().runs < minHistory {
 		return nil
 	}
 	w := &Warning{Kind: Emptied, Level: Possible, Line: c.firstLine, Hint: "check how the file was " +
 		"exported",
 		Message: "all values are 0 or empty, which was not the case in any earlier import"}
-	// Correct data may contain many zeros too, so the warning is resolved once half the usual share
-	// of rows is filled.
+	// Correct data may contain many zeros too. The warning is therefore cleared once corrections
+	// have filled half as many of these rows as would usually be filled.
 	rows := (c.magnitudes.zeros + c.missing - open) * p.fill.filled / (2 * p.fill.rows)
 	w.Pending = Pending{Rows: rows, Small: true}
 	if 10*p.fill.filled >= 9*p.fill.rows {
@@ -37,12 +39,13 @@ func (p *History) checkEmptied(c *Column, open int) *Warning {
 	return w
 }
 
-// millionSteps is a factor of one million, in histogram steps. No real distribution has such a long
-// tail, but a barcode in a column of amounts is that far out.
+// millionSteps is the number of histogram steps in a factor of one million. No real distribution
+// has such a long tail, but a barcode in a column of amounts can be a million times too large.
 const millionSteps = 40
 
-// checkExtreme returns a warning about a number that would widen the column's range absurdly, or
-// nil. This matters because a range never shrinks.
+// checkExtreme returns a warning if a number is over a million times larger than earlier numbers
+// and would widen the column's range. Otherwise it returns nil. This matters because a range never
+// shrinks.
 func (p *History) checkExtreme(file *histogram) *Warning {
 	if p.Bound == 0 || file.n == 0 {
 		return nil

@@ -7,12 +7,12 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// DateSwap detects a file in which day and month are probably swapped. Its dates are ambiguous, and
-// they follow on from the table's newest rows only if they are read in the opposite of the table's
-// saved order.
+// DateSwap detects a file in which day and month are probably swapped. In such a file, the dates
+// are valid in either order. Read in the order that the table has saved, they are far from the
+// table's newest rows. Read in the opposite order, they follow on from those rows.
 type DateSwap struct {
 	Newest time.Time // time of the table's newest row; may be zero
-	Daily  bool      // the table's dates are known not to be monthly
+	Daily  bool      // the table is known to have more than one date per month
 
 	last     string // prefix of the previous date, to skip repeats
 	far      bool   // some date is weeks from Newest, but only days away if swapped

@@ -29,8 +29,8 @@ var (
 // detected.
 var ErrEncoding = errors.New("the text is not UTF-8")
 
-// ErrOtherFile is wrapped by errors about files that are not text, or tables that cannot be read as
-// rows. Those errors include advice on what to do.
+// ErrOtherFile is wrapped by errors about files that are not text, or whose contents cannot be read
+// as rows. Those errors include advice on what to do.
 var ErrOtherFile = errors.New("the file type is not supported")
 
 // ErrOtherRows is wrapped by the error about a batch prediction file that lacks most of the model's

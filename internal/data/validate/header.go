@@ -8,10 +8,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// FindHeader returns the index of the header among a table's first lines. scores holds, for each
-// line, the number of cells that could be column names. Title lines above the header score less
-// than data rows. A data row may score more if it has notes beside it, so the highest-scoring line
-// is chosen only if it differs from the rows below it.
+// FindHeader returns the index of the header among a table's first lines. Each line has a score:
+// the number of its cells that could be column names. Title lines above the header score less than
+// data rows. But a data row with notes beside it may score more than the header. The
+// highest-scoring line is therefore chosen only if its cells differ in type from the rows below it.
 func FindHeader(lines [][]string, scores []int) int {
 	const maxAbove = 20
 	near := scores[:min(len(scores), maxAbove+1)]
@@ -29,7 +29,7 @@ func FindHeader(lines [][]string, scores []int) int {
 	if l := compareLine(lines[at], lines[at+1:]); l.words > 0 || !l.isData() {
 		return at
 	}
-	for i := range at { // many rows have notes: look for adjacent names above most columns
+	for i := range at { // notes misled the scores: look higher up for a line that names most columns
 		if n := near[i]; 2*n > near[at] && !slices.Contains(lines[i][:min(n, len(lines[i]))], "") &&
 			compareLine(lines[i], lines[i+1:]).words > 0 {
 			return i
@@ -38,8 +38,9 @@ func FindHeader(lines [][]string, scores []int) int {
 	return at
 }
 
-// endsInRow reports whether line at is the last non-empty line and is a data row. There are no rows
-// below it to compare with, so it must contain a number or repeat a word from the lines above.
+// endsInRow reports whether lines[at] is the last non-empty line and is a data row. There are no
+// rows below it to compare with, so it counts as data if it contains a number or repeats a word
+// from the lines above.
 func endsInRow(lines [][]string, scores []int, at int) bool {
 	filled := func(score int) bool { return score > 0 }
 	if !slices.ContainsFunc(scores[:at], filled) || slices.ContainsFunc(scores[at+1:], filled) {
@@ -49,8 +50,9 @@ func endsInRow(lines [][]string, scores []int, at int) bool {
 		compareLine(lines[at], lines[:at]).repeated > 0
 }
 
-// CheckHeader returns a warning about a header that cannot be checked against a schema, or nil.
-// rows are the first rows below the header. above is true if there are lines above the header.
+// CheckHeader returns a warning if a header looks wrong, and otherwise nil. It is for files that
+// have no schema to check the header against. The rows argument holds the first rows below the
+// header. The above argument is true if the file has lines above the header.
 func CheckHeader(line int, header []string, rows [][]string, above bool) *Warning {
 	l := compareLine(header, rows)
 	w := &Warning{Kind: BadHeader, Level: Certain, Line: line}
@@ -86,10 +88,10 @@ func HasSecondHeaderRow(header []string, rows [][]string) bool {
 
 // lineStats describes how the cells of a line compare with the rows below it.
 type lineStats struct {
-	words    int      // words in columns of numbers or dates
-	numbers  []string // numbers or dates in columns of numbers or dates
-	repeated int      // words that occur again in their column
-	others   int      // words that do not recur, in columns whose values usually do
+	words    int      // count of the line's words that stand above a column of numbers or dates
+	numbers  []string // the line's numbers or dates that stand above such a column
+	repeated int      // count of the line's words that occur again in their column
+	others   int      // count of its words that do not recur, although the column's values usually do
 }
 
 func compareLine(line []string, rows [][]string) (l lineStats) {
@@ -136,7 +138,7 @@ func (l lineStats) isData() bool {
 	var last, step float64
 	for i, text := range l.numbers {
 		x, decimals, ok := parseLenient(text, false)
-		if !ok { // dates, such as months, can be column names next to a text name
+		if !ok { // dates, such as months, may be column names if another cell looks like a name
 			return l.others == 0
 		}
 		if i == 1 {

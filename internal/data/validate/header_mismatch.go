@@ -34,10 +34,11 @@ func RenamedColumnsError(s *schemas.Schema, absent []int, unknown, header []stri
 		AliasHint(s, absent, unknown, header))
 }
 
-// AliasHint pairs absent schema columns with the most similar unknown columns, and returns a hint
-// that suggests adding those names as aliases. If names are equally similar, it prefers required
-// columns, and then columns with the same neighbours in header, which may be nil. The pairing is a
-// guess, so the hint also names the remaining absent columns.
+// AliasHint pairs each absent schema column with the most similar unknown column of the file. It
+// returns a hint that suggests adding the unknown names as aliases. If names are equally similar,
+// it prefers required columns, and then columns that have the same neighbours in the file's header
+// as in the schema. The header argument may be nil. The pairing is a guess, so the hint also names
+// the remaining absent columns.
 func AliasHint(s *schemas.Schema, absent []int, unknown, header []string) string {
 	const limit = 5
 	absent, unknown = slices.Clone(absent), slices.Clone(unknown)
@@ -56,8 +57,8 @@ func AliasHint(s *schemas.Schema, absent []int, unknown, header []string) string
 			}
 		}
 		c := &s.Columns[absent[at]]
-		hints = append(hints, fmt.Sprintf("column %s is absent; if it was renamed to %s, give it "+
-			"aliases: %s in the schema", c.Name, schemas.Quoted(unknown[from]),
+		hints = append(hints, fmt.Sprintf("column %s is absent; if it was renamed to %s, set aliases: "+
+			"%s on that column in the schema", c.Name, schemas.Quoted(unknown[from]),
 			flowList(append(slices.Clip(c.Aliases), unknown[from]))))
 		absent, unknown = slices.Delete(absent, at, at+1), slices.Delete(unknown, from, from+1)
 	}
@@ -71,8 +72,8 @@ func AliasHint(s *schemas.Schema, absent []int, unknown, header []string) string
 	return strings.Join(hints, "; ")
 }
 
-// neighbours counts the sides (0 to 2) on which name has the same neighbour in header as column k
-// has in the schema.
+// neighbours compares the left and right neighbours of the named column in the file's header with
+// those of column k in the schema. It returns how many of the two match.
 func neighbours(s *schemas.Schema, k int, header []string, name string) (n int) {
 	at := slices.Index(header, name)
 	for _, side := range []int{-1, 1} {

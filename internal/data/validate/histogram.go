@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// histogram counts the magnitudes of a column's non-zero numbers on a logarithmic scale. Each bin
-// is one "step" of half a doubling (1, 1.5, 2, 3, 4, ...), so a factor of 100 is about 13 steps.
+// histogram counts the magnitudes of a column's non-zero numbers on a logarithmic scale. There are
+// two bins per doubling, starting at 1, 1.5, 2, 3, 4 and so on. A bin's position on this scale is
+// called its step, so a factor of 100 is about 13 steps.
 type histogram struct {
 	bins  []bin
 	first int // the step of bins[0]
@@ -22,8 +23,8 @@ type histogram struct {
 // bin summarises the numbers that fall in one histogram step.
 type bin struct {
 	n, whole int
-	// runs counts the numbers that differ from the previous number. The lines of one sales order
-	// often repeat a value, and count only once.
+	// runs counts the numbers that differ from the previous number in the file. Consecutive lines
+	// of one sales order often repeat a value, and so count only once.
 	runs   int
 	line   int                  // line of the first number
 	values [minDistinct]float64 // the first distinct values, padded with 0
@@ -93,9 +94,9 @@ func (b *bin) addDistinct(line int, x float64) {
 	}
 }
 
-// cusum finds the line from which a column's numbers stay larger, or smaller, until the end of the
-// file. It implements Page's CUSUM (Continuous inspection schemes, 1954) against the mean of the
-// numbers before that line.
+// cusum detects a shift: a line from which a column's numbers stay larger, or stay smaller, until
+// the end of the file. It implements Page's CUSUM test (Continuous inspection schemes, 1954). The
+// reference level is the mean of the numbers before that line.
 type cusum struct {
 	excess float64 // the cumulative sum; 0 while there is no shift
 	peak   float64 // largest excess of the current shift
@@ -132,7 +133,8 @@ type summary struct {
 	mean, square float64   // mean step, and sum of squared deviations from it
 }
 
-// tail summarises the numbers at or above step from, or at or below it if sign is -1.
+// tail summarises one end of the histogram. If sign is 1, it covers the steps that are at least the
+// from argument. If sign is -1, it covers the steps that are at most that value.
 func (s *histogram) tail(from, sign int) (g summary) {
 	var sum, squares float64
 	for i, b := range s.bins {
@@ -166,8 +168,9 @@ func (s *histogram) tail(from, sign int) (g summary) {
 
 func (s *histogram) all() summary { return s.tail(s.first, 1) }
 
-// share returns the size of g as a fraction of all numbers. The total includes zeros, because no
-// change of unit affects them: if small numbers become zeros, the large ones have not jumped.
+// share returns the count of g as a fraction of all numbers, including zeros. Zeros are included so
+// that the share of large numbers does not rise merely because small numbers have become 0, which
+// no change of unit would cause.
 func (s *histogram) share(g summary) float64 { return float64(g.n) / float64(max(1, s.n+s.zeros)) }
 
 // top returns the largest step.

@@ -17,18 +17,19 @@ type Note struct {
 	Confirmed bool   `json:"confirmed,omitempty"` // the node owner confirmed that jump
 	Part      bool   `json:"part,omitempty"`      // only some rows jumped, so both scales are valid
 	Void      bool   `json:"void,omitempty"`      // the column was confirmed to have no numbers
-	Absent    bool   `json:"absent,omitempty"`    // some rows lacked the column, so gaps are ignored
+	// some rows lacked the column, so missing values are ignored
+	Absent bool `json:"absent,omitempty"`
 	// Former is the unit that was in use before a confirmed change of unit. It is kept until a
-	// later file shows which of the two is the norm.
+	// later file shows whether the change was permanent.
 	Former string `json:"former,omitempty"`
-	// Since is the Unix time at which the last confirmed jump arrived. It is set only for an import
-	// that accumulates batches of rows.
+	// Since is the Unix time at which the last batch with a confirmed jump in scale arrived. It is
+	// set only for an import that accumulates batches of rows.
 	Since int64 `json:"since,omitempty"`
 }
 
-// With returns n merged with the notes of a later batch of the same import. Setting Jumped would
-// apply to all rows of the import, so only the arrival time of a confirmed jump is recorded. With
-// modifies neither n nor later.
+// With merges n with the notes of a later batch of the same import, and returns the result without
+// modifying either. If the batch has a confirmed jump in scale, With records only its arrival time,
+// in Since. It does not set Jumped, because that would apply to all rows of the import.
 func (n Notes) With(later Notes, arrived int64) Notes {
 	all := Notes{}
 	for name, note := range n {
@@ -59,24 +60,25 @@ type History struct {
 	Bound float64 // largest magnitude in the column's range if the range can grow; otherwise 0
 
 	units, former, digits string
-	// The numbers since the last confirmed jump, and those before it. A confirmed file may be an
-	// exception or the new norm, so both scales are accepted until later imports settle it.
+	// These histograms hold the numbers since the last confirmed jump in scale, and the numbers
+	// before it. The jump may be a one-off or permanent, so both scales are accepted until later
+	// imports show which.
 	since, before histogram
 	target        *histogram // receives the current import's numbers; nil if they are ignored
 	imports       int
-	confirmed     bool // an import with a confirmed jump has been reached
-	settled       bool // the imports before that jump are obsolete
+	confirmed     bool // an import with a confirmed jump has been visited
+	settled       bool // that jump proved permanent, so older imports are ignored
 
-	batches histogram // numbers from batches since a batch with a confirmed jump
+	batches histogram // numbers that arrived in or after a batch with a confirmed jump
 	from    int64     // the current import's Note.Since
 
-	fill, currentFill fillRate // for all imports used, and for the current import
+	fill, currentFill fillRate // of all imports that were not ignored, and of the current import
 	wasEmpty          bool     // an import that was already visited had no numbers
 	absent            bool     // the current import's Note.Absent
 }
 
-// importsToSettle is the number of imports after a confirmed jump that make the imports before the
-// jump obsolete.
+// importsToSettle is the number of imports after which a confirmed jump in scale counts as
+// permanent. The imports before the jump are then ignored.
 const importsToSettle = 3
 
 // StartImport starts the next older import.

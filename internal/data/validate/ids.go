@@ -11,7 +11,7 @@ import (
 type ids struct {
 	exponent int      // first line with an id in exponent notation
 	line     int      // first line with a long id
-	long     []string // distinct long ids, up to minZerosAfterKept
+	long     []string // distinct ids of over 15 digits; at most minZerosAfterKept are stored
 	zeros    int      // total number of their digits after the 15th
 	kept     bool     // some digit after the 15th is not 0
 	number   int      // first line with an id that is stored as a number and looks rounded
@@ -20,12 +20,15 @@ type ids struct {
 
 const (
 	keptDigits = 15
-	// minZeros is the number of trailing digits that must all be 0 to prove rounding. This happens
-	// by chance in one file in ten thousand.
+	// minZeros is the number of digits after the 15th, summed over distinct ids, that must all be 0
+	// to count as proof of rounding. This happens by chance in one file in ten thousand.
 	minZeros = 4
-	// A table whose ids were intact so far may receive thousands of small batches, so it needs
-	// stronger evidence: minZerosAfterKept zeros in severalIDs distinct ids, or minZerosAfterKept
-	// distinct ids.
+	// If a table's long ids have been intact so far, stronger evidence of rounding is needed,
+	// because the table may receive thousands of small batches. Either of the following is enough:
+	//
+	//   - at least minZerosAfterKept zeros after the 15th digit, in at least severalIDs distinct
+	//     ids
+	//   - minZerosAfterKept distinct ids that look rounded
 	minZerosAfterKept = 6
 	severalIDs        = 3
 
@@ -58,9 +61,9 @@ func (d *ids) observe(line int, text string) {
 	}
 }
 
-// Rounded records the first line whose id is stored as a number that looks rounded; 0 means none.
-// Only workbook and Parquet readers can detect this. float is true if the number's type cannot hold
-// all digits of the id.
+// Rounded records the first line on which an id is stored as a number and looks rounded. Line 0
+// means that there is no such id. Only workbook and Parquet readers can detect this. The float
+// argument is true if the number's type cannot hold all digits of the id.
 func (c *Column) Rounded(line int, float bool) { c.ids.number, c.ids.float = line, float }
 
 // hasLossyExponent reports whether text is a number in exponent notation that has lost digits. It
@@ -75,14 +78,15 @@ func hasLossyExponent(text string) bool {
 	return err == nil && allDigits(decimals) && (power > len(decimals) || power >= keptDigits)
 }
 
-// check returns a warning about rounded ids, or nil. It copies the state from past into note,
-// because the import that established that state may be deleted or expire.
+// check returns a warning about rounded ids, or nil. It also copies what the history records about
+// long ids (Note.Digits) to the new note. Otherwise that information would be lost when the earlier
+// import is deleted or expires.
 func (d *ids) check(past *History, asIs bool, note *Note) *Warning {
 	note.Digits = past.digits
 	found := &Warning{Kind: Rounded, Level: Certain, Hint: "different ids may have become " +
 		"identical; export ids as text, and do not save the file from a spreadsheet"}
 	switch {
-	case d.exponent > 0: // confirming this file does not allow such ids in later files
+	case d.exponent > 0: // warn every time, even if an earlier file was confirmed
 		found.Line = d.exponent
 		found.Message = "this id is written in exponent notation and has lost its last digits"
 		return found

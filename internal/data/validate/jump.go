@@ -28,10 +28,12 @@ const (
 	allNumbers  = "the numbers are"
 )
 
-// compare returns a warning if the scale of a file's numbers differs from past, and otherwise nil.
-// It searches for the threshold beyond which the file has the most significant excess of numbers,
-// which detects a jump in all rows as well as in some. Numbers that are common in other are
-// accepted too.
+// compare returns a warning if the scale of a file's numbers differs from the earlier histogram
+// (past). Otherwise it returns nil.
+//
+// It tries each step as a threshold, and picks the one beyond which the file has the most
+// significant excess of numbers. This detects a jump whether it affects all rows or only some.
+// Numbers that are common in a second accepted histogram (other) do not count as outliers.
 func (s *histogram) compare(past, other *histogram) *Warning {
 	if s.n == 0 || past.n == 0 {
 		return nil
@@ -67,12 +69,12 @@ func (s *histogram) compare(past, other *histogram) *Warning {
 		return jumpWarning(Likely, file.line, allNumbers, steps,
 			earlierRows).withRows(cmp.Or(outliers.n, s.n))
 	case file.n >= minDistinct && len(file.values) == 1 && len(typical.values) > 1:
-		// No warning: the column has one value per file, such as the day's rainfall, so the history
-		// has many rows but few independent values.
+		// Do not warn if the whole file has one value, such as the day's rainfall. The history of
+		// such a column has many rows but few independent values.
 	case past.n >= minHistory && math.Abs(steps) >= jumpSteps &&
 		(s.first > past.top()+driftSteps || s.top() < past.first-driftSteps):
-		// There are too few numbers to rule out one large order, but they are far outside the
-		// earlier range.
+		// The numbers are far outside the earlier range, but there are so few that they could be
+		// one large sales order. So the warning is only Possible.
 		return jumpWarning(Possible, file.line, allNumbers, steps, earlierRows).withRows(s.n)
 	}
 	return nil
@@ -96,8 +98,9 @@ func (s *histogram) compareRecent(recent []float64, past *histogram) *Warning {
 		earlierRows).withRows(s.n)
 }
 
-// tailDistance returns the distance, in steps, between the mean of past and the outliers in s. It
-// considers only outliers on the same side of past's median as the last number.
+// tailDistance returns how many steps the outliers in s are from the mean of the earlier histogram
+// (past). It considers outliers in one direction only: above the earlier median if the last number
+// in s is above it, and otherwise below.
 func (s *histogram) tailDistance(past *histogram) float64 {
 	typical := past.all()
 	sign := signOf(stepOf(s.last) - typical.median)
@@ -118,8 +121,8 @@ func (s *histogram) isCounter(past *histogram, file, typical summary) bool {
 	return again || s.first >= past.top()-1 && s.first <= past.top()+1
 }
 
-// matchingShift returns the shift at the end of the file that consists roughly of the given
-// outliers, or nil if there is none.
+// matchingShift checks whether the outliers are concentrated at the end of the file. If so, it
+// returns the cusum that detected that shift in scale. Otherwise it returns nil.
 func (s *histogram) matchingShift(outliers, typical summary) *cusum {
 	h := &s.up
 	if outliers.mean < typical.mean {
@@ -148,8 +151,8 @@ func (s *histogram) partialJump(outliers, typical summary) *Warning {
 		outliers.mean-typical.mean, earlierRows).withRows(outliers.n)
 }
 
-// sameDigits reports whether a column with few distinct values, such as tax rates, contains only
-// earlier values with the decimal point moved by two or three places.
+// sameDigits reports whether all of a file's values are earlier values with the decimal point moved
+// by two or three places. It applies only to columns with few distinct values, such as tax rates.
 func sameDigits(file, typical summary) bool {
 	if file.n < minDistinct || typical.n < 10 || len(typical.values) > 4*minDistinct ||
 		math.Abs(file.mean-typical.mean) < jumpSteps {
@@ -192,9 +195,10 @@ func (s *histogram) findTwoScales() *Warning {
 	return s.findBimodal(minNumbers)
 }
 
-// findBimodal splits the numbers at the threshold that minimises the variance within the two groups
-// (Otsu, 1979), and warns if the groups are far apart. The halves of a unimodal distribution are at
-// most 3.5 standard deviations apart, or somewhat more in a small sample.
+// findBimodal splits the numbers into two groups, and warns if the groups are far apart. It splits
+// at the threshold that minimises the variance within the groups (Otsu, 1979). Splitting a
+// distribution with a single peak gives groups that are at most 3.5 standard deviations apart, or
+// somewhat more in a small sample, so a warning requires more than that.
 func (s *histogram) findBimodal(minNumbers int) *Warning {
 	var low, high summary
 	narrowest := math.Inf(1)
@@ -209,7 +213,7 @@ func (s *histogram) findBimodal(minNumbers int) *Warning {
 		steps < (3.5+10/math.Sqrt(n))*math.Sqrt(narrowest/n) {
 		return nil
 	}
-	level := Possible // a shop may sell both socks and sofas, but uses one price format
+	level := Possible // two price levels can be genuine, unless only the higher one lacks decimals
 	if high.whole == high.n && 2*low.whole < low.n {
 		level = Likely
 	}
@@ -238,9 +242,10 @@ func jumpWarning(level Level, line int, subject string, steps float64, others st
 		Message: fmt.Sprintf("%s about %.0f %s than in %s", subject, factor, than, others)}
 }
 
-// surprise returns -ln of the probability of seeing k outliers among n new numbers and known
-// outliers among past earlier numbers, if both samples come from the same distribution. This is the
-// leading term of Fisher's exact test.
+// surprise compares two samples: n new numbers, of which k are outliers, and the earlier numbers,
+// whose total and outlier counts are the past and known arguments. It returns -ln of the
+// probability of these counts if both samples come from the same distribution. This is the leading
+// term of Fisher's exact test.
 func surprise(k, n, known, past int) float64 {
 	return logChoose(n+past, k+known) - logChoose(n, k) - logChoose(past, known)
 }

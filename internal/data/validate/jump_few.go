@@ -9,10 +9,11 @@ import (
 // a thousand. That is strict enough for a warning, because few numbers reach this test.
 const minSurpriseFew = 6.9
 
-// checkFewRows looks for numbers in a different unit when there are too few for the main test, as
-// in one sales channel of a small shop. A large order would be just as unusual, so the numbers must
-// also differ in format (integer or decimal) or lie far beyond all earlier numbers. They may still
-// be correct, so this warning never rejects a file.
+// checkFewRows looks for numbers in a different unit when there are too few of them for
+// histogram.compare to detect, as in one sales channel of a small shop. Their size alone is not
+// enough, because a large sales order would be just as unusual. They must also differ in format
+// (integer or decimal), or lie far beyond all earlier numbers. They may still be correct, so this
+// warning never rejects a file.
 func (p *History) checkFewRows(s *histogram) *Warning {
 	past := &p.since
 	file, typical := s.all(), past.all()
@@ -53,10 +54,13 @@ func (p *History) checkFewRows(s *histogram) *Warning {
 		earlierRows).withRows(outliers.n)
 }
 
-// formSurprise returns -ln of the probability that the large outliers are all integers, like cents
-// among euros. If sign is -1, it tests whether the small outliers all have decimals. It returns 0
-// unless that format is rare both overall and among earlier numbers on the same side of the median,
-// because expensive items often have round prices.
+// formSurprise measures how unusual the format of the outliers is, as -ln of the probability that
+// it arose by chance. If sign is 1, it tests whether the large outliers are all integers, like
+// cents among euros. If sign is -1, it tests whether the small outliers all have decimals.
+//
+// It returns 0 unless that format is rare among the earlier numbers. It must also be rare among the
+// earlier numbers on the outliers' side of the median, because expensive items often have round
+// prices.
 func (s *histogram) formSurprise(outliers, typical summary, sign int) float64 {
 	like := func(g summary) int {
 		if sign < 0 {

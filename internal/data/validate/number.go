@@ -19,8 +19,9 @@ func allDigits(text string) bool {
 }
 
 // parseLenient parses a cell whose column type is not known yet. It is fast and lenient, because
-// the value is only compared and never stored. If comma is true, a single comma or point is
-// interpreted as in 1.249,5. It also returns the number of decimal places.
+// the value is only compared and never stored. The comma argument resolves ambiguous numbers such
+// as 1.249: if it is true, a point separates thousands and a comma starts the decimals.
+// parseLenient also returns the number of decimal places.
 func parseLenient(text string, comma bool) (x float64, decimals int, ok bool) {
 	if text == "" {
 		return 0, 0, false

@@ -11,8 +11,9 @@ type Pending struct {
 	Mended int  `json:"mended,omitempty"` // how many have been corrected so far
 }
 
-// Corrects reports whether replacing before with after undoes the flagged jump. It requires a
-// factor of eight, which is more than price changes or refunds cause.
+// Corrects reports whether replacing a value (before) with a new one (after) undoes the flagged
+// jump in scale. The value must change by a factor of at least eight, which is more than price
+// changes or refunds cause.
 func (p Pending) Corrects(before, after float64) bool {
 	const factor = 8
 	before, after = math.Abs(before), math.Abs(after)

@@ -1,9 +1,9 @@
 package validate
 
-// RateIncreased reports whether the rate k/n among new values is far higher than the rate
-// known/past among earlier values: at least twice as high, and statistically significant. It
-// applies the test for jumps in scale to any kind of unusual value. It returns false for impossible
-// counts.
+// RateIncreased reports whether unusual values have become far more frequent. Among n new values, k
+// are unusual. The known and past arguments are the unusual and total counts of the earlier values.
+// The new rate must be at least twice as high, and the difference must be statistically significant
+// by the same test as for jumps in scale. It returns false for impossible counts.
 func RateIncreased(k, n, known, past int64) bool {
 	if k < 1 || k > n || known < 0 || known >= past {
 		return false

@@ -38,7 +38,7 @@ type Warning struct {
 	Pending Pending // the numbers to correct
 
 	partial bool         // only some rows have jumped
-	code    reasons.Code // the direction of a jump
+	code    reasons.Code // for a jump in scale: whether the numbers became larger or smaller
 }
 
 // Kind is the category of a warning.
@@ -98,16 +98,16 @@ type Review struct {
 	// Recent holds, per column, the numbers that arrived just before this file. It is used when
 	// rows arrive in small batches.
 	Recent map[string][]float64
-	Keyed  bool // defer jump warnings to Held until the changed rows are known
+	Keyed  bool // the table has a key, so jump warnings wait in Held for CheckChanges
 	Open   int  // number of rows without a label
 	// Newest is the latest timestamp in the table's last rows, or zero if unknown.
 	Newest time.Time
-	Daily  bool // the last rows span several days within a few weeks, so they are not monthly
+	Daily  bool // the table's last rows fall on several days within a few weeks (not monthly data)
 
 	Notes  Notes     // result: metadata that the table should store
 	Warned []Warning // result: warnings that did not reject the file
 	Totals int       // result: number of skipped rows of totals
-	Held   []Warning // result: jump warnings deferred because of Keyed
+	Held   []Warning // result: jump warnings that wait for CheckChanges; see Keyed
 
 	Sheet     string // result: the name of the sheet that was read, if the file is a workbook
 	OnlySheet bool   // result: no other sheet has values, not even a hidden one
@@ -124,9 +124,10 @@ func (r *Review) Confirms(stored reasons.Warning) bool {
 // maxListed limits how many warnings are listed, because a table may have thousands of columns.
 const maxListed = 8
 
-// Decide returns an error if any warning rejects the file, and otherwise the texts of the warnings.
-// If asIs is true, the user has confirmed the file and only Notation warnings remain, because they
-// describe how values were interpreted.
+// Decide returns an error if any warning rejects the file. Otherwise it returns the texts of the
+// warnings. The asIs argument is true if the user has confirmed that the file is correct. All
+// warnings are then dropped except those of kind Notation, which describe how values were
+// interpreted.
 func (r *Review) Decide(file string, all []Warning, asIs bool) (warnings []string, err error) {
 	var stops []string
 	r.Warned = nil

@@ -7,9 +7,10 @@ type Skipped struct {
 	Rows  int      `json:"rows"`            // number of skipped bad rows
 	First []string `json:"first,omitempty"` // the first five errors, with file, line and column
 
-	// These four fields are set only with Schema.Grow. NoOutcome and NoOwner count the rows skipped
-	// because they have no label yet or lack a required row owner. Further lists the file's columns
-	// that are not in the schema, and Absent lists the optional columns that the file lacks.
+	// These four fields are set only if the schema has Grow set. NoOutcome counts the rows that
+	// were skipped because they have no label yet. NoOwner counts those skipped because they lack a
+	// required row owner. Further lists the file's columns that are not in the schema. Absent lists
+	// the optional columns that the file lacks.
 	NoOutcome int      `json:"no_outcome,omitempty"`
 	NoOwner   int      `json:"no_owner,omitempty"`
 	Further   []string `json:"further_columns,omitempty"`
@@ -23,11 +24,12 @@ type Skipped struct {
 	// rows.
 	OneLabel string `json:"one_label,omitempty"`
 
-	// These two fields are set only with parse.Config.Earlier. Dialect holds the format options
-	// that the table should save, and Notes describes how they have changed.
+	// These two fields are set only if the caller passed the table's saved format options in
+	// parse.Config.Earlier. Dialect holds the format options that the table should now save, and
+	// Notes describes how they have changed.
 	Dialect *dialects.Dialect `json:"-"`
 	Notes   []string          `json:"notes,omitempty"`
-	// Zone is the time zone that replaced the schema's because of parse.Config.SetsZone. It is
-	// empty if the zone was not replaced.
+	// Zone is the time zone that was used instead of the schema's zone, which happens only if
+	// parse.Config.SetsZone is true. It is empty if the zone was not replaced.
 	Zone string `json:"-"`
 }

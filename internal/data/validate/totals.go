@@ -11,9 +11,9 @@ import (
 )
 
 // Totals detects rows of totals among the unparsed rows of a table. It recognises them by their
-// sums, so it works in any language. Small numbers can add up by chance, so it scores the evidence
-// as -log10 of a probability, based on how many digits match, how many rows were summed, and how
-// else the row differs from the rest.
+// sums, so it works in any language. Small numbers can add up by chance, so each candidate row gets
+// a score: -log10 of the probability of a chance match. The score depends on how many digits match,
+// how many rows were summed, and whether the row differs from the rest in other ways.
 type Totals struct {
 	names   []string
 	comma   bool
@@ -41,15 +41,18 @@ type columnSums struct {
 // The score that a row needs to count as a total, and the score that each clue adds.
 const (
 	minEvidence      = 7
-	wordEvidence     = 5 // a cell is just a word like Total; "Colgate Total" scores gapEvidence
-	gapEvidence      = 3 // a cell is empty or text, where all other rows have a value or a number
+	wordEvidence     = 5 // a cell is only a word like Total ("Colgate Total" adds just gapEvidence)
+	gapEvidence      = 3 // a cell is empty where other rows have a value, or text among numbers
 	positionEvidence = 1.5
 )
 
-// NewTotals returns a detector for a table with the given column names. ahead holds the first
-// non-blank rows, and whole is true if those are all the rows. comma is true if numbers use a
-// decimal comma. If eager is true, a first row counts as a total if it exceeds the sum of many
-// following rows; otherwise End must confirm it.
+// NewTotals returns a detector for a table with the given column names. The other arguments are:
+//
+//   - comma: whether numbers use a decimal comma.
+//   - ahead: the table's first non-blank rows.
+//   - whole: whether those are all of its rows.
+//   - eager: whether the first row counts as a total as soon as it exceeds the sum of many
+//     following rows. Otherwise End checks it against the sum of all rows.
 func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) *Totals {
 	fresh := func() *Totals {
 		return &Totals{names: names, comma: comma, columns: make([]columnSums, len(names)),
@@ -68,7 +71,8 @@ func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) 
 	}
 	rest.read(ahead[0])
 	if whole {
-		if rest.rows > 1 || hasTotalWord(ahead[0]) { // of two equal rows, the second is the total
+		// if a table has just two equal rows, the second is the total
+		if rest.rows > 1 || hasTotalWord(ahead[0]) {
 			t.opening = rest.check(ahead[0], true, "below")
 		}
 	} else if k := rest.exceeded(); k >= 0 &&
@@ -201,11 +205,12 @@ func (t *Totals) add(fields []string) {
 	}
 }
 
-// check returns an error if the row in t.values is a total. edge is true for the first or last row.
-// where is the position of the summed rows, "above" or "below".
+// check returns an error if the row in t.values is a total. The edge argument is true for the
+// table's first or last row. The where argument is "above" or "below", and tells the message where
+// the summed rows are.
 func (t *Totals) check(fields []string, edge bool, where string) error {
 	best, evidence, others, large := -1, 0.0, 0.0, false
-	tried, agree := 0, 0 // column counts
+	tried, agree := 0, 0 // numbers of columns that were compared, and whose sums match
 	for k := range t.columns {
 		c, x := &t.columns[k], t.values[k]
 		if math.IsNaN(x) || x == 0 || c.n < min(2, max(1, t.rows)) {
@@ -235,7 +240,8 @@ func (t *Totals) check(fields []string, edge bool, where string) error {
 		wordEvidence*float64(oneIf(alone)) + gapEvidence*float64(oneIf(gap || word && !alone)) +
 		positionEvidence*float64(oneIf(edge))
 	switch {
-	// With few rows, sums match by chance (1 + 1 = 2), so also require a word or a gap.
+	// With few rows, sums match by chance (1 + 1 = 2). In that case also require a word like Total,
+	// or a cell that is unusually empty or non-numeric (see the gap method).
 	case best >= 0 && evidence >= minEvidence &&
 		(word || gap && (edge || t.rows > 1) || t.rows > minDistinct):
 		return totalError(t.names[best], "is the sum of the rows "+where)
@@ -245,8 +251,8 @@ func (t *Totals) check(fields []string, edge bool, where string) error {
 	return nil
 }
 
-// evidence scores how strongly a cell matches the column's sum minus base. It returns 0 if they
-// differ.
+// evidence scores how strongly a cell matches the column's sum. For a subtotal, base is the sum at
+// the previous total, and is subtracted first. The score is 0 if the cell does not match.
 func (c *columnSums) evidence(text string, comma bool, base float64) float64 {
 	x, decimals, _ := parseLenient(text, comma)
 	sum, unit := c.sum-base, math.Pow10(-decimals)
@@ -255,18 +261,19 @@ func (c *columnSums) evidence(text string, comma bool, base float64) float64 {
 		room *= math.Sqrt(float64(c.n))
 	}
 	room = max(room, 1e-9*math.Abs(x))
-	if math.Abs(x-sum) > room*(1+1e-6) || math.Abs(x) >= 1e15 { // huge values are ids
+	if math.Abs(x-sum) > room*(1+1e-6) || math.Abs(x) >= 1e15 { // numbers of 16 or more digits are ids
 		return 0
 	}
 	rows := max(1, math.Abs(sum)/c.size*float64(c.n)) // effective row count; lower if signs cancel out
 	digits := math.Log10(math.Abs(x) / (2 * room))
-	if c.n > 1 { // ignore digits explained by the largest value, which may simply recur
+	if c.n > 1 { // the cell may just repeat the largest value, so count only digits beyond that
 		digits = min(digits, math.Log10((c.size-c.largest)/room))
 	}
 	for round := math.Abs(x); decimals == 0 && round >= 10 && math.Mod(round, 10) == 0; round /= 10 {
 		digits--
 	}
-	if c.size >= c.largest*float64(c.n)*(1-1e-9) { // all values are equal, so only the count matches
+	// all values are equal, so a match shows only the number of rows
+	if c.size >= c.largest*float64(c.n)*(1-1e-9) {
 		digits = min(digits, math.Log10(rows))
 	}
 	if base == 0 && c.n > 1 && math.Abs(x) <= c.largest {
@@ -275,8 +282,8 @@ func (c *columnSums) evidence(text string, comma bool, base float64) float64 {
 	return max(.5, digits+2*math.Log10(rows))
 }
 
-// exceeded returns a column in which the row in t.values is at least the sum of 50 or more other
-// rows, or -1 if there is none.
+// exceeded looks for a column in which the current row's value (in t.values) is at least the sum of
+// all other rows, of which there must be 50 or more. It returns the column's index, or -1.
 func (t *Totals) exceeded() int {
 	for k, c := range t.columns {
 		if c.n >= 50 && math.Abs(t.values[k]) >= c.size {
@@ -302,9 +309,9 @@ func (t *Totals) gap(fields []string) bool {
 	return false
 }
 
-// zeros reports whether the row in t.values has no non-zero number, while the other rows, if any,
-// do. This is typical of the total for a day without rows, and of a total whose formulas were never
-// calculated.
+// zeros reports whether all numbers in the current row (t.values) are 0 although other rows have
+// non-zero numbers. It is also true if they are all 0 and there are no other rows. This is typical
+// of the total for a day without rows, and of a total whose formulas were never calculated.
 func (t *Totals) zeros() bool {
 	return !slices.ContainsFunc(t.values, func(x float64) bool { return math.Abs(x) > 0 }) &&
 		(t.rows == 0 || slices.ContainsFunc(t.columns, func(c columnSums) bool { return c.n > 0 }))

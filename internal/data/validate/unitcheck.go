@@ -9,9 +9,10 @@ type TypicalRange struct {
 	Max float64 `json:"Most"`
 }
 
-// UnitCheck detects whether a table's column is in a different unit than Typical suggests. It finds
-// a difference in most rows, in some imports, or in the newest rows. Pass it the numbers in arrival
-// order, and call EndImport between imports. A zero value with Typical set is ready for use.
+// UnitCheck detects whether a table's column uses a different unit than other nodes, by comparing
+// its numbers with the range in Typical. The difference may affect most rows, some imports, or only
+// the newest rows. Pass it the numbers in arrival order, and call EndImport between imports. A zero
+// value with Typical set is ready for use.
 type UnitCheck struct {
 	Typical TypicalRange
 
@@ -19,14 +20,14 @@ type UnitCheck struct {
 	up, down side
 }
 
-// side tracks the outliers in one direction: numbers at least jumpSteps above, or below, the
-// typical range. It keeps the segments in which outliers most outnumber other values (Page's CUSUM,
-// as in cusum).
+// side tracks the outliers in one direction, either above or below the typical range. An outlier is
+// at least jumpSteps outside that range. A side keeps the runs of consecutive numbers in which
+// outliers outnumber other values by the most (Page's CUSUM, as in the cusum type).
 type side struct {
 	all, current segment // the whole table, and the current import
 	newest       segment // the segment that ends at the last number
 	imports      segment // the run of imports that ends at the last import
-	best         segment // the run of whole imports with the largest lead
+	best         segment // the run of whole imports in which outliers most outnumber other values
 }
 
 // segment summarises consecutive numbers.
@@ -45,7 +46,8 @@ func (s *segment) add(o segment) {
 	s.lead, s.rises, s.falls = s.lead+o.lead, s.rises+o.rises, s.falls+o.falls
 }
 
-// extend is like add, but resets the segment when its lead is no longer positive.
+// extend is like add, but resets the segment once its outliers no longer outnumber its other
+// values.
 func (s *segment) extend(o segment) {
 	s.add(o)
 	if s.lead <= 0 {
@@ -89,8 +91,8 @@ func (a *UnitCheck) EndImport() {
 	}
 }
 
-// Check returns a warning, or nil. Call it after the last number. others names the source of the
-// typical range in the message.
+// Check returns a warning, or nil. Call it after the last number. The others argument is the phrase
+// that the message uses for the source of the typical range.
 func (a *UnitCheck) Check(others string) *Warning {
 	a.EndImport()
 	if subject, outliers := a.up.check(); outliers.n > 0 {
@@ -104,8 +106,8 @@ func (a *UnitCheck) Check(others string) *Warning {
 
 func (s *side) check() (subject string, _ segment) {
 	n := float64(s.all.n)
-	// Ignore a file that merely ends with its most expensive items: then earlier files have such
-	// outliers too, or the rows are sorted.
+	// Do not flag the newest numbers if a file merely ends with its most expensive items. In that
+	// case, earlier files have such outliers too, or the rows are sorted.
 	newest := 2*s.newest.outliers >= s.all.outliers &&
 		10*min(s.newest.rises, s.newest.falls) > s.newest.rises+s.newest.falls
 	switch {
@@ -119,9 +121,9 @@ func (s *side) check() (subject string, _ segment) {
 	return "", segment{}
 }
 
-// isSignificant reports whether a segment's lead is too large to be chance, and its scale also
-// differs from the rest of the table. The second condition excludes a good week in an expensive
-// shop.
+// isSignificant reports whether a segment has too many outliers to be chance, and its scale also
+// differs from the rest of the table. The second condition prevents a warning when a shop whose
+// prices are always high has a good week.
 func (s *side) isSignificant(part segment) bool {
 	rest := s.all.n - part.n
 	if rest < minHistory || float64(part.lead) < 8+2*math.Log(float64(s.all.n)) {
@@ -131,7 +133,8 @@ func (s *side) isSignificant(part segment) bool {
 	return math.Abs(steps) >= jumpSteps-driftSteps/2.
 }
 
-// stepsAbove returns how many steps the outliers lie above size, on average.
+// stepsAbove returns how many histogram steps the outliers lie above the given magnitude, on
+// average.
 func (s segment) stepsAbove(size float64) float64 {
 	return float64(s.outlierSteps)/float64(s.outliers) - float64(stepOf(size))
 }

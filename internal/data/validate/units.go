@@ -17,24 +17,26 @@ type units struct {
 	larger   bool // some number above 1 has no unit
 	marked   bool // the current number has a unit
 
-	// If there are no earlier imports, the first unit in the file is the expected one. lead is the
-	// count of values in that unit minus the count of skipped values in other units. other is the
-	// unit of the last skipped value.
+	// If there are no earlier imports, the file's first unit is expected, and values in other units
+	// are skipped. These fields detect that the first unit was itself the exception. The lead field
+	// is the count of values in the first unit minus the count of skipped values. The other field
+	// is the unit of the last skipped value.
 	lead  int
 	other string
 }
 
 const (
 	percent = "%"
-	// fraction is a pseudo-unit, used in a Note for numbers up to 1 without a unit in a column that
-	// has also contained percentages.
+	// fraction is a pseudo-unit for numbers up to 1 that have no unit, such as 0.1. A Note uses it
+	// in a column that has also contained percentages, such as 10%.
 	fraction = "1"
 	maxUnits = 8
 )
 
-// CheckUnit is like Column.Amount, but also checks the unit so that a bad row can be skipped. It
-// returns an error, and does not record the value, if the unit differs from that of earlier imports
-// or, if they had none, from the first unit in the column.
+// CheckUnit is like Column.Amount, but also checks the unit at once, so that a bad row can be
+// skipped. The expected unit is that of earlier imports or, if they had none, the first unit in the
+// file's column. If the value has a different unit, CheckUnit returns an error and does not record
+// the value.
 func (r *Review) CheckUnit(name string, c *Column, line int, text string) error {
 	u, n := &c.units, len(c.units.names)
 	c.Amount(line, text)
@@ -136,7 +138,7 @@ func (u *units) check(numbers *histogram, past *History, note *Note) *Warning {
 	case len(names) == 0 && u.fraction == 0: // this file has no units, so keep the former unit
 		note.Former = past.former
 	}
-	if u.lead < 0 { // the first value was the outlier
+	if u.lead < 0 { // other units are more common, so the first value was the wrong one
 		w := unitWarning(u.names[0], "many other values", u.other)
 		w.Line = u.lines[0]
 		return w
@@ -155,8 +157,8 @@ func (u *units) check(numbers *histogram, past *History, note *Note) *Warning {
 	return nil
 }
 
-// unitsFor returns the units that a file may use. A confirmed change of unit may be an exception or
-// the new norm, so the next file may return to the former unit.
+// unitsFor returns the units that a file may use. A confirmed change of unit may have been a
+// one-off, so the next file is allowed to return to the former unit.
 func (p *History) unitsFor(file *units) []string {
 	if len(file.names) > 0 && sameUnit(file.names[0], p.former) ||
 		len(file.names) == 0 && p.former == fraction && file.fraction > 0 && !file.larger {
@@ -165,8 +167,9 @@ func (p *History) unitsFor(file *units) []string {
 	return strings.Fields(p.units)
 }
 
-// unitsAfter returns the units that later files may use. The file's units replace a single known
-// unit. A confirmed mixture of units is kept, because one day's file need not contain them all.
+// unitsAfter returns the units that later files may use. If the table had at most one unit, the
+// file's units replace it. If the table had a confirmed mixture of units, the file's units are
+// added to the mixture, because one day's file need not contain them all.
 func unitsAfter(known, file []string) []string {
 	if len(known) <= 1 && len(file) > 0 {
 		return file

@@ -138,7 +138,7 @@ func (r *Reader) Fixed(n int) []byte {
 		return r.Next(n)
 	}
 	if r.retainable -= n; r.retainable < 0 && n <= r.Left() {
-		r.Fail("a value of %d bytes is too long", n)
+		r.Fail("a value of %d bytes exceeds the reader's memory limit", n)
 	}
 	return bytes.Clone(r.Next(n))
 }

@@ -19,8 +19,10 @@ type stream struct {
 }
 
 // NewStream returns a Reader that reads at most size bytes from a stream. An error from the stream
-// becomes the Reader's error. Bytes, String and Fixed return copies, limited to keep bytes in
-// total, so use Next for bulk data. A *bytes.Buffer is read in place.
+// becomes the Reader's error. A *bytes.Buffer is read in place.
+//
+// Bytes, String and Fixed return copies, and the keep argument limits the total size of those
+// copies in bytes. Use Next for bulk data, which does not count towards the limit.
 func NewStream(from io.Reader, size int64, keep int) *Reader {
 	r := &Reader{stream: stream{source: from, retainable: keep}}
 	if size < 0 || size > math.MaxInt32 {

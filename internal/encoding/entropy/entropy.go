@@ -46,7 +46,7 @@ func bitsOf[T int32 | int64]() int {
 // scratch holds the temporary lists for one block. It is allocated on the stack.
 type scratch struct {
 	runs, values [Block]uint64
-	// for nested sparse lists; each level is at most a third of its parent
+	// nested holds the lists inside sparse lists. Each is at most a third as long as its parent.
 	nested [Block + 32]uint64
 }
 
@@ -160,7 +160,7 @@ func joinRuns[T int32 | int64](dst []T, runs, values []uint64, signs *[Block / 3
 			return false
 		}
 		minus := uint64(signs[uint(i)/32%(Block/32)] >> (uint(i) % 32) & 1)
-		x := values[i] + 1 - minus // for a negative integer, x is its bitwise complement
+		x := values[i] + 1 - minus // the integer if positive, or its bitwise complement if negative
 		union |= x
 		dst[at] = T(x ^ -minus)
 		at++

@@ -11,7 +11,8 @@ const (
 	packed = iota // a six-bit width, then each number in that many bits
 	rice          // k in unary; for each number x, x>>k in unary and its k low bits (Rice 1979)
 	gamma         // k in unary; exponential Golomb codes of order k, for heavy tails (Teuhola 1978)
-	sparse        // count of non-zeros, list of zero runs, list of non-zero values minus one
+	// the count of non-zeros, a list of zero-run lengths, and a list of the values minus one
+	sparse
 )
 
 const (
@@ -23,7 +24,7 @@ const (
 	minSparseLen = 16
 )
 
-// list writes u in the shortest code that it finds. It uses nested as scratch space.
+// list writes u in the shortest code that it finds. The nested slice is scratch space.
 func (w *writer) list(u, nested []uint64) {
 	var sum, union uint64
 	var nonZero int
@@ -155,8 +156,8 @@ func (w *writer) sparse(u []uint64, n int, nested []uint64) {
 	w.list(values, nested)
 }
 
-// list reads a list into u. Even for corrupt input, the numbers exceed 2^63 by at most a small
-// constant.
+// list reads a list into u. Even if the input is corrupt, no number exceeds 2^63 by more than a
+// small constant, so callers need not check for overflow.
 func (r *reader) list(u, nested []uint64) {
 	switch r.readBits(2) {
 	case packed:

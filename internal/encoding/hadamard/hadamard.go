@@ -43,8 +43,8 @@ func blocks(v []float32) [][]float32 {
 	return [][]float32{v[:n], v[len(v)-n:]}
 }
 
-// flipSigns flips the signs of the coordinates at random, and scales them so that the norm is
-// preserved after transform.
+// flipSigns flips the signs of the coordinates at random. It also scales them by 1/√len(v), so that
+// a following call to transform restores the original norm.
 func flipSigns(v []float32, random *rand.PCG) {
 	scale := math.Float32bits(float32(1 / math.Sqrt(float64(len(v)))))
 	var signs uint64

@@ -13,14 +13,15 @@ import (
 // Int is the type of integers that can be packed.
 type Int interface{ ~int32 | ~int64 }
 
-// CheckWidth returns an error if packed integers would fit in fewer than width bytes, or do not fit
-// in T. bits is the bitwise OR that Unpack returned for them.
+// CheckWidth returns an error if packed integers use more bytes each (width) than they need, or if
+// they do not fit in T. The bits argument is the result of Unpack for those integers.
 func CheckWidth[T Int](width int, bits uint64) error {
 	if width > 1 && bits>>(8*(width-1)-1) == 0 {
-		return fmt.Errorf("integers are encoded in %d bytes each but would fit in fewer", width)
+		return fmt.Errorf("integers are encoded in %d bytes each; expected the smallest width that "+
+			"holds them", width)
 	}
 	if narrow := T(1)<<31 < 0; narrow && bits>>31 != 0 {
-		return fmt.Errorf("%d-byte integers do not fit in 32 bits", width)
+		return fmt.Errorf("one of the %d-byte integers does not fit in 32 bits", width)
 	}
 	return nil
 }

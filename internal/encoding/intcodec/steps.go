@@ -24,8 +24,9 @@ const (
 // 4e-6, which is negligible for a parameter, and its grid covers ±32.
 const FirstStep = -18 * StepsPerOctave
 
-// Maximum change of a step exponent between consecutive rounds, except for the first change from
-// FirstStep. A finer step only makes updates larger, so the exponent may fall faster than it rises.
+// Limits on how much a step exponent may change between consecutive rounds. They do not apply to
+// the first change from FirstStep. The exponent may fall faster than it rises, because the only
+// cost of a finer step is that updates take more bytes.
 const (
 	MaxStepRise = 2 * StepsPerOctave
 	MaxStepFall = 4 * StepsPerOctave
@@ -50,8 +51,9 @@ func StepAtMost(size float64) int32 {
 // NearestStep returns the step exponent whose step size is closest to size on a logarithmic scale.
 func NearestStep(size float64) int32 { return StepAtMost(size * 1.0905) } // 2^(1/8)
 
-// CheckStep rejects step exponents in next that are out of range or too far from the previous
-// round's exponents in before. before is empty if the previous round used FirstStep.
+// CheckStep returns an error if a new step exponent (in next) is out of range, or too far from the
+// previous round's exponent (in before). Pass an empty before slice if the previous round used
+// FirstStep.
 func CheckStep(before, next []int32) error {
 	if len(before) > 0 && len(next) != len(before) {
 		return fmt.Errorf("got %d step sizes, but the previous round had %d", len(next), len(before))

@@ -56,8 +56,8 @@ func convertNumbers(v any) any {
 	return v
 }
 
-// Next decodes the value that follows an object key, without rounding large integers. text must be
-// the whole input of d.
+// Next decodes the value that follows an object key, without rounding large integers. The text
+// argument must be the complete JSON input that the decoder is reading.
 func Next(d *json.Decoder, text []byte) (v any, err error) {
 	from := d.InputOffset()
 	if err := d.Decode(&v); err != nil || !MayBeRounded(v) {

@@ -13,8 +13,8 @@ import (
 // A safetensors file can have other files attached, such as a model's text encoders. The result is
 // still a valid safetensors file with the original metadata and tensors. The attachments are stored
 // as extra byte tensors at the start, each padded to a multiple of eight bytes. They are followed
-// by a tensor that holds the original header. The original file is therefore an exact suffix of the
-// new file, and its digest is unchanged.
+// by a tensor that holds the original header. The new file therefore ends with an exact copy of the
+// original file, which can be extracted with its digest unchanged.
 const (
 	attachedPrefix = "choir.attached."
 	paddingPrefix  = "choir.padding."
@@ -59,8 +59,8 @@ func (f *File) HasAttachments() bool {
 	return slices.ContainsFunc(f.Tensors, func(t Tensor) bool { return t.Name == headerName })
 }
 
-// Detach is the inverse of Attach. The results share memory with file. If file was not written by
-// Attach, Detach returns it unchanged, whatever its format.
+// Detach is the inverse of Attach. The results share memory with the input. Input that was not
+// written by Attach is returned unchanged, whatever its format.
 func Detach(file []byte) (original []byte, attachments map[string][]byte, _ error) {
 	f, unreadable := Read(file)
 	if unreadable != nil || !f.HasAttachments() {

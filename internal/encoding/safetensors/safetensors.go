@@ -114,7 +114,7 @@ func (f *File) readHeader() (map[string]json.RawMessage, error) {
 }
 
 // readTensor parses a tensor's header entry. The tensor must have a known type and lie within the
-// data section, which is body bytes long.
+// file's data section, whose length in bytes is the body argument.
 func readTensor(text json.RawMessage, body int) (h tensorHeader, err error) {
 	if err := json.Unmarshal(text, &h); err != nil {
 		return h, err
@@ -134,7 +134,8 @@ func readTensor(text json.RawMessage, body int) (h tensorHeader, err error) {
 		size *= d
 	}
 	if from, to := h.Offsets[0], h.Offsets[1]; from < 0 || to < from || to > body || to-from != size {
-		return h, fmt.Errorf("offsets %v are invalid for a tensor of %d bytes", h.Offsets, size)
+		return h, fmt.Errorf("offsets %v are invalid; expected a range of %d bytes within the file's "+
+			"data section", h.Offsets, size)
 	}
 	return h, nil
 }
@@ -145,7 +146,8 @@ type byteRange struct {
 	from, to int
 }
 
-// checkRanges returns an error unless the tensors cover all size bytes without gaps or overlaps.
+// checkRanges returns an error unless the tensors cover the whole data section, of the given size
+// in bytes, without gaps or overlaps.
 func checkRanges(places []byteRange, size int) error {
 	slices.SortStableFunc(places, func(a, b byteRange) int { return cmp.Compare(a.from, b.from) })
 	at := byteRange{}

@@ -11,8 +11,8 @@ import (
 )
 
 // HasDistance reports whether a Distance can be computed for the models of schema s, which may be
-// nil. It is false for recommenders: they rank a few items among thousands, and their metric
-// already measures that ranking.
+// nil. It is false for recommenders, whose output is a ranking of a few items among thousands.
+// Their metric already measures that ranking, so no distance is needed.
 func HasDistance(s *schemas.Schema) bool { return s != nil && s.LabelColumn().Kind != schemas.ID }
 
 const (
@@ -113,9 +113,9 @@ func DistanceBetween(full, variant *Recorder) Distance {
 // the full model's predictions are constant.
 const minVariance = 1e-10
 
-// Unexplained returns 1 − R², capped at 1: the squared differences as a fraction of the variance of
-// the full model's predictions. A variant that predicts a constant scores 1, however rare the label
-// is.
+// Unexplained returns 1 − R², capped at 1. This is the mean squared difference between the two
+// models' predictions, divided by the variance of the full model's predictions. A variant that
+// predicts a constant scores 1, however rare the label is.
 func (d Distance) Unexplained() float64 {
 	if d.squaredErrors == 0 {
 		return 0

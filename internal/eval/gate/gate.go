@@ -27,19 +27,20 @@ const (
 	million = 1_000_000 // gates and distances are in millionths
 
 	lossFactor = 5
-	// These multiples of the gate limit the distance. int8 and pruned variants are approximate
-	// copies of the full model. A student is trained separately, so its errors add to those of the
-	// full model and it gets a wider limit.
+	// A variant's distance from the full model (see Distance) may be at most its gate times one of
+	// these factors. int8 and pruned variants are approximate copies of the full model. A student
+	// is trained separately, so its errors add to those of the full model and it gets a wider
+	// limit.
 	copyFactor, studentFactor = 5, 10
 
-	// minReferenceLoss is a floor on the cross entropy against which a relative increase is
-	// measured, in millionths of a nat. A model with almost no loss can double it without
-	// noticeably changing its predictions.
+	// minReferenceLoss is the smallest cross entropy that a relative increase is measured against,
+	// in millionths of a nat. A floor is needed because a loss of almost 0 can double without any
+	// noticeable change in the predictions.
 	minReferenceLoss = 50_000
-	// lossAllowance is an additional tolerance for the total loss over all rows, in nats. If a
-	// variant predicts the true probabilities, its total loss exceeds that of any other model by 3
-	// with a probability of at most e^-3 (5 %), for any number of rows. This follows from Markov's
-	// inequality for the likelihood ratio.
+	// lossAllowance is an additional tolerance for the total loss over all rows, in nats. It keeps
+	// a good variant from failing by chance. Even a variant that predicts the true probabilities
+	// can have a total loss 3 nats above another model's, but with a probability of at most e^-3 (5
+	// %), for any number of rows. This follows from Markov's inequality for the likelihood ratio.
 	lossAllowance = 3
 )
 

@@ -2,9 +2,9 @@ package gate
 
 import "choir.example/model"
 
-// Hint returns advice for a variant that failed its quality gate. If pushed is true, the variants
-// were configured on the command line and the advice names flags. Otherwise it names keys of the
-// job file.
+// Hint returns advice for a variant that failed its quality gate. The pushed argument is true if
+// the variants were configured on the command line, as with choir model push. The advice then names
+// flags; otherwise it names keys of the job file.
 func Hint(variant string, pushed bool) string {
 	switch {
 	case variant == model.VariantInt8 && pushed:
@@ -14,7 +14,7 @@ func Hint(variant string, pushed bool) string {
 	case variant == model.VariantPrunedInt8 && pushed:
 		return "lower --prune, or run choir model compress to find a value that passes"
 	case variant == model.VariantPrunedInt8:
-		return "lower prune, or raise gate_pruned to accept the loss in quality"
+		return "lower prune in the job file, or raise gate_pruned to accept the loss in quality"
 	case pushed:
 		return "provide more real rows with --public, choose a larger --student or raise " +
 			"--student-epochs; to skip the student, pass --student none"

@@ -8,10 +8,11 @@ import (
 	"choir.example/internal/eval/review"
 )
 
-// A node sends its distances in the scalars of its update, after its review, and splits each number
-// into digits in the same way. Distances are therefore masked together with the review, and are
-// sent only in rounds that have a review. A node with an older version sends no scalars, which
-// counts as zero rows and zero error. docs/internals/wire.md describes the format.
+// A node sends its Distance sums as integers in the scalars field of its update. They follow the
+// node's review (see package review) and are split into digits like the review's numbers. Distances
+// are therefore masked together with the review, and are sent only in rounds that have a review. A
+// node with an older version of choir sends no scalars, which counts as zero rows and zero error.
+// docs/internals/wire.md describes the format.
 
 const (
 	digits       = 4
@@ -19,9 +20,9 @@ const (
 	fractionBits = 50 // fractional bits; the largest sum also needs 34 integer bits
 )
 
-// Layout describes how the distances of an evaluation round are arranged in an update's scalars.
-// The round's list of candidates starts with the full models, each followed by its other variants.
-// The zero value describes a round without distances.
+// Layout describes how the distances of an evaluation round are arranged in an update's scalars. It
+// relies on the order of the round's candidates (the models to evaluate): each full model is
+// followed by its other variants. The zero value describes a round without distances.
 type Layout struct {
 	Models   int // number of full models
 	Variants int // variants per full model, including the full model; at least 2
@@ -75,7 +76,8 @@ func readNumber(scalars []int64, i int) (x float64) {
 // nodes.
 func (l Layout) Check(scalars []int64, nodes int64) error {
 	if len(scalars) != l.Len() {
-		return fmt.Errorf("distances have %d scalars; expected %d", len(scalars), l.Len())
+		return fmt.Errorf("the variants' distances from the full model have %d scalars; expected %d",
+			len(scalars), l.Len())
 	}
 	for i, digit := range scalars {
 		at, lowest := i%l.scalarsPerModel(), int64(0)
@@ -83,18 +85,21 @@ func (l Layout) Check(scalars []int64, nodes int64) error {
 			lowest = -nodes * review.MaxDigit
 		}
 		if digit < lowest || digit > nodes*review.MaxDigit {
-			return fmt.Errorf("distances: scalar %d is out of bounds", i)
+			return fmt.Errorf("the variants' distances from the full model are invalid: scalar %d is out "+
+				"of range", i)
 		}
 		if at == 0 && (digit > nodes || scalars[i+1] < digit || scalars[i+1] > digit*maxRecorded) {
-			return errors.New("distances: the row count is inconsistent with the number of nodes")
+			return errors.New("the variants' distances from the full model are invalid: the row count is " +
+				"impossible for the number of nodes")
 		}
 	}
 	return nil
 }
 
-// Read decodes each candidate's distance, in the form of Distance.Millionths, from summed scalars
-// that have passed Check. The distance is 0 for full models. It is also 0 if fewer than minNodes
-// nodes contributed rows, because such a sum could reveal individual nodes' values.
+// Read decodes each candidate's distance from the sum of the nodes' scalars, which must have passed
+// Check. The distances are in millionths, as returned by Distance.Millionths. The distance is 0 for
+// full models. It is also 0 if fewer than minNodes nodes contributed rows, because such a sum could
+// reveal individual nodes' values.
 func (l Layout) Read(scalars []int64, minNodes int64) []uint32 {
 	all := make([]uint32, l.Candidates())
 	for m := range l.Models {

@@ -43,8 +43,9 @@ const (
 	liveDays   = 3
 )
 
-// Assess combines the nodes' daily points for a metric and detects degradations. If hasValue is
-// true, metric includes the value of the release's validation metric.
+// Assess combines the nodes' daily values (points) of a metric and detects degradations. The
+// hasValue argument is true if the metric argument also carries the value that was measured at
+// release.
 func Assess(
 	metric *choirv1.Figure, hasValue bool, today uint32, nodes []NodeReport,
 ) (a Assessment) {
@@ -90,13 +91,13 @@ func Assess(
 type series struct {
 	node      string
 	points    []point
-	baselines [len(spans)]float64 // see baselineMedians
+	baselines [len(spans)]float64 // per window size in spans, the median badness before that window
 }
 
 type point struct {
 	Score
 	day     uint32
-	badness float64 // see badness
+	badness float64 // the metric on a scale where higher is worse
 }
 
 func (s series) last() point { return s.points[len(s.points)-1] }
@@ -145,9 +146,9 @@ func curve(key string, all []series, today uint32) (points []*choirv1.LivePoint)
 }
 
 // belowReleaseMetric reports a degradation if the latest points of most nodes are much worse than
-// the release's validation metric. This also detects a model that never performed well. The margin
-// is wide because an AUC over all nodes is inflated by their different base rates, whereas a
-// per-node AUC is not.
+// the release's validation metric. This also detects a model that never performed well. The
+// tolerance is wide because the two values are not quite comparable. The validation AUC pools all
+// nodes and is inflated by their different base rates, whereas a node's own AUC is not.
 func belowReleaseMetric(
 	metric *choirv1.Figure, recent []series, live float64,
 ) (_ Degradation, found bool) {
@@ -182,7 +183,7 @@ func belowReleaseMetric(
 		median-expected < max(minDegradation(key, expected), noise) {
 		return Degradation{}, false
 	}
-	// a few large nodes mask the problem, so report the median
+	// If a few large nodes keep the overall value within the limit, report the median node instead.
 	if badness(key, live) <= badness(key, limit) {
 		live = valueOf(key, eval.Quantile(last, .5))
 	}
@@ -209,7 +210,8 @@ func detectDegradations(metric *choirv1.Figure, recent []series, live float64) [
 		t := newSpanTest(metric.Key, recent, i)
 		if c, found := t.testFleet(); found {
 			now := valueOf(metric.Key, c.baseline+c.last)
-			// match the live value that is displayed next to the alert
+			// If the live metric shown next to the alert is even worse, quote it, so that the two
+			// agree.
 			if badness(metric.Key, live) > c.baseline+c.last {
 				now = live
 			}

@@ -7,10 +7,11 @@ import (
 	"choir.example/internal/eval"
 )
 
-// Nodes differ from each other, so each is compared with its own baseline: the median of its
-// earlier points. A degradation must be both large enough to notice and statistically significant.
-// Noise is estimated as the sampling error or the scatter of the earlier points, whichever is
-// larger. The scatter is larger with long-tailed labels and day-of-week effects.
+// A node reports one value of the metric per day, called a point. Nodes differ from each other, so
+// each is compared with its own baseline: the median of its earlier points. A degradation must be
+// both large enough to notice and statistically significant. Noise is estimated as the sampling
+// error or the observed scatter of the earlier points, whichever is larger. The scatter exceeds the
+// sampling error if labels are long-tailed or depend on the day of the week.
 
 const (
 	// fleetZScore and nodeZScore are the significance thresholds for a degradation, in standard
@@ -19,17 +20,17 @@ const (
 	nodeZScore  = 5.5
 	// maxZScore caps the contribution of one point, so that a single outlier cannot raise an alert.
 	maxZScore = 4
-	// incidentFactor identifies past incidents: points that are worse than the baseline by more
-	// than this multiple of minDegradation. They are excluded from the scatter, which would
-	// otherwise hide the next incident.
+	// incidentFactor identifies points from past degradations: those that are worse than the
+	// baseline by more than incidentFactor times minDegradation. These points are left out of the
+	// noise estimate. Otherwise they would inflate it and hide the next degradation.
 	incidentFactor = 4
 	// minBaselinePoints is the minimum number of earlier points for a baseline.
 	minBaselinePoints = 3
 )
 
-// spans lists the test window sizes: how many of the latest points are compared with the earlier
-// ones. Long windows detect slow degradation, and for several weeks they prevent a lasting
-// degradation from becoming the new baseline.
+// spans lists the window sizes to test. A window size is the number of latest points that are
+// compared with the earlier ones. Long windows detect slow degradation. They also keep a lasting
+// degradation out of the baseline for several weeks, so that it is still reported.
 var spans = [...]int{1, 2, 3, 6, 12, 24, 40}
 
 func isErrorMetric(key string) bool { return key == "rmse" }
@@ -49,8 +50,9 @@ func valueOf(key string, badness float64) float64 {
 	return max(-badness, 0)
 }
 
-// minDegradation returns the smallest increase in badness that raises an alert: 25 % more error,
-// 0.05 less AUC, or a relative drop of 10 % (but at least 0.02) in a proportion such as accuracy.
+// minDegradation returns the smallest worsening that raises an alert, on the scale of the badness
+// function. This is 25 % more error, 0.05 less AUC, or a relative drop of 10 % (but at least 0.02)
+// in a proportion such as accuracy.
 func minDegradation(key string, baseline float64) float64 {
 	switch {
 	case isErrorMetric(key):
@@ -61,8 +63,8 @@ func minDegradation(key string, baseline float64) float64 {
 	return max(-baseline/10, .02)
 }
 
-// unitStdErr returns the standard error of badness for a point of weight 1. For an AUC it is exact
-// at 0.5 (Mann and Whitney 1947) and approximate elsewhere.
+// unitStdErr returns the standard error of a point with weight 1, on the scale of the badness
+// function. For an AUC it is exact at 0.5 (Mann and Whitney 1947) and approximate elsewhere.
 func unitStdErr(key string, baseline float64) float64 {
 	if isErrorMetric(key) {
 		return math.Sqrt(.5)
@@ -149,7 +151,8 @@ func newSpanTest(key string, all []series, index int) *spanTest {
 	return t
 }
 
-// change describes how the latest points differ from the baseline, in units of badness.
+// change describes how the latest points differ from the baseline, on the scale of the badness
+// function (higher is worse).
 type change struct {
 	baseline   float64
 	mean, last float64 // mean deviation over the window, and deviation of the last point
@@ -171,7 +174,7 @@ func (t *spanTest) changeOf(n *nodeSpan) (c change) {
 		earlier += f.Weight
 	}
 	c.baseline, c.mean = n.baseline, c.mean/c.weight
-	// includes the median's own error
+	// The second term is the uncertainty of the baseline, which is a median of earlier points.
 	c.zVariance = float64(len(n.newer)) + math.Pi/2*root*root/earlier
 	return c
 }
@@ -200,9 +203,9 @@ func (t *spanTest) testFleet() (sum change, degraded bool) {
 	return sum, unusual && t.isDegradation(sum, fleetZScore)
 }
 
-// affected returns the sorted names of the nodes whose last point has worsened by at least half as
-// much as the fleet's. The result is never empty, because the fleet's change is a weighted mean of
-// the nodes' changes.
+// affected returns the sorted names of the nodes that account for a fleet-wide change. A node is
+// included if its last point has worsened by at least half as much as the fleet's. The result is
+// never empty, because the fleet's change is a weighted mean of the nodes' changes.
 func (t *spanTest) affected(fleet change) (nodes []string) {
 	for i := range t.nodes {
 		if t.changeOf(&t.nodes[i]).last >= fleet.last/2 {
@@ -213,8 +216,8 @@ func (t *spanTest) affected(fleet change) (nodes []string) {
 	return nodes
 }
 
-// testNodes adds the nodes that have degraded to the map, except those that a shorter window has
-// already detected.
+// testNodes tests each node separately and adds those that have degraded to the map. It keeps
+// existing entries, which come from tests with shorter windows.
 func (t *spanTest) testNodes(degraded map[string]change) {
 	for i := range t.nodes {
 		n := &t.nodes[i]

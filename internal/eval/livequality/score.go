@@ -54,8 +54,8 @@ func (s Score) Plus(o Score) Score {
 	return Score{s.Rows + o.Rows, s.Weight + o.Weight, s.Sum + o.Sum}
 }
 
-// MinRows is the minimum number of labelled rows for a point to be displayed or sent to the
-// coordinators.
+// MinRows is the minimum number of labelled rows that a score must be based on before it is
+// displayed or sent to the coordinators.
 const MinRows = 50
 
 // Sufficient reports whether the score is based on enough rows. An AUC also needs about ten rows of

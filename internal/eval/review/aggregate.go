@@ -7,12 +7,13 @@ import (
 )
 
 const (
-	// minPublishedBandRows is the minimum number of rows in an age band of a published review. It
-	// does not apply if only one band has rows.
+	// minPublishedBandRows is the minimum number of rows in each age band (see Bands) of a
+	// published review. Smaller bands are merged. The minimum does not apply if only one band has
+	// rows.
 	minPublishedBandRows = 10
 
-	// squareBits limits the bit length of a model's Squares, summed over all bands, so that adding
-	// Moments cannot overflow.
+	// squareBits is the maximum number of bits in a model's sum of squared losses over all age
+	// bands. It ensures that adding Moments cannot overflow.
 	squareBits = 56
 	// minExponent and maxExponent bound Review.Exponent. At minExponent, Moments.Sum has the same
 	// precision as the sum that a node sends.
@@ -21,9 +22,12 @@ const (
 
 // Read decodes a review from the summed scalars of the given number of updates.
 //
-// A sum over fewer than minNodes nodes could reveal individual nodes' values. Read therefore
-// returns nil if fewer than minNodes nodes have validation rows, omits any comparison to which
-// fewer contributed, and merges the newest bands until they cover minNodes nodes.
+// A sum over fewer than minNodes nodes could reveal individual nodes' values. Read therefore:
+//
+//   - returns nil if fewer than minNodes nodes have validation rows;
+//   - omits a model's comparison with the served model if fewer than minNodes nodes contributed to
+//     it;
+//   - merges the newest age bands until they include rows from minNodes nodes.
 func (l Layout) Read(scalars []int64, updates, minNodes int64) (*Review, error) {
 	t, err := l.parse(scalars, updates)
 	minNodes = max(minNodes, 1)
@@ -71,7 +75,7 @@ func (t *totals) exponent() int32 {
 	for i := range t.gains {
 		bits = max(bits, t.gains[i].squares.BitLen())
 	}
-	// surplus bits if the exponent were 0
+	// excess is the number of bits by which the squares would exceed squareBits at exponent 0.
 	excess := bits - (2*fractionBits - eval.GridBits) - squareBits
 	return int32(max((excess+1)>>1, minExponent))
 }

@@ -13,16 +13,18 @@ const (
 	// least minRelativeStep of the mean. The second limit is needed because, with very many rows,
 	// even steps too small to be worth retraining are significant.
 	minStepZScore, minRelativeStep = 3.5, .08
-	// If the loss rises by grossFactor or more, fewer rows and a lower z-score are enough. Such a
-	// rise inflates the variance itself. By chance it occurs only through single outliers, which
-	// amount to about one standard error.
+	// If the loss rises by a factor of grossFactor or more, fewer rows and a lower z-score are
+	// enough. The usual z-score would be hard to reach, because such a rise also inflates the
+	// variance. The lower one is still safe: by chance, such a rise comes only from a single
+	// outlier, which scores about one standard error.
 	grossFactor, grossSegmentRows, grossZScore = 8, 10, 2.2
 )
 
-// lossChangePoint returns the oldest band after the most recent step in a model's loss, or the last
-// band if there is no step. It uses binary segmentation: it splits the rows at the clearest step
-// and then searches the newer part again (Scott and Knott, "A cluster analysis method for grouping
-// means in the analysis of variance", 1974).
+// lossChangePoint finds the most recent step (a sudden change) in a model's loss. It returns the
+// oldest age band that is newer than the step, or the oldest band of all if there is no step. It
+// uses binary segmentation: it splits the rows at the clearest step and then searches the newer
+// part again (Scott and Knott, "A cluster analysis method for grouping means in the analysis of
+// variance", 1974).
 //
 // A drop in loss also counts as a step. For example, if product returns become rarer, an old
 // model's loss falls even though it overestimates their probability.
@@ -37,8 +39,8 @@ func lossChangePoint(ages []eval.Moments) (band int) {
 	}
 }
 
-// bestSplit returns the oldest band on the newer side of the clearest step in the loss. ok is false
-// if there is no significant step.
+// bestSplit finds the clearest step in the loss, and returns the oldest age band that is newer than
+// the step. ok is false if there is no significant step.
 func bestSplit(ages []eval.Moments) (band int, ok bool) {
 	var all, newer eval.Moments
 	for _, m := range ages {
@@ -62,7 +64,7 @@ func bestSplit(ages []eval.Moments) (band int, ok bool) {
 }
 
 // isSignificantStep reports whether the mean losses of the newer and the older rows differ
-// significantly. all is the sum of both.
+// significantly. The last argument holds the moments of both sets of rows together.
 func isSignificantStep(newer, older, all eval.Moments) bool {
 	rows, zScore := int64(minSegmentRows), minStepZScore
 	if newer.Mean() >= grossFactor*older.Mean() {
@@ -71,7 +73,8 @@ func isSignificantStep(newer, older, all eval.Moments) bool {
 	if newer.Count < rows || older.Count < minSegmentRows {
 		return false
 	}
-	// Losses are skewed, so a small sample often underestimates both the mean and the variance.
+	// Losses are skewed, so a small sample often underestimates both the mean and the variance. Use
+	// at least the variance of all rows.
 	variance := func(m eval.Moments) float64 {
 		return max(m.Variance(), all.Variance()) / float64(m.Count)
 	}

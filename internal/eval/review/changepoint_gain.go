@@ -6,9 +6,9 @@ import (
 	"choir.example/internal/eval"
 )
 
-// gainChangePoint looks for a range of newest bands on which a run reduced the loss significantly
-// more than on older bands, and returns the oldest band in that range. It considers only the bands
-// up to and including last.
+// gainChangePoint checks whether a run reduced the loss significantly more on the newest age bands
+// than on older ones. If so, it returns the oldest of those newest bands. It considers only the
+// bands from 0 to the last argument, inclusive.
 //
 // This detects concept drift that lossChangePoint misses. In a small fleet, one day has too few
 // rows for a step in the loss to be significant. Each run then fits the new rows a little better,
@@ -56,10 +56,11 @@ func (p lossPair) comparable() bool {
 
 func (p lossPair) gain() float64 { return p.served.Mean() - p.winner.Mean() }
 
-// variance estimates the variance of the mean gain. Nodes sum squared gains only over the
-// validation window as a whole, which dilutes a single large gain. The estimate therefore has a
-// lower bound: the standard deviation of a difference is at least the difference of the standard
-// deviations.
+// variance estimates the variance of the mean gain (the reduction in loss) on the pair's rows.
+// Nodes report the gain's variance only for the whole validation window, which is passed as the
+// argument. That variance can be too low for a few age bands that contain one large gain. The
+// estimate therefore has a lower bound: the standard deviation of a difference is at least the
+// difference of the standard deviations.
 func (p lossPair) variance(evaluated eval.Moments) float64 {
 	minStdDev := math.Sqrt(p.served.Variance()) - math.Sqrt(p.winner.Variance())
 	return max(evaluated.Variance(), minStdDev*minStdDev) / float64(p.served.Count)

@@ -20,13 +20,15 @@ type ColumnCounts struct {
 // values from the data.
 type ColumnCount struct {
 	LeftOutRows, LeftOutValues, Beyond int64
-	// upper bound on how many of PastRows would count as Beyond
+	// PastBeyond is an upper bound on the number of out-of-range values among the rows that the
+	// statistics are based on (ColumnCounts.PastRows).
 	PastBeyond int64
 }
 
-// The column section starts with the three counts in ColumnCounts, followed by a flag that is 1 if
-// PastRows is positive. PastRows and PastBeyond are the same on all nodes, so their sums are
-// divided by the sum of the flags.
+// The column section of a review starts with the three counts in ColumnCounts, followed by a flag
+// that is 1 if PastRows is positive. PastRows and PastBeyond are the same on all nodes that report
+// them. To recover them after aggregation, their sums are divided by the sum of the flags, which is
+// the number of those nodes.
 const columnsHeaderLen, countsPerColumn = 4, 4
 
 // ColumnsLen returns the number of integers in the column section of a review.
@@ -42,8 +44,8 @@ func (c *ColumnCounts) Integers() []int64 {
 }
 
 // readColumns decodes the sum of the nodes' column sections into r. A few values always fall
-// outside the range of any statistics, so Beyond is set only if their rate has increased
-// significantly.
+// outside the range of any statistics, so Column.Beyond is set only if such values have become
+// significantly more frequent.
 func (r *Review) readColumns(s *schemas.Schema, sums []int64) {
 	r.LeftOutRows, r.CheckedRows = sums[0], sums[1]
 	nodes := max(sums[3], 1)
@@ -81,13 +83,13 @@ func (r *Review) worstOutOfRange() int {
 	return at
 }
 
-// Misfit reports a column only if at least 1 in misfitOneIn of the checked rows, and at least
-// minMisfitRows rows, are out of range.
+// Misfit reports a column only if enough of its checked values are out of range: at least one in
+// every misfitOneIn, and at least minMisfitRows in total.
 const misfitOneIn, minMisfitRows = 50, 10
 
-// Misfit returns the column with the most recent values outside the range of the job's statistics.
-// ok is true only if there are enough such values to justify recomputing the statistics. r may be
-// nil.
+// Misfit returns the column in which the largest number of recent values are outside the range of
+// the job's statistics. ok is true only if there are enough such values to justify recomputing the
+// statistics. r may be nil.
 func (r *Review) Misfit() (column string, ok bool) {
 	if r == nil {
 		return "", false

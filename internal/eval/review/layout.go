@@ -9,10 +9,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A node sends its review as the scalars of its update. In an update of weight 1, each scalar holds
-// 23 bits, so larger numbers are split into digits, least significant first. Every digit has the
-// sign of its number. Adding digits position by position gives the sum of the numbers.
-// docs/internals/wire.md describes the format.
+// A node sends its review as integers in the scalars field of its update. In an update of weight 1,
+// each scalar holds 23 bits including the sign. Larger numbers are therefore split into digits,
+// least significant first, and each digit carries the number's sign. Adding the nodes' digits
+// position by position gives the sum of their numbers. docs/internals/wire.md describes the format.
 
 const (
 	digitBits = 22
@@ -29,7 +29,8 @@ const (
 	maxRows = 1 << 20
 
 	// fractionBits is the number of fractional bits in a node's sum of losses. The sum of squares
-	// has twice as many. This resolves an error of one millionth of the label's standard deviation.
+	// has twice as many. This is precise enough for prediction errors as small as one millionth of
+	// the label's standard deviation.
 	fractionBits = 46
 )
 
@@ -174,13 +175,13 @@ func (l Layout) parse(scalars []int64, nodes int64) (*totals, error) {
 	return t, nil
 }
 
-// check validates the totals. Every rule that it applies holds for a sum of reviews if it holds for
-// each review.
+// check validates the totals. It works for a single review and for a sum of reviews: if each review
+// passes, so does their sum.
 func (t *totals) check(nodes int64) error {
 	counts := slices.Concat([]big.Int{t.window, t.recent}, t.rows[:], t.columns)
 	for i := range counts {
 		if !inRange(&counts[i], 0, nodes*MaxCount) {
-			return errors.New("a count of rows or values is out of bounds")
+			return errors.New("a count of rows or values is negative or too large")
 		}
 	}
 	var rows [MaxModels]int64
@@ -189,24 +190,27 @@ func (t *totals) check(nodes int64) error {
 		for i := range t.ages {
 			e := &t.ages[i][band]
 			if !e.valid(nodes*maxRows-rows[i]) || e.sum.Sign() < 0 {
-				return fmt.Errorf("the loss sums of model %d in band %d are invalid", i+1, band+1)
+				return fmt.Errorf("the loss sums of model %d in age band %d are not possible for any "+
+					"set of rows", i+1, band+1)
 			}
 			rows[i] += e.count.Int64()
 		}
 		if !inRange(&t.reached[band], max(reached, min(rows[0], 1)), min(nodes, rows[0])) {
-			return fmt.Errorf("the node count of band %d is inconsistent with its row count", band+1)
+			return fmt.Errorf("the node count of age band %d is impossible for its row count", band+1)
 		}
 		reached = t.reached[band].Int64()
 	}
 	for i := range t.gains {
 		g := &t.gains[i]
 		if !g.valid(min(rows[i], rows[len(t.gains)])) {
-			return fmt.Errorf("the gain sums of model %d are invalid", i+1)
+			return fmt.Errorf("the sums that compare model %d with the served model are not possible for "+
+				"any set of rows", i+1)
 		}
 		if n := g.count.Int64(); !inRange(&g.nodes, min(n, 1), min(n, reached)) ||
 			!inRange(&g.worse, 0, g.nodes.Int64()) ||
 			!inRange(&g.worseRows, 0, n*min(g.worse.Int64(), 1)) {
-			return fmt.Errorf("the votes on model %d are inconsistent with its row count", i+1)
+			return fmt.Errorf("the counts of nodes that compared model %d or found it worse are "+
+				"impossible for its row count", i+1)
 		}
 	}
 	return nil
@@ -216,8 +220,8 @@ func inRange(x *big.Int, low, high int64) bool {
 	return x.IsInt64() && x.Int64() >= low && x.Int64() <= high
 }
 
-// valid reports whether these sums could come from at most rows values, each with a magnitude of at
-// most maxLoss.
+// valid reports whether these sums could come from a set of values with magnitudes of at most
+// maxLoss. The rows argument is the maximum size of that set.
 func (e *bigMoments) valid(rows int64) bool {
 	if !inRange(&e.count, 0, rows) || e.squares.Sign() < 0 {
 		return false

@@ -19,7 +19,7 @@ const maxLoss = 1 << 20
 const (
 	minRelativeRise     = .01   // equivalent to a 0.5 % increase in RMSE
 	minEntropyRise      = 1e-4  // in nats
-	minSquaredErrorRise = 1e-12 // in label variances; the precision of float32 outputs
+	minSquaredErrorRise = 1e-12 // in units of the label's variance; the limit of float32 precision
 )
 
 // Loss computes a model's loss for each row: the squared error for a numeric label, the logarithm
@@ -30,15 +30,17 @@ type Loss struct {
 	predictor task.Predictor
 	stats     *schemas.Statistics
 	outputs   int
-	unit      float64        // scale of a numeric label's errors; 0 for other labels
-	adapter   *schemaAdapter // same as predictor if the model and the rows have different schemas
+	unit      float64 // scale of a numeric label's errors; 0 for other labels
+	// set, and also used as the predictor, if the model and the rows differ in schema
+	adapter *schemaAdapter
 
 	x, y, out, probabilities []float32
 }
 
 // NewLoss returns a Loss for the model m, whose outputs are computed by p. The model must have a
-// task. Errors of a numeric label are divided by the label's standard deviation in unit. To compare
-// models, pass the same unit for all of them, even if their own statistics differ.
+// task. Errors of a numeric label are divided by the label's standard deviation, which is taken
+// from the statistics in the unit argument. To compare models, pass the same statistics for all of
+// them, even if their own statistics differ.
 func NewLoss(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss, error) {
 	labelTask, err := task.OfModel(m)
 	if err != nil {
@@ -55,13 +57,14 @@ func NewLoss(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss,
 	return l, nil
 }
 
-// Append appends each row's loss to losses. The loss is NaN for a row that is excluded because the
-// row owner already has the item. has lists the items that each row's owner has; see task.LeaveOut.
+// Append appends each row's loss to the losses slice. For a recommender, the has argument lists the
+// items that each row's owner already has; see task.LeaveOut. A row whose item is in that list is
+// excluded, and its loss is NaN.
 func (l *Loss) Append(losses []float32, rows []schemas.Row, has [][]int32) []float32 {
 	return l.Evaluate(losses, rows, has, nil)
 }
 
-// Evaluate is like Append, but also adds the rows to sum if sum is not nil.
+// Evaluate is like Append, but also adds the rows to the given evaluation (sum), unless it is nil.
 func (l *Loss) Evaluate(
 	losses []float32, rows []schemas.Row, has [][]int32, sum *model.Evaluation,
 ) []float32 {
@@ -108,8 +111,9 @@ func (l *Loss) rowLoss(outputs []float32, label float32) float64 {
 	return eval.CapLoss(entropy, eval.MaxCrossEntropy)
 }
 
-// logRank returns the logarithm of the rank of the correct item, whose score is right. The item is
-// ranked below any item with an equal score. The result is NaN if the item is excluded.
+// logRank returns the logarithm of the correct item's rank among all scores. The second argument is
+// that item's score. The item is ranked below any item with an equal score. The result is NaN if
+// the item is excluded.
 //
 // Rank is used instead of cross entropy because customers see only the order of items. A
 // count-based model trained on few rows predicts underconfident probabilities, so by cross entropy

@@ -5,11 +5,12 @@ import (
 	"slices"
 )
 
-// HideNodes removes details that could identify a single node from a masked job's review, before
-// the review reaches the log and the job status. It removes the name of the column with the most
-// out-of-range values, because a single node that records amounts in cents can cause them. It also
-// reduces WorseRows to all or none of the rows, depending on whether it was a majority. r may be
-// nil.
+// HideNodes removes details that could identify a single node from a masked job's review. It is
+// called before the review reaches the log and the job status. r may be nil.
+//
+// Only the largest count of out-of-range values is kept, without its column's name, because such
+// values can come from a single node that records amounts in cents. Model.WorseRows is rounded: to
+// all rows if it was a majority of them, and otherwise to 0.
 func (r *Review) HideNodes() {
 	if r == nil {
 		return

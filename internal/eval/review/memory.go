@@ -6,11 +6,12 @@ type Memory struct {
 	Run // the last run that enough nodes evaluated
 
 	// ServedRows is the latest count of rows in the served release's training window. AnewRows is
-	// that count at the time when a model was last trained from scratch.
+	// the value that ServedRows had when a model was last trained from scratch.
 	ServedRows, AnewRows int64 `json:",omitempty"`
 	SinceAnew            int   `json:",omitempty"` // runs since the last training from scratch
 
-	// the last trial with new statistics, and with a different window
+	// Renewal is the last trial with new statistics. Window is the last trial with a different
+	// window of rows.
 	Renewal, Window Tried `json:",omitzero"`
 }
 

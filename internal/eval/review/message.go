@@ -97,7 +97,7 @@ func (r *Review) Check(l Layout, updates, minNodes int64) error {
 		counts = append(counts, c.LeftOutRows, c.LeftOutValues, c.Beyond)
 	}
 	if slices.Min(counts) < 0 || slices.Max(counts) > updates*MaxCount {
-		return errors.New("a count of rows or values is out of bounds")
+		return errors.New("a count of rows or values is negative or too large")
 	}
 	for i, m := range r.Models {
 		voters := nodes
@@ -111,8 +111,9 @@ func (r *Review) Check(l Layout, updates, minNodes int64) error {
 	return nil
 }
 
-// check validates a model's results, which may cover at most the given number of rows. The number
-// of nodes that compared it with the served model must be 0, or between minNodes and maxNodes.
+// check validates one model's results, which may cover at most the given number of rows.
+// Model.Nodes, the number of nodes that compared this model with the served one, must be 0 or
+// between minNodes and maxNodes.
 func (m Model) check(rows, minNodes, maxNodes int64) error {
 	if len(m.Ages) != Bands {
 		return fmt.Errorf("got %d bands; expected %d", len(m.Ages), Bands)
@@ -121,21 +122,23 @@ func (m Model) check(rows, minNodes, maxNodes int64) error {
 	for band, age := range m.Ages {
 		all = all.Plus(age)
 		if age.Sum < 0 || !validMoments(age, rows) || !validMoments(all, rows) {
-			return fmt.Errorf("the loss sums of band %d are invalid", band+1)
+			return fmt.Errorf("the loss sums of age band %d are not possible for any set of rows", band+1)
 		}
 	}
 	if !validMoments(m.Gain, all.Count) {
-		return errors.New("the gain sums are invalid")
+		return errors.New("the sums that compare the model with the served model are not possible for " +
+			"any set of rows")
 	}
 	nodes := int64(m.Nodes)
 	if m.WorseNodes > m.Nodes || nodes > min(maxNodes, m.Gain.Count) ||
 		m.Gain.Count > 0 && nodes < max(minNodes, 1) {
-		return fmt.Errorf("inconsistent votes: %d of %d nodes voted that the model is worse, on %d rows",
+		return fmt.Errorf("impossible counts: %d of %d nodes found the model worse than the served "+
+			"model, in a comparison on %d rows",
 			m.WorseNodes, nodes, m.Gain.Count)
 	}
 	if m.WorseRows < 0 || m.WorseRows > m.Gain.Count || m.WorseRows > 0 && m.WorseNodes == 0 {
-		return fmt.Errorf("inconsistent votes: the %d nodes that voted that the model is worse have %d "+
-			"of %d rows", m.WorseNodes,
+		return fmt.Errorf("impossible counts: %d nodes found the model worse than the served model, "+
+			"and they have %d of the %d compared rows", m.WorseNodes,
 			m.WorseRows, m.Gain.Count)
 	}
 	return nil

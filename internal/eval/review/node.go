@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// voteZScore is the significance threshold, in standard errors, at which a node votes that a
-	// model is worse.
+	// voteZScore is the significance threshold, in standard errors, at which a node reports
+	// ("votes") that a model is worse than the served model.
 	voteZScore = 2
 	// minMaskedBandRows is the minimum number of rows in a band of a masked review. With fewer
 	// rows, the sum and the sum of squares would reveal each row's loss. A higher minimum would
@@ -29,9 +29,10 @@ type NodeReview struct {
 	Columns   []int64 // the result of ColumnCounts.Integers
 }
 
-// Scalars encodes the review for the node to send. If masked is true, bands with too few rows are
-// merged into older bands. This is necessary because a coordinator sees the sum over only a few
-// nodes, and the largest of them may be the only one with rows in a narrow band.
+// Scalars encodes the review for the node to send. In a masked job (masked is true), age bands with
+// too few rows are merged into older bands. Masking alone does not protect those rows: a
+// coordinator sees the sum over only a few nodes, and only the largest of them may have rows in a
+// narrow band.
 func (o *NodeReview) Scalars(masked bool) []int64 {
 	t := &totals{ages: make([][Bands]bigMoments, len(o.Ages)),
 		gains: make([]gainTotals, len(o.Gains)), columns: make([]big.Int, len(o.Columns))}
@@ -83,9 +84,10 @@ func (e *bigMoments) set(t eval.Sample) {
 	}
 }
 
-// mergeThinBands merges each band into the next older one until enough returns true. Rows only move
-// to older bands, so a band never contains rows that are too old for it. If too few rows remain at
-// the oldest end, the preceding band is merged into them.
+// mergeThinBands merges age bands that have too few rows. Starting at the newest, it merges each
+// band into the next older one until the enough callback accepts the sum. Rows only move to older
+// bands, so a band never contains rows that are too old for it. If the oldest rows are still too
+// few, the last accepted band is merged into them.
 func mergeThinBands[T comparable](bands []T, plus func(T, T) T, enough func(sum T, band int) bool) {
 	var none, carried T
 	kept, oldest := -1, -1

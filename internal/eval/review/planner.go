@@ -2,31 +2,32 @@ package review
 
 import "fmt"
 
-// When a recurring job is due, it trains once on the served model's rows and all rows that arrived
-// since. A trial follows immediately only if the review of that run indicates a need. The trial
-// trains from scratch, on a different window of rows or with new statistics, and the release rule
-// decides whether its model replaces the served one.
+// When a recurring job is due, it trains once, on the rows that the served model was trained on and
+// all rows that arrived since. If the review of that run shows concept drift or outdated
+// statistics, for example, a trial follows immediately. The trial trains from scratch, on a
+// different window of rows or with new statistics. Its model replaces the served one only if it
+// passes the comparison that Plan.Margin sets.
 
 // Past is the history of a job that Next uses to plan the next run.
 type Past struct {
 	Memory
 	Plan  Plan   // plan of the last run
 	Train Window // rows that the served release was trained on
-	// Restarts is true if a run from scratch starts with an untrained model and continues until the
-	// model stops improving.
+	// Restarts is true if the job can fully retrain a model: a run from scratch then starts with an
+	// untrained model and continues until the model stops improving.
 	Restarts bool
 	Grows    bool // whether further training only extends the model, as with trees
 }
 
 const (
-	// A run is evaluated on the newest eighth of its rows, but on at least minEvaluationRows rows,
-	// of which about a fifth are validation rows. With fewer rows, noise would trigger early
-	// stopping.
+	// minEvaluationRows is the minimum size of the window on which a run is evaluated. The window
+	// is normally the newest eighth of the run's rows. Only about a fifth of its rows are
+	// validation rows, and with fewer of those, noise would trigger early stopping.
 	minEvaluationRows = 4000
 	// These are the values of Plan.Margin for each kind of trial. A trial that drops old rows must
-	// win clearly, because it uses the same rows for early stopping and for evaluation. A trial
-	// that adds rows passes unless it is worse. A trial with new statistics has the most lenient
-	// margin, because they also benefit future rows.
+	// be clearly better, because it uses the same rows for early stopping and for evaluation, which
+	// favours it. A trial that adds rows passes unless it is worse. A trial with new statistics has
+	// the most lenient margin, because the new statistics will also fit future rows better.
 	shrinkMargin, widenMargin, renewMargin = 15, -5, -10
 	// maxRunsBetweenTrials is the number of runs after which a trial may be repeated even if few
 	// new rows have arrived.
@@ -36,8 +37,9 @@ const (
 	maxWarmStarts = 6
 )
 
-// Next plans the next run of a job whose terms allow its statistics to be recomputed. If no run is
-// due, it plans a trial if one is needed, and otherwise returns false.
+// Next plans the next run of a recurring job. It is only for jobs whose approved terms allow the
+// statistics to be recomputed. If a regular run is due, Next plans that run. Otherwise it plans a
+// trial if one is needed, and returns false if not.
 func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	switch {
 	case p.Review == nil:
@@ -49,7 +51,7 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 		if plan, ok = p.statisticsTrial(now); !ok {
 			plan, ok = p.windowTrial(now)
 		}
-	case p.Plan.isStatisticsTrial(): // new statistics may not have been enough
+	case p.Plan.isStatisticsTrial(): // the statistics trial may not have fixed the problem
 		plan, ok = p.windowTrial(now)
 		ok = ok && plan.Margin == shrinkMargin
 	case p.Plan.Margin == shrinkMargin && p.Plan.Anew && p.Window.Lost && !p.Restarts:
@@ -71,15 +73,16 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 func (p Plan) isStatisticsTrial() bool { return p.Margin == renewMargin }
 
 // needsRetraining reports whether a regular run should train from scratch. A model that is
-// warm-started run after run overfits its oldest rows. Tree ensembles can never undo that, and
-// training a new one takes only a few more rounds than extending the old one.
+// warm-started run after run overfits its oldest rows. Tree ensembles are retrained in every run,
+// because further trees can never undo that overfitting, and a new ensemble takes only a few more
+// rounds than extending the old one.
 func (p Past) needsRetraining() bool {
 	return p.Restarts && (p.Grows || p.SinceAnew >= maxWarmStarts || 4*p.ServedRows >= 5*p.AnewRows)
 }
 
-// validationWindow returns the window for evaluating a run that trains on the served release's
-// rows. After concept drift, the window covers at most half of those rows, because the oldest may
-// predate the drift.
+// validationWindow returns the window of rows on which to evaluate a run that trains on the same
+// rows as the served release. If the training window was narrowed because of concept drift, the
+// result covers at most its newer half, because its oldest rows may predate the drift.
 func (p Past) validationWindow(at int64) Window {
 	rows := min(max(minEvaluationRows, p.ServedRows/8), p.ServedRows)
 	if p.Train != (Window{}) {
@@ -103,8 +106,9 @@ func (p Past) statisticsTrial(now int64) (Plan, bool) {
 		Why: "the statistics no longer fit " + what}, true
 }
 
-// windowTrial plans a run on the rows since the last change point, if there are far fewer or far
-// more of them than the served release was trained on.
+// windowTrial plans a trial that trains on the rows since the last change point in the loss. It
+// does so only if the number of these rows is far below or far above the number that the served
+// release was trained on.
 func (p Past) windowTrial(now int64) (Plan, bool) {
 	band, used := p.lastChangePoint(), p.ServedRows
 	rows, w := p.Review.rowsUpTo(band), Window{now, BandEnd(band)}
@@ -127,8 +131,8 @@ func (p Past) windowTrial(now int64) (Plan, bool) {
 // than the served release was trained on.
 func (p Past) shrinksWindow(band int) bool { return 4*p.Review.rowsUpTo(band) <= 3*p.ServedRows }
 
-// bandAfterChange returns the next newer band after the one that contains a change point. It
-// returns band itself if the newer bands have too few validation rows.
+// bandAfterChange takes the age band that contains a change point, and returns the next newer band.
+// If the newer bands have too few validation rows, it returns the given band.
 func (p Past) bandAfterChange(band int) int {
 	var rows int64
 	for _, model := range p.Review.Models[:min(len(p.Review.Models), 1)] {
@@ -142,9 +146,9 @@ func (p Past) bandAfterChange(band int) int {
 	return band - 1
 }
 
-// lastChangePoint returns the oldest band after the most recent change point. It checks the
-// previously served model first: that model has seen the fewest new rows, so its loss shows a
-// change most clearly.
+// lastChangePoint returns the oldest age band that is newer than the most recent change point in
+// the loss. It checks the previously served model first: that model has seen the fewest new rows,
+// so its loss shows a change most clearly.
 func (p Past) lastChangePoint() int {
 	models, band := p.Review.Models, Bands-1
 	if p.Served && (!p.Plan.Trial || !p.Released) {
@@ -166,11 +170,13 @@ func (p Past) lastChangePoint() int {
 	return band
 }
 
-// mayRetry reports whether enough rows have arrived since the trial t, relative to rows, for
-// another trial to have a different outcome. Trials for a persistent problem thus become less and
-// less frequent, while a new problem triggers one immediately. If old rows expire, the total does
-// not grow, so the number of arrivals is also estimated as the last run's new rows times the number
-// of runs.
+// mayRetry reports whether enough rows have arrived since the trial t that another trial could have
+// a different outcome. The arrivals must amount to two fifths of the rows argument, unless
+// maxRunsBetweenTrials runs have passed. Trials for a persistent problem thus become less and less
+// frequent, while a new problem triggers one immediately.
+//
+// If old rows expire, the total number of rows does not grow. The arrivals are therefore also
+// estimated as the last run's new rows times the number of runs since the trial.
 func (p Past) mayRetry(t Tried, rows int64) bool {
 	came := p.Review.rowsUpTo(Bands-1) - t.Rows
 	if p.Plan.Judge != (Window{}) {
@@ -187,7 +193,8 @@ func (r *Review) rowsUpTo(band int) (rows int64) {
 	return rows
 }
 
-// shareOf returns rows as a fraction of all rows, in millionths. The result is at least 1.
+// shareOf converts a number of rows to a fraction of all rows, in millionths. The result is at
+// least 1.
 func (r *Review) shareOf(rows int64) uint32 {
 	return uint32(min(max(1e6*float64(rows)/float64(max(r.rowsUpTo(Bands-1), 1)), 1), 1e6))
 }

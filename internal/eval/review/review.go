@@ -1,7 +1,8 @@
 // Package review implements reviews: the statistics that nodes report in an evaluation round in
-// addition to the metrics. A review contains each model's loss by row age, its paired gain over the
-// served model, and counts of values that do not fit the job's schema or statistics. Next uses the
-// review to detect concept drift and plan the next run of a recurring job.
+// addition to the metrics. A review contains each model's loss by row age, its gain (how much lower
+// its loss is than the served model's, on the same rows), and counts of values that do not fit the
+// job's schema or statistics. Next uses the review to detect concept drift and plan the next run of
+// a recurring job.
 //
 // Each node computes sums over its own rows (NodeReview). These sums are aggregated exactly, with
 // or without secure aggregation, and Layout.Read decodes the result:
@@ -18,8 +19,8 @@ import (
 const Bands = 25
 
 // BandEnd returns the fraction of a node's rows, in millionths, that are in the given band or a
-// newer one. The fraction is 1 for the last band, and halves with every two bands towards the
-// newest.
+// newer one. The oldest band ends at 100 % of the rows, the band two places newer at 50 %, the band
+// four places newer at 25 %, and so on.
 func BandEnd(band int) uint32 {
 	older := Bands - 1 - band
 	return [2]uint32{1_000_000, 707_107}[older%2] >> (older / 2)
@@ -40,7 +41,8 @@ type Review struct {
 	LeftOutRows int64 `json:",omitempty"` // rows that the job's schema excludes
 	CheckedRows int64 `json:",omitempty"` // recent rows that were checked against the statistics
 	WindowRows  int64 `json:",omitempty"` // rows in the training window
-	NewRows     int64 `json:",omitempty"` // rows that arrived after Plan.Judge.At
+	// rows that arrived after the plan's validation window was set (Plan.Judge.At)
+	NewRows int64 `json:",omitempty"`
 }
 
 // Model holds the review results of one model.
@@ -52,8 +54,9 @@ type Model struct {
 	// minus this model's loss.
 	Gain       eval.Moments `json:",omitzero"`
 	WorseNodes uint32       `json:",omitempty"` // nodes on which this model is significantly worse
-	WorseRows  int64        `json:",omitempty"` // rows in Gain that belong to WorseNodes
-	Nodes      uint32       `json:",omitempty"` // nodes that compared this model with the served one
+	// how many of the rows counted in Gain are on those nodes
+	WorseRows int64  `json:",omitempty"`
+	Nodes     uint32 `json:",omitempty"` // nodes that compared this model with the served one
 }
 
 // Column counts the values in one column that a job cannot use unchanged.

@@ -23,9 +23,10 @@ func Comparable(job, older *schemas.Schema) bool {
 		!slices.ContainsFunc(older.FeatureColumns(), lacks)
 }
 
-// NewLossAs is like NewLoss, but for rows in the schema of unit, which may have been extended since
-// the model was trained. Each row is converted as it would be for a prediction request. A label
-// that the model cannot predict, such as a new class, counts as an error.
+// NewLossAs is like NewLoss, but the rows have the schema of the given statistics (unit) rather
+// than the model's schema. That schema may have been extended since the model was trained. Each row
+// is converted as it would be for a prediction request. A label that the model cannot predict, such
+// as a new class, counts as a wrong prediction.
 func NewLossAs(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss, error) {
 	job := unit.Schema()
 	if m.Schema.Digest() == job.Digest() {
@@ -61,7 +62,7 @@ type schemaAdapter struct {
 	terms       *schemas.Terms
 	outputIndex []int // the result of outputIndexes; nil unless the label is a class or item
 
-	x, out []float32 // features and outputs of the rows last passed to read
+	x, out []float32 // features and outputs of the rows last passed to the read method
 }
 
 // outputIndexes maps each class or item of the job's label to its index in the older label, or to
@@ -104,8 +105,8 @@ func (o *schemaAdapter) read(rows []schemas.Row) {
 // unknownLogit is the logit for a class or item that is not in the model's vocabulary.
 const unknownLogit = -1e30
 
-// Predict computes the outputs for the rows that were last passed to read. It ignores its first
-// argument, which holds the features in the job's schema.
+// Predict computes the outputs for the rows that were last passed to the read method. It ignores
+// its first argument, which holds the features in the job's schema.
 func (o *schemaAdapter) Predict(_, outputs []float32) {
 	o.predictor.Predict(o.x, o.out)
 	if o.outputIndex != nil {

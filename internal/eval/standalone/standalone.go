@@ -23,8 +23,8 @@ import (
 	"choir.example/model/task"
 )
 
-// These defaults apply if a job has a fixed number of rounds, because that number does not indicate
-// how many passes a single node needs.
+// These early stopping defaults apply if a job has a fixed number of rounds. That number cannot be
+// reused, because it does not indicate how many passes training on a single node needs.
 const (
 	defaultPasses   = 200
 	defaultPatience = 10

@@ -10,10 +10,14 @@ import (
 // masked evaluations are always aggregated together. Examples is at least 1.
 type SetLoss struct{ Examples, Loss int64 }
 
-// Compare is like Better, but for points that different fixed sets of nodes may have evaluated. If
-// the sets differ, it compares the loss on the sets that evaluated both points; comparable is false
-// if there are no such sets. If best predates the current sets, latest is considered better, unless
-// both have the same number of examples, in which case Better decides.
+// Compare is like Better, but allows for the two points having been evaluated by different fixed
+// sets of nodes. There are three cases:
+//
+//   - If both points have the same sets, Better decides.
+//   - If the best point has no sets, because it predates them, the latest point is considered
+//     better. But if both have the same number of examples, Better decides.
+//   - Otherwise Compare uses the loss on the sets that evaluated both points. If there are no such
+//     sets, the comparable result is false.
 func (r Rule) Compare(labelTask task.Task, latest, best Point) (better, comparable bool) {
 	var gain big.Int
 	common := 0

@@ -50,10 +50,10 @@ func PointOf(round uint64, nodes int64, e *model.Evaluation, values []int64) Poi
 		min(yes, no), nil}
 }
 
-// Better reports whether the model of a is better than the model of b according to the primary
-// metric. If MinGain is set, two more rules apply: a point with more than twice as many examples as
-// the other wins, and the loss decides if the primary metrics differ by no more than a single
-// example could cause.
+// Better reports whether point a has a better model than point b, according to the primary metric.
+// If MinGain is set, two more rules apply. First, a point that was evaluated on more than twice as
+// many examples as the other wins. Second, if the primary metrics are so close that a single
+// example could explain the difference, the loss decides.
 func (r Rule) Better(labelTask task.Task, a, b Point) bool {
 	if r.MinGain == 0 || a.Examples == 0 || b.Examples == 0 {
 		return task.Better(labelTask, a.Values, b.Values)
@@ -75,18 +75,19 @@ func (r Rule) Better(labelTask task.Task, a, b Point) bool {
 	return loss.signed(a) > loss.signed(b)
 }
 
-// Ends reports whether training should stop. curve has one point for each round so far, and worse
-// is the number of evaluated rounds since the best round.
+// Ends reports whether training should stop. The curve has one point for each round so far. The
+// last argument is the number of evaluated rounds since the best round.
 func (r Rule) Ends(labelTask task.Task, curve []Point, worse uint32) bool {
 	return r.Patience > 0 &&
 		(r.MinGain == 0 && worse >= r.Patience || r.MinGain > 0 && r.stalled(labelTask, curve))
 }
 
 // stalled reports whether neither the primary metric nor the loss has improved by MinGain over the
-// last Patience rounds. It uses two estimates of the gain, and either is enough to continue
-// training. The difference between the means of two windows averages out which nodes participated.
-// The sum of steps between rounds with the same examples ignores the jumps caused by nodes joining
-// or leaving.
+// last Patience rounds. The nodes that participate vary between rounds, so the gain is estimated in
+// two ways, and either estimate is enough to continue training. The first compares the mean of the
+// last Patience rounds with the mean of the Patience rounds before, which averages out the
+// variation. The second sums only the changes between consecutive rounds that have the same numbers
+// of nodes and examples.
 func (r Rule) stalled(labelTask task.Task, curve []Point) bool {
 	n, window := len(curve), int(r.Patience)
 	if n < 2*window {
@@ -136,8 +137,9 @@ func (f metric) signed(p Point) int64 {
 	return v
 }
 
-// start returns the first known value in the curve. Gains are measured relative to it; otherwise a
-// loss that keeps halving would never count as stalled.
+// start returns the metric's first known value in the curve. Gains are measured relative to this
+// value. If they were relative to the latest value, a loss that keeps halving towards 0 would never
+// count as stalled.
 func (f metric) start(curve []Point) int64 {
 	for _, p := range curve {
 		if f.known(p) {

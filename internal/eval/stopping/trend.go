@@ -23,8 +23,8 @@ const (
 // DivergenceHint is advice on which job settings to change if training diverges.
 const DivergenceHint = "lower local.learning_rate or strategy.server_rate, or set local.clip: 1"
 
-// Note describes the trend and how to fix it, or returns "" for Settled. evidence is the text from
-// TrendOf, and longer is advice on how to train for more rounds.
+// Note describes the trend and how to fix it, or returns "" for Settled. The evidence argument is
+// the text that TrendOf returned. The longer argument is advice on how to train for more rounds.
 func (t Trend) Note(evidence, longer string) string {
 	switch t {
 	case Improving:
@@ -75,9 +75,9 @@ func TrendOf(labelTask task.Task, curve []Point) (trend Trend, evidence string) 
 	return Settled, ""
 }
 
-// best returns the best mean over any window of consecutive points, and the index of that window's
-// last point. It considers only windows whose last point has the metric. The index is -1 if there
-// are none.
+// best returns the metric's best mean over any window of consecutive points, and the index of that
+// window's last point. It skips windows whose last point has no value for the metric. The index is
+// -1 if all windows are skipped.
 func (f metric) best(curve []Point, window int) (top int64, at int) {
 	at = -1
 	for end := window; end <= len(curve); end++ {

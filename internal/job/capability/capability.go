@@ -1,7 +1,8 @@
-// Package capability checks that the parts of a job are compatible. A job has one model family, one
-// protection, one strategy and one encoding, each of which offers a set of traits. These four parts
-// and the job's other settings can also need traits. Check compares needs with offers and describes
-// any conflict:
+// Package capability checks that the parts of a job are compatible. A job has four main parts: a
+// model family, a protection (its differential privacy mechanism, if any), a strategy, and an
+// encoding of updates (masked or not). Each part offers a set of traits, such as per-example
+// gradients. These four parts and the job's other settings can also need traits. Check compares
+// needs with offers and describes any conflict:
 //
 //	err := capability.Check(
 //		capability.Part{Role: capability.Family, Name: "an external model", Offers: capability.Gradients},
@@ -109,20 +110,20 @@ type Part struct {
 	// that do not set inputs.
 	Inputs string
 	Sparse bool // the family's vectors are mostly zeros, and are sent sparsely unless masked
-	// FixedGroups is true for a family whose sums barely change between rounds. The difference
-	// between two sums would reveal an absent node's update, so masked groups must keep the same
-	// members.
+	// FixedGroups is true for a model family whose updates barely change between rounds. If a node
+	// missed a round, the difference between two sums would reveal its update. Masked groups must
+	// therefore keep the same members.
 	FixedGroups bool
-	// Recounts is true for a family that trains by gradient descent, except in the counting rounds
-	// that family.Recounts identifies.
+	// Recounts is true for a model family that mostly trains by gradient descent, but also has
+	// rounds in which nodes send counts. The function family.Recounts identifies those rounds.
 	Recounts bool
 }
 
 // Has reports whether the part offers all the traits in t.
 func (p Part) Has(t Traits) bool { return p.Offers&t == t }
 
-// Setting returns the part for a key of a job file. The part has the given needs only if set is
-// true.
+// Setting returns the part for a key of a job file. The second argument tells whether the job sets
+// the key; if it does not, the part needs no traits.
 func Setting(key string, set bool, needs Traits) Part {
 	if !set {
 		needs = 0
@@ -130,7 +131,8 @@ func Setting(key string, set bool, needs Traits) Part {
 	return Part{Key: key, Needs: needs}
 }
 
-// Or returns a copy of the part with instead as its suggested alternative.
+// Or returns a copy of the part with the given text in its Instead field, the alternative that
+// errors suggest.
 func (p Part) Or(instead string) Part {
 	p.Instead = instead
 	return p
@@ -147,9 +149,10 @@ func (r *ConflictError) Error() string {
 		cmp.Or(r.Part.Name, r.Part.Key), r.Missing, r.Other.Name, r.Part.alternative(), r.Other.alternative())
 }
 
-// Check returns an error for the first part that needs a trait that another part does not offer.
-// The error is a ConflictError wrapped in a setting.Error for the first part's key. A need is not
-// checked if no given part has the role that offers the trait.
+// Check returns an error if one part needs a trait that another part should offer but does not. It
+// reports the first such need, as a ConflictError wrapped in a setting.Error for the key of the
+// part that has the need. Each trait is offered by one role. If none of the given parts has that
+// role, the need is not checked.
 func Check(all ...Part) error {
 	for _, p := range all {
 		for _, t := range traits {
