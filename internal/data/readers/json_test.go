@@ -189,7 +189,7 @@ func TestReadText(t *testing.T) {
 		"loan\tWhere":      `v.jsonl:1: column intent: "loan" is not one of the column's 2 categories`,
 		"\tWhere":          "column intent: the label is missing",
 		"card\t":           "column question: the value is missing",
-		"card\t?!":         "column question: the value is missing",
+		"card\t?!":         `column question: the value "?!" contains no words`,
 		"card\tWhere \xff": "v.jsonl:1: the line is not valid UTF-8",
 	} {
 		if _, _, _, err := readLines(readers.FormatText, s, line, 0); err == nil ||

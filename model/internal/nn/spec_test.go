@@ -116,7 +116,7 @@ func TestBatchOfManyLayers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := compile(t, s).CheckBatch(2600); err == nil ||
-		!strings.Contains(err.Error(), "the batch size is 2600 rows with ") {
+		!strings.Contains(err.Error(), "batch of 2600 rows with ") {
 		t.Error(err)
 	}
 	if err := compile(t, s).CheckBatch(1000); err != nil {
