@@ -118,7 +118,7 @@ func TestContainer(t *testing.T) {
 		t.Errorf("the directory for temporary files: %v, %v", info, err)
 	}
 	if out := b.run("run", "--isolation", "chroot", container, "--", "/choir", "simulate", "run",
-		"quick"); !strings.Contains(out, "page: /tmp/") {
+		"quick"); !strings.Contains(out, "report: /tmp/") {
 		t.Errorf("simulate run quick says %q", out)
 	}
 }

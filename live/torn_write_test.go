@@ -71,8 +71,9 @@ func TestTornCoordinator(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, []string{"raft.db is missing", "remove it from the cluster and join again"}},
-		{"epoch key flipped", "keys/epoch-*.key", flip, []string{"epoch key", "data is damaged"}},
-		{"data key flipped", "keys/data.key", flip, []string{"data.key", "data is damaged"}},
+		{"epoch key flipped", "keys/epoch-*.key", flip,
+			[]string{"epoch key", "failed its integrity check"}},
+		{"data key flipped", "keys/data.key", flip, []string{"data.key", "failed its integrity check"}},
 		{"identity flipped", "identity", flip, []string{"identity", "damaged", "join again"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -89,7 +89,7 @@ func TestTrainerSharesErrors(t *testing.T) {
 	lacks("the audit log", s.prints("audit log -o json", "plain"), secret...)
 	page := s.consolePage("/jobs/plain")
 	lacks("the console", page, secret...)
-	if !strings.Contains(page, "the node's trainer failed") {
+	if !strings.Contains(page, "the node&#39;s trainer failed") {
 		t.Errorf("the console shows %s", page)
 	}
 

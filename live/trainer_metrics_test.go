@@ -39,15 +39,15 @@ func TestTrainerSettingsAndMetrics(t *testing.T) {
 	}
 	job := external + "rounds: 2\ngoal: 3\nsettings: {factor: 3, on: true, off: false, text: \"3\"}\n"
 	s.submitText("masked", job+"privacy: {updates: masked, hide_among: 2, colluders: 0}\n")
-	lacks(s.prints("job watch masked", "loss before 0.250", "release 1"), "f1", "accuracy")
+	lacks(s.prints("job watch masked", "loss 0.250 before the round", "release 1"), "f1", "accuracy")
 	s.prints("job show masked", "its custom metrics stay on the nodes")
 	lacks(s.prints("node status --config n1.yaml"), "f1", "changed after it announced them")
 
 	s.submitText("plain", job)
 	lacks(s.prints("job watch plain", "release 1", "by the trainers: f1 7.000",
-		"loss before 0.250; trainers: f1 7.000, nodes of 3.000, train.round -2.000"),
+		"loss 0.250 before the round; trainers: f1 7.000, nodes of 3.000, train.round -2.000"),
 		"accuracy", "alone")
-	s.prints("job show plain", `{"factor":3,"off":false,"on":true,"text":"3"}`, "up to 64 metrics",
+	s.prints("job show plain", `{"factor":3,"off":false,"on":true,"text":"3"}`, "up to 64 custom metrics",
 		"train.round -1.000")
 	s.prints("job show plain -o json", `"f1":7`, `"train.round":-2`)
 	s.prints("node status --config n1.yaml", "metrics alone, f1, nodes of, train.round are sent to",
