@@ -47,7 +47,7 @@ type fileSpec struct {
 
 func newFileSpec(s Spec) fileSpec {
 	if hidden, ok := nn.Spec(s).Hidden(); ok && CheckMLP(s.Input[0], hidden) == nil {
-		// compile accepts the short form only within CheckMLP's limits.
+		// fileSpec.compile rejects the short form if it exceeds CheckMLP's limits.
 		return fileSpec{Inputs: s.Input[0], Hidden: hidden}
 	}
 	return fileSpec{Input: s.Input, Layers: s.Layers, Loss: s.Loss}
@@ -95,7 +95,8 @@ func fromMetadata(text string) (*Model, error) {
 		return nil, fmt.Errorf("metadata: %w", err)
 	}
 	if again, err := m.description(); err != nil || again != text {
-		return nil, fmt.Errorf("metadata is not in canonical form")
+		return nil, fmt.Errorf("metadata is not in canonical form; expected exactly the JSON that " +
+			"choir writes")
 	}
 	return m, nil
 }
@@ -113,7 +114,8 @@ func networkFromMetadata(text string) (*Network, error) {
 		return nil, fmt.Errorf("metadata: %w", err)
 	}
 	if again, err := json.Marshal(spec); err != nil || string(again) != text {
-		return nil, fmt.Errorf("metadata is not in canonical form")
+		return nil, fmt.Errorf("metadata is not in canonical form; expected exactly the JSON that " +
+			"choir writes")
 	}
 	network, err := spec.Compile()
 	if err != nil {

@@ -46,8 +46,9 @@ func Reported(examples, correct int, loss float64) Evaluation {
 	return eval.Reported(examples, correct, loss)
 }
 
-// LossOfAUCWithin reports whether e's AUC is at most ppm millionths below ref's AUC. It uses exact
-// integer arithmetic. It returns false if either evaluation lacks a class.
+// LossOfAUCWithin reports whether the AUC of e is at least the AUC of ref minus a tolerance. ppm is
+// the tolerance in millionths. The comparison uses exact integer arithmetic. It returns false if
+// either evaluation has no positive or no negative examples.
 func LossOfAUCWithin(ref, e Evaluation, ppm int64) bool {
 	return eval.LossOfAUCWithin(ref, e, ppm)
 }

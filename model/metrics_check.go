@@ -24,7 +24,7 @@ func checkOutputs(outputs []float32, classes int, targets []float32) error {
 	case len(targets) == 0:
 		return ErrEmpty
 	case len(outputs)%classes != 0 || len(outputs)/classes != len(targets):
-		return fmt.Errorf("%d outputs with %d per example do not match %d targets",
+		return fmt.Errorf("got %d outputs; expected %d for each of the %d targets",
 			len(outputs), classes, len(targets))
 	}
 	if i := flat.IndexNonFinite(outputs); i >= 0 {

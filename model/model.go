@@ -66,9 +66,9 @@ const UnseenRefuse = "refuse"
 // does not copy a network's weights.
 func (m *Model) Predictor() *Predictor { return m.format().predictor() }
 
-// Native returns a model that choir can run without an external trainer. This is m itself unless m
-// is external, in which case it is the equivalent model made of choir's layers. If there is no such
-// equivalent, the error wraps ErrExternal.
+// Native returns a model that choir can run without an external trainer. If m is not an external
+// model, it returns m. Otherwise it returns the equivalent model made of choir's layers, or an
+// error that wraps ErrExternal if there is no equivalent.
 func (m *Model) Native() (*Model, error) { return m.format().native() }
 
 // Evaluate evaluates a classifier on rows of its schema. To evaluate other kinds of model, use

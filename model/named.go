@@ -14,8 +14,9 @@ func Architectures() []string { return catalogue.Architectures() }
 // A single output is a regression value, the logit of the positive class, or for svm the score of
 // the positive class. Otherwise there is one output per class.
 //
-// For architectures that read ids, ids gives the number of distinct ids: for text, the number of
-// buckets that n-grams are hashed to; for recommenders, the numbers of users and items.
+// Some architectures take ids as input. For these, the last argument gives the number of distinct
+// ids. For text, pass the number of buckets that n-grams are hashed to. For recommenders, pass the
+// numbers of users and items.
 func Named(name string, input []int, outputs int, ids ...int) (Spec, error) {
 	s, err := catalogue.Named(name, input, outputs, ids...)
 	return Spec(s), err
@@ -47,7 +48,8 @@ func NextItem(history, rows, dim, items int) Spec {
 }
 
 // RecommendMLP returns a model that predicts whether a user chooses an item. It has user and item
-// embeddings, one hidden layer, and one logit for each of the predictions.
+// embeddings and one hidden layer. The predictions argument is the number of outputs, each of which
+// is a logit.
 func RecommendMLP(users, items, dim, hidden, predictions int) Spec {
 	return Spec(catalogue.RecommendMLP(users, items, dim, hidden, predictions))
 }

@@ -29,8 +29,9 @@ func EncodeTrained(network *Network, params []float32, schema *schemas.Schema,
 	return m.Encode()
 }
 
-// DecodeNetwork decodes the output of EncodeNetwork, returning params, or of EncodeInt8Network,
-// returning quantised. For any other input it returns an error that wraps ErrFormat.
+// DecodeNetwork decodes a file written by EncodeNetwork or EncodeInt8Network. It returns float
+// parameters for the former and quantised tensors for the latter. For any other input it returns an
+// error that wraps ErrFormat.
 func DecodeNetwork(
 	b []byte,
 ) (network *Network, params []float32, quantised []Int8Tensor, err error) {

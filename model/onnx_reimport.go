@@ -108,7 +108,7 @@ func sameOperators(g, want *onnxfile.Graph) error {
 	case g.Opsets[""] != want.Opsets[""]:
 		return fmt.Errorf("the graph has opset %d; expected %d", g.Opsets[""], want.Opsets[""])
 	case !reflect.DeepEqual(g.Inputs, want.Inputs) || !reflect.DeepEqual(g.Outputs, want.Outputs):
-		return errors.New("the graph's inputs or outputs differ")
+		return errors.New("the graph's inputs or outputs differ from those that choir exported")
 	}
 	return nil
 }

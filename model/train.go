@@ -68,7 +68,7 @@ type Trainer struct {
 	network   *Network
 	tally     family.Tally // learns from summed counts; nil if the model uses only gradients
 	gradients *nn.Trainer  // nil if the model uses no gradients
-	cache     family.Cache // valid for the examples whose hash is digest
+	cache     family.Cache // reused while the examples' hash equals the digest field
 	digest    uint64
 	seed      maphash.Seed
 }
@@ -131,7 +131,8 @@ func (t *Trainer) TrainFrom(
 		func() ([]int32, error) { return t.tally.ContributeFrom(params, from, &t.cache) }, train)
 }
 
-// trainsInRounds reports whether the model is trained by one tally round per epoch, as trees are.
+// trainsInRounds reports whether each epoch of training is one round that computes and applies a
+// tally (a vector of summed counts or histograms). Trees are trained in this way.
 func (t *Trainer) trainsInRounds() bool {
 	return t.gradients == nil && t.network.compiled.Part.Rounds != 1
 }

@@ -18,8 +18,8 @@ func (a Architecture) familyLayer() LayerSpec {
 		LeafRows: a.LeafRows}
 }
 
-// withTrees replaces the name trees with the corresponding layer for a schema. It leaves an invalid
-// architecture unchanged, so that checkTrees reports the error.
+// withTrees expands an architecture whose name is "trees" into the corresponding layer for a
+// schema. It leaves an invalid architecture unchanged, so that checkTrees reports the error.
 func (a Architecture) withTrees(s *schemas.Schema) Architecture {
 	if a.Name != TreesName || a.Layers != nil || a.Hidden != nil || s == nil || s.Bins() == nil ||
 		families.CheckTrees(a.familyLayer()) != nil {
@@ -31,8 +31,8 @@ func (a Architecture) withTrees(s *schemas.Schema) Architecture {
 	return a
 }
 
-// checkTrees returns an error if the name trees or a tree setting remains, which means that
-// withTrees could not convert the architecture.
+// checkTrees returns an error if the architecture is still named "trees" or still has a tree
+// setting. Either means that withTrees could not expand the architecture.
 func (a Architecture) checkTrees() error {
 	switch {
 	case a.Name != TreesName && (a.Trees != 0 || a.Depth != 0 || a.Bins != 0 || a.Rate != 0):

@@ -32,16 +32,17 @@ type Budget struct {
 // Standing describes how restored backups and retirement affect a node's privacy budget.
 type Standing = budget.Standing
 
-// Hold records that restored rows are treated as having used up their privacy budget.
+// Hold records that rows restored from a backup are treated as having used up their privacy budget.
 type Hold = budget.Held
 
 // Claim specifies how a node determines the privacy budget that its restored rows have already
 // spent. The zero value makes no new claim.
 type Claim struct {
 	Final []byte `json:"final,omitempty"` // final ledger that Retire returned on the old node
-	// TrustLog charges the spending recorded in the audit log. The old node must have been revoked.
+	// TrustLog takes the old node's spending from the audit log, instead of from a final ledger.
+	// The old node must have been revoked.
 	TrustLog bool `json:"trust_log,omitempty"`
-	// with TrustLog: the old node's name, if the backup has no ledger
+	// From is the old node's name. It is used with TrustLog if the backup has no ledger.
 	From string `json:"from,omitempty"`
 }
 
@@ -94,7 +95,8 @@ func (b *Budget) Succeed(ctx context.Context, c Claim) (_ *Spent, err error) {
 	if err == nil && b.sendClaim != nil {
 		ctx, cancel := context.WithTimeout(ctx, transport.CallTimeout)
 		defer cancel()
-		// the returned budget lists claims that are still pending
+		// The error can be ignored, because the returned budget lists claims that are still
+		// pending.
 		_ = b.succession.Settle(ctx, b.sendClaim)
 	}
 	return b.spent(), err

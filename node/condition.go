@@ -50,22 +50,24 @@ func (n *Node) mayReportDataMetrics() bool {
 	return n.permission.Load().isValid() && !n.withholdsMetrics()
 }
 
-// mayReportRelease reports whether the node may currently send metrics for a release. The version
-// must be the one listed in the last poll, because coordinators report whether a release is
-// protected only for that version.
+// mayReportRelease reports whether the node may currently send metrics for a release. It may not if
+// the release comes from a masked, private or unknown job. The coordinators provide that
+// information only for the version that the node listed in its last poll, so the version must
+// match.
 func (n *Node) mayReportRelease(model string, version uint64) bool {
 	p := n.permission.Load()
 	return p.isValid() && p.metricsAllowed && n.withheldReason() == "" &&
 		p.releases[model] == version && !slices.Contains(p.protected, model)
 }
 
-// modelReports returns the releases to list in a poll. The decision to keep an older release
-// depends on the node's rows, so the node reveals it only while it has a valid permission to report
-// metrics.
+// modelReports returns the releases to list in a poll. A node may keep serving an older release
+// that performs better on its rows. That choice depends on the rows, so the node reveals it only
+// while it has a valid permission to report metrics.
 func (n *Node) modelReports() []*choirv1.ModelReport {
 	p := n.permission.Load()
 	reports := n.releases.ModelReports(!p.isValid() || !p.metricsAllowed)
-	// otherwise the node would appear protected for one poll
+	// VerifiedOnly tells the coordinators that the node's rows are protected (see
+	// Trainer.ProtectsRows). Clear it if the node merely has no valid permission yet.
 	if !p.isValid() && !n.trainer.ProtectsRows() {
 		for _, m := range reports {
 			m.VerifiedOnly = false

@@ -188,8 +188,8 @@ func (c Config) check() error {
 	return c.server().Validate()
 }
 
-// maxModels is the maximum number of names in Config.Models. It is also the number that
-// coordinators store.
+// maxModels is the maximum number of names in Config.Models. Coordinators store the same maximum
+// number of models for a node.
 const maxModels = 64
 
 // models returns the names in Models. A nil result means all models.
@@ -312,8 +312,9 @@ type Observer struct {
 	// step. If the round was prepared in advance, Step is called for keys and shares after the node
 	// has trained.
 	Step func(job string, round uint64, attempt uint32, step string)
-	// Masked is called with a masked payload or probe before it is signed. Modifying the bytes
-	// simulates a hardware fault.
+	// Masked is called with a masked payload before it is signed. It is also called with a probe,
+	// which is a masked vector of zeros that a node sends after its group's sum fails a check.
+	// Modifying the bytes simulates a hardware fault.
 	Masked func(masked []byte)
 	// Receipt is called with the verified receipt for an update. A masked update may still be
 	// excluded from the sum afterwards.

@@ -33,8 +33,8 @@ type Order struct {
 	Format data.Format  `json:"format,omitempty"` // file format; empty means CSV
 	// CSV holds the format options of a CSV file. Its field SkipBad applies to every format.
 	CSV readers.CSV `json:"csv"`
-	// Positive is the label in an IDX file that counts as true. 0 means that the labels are 0 and
-	// 1.
+	// Positive is the label value in an IDX file that counts as true. If Positive is 0, the labels
+	// are read as 0 (false) and 1 (true).
 	Positive int   `json:"positive,omitempty"`
 	Size     int64 `json:"size,omitempty"` // size of the file in bytes; 0 if unknown
 	// Labels is the size in bytes of the IDX label file, which precedes the images in the body.
@@ -180,9 +180,9 @@ func (n *Node) handleRepair(r *http.Request) (any, error) {
 	return all, err
 }
 
-// decodeOrder decodes the first line of the body into what, and returns the rest of the body as
-// file. Callers must call drain even if they reject the file, because the client does not read the
-// reply until it has sent everything.
+// decodeOrder decodes the first line of the request body as JSON into its second argument. It
+// returns a reader for the rest of the body, which is the file. Callers must call drain even if
+// they reject the file, because the client does not read the reply until it has sent everything.
 func decodeOrder(r *http.Request, what any) (file *bufio.Reader, drain func(), err error) {
 	file = bufio.NewReaderSize(r.Body, 64<<10)
 	line, err := file.ReadSlice('\n')
@@ -254,8 +254,8 @@ func readLabels(r io.Reader) ([]byte, error) {
 	return b, err
 }
 
-// lossesHeader is the HTTP header that lists the losses in a backup that skips damaged blocks. Each
-// value is a JSON-encoded store.Loss.
+// lossesHeader is the HTTP header that lists the rows omitted from a backup because their blocks
+// are damaged. Each value is a JSON-encoded store.Loss.
 const lossesHeader = "Choir-Lacks"
 
 func (n *Node) handleBackup(w http.ResponseWriter, r *http.Request) {

@@ -73,7 +73,7 @@ func (c *Controller) DropEmpty(ctx context.Context) (gone store.Table, err error
 func (c *Controller) SetSchema(ctx context.Context, schema *schemas.Schema) error {
 	err := c.call(ctx, http.MethodPost, c.path("schema"), bytes.NewReader(schema.Encode()),
 		&struct{}{})
-	// for example key, which early versions do not support
+	// An older node does not recognise newer schema fields, such as "key".
 	if errors.Is(err, schemas.ErrUnknownField) {
 		return fmt.Errorf("the node in %s responded with %w: %w", c.dir, err, errOlderNode)
 	}
@@ -115,7 +115,8 @@ func (c *Controller) ImportIDX(
 		return store.Imported{}, err
 	}
 	if len(b) == 0 {
-		_ = c.NoteRefusal(ctx, importlog.Unreadable) // the error returned below is more useful
+		// ignore this call's error in favour of the one returned below
+		_ = c.NoteRefusal(ctx, importlog.Unreadable)
 		return store.Imported{},
 			usererr.WithKind(fmt.Errorf("import %s: the label file %s is empty", src.Name, src.Labels),
 				store.ErrNotImported)
@@ -161,7 +162,7 @@ func orderOf(src store.Source) Order {
 func (c *Controller) transfer(
 	ctx context.Context, command string, o Order, file io.Reader,
 ) (out store.Imported, err error) {
-	if o.CSV.Filter != nil { // use a separate path, because an older node would ignore the filter
+	if o.CSV.Filter != nil { // use a separate URL, because an older node would ignore the filter
 		command += "-filtered"
 	}
 	body, err := encodeOrder(o, file)

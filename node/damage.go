@@ -18,8 +18,8 @@ import (
 // Mended records the repair of a damaged or missing file.
 type Mended = sealedfile.Mended
 
-// damages returns all damage that the node has not repaired. The public texts do not depend on the
-// contents of rows or on the number of damaged rows.
+// damages returns all damage that the node has not repaired. Each error has a public text for the
+// coordinators, which does not depend on the contents of rows or on the number of damaged rows.
 func (n *Node) damages() []*refusal.Error {
 	all := []*refusal.Error{n.id.LostTrust(), n.witness.Loss(), n.orders.Behind(),
 		n.lostTombstones(), n.trainer.Ledger.Loss()}

@@ -13,7 +13,7 @@ import (
 )
 
 // disclosures lists, for the node owner, everything that a poll reveals about the node's condition,
-// with one line per item. sent holds the updates that the node has sent.
+// with one line per item. The argument lists the updates that the node has sent.
 func (n *Node) disclosures(sent []Sent) (lines []string) {
 	c := n.condition()
 	switch {
@@ -37,8 +37,9 @@ func (n *Node) disclosures(sent []Sent) (lines []string) {
 	return lines
 }
 
-// explainWithheld tells the node owner why metrics are withheld. It is more specific than the
-// reason sent to the coordinators, which could wrongly suggest that all updates are protected too.
+// explainWithheld explains to the node owner why metrics are withheld. The coordinators receive
+// only the general reason that the node's rows are protected. That wording could mislead the owner
+// into thinking that all updates use secure aggregation or noise, so this text is more specific.
 func (n *Node) explainWithheld(c *choirv1.Condition) string {
 	switch rules := n.trainer.Policy; {
 	case rules.Protects() || rules.Masks().On:

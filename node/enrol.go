@@ -16,9 +16,10 @@ import (
 // and saves the resulting certificate. Enrol can be called again with the same token or, until it
 // succeeds, with a different token or name. The key stays the same.
 //
-// If the node is already enrolled, it saves the token and uses it to find and trust the issuing
-// coordinators in case it has lost contact with them. It enrols again only if its certificate is
-// too old to renew, or if the federation was restored from a backup that does not include the node.
+// If the node is already enrolled, Enrol saves the token. A node that has lost contact with its
+// coordinators can use the token to find and trust the coordinators that issued it. The node enrols
+// again only if its certificate is too old to renew, or if the federation was restored from a
+// backup that does not include the node.
 //
 // Enrol fails if no coordinator responds. Use AwaitEnrolment to wait for one.
 func Enrol(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
@@ -49,7 +50,8 @@ func AwaitEnrolment(ctx context.Context, cfg Config, deps Deps, token *seal.Toke
 	})
 }
 
-// enrol implements Enrol and AwaitEnrolment. waiting is passed on as membership.Deps.Waiting.
+// enrol implements Enrol and AwaitEnrolment. Its waiting argument is passed on as
+// membership.Deps.Waiting.
 func enrol(
 	ctx context.Context, cfg Config, deps Deps, token *seal.Token, waiting func(why error) error,
 ) error {

@@ -46,8 +46,8 @@ func (n *Node) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Make the call even if the owner has no rows. Otherwise the call itself would reveal to the
-	// coordinator that the node has data about the owner.
+	// Query the coordinator even if the row owner has no rows. Otherwise the query itself would
+	// reveal that the node has data about this owner.
 	if all, err := n.client.GetLearnt(ctx); err != nil {
 		o.ReleasesUnknown = err.Error()
 	} else {

@@ -56,7 +56,8 @@ func (n *Node) localEvaluations() (all []LocalEvaluation) {
 	if n.server == nil {
 		return all
 	}
-	for _, used := range n.server.InUse() { // with alone: false, these are the only metrics
+	// add models that have only live metrics, as with alone: false
+	for _, used := range n.server.InUse() {
 		listed := slices.ContainsFunc(all, func(e LocalEvaluation) bool { return e.Model == used.Name })
 		if later := n.live.Later(used.Name); later != nil && !listed {
 			all = append(all, LocalEvaluation{Model: used.Name, Figure: later.Figure,

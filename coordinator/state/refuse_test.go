@@ -225,7 +225,7 @@ func TestBadCommandsAreRefusedWhole(t *testing.T) {
 		{"close", `$eval(3; 700×30; 300×40)`, `nodes: 3 examples: 1 loss: 67108865`, `loss sum 67108865`,
 			state.ErrFormat},
 		{"close", `$eval(3; 700×30; 300×40)`, `$eval(3; 700×3145728; 300×1)`,
-			`3145729 examples is outside`, state.ErrFormat},
+			`the number of examples is 3145729; expected`, state.ErrFormat},
 		{"close", `300×40`, `300×40 200×-1`, `bin 200`, state.ErrFormat},
 		{"close", `evaluations {`, `evaluations { auc_millionths: 1000000`, `must not include an AUC`,
 			state.ErrFormat},

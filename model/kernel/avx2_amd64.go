@@ -4,172 +4,172 @@
 
 package kernel
 
-// tile1x1MaskAVX2 computes 1 rows of 1 vectors, and only the first count lanes of the last.
+// tile1x1MaskAVX2 computes 1 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile1x1MaskAVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile1x1AVX2 computes 1 rows of 1 vectors, count times along the row.
+// tile1x1AVX2 computes count adjacent tiles, each of 1 rows by 1 vectors.
 //
 //go:noescape
 func tile1x1AVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile1x2MaskAVX2 computes 1 rows of 2 vectors, and only the first count lanes of the last.
+// tile1x2MaskAVX2 computes 1 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile1x2MaskAVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile1x2AVX2 computes 1 rows of 2 vectors, count times along the row.
+// tile1x2AVX2 computes count adjacent tiles, each of 1 rows by 2 vectors.
 //
 //go:noescape
 func tile1x2AVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile1x4AVX2 computes 1 rows of 4 vectors, count times along the row.
+// tile1x4AVX2 computes count adjacent tiles, each of 1 rows by 4 vectors.
 //
 //go:noescape
 func tile1x4AVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile1x8AVX2 computes 1 rows of 8 vectors, count times along the row.
+// tile1x8AVX2 computes count adjacent tiles, each of 1 rows by 8 vectors.
 //
 //go:noescape
 func tile1x8AVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile2x1MaskAVX2 computes 2 rows of 1 vectors, and only the first count lanes of the last.
+// tile2x1MaskAVX2 computes 2 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile2x1MaskAVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile2x1AVX2 computes 2 rows of 1 vectors, count times along the row.
+// tile2x1AVX2 computes count adjacent tiles, each of 2 rows by 1 vectors.
 //
 //go:noescape
 func tile2x1AVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile2x2MaskAVX2 computes 2 rows of 2 vectors, and only the first count lanes of the last.
+// tile2x2MaskAVX2 computes 2 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile2x2MaskAVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile2x2AVX2 computes 2 rows of 2 vectors, count times along the row.
+// tile2x2AVX2 computes count adjacent tiles, each of 2 rows by 2 vectors.
 //
 //go:noescape
 func tile2x2AVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile2x4AVX2 computes 2 rows of 4 vectors, count times along the row.
+// tile2x4AVX2 computes count adjacent tiles, each of 2 rows by 4 vectors.
 //
 //go:noescape
 func tile2x4AVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile3x1MaskAVX2 computes 3 rows of 1 vectors, and only the first count lanes of the last.
+// tile3x1MaskAVX2 computes 3 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile3x1MaskAVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile3x1AVX2 computes 3 rows of 1 vectors, count times along the row.
+// tile3x1AVX2 computes count adjacent tiles, each of 3 rows by 1 vectors.
 //
 //go:noescape
 func tile3x1AVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile3x2MaskAVX2 computes 3 rows of 2 vectors, and only the first count lanes of the last.
+// tile3x2MaskAVX2 computes 3 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile3x2MaskAVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile3x2AVX2 computes 3 rows of 2 vectors, count times along the row.
+// tile3x2AVX2 computes count adjacent tiles, each of 3 rows by 2 vectors.
 //
 //go:noescape
 func tile3x2AVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile4x1MaskAVX2 computes 4 rows of 1 vectors, and only the first count lanes of the last.
+// tile4x1MaskAVX2 computes 4 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile4x1MaskAVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile4x1AVX2 computes 4 rows of 1 vectors, count times along the row.
+// tile4x1AVX2 computes count adjacent tiles, each of 4 rows by 1 vectors.
 //
 //go:noescape
 func tile4x1AVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile4x2MaskAVX2 computes 4 rows of 2 vectors, and only the first count lanes of the last.
+// tile4x2MaskAVX2 computes 4 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile4x2MaskAVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile4x2AVX2 computes 4 rows of 2 vectors, count times along the row.
+// tile4x2AVX2 computes count adjacent tiles, each of 4 rows by 2 vectors.
 //
 //go:noescape
 func tile4x2AVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile5x1MaskAVX2 computes 5 rows of 1 vectors, and only the first count lanes of the last.
+// tile5x1MaskAVX2 computes 5 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile5x1MaskAVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile5x1AVX2 computes 5 rows of 1 vectors, count times along the row.
+// tile5x1AVX2 computes count adjacent tiles, each of 5 rows by 1 vectors.
 //
 //go:noescape
 func tile5x1AVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile5x2MaskAVX2 computes 5 rows of 2 vectors, and only the first count lanes of the last.
+// tile5x2MaskAVX2 computes 5 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile5x2MaskAVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile5x2AVX2 computes 5 rows of 2 vectors, count times along the row.
+// tile5x2AVX2 computes count adjacent tiles, each of 5 rows by 2 vectors.
 //
 //go:noescape
 func tile5x2AVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile6x1MaskAVX2 computes 6 rows of 1 vectors, and only the first count lanes of the last.
+// tile6x1MaskAVX2 computes 6 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile6x1MaskAVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile6x1AVX2 computes 6 rows of 1 vectors, count times along the row.
+// tile6x1AVX2 computes count adjacent tiles, each of 6 rows by 1 vectors.
 //
 //go:noescape
 func tile6x1AVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile6x2MaskAVX2 computes 6 rows of 2 vectors, and only the first count lanes of the last.
+// tile6x2MaskAVX2 computes 6 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile6x2MaskAVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile6x2AVX2 computes 6 rows of 2 vectors, count times along the row.
+// tile6x2AVX2 computes count adjacent tiles, each of 6 rows by 2 vectors.
 //
 //go:noescape
 func tile6x2AVX2(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// axpyAVX2 is dst += a·x.
+// axpyAVX2 computes dst += a·x.
 //
 //go:noescape
 func axpyAVX2(dst []float32, x []float32, a float32)
 
-// axpbyAVX2 is dst = b·dst + a·x.
+// axpbyAVX2 computes dst = b·dst + a·x.
 //
 //go:noescape
 func axpbyAVX2(dst []float32, x []float32, a float32, b float32)
 
-// scaleAVX2 is dst *= a.
+// scaleAVX2 computes dst *= a.
 //
 //go:noescape
 func scaleAVX2(dst []float32, a float32)
 
-// addAVX2 is dst = x + y.
+// addAVX2 computes dst = x + y.
 //
 //go:noescape
 func addAVX2(dst []float32, x []float32, y []float32)
 
-// multiplyAVX2 is dst = x·y.
+// multiplyAVX2 computes dst = x·y.
 //
 //go:noescape
 func multiplyAVX2(dst []float32, x []float32, y []float32)
 
-// multiplyToAVX2 is dst += x·y.
+// multiplyToAVX2 computes dst += x·y.
 //
 //go:noescape
 func multiplyToAVX2(dst []float32, x []float32, y []float32)
 
-// reluAVX2 is dst = max(x, 0).
+// reluAVX2 computes dst = max(x, 0).
 //
 //go:noescape
 func reluAVX2(dst []float32, x []float32)
@@ -179,112 +179,112 @@ func reluAVX2(dst []float32, x []float32)
 //go:noescape
 func reluGradAVX2(grad []float32, y []float32)
 
-// sigmoidGradAVX2 is grad *= y·(1-y).
+// sigmoidGradAVX2 computes grad *= y·(1-y).
 //
 //go:noescape
 func sigmoidGradAVX2(grad []float32, y []float32)
 
-// tanhGradAVX2 is grad *= 1-y².
+// tanhGradAVX2 computes grad *= 1-y².
 //
 //go:noescape
 func tanhGradAVX2(grad []float32, y []float32)
 
-// momentumAVX2 is Momentum.
+// momentumAVX2 implements Momentum.
 //
 //go:noescape
 func momentumAVX2(w []float32, v []float32, g []float32, keep float32, decay float32, fromV float32, fromG float32)
 
-// adaptiveAVX2 is Adaptive.
+// adaptiveAVX2 implements Adaptive.
 //
 //go:noescape
 func adaptiveAVX2(w []float32, m []float32, v []float32, g []float32, keepM float32, addM float32, keepV float32, addV float32, rate float32, root float32, epsilon float32, shrink float32)
 
-// dotAVX2 is Σ x·y.
+// dotAVX2 returns Σ x·y.
 //
 //go:noescape
 func dotAVX2(x []float32, y []float32) float32
 
-// sumAVX2 is Σ x.
+// sumAVX2 returns Σ x.
 //
 //go:noescape
 func sumAVX2(x []float32) float32
 
-// maxAbsAVX2 is the largest magnitude.
+// maxAbsAVX2 returns the largest absolute value.
 //
 //go:noescape
 func maxAbsAVX2(x []float32) float32
 
-// maxAVX2 is the largest element.
+// maxAVX2 returns the largest element.
 //
 //go:noescape
 func maxAVX2(x []float32) float32
 
-// expSumAVX2 is dst = e^(x-shift), and its sum.
+// expSumAVX2 computes dst = e^(x-shift) and returns the sum of dst.
 //
 //go:noescape
 func expSumAVX2(dst []float32, x []float32, shift float32) float32
 
-// sigmoidAVX2 is dst = 1/(1 + e^-x).
+// sigmoidAVX2 computes dst = 1/(1 + e^-x).
 //
 //go:noescape
 func sigmoidAVX2(dst []float32, x []float32)
 
-// tanhAVX2 is dst = tanh x.
+// tanhAVX2 computes dst = tanh x.
 //
 //go:noescape
 func tanhAVX2(dst []float32, x []float32)
 
-// geluAVX2 is GELU.
+// geluAVX2 implements GELU.
 //
 //go:noescape
 func geluAVX2(dst []float32, x []float32)
 
-// shiftAVX2 is dst += a.
+// shiftAVX2 computes dst += a.
 //
 //go:noescape
 func shiftAVX2(dst []float32, a float32)
 
-// affineAVX2 is dst = a·dst·weight + bias.
+// affineAVX2 computes dst = a·dst·weight + bias.
 //
 //go:noescape
 func affineAVX2(dst []float32, weight []float32, bias []float32, a float32)
 
-// softmaxRowsAVX2 is SoftmaxRows.
+// softmaxRowsAVX2 implements SoftmaxRows.
 //
 //go:noescape
 func softmaxRowsAVX2(x []float32, width int)
 
-// fromFixedAVX2 is FromFixed.
+// fromFixedAVX2 implements FromFixed.
 //
 //go:noescape
 func fromFixedAVX2(dst []float32, q []int32, step float64)
 
-// rescaleAVX2 is dst = scale·scales·q + bias.
+// rescaleAVX2 computes dst = scale·scales·q + bias.
 //
 //go:noescape
 func rescaleAVX2(dst []float32, q []int32, scales []float32, bias []float32, scale float32)
 
-// toFixedAVX2 is ToFixed.
+// toFixedAVX2 implements ToFixed.
 //
 //go:noescape
 func toFixedAVX2(q []int32, x []float32, inverse float64, limit float64) int
 
-// toFixedRandomlyAVX2 is ToFixedRandomly.
+// toFixedRandomlyAVX2 implements ToFixedRandomly.
 //
 //go:noescape
 func toFixedRandomlyAVX2(q []int32, x []float32, random []uint32, inverse float64, limit float64) int
 
-// quantiseAVX2 is Quantise.
+// quantiseAVX2 implements Quantise.
 //
 //go:noescape
 func quantiseAVX2(q []int8, x []float32, inverse float32)
 
-// axpyInt8AVX2 is dst += a·q.
+// axpyInt8AVX2 computes dst += a·q.
 //
 //go:noescape
 func axpyInt8AVX2(dst []float32, q []int8, a float32)
 
-// signs8AVX2 is 0 if no byte is negative.
+// signs8AVX2 returns 0 if no byte is negative.
 //
 //go:noescape
 func signs8AVX2(x []int8) int
@@ -294,7 +294,7 @@ func signs8AVX2(x []int8) int
 //go:noescape
 func flipSignsAVX2(x []int8)
 
-// tile1x1MaskSignedAVX2 computes stripes of 1 rows and 1 vectors.
+// tile1x1MaskSignedAVX2 computes a series of tiles, each of 1 rows by 1 vectors.
 //
 //go:noescape
 func tile1x1MaskSignedAVX2(c struct {
@@ -314,7 +314,7 @@ func tile1x1MaskSignedAVX2(c struct {
 	high      float32
 })
 
-// tile1x1SignedAVX2 computes stripes of 1 rows and 1 vectors.
+// tile1x1SignedAVX2 computes a series of tiles, each of 1 rows by 1 vectors.
 //
 //go:noescape
 func tile1x1SignedAVX2(c struct {
@@ -334,7 +334,7 @@ func tile1x1SignedAVX2(c struct {
 	high      float32
 })
 
-// tile1x2SignedAVX2 computes stripes of 1 rows and 2 vectors.
+// tile1x2SignedAVX2 computes a series of tiles, each of 1 rows by 2 vectors.
 //
 //go:noescape
 func tile1x2SignedAVX2(c struct {
@@ -354,7 +354,7 @@ func tile1x2SignedAVX2(c struct {
 	high      float32
 })
 
-// tile2x1MaskSignedAVX2 computes stripes of 2 rows and 1 vectors.
+// tile2x1MaskSignedAVX2 computes a series of tiles, each of 2 rows by 1 vectors.
 //
 //go:noescape
 func tile2x1MaskSignedAVX2(c struct {
@@ -374,7 +374,7 @@ func tile2x1MaskSignedAVX2(c struct {
 	high      float32
 })
 
-// tile2x1SignedAVX2 computes stripes of 2 rows and 1 vectors.
+// tile2x1SignedAVX2 computes a series of tiles, each of 2 rows by 1 vectors.
 //
 //go:noescape
 func tile2x1SignedAVX2(c struct {
@@ -394,7 +394,7 @@ func tile2x1SignedAVX2(c struct {
 	high      float32
 })
 
-// tile2x2SignedAVX2 computes stripes of 2 rows and 2 vectors.
+// tile2x2SignedAVX2 computes a series of tiles, each of 2 rows by 2 vectors.
 //
 //go:noescape
 func tile2x2SignedAVX2(c struct {
@@ -414,7 +414,7 @@ func tile2x2SignedAVX2(c struct {
 	high      float32
 })
 
-// tile3x1MaskSignedAVX2 computes stripes of 3 rows and 1 vectors.
+// tile3x1MaskSignedAVX2 computes a series of tiles, each of 3 rows by 1 vectors.
 //
 //go:noescape
 func tile3x1MaskSignedAVX2(c struct {
@@ -434,7 +434,7 @@ func tile3x1MaskSignedAVX2(c struct {
 	high      float32
 })
 
-// tile3x1SignedAVX2 computes stripes of 3 rows and 1 vectors.
+// tile3x1SignedAVX2 computes a series of tiles, each of 3 rows by 1 vectors.
 //
 //go:noescape
 func tile3x1SignedAVX2(c struct {
@@ -454,7 +454,7 @@ func tile3x1SignedAVX2(c struct {
 	high      float32
 })
 
-// tile3x2SignedAVX2 computes stripes of 3 rows and 2 vectors.
+// tile3x2SignedAVX2 computes a series of tiles, each of 3 rows by 2 vectors.
 //
 //go:noescape
 func tile3x2SignedAVX2(c struct {
@@ -474,7 +474,7 @@ func tile3x2SignedAVX2(c struct {
 	high      float32
 })
 
-// tile4x1MaskSignedAVX2 computes stripes of 4 rows and 1 vectors.
+// tile4x1MaskSignedAVX2 computes a series of tiles, each of 4 rows by 1 vectors.
 //
 //go:noescape
 func tile4x1MaskSignedAVX2(c struct {
@@ -494,7 +494,7 @@ func tile4x1MaskSignedAVX2(c struct {
 	high      float32
 })
 
-// tile4x1SignedAVX2 computes stripes of 4 rows and 1 vectors.
+// tile4x1SignedAVX2 computes a series of tiles, each of 4 rows by 1 vectors.
 //
 //go:noescape
 func tile4x1SignedAVX2(c struct {
@@ -514,7 +514,7 @@ func tile4x1SignedAVX2(c struct {
 	high      float32
 })
 
-// tile4x2SignedAVX2 computes stripes of 4 rows and 2 vectors.
+// tile4x2SignedAVX2 computes a series of tiles, each of 4 rows by 2 vectors.
 //
 //go:noescape
 func tile4x2SignedAVX2(c struct {
@@ -534,7 +534,7 @@ func tile4x2SignedAVX2(c struct {
 	high      float32
 })
 
-// tile1x1MaskUnsignedAVX2 computes stripes of 1 rows and 1 vectors.
+// tile1x1MaskUnsignedAVX2 computes a series of tiles, each of 1 rows by 1 vectors.
 //
 //go:noescape
 func tile1x1MaskUnsignedAVX2(c struct {
@@ -554,7 +554,7 @@ func tile1x1MaskUnsignedAVX2(c struct {
 	high      float32
 })
 
-// tile1x1UnsignedAVX2 computes stripes of 1 rows and 1 vectors.
+// tile1x1UnsignedAVX2 computes a series of tiles, each of 1 rows by 1 vectors.
 //
 //go:noescape
 func tile1x1UnsignedAVX2(c struct {
@@ -574,7 +574,7 @@ func tile1x1UnsignedAVX2(c struct {
 	high      float32
 })
 
-// tile1x2UnsignedAVX2 computes stripes of 1 rows and 2 vectors.
+// tile1x2UnsignedAVX2 computes a series of tiles, each of 1 rows by 2 vectors.
 //
 //go:noescape
 func tile1x2UnsignedAVX2(c struct {
@@ -594,7 +594,7 @@ func tile1x2UnsignedAVX2(c struct {
 	high      float32
 })
 
-// tile2x1MaskUnsignedAVX2 computes stripes of 2 rows and 1 vectors.
+// tile2x1MaskUnsignedAVX2 computes a series of tiles, each of 2 rows by 1 vectors.
 //
 //go:noescape
 func tile2x1MaskUnsignedAVX2(c struct {
@@ -614,7 +614,7 @@ func tile2x1MaskUnsignedAVX2(c struct {
 	high      float32
 })
 
-// tile2x1UnsignedAVX2 computes stripes of 2 rows and 1 vectors.
+// tile2x1UnsignedAVX2 computes a series of tiles, each of 2 rows by 1 vectors.
 //
 //go:noescape
 func tile2x1UnsignedAVX2(c struct {
@@ -634,7 +634,7 @@ func tile2x1UnsignedAVX2(c struct {
 	high      float32
 })
 
-// tile2x2UnsignedAVX2 computes stripes of 2 rows and 2 vectors.
+// tile2x2UnsignedAVX2 computes a series of tiles, each of 2 rows by 2 vectors.
 //
 //go:noescape
 func tile2x2UnsignedAVX2(c struct {
@@ -654,7 +654,7 @@ func tile2x2UnsignedAVX2(c struct {
 	high      float32
 })
 
-// tile3x1MaskUnsignedAVX2 computes stripes of 3 rows and 1 vectors.
+// tile3x1MaskUnsignedAVX2 computes a series of tiles, each of 3 rows by 1 vectors.
 //
 //go:noescape
 func tile3x1MaskUnsignedAVX2(c struct {
@@ -674,7 +674,7 @@ func tile3x1MaskUnsignedAVX2(c struct {
 	high      float32
 })
 
-// tile3x1UnsignedAVX2 computes stripes of 3 rows and 1 vectors.
+// tile3x1UnsignedAVX2 computes a series of tiles, each of 3 rows by 1 vectors.
 //
 //go:noescape
 func tile3x1UnsignedAVX2(c struct {
@@ -694,7 +694,7 @@ func tile3x1UnsignedAVX2(c struct {
 	high      float32
 })
 
-// tile3x2UnsignedAVX2 computes stripes of 3 rows and 2 vectors.
+// tile3x2UnsignedAVX2 computes a series of tiles, each of 3 rows by 2 vectors.
 //
 //go:noescape
 func tile3x2UnsignedAVX2(c struct {
@@ -714,7 +714,7 @@ func tile3x2UnsignedAVX2(c struct {
 	high      float32
 })
 
-// tile4x1MaskUnsignedAVX2 computes stripes of 4 rows and 1 vectors.
+// tile4x1MaskUnsignedAVX2 computes a series of tiles, each of 4 rows by 1 vectors.
 //
 //go:noescape
 func tile4x1MaskUnsignedAVX2(c struct {
@@ -734,7 +734,7 @@ func tile4x1MaskUnsignedAVX2(c struct {
 	high      float32
 })
 
-// tile4x1UnsignedAVX2 computes stripes of 4 rows and 1 vectors.
+// tile4x1UnsignedAVX2 computes a series of tiles, each of 4 rows by 1 vectors.
 //
 //go:noescape
 func tile4x1UnsignedAVX2(c struct {
@@ -754,7 +754,7 @@ func tile4x1UnsignedAVX2(c struct {
 	high      float32
 })
 
-// tile4x2UnsignedAVX2 computes stripes of 4 rows and 2 vectors.
+// tile4x2UnsignedAVX2 computes a series of tiles, each of 4 rows by 2 vectors.
 //
 //go:noescape
 func tile4x2UnsignedAVX2(c struct {
@@ -774,7 +774,7 @@ func tile4x2UnsignedAVX2(c struct {
 	high      float32
 })
 
-// tile1x1MaskNarrowAVX2 computes stripes of 1 rows and 1 vectors.
+// tile1x1MaskNarrowAVX2 computes a series of tiles, each of 1 rows by 1 vectors.
 //
 //go:noescape
 func tile1x1MaskNarrowAVX2(c struct {
@@ -794,7 +794,7 @@ func tile1x1MaskNarrowAVX2(c struct {
 	high      float32
 })
 
-// tile1x1NarrowAVX2 computes stripes of 1 rows and 1 vectors.
+// tile1x1NarrowAVX2 computes a series of tiles, each of 1 rows by 1 vectors.
 //
 //go:noescape
 func tile1x1NarrowAVX2(c struct {
@@ -814,7 +814,7 @@ func tile1x1NarrowAVX2(c struct {
 	high      float32
 })
 
-// tile1x2NarrowAVX2 computes stripes of 1 rows and 2 vectors.
+// tile1x2NarrowAVX2 computes a series of tiles, each of 1 rows by 2 vectors.
 //
 //go:noescape
 func tile1x2NarrowAVX2(c struct {
@@ -834,7 +834,7 @@ func tile1x2NarrowAVX2(c struct {
 	high      float32
 })
 
-// tile2x1MaskNarrowAVX2 computes stripes of 2 rows and 1 vectors.
+// tile2x1MaskNarrowAVX2 computes a series of tiles, each of 2 rows by 1 vectors.
 //
 //go:noescape
 func tile2x1MaskNarrowAVX2(c struct {
@@ -854,7 +854,7 @@ func tile2x1MaskNarrowAVX2(c struct {
 	high      float32
 })
 
-// tile2x1NarrowAVX2 computes stripes of 2 rows and 1 vectors.
+// tile2x1NarrowAVX2 computes a series of tiles, each of 2 rows by 1 vectors.
 //
 //go:noescape
 func tile2x1NarrowAVX2(c struct {
@@ -874,7 +874,7 @@ func tile2x1NarrowAVX2(c struct {
 	high      float32
 })
 
-// tile2x2NarrowAVX2 computes stripes of 2 rows and 2 vectors.
+// tile2x2NarrowAVX2 computes a series of tiles, each of 2 rows by 2 vectors.
 //
 //go:noescape
 func tile2x2NarrowAVX2(c struct {
@@ -894,7 +894,7 @@ func tile2x2NarrowAVX2(c struct {
 	high      float32
 })
 
-// tile3x1MaskNarrowAVX2 computes stripes of 3 rows and 1 vectors.
+// tile3x1MaskNarrowAVX2 computes a series of tiles, each of 3 rows by 1 vectors.
 //
 //go:noescape
 func tile3x1MaskNarrowAVX2(c struct {
@@ -914,7 +914,7 @@ func tile3x1MaskNarrowAVX2(c struct {
 	high      float32
 })
 
-// tile3x1NarrowAVX2 computes stripes of 3 rows and 1 vectors.
+// tile3x1NarrowAVX2 computes a series of tiles, each of 3 rows by 1 vectors.
 //
 //go:noescape
 func tile3x1NarrowAVX2(c struct {
@@ -934,7 +934,7 @@ func tile3x1NarrowAVX2(c struct {
 	high      float32
 })
 
-// tile3x2NarrowAVX2 computes stripes of 3 rows and 2 vectors.
+// tile3x2NarrowAVX2 computes a series of tiles, each of 3 rows by 2 vectors.
 //
 //go:noescape
 func tile3x2NarrowAVX2(c struct {
@@ -954,7 +954,7 @@ func tile3x2NarrowAVX2(c struct {
 	high      float32
 })
 
-// tile4x1MaskNarrowAVX2 computes stripes of 4 rows and 1 vectors.
+// tile4x1MaskNarrowAVX2 computes a series of tiles, each of 4 rows by 1 vectors.
 //
 //go:noescape
 func tile4x1MaskNarrowAVX2(c struct {
@@ -974,7 +974,7 @@ func tile4x1MaskNarrowAVX2(c struct {
 	high      float32
 })
 
-// tile4x1NarrowAVX2 computes stripes of 4 rows and 1 vectors.
+// tile4x1NarrowAVX2 computes a series of tiles, each of 4 rows by 1 vectors.
 //
 //go:noescape
 func tile4x1NarrowAVX2(c struct {
@@ -994,7 +994,7 @@ func tile4x1NarrowAVX2(c struct {
 	high      float32
 })
 
-// tile4x2NarrowAVX2 computes stripes of 4 rows and 2 vectors.
+// tile4x2NarrowAVX2 computes a series of tiles, each of 4 rows by 2 vectors.
 //
 //go:noescape
 func tile4x2NarrowAVX2(c struct {
@@ -1014,12 +1014,12 @@ func tile4x2NarrowAVX2(c struct {
 	high      float32
 })
 
-// transposeAVX2 is dst = srcᵀ; strides are in bytes, rows and cols those of src.
+// transposeAVX2 computes dst = srcᵀ. Strides are in bytes; rows and cols are the dimensions of src.
 //
 //go:noescape
 func transposeAVX2(dst *float32, dstStride int, src *float32, srcStride int, rows int, cols int)
 
-// exchangeAVX2 sorts the two rows of each pair, column by column.
+// exchangeAVX2 takes pairs of row indices and, in each column, puts the two rows' values in order.
 //
 //go:noescape
 func exchangeAVX2(tile []int32, pairs []int32)
@@ -1029,117 +1029,117 @@ func exchangeAVX2(tile []int32, pairs []int32)
 //go:noescape
 func addRowsAVX2(sum *[64]int64, tile []int32)
 
-// widenAVX2 is dst = q.
+// widenAVX2 computes dst = q.
 //
 //go:noescape
 func widenAVX2(dst []float64, q []int32)
 
-// dotTileAVX2 writes the dot products of 2 rows of n elements, whole vectors, with 4.
+// dotTileAVX2 writes the dot products of 2 rows of a with 4 rows of b. The row length n must be a multiple of the vector width.
 //
 //go:noescape
 func dotTileAVX2(dst *[16]int64, a *[4]*float64, b *[4]*float64, n int)
 
-// addScaledAVX2 is acc += w·q.
+// addScaledAVX2 computes acc += w·q.
 //
 //go:noescape
 func addScaledAVX2(acc []int64, q []int32, w int32)
 
-// addScaledDoubleAVX2 is acc += w·q, rounded twice.
+// addScaledDoubleAVX2 computes acc += w·q, rounding after the product and after the sum.
 //
 //go:noescape
 func addScaledDoubleAVX2(acc []float64, q []int32, w float64)
 
-// maxPoolAVX2 is MaxPool; step and width are in bytes.
+// maxPoolAVX2 implements MaxPool; step and width are in bytes.
 //
 //go:noescape
 func maxPoolAVX2(dst *float32, src *float32, columns int, channels int, kernel int, step int, width int)
 
-// routePoolAVX2 is RoutePool; step and width are in bytes.
+// routePoolAVX2 implements RoutePool; step and width are in bytes.
 //
 //go:noescape
 func routePoolAVX2(dst *float32, grad *float32, src *float32, top *float32, add int, columns int, channels int, kernel int, step int, width int)
 
-// moveAVX2 is Move; strides are in bytes.
+// moveAVX2 implements Move; strides are in bytes.
 //
 //go:noescape
 func moveAVX2(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, rows int, cols int, n int, add int)
 
-// depthwiseAVX2 is Depthwise with a clamp; step, width and weightColumn are in bytes.
+// depthwiseAVX2 implements Depthwise and clamps the result; step, width and weightColumn are in bytes.
 //
 //go:noescape
 func depthwiseAVX2(dst *float32, src *float32, weights *float32, bias *float32, windows int, channels int, rows int, columns int, step int, width int, weightColumn int, low float32, high float32)
 
-// relu6AVX2 is dst = x clamped to [0, 6].
+// relu6AVX2 sets dst to x clamped to [0, 6].
 //
 //go:noescape
 func relu6AVX2(dst []float32, x []float32)
 
-// hardSigmoidAVX2 is dst = hardSigmoid(x).
+// hardSigmoidAVX2 computes dst = hardSigmoid(x).
 //
 //go:noescape
 func hardSigmoidAVX2(dst []float32, x []float32)
 
-// hardSwishAVX2 is dst = hardSwish(x).
+// hardSwishAVX2 computes dst = hardSwish(x).
 //
 //go:noescape
 func hardSwishAVX2(dst []float32, x []float32)
 
-// winograd6AVX2 is Winograd; strides are in bytes.
+// winograd6AVX2 implements Winograd; strides are in bytes.
 //
 //go:noescape
 func winograd6AVX2(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
 
-// winograd4AVX2 is Winograd; strides are in bytes.
+// winograd4AVX2 implements Winograd; strides are in bytes.
 //
 //go:noescape
 func winograd4AVX2(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
 
-// winograd2AVX2 is Winograd; strides are in bytes.
+// winograd2AVX2 implements Winograd; strides are in bytes.
 //
 //go:noescape
 func winograd2AVX2(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
 
-// peakAVX2 does n times 12 vectors of multiplications and additions.
+// peakAVX2 runs n iterations of 12 independent vector multiply-adds.
 //
 //go:noescape
 func peakAVX2(n int)
 
-// strip12xAVX2 adds sparse rows times 12 vectors of b.
+// strip12xAVX2 adds to dst the product of sparse rows and a strip of b that is 12 vectors wide.
 //
 //go:noescape
 func strip12xAVX2(dst *float32, b *float32, list *float32, rows int)
 
-// strip8xAVX2 adds sparse rows times 8 vectors of b.
+// strip8xAVX2 adds to dst the product of sparse rows and a strip of b that is 8 vectors wide.
 //
 //go:noescape
 func strip8xAVX2(dst *float32, b *float32, list *float32, rows int)
 
-// strip4xAVX2 adds sparse rows times 4 vectors of b.
+// strip4xAVX2 adds to dst the product of sparse rows and a strip of b that is 4 vectors wide.
 //
 //go:noescape
 func strip4xAVX2(dst *float32, b *float32, list *float32, rows int)
 
-// strip2xAVX2 adds sparse rows times 2 vectors of b.
+// strip2xAVX2 adds to dst the product of sparse rows and a strip of b that is 2 vectors wide.
 //
 //go:noescape
 func strip2xAVX2(dst *float32, b *float32, list *float32, rows int)
 
-// strip1xAVX2 adds sparse rows times 1 vectors of b.
+// strip1xAVX2 adds to dst the product of sparse rows and a strip of b that is 1 vectors wide.
 //
 //go:noescape
 func strip1xAVX2(dst *float32, b *float32, list *float32, rows int)
 
-// tileNT1x4AVX2 adds the dot products of 1 rows of a with count times 4 rows of b.
+// tileNT1x4AVX2 adds to dst the dot products of 1 rows of a with 4·count rows of b.
 //
 //go:noescape
 func tileNT1x4AVX2(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride int, k int, count int)
 
-// tileNT2x4AVX2 adds the dot products of 2 rows of a with count times 4 rows of b.
+// tileNT2x4AVX2 adds to dst the dot products of 2 rows of a with 4·count rows of b.
 //
 //go:noescape
 func tileNT2x4AVX2(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride int, k int, count int)
 
-// tileNT3x4AVX2 adds the dot products of 3 rows of a with count times 4 rows of b.
+// tileNT3x4AVX2 adds to dst the dot products of 3 rows of a with 4·count rows of b.
 //
 //go:noescape
 func tileNT3x4AVX2(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride int, k int, count int)
@@ -1159,12 +1159,13 @@ func panelTile5AVX2(dst *float32, dstStride int, a *float32, aRow int, b *float3
 //go:noescape
 func panelTile6AVX2(dst *float32, dstStride int, a *float32, aRow int, b *float32, ahead *float32, k int, alpha float32, bias *float32, flags int)
 
-// lstmGradAVX2 is LSTMGrad.
+// lstmGradAVX2 implements LSTMGrad.
 //
 //go:noescape
 func lstmGradAVX2(in []float32, out []float32, forget []float32, candidate []float32, tanhC []float32, lastC []float32, dh []float32, dc []float32)
 
-// tilesAVX2 are by rows, from 1, and 1 masked, 1, 2 of which the last is masked, 2, 4, 8.
+// tilesAVX2 is indexed by number of rows - 1, and by width in vectors: 1 (masked), 1,
+// 2 (the last one masked), 2, 4 and 8.
 var tilesAVX2 = [][6]tile{
 	{tile1x1MaskAVX2, tile1x1AVX2, tile1x2MaskAVX2, tile1x2AVX2, tile1x4AVX2, tile1x8AVX2},
 	{tile2x1MaskAVX2, tile2x1AVX2, tile2x2MaskAVX2, tile2x2AVX2, tile2x4AVX2},
@@ -1174,7 +1175,8 @@ var tilesAVX2 = [][6]tile{
 	{tile6x1MaskAVX2, tile6x1AVX2, tile6x2MaskAVX2, tile6x2AVX2},
 }
 
-// stripesInt8AVX2 are by form, by rows, from 1, and by vectors: masked, 1, 2.
+// stripesInt8AVX2 is indexed by form, by number of rows - 1, and by width (one masked vector,
+// one vector, two vectors).
 var stripesInt8AVX2 = [3][4][3]func(stripesCall){
 	formSigned: {
 		{tile1x1MaskSignedAVX2, tile1x1SignedAVX2, tile1x2SignedAVX2},
@@ -1196,7 +1198,7 @@ var stripesInt8AVX2 = [3][4][3]func(stripesCall){
 	},
 }
 
-// dotRowsAVX2 is how many rows of a dotTileAVX2 takes.
+// dotRowsAVX2 is the number of rows of a that dotTileAVX2 processes.
 const dotRowsAVX2 = 2
 
 var stripsAVX2 = []strip{
@@ -1213,7 +1215,7 @@ var tilesNTAVX2 = []tileNT{
 	tileNT3x4AVX2,
 }
 
-// panelTilesAVX2 are by rows, from 4.
+// panelTilesAVX2 is indexed by number of rows - 4.
 var panelTilesAVX2 = [...]panelTile{
 	panelTile4AVX2,
 	panelTile5AVX2,

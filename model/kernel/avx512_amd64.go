@@ -4,357 +4,357 @@
 
 package kernel
 
-// tile1x1MaskAVX512 computes 1 rows of 1 vectors, and only the first count lanes of the last.
+// tile1x1MaskAVX512 computes 1 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile1x1MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile1x1AVX512 computes 1 rows of 1 vectors, count times along the row.
+// tile1x1AVX512 computes count adjacent tiles, each of 1 rows by 1 vectors.
 //
 //go:noescape
 func tile1x1AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile1x2MaskAVX512 computes 1 rows of 2 vectors, and only the first count lanes of the last.
+// tile1x2MaskAVX512 computes 1 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile1x2MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile1x2AVX512 computes 1 rows of 2 vectors, count times along the row.
+// tile1x2AVX512 computes count adjacent tiles, each of 1 rows by 2 vectors.
 //
 //go:noescape
 func tile1x2AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile1x4AVX512 computes 1 rows of 4 vectors, count times along the row.
+// tile1x4AVX512 computes count adjacent tiles, each of 1 rows by 4 vectors.
 //
 //go:noescape
 func tile1x4AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile1x8AVX512 computes 1 rows of 8 vectors, count times along the row.
+// tile1x8AVX512 computes count adjacent tiles, each of 1 rows by 8 vectors.
 //
 //go:noescape
 func tile1x8AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile2x1MaskAVX512 computes 2 rows of 1 vectors, and only the first count lanes of the last.
+// tile2x1MaskAVX512 computes 2 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile2x1MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile2x1AVX512 computes 2 rows of 1 vectors, count times along the row.
+// tile2x1AVX512 computes count adjacent tiles, each of 2 rows by 1 vectors.
 //
 //go:noescape
 func tile2x1AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile2x2MaskAVX512 computes 2 rows of 2 vectors, and only the first count lanes of the last.
+// tile2x2MaskAVX512 computes 2 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile2x2MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile2x2AVX512 computes 2 rows of 2 vectors, count times along the row.
+// tile2x2AVX512 computes count adjacent tiles, each of 2 rows by 2 vectors.
 //
 //go:noescape
 func tile2x2AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile2x4AVX512 computes 2 rows of 4 vectors, count times along the row.
+// tile2x4AVX512 computes count adjacent tiles, each of 2 rows by 4 vectors.
 //
 //go:noescape
 func tile2x4AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile2x8AVX512 computes 2 rows of 8 vectors, count times along the row.
+// tile2x8AVX512 computes count adjacent tiles, each of 2 rows by 8 vectors.
 //
 //go:noescape
 func tile2x8AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile3x1MaskAVX512 computes 3 rows of 1 vectors, and only the first count lanes of the last.
+// tile3x1MaskAVX512 computes 3 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile3x1MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile3x1AVX512 computes 3 rows of 1 vectors, count times along the row.
+// tile3x1AVX512 computes count adjacent tiles, each of 3 rows by 1 vectors.
 //
 //go:noescape
 func tile3x1AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile3x2MaskAVX512 computes 3 rows of 2 vectors, and only the first count lanes of the last.
+// tile3x2MaskAVX512 computes 3 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile3x2MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile3x2AVX512 computes 3 rows of 2 vectors, count times along the row.
+// tile3x2AVX512 computes count adjacent tiles, each of 3 rows by 2 vectors.
 //
 //go:noescape
 func tile3x2AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile3x4AVX512 computes 3 rows of 4 vectors, count times along the row.
+// tile3x4AVX512 computes count adjacent tiles, each of 3 rows by 4 vectors.
 //
 //go:noescape
 func tile3x4AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile4x1MaskAVX512 computes 4 rows of 1 vectors, and only the first count lanes of the last.
+// tile4x1MaskAVX512 computes 4 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile4x1MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile4x1AVX512 computes 4 rows of 1 vectors, count times along the row.
+// tile4x1AVX512 computes count adjacent tiles, each of 4 rows by 1 vectors.
 //
 //go:noescape
 func tile4x1AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile4x2MaskAVX512 computes 4 rows of 2 vectors, and only the first count lanes of the last.
+// tile4x2MaskAVX512 computes 4 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile4x2MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile4x2AVX512 computes 4 rows of 2 vectors, count times along the row.
+// tile4x2AVX512 computes count adjacent tiles, each of 4 rows by 2 vectors.
 //
 //go:noescape
 func tile4x2AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile4x4AVX512 computes 4 rows of 4 vectors, count times along the row.
+// tile4x4AVX512 computes count adjacent tiles, each of 4 rows by 4 vectors.
 //
 //go:noescape
 func tile4x4AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile5x1MaskAVX512 computes 5 rows of 1 vectors, and only the first count lanes of the last.
+// tile5x1MaskAVX512 computes 5 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile5x1MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile5x1AVX512 computes 5 rows of 1 vectors, count times along the row.
+// tile5x1AVX512 computes count adjacent tiles, each of 5 rows by 1 vectors.
 //
 //go:noescape
 func tile5x1AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile5x2MaskAVX512 computes 5 rows of 2 vectors, and only the first count lanes of the last.
+// tile5x2MaskAVX512 computes 5 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile5x2MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile5x2AVX512 computes 5 rows of 2 vectors, count times along the row.
+// tile5x2AVX512 computes count adjacent tiles, each of 5 rows by 2 vectors.
 //
 //go:noescape
 func tile5x2AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile5x4AVX512 computes 5 rows of 4 vectors, count times along the row.
+// tile5x4AVX512 computes count adjacent tiles, each of 5 rows by 4 vectors.
 //
 //go:noescape
 func tile5x4AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile6x1MaskAVX512 computes 6 rows of 1 vectors, and only the first count lanes of the last.
+// tile6x1MaskAVX512 computes 6 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile6x1MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile6x1AVX512 computes 6 rows of 1 vectors, count times along the row.
+// tile6x1AVX512 computes count adjacent tiles, each of 6 rows by 1 vectors.
 //
 //go:noescape
 func tile6x1AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile6x2MaskAVX512 computes 6 rows of 2 vectors, and only the first count lanes of the last.
+// tile6x2MaskAVX512 computes 6 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile6x2MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile6x2AVX512 computes 6 rows of 2 vectors, count times along the row.
+// tile6x2AVX512 computes count adjacent tiles, each of 6 rows by 2 vectors.
 //
 //go:noescape
 func tile6x2AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile6x4AVX512 computes 6 rows of 4 vectors, count times along the row.
+// tile6x4AVX512 computes count adjacent tiles, each of 6 rows by 4 vectors.
 //
 //go:noescape
 func tile6x4AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile7x1MaskAVX512 computes 7 rows of 1 vectors, and only the first count lanes of the last.
+// tile7x1MaskAVX512 computes 7 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile7x1MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile7x1AVX512 computes 7 rows of 1 vectors, count times along the row.
+// tile7x1AVX512 computes count adjacent tiles, each of 7 rows by 1 vectors.
 //
 //go:noescape
 func tile7x1AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile7x2MaskAVX512 computes 7 rows of 2 vectors, and only the first count lanes of the last.
+// tile7x2MaskAVX512 computes 7 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile7x2MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile7x2AVX512 computes 7 rows of 2 vectors, count times along the row.
+// tile7x2AVX512 computes count adjacent tiles, each of 7 rows by 2 vectors.
 //
 //go:noescape
 func tile7x2AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile8x1MaskAVX512 computes 8 rows of 1 vectors, and only the first count lanes of the last.
+// tile8x1MaskAVX512 computes 8 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile8x1MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile8x1AVX512 computes 8 rows of 1 vectors, count times along the row.
+// tile8x1AVX512 computes count adjacent tiles, each of 8 rows by 1 vectors.
 //
 //go:noescape
 func tile8x1AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile8x2MaskAVX512 computes 8 rows of 2 vectors, and only the first count lanes of the last.
+// tile8x2MaskAVX512 computes 8 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile8x2MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile8x2AVX512 computes 8 rows of 2 vectors, count times along the row.
+// tile8x2AVX512 computes count adjacent tiles, each of 8 rows by 2 vectors.
 //
 //go:noescape
 func tile8x2AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile9x1MaskAVX512 computes 9 rows of 1 vectors, and only the first count lanes of the last.
+// tile9x1MaskAVX512 computes 9 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile9x1MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile9x1AVX512 computes 9 rows of 1 vectors, count times along the row.
+// tile9x1AVX512 computes count adjacent tiles, each of 9 rows by 1 vectors.
 //
 //go:noescape
 func tile9x1AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile9x2MaskAVX512 computes 9 rows of 2 vectors, and only the first count lanes of the last.
+// tile9x2MaskAVX512 computes 9 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile9x2MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile9x2AVX512 computes 9 rows of 2 vectors, count times along the row.
+// tile9x2AVX512 computes count adjacent tiles, each of 9 rows by 2 vectors.
 //
 //go:noescape
 func tile9x2AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile10x1MaskAVX512 computes 10 rows of 1 vectors, and only the first count lanes of the last.
+// tile10x1MaskAVX512 computes 10 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile10x1MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile10x1AVX512 computes 10 rows of 1 vectors, count times along the row.
+// tile10x1AVX512 computes count adjacent tiles, each of 10 rows by 1 vectors.
 //
 //go:noescape
 func tile10x1AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile10x2MaskAVX512 computes 10 rows of 2 vectors, and only the first count lanes of the last.
+// tile10x2MaskAVX512 computes 10 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile10x2MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile10x2AVX512 computes 10 rows of 2 vectors, count times along the row.
+// tile10x2AVX512 computes count adjacent tiles, each of 10 rows by 2 vectors.
 //
 //go:noescape
 func tile10x2AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile11x1MaskAVX512 computes 11 rows of 1 vectors, and only the first count lanes of the last.
+// tile11x1MaskAVX512 computes 11 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile11x1MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile11x1AVX512 computes 11 rows of 1 vectors, count times along the row.
+// tile11x1AVX512 computes count adjacent tiles, each of 11 rows by 1 vectors.
 //
 //go:noescape
 func tile11x1AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile11x2MaskAVX512 computes 11 rows of 2 vectors, and only the first count lanes of the last.
+// tile11x2MaskAVX512 computes 11 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile11x2MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile11x2AVX512 computes 11 rows of 2 vectors, count times along the row.
+// tile11x2AVX512 computes count adjacent tiles, each of 11 rows by 2 vectors.
 //
 //go:noescape
 func tile11x2AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile12x1MaskAVX512 computes 12 rows of 1 vectors, and only the first count lanes of the last.
+// tile12x1MaskAVX512 computes 12 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile12x1MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile12x1AVX512 computes 12 rows of 1 vectors, count times along the row.
+// tile12x1AVX512 computes count adjacent tiles, each of 12 rows by 1 vectors.
 //
 //go:noescape
 func tile12x1AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile12x2MaskAVX512 computes 12 rows of 2 vectors, and only the first count lanes of the last.
+// tile12x2MaskAVX512 computes 12 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile12x2MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile12x2AVX512 computes 12 rows of 2 vectors, count times along the row.
+// tile12x2AVX512 computes count adjacent tiles, each of 12 rows by 2 vectors.
 //
 //go:noescape
 func tile12x2AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile13x1MaskAVX512 computes 13 rows of 1 vectors, and only the first count lanes of the last.
+// tile13x1MaskAVX512 computes 13 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile13x1MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile13x1AVX512 computes 13 rows of 1 vectors, count times along the row.
+// tile13x1AVX512 computes count adjacent tiles, each of 13 rows by 1 vectors.
 //
 //go:noescape
 func tile13x1AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile13x2MaskAVX512 computes 13 rows of 2 vectors, and only the first count lanes of the last.
+// tile13x2MaskAVX512 computes 13 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile13x2MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile13x2AVX512 computes 13 rows of 2 vectors, count times along the row.
+// tile13x2AVX512 computes count adjacent tiles, each of 13 rows by 2 vectors.
 //
 //go:noescape
 func tile13x2AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile14x1MaskAVX512 computes 14 rows of 1 vectors, and only the first count lanes of the last.
+// tile14x1MaskAVX512 computes 14 rows of 1 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile14x1MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile14x1AVX512 computes 14 rows of 1 vectors, count times along the row.
+// tile14x1AVX512 computes count adjacent tiles, each of 14 rows by 1 vectors.
 //
 //go:noescape
 func tile14x1AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile14x2MaskAVX512 computes 14 rows of 2 vectors, and only the first count lanes of the last.
+// tile14x2MaskAVX512 computes 14 rows of 2 vectors. It uses only the first count lanes of the last vector.
 //
 //go:noescape
 func tile14x2MaskAVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// tile14x2AVX512 computes 14 rows of 2 vectors, count times along the row.
+// tile14x2AVX512 computes count adjacent tiles, each of 14 rows by 2 vectors.
 //
 //go:noescape
 func tile14x2AVX512(dst *float32, dstStride int, a *float32, aRow int, aCol int, b *float32, bStride int, k int, blocks int, jump int, count int, alpha float32, bias *float32, flags int)
 
-// axpyAVX512 is dst += a·x.
+// axpyAVX512 computes dst += a·x.
 //
 //go:noescape
 func axpyAVX512(dst []float32, x []float32, a float32)
 
-// axpbyAVX512 is dst = b·dst + a·x.
+// axpbyAVX512 computes dst = b·dst + a·x.
 //
 //go:noescape
 func axpbyAVX512(dst []float32, x []float32, a float32, b float32)
 
-// scaleAVX512 is dst *= a.
+// scaleAVX512 computes dst *= a.
 //
 //go:noescape
 func scaleAVX512(dst []float32, a float32)
 
-// addAVX512 is dst = x + y.
+// addAVX512 computes dst = x + y.
 //
 //go:noescape
 func addAVX512(dst []float32, x []float32, y []float32)
 
-// multiplyAVX512 is dst = x·y.
+// multiplyAVX512 computes dst = x·y.
 //
 //go:noescape
 func multiplyAVX512(dst []float32, x []float32, y []float32)
 
-// multiplyToAVX512 is dst += x·y.
+// multiplyToAVX512 computes dst += x·y.
 //
 //go:noescape
 func multiplyToAVX512(dst []float32, x []float32, y []float32)
 
-// reluAVX512 is dst = max(x, 0).
+// reluAVX512 computes dst = max(x, 0).
 //
 //go:noescape
 func reluAVX512(dst []float32, x []float32)
@@ -364,102 +364,102 @@ func reluAVX512(dst []float32, x []float32)
 //go:noescape
 func reluGradAVX512(grad []float32, y []float32)
 
-// sigmoidGradAVX512 is grad *= y·(1-y).
+// sigmoidGradAVX512 computes grad *= y·(1-y).
 //
 //go:noescape
 func sigmoidGradAVX512(grad []float32, y []float32)
 
-// tanhGradAVX512 is grad *= 1-y².
+// tanhGradAVX512 computes grad *= 1-y².
 //
 //go:noescape
 func tanhGradAVX512(grad []float32, y []float32)
 
-// momentumAVX512 is Momentum.
+// momentumAVX512 implements Momentum.
 //
 //go:noescape
 func momentumAVX512(w []float32, v []float32, g []float32, keep float32, decay float32, fromV float32, fromG float32)
 
-// adaptiveAVX512 is Adaptive.
+// adaptiveAVX512 implements Adaptive.
 //
 //go:noescape
 func adaptiveAVX512(w []float32, m []float32, v []float32, g []float32, keepM float32, addM float32, keepV float32, addV float32, rate float32, root float32, epsilon float32, shrink float32)
 
-// dotAVX512 is Σ x·y.
+// dotAVX512 returns Σ x·y.
 //
 //go:noescape
 func dotAVX512(x []float32, y []float32) float32
 
-// sumAVX512 is Σ x.
+// sumAVX512 returns Σ x.
 //
 //go:noescape
 func sumAVX512(x []float32) float32
 
-// maxAbsAVX512 is the largest magnitude.
+// maxAbsAVX512 returns the largest absolute value.
 //
 //go:noescape
 func maxAbsAVX512(x []float32) float32
 
-// maxAVX512 is the largest element.
+// maxAVX512 returns the largest element.
 //
 //go:noescape
 func maxAVX512(x []float32) float32
 
-// expSumAVX512 is dst = e^(x-shift), and its sum.
+// expSumAVX512 computes dst = e^(x-shift) and returns the sum of dst.
 //
 //go:noescape
 func expSumAVX512(dst []float32, x []float32, shift float32) float32
 
-// sigmoidAVX512 is dst = 1/(1 + e^-x).
+// sigmoidAVX512 computes dst = 1/(1 + e^-x).
 //
 //go:noescape
 func sigmoidAVX512(dst []float32, x []float32)
 
-// tanhAVX512 is dst = tanh x.
+// tanhAVX512 computes dst = tanh x.
 //
 //go:noescape
 func tanhAVX512(dst []float32, x []float32)
 
-// geluAVX512 is GELU.
+// geluAVX512 implements GELU.
 //
 //go:noescape
 func geluAVX512(dst []float32, x []float32)
 
-// shiftAVX512 is dst += a.
+// shiftAVX512 computes dst += a.
 //
 //go:noescape
 func shiftAVX512(dst []float32, a float32)
 
-// affineAVX512 is dst = a·dst·weight + bias.
+// affineAVX512 computes dst = a·dst·weight + bias.
 //
 //go:noescape
 func affineAVX512(dst []float32, weight []float32, bias []float32, a float32)
 
-// fromFixedAVX512 is FromFixed.
+// fromFixedAVX512 implements FromFixed.
 //
 //go:noescape
 func fromFixedAVX512(dst []float32, q []int32, step float64)
 
-// rescaleAVX512 is dst = scale·scales·q + bias.
+// rescaleAVX512 computes dst = scale·scales·q + bias.
 //
 //go:noescape
 func rescaleAVX512(dst []float32, q []int32, scales []float32, bias []float32, scale float32)
 
-// toFixedAVX512 is ToFixed.
+// toFixedAVX512 implements ToFixed.
 //
 //go:noescape
 func toFixedAVX512(q []int32, x []float32, inverse float64, limit float64) int
 
-// toFixedRandomlyAVX512 is ToFixedRandomly.
+// toFixedRandomlyAVX512 implements ToFixedRandomly.
 //
 //go:noescape
 func toFixedRandomlyAVX512(q []int32, x []float32, random []uint32, inverse float64, limit float64) int
 
-// quantiseAVX512 is Quantise.
+// quantiseAVX512 implements Quantise.
 //
 //go:noescape
 func quantiseAVX512(q []int8, x []float32, inverse float32)
 
-// axpyInt8AVX512 is dst += a·q.
+// axpyInt8AVX512 computes dst += a·q.
 //
 //go:noescape
 func axpyInt8AVX512(dst []float32, q []int8, a float32)
@@ -524,12 +524,12 @@ func tile4x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int
 //go:noescape
 func tile4x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 
-// transposeAVX512 is dst = srcᵀ; strides are in bytes, rows and cols those of src.
+// transposeAVX512 computes dst = srcᵀ. Strides are in bytes; rows and cols are the dimensions of src.
 //
 //go:noescape
 func transposeAVX512(dst *float32, dstStride int, src *float32, srcStride int, rows int, cols int)
 
-// exchangeAVX512 sorts the two rows of each pair, column by column.
+// exchangeAVX512 takes pairs of row indices and, in each column, puts the two rows' values in order.
 //
 //go:noescape
 func exchangeAVX512(tile []int32, pairs []int32)
@@ -539,107 +539,108 @@ func exchangeAVX512(tile []int32, pairs []int32)
 //go:noescape
 func addRowsAVX512(sum *[64]int64, tile []int32)
 
-// widenAVX512 is dst = q.
+// widenAVX512 computes dst = q.
 //
 //go:noescape
 func widenAVX512(dst []float64, q []int32)
 
-// dotTileAVX512 writes the dot products of 4 rows of n elements, whole vectors, with 4.
+// dotTileAVX512 writes the dot products of 4 rows of a with 4 rows of b. The row length n must be a multiple of the vector width.
 //
 //go:noescape
 func dotTileAVX512(dst *[16]int64, a *[4]*float64, b *[4]*float64, n int)
 
-// addScaledAVX512 is acc += w·q.
+// addScaledAVX512 computes acc += w·q.
 //
 //go:noescape
 func addScaledAVX512(acc []int64, q []int32, w int32)
 
-// addScaledDoubleAVX512 is acc += w·q, rounded twice.
+// addScaledDoubleAVX512 computes acc += w·q, rounding after the product and after the sum.
 //
 //go:noescape
 func addScaledDoubleAVX512(acc []float64, q []int32, w float64)
 
-// maxPoolAVX512 is MaxPool; step and width are in bytes.
+// maxPoolAVX512 implements MaxPool; step and width are in bytes.
 //
 //go:noescape
 func maxPoolAVX512(dst *float32, src *float32, columns int, channels int, kernel int, step int, width int)
 
-// routePoolAVX512 is RoutePool; step and width are in bytes.
+// routePoolAVX512 implements RoutePool; step and width are in bytes.
 //
 //go:noescape
 func routePoolAVX512(dst *float32, grad *float32, src *float32, top *float32, add int, columns int, channels int, kernel int, step int, width int)
 
-// moveAVX512 is Move; strides are in bytes.
+// moveAVX512 implements Move; strides are in bytes.
 //
 //go:noescape
 func moveAVX512(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, rows int, cols int, n int, add int)
 
-// depthwiseAVX512 is Depthwise with a clamp; step, width and weightColumn are in bytes.
+// depthwiseAVX512 implements Depthwise and clamps the result; step, width and weightColumn are in bytes.
 //
 //go:noescape
 func depthwiseAVX512(dst *float32, src *float32, weights *float32, bias *float32, windows int, channels int, rows int, columns int, step int, width int, weightColumn int, low float32, high float32)
 
-// relu6AVX512 is dst = x clamped to [0, 6].
+// relu6AVX512 sets dst to x clamped to [0, 6].
 //
 //go:noescape
 func relu6AVX512(dst []float32, x []float32)
 
-// hardSigmoidAVX512 is dst = hardSigmoid(x).
+// hardSigmoidAVX512 computes dst = hardSigmoid(x).
 //
 //go:noescape
 func hardSigmoidAVX512(dst []float32, x []float32)
 
-// hardSwishAVX512 is dst = hardSwish(x).
+// hardSwishAVX512 computes dst = hardSwish(x).
 //
 //go:noescape
 func hardSwishAVX512(dst []float32, x []float32)
 
-// winograd6AVX512 is Winograd; strides are in bytes.
+// winograd6AVX512 implements Winograd; strides are in bytes.
 //
 //go:noescape
 func winograd6AVX512(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
 
-// winograd4AVX512 is Winograd; strides are in bytes.
+// winograd4AVX512 implements Winograd; strides are in bytes.
 //
 //go:noescape
 func winograd4AVX512(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
 
-// winograd2AVX512 is Winograd; strides are in bytes.
+// winograd2AVX512 implements Winograd; strides are in bytes.
 //
 //go:noescape
 func winograd2AVX512(dst *float32, dstRow int, dstColumn int, src *float32, srcRow int, srcColumn int, groups int, n int)
 
-// peakAVX512 does n times 12 vectors of multiplications and additions.
+// peakAVX512 runs n iterations of 12 independent vector multiply-adds.
 //
 //go:noescape
 func peakAVX512(n int)
 
-// strip12xAVX512 adds sparse rows times 12 vectors of b.
+// strip12xAVX512 adds to dst the product of sparse rows and a strip of b that is 12 vectors wide.
 //
 //go:noescape
 func strip12xAVX512(dst *float32, b *float32, list *float32, rows int)
 
-// strip8xAVX512 adds sparse rows times 8 vectors of b.
+// strip8xAVX512 adds to dst the product of sparse rows and a strip of b that is 8 vectors wide.
 //
 //go:noescape
 func strip8xAVX512(dst *float32, b *float32, list *float32, rows int)
 
-// strip4xAVX512 adds sparse rows times 4 vectors of b.
+// strip4xAVX512 adds to dst the product of sparse rows and a strip of b that is 4 vectors wide.
 //
 //go:noescape
 func strip4xAVX512(dst *float32, b *float32, list *float32, rows int)
 
-// strip2xAVX512 adds sparse rows times 2 vectors of b.
+// strip2xAVX512 adds to dst the product of sparse rows and a strip of b that is 2 vectors wide.
 //
 //go:noescape
 func strip2xAVX512(dst *float32, b *float32, list *float32, rows int)
 
-// strip1xAVX512 adds sparse rows times 1 vectors of b.
+// strip1xAVX512 adds to dst the product of sparse rows and a strip of b that is 1 vectors wide.
 //
 //go:noescape
 func strip1xAVX512(dst *float32, b *float32, list *float32, rows int)
 
-// tilesAVX512 are by rows, from 1, and 1 masked, 1, 2 of which the last is masked, 2, 4, 8.
+// tilesAVX512 is indexed by number of rows - 1, and by width in vectors: 1 (masked), 1,
+// 2 (the last one masked), 2, 4 and 8.
 var tilesAVX512 = [][6]tile{
 	{tile1x1MaskAVX512, tile1x1AVX512, tile1x2MaskAVX512, tile1x2AVX512, tile1x4AVX512, tile1x8AVX512},
 	{tile2x1MaskAVX512, tile2x1AVX512, tile2x2MaskAVX512, tile2x2AVX512, tile2x4AVX512, tile2x8AVX512},
@@ -657,7 +658,8 @@ var tilesAVX512 = [][6]tile{
 	{tile14x1MaskAVX512, tile14x1AVX512, tile14x2MaskAVX512, tile14x2AVX512},
 }
 
-// tilesInt8AVX512 are by rows, from 1, and vectors: masked, 1, 4.
+// tilesInt8AVX512 is indexed by number of rows - 1, and by width (one masked vector, one vector,
+// four vectors).
 var tilesInt8AVX512 = [][]tileInt8{
 	{tile1x1MaskInt8AVX512, tile1x1Int8AVX512, tile1x4Int8AVX512},
 	{tile2x1MaskInt8AVX512, tile2x1Int8AVX512, tile2x4Int8AVX512},
@@ -665,7 +667,7 @@ var tilesInt8AVX512 = [][]tileInt8{
 	{tile4x1MaskInt8AVX512, tile4x1Int8AVX512, tile4x4Int8AVX512},
 }
 
-// dotRowsAVX512 is how many rows of a dotTileAVX512 takes.
+// dotRowsAVX512 is the number of rows of a that dotTileAVX512 processes.
 const dotRowsAVX512 = 4
 
 var stripsAVX512 = []strip{

@@ -57,7 +57,7 @@ func ProductInt8(dst []int32, a []int8, packed []int32, m, n, k int) {
 		p.inBands(Identity)
 		return
 	}
-	for i := range m { // a weight is -128; pure Go is exact for single rows
+	for i := range m { // some weight is -128, which only the one-row pure Go loop handles exactly
 		p.dst, p.a, p.m = dst[i*n:], a[i*Int8Stride(k):], 1
 		productInt8Go(p)
 	}

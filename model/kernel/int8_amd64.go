@@ -20,8 +20,9 @@ type stripesCall = struct {
 	stripes   int
 	columns   int // number of columns, for a masked tile
 
-	// The kernel prefetches the next panel, which starts next bytes after weights. The prefetch
-	// address advances by ahead bytes for every eight inputs.
+	// These fields control prefetching. next is the distance in bytes from weights to the following
+	// panel. ahead is the number of bytes by which the prefetch address advances for every eight
+	// inputs.
 	next, ahead int
 
 	rowScales, scales, bias *float32 // if nil, the kernel stores integers
@@ -36,7 +37,7 @@ func productInt8AVX2(p int8Product) {
 	stride, whole, left := Int8Stride(p.k), p.m/stripeRows, p.m%stripeRows
 	c := stripesCall{dstStride: 4 * p.dstStride, aStride: stride, next: 4 * panelWords(p.k),
 		low: p.low, high: p.high}
-	ahead := min(64, 128/max(whole, 1)+1) // spread the prefetch over the full stripes
+	ahead := min(64, 128/max(whole, 1)+1) // spread the next panel's prefetch over all full stripes
 	for j := 0; j < p.n; j += c.columns {
 		var width int
 		width, c.columns = widthAVX2(p.n - j)
@@ -55,7 +56,8 @@ func productInt8AVX2(p int8Product) {
 	}
 }
 
-// prepareAVX2 returns the fastest form that is exact for the product, and adapts the inputs to it.
+// prepareAVX2 returns the fastest tile form (formSigned, formUnsigned or formNarrow) that computes
+// the product exactly. It modifies the inputs if that form requires it.
 func (p *int8Product) prepareAVX2() (form int) {
 	whole := len(p.a) &^ 31
 	if p.narrow {

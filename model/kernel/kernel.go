@@ -48,7 +48,8 @@ import (
 )
 
 // path is one implementation of all kernels, such as AVX2 or pure Go. The exported functions ensure
-// that the slices in each call have matching lengths, and at most block elements.
+// that the slices in each call have matching lengths, and that no length exceeds the constant
+// block.
 type path struct {
 	name  string
 	width int // number of float32s in a vector
@@ -82,8 +83,8 @@ type path struct {
 	winograd    func(dst, src Grid, rows, outputs, n int)
 	softmaxRows func(x []float32, width int)
 	lstmGrad    func(in, out, forget, candidate, tanhC, lastC, dh, dc []float32)
-	// panel computes a product of at least panelRows rows with one full panel. next is the
-	// following panel, which is prefetched.
+	// panel computes a product of at least panelRows rows with one full panel (a packed block of
+	// columns of b). It prefetches the following panel, which is passed as next.
 	panel func(p product, next []float32)
 
 	relu6, hardSigmoid, hardSwish func(dst, x []float32)
@@ -153,7 +154,7 @@ func Check() error { return errPath }
 // assembly cannot be preempted. A call of this size (256 KB) takes a few microseconds.
 const block = 1 << 16
 
-// blocks splits [0, n) into ranges of at most block elements.
+// blocks splits [0, n) into ranges whose length does not exceed the constant block.
 func blocks(n int) iter.Seq2[int, int] {
 	return func(yield func(int, int) bool) {
 		for lo := 0; lo < n; lo += block {

@@ -22,7 +22,7 @@ type Network struct {
 // without the pairs that do not affect the result.
 func NewNetwork(rows, lo, hi int) *Network {
 	if rows < 0 || lo < 0 || hi < lo || hi > rows {
-		panic("kernel: invalid row range for a sorting network")
+		panic("kernel: invalid row range for a sorting network; expected 0 <= lo <= hi <= rows")
 	}
 	n := &Network{rows: rows}
 	for i, j := range mergeExchange(rows) {
@@ -63,7 +63,7 @@ func mergeExchange(rows int) func(yield func(i, j int) bool) {
 // rows belong to the same range (below lo, lo to hi-1, or from hi) and no later pair uses them.
 // Such a pair would only change the order within the range.
 func (n *Network) prune(lo, hi int) {
-	part := make([]int, n.rows) // each row's range (0, 1 or 2), or used once a kept pair reads it
+	part := make([]int, n.rows) // each row's range (0, 1 or 2), until a kept pair marks it as used
 	for i := range part {
 		if i >= lo {
 			part[i]++

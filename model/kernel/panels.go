@@ -19,8 +19,9 @@ func (b Panels) Reversed() Panels {
 	return b
 }
 
-// panelWidth returns the number of columns in a panel, which is the width of the tile with the most
-// rows. The pure Go path has no tiles and is faster with long rows.
+// panelWidth returns the number of columns in a panel. For assembly, this is the width of the tile
+// with the most rows. The pure Go path has no tiles and is faster with long rows, so its panels are
+// wider.
 func panelWidth() int {
 	if active.width == 1 {
 		return 256
@@ -28,7 +29,8 @@ func panelWidth() int {
 	return max(16, 2*active.width)
 }
 
-// panelRows is the minimum number of rows for the panel kernel: two stripes of at least four rows.
+// panelRows is the minimum number of rows for the panel kernel, which needs two stripes (groups of
+// rows) of at least four rows each.
 const panelRows = 8
 
 // PanelsOf copies the k×n matrix b into buffer in panel layout. buffer must hold k·n floats.
@@ -68,7 +70,7 @@ func (b Panels) Product(dst, a Matrix, m int, alpha float32, e Epilogue) {
 	a.checkLength("a", m, b.k)
 	p := product{dstStride: dst.Stride, aRow: a.Stride, aCol: 1, k: b.k, alpha: alpha,
 		add: dst.scale(m, b.n, e.Beta), relu: e.Activation == ReLU}
-	const near = 1 << 15 // floats of a that stay in the L2 cache across all panels
+	const near = 1 << 15 // number of floats of matrix a that can stay in the L2 cache
 	tall, width := max(1, near/max(b.k, 1)/MaxEvenRows)*MaxEvenRows, panelWidth()
 	for i := 0; i < m; i += tall {
 		p.m = min(tall, m-i)
@@ -96,7 +98,8 @@ func (b Panels) Product(dst, a Matrix, m int, alpha float32, e Epilogue) {
 	dst.activate(m, b.n, e.Activation)
 }
 
-// Products is like the package function Products, with these panels as b and alpha set to 1.
+// Products is like the top-level function Products. It uses these panels as the matrix b, and 1 as
+// alpha.
 func (b Panels) Products(r Repeat, dst Matrix, a Strided, m int, e Epilogue) {
 	for j, width, part := 0, panelWidth(), e; j < b.n; j += width {
 		n := min(width, b.n-j)

@@ -1,15 +1,15 @@
 package kernel
 
-// panelTile is a kernel that computes a few rows of the product with one panel, over k steps. It
-// prefetches from ahead half as many floats as it reads from b. Strides are in bytes, and flags are
-// the same as for the type tile.
+// panelTile is a kernel that multiplies a few rows of a by one panel, over k steps. For every two
+// floats that it reads from b, it prefetches one float from the address in the ahead argument.
+// Strides are in bytes, and flags are the same as for the type tile.
 type panelTile func(dst *float32, dstStride int, a *float32, aRow int, b, ahead *float32, k int,
 	alpha float32, bias *float32, flags int)
 
-// panelAVX2 splits the product in the same way as tiled and gives bit-identical results. The first
-// stripe of rows would have to load each part of the panel from main memory, while later stripes
-// find it in the cache. To hide that latency, the first two stripes each prefetch half of the next
-// part.
+// panelAVX2 splits the product into parts along k, as product.tiled does, and gives bit-identical
+// results. The first stripe (group of rows) would have to load each part of the panel from main
+// memory, while later stripes find it in the cache. To hide that latency, the first two stripes
+// each prefetch half of the next part.
 func panelAVX2(p product, next []float32) {
 	const width, lowest, highest = 16, 4, 6
 	parts := (p.k + maxDepth - 1) / maxDepth

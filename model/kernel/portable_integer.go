@@ -116,7 +116,8 @@ func rowInt8Go(dst []int32, x, weights []int8) {
 	copy(dst, sums[:])
 }
 
-// sharedDepth is the number of products whose sum fits in 21 bits: 64·128·127 is below 2^20.
+// sharedDepth is the number of int8 products that can be summed in one 21-bit field without
+// overflow: 64·128·127 is below 2^20.
 const sharedDepth = 64
 
 // addThreeRows multiplies the rows x, y and z by the weights of a panel and adds the results to

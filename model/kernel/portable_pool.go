@@ -22,8 +22,9 @@ func routePoolGo(dst, grad, src, top []float32, p Pool, add bool) {
 	})
 }
 
-// each iterates over the windows. For each window, it calls first with the first pixel, and then
-// tap with every pixel.
+// each iterates over the windows. For each window, it passes the offset of the window's initial
+// pixel to the callback named first. It then passes the offset of every pixel in the window to the
+// callback named tap.
 func (p Pool) each(first, tap func(window, at int)) {
 	for x := range p.Columns {
 		first(x*p.Channels, x*p.Step)

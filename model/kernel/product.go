@@ -60,9 +60,10 @@ const (
 	panelDepth = 256
 )
 
-// product describes the operation dst = alpha·a·b. It then adds the old dst if add is set, adds
-// bias if it is not nil, and applies max(0, ·) if relu is set. a is addressed like a Strided, so it
-// can be transposed or repeat a single row. If block is 0, all k columns form one block.
+// product describes the operation dst = alpha·a·b. The fields add, bias and relu request further
+// steps, in this order: adding the previous contents of dst, adding a bias, and applying max(0, ·).
+// The matrix a is addressed like a Strided, so it can be transposed or repeat a single row. If the
+// block field is 0, all k columns form one block.
 type product struct {
 	dst, a, b  []float32
 	dstStride  int
@@ -201,7 +202,7 @@ func productByDots(dst, a, b Matrix, m, n, k int, add bool) {
 	for i := 0; i < m && !add; i++ {
 		clear(dst.Data[i*dst.Stride:][:n])
 	}
-	const near = 1 << 12 // number of floats of b that stay in the innermost cache
+	const near = 1 << 12 // number of floats of b that can stay in the L1 cache
 	tiles, limit := active.tilesNT, max(1, near/k/4)
 	for j := 0; j < n; j += 4 * limit {
 		for i, stripes := 0, (m+len(tiles)-1)/len(tiles); i < m; stripes-- {
@@ -280,7 +281,8 @@ func AddColumnSums(dst, x []float32, m, n int, alpha float32) {
 		alpha: alpha, add: true})
 }
 
-// onesRow is a row of ones when read with strides of 0.
+// onesRow holds a single 1. A product reads it with strides of 0, so that it acts as a row of ones
+// of any length.
 var onesRow = [1]float32{1}
 
 // blocks returns the number of columns of a in a block, and the number of blocks.

@@ -32,7 +32,7 @@ func transposeNEON(dst *float32, dstStride int, src *float32, srcStride, rows, c
 //go:noescape
 func moveNEON(dst *float32, dstRow, dstColumn int, src *float32, srcRow, srcColumn, rows, cols, n, add int)
 
-// tilesNEON are by rows, from 1. The masked tile takes any count below 16.
+// tilesNEON is indexed by number of rows - 1. The masked tile handles 1 to 15 columns.
 var tilesNEON = [][6]tile{
 	{0: tile1EdgeNEON, 4: tile1x4NEON},
 	{0: tile2EdgeNEON, 4: tile2x4NEON},

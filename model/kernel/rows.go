@@ -16,7 +16,8 @@ func Normalise(x, weight, bias []float32, epsilon float32) {
 // each row.
 func SoftmaxRows(x []float32, width int) {
 	if width < 8 || width > 1<<12 || width%8 != 0 || len(x)%width != 0 {
-		panic("kernel: invalid row width for SoftmaxRows")
+		panic("kernel: invalid row width for SoftmaxRows; expected a multiple of 8, from 8 to 4096, " +
+			"that divides len(x)")
 	}
 	for limit := block / width * width; len(x) > 0; x = x[min(limit, len(x)):] {
 		part := x[:min(limit, len(x))]

@@ -62,10 +62,12 @@ func strided(
 	}
 }
 
-// tile is a kernel that computes a few rows of a product. An unmasked kernel computes count
-// adjacent tiles. A masked kernel computes one tile and uses count lanes of its last vector. The
-// kernel sums over blocks of k products each; jump is the distance in a from the end of one block
-// to the start of the next. Strides and jump are in bytes.
+// tile is a kernel that computes a few rows of a product. For an unmasked kernel, the count
+// argument is the number of adjacent tiles to compute. A masked kernel computes one tile, and count
+// is the number of lanes to use in its last vector.
+//
+// The columns of a are read in blocks of k columns each. The jump argument is the distance in a
+// from the end of one block to the start of the next. Strides and jump are in bytes.
 type tile func(dst *float32, dstStride int, a *float32, aRow, aCol int, b *float32, bStride int, k,
 	blocks, jump, count int, alpha float32, bias *float32, flags int)
 
@@ -95,8 +97,8 @@ func (p *product) flags() int {
 	return flags
 }
 
-// fullVectors gives the number of unmasked vectors of the tile at each index in a row of the tile
-// table. The tiles at indices 0 and 2 also have one masked vector.
+// fullVectors gives the number of unmasked vectors for each of the six tile widths in the tile
+// table. The widths at indices 0 and 2 also have one masked vector.
 var fullVectors = [6]int{0, 1, 1, 2, 4, 8}
 
 // masked reports whether the tile at index w has a masked vector.
@@ -174,9 +176,9 @@ func (p *product) cut(tiles [][6]tile, width int) {
 	}
 }
 
-// shallowDepth is the largest k at which several stripes share one selection of tiles. In such a
-// shallow product, for example the gradient of a small batch, selecting tiles for each stripe would
-// take a tenth of the time.
+// shallowDepth is the largest k for which tile kernels are selected once for several stripes
+// (groups of rows). If k is this small, as in the gradient of a small batch, selecting them again
+// for each stripe would take a tenth of the total time.
 const shallowDepth = 64
 
 // rows splits the product's rows into as few stripes (groups of rows) as possible, with similar
@@ -191,7 +193,7 @@ func (p *product) rows(tiles [][6]tile, width int) {
 		rows := (p.m - i + stripes - 1) / stripes
 		times := 1
 		if p.k <= shallowDepth {
-			times = min(8, p.m-i-(rows-1)*stripes) // only stripes that have the same height
+			times = min(8, p.m-i-(rows-1)*stripes) // combine only stripes of equal height
 		}
 		p.stripes(&tiles[rows-1], width, i, rows, times)
 		i += rows * times
@@ -199,8 +201,9 @@ func (p *product) rows(tiles [][6]tile, width int) {
 	}
 }
 
-// stripes computes the given number of stripes of equal height, starting at row first. It uses the
-// widest tile that fits, and a masked tile for the last columns.
+// stripes computes consecutive stripes (groups of rows) of equal height. The first argument is the
+// starting row, and times is the number of stripes. It uses the widest tile that fits, and a masked
+// tile for the last columns.
 func (p *product) stripes(tiles *[6]tile, width, first, height, times int) {
 	flags := p.flags()
 	var bias *float32

@@ -2,7 +2,7 @@ package kernel
 
 import "fmt"
 
-// WinogradLanes is the granularity of Winograd: its vector length n must be a multiple of it.
+// WinogradLanes is the number that must divide the vector length n passed to Winograd.
 const WinogradLanes = 16
 
 // winogradMatrices holds the transform matrices, indexed by their number of rows: Bᵀ (6), Aᵀ of
@@ -16,9 +16,10 @@ var winogradMatrices = [7][]float32{
 }
 
 // Winograd applies a transform of Winograd's convolution along one axis. It maps each row of src,
-// which has six vectors of length n, to a row of dst with 6, 4 or 2 vectors, as given by outputs. 6
-// selects the input transform. 4 and 2 select the output transforms for kernel sizes 3 and 5. A
-// value that is not finite may turn all results in its row and lane into NaN.
+// which has six vectors of length n, to a row of dst. The outputs argument is the number of vectors
+// in a row of dst, and selects the transform: 6 for the input transform, 4 for the output transform
+// of kernel size 3, and 2 for that of kernel size 5. A value that is not finite may turn all
+// results in its row and lane into NaN.
 func Winograd(dst, src Grid, rows, outputs, n int) {
 	if rows < 1 || n < 1 || n%WinogradLanes != 0 || outputs != 6 && outputs != 4 && outputs != 2 {
 		panic(fmt.Sprintf("kernel: invalid Winograd sizes: %d rows, %d output vectors, vector length %d",

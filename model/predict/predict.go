@@ -34,7 +34,7 @@ type Release struct {
 
 	model      *model.Model
 	release    *predictor.Release
-	noHoldings *schemas.Holdings // empty Holdings; nil unless the model reads row owners' histories
+	noHoldings *schemas.Holdings // empty stand-in for customers' histories; nil if the model uses none
 	texts      []encodedColumn
 }
 
@@ -131,8 +131,8 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
-	// A node self-tests a release on many rows before serving it. That would make Load slow, so
-	// check each prediction instead.
+	// A node checks a release on many rows before serving it. Doing the same in Load would be slow,
+	// so check the outputs of each prediction instead.
 	for _, t := range outputs {
 		if slices.ContainsFunc(t.Numbers, func(x float64) bool { return math.IsNaN(x - x) }) {
 			return Answer{}, fmt.Errorf("model %s: output %s is not a number", r.Name, t.Name)

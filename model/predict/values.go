@@ -13,7 +13,7 @@ import (
 // asJSON converts a Go value to the representation that a node gets by decoding a JSON request.
 func asJSON(value any) (_ any, err error) {
 	v := reflect.ValueOf(value)
-	// a []byte is not a history
+	// Any slice except a []byte is a history of items.
 	if v.Kind() != reflect.Slice || v.Type().Elem().Kind() == reflect.Uint8 {
 		return scalar(value)
 	}

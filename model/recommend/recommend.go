@@ -16,8 +16,8 @@ import (
 // §4.4: 3 to 6 work best).
 const Negatives = 4
 
-// LeastItems is the minimum number of items that a user must have to be included. It matches
-// published results.
+// LeastItems is the minimum number of items that a user must have to be included in a data set. The
+// value is the one used in published results.
 const LeastItems = 5
 
 // StepValues is the number of values in one step of a sequence: a user and an item.
@@ -40,8 +40,9 @@ type Queries struct {
 	Seen [][]int32 // the items that each user has already
 }
 
-// Windows builds one example per item in the histories, whose input is the length most recent items
-// before it. If users is true, each input item is paired with its user.
+// Windows builds an example for predicting each item in the histories from the items that precede
+// it. The length argument is the number of preceding items in an example. If the users argument is
+// true, each input item is paired with its user.
 func Windows(h *datasets.Histories, length int, users bool) *Examples {
 	e := &Examples{Train: h.Windows(length)}
 	e.Validation.Set, e.Validation.Seen = h.Queries(length, false)

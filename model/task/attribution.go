@@ -23,8 +23,9 @@ func Reasons(p Predictor, s *schemas.Schema, outputs int, x []float32) Tensor {
 	return occlusionReasons(p, s, outputs, x, blankFeatures(s))
 }
 
-// ReasonsOfModel is like Reasons for a predictor of m. It also supports raw inputs, where zero is
-// an ordinary value: it replaces each column with the column's imputed value instead.
+// ReasonsOfModel is like Reasons for a predictor of m. It also supports models with raw
+// (unstandardised) inputs. In such a model, zero does not mean a missing value, so each column is
+// replaced with its imputed value instead.
 func ReasonsOfModel(p Predictor, m *model.Model, x []float32) Tensor {
 	if schemas.IsRaw(m.Schema) {
 		return occlusionReasons(p, m.Schema, m.Network.Outputs(), x, schemas.StandIns(m.Statistics))
@@ -32,8 +33,8 @@ func ReasonsOfModel(p Predictor, m *model.Model, x []float32) Tensor {
 	return Reasons(p, m.Schema, m.Network.Outputs(), x)
 }
 
-// occlusionReasons measures each column's contribution by replacing its features with those in
-// blank.
+// occlusionReasons measures each column's contribution by replacing the column's features with the
+// corresponding values of the blank argument.
 func occlusionReasons(p Predictor, s *schemas.Schema, outputs int, x, blank []float32) Tensor {
 	width, classes := s.Features(), s.Classes() // outputs may also include interval bounds
 	rows := len(x) / width
@@ -82,9 +83,10 @@ func occlusionReasons(p Predictor, s *schemas.Schema, outputs int, x, blank []fl
 	return names
 }
 
-// blankFeatures returns the features that replace an occluded column. They are 0, except that
-// binned inputs are NaN. A missing value has its own bin and can itself be a reason. NaN has no
-// bin, so a model with binned inputs averages over all bins.
+// blankFeatures returns the values that replace a column's features when its contribution is
+// measured. They are 0, except for binned inputs, which get NaN. The bin for missing values would
+// not be neutral, because a missing value can itself influence the prediction. NaN has no bin, so
+// the model averages over all bins.
 func blankFeatures(s *schemas.Schema) []float32 {
 	blank := make([]float32, s.Features())
 	for i, b := range s.Bins() {

@@ -36,7 +36,8 @@ func (binaryTask) Check(e *model.Evaluation, limit int64) error {
 	for i := range e.Positives {
 		p, n := e.Positives[i], e.Negatives[i]
 		if p < 0 || n < 0 || p > e.Examples || n > e.Examples {
-			return fmt.Errorf("histogram bin %d has invalid counts %d and %d", i, p, n)
+			return fmt.Errorf("histogram bin %d has the counts %d and %d; expected each to be between 0 "+
+				"and the number of examples", i, p, n)
 		}
 		total += p + n
 	}
@@ -50,7 +51,7 @@ func (binaryTask) Check(e *model.Evaluation, limit int64) error {
 // the number of correct predictions, and the loss.
 func CheckCounts(e *model.Evaluation, limit int64) error {
 	if e.Examples < 0 || e.Examples > limit {
-		return fmt.Errorf("%d examples is outside [0, %d]", e.Examples, limit)
+		return fmt.Errorf("the number of examples is %d; expected 0 to %d", e.Examples, limit)
 	}
 	if e.Correct < 0 || e.Correct > e.Examples {
 		return fmt.Errorf("%d correct of %d examples", e.Correct, e.Examples)

@@ -13,7 +13,7 @@ import (
 
 // multiclassTask is the task for a category label. The model has one logit per class.
 type multiclassTask struct {
-	labels []string // nil if the task only evaluates existing sums
+	labels []string // nil if the task only computes metrics from existing sums
 }
 
 func newMulticlassTask(s *schemas.Schema, _ *schemas.Statistics) (Task, error) {
@@ -96,7 +96,7 @@ func argmaxProbability(outputs []float32, p []float64) (class int, sure float64)
 }
 
 // Check verifies that the sums are consistent with each other. Sums may be empty, because nodes
-// that use protocol V1 do not send them.
+// that use protocol version 1 do not send them.
 func (multiclassTask) Check(e *model.Evaluation, limit int64) error {
 	if err := CheckCounts(e, limit); err != nil {
 		return err
@@ -129,7 +129,7 @@ func (multiclassTask) Check(e *model.Evaluation, limit int64) error {
 				c, s.truePositives[c], n)
 		}
 	}
-	// Nodes that use protocol V1 may have contributed examples without sums.
+	// Nodes that use protocol version 1 may have contributed examples without sums.
 	if n := all(s.examples); n > e.Examples || all(s.f1Denominators) != 2*n || all(s.truePositives) != all(s.correct) ||
 		all(s.correct) > e.Correct {
 		return fmt.Errorf("the metric sums (%d examples, %d correct) are inconsistent with the "+

@@ -17,7 +17,7 @@ import (
 // history. The model outputs a score for every id up to the maximum. Ranks and recommendations
 // exclude items that the owner already has, unless the model allows repeats.
 type nextItemTask struct {
-	label    *schemas.Column // nil if the task only evaluates existing sums
+	label    *schemas.Column // nil if the task only computes metrics from existing sums
 	from, to int             // range of the history within the features
 	k        int             // number of items to recommend
 	repeats  bool            // true if items that the owner has can be recommended again
@@ -119,7 +119,7 @@ func (nextItemTask) Measure(outputs, y []float32) (e model.Evaluation) {
 		}
 		e.Examples++
 		e.Loss += int64(clampError(max(0, float64(kernel.Softmax(shares, scores)-target))) * errorGrid)
-		rank := -1 // the loop also counts the target itself
+		rank := -1 // start at -1, because the loop also counts the target itself
 		for _, z := range scores {
 			if !(z < target) { // also true if either score is NaN
 				rank++
@@ -264,8 +264,9 @@ func topK(scores []float32, n int) []int {
 // excludedScore is the score that marks an item as excluded from recommendations.
 var excludedScore = float32(math.Inf(-1))
 
-// LeaveOut excludes all items that each row's owner already has, which may be more than fit in the
-// history column. has is either empty or holds one list of items per row of outputs.
+// LeaveOut marks as excluded, in outputs, all items that each row's owner already has. There may be
+// more such items than fit in the history column. The second argument lists them for each row of
+// outputs; it may be empty.
 func LeaveOut(outputs []float32, has [][]int32) {
 	for i, items := range has {
 		ids := len(outputs) / len(has)

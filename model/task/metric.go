@@ -32,8 +32,8 @@ func Values(t Task, e *model.Evaluation) (values []int64) {
 	return values
 }
 
-// Better reports whether a model with the metrics a is better than a model with the metrics b, both
-// as returned by Values. It compares the first metric, or the last metric if the first is equal or
+// Better reports whether the first model is better than the second. a and b are their metrics, as
+// returned by Values. It compares the first metric, or the last metric if the first is equal or
 // unknown. A nil slice means that the model was not evaluated.
 func Better(t Task, a, b []int64) bool {
 	if len(a) == 0 || len(b) == 0 {

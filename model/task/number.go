@@ -13,7 +13,7 @@ import (
 // regressionTask is the task for a numeric label. The model predicts the label standardised with
 // the federated statistics.
 type regressionTask struct {
-	stats       *schemas.Statistics // nil if the task only evaluates existing sums
+	stats       *schemas.Statistics // nil if the task only computes metrics from existing sums
 	hasInterval bool                // true if prediction interval bounds follow each value
 }
 
@@ -37,13 +37,14 @@ func (n regressionTask) interval(row []float32) (low, high float64) {
 
 // Indices into Evaluation.Sums for a numeric label. Each entry is a sum over all examples.
 //
-// The first five entries are absolute errors, squared errors, labels (minus their mean), squared
-// labels, and the exponent of the unit. The unit of the first four is the label's standard
-// deviation rounded up to a power of two, so that the sums work for labels of any magnitude.
+// The first four entries are absolute errors, squared errors, labels (minus their mean) and squared
+// labels. They are measured in a unit that is the label's standard deviation rounded up to a power
+// of two, so that the sums work for labels of any magnitude. The fifth entry is the exponent of
+// that power of two.
 //
-// The last three entries are the number of prediction intervals, the number that contain their
-// label, and their widths. sumIntervals is also used for the remainders of the squared errors; see
-// remainders.go.
+// The last three entries are the number of prediction intervals, the number of intervals that
+// contain the true label, and the intervals' widths. sumIntervals is also used for the remainders
+// of the squared errors; see remainders.go.
 const (
 	sumAbsErrors = iota
 	sumSquares
@@ -199,8 +200,8 @@ func (n regressionTask) Score(outputs, y []float32) ([]Value, error) {
 	return fromSums(n, outputs, y)
 }
 
-// Within compares the RMSEs. The variant's RMSE may exceed the reference's by ppm millionths of the
-// reference's RMSE.
+// Within compares the RMSEs. The tolerance is relative: the variant's RMSE may be up to 1 +
+// ppm/10^6 times the reference's.
 func (regressionTask) Within(reference, variant *model.Evaluation, ppm int64) bool {
 	if len(reference.Sums) != numberSums || len(variant.Sums) != numberSums {
 		return false

@@ -7,13 +7,14 @@ import (
 	"choir.example/model"
 )
 
-// The fixed-point grid for squared errors is too coarse for errors below a hundredth of the label's
-// standard deviation. Each example therefore also adds the remainder that the grid truncates.
+// Squared errors are summed in fixed point. That is too coarse for errors below a hundredth of the
+// label's standard deviation, so each example also adds the remainder that the conversion
+// truncates.
 //
-// Older nodes contribute to the same sums, so no entry can be added for the remainders; they are
-// stored in sumIntervals instead. remainderMark is added to each remainder, so that their sum
-// exceeds the number of examples. A count of prediction intervals never does, which distinguishes
-// the two uses.
+// Older nodes contribute to the same sums, so no entry can be added for the remainders. They are
+// stored in the entry sumIntervals instead, which otherwise counts prediction intervals. To
+// distinguish the two uses, remainderMark is added to each remainder. A sum of remainders then
+// exceeds the number of examples, which a count of intervals never does.
 const (
 	remainderBits = 25 // extra bits of precision beyond squareGrid
 	remainderMark = 2

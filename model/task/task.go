@@ -35,8 +35,9 @@ type Task interface {
 	Figures() []Figure
 	// Score computes exact metrics directly from the outputs, rather than from sums over nodes.
 	Score(outputs, y []float32) ([]Value, error)
-	// Within reports whether a variant's primary metric is at most ppm millionths worse than the
-	// reference's. The comparison is exact. It returns false if the metric is unknown.
+	// Within reports whether a variant's primary metric is worse than the reference's by no more
+	// than a tolerance. ppm is the tolerance in millionths. The comparison is exact. It returns
+	// false if the metric is unknown.
 	Within(reference, variant *model.Evaluation, ppm int64) bool
 	// Answer converts rows of outputs to the tensors that the prediction server returns. If there
 	// are no rows, the tensors have no values but still have their names, types and widths.
@@ -45,7 +46,7 @@ type Task interface {
 
 // taskKind holds the implementations for one kind of label.
 type taskKind struct {
-	sums Task // only evaluates existing sums; needs no schema
+	sums Task // computes metrics from existing evaluation sums; needs no schema
 	// of returns the full task, which also supports Measure and Answer, or an error if the schema
 	// is unsuitable. Only a numeric label needs the statistics.
 	of func(s *schemas.Schema, stats *schemas.Statistics) (Task, error)
@@ -87,8 +88,8 @@ func OfModel(m *model.Model) (Task, error) {
 	return t, err
 }
 
-// Of returns the task for a schema when no statistics are available yet. The task can evaluate
-// existing sums.
+// Of returns the task for a schema when no statistics are available yet. The task can check
+// existing evaluation sums and compute metrics from them.
 func Of(s *schemas.Schema) (Task, error) { return For(s, nil) }
 
 // LabelKind returns the kind of the label in an encoded schema, or "" if there is no label. It
@@ -111,8 +112,9 @@ func LabelKind(schema []byte) schemas.Kind {
 	return ""
 }
 
-// ByKind returns a task that evaluates existing sums for the given kind of label, without a schema.
-// For an unknown kind, it returns the task for a boolean label.
+// ByKind returns a task for the given kind of label, without a schema. The task can only check
+// existing evaluation sums and compute metrics from them. For an unknown kind, it returns the task
+// for a boolean label.
 func ByKind(kind schemas.Kind) Task {
 	if k, ok := tasks[kind]; ok {
 		return k.sums
@@ -120,8 +122,8 @@ func ByKind(kind schemas.Kind) Task {
 	return binaryTask{}
 }
 
-// ForClasses returns a task that evaluates existing sums for a classifier with the given number of
-// outputs. One output means a boolean label; more mean one output per class.
+// ForClasses is like ByKind for a classifier with the given number of outputs. One output means a
+// boolean label; more mean one output per class.
 func ForClasses(classes int) Task {
 	if classes > 1 {
 		return multiclassTask{}
@@ -174,8 +176,9 @@ func Outputs(t Task, p Predictor) Predictor {
 // maxOutputsPerBatch is the maximum number of outputs that are evaluated at a time (16 MiB).
 const maxOutputsPerBatch = 1 << 22
 
-// Evaluate returns a model's evaluation sums over the examples x with labels y. outputs is the
-// number of model outputs per example. See LeaveOut for the meaning of has.
+// Evaluate returns a model's evaluation sums over the examples x with labels y. The outputs
+// argument is the number of model outputs per example. The optional last argument lists the items
+// that each row's owner already has; see LeaveOut.
 func Evaluate(
 	t Task, p Predictor, outputs int, x, y []float32, has ...[]int32,
 ) (sum model.Evaluation) {

@@ -160,7 +160,7 @@ func TestCheckRefusesSumsOfACategory(t *testing.T) {
 		"with the evaluation (101 examples,": func(e *model.Evaluation) { e.Sums[3]++ },
 		"bin 1 of 100 is inconsistent: 0 examples, " +
 			"1 correct": func(e *model.Evaluation) { e.Sums[6+confidenceBins]++ },
-		"102 examples is outside": func(e *model.Evaluation) { e.Examples = 102 },
+		"the number of examples is 102; expected": func(e *model.Evaluation) { e.Examples = 102 },
 	} {
 		e := taskUnderTest.Measure(out, y)
 		e.Examples++

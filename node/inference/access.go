@@ -27,7 +27,7 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	if (s.remote || s.requireToken) && !isProbe(r.URL.Path) && !s.token.authorizes(r) {
-		// Probes are exempt, because they reveal no more than an open port does.
+		// Health probes need no token, because they reveal no more than an open port does.
 		s.fail(w, r, newRequestError(failedToken, errToken))
 		return false
 	}

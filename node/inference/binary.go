@@ -25,14 +25,15 @@ func splitBody(body []byte, header string) (text, tensors []byte, err error) {
 	}
 	n, err := strconv.ParseUint(header, 10, 31)
 	if err != nil || n > uint64(len(body)) {
-		return nil, nil, fmt.Errorf("%s is %.20q, but the body has %d bytes", binaryHeader, header,
+		return nil, nil, fmt.Errorf("%s is %.20q, but the body has %d bytes; expected the length of "+
+			"the body's JSON part", binaryHeader, header,
 			len(body))
 	}
 	return body[:n], body[n:], nil
 }
 
 // readBinaryTensors decodes the tensors that were sent as binary data. The returned numbers are
-// stored in space.
+// stored in the request's scratch buffers.
 func readBinaryTensors(tensors []Tensor, b []byte, space *scratch) ([]schemas.Values, error) {
 	packed := make([]schemas.Values, len(tensors))
 	for i := range tensors {
@@ -71,7 +72,7 @@ var datatypeSizes = map[string]int{
 }
 
 // unpack decodes the binary data of one tensor. It does not retain b. The returned numbers are
-// stored in space.
+// stored in the request's scratch buffers.
 func unpack(datatype string, b []byte, space *scratch) (v schemas.Values, err error) {
 	if datatype == "BYTES" {
 		v.Texts, err = unpackTexts(string(b))

@@ -21,9 +21,9 @@ var bodyPool = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 const maxPooledBody = 1 << 20 // enough for 4,096 rows of about 30 columns as binary tensors
 
-// readBody reads a request's body and passes it to use, which must not retain it. The Content-Type
-// header is ignored, because clients often omit it or send a meaningless value, and requests from
-// web pages are identified by their origin instead.
+// readBody reads a request's body and passes it to the callback, which must not retain it. The
+// Content-Type header is ignored, because clients often omit it or send a meaningless value. Nor is
+// it needed to block requests from web pages, which are identified by their origin.
 func (s *Server) readBody(
 	w http.ResponseWriter, r *http.Request, use func(body []byte) error,
 ) error {

@@ -104,7 +104,7 @@ func jsonTypeName(t reflect.Type) string {
 }
 
 // decodeInfer decodes a prediction request and the binary data after it, and passes the request to
-// use. use may retain only the request's strings.
+// the callback. The callback may retain only the request's strings.
 //
 // Most requests are simple enough for fastParser, which is five times as fast as encoding/json but
 // supports only a subset of JSON. All other requests, including invalid ones, fall back to

@@ -42,8 +42,8 @@ func (s *Server) DeleteImportOf(table *store.Store, id string) (store.Import, er
 	return deleted, err
 }
 
-// erase evicts the cached predictions of the models for which of returns true, and overwrites their
-// inputs.
+// erase evicts the cached predictions of the models that the predicate selects, and overwrites
+// their inputs.
 func (m *recentPredictions) erase(of func(*model.Model) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

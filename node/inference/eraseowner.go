@@ -14,10 +14,11 @@ import (
 // the tables.
 func (s *Server) FindOwner(o *store.Owned) { s.recent.search(o, s.deps.Now(), false) }
 
-// Forget calls change, which hides or destroys rows, and then removes those rows from the server's
-// memory. Predictions are not blocked in the meantime: they use the old histories until these have
-// been reloaded. When Forget returns, the histories contain none of the rows and, if erased is not
-// nil, that owner's cached predictions are gone. Forget must not be called concurrently.
+// Forget calls the change function, which hides or destroys rows, and then removes those rows from
+// the server's memory. Predictions are not blocked in the meantime: they use the old customer
+// histories until the new ones are loaded. When Forget returns, the histories contain none of the
+// rows. If the erased argument is not nil, Forget also evicts that row owner's cached predictions.
+// Forget must not be called concurrently.
 func (s *Server) Forget(erased *store.Owned, change func() error) error {
 	var all []*histories
 	for _, m := range s.models() {
@@ -43,10 +44,12 @@ func (s *Server) Forget(erased *store.Owned, change func() error) error {
 // let new predictions in.
 const searchBatchSize = 512
 
-// search adds an owner's cached predictions to o. If erase is true, it also evicts them and
-// overwrites their inputs. Ownerless rows that are evicted along with them are still counted until
-// they would have expired. Otherwise, the drop in their count would reveal that the node had data
-// about the owner.
+// search adds a row owner's cached predictions to o. If the erase argument is true, it also evicts
+// them and overwrites their inputs.
+//
+// An evicted prediction may also contain rows that have no owner. Those rows stay in the count of
+// ownerless rows until the prediction would have expired. Otherwise, the drop in that count would
+// reveal that the node had data about the erased owner.
 func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 	tests := map[modelRef]func(id func() string, at time.Time, row schemas.Row) bool{}
 	m.mu.Lock()
@@ -72,7 +75,7 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 		k, values := m.models[r.model], m.values(r)
 		schema := k.model.Schema
 		k.refs = 0
-		if k.extended != nil { // the extended schema includes owners that the release lacks
+		if k.extended != nil { // the extended rows hold owner ids that the release's rows lack
 			schema, values = k.extended, values[r.count*r.width:]
 		}
 		if tests[k] == nil {
@@ -108,7 +111,7 @@ func rowsWithoutTime(schema *schemas.Schema, rows []schemas.Row) []bool {
 }
 
 // hasZonelessTime reports whether the inputs contain a time that is written as text without a time
-// zone. readRows must already have read the inputs into space.
+// zone. readRows must already have read the inputs into the scratch buffers.
 func hasZonelessTime(schema *schemas.Schema, in inputs, space *scratch) bool {
 	for i := range schema.Columns {
 		c := &schema.Columns[i]

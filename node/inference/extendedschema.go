@@ -9,10 +9,11 @@ import (
 	"choir.example/internal/predict/predictor"
 )
 
-// A release replaces values that are not in its schema. The table's schema may have grown to
-// include those values, and may have key, owner and other columns that the release lacks. Feedback
-// must store all of them, as an import would, so such inputs are parsed a second time with an
-// extended schema. For values that are in neither schema, see rawinputs.go.
+// When a request contains a value that is not in the release's schema, the value is replaced for
+// the prediction. However, the table's schema may have grown to include that value. The table may
+// also have key, owner and other columns that the release lacks. Feedback must store all of this
+// data, as an import would, so such inputs are parsed a second time with an extended schema. For
+// values that are in neither schema, see rawinputs.go.
 
 // extendedSchema caches the extended schema of a release. That is the release's schema, with each
 // column that has grown replaced by the table's version, followed by the table's additional
@@ -25,8 +26,8 @@ type extendedSchema struct {
 	own, extended *schemas.Schema
 }
 
-// of returns the extended schema for a release and the table's schema own. It returns nil if own
-// adds nothing to the release's schema.
+// of returns the extended schema, given the schemas of a release and of its table (own). It returns
+// nil if the table's schema adds nothing to the release's.
 func (w *extendedSchema) of(release, own *schemas.Schema) *schemas.Schema {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -111,10 +112,10 @@ func (in inputs) without(drop func(Tensor) bool) inputs {
 	return rest
 }
 
-// readExtended parses all inputs of a prediction again with the extended schema. It does so if the
-// release used only some of the inputs, or replaced values that the table may know. space holds the
-// values that were parsed for the release. It returns an error if an additional column has an
-// invalid value.
+// readExtended parses all inputs of a prediction again with the extended schema. This is needed if
+// the release used only some of the inputs, or if it replaced values that may be in the table's
+// schema. The scratch buffers must hold the values that were parsed for the release. It returns an
+// error if an additional column has an invalid value.
 func (s *Server) readExtended(
 	p *prediction, m *release, all, read inputs, warnings *predictor.Warnings, space *scratch,
 ) (err error) {

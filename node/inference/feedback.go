@@ -40,20 +40,21 @@ type FeedbackTaken struct {
 	PredictionID string `json:"prediction_id"` // copied from the feedback
 	Model        string `json:"model"`         // name of the model that made the prediction
 	Examples     int    `json:"examples"`      // number of rows added
-	// Corrected is the number of existing rows that were relabelled or removed from a basket.
+	// Corrected is the number of existing rows that were relabelled or, for a recommender, removed
+	// from the items reported earlier.
 	Corrected int `json:"corrected,omitempty"`
-	Expired   int `json:"expired,omitempty"` // rows skipped because they are older than keep
+	Expired   int `json:"expired,omitempty"` // rows skipped because their retention period has ended
 	Blocked   int `json:"blocked,omitempty"` // rows skipped because their customer was erased
 
-	// Grown describes what the rows added to the schema of a table with Grow. It is nil if the
-	// schema did not change.
+	// Grown describes what the rows added to the schema of a table that has grow: true. It is nil
+	// if the schema did not change.
 	Grown *growth.Grown `json:"grown,omitempty"`
 }
 
 // ErrUnknownPrediction means that a prediction is not in the server's cache of recent predictions.
 var ErrUnknownPrediction = errors.New("the prediction is not in the cache: its id is wrong, it " +
-	"is older than 24 hours or 100,000 predictions, or the node has restarted or deleted rows; " +
-	"include its inputs in the feedback")
+	"is older than 24 hours or not among the last 100,000 predictions, or the node has restarted or " +
+	"deleted rows; include its inputs in the feedback")
 
 // addFeedback stores the outcome of a prediction in the node's table. Repeated feedback is stored
 // only once.
@@ -141,8 +142,8 @@ func (s *Server) addOutcomes(
 }
 
 // recordOutcomes adds new outcomes to the serving statistics, if the release that made the
-// prediction is still being served. It skips corrections, which would be counted twice, labels that
-// the release does not know, and hidden rows.
+// prediction is still being served. It skips corrections, because they would be counted twice. It
+// also skips labels that are not in the release's schema, and rows that the table currently hides.
 func (s *Server) recordOutcomes(
 	p *prediction, outcomes []outcome, taken store.Taken, hidden func(schemas.Row) bool,
 ) {
@@ -175,8 +176,9 @@ func (s *Server) findPrediction(f Feedback, id [16]byte, now time.Time) (*predic
 		return p, nil
 	}
 	if p != nil && p.rows == nil && len(f.Inputs) == 0 {
-		return nil, fmt.Errorf("prediction %s was made from the tensor \"features\"; include its "+
-			"inputs in the feedback, one for each column", f.PredictionID)
+		return nil, fmt.Errorf("prediction %s was made from the single tensor \"features\", which "+
+			"cannot be stored as a row; include its inputs in the feedback, one for each column",
+			f.PredictionID)
 	}
 	if len(f.Inputs) == 0 {
 		return nil, fmt.Errorf("prediction %s: %w", f.PredictionID, ErrUnknownPrediction)

@@ -94,7 +94,7 @@ func TestBadFeedbackIsRefused(t *testing.T) {
 		"two outcomes": {fmt.Sprintf(`{"prediction_id":%q,"outcome":[true,true]}`, id), 400,
 			"outcome: got 2 values for a prediction of 1 rows"},
 		"made from a tensor": {fmt.Sprintf(`{"prediction_id":%q,"outcome":true}`, matrix), 400,
-			`made from the tensor "features"; include its inputs in the feedback`},
+			`made from the single tensor "features", which cannot be stored as a row; include its inputs`},
 		"inputs that do not do": {fmt.Sprintf(`{"prediction_id":%q,"outcome":true,"inputs":[{"name":"shoe","datatype":"FP64","shape":[1],"data":[1]}]}`, otherID), 400, "input shoe: the schema has no such column"},
 	} {
 		w := ask(s.handler(), "POST", feedbackPath, c.body, s.token.show)

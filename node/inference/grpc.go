@@ -254,7 +254,7 @@ func jsonParameters(parameters map[string]*inference.InferParameter) any {
 			out[name] = jsonvalue.Number(strconv.FormatInt(v.Int64Param, 10))
 		case *inference.InferParameter_Uint64Param:
 			out[name] = jsonvalue.Number(strconv.FormatUint(v.Uint64Param, 10))
-		default: // other types are only checked for presence
+		default: // for other types, only the parameter's presence matters
 			out[name] = p
 		}
 	}
@@ -299,8 +299,8 @@ func floats[T int32 | uint32 | float32](x []T) []float64 {
 	return out
 }
 
-// message returns the gRPC response. raw selects raw output contents, and is true if the request
-// had raw input contents.
+// message returns the gRPC response. If the raw argument is true, the outputs are sent as raw
+// bytes. Callers set it if the request's inputs were raw bytes.
 func (a *inferReply) message(raw bool) *inference.ModelInferResponse {
 	out := &inference.ModelInferResponse{
 		ModelName: a.release.model.Name, ModelVersion: strconv.FormatUint(a.release.version, 10),

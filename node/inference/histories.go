@@ -20,10 +20,10 @@ type histories struct {
 	lock       *tableLock // the table's lock; acquire it before mu
 	maxRows    func() int // Server.HistoryRows
 	fromStore  conversionCache
-	allowStale atomic.Bool // requests may use outdated holdings; see Forget
+	allowStale atomic.Bool // requests may use outdated histories; see Forget
 
 	mu       sync.Mutex        // guards the fields below
-	holdings *schemas.Holdings // nil until first loaded
+	holdings *schemas.Holdings // the items that each customer has; nil until first loaded
 	table    *store.Store      // table that holdings was loaded from, or nil
 	revision uint64            // table revision that holdings reflects
 	limit    int               // value of maxRows when holdings was loaded
@@ -80,8 +80,8 @@ func (s *Server) HistoryRows() int {
 	return (s.deps.HistoryRows + n - 1) / n
 }
 
-// fresh reports whether the holdings are up to date with the table. A write in progress is ignored,
-// because a request does not need to see rows that have not been acknowledged yet.
+// fresh reports whether the loaded histories are up to date with the table. A write in progress is
+// ignored, because a request does not need to see rows that have not been acknowledged yet.
 func (h *histories) fresh() bool {
 	table, err := h.deps.table(h.schema)
 	h.mu.Lock()
@@ -96,7 +96,7 @@ func (h *histories) fresh() bool {
 	return behind == 0 || behind == 1 && h.lock.writing.Load()
 }
 
-// refresh calls read, unless outdated holdings are currently allowed.
+// refresh calls h.read, unless outdated histories are currently allowed.
 func (h *histories) refresh() error {
 	h.mu.Lock()
 	usable := h.holdings != nil && h.allowStale.Load()
@@ -107,12 +107,12 @@ func (h *histories) refresh() error {
 	return h.read()
 }
 
-// read reloads the holdings if the table was changed by something other than this server.
+// read reloads the histories if the table was changed by something other than this server.
 func (h *histories) read() error {
 	if h.fresh() {
 		return nil
 	}
-	h.lock.Lock() // a row may be in the table but not yet in the holdings
+	h.lock.Lock() // during a write, a row may be in the table but not yet in h.holdings
 	defer h.lock.Unlock()
 	if h.fresh() {
 		return nil
@@ -157,8 +157,9 @@ func (h *histories) complete(
 	return has, nil
 }
 
-// applyStored updates the holdings with feedback or rows that the table has just stored, which
-// avoids a full reload. own is the table's schema, and before is its revision before the write.
+// applyStored updates the loaded histories with feedback or rows that the table has just stored,
+// which avoids a full reload. The own argument is the table's schema, and the before argument is
+// the table's revision prior to the write.
 func (h *histories) applyStored(
 	table *store.Store, own *schemas.Schema, taken store.Taken, before uint64,
 ) {

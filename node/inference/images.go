@@ -56,7 +56,7 @@ func (r imageLimiter) reserve(s *schemas.Schema, in inputs) (release func(), err
 }
 
 // largestImage returns the peak memory needed to decode any one of the images. It returns an error
-// if an image needs more than room bytes.
+// if an image needs more bytes than the limit (room).
 func largestImage(v *schemas.Values, to imagefile.Size, room int64) (limit int64, err error) {
 	for k := range v.Len() {
 		text, ok := "", v.Texts != nil

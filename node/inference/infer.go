@@ -50,7 +50,7 @@ type inferReply struct {
 	done         func() // frees the reserved memory; call it after encoding the reply
 }
 
-// parameters calls the function each once for every parameter of the reply.
+// parameters passes the name and value of every parameter of the reply to the callback.
 func (a *inferReply) parameters(each func(name, value string)) {
 	each(answerParameter, a.source())
 	each("digest", a.release.digest)
@@ -176,7 +176,7 @@ func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err erro
 	}
 	p.rows, p.count = rows, n
 	p.zoneless = rows != nil && hasZonelessTime(m.model.Schema, in, space)
-	// not fatal for the prediction
+	// An error only affects later feedback, so it becomes a warning.
 	if err := s.readExtended(&p, m, all, in, &warnings, space); err != nil {
 		warnings.AddNote(err.Error() + "; feedback for this prediction will have no key and no " +
 			"customer id")
@@ -220,7 +220,7 @@ type inputs struct {
 	format  *inputFormat     // nil means the schema's own format
 }
 
-// values stores the data of tensor i in into.
+// values sets *into to the data of tensor i.
 func (in *inputs) values(i int, into *schemas.Values) (err error) {
 	if in.packed != nil && in.packed[i].Len() > 0 {
 		*into = in.packed[i]
@@ -231,9 +231,9 @@ func (in *inputs) values(i int, into *schemas.Values) (err error) {
 	return err
 }
 
-// features converts inputs to the features of n rows. The inputs are either one tensor per column
-// or a single tensor named "features", in which case rows is nil. Both x and rows are stored in
-// space.
+// features converts inputs to the features x of n rows. The inputs are either one tensor per column
+// or a single tensor named "features". In the latter case, it returns no parsed rows. Both the
+// features and the rows are stored in the scratch buffers.
 func (r *release) features(
 	in inputs, now time.Time, warnings *predictor.Warnings, space *scratch,
 ) (x []float32, rows []schemas.Row, n int, err error) {
@@ -261,8 +261,8 @@ func (r *release) features(
 	return space.x, rows, len(rows), nil
 }
 
-// rows converts per-column inputs to rows, which are stored in space. Values that are not in the
-// schema cause warnings, or an error if the model rejects unseen values.
+// rows converts per-column inputs to rows, which are stored in the scratch buffers. Values that are
+// not in the schema cause warnings, or an error if the model rejects unseen values.
 func (r *release) rows(
 	in inputs, warnings *predictor.Warnings, space *scratch,
 ) ([]schemas.Row, error) {

@@ -8,10 +8,10 @@ import (
 	"choir.example/internal/predict/scoring"
 )
 
-// A node must parse a request in the same way as an imported row. The hour of a timestamp therefore
-// depends on the table's time zone, not the release's, and is used as written if the table has no
-// time zone. Likewise, a table with Grow merges spelling variants of a category, so requests to a
-// model trained on that table must merge them too.
+// A node must parse a request in the same way as an imported row. It therefore derives the hour of
+// a timestamp in the table's time zone, not the release's. If the table has no time zone, the hour
+// is used as written. Likewise, a table with grow: true merges spelling variants of a category, so
+// requests to a model trained on that table must merge them too.
 
 // inputFormat adapts schemas so that they parse times and categories like a table. A nil
 // inputFormat leaves schemas unchanged.
@@ -55,8 +55,8 @@ func (s *Server) withTableFormat(m *release, in inputs) inputs {
 	return in
 }
 
-// withoutIgnored removes the inputs that the table ignores and that are not columns of the release.
-// This makes a row of an exported file a valid request.
+// withoutIgnored removes the inputs that the table ignores, unless they are columns of the release.
+// A client can therefore send a complete row of a data file as a request.
 func withoutIgnored(in inputs, table, release *schemas.Schema) inputs {
 	ignored := func(t Tensor) bool {
 		return slices.Contains(table.Ignore, t.Name) && !hasColumn(table, t.Name) &&

@@ -18,9 +18,10 @@ type Asked struct {
 	Odd      map[string]float64 // fraction of unknown or out-of-range values, by column
 }
 
-// Asked returns an evenly spaced sample of up to limit rows from today's cached predictions for a
-// served release. places lists the positions in a row to return. If there were fewer than minimum
-// requests today, yesterday's are included. Days are in UTC.
+// Asked returns an evenly spaced sample of input rows from today's cached predictions for a served
+// release. The places argument lists the positions within a row whose values are returned, and
+// limit is the maximum number of rows. If today's number of requests is below the given minimum,
+// yesterday's requests are included too. Days are in UTC.
 func (s *Server) Asked(m *model.Model, places []int, minimum, limit int) Asked {
 	r := s.models()[m.Name]
 	if r == nil || r.model != m {

@@ -68,13 +68,13 @@ func preserveItemIntegers(body []byte, parameters any) (err error) {
 	return nil
 }
 
-// integers converts the len(x) integers returned by at to float64 values in x. If any is too large
-// for an exact float64, it returns all of them as JSON numbers instead.
+// integers fills x with float64 values, converted from the integers at(0), at(1) and so on. If any
+// integer is too large for an exact float64, it returns all of them as JSON numbers instead.
 func integers[T int64 | uint64](x []float64, at func(i int) T) schemas.Values {
 	for i := range x {
 		x[i] = float64(at(i))
 	}
-	// too many rows are rejected later
+	// Skip the exact conversion for a tensor with too many rows, which is rejected later.
 	if !slices.ContainsFunc(x, jsonvalue.IsInexactInteger) || len(x) > maxRows {
 		return schemas.Values{Numbers: x}
 	}

@@ -37,8 +37,8 @@ func newMemoryLimiters(bytes int64) (bodies, batches memoryLimiter) {
 	return half(), half()
 }
 
-// acquire waits until the memory is free and reserves it. The wait is bounded, because requests
-// that hold memory only compute, or read with a timeout.
+// acquire waits until the memory is free and reserves it. The wait is bounded, because a request
+// that holds memory never blocks indefinitely: it either computes or reads with a timeout.
 func (r memoryLimiter) acquire(bytes int64) (done func()) {
 	if r.free == nil {
 		return func() {}
@@ -69,8 +69,8 @@ func expectedCost(r *http.Request) int64 {
 	return size * (bodyCopies + valueBytes/4)
 }
 
-// maxBodyBytes returns the maximum number of additional body bytes to read, which is enough to
-// detect an oversized body.
+// maxBodyBytes returns the maximum number of bytes to read from a request body. The value is large
+// enough to detect an oversized body.
 func (r memoryLimiter) maxBodyBytes() int64 {
 	if r.free == nil {
 		return MaxBody + 1

@@ -76,7 +76,8 @@ func (f *Feedback) byRow(n int, baskets bool) ([]any, error) {
 	return values, nil
 }
 
-// label builds the outcome's rows from v, which is a single label or a basket of items.
+// label builds the outcome's rows from v, which is a single label or, for a recommender, a list of
+// items.
 func (o *outcome) label(sent *inputRestorer, row schemas.Row, v any) error {
 	items, several := v.([]any)
 	switch {

@@ -19,8 +19,8 @@ const (
 )
 
 // personalAdjuster returns the function that applies the personal model to a request's outputs, or
-// nil if the federated model is to be used. rows is nil if the request has the "features" tensor,
-// which a personal model cannot use.
+// nil if the federated model is to be used. The rows argument is nil if the request has the
+// "features" tensor instead of columns; a personal model cannot use that tensor.
 func (s *Server) personalAdjuster(
 	reply *inferReply, req *inferRequest, rows []schemas.Row,
 ) (func(outputs []float32), error) {

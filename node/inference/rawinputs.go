@@ -14,9 +14,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A table with Grow accepts values that are not yet in any schema, and that therefore cannot be
-// encoded in a row. A cached prediction keeps such values in their original form. The table's
-// schema grows only when feedback arrives, which requires the bearer token.
+// A table with grow: true accepts values that are not yet in any schema. Such values cannot be
+// encoded in a row, so a cached prediction keeps them in their original form. The table's schema
+// grows only when feedback arrives, and sending feedback requires the bearer token.
 
 // rawInput is the original value of an input that was replaced when its row was encoded.
 type rawInput struct {
@@ -30,9 +30,11 @@ type rawInput struct {
 const maxRawInputBytes = 256
 
 // replacedValues returns the input values that were lost when rows were encoded with a schema:
-// unknown categories and ids, and out-of-range numbers. columns holds the original values. warnings
-// is true if encoding produced warnings, which it does for every replaced value except in an open
-// category column.
+// unknown categories and ids, and out-of-range numbers. The columns argument holds the original
+// values.
+//
+// The warnings argument reports whether encoding produced any warnings. If it did not, only columns
+// with Column.Open set are searched, because they alone replace values without a warning.
 func replacedValues(
 	s *schemas.Schema, in inputs, columns []schemas.Values, rows []schemas.Row, warnings bool,
 ) (sent []rawInput) {
@@ -123,8 +125,9 @@ func unpackRawInputs(packed schemas.Row) (sent []rawInput, err error) {
 	return sent, d.Decode(&sent)
 }
 
-// inputRestorer restores the original values that were lost when a prediction's rows were encoded
-// and then converted to the schema of a table with Grow.
+// inputRestorer restores a prediction's original input values for a table with grow: true. Values
+// can be lost at two points: when the rows are encoded for the release, and when they are converted
+// to the table's schema.
 type inputRestorer struct {
 	growth *growth.Growth
 	p      *prediction
@@ -203,7 +206,7 @@ func idsIn(values []float64) any {
 	return ids
 }
 
-// withLabel is like Schema.WithLabel, but lets a table with Grow add a new class or widen the
+// withLabel is like Schema.WithLabel, but lets a table with grow: true add a new class or widen the
 // label's range.
 func (a *inputRestorer) withLabel(row schemas.Row, v any) (schemas.Row, error) {
 	own := a.growth.Schema()

@@ -24,12 +24,12 @@ const (
 // prediction holds the inputs of one cached prediction request.
 type prediction struct {
 	id     [16]byte
-	model  *model.Model  // its release's model without parameters (release.outline)
+	model  *model.Model  // the release's model, without parameters (release.outline)
 	rows   []schemas.Row // nil if the request used the "features" tensor instead of columns
 	count  int           // number of rows
 	at     time.Time
-	resent bool // it was not cached, so its rows came with the feedback
-	// undated is set only if resent is true. It records which rows had no time.
+	resent bool // true if it was not cached, so the feedback supplied its rows
+	// undated records which rows had no time. It is set only if the resent field is true.
 	undated []bool
 	// zoneless is true if the time in some row had no time zone.
 	zoneless bool
@@ -44,7 +44,7 @@ type prediction struct {
 // to scan them.
 type recentPredictions struct {
 	maxBytes int64        // memory limit; 0 means no limit
-	erasing  sync.RWMutex // read-locked by feedback from the call to find until its rows are stored
+	erasing  sync.RWMutex // feedback holds a read lock from its cache lookup until its rows are stored
 
 	mu            sync.Mutex // guards the fields below
 	byID          map[[16]byte]uint64
@@ -52,7 +52,7 @@ type recentPredictions struct {
 	first         uint64            // sequence number of the oldest prediction
 	next          uint64            // sequence number of the next prediction
 	rows          int
-	rawValues     int64      // total number of values that hold raw inputs
+	rawValues     int64      // total number of float64s used by packed raw inputs
 	models        []modelRef // unused elements have a nil model
 	blocks        []*block   // storage for row values, oldest first
 	capacity      int64      // capacity of all blocks, in values
@@ -82,7 +82,7 @@ type predictionEntry struct {
 
 	zoneless bool   // see prediction.zoneless
 	erased   bool   // true if the inputs have been overwritten
-	orphans  uint16 // ownerless rows that were erased along with an owner's rows; see search
+	orphans  uint16 // rows without an owner, erased along with an owner's rows; see search
 }
 
 // block is a chunk of storage for row values. It is dropped when its last prediction is evicted.

@@ -12,8 +12,8 @@ import (
 // the empty label is used when the model predicts no label.
 type Replies map[string]string
 
-// warnUnusedReplies logs a warning for each reply whose label no served model has, for example
-// because of a typo.
+// warnUnusedReplies logs a warning for each configured reply whose label is not predicted by any
+// served model, for example because of a typo.
 func (s *Server) warnUnusedReplies() {
 	var known []string
 	for _, m := range s.models() {

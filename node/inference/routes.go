@@ -288,8 +288,8 @@ func respond(w http.ResponseWriter, code int, body []byte) {
 	_, _ = w.Write(body) // the client may have disconnected
 }
 
-// respondBinary sends a body that consists of JSON followed by binary data. text is the length of
-// the JSON part.
+// respondBinary sends a body that consists of JSON followed by binary data. The last argument is
+// the length of the JSON part.
 func respondBinary(w http.ResponseWriter, body []byte, text int) {
 	h := w.Header()
 	h["Content-Type"], h["X-Content-Type-Options"] = binaryType, noSniff

@@ -226,8 +226,9 @@ func CloseListener(l net.Listener) error {
 	return nil
 }
 
-// After each trainingSlice, training yields the processor and waits for predictions in progress.
-// The wait is limited to trainingWaits, so that training makes progress under any load.
+// Whenever training has run for trainingSlice, it yields the processor and waits for the
+// predictions in progress. It waits for at most trainingWaits, so that it makes progress under any
+// load.
 const (
 	trainingSlice = 500 * time.Microsecond
 	trainingWaits = 4 * time.Millisecond
@@ -308,8 +309,8 @@ func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	release.cost = costOf(m)
 	release.predictor, _ = predictor.New(m) // SelfTest has already checked this error
 	release.outputSpecs = s.deps.Replies.add(release.predictor.Outputs())
-	// Load the histories last, because rows that arrive before the release is served force a full
-	// reload.
+	// Load the histories as late as possible. Any row that arrives between now and the moment when
+	// the release is served forces a full reload.
 	release.histories = s.newHistories(m)
 	s.mu.Lock()
 	defer s.mu.Unlock()

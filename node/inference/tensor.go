@@ -79,8 +79,8 @@ func flatten(flat, nested []any, shape []int) ([]any, error) {
 	return flat, nil
 }
 
-// check verifies that a tensor's shape and its number of values, count, match n rows of the given
-// width.
+// check verifies that a tensor holds n rows of the given width. It checks both the tensor's shape
+// and its number of values (count).
 func (t *Tensor) check(count, n, width int) error {
 	switch {
 	case count == 0:
@@ -163,7 +163,7 @@ func hasColumn(s *schemas.Schema, name string) bool {
 const maxFeature = 1 << 24
 
 // readFeatureMatrix reads the "features" input, whose values are already standardised or one-hot
-// encoded, and whose ids are integers. The result is stored in space.
+// encoded, and whose ids are integers. The result is stored in the scratch buffers.
 func readFeatureMatrix(m *model.Model, in inputs, space *scratch) ([]float32, int, error) {
 	t, width := &in.tensors[0], m.Network.Inputs()
 	if len(in.tensors) > 1 {

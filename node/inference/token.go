@@ -39,7 +39,7 @@ func openToken(dir string, rand io.Reader) (token, error) {
 	}
 	text := strings.TrimSpace(string(b))
 	if isDamagedToken(text) {
-		sealedfile.RecordRepair(dir, TokenFile, "made again; give callers the new token")
+		sealedfile.RecordRepair(dir, TokenFile, "generated a new token; give it to all clients")
 		return newToken(path, rand)
 	}
 	if len(text) < 32 {
@@ -50,9 +50,10 @@ func openToken(dir string, rand io.Reader) (token, error) {
 	return token(text), nil
 }
 
-// isDamagedToken reports whether text is a truncated token from newToken, or contains bytes that
-// are invalid in an HTTP header. A short token that the node owner chose does not count as damaged,
-// because that mistake must be reported rather than repaired.
+// isDamagedToken reports whether text looks like a corrupted token: either a truncated result of
+// newToken, or a text with bytes that are invalid in an HTTP header. A short token that the node
+// owner chose does not count as damaged, because that mistake must be reported rather than
+// repaired.
 func isDamagedToken(text string) bool {
 	return len(text) < 32 && strings.Trim(text, "0123456789abcdef") == "" ||
 		!utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl)

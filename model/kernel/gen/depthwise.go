@@ -5,9 +5,10 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// byVectors emits code that processes n lanes. It emits a loop around body for each vector count in
-// sizes, and then one masked copy of body for the remaining lanes. Only the tail is masked, because
-// masked stores are slow on AMD processors. body must advance its own pointers.
+// byVectors emits code that processes n lanes. Each element of sizes is a number of vectors, and
+// gets a loop in which body processes that many vectors per iteration. A final masked copy of body
+// processes the remaining lanes. Only this tail is masked, because masked stores are slow on AMD
+// processors. body must advance its own pointers.
 func (g *generator) byVectors(n reg.GPVirtual, sizes []int, body func(vectors int)) {
 	for _, vectors := range sizes {
 		loop, done := g.label("whole"), g.label("fewer")
@@ -28,8 +29,8 @@ func (g *generator) byVectors(n reg.GPVirtual, sizes []int, body func(vectors in
 	g.Label(done)
 }
 
-// times emits a loop whose iteration count is the function argument param. The count must be at
-// least 1.
+// times emits a loop that repeats body. It reads the number of iterations, which must be at least
+// 1, from the kernel argument named by param.
 func (g *generator) times(param string, body func()) {
 	left, loop := g.word(param), g.label(param)
 	g.Label(loop)
@@ -54,7 +55,7 @@ func (g *generator) clamp(v, low, high reg.Register) {
 func (g *generator) depthwise() {
 	g.begin("depthwise", "func(dst, src, weights, bias *float32, "+
 		"windows, channels, rows, columns, step, width, weightColumn int, low, high float32)",
-		"is Depthwise with a clamp; step, width and weightColumn are in bytes.")
+		"implements Depthwise and clamps the result; step, width and weightColumn are in bytes.")
 	low, high, pixel := g.scalar("low"), g.scalar("high"), g.word("channels")
 	g.SHLQ(operand.U8(2), pixel)
 	g.times("windows", func() {
@@ -110,7 +111,7 @@ func (g *generator) taps(at, pixel reg.GPVirtual, vectors int) (sums []reg.VecVi
 
 // clamps emits ReLU6, HardSigmoid and HardSwish. They round exactly like the pure Go versions.
 func (g *generator) clamps() {
-	g.each("relu6", "dst x", "", "is dst = x clamped to [0, 6].", 4, func() func(w *walk) {
+	g.each("relu6", "dst x", "", "sets dst to x clamped to [0, 6].", 4, func() func(w *walk) {
 		zero, six := g.zero(), g.float32s(6)
 		return func(w *walk) {
 			v := w.get("x")
@@ -119,7 +120,7 @@ func (g *generator) clamps() {
 		}
 	})
 	for _, name := range []string{"hardSigmoid", "hardSwish"} {
-		g.each(name, "dst x", "", "is dst = "+name+"(x).", 4, func() func(w *walk) {
+		g.each(name, "dst x", "", "computes dst = "+name+"(x).", 4, func() func(w *walk) {
 			zero, one, half, sixth := g.zero(), g.float32s(1), g.float32s(.5), g.float32s(1.0/6)
 			return func(w *walk) {
 				x, v := w.get("x"), g.vec()

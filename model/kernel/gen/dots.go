@@ -27,7 +27,7 @@ func (g *generator) tilesNT() {
 func (g *generator) tileNT(name string, rows int) {
 	g.begin(name,
 		"func(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride, k, count int)",
-		fmt.Sprintf("adds the dot products of %d rows of a with count times 4 rows of b.", rows))
+		fmt.Sprintf("adds to dst the dot products of %d rows of a with 4·count rows of b.", rows))
 	dst := g.rowsAt(g.word("dst"), g.word("dstStride"), rows)
 	first, aStride, bStride := g.word("b"), g.word("aStride"), g.word("bStride")
 	next, loop := g.label("next"), g.label("loop")

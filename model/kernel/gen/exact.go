@@ -13,7 +13,7 @@ const columns = 64
 // network emits the kernels of the sorting network, which work on tiles of columns.
 func (g *generator) network() {
 	g.begin("exchange", "func(tile, pairs []int32)",
-		"sorts the two rows of each pair, column by column.")
+		"takes pairs of row indices and, in each column, puts the two rows' values in order.")
 	tile, pairs, n := g.GP64(), g.GP64(), g.GP64()
 	g.Load(g.Param("tile").Base(), tile)
 	g.Load(g.Param("pairs").Base(), pairs)
@@ -84,7 +84,7 @@ func (g *generator) addRows() {
 func (g *generator) exact() {
 	g.widen()
 	g.dotTile()
-	g.wideSum("addScaled", "acc []int64, q []int32, w int32", "is acc += w·q.",
+	g.wideSum("addScaled", "acc []int64, q []int32, w int32", "computes acc += w·q.",
 		func() func(v, acc reg.VecVirtual) {
 			w := g.scalar("w") // w is an int32; only its bits are broadcast
 			return func(v, acc reg.VecVirtual) {
@@ -93,7 +93,8 @@ func (g *generator) exact() {
 			}
 		})
 	g.wideSum("addScaledDouble", "acc []float64, q []int32, w float64",
-		"is acc += w·q, rounded twice.", func() func(v, acc reg.VecVirtual) {
+		"computes acc += w·q, rounding after the product and after the sum.",
+		func() func(v, acc reg.VecVirtual) {
 			w := g.double("w")
 			return func(v, acc reg.VecVirtual) {
 				g.VMULPD(v, w, v)
@@ -148,7 +149,7 @@ func (g *generator) wideSum(name, params, doc string, prepare func() func(v, acc
 
 // widen emits the kernel that converts int32 to float64.
 func (g *generator) widen() {
-	g.begin("widen", "func(dst []float64, q []int32)", "is dst = q.")
+	g.begin("widen", "func(dst []float64, q []int32)", "computes dst = q.")
 	dst, q, n := g.GP64(), g.GP64(), g.GP64()
 	g.Load(g.Param("dst").Base(), dst)
 	g.Load(g.Param("q").Base(), q)
@@ -178,10 +179,12 @@ func (g *generator) dotTile() {
 		rows = 4
 	}
 	fmt.Fprintf(&g.tables,
-		"\n// dotRows%s is how many rows of a dotTile%s takes.\nconst dotRows%s = %d\n", g.name, g.name,
+		"\n// dotRows%s is the number of rows of a that dotTile%s processes.\nconst dotRows%s = %d\n",
+		g.name, g.name,
 		g.name, rows)
 	g.begin("dotTile", "func(dst *[16]int64, a, b *[4]*float64, n int)",
-		fmt.Sprintf("writes the dot products of %d rows of n elements, whole vectors, with 4.", rows))
+		fmt.Sprintf("writes the dot products of %d rows of a with 4 rows of b. The row length n must "+
+			"be a multiple of the vector width.", rows))
 	pointers := func(param string, count int) (rows []reg.GPVirtual) {
 		table := g.word(param)
 		for i := range count {

@@ -63,7 +63,7 @@ func (g *generator) timesPower(n, x reg.VecVirtual) {
 
 func (g *generator) exponentials() {
 	g.begin("expSum", "func(dst, x []float32, shift float32) float32",
-		"is dst = e^(x-shift), and its sum.")
+		"computes dst = e^(x-shift) and returns the sum of dst.")
 	sum, lost, shift, exp := g.zero(), g.zero(), g.scalar("shift"), g.exponential()
 	g.along("dst x", nil, 1, func(w *walk, _ int) {
 		x := w.get("x")
@@ -82,7 +82,7 @@ func (g *generator) exponentials() {
 	})
 	g.returnWord(g.fold(sum, func(x, y, dst reg.Register) { g.VADDPS(x, y, dst) }))
 
-	g.each("sigmoid", "dst x", "", "is dst = 1/(1 + e^-x).", 2, func() func(w *walk) {
+	g.each("sigmoid", "dst x", "", "computes dst = 1/(1 + e^-x).", 2, func() func(w *walk) {
 		exp, sign, one := g.exponential(), g.words(1<<31), g.float32s(1)
 		return func(w *walk) {
 			x := w.get("x")
@@ -98,7 +98,7 @@ func (g *generator) exponentials() {
 }
 
 func (g *generator) gelu() {
-	g.each("gelu", "dst x", "", "is GELU.", 2, func() func(w *walk) {
+	g.each("gelu", "dst x", "", "implements GELU.", 2, func() func(w *walk) {
 		high, low := g.float32s(normalEnd), g.float32s(-normalEnd)
 		return func(w *walk) {
 			x, within, square, p, q := w.get("x"), g.vec(), g.vec(), g.vec(), g.vec()
@@ -118,7 +118,7 @@ func (g *generator) gelu() {
 // tanh emits the rational approximation x·P(x²)/Q(x²), fitted up to the point where tanh rounds to
 // 1 in float32 (Eigen, generic_fast_tanh_float: accurate to a few units in the last place).
 func (g *generator) tanh() {
-	g.each("tanh", "dst x", "", "is dst = tanh x.", 2, func() func(w *walk) {
+	g.each("tanh", "dst x", "", "computes dst = tanh x.", 2, func() func(w *walk) {
 		const end = 7.90531110763549805
 		high, low := g.float32s(end), g.float32s(-end)
 		return func(w *walk) {

@@ -225,7 +225,8 @@ func (g *generator) store(v reg.Register, m operand.Mem) {
 	}
 }
 
-// orElse replaces the lanes of v outside the mask by those of other.
+// orElse overwrites each lane of v that is outside the mask with the same lane of the second vector
+// (other).
 func (g *generator) orElse(v, other reg.Register) {
 	switch {
 	case g.mask == nil:
@@ -236,8 +237,8 @@ func (g *generator) orElse(v, other reg.Register) {
 	}
 }
 
-// choose sets each lane of dst to yes if the comparison of x with y is true, and to no otherwise.
-// predicate is a VCMPPS predicate.
+// choose compares x with y lane by lane, using the given VCMPPS predicate. Each lane of dst is
+// copied from the vector yes if the comparison is true, and from the vector no otherwise.
 func (g *generator) choose(predicate int, y, x operand.Op, yes, no, dst reg.Register) {
 	if g.wide() {
 		k := g.K()

@@ -20,8 +20,8 @@ func (g *generator) productsInt8() {
 	}
 	g.signsOfBytes()
 	fmt.Fprint(&g.tables,
-		"\n// stripesInt8AVX2 are by form, by rows, from 1, and by vectors: masked, 1, 2.\n"+
-			"var stripesInt8AVX2 = [3][4][3]func(stripesCall){\n")
+		"\n// stripesInt8AVX2 is indexed by form, by number of rows - 1, and by width (one masked "+
+			"vector,\n// one vector, two vectors).\nvar stripesInt8AVX2 = [3][4][3]func(stripesCall){\n")
 	for _, form := range []string{"Signed", "Unsigned", "Narrow"} {
 		fmt.Fprintf(&g.tables, "\tform%s: {\n", form)
 		for rows := 1; rows <= 4; rows++ {
@@ -52,7 +52,7 @@ func (g *generator) signsOfBytes() {
 		g.SUBQ(operand.I32(g.bytes()), n)
 		g.JGE(operand.LabelRef(loop))
 	}
-	g.begin("signs8", "func(x []int8) int", "is 0 if no byte is negative.")
+	g.begin("signs8", "func(x []int8) int", "returns 0 if no byte is negative.")
 	all, signs := g.zero(), g.GP64()
 	each(func(at operand.Mem) { g.VPOR(at, all, all) })
 	g.VPMOVMSKB(all, signs.As32())
@@ -68,8 +68,9 @@ func (g *generator) signsOfBytes() {
 	g.end()
 }
 
-// stripes generates one AVX2 int8 tile kernel, in one of the forms (Signed, Unsigned or Narrow)
-// that int8_amd64.go in package kernel describes.
+// stripes generates one AVX2 int8 tile kernel, which processes the input in stripes (groups of
+// rows). Its form (Signed, Unsigned or Narrow) determines how it avoids 16-bit saturation; see
+// int8_amd64.go in package kernel.
 type stripes struct {
 	*generator
 	tile
@@ -100,7 +101,7 @@ func (s *stripes) get(name string) reg.GPVirtual {
 
 func (s *stripes) emit() {
 	s.begin(s.tile.name()+s.form, "func(c "+stripesCall+")",
-		fmt.Sprintf("computes stripes of %d rows and %d vectors.", s.rows, s.vectors))
+		fmt.Sprintf("computes a series of tiles, each of %d rows by %d vectors.", s.rows, s.vectors))
 	const ones = 0x00010001
 	s.ones = s.dataWords(ones)
 	if s.form != "Narrow" || s.rows*s.vectors < 8 {
@@ -116,7 +117,8 @@ func (s *stripes) emit() {
 	s.start()
 	s.sum(fetch, ahead)
 	s.finish(dst)
-	s.LEAQ(operand.Mem{Base: first, Index: s.a.stride, Scale: 4}, first) // only 4-row tiles loop
+	// only 4-row tiles run more than once
+	s.LEAQ(operand.Mem{Base: first, Index: s.a.stride, Scale: 4}, first)
 	s.LEAQ(operand.Mem{Base: dst.base, Index: dst.stride, Scale: 4}, dst.base)
 	s.DECQ(s.field("stripes"))
 	s.JNZ(operand.LabelRef(stripe))

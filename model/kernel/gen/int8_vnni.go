@@ -10,8 +10,8 @@ import (
 // tilesVNNI emits the AVX-512 tile kernels of ProductInt8. They multiply rows of a by weight
 // panels, each of which is one vector wide. Each step handles four inputs.
 func (g *generator) tilesVNNI() {
-	fmt.Fprint(&g.tables, "\n// tilesInt8AVX512 are by rows, from 1, and vectors: masked, 1, 4.\n"+
-		"var tilesInt8AVX512 = [][]tileInt8{\n")
+	fmt.Fprint(&g.tables, "\n// tilesInt8AVX512 is indexed by number of rows - 1, and by width (one "+
+		"masked vector, one vector,\n// four vectors).\nvar tilesInt8AVX512 = [][]tileInt8{\n")
 	for rows := 1; rows <= 4; rows++ {
 		for i, t := range []tile{{vectors: 1, masked: true}, {vectors: 1}, {vectors: 4}} {
 			t.rows = rows
@@ -39,7 +39,8 @@ func (g *generator) tileVNNI(t tile) {
 	acc := make([][]reg.VecVirtual, t.rows)
 	for i := range acc {
 		for j := range t.vectors {
-			acc[i] = append(acc[i], g.load(panels.row(j))) // corrects for flipping the inputs' signs
+			// start from the correction for adding 128 to the inputs
+			acc[i] = append(acc[i], g.load(panels.row(j)))
 		}
 	}
 	flip := g.words(0x80808080)

@@ -10,7 +10,7 @@ func (g *generator) integers() {
 	g.fromFixed()
 
 	g.begin("rescale", "func(dst []float32, q []int32, scales, bias []float32, scale float32)",
-		"is dst = scale·scales·q + bias.")
+		"computes dst = scale·scales·q + bias.")
 	scale := g.scalar("scale")
 	g.along("dst q scales bias", nil, 2, func(w *walk, _ int) {
 		v, s := w.get("q"), w.get("scales")
@@ -28,7 +28,7 @@ func (g *generator) integers() {
 // fromFixed emits the kernel for FromFixed. It computes in float64, so that only the product is
 // rounded.
 func (g *generator) fromFixed() {
-	g.begin("fromFixed", "func(dst []float32, q []int32, step float64)", "is FromFixed.")
+	g.begin("fromFixed", "func(dst []float32, q []int32, step float64)", "implements FromFixed.")
 	step := g.double("step")
 	g.along("dst q", nil, 2, func(w *walk, _ int) {
 		v := w.get("q")
@@ -58,9 +58,9 @@ func (g *generator) toFixed(randomly bool) {
 	if randomly {
 		g.begin("toFixedRandomly",
 			"func(q []int32, x []float32, random []uint32, inverse, limit float64) int",
-			"is ToFixedRandomly.")
+			"implements ToFixedRandomly.")
 	} else {
-		g.begin("toFixed", "func(q []int32, x []float32, inverse, limit float64) int", "is ToFixed.")
+		g.begin("toFixed", "func(q []int32, x []float32, inverse, limit float64) int", "implements ToFixed.")
 	}
 	inverse, high, low, magnitude := g.double("inverse"), g.double("limit"), g.vec(), g.float64s(0)
 	g.VSUBPD(high, magnitude, low)
@@ -89,8 +89,8 @@ func (g *generator) toFixed(randomly bool) {
 	g.end()
 }
 
-// withinLimit multiplies x by inverse in float64, which gives two vectors. Values outside the
-// limit, which are rare, are clamped and counted.
+// withinLimit multiplies x by inverse in float64, so the result takes two vectors. In the rare case
+// that values are outside [low, high], it clamps them and adds their number to count.
 func (g *generator) withinLimit(
 	x, inverse, low, high reg.VecVirtual, count reg.GPVirtual,
 ) (s [2]reg.VecVirtual) {
@@ -233,7 +233,7 @@ func (g *generator) roundRandomly(s, random reg.VecVirtual, half int) {
 // only whole vectors and Go code handles the remainder.
 func (g *generator) bytesOfInts() {
 	narrow := map[string]int{"q": 1}
-	g.begin("quantise", "func(q []int8, x []float32, inverse float32)", "is Quantise.")
+	g.begin("quantise", "func(q []int8, x []float32, inverse float32)", "implements Quantise.")
 	inverse, high, low := g.scalar("inverse"), g.float32s(127), g.float32s(-127)
 	g.along("q x", narrow, 1, func(w *walk, _ int) {
 		v := w.get("x")
@@ -246,7 +246,7 @@ func (g *generator) bytesOfInts() {
 	})
 	g.end()
 
-	g.begin("axpyInt8", "func(dst []float32, q []int8, a float32)", "is dst += a·q.")
+	g.begin("axpyInt8", "func(dst []float32, q []int8, a float32)", "computes dst += a·q.")
 	a := g.scalar("a")
 	g.along("dst q", narrow, 1, func(w *walk, _ int) {
 		q := g.vec()

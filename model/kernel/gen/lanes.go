@@ -53,7 +53,7 @@ type laneWalk struct {
 	steps  [][]string
 	slices map[string]laneSlice
 	shared map[string]int // registers of scalars and constants
-	own    map[string]int // first register of each other name; one per unrolled copy
+	own    map[string]int // first register of each other operand, which has one per unrolled copy
 	used   int            // number of vector registers in use
 }
 
@@ -177,9 +177,9 @@ func (w *laneWalk) register(name string, c int) int {
 	return w.own[name] + c
 }
 
-// pass emits one loop iteration that processes copies vectors of lanes elements each. It
-// interleaves the copies step by step, so that an in-order processor such as the Cortex-A53 rarely
-// stalls.
+// pass emits one loop iteration. The copies argument is the number of vectors to process, and lanes
+// is the number of elements in each. The vectors' instructions are interleaved, so that an in-order
+// processor such as the Cortex-A53 rarely stalls.
 func (w *laneWalk) pass(copies, lanes int) {
 	for _, step := range w.steps {
 		s, first := w.slices[step[1]], w.register(step[1], 0)

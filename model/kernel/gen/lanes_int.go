@@ -41,8 +41,8 @@ var integerLoops = []laneLoop{
 }
 
 // rowInt8 emits the kernel for one row of an int8 matrix product. It computes 16 columns at a time,
-// then 4, then 1. The argument words is the number of weight rows, and stride is the distance
-// between them in bytes.
+// then 4, then 1. The kernel's "words" argument is the number of weight rows, and its "stride"
+// argument is the distance between them in bytes.
 func (a *neon) rowInt8() {
 	a.function("rowInt8NEON", "(dst []int32, a *int8, weights *int32, stride, words int)")
 	for i, name := range []string{"dst_base", "dst_len", "a", "weights", "stride", "words"} {

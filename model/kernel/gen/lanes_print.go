@@ -26,13 +26,14 @@ var (
 func (a *neon) lanewise(key string, registers ...int) {
 	e, ok := laneOpcodes[key]
 	if !ok || strings.Count(e.text, "%") != len(registers) {
-		log.Fatalf("no instruction %s with %d registers", key, len(registers))
+		log.Fatalf("laneOpcodes has no instruction %s that takes %d registers", key, len(registers))
 	}
 	a.word(e, registers...)
 }
 
-// whileLeft emits a loop that runs body and subtracts n from the register left, as long as left is
-// at least n.
+// whileLeft emits a loop that runs while at least n elements remain. The left argument names the
+// register that counts the remaining elements. Each iteration runs body and subtracts n from that
+// register.
 func (a *neon) whileLeft(left string, n int, body func()) {
 	again, done := a.newLabel("again"), a.newLabel("done")
 	a.op("SUBS $%d, %s", n, left)
@@ -45,8 +46,8 @@ func (a *neon) whileLeft(left string, n int, body func()) {
 	a.op("ADD $%d, %s", n, left)
 }
 
-// storeLanes stores the low bytes of n consecutive registers, starting at first, and advances the
-// pointer.
+// storeLanes stores n consecutive registers, starting at register number first, and advances the
+// pointer. The bytes argument is the number of low bytes to store from each register.
 func (a *neon) storeLanes(pointer string, first, n, bytes int) {
 	if bytes == 16 {
 		a.op("VST1.P %s, %d(%s)", laneList(first, n), 16*n, pointer)

@@ -9,7 +9,7 @@ func (g *generator) lstmGrad() {
 		return
 	}
 	const slices = "in out forget candidate tanhC lastC dh dc"
-	g.each("lstmGrad", slices, "", "is LSTMGrad.", 1, func() func(w *walk) {
+	g.each("lstmGrad", slices, "", "implements LSTMGrad.", 1, func() func(w *walk) {
 		one := g.float32s(1)
 		times := func(x, y reg.VecVirtual) reg.VecVirtual {
 			v := g.vec()

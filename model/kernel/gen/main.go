@@ -48,7 +48,7 @@ func main() {
 		g.lstmGrad()
 		if err := g.write(os.Args[1]); err != nil {
 			build.LogError(log.Default(), err, 0)
-			log.Fatalf("no assembly of %s", g.name)
+			log.Fatalf("cannot generate the %s assembly", g.name)
 		}
 	}
 }

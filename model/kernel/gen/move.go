@@ -8,7 +8,7 @@ import (
 // move emits the kernel for Move, which copies or adds short vectors.
 func (g *generator) move() {
 	g.begin("move", "func(dst *float32, dstRow, dstColumn int, src *float32, srcRow, srcColumn int, rows, cols, n, add int)",
-		"is Move; strides are in bytes.")
+		"implements Move; strides are in bytes.")
 	dst, src := g.word("dst"), g.word("src")
 	g.byVectors(g.word("n"), []int{8, 2, 1}, func(vectors int) {
 		toRow, fromRow := g.copyOf(dst), g.copyOf(src)

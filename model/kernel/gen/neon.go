@@ -93,11 +93,11 @@ func sizeOf(t string) int {
 	case t[0] == '*' || t == "int" || t == "int64" || t == "float64":
 		return 8
 	}
-	panic("no size for " + t)
+	panic("unknown size of argument type " + t)
 }
 
-// argument returns the operand for a function argument. name is a parameter such as x, x_base or
-// x_len for a slice, or ret for the result.
+// argument returns the operand for an argument of the current function. The name is x for a scalar
+// parameter x, x_base or x_len for a slice parameter x, and ret for the result.
 func (a *neon) argument(name string) string {
 	offset, ok := a.arguments[name]
 	if !ok {

@@ -20,8 +20,9 @@ func (a *neon) transposeFloats() {
 	a.op("RET")
 }
 
-// squares emits a loop that runs body with the register index set to 0, 4, 8 and so on, and finally
-// to the value of the register last.
+// squares emits a loop over 4×4 blocks along one dimension. The index and last arguments name
+// registers. The loop runs body with the index register set to 0, 4, 8 and so on, and finally to
+// the start of the final block, which is held in last.
 func (a *neon) squares(index, last string, body func()) {
 	loop := a.newLabel("square")
 	a.op("MOVD ZR, %s", index)

@@ -53,8 +53,8 @@ func withLane(word uint32, mnemonic string, lane int) encoding {
 
 // products emits the matrix product tiles, their table, and the transpose and move kernels.
 func (a *neon) products() {
-	table := "\n// tilesNEON are by rows, from 1. The masked tile takes any count below 16.\n" +
-		"var tilesNEON = [][6]tile{\n"
+	table := "\n// tilesNEON is indexed by number of rows - 1. The masked tile handles 1 to 15 " +
+		"columns.\nvar tilesNEON = [][6]tile{\n"
 	for rows := 1; rows <= neonTileRows; rows++ {
 		table += fmt.Sprintf("{0: %s, 4: %s},\n", a.edgeTile(rows), a.wholeTile(rows))
 	}
@@ -181,9 +181,9 @@ func (t neonTile) adjacent(stride, steps int, body func()) {
 	t.label(skip)
 }
 
-// beginTransposed emits a fast start for a transposed a, which computes the first two steps of k
-// and jumps to begun. This avoids clearing the accumulators. The saving matters for weight
-// gradients, where k is only the batch size.
+// beginTransposed emits a shortcut for the case where the matrix a is transposed. It initialises
+// the accumulators with the first two steps of k, instead of clearing them, and then jumps to the
+// given label. The saving matters for weight gradients, where k is only the batch size.
 func (t neonTile) beginTransposed(begun string) {
 	otherwise := t.newLabel("clear")
 	t.op("CMP $4, R3")
@@ -195,8 +195,8 @@ func (t neonTile) beginTransposed(begun string) {
 	t.label(otherwise)
 }
 
-// twoColumns emits two steps of k for a transposed a, where one load reads a column of all four
-// rows.
+// twoColumns emits two steps of k for the case where the matrix a is transposed. One load then
+// reads a column of a, with a value for each of the tile's four rows.
 func (t neonTile) twoColumns(first func(lane int) encoding) {
 	for step := range 2 {
 		t.op("VLD1.P (R8)(R4), [V%d.S4]", step)
@@ -335,8 +335,9 @@ func (t neonTile) scalarMove() string {
 	return "FMOVD"
 }
 
-// adjoining returns the list of the vector registers, starting at v, that are contiguous in memory.
-// It excludes an overlapping last vector.
+// adjoining returns an assembler list of the vector registers that hold one row of the tile,
+// starting at v. It omits the last vector if that vector overlaps the previous one, so that the
+// listed vectors are contiguous in memory.
 func (t neonTile) adjoining(v int) string {
 	var names []string
 	for j := range t.vectors {

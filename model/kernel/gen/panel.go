@@ -15,7 +15,7 @@ func (g *generator) panelTiles() {
 	if g.wide() {
 		return
 	}
-	fmt.Fprintf(&g.tables, "\n// panelTiles%s are by rows, from 4.\n", g.name)
+	fmt.Fprintf(&g.tables, "\n// panelTiles%s is indexed by number of rows - 4.\n", g.name)
 	fmt.Fprintf(&g.tables, "var panelTiles%s = [...]panelTile{\n", g.name)
 	for rows := 4; rows <= 6; rows++ {
 		name := fmt.Sprint("panelTile", rows)
@@ -26,8 +26,8 @@ func (g *generator) panelTiles() {
 }
 
 // panelTile emits a tile for the case where b and the rows of a are contiguous. It sums in the same
-// order as the general tile. It also prefetches its rows of dst, and one vector from the pointer
-// ahead for each step of k.
+// order as the general tile. It also prefetches its rows of dst and, for each step of k, one vector
+// from the address in the kernel's "ahead" argument.
 func (g *generator) panelTile(name string, t tile) {
 	const unroll, line = 4, 64
 	g.begin(name, panelSignature, fmt.Sprintf("computes %d rows of a panel.", t.rows))

@@ -10,7 +10,7 @@ import (
 func (g *generator) pools() {
 	const sizes = "columns, channels, kernel, step, width int"
 	g.begin("maxPool", "func(dst, src *float32, "+sizes+")",
-		"is MaxPool; step and width are in bytes.")
+		"implements MaxPool; step and width are in bytes.")
 	dst, top := g.word("dst"), g.vec()
 	g.windows(g.word("src"), []reg.GPVirtual{dst},
 		func(src operand.Mem) { g.loadTo(src, top) },
@@ -22,7 +22,7 @@ func (g *generator) pools() {
 		func() { g.store(top, operand.Mem{Base: dst}) })
 
 	g.begin("routePool", "func(dst, grad, src, top *float32, add int, "+sizes+")",
-		"is RoutePool; step and width are in bytes.")
+		"implements RoutePool; step and width are in bytes.")
 	zero, left, largest := g.zero(), g.vec(), g.vec()
 	further, grad, src, tops := g.word("dst"), g.word("grad"), g.word("src"), g.word("top")
 	g.SUBQ(src, further) // distance from src to dst
@@ -36,7 +36,8 @@ func (g *generator) pools() {
 			g.choose(equal, largest, x, left, zero, hit)
 			g.xor(hit, left, left)
 			src.Index, src.Scale = further, 1
-			only := g.label("only") // skip the load, which would stall on the last masked store
+			// unless adding, skip the load, which would stall on the last masked store
+			only := g.label("only")
 			g.CMPQ(g.address("add"), operand.I32(0))
 			g.JEQ(operand.LabelRef(only))
 			g.VADDPS(g.load(src), hit, hit)

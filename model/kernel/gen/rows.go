@@ -9,7 +9,7 @@ import (
 
 // rowwise emits the kernels for layer normalisation and attention.
 func (g *generator) rowwise() {
-	g.each("shift", "dst", "a", "is dst += a.", 4, func() func(w *walk) {
+	g.each("shift", "dst", "a", "computes dst += a.", 4, func() func(w *walk) {
 		a := g.scalar("a")
 		return func(w *walk) {
 			v := w.get("dst")
@@ -17,7 +17,7 @@ func (g *generator) rowwise() {
 			w.put(v, "dst")
 		}
 	})
-	g.each("affine", "dst weight bias", "a", "is dst = a·dst·weight + bias.", 4, func() func(w *walk) {
+	g.each("affine", "dst weight bias", "a", "computes dst = a·dst·weight + bias.", 4, func() func(w *walk) {
 		a := g.scalar("a")
 		return func(w *walk) {
 			v := w.get("dst")
@@ -34,7 +34,7 @@ func (g *generator) rowwise() {
 // softmaxRows emits the kernel for SoftmaxRows. It makes three passes over all rows, so that the
 // processor can overlap the work on consecutive rows.
 func (g *generator) softmaxRows() {
-	g.begin("softmaxRows", "func(x []float32, width int)", "is SoftmaxRows.")
+	g.begin("softmaxRows", "func(x []float32, width int)", "implements SoftmaxRows.")
 	first, end, width := g.GP64(), g.GP64(), g.word("width")
 	g.Load(g.Param("x").Base(), first)
 	g.Load(g.Param("x").Len(), end)

@@ -22,10 +22,11 @@ func (g *generator) strips() {
 // the list argument.
 func (g *generator) strip(name string, vectors int) {
 	g.begin(name, "func(dst, b, list *float32, rows int)",
-		fmt.Sprintf("adds sparse rows times %d vectors of b.", vectors))
+		fmt.Sprintf("adds to dst the product of sparse rows and a strip of b that is %d vectors wide.",
+			vectors))
 	dst, b, list, rows := g.word("dst"), g.word("b"), g.word("list"), g.word("rows")
-	// next consumes the next pair in the list, and returns the address in base that the pair's
-	// offset refers to.
+	// next consumes the next pair in the list. The pair's first element is an offset in floats, and
+	// next returns the address at that offset from base.
 	next := func(base reg.GPVirtual) operand.Mem {
 		at := g.GP64()
 		g.MOVL(operand.Mem{Base: list}, at.As32())

@@ -22,7 +22,8 @@ type tile struct {
 // shapes lists the tile shapes for the instruction set. The more rows a tile has, the fewer vectors
 // fit in the registers.
 func (g *generator) shapes() (shapes []tile) {
-	maxRows, widths := 6, map[int]int{1: 6, 2: 6, 4: 2, 8: 1} // 16 registers; vectors → max rows
+	// for 16 registers; widths maps vectors to max rows
+	maxRows, widths := 6, map[int]int{1: 6, 2: 6, 4: 2, 8: 1}
 	if g.wide() {
 		maxRows, widths = 14, map[int]int{1: 14, 2: 14, 4: 6, 8: 2} // 32 registers
 	}
@@ -59,7 +60,8 @@ func (t tile) name() string {
 // tiles emits all tiles and the table that lists them.
 func (g *generator) tiles() {
 	fmt.Fprintf(&g.tables,
-		"\n// tiles%s are by rows, from 1, and 1 masked, 1, 2 of which the last is masked, 2, 4, 8.\nvar tiles%s = [][6]tile{\n", g.name, g.name)
+		"\n// tiles%s is indexed by number of rows - 1, and by width in vectors: 1 (masked), 1,\n// 2 "+
+			"(the last one masked), 2, 4 and 8.\nvar tiles%s = [][6]tile{\n", g.name, g.name)
 	last := 0
 	for _, t := range g.shapes() {
 		if t.rows != last {
@@ -77,17 +79,19 @@ func (g *generator) tiles() {
 	fmt.Fprint(&g.tables, "},\n}\n")
 }
 
-// split returns the number of consecutive steps of k that get separate accumulators. Separate
-// accumulators keep additions independent, and a core can have eight additions in flight.
+// split returns the number of sets of accumulators that the tile uses; consecutive steps of k use
+// different sets. This keeps the additions independent of each other, so that a core can have eight
+// of them in flight.
 func (t tile) split() int { return max(1, min(4, (t.rows*t.vectors+7)/(t.rows*t.vectors))) }
 
 // tile emits one tile kernel. An unmasked kernel computes count adjacent tiles, moving along the
 // rows of dst and b.
 func (g *generator) tile(t tile) {
-	what := fmt.Sprintf("computes %d rows of %d vectors, count times along the row.",
+	what := fmt.Sprintf("computes count adjacent tiles, each of %d rows by %d vectors.",
 		t.rows, t.vectors)
 	if t.masked {
-		what = fmt.Sprintf("computes %d rows of %d vectors, and only the first count lanes of the last.",
+		what = fmt.Sprintf("computes %d rows of %d vectors. It uses only the first count lanes of the "+
+			"last vector.",
 			t.rows,
 			t.vectors)
 	}
@@ -310,7 +314,7 @@ func (g *generator) epilogue(t tile, acc [][]reg.VecVirtual) {
 
 // peak emits a loop of independent multiply-adds, for measuring a core's peak throughput.
 func (g *generator) peak() {
-	g.begin("peak", "func(n int)", "does n times 12 vectors of multiplications and additions.")
+	g.begin("peak", "func(n int)", "runs n iterations of 12 independent vector multiply-adds.")
 	n := g.word("n")
 	var acc []reg.VecVirtual
 	for range 12 {

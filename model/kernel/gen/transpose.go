@@ -10,7 +10,7 @@ import (
 // results.
 func (g *generator) transpose() {
 	g.begin("transpose", "func(dst *float32, dstStride int, src *float32, srcStride, rows, cols int)",
-		"is dst = srcᵀ; strides are in bytes, rows and cols those of src.")
+		"computes dst = srcᵀ. Strides are in bytes; rows and cols are the dimensions of src.")
 	dst, src, rows := g.word("dst"), g.word("src"), g.word("rows")
 	dstStride, srcStride := g.word("dstStride"), g.word("srcStride")
 	down := g.label("down")
@@ -46,8 +46,9 @@ func (g *generator) transpose() {
 	g.end()
 }
 
-// transposeBlock transposes one block. For an edge block, rows and cols hold the remaining size of
-// src, and the code jumps to the label leave after the last column.
+// transposeBlock transposes one block. For a block at the edge of src, the registers rows and cols
+// hold the remaining size of src. After the last column of such a block, the code jumps to the
+// label given in the leave argument.
 func (g *generator) transposeBlock(
 	from, srcStride, to, dstStride, rows, cols reg.Register, leave string,
 ) {

@@ -92,7 +92,7 @@ func (g *generator) each(
 }
 
 func (g *generator) elementwise() {
-	g.each("axpy", "dst x", "a", "is dst += a·x.", 4, func() func(w *walk) {
+	g.each("axpy", "dst x", "a", "computes dst += a·x.", 4, func() func(w *walk) {
 		a := g.scalar("a")
 		return func(w *walk) {
 			v := w.get("dst")
@@ -100,7 +100,7 @@ func (g *generator) elementwise() {
 			w.put(v, "dst")
 		}
 	})
-	g.each("axpby", "dst x", "a, b", "is dst = b·dst + a·x.", 4, func() func(w *walk) {
+	g.each("axpby", "dst x", "a, b", "computes dst = b·dst + a·x.", 4, func() func(w *walk) {
 		a, b := g.scalar("a"), g.scalar("b")
 		return func(w *walk) {
 			v, t := w.get("dst"), g.vec()
@@ -109,7 +109,7 @@ func (g *generator) elementwise() {
 			w.put(t, "dst")
 		}
 	})
-	g.each("scale", "dst", "a", "is dst *= a.", 4, func() func(w *walk) {
+	g.each("scale", "dst", "a", "computes dst *= a.", 4, func() func(w *walk) {
 		a := g.scalar("a")
 		return func(w *walk) {
 			v := w.get("dst")
@@ -117,28 +117,28 @@ func (g *generator) elementwise() {
 			w.put(v, "dst")
 		}
 	})
-	g.each("add", "dst x y", "", "is dst = x + y.", 4, func() func(w *walk) {
+	g.each("add", "dst x y", "", "computes dst = x + y.", 4, func() func(w *walk) {
 		return func(w *walk) {
 			v := w.get("x")
 			g.VADDPS(w.get("y"), v, v)
 			w.put(v, "dst")
 		}
 	})
-	g.each("multiply", "dst x y", "", "is dst = x·y.", 4, func() func(w *walk) {
+	g.each("multiply", "dst x y", "", "computes dst = x·y.", 4, func() func(w *walk) {
 		return func(w *walk) {
 			v := w.get("x")
 			g.VMULPS(w.get("y"), v, v)
 			w.put(v, "dst")
 		}
 	})
-	g.each("multiplyTo", "dst x y", "", "is dst += x·y.", 4, func() func(w *walk) {
+	g.each("multiplyTo", "dst x y", "", "computes dst += x·y.", 4, func() func(w *walk) {
 		return func(w *walk) {
 			v := w.get("dst")
 			g.VFMADD231PS(w.get("x"), w.get("y"), v)
 			w.put(v, "dst")
 		}
 	})
-	g.each("relu", "dst x", "", "is dst = max(x, 0).", 4, func() func(w *walk) {
+	g.each("relu", "dst x", "", "computes dst = max(x, 0).", 4, func() func(w *walk) {
 		zero := g.zero()
 		return func(w *walk) {
 			v := w.get("x")
@@ -160,7 +160,7 @@ func (g *generator) gradients() {
 			w.put(v, "grad")
 		}
 	})
-	g.each("sigmoidGrad", "grad y", "", "is grad *= y·(1-y).", 4, func() func(w *walk) {
+	g.each("sigmoidGrad", "grad y", "", "computes grad *= y·(1-y).", 4, func() func(w *walk) {
 		one := g.float32s(1)
 		return func(w *walk) {
 			y, t := w.get("y"), g.vec()
@@ -170,7 +170,7 @@ func (g *generator) gradients() {
 			w.put(t, "grad")
 		}
 	})
-	g.each("tanhGrad", "grad y", "", "is grad *= 1-y².", 4, func() func(w *walk) {
+	g.each("tanhGrad", "grad y", "", "computes grad *= 1-y².", 4, func() func(w *walk) {
 		one := g.float32s(1)
 		return func(w *walk) {
 			y := w.get("y")
@@ -183,7 +183,7 @@ func (g *generator) gradients() {
 
 // steps emits the kernels for optimiser steps.
 func (g *generator) steps() {
-	g.each("momentum", "w v g", "keep, decay, fromV, fromG", "is Momentum.", 2, func() func(w *walk) {
+	g.each("momentum", "w v g", "keep, decay, fromV, fromG", "implements Momentum.", 2, func() func(w *walk) {
 		keep, decay, fromV, fromG := g.scalar("keep"), g.scalar("decay"), g.scalar("fromV"),
 			g.scalar("fromG")
 		return func(w *walk) {
@@ -197,7 +197,7 @@ func (g *generator) steps() {
 		}
 	})
 	scalars := "keepM, addM, keepV, addV, rate, root, epsilon, shrink"
-	g.each("adaptive", "w m v g", scalars, "is Adaptive.", 1, func() func(w *walk) {
+	g.each("adaptive", "w m v g", scalars, "implements Adaptive.", 1, func() func(w *walk) {
 		s := map[string]reg.VecVirtual{}
 		for name := range strings.SplitSeq(scalars, ", ") {
 			s[name] = g.scalar(name)
@@ -238,18 +238,18 @@ func (g *generator) reductions() {
 		}
 		return acc
 	}
-	g.begin("dot", "func(x, y []float32) float32", "is Σ x·y.")
+	g.begin("dot", "func(x, y []float32) float32", "returns Σ x·y.")
 	acc := start()
 	g.along("x y", nil, lanes, func(w *walk, u int) { g.VFMADD231PS(w.get("x"), w.get("y"), acc[u]) })
 	sum(acc)
 
-	g.begin("sum", "func(x []float32) float32", "is Σ x.")
+	g.begin("sum", "func(x []float32) float32", "returns Σ x.")
 	acc = start()
 	g.along("x", nil, lanes, func(w *walk, u int) { g.VADDPS(w.get("x"), acc[u], acc[u]) })
 	sum(acc)
 
 	// Absolute values have the same order as their bit patterns read as integers, with NaN largest.
-	g.begin("maxAbs", "func(x []float32) float32", "is the largest magnitude.")
+	g.begin("maxAbs", "func(x []float32) float32", "returns the largest absolute value.")
 	acc = start()
 	magnitude := g.words(1<<31 - 1)
 	larger := func(x, y, dst reg.Register) { g.VPMAXSD(x, y, dst) }
@@ -268,7 +268,7 @@ func (g *generator) reductions() {
 // max emits the kernel that finds the largest element. VMAXPS does not propagate NaN, so a second
 // accumulator records it: a lane that sees NaN becomes all ones, which is itself a NaN.
 func (g *generator) max() {
-	g.begin("max", "func(x []float32) float32", "is the largest element.")
+	g.begin("max", "func(x []float32) float32", "returns the largest element.")
 	lowest, nans := g.words(0xff800000), g.zero()
 	top := g.vec()
 	g.VMOVUPS(lowest, top)

@@ -21,7 +21,7 @@ func (g *generator) winograd() {
 	for _, matrix := range winogradMatrices {
 		g.begin(fmt.Sprint("winograd", len(matrix)),
 			"func(dst *float32, dstRow, dstColumn int, src *float32, srcRow, srcColumn, groups, n int)",
-			"is Winograd; strides are in bytes.")
+			"implements Winograd; strides are in bytes.")
 		to := g.rowsAt(g.GP64(), g.word("dstColumn"), len(matrix))
 		from := g.rowsAt(g.GP64(), g.word("srcColumn"), 6)
 		g.times("groups", func() {

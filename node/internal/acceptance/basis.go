@@ -27,7 +27,7 @@ type Basis struct {
 	// choir, which did not record a basis.
 	Release uint64 `json:"release,omitempty"`
 
-	since review.Window // if set, overrides Train and Validation; see ForPersonalModel
+	since review.Window // if set, overrides the Train and Validation windows; see ForPersonalModel
 }
 
 // BasisOf returns the basis that the coordinator specifies for a release. It returns an error if a
@@ -38,7 +38,7 @@ func BasisOf(r *choirv1.Release) (Basis, error) {
 	return b, cmp.Or(b.Train.Check(), b.Validation.Check())
 }
 
-// ForPersonalModel returns the basis for a personal model that is trained at the time now. A
+// ForPersonalModel returns the basis for a personal model that is trained at the given time. A
 // personal model may use validation rows that a private job has read, because the noise has
 // prevented the release from memorising them.
 func (b Basis) ForPersonalModel(now time.Time) Basis {
@@ -49,16 +49,18 @@ func (b Basis) ForPersonalModel(now time.Time) Basis {
 	return b
 }
 
-// freshPeriod is how long after its arrival a row is used for evaluation, even if the coordinator
-// reports concept drift. It is long enough to cover weekly imports.
+// freshPeriod is the time after its arrival during which a row is used for evaluation even if the
+// coordinator reports concept drift. It is long enough to cover weekly imports.
 const freshPeriod = 8 * 24 * time.Hour
 
 // FollowsDrift reports whether the job has detected concept drift and trained only on the rows
 // after it.
 func (b Basis) FollowsDrift() bool { return !b.Train.All() }
 
-// apply restricts the reader to the rows that the basis selects. Rows that arrived before concept
-// drift was detected may all predate the drift, so they are used only for freshPeriod. Otherwise, a
+// apply restricts the reader to the rows that the basis selects.
+//
+// If the job has detected concept drift, the rows that arrived before the detection may all be
+// outdated. They are therefore used only for freshPeriod after their arrival. Without this limit, a
 // node that receives no newer rows would reject every valid release indefinitely.
 func (b Basis) apply(rows *examples.Reader) {
 	rows.SetWindows(cmp.Or(b.since, b.Train), cmp.Or(b.since, b.Validation))

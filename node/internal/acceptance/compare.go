@@ -21,9 +21,10 @@ const (
 	// this threshold, only a few nodes in a thousand reject a release that is as good as the
 	// previous one.
 	minZScore = 3
-	// refusedZScore replaces minZScore while a rejection is in force. The rejected release is
-	// retested whenever rows arrive, and a recurring job sends a similar release every night. The
-	// stricter threshold keeps these repeated tests from passing by chance.
+	// refusedZScore replaces minZScore while a rejection is in force. The lower value makes it
+	// harder for a release to be accepted. This is needed because the test is repeated often and
+	// could pass by chance: the rejected release is retested whenever rows arrive, and a recurring
+	// job sends a similar release every night.
 	refusedZScore = 1
 	// minRows is the minimum number of rows in an evaluation window. It is enough to detect a very
 	// large increase in loss.
@@ -31,9 +32,9 @@ const (
 	// maxRows is the maximum number of rows, newest first, on which releases are compared. Their
 	// losses are kept in memory.
 	maxRows = 1 << 16
-	// maxUnencodedRows replaces maxRows while background text encoding has a large backlog.
-	// Releases are checked even outside the node's training hours, so the check must take only
-	// seconds.
+	// maxUnencodedRows replaces maxRows while many of the rows' texts are still waiting to be
+	// encoded as vectors. Releases are checked even outside the node's training hours, so the check
+	// must take only seconds.
 	maxUnencodedRows = 256
 )
 
@@ -68,8 +69,8 @@ func fromMillionths(millionths int64) *float64 {
 	return &v
 }
 
-// measureBoth evaluates the model in use, old, with its predictor p, and then the new model m. rows
-// must use the schema of m.
+// measureBoth evaluates the model in use (old), using its predictor p, and then the new model m.
+// The row reader must use the schema of m.
 func measureBoth(
 	old *model.Model, p task.Predictor, m *model.Model, rows *examples.Reader,
 ) (before, now measurement, err error) {
@@ -101,9 +102,9 @@ func measureBoth(
 	return before, now, err
 }
 
-// clearlyWorse reports whether the loss in r is significantly higher than the loss in than, and the
-// user-facing metric confirms this. It also returns the title and the two values of the metric that
-// shows the difference.
+// clearlyWorse reports whether r is worse than the other measurement. This requires a significantly
+// higher loss, and the user-facing metric must confirm the difference. It also returns the title
+// and the two values of the metric that shows the difference.
 func (r measurement) clearlyWorse(
 	than measurement, zScore float64,
 ) (title string, before, now float64, worse bool) {
@@ -119,7 +120,7 @@ func (r measurement) clearlyWorse(
 		return "loss", before, now, true
 	}
 	before, now = *than.value, *r.value
-	if r.metric.Lower { // an error metric, whose significance the loss test has established
+	if r.metric.Lower { // for an error metric, the loss test above has established significance
 		return r.metric.Title, before, now, now > before
 	}
 	// A proportion p can drop by chance, with a standard error of at most √(p(1−p)/n). An AUC is a

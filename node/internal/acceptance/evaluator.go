@@ -108,8 +108,8 @@ type Size struct {
 }
 
 // Largest returns, per model, the size of the largest release that the node might be serving. It
-// includes only models for which privacy-protected rows determined which of several releases is
-// served.
+// includes a model only if the node chose among several of its releases by evaluating them on
+// privacy-protected rows.
 func (e *Evaluator) Largest() map[string]Size { return e.results.largest() }
 
 // SetLargest sets the size that Largest returns for a model. The zero Size removes the entry.
@@ -177,9 +177,11 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 }
 
 // whyWorse describes how much worse m performs than the release in use. It returns "" if the
-// difference is less than margin standard errors. conclusive is false if the node cannot read its
-// rows or has too few. After concept drift, however, too few rows is a conclusive result, because
-// the rows that caused an earlier rejection no longer apply.
+// difference, measured in standard errors, is below the given margin.
+//
+// The second result is false if no conclusion is possible, because the node cannot read its rows or
+// has too few. The exception is a node that has too few rows after concept drift. That result is
+// conclusive, because the rows that caused an earlier rejection no longer apply.
 func (e *Evaluator) whyWorse(
 	m *model.Model, b Basis, margin float64,
 ) (why string, conclusive bool) {
@@ -231,7 +233,8 @@ func (e *Evaluator) RowsFor(schema *schemas.Schema, b Basis) (*examples.Reader, 
 	return rows, err
 }
 
-// updateResult applies how to a model's result and saves it. Errors are logged.
+// updateResult calls the given function to modify a model's result, and then saves the result.
+// Errors are logged.
 func (e *Evaluator) updateResult(model string, how func(*savedResult)) {
 	if err := e.results.update(model, how); err != nil {
 		e.Log.Warn("cannot save evaluation results", "model", model, "error", err)
@@ -265,7 +268,7 @@ func (e *Evaluator) trainLocal(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	// plus one predictor
+	// Reserve memory for training and for one predictor.
 	need := footprint.Node(job.Algorithm, 1) + footprint.Evaluation(job.Algorithm)/2
 	short := e.Examples.CheckModel(need, 0)
 	if short != nil {

@@ -41,8 +41,8 @@ func (k *localModels) file(name string, source *store.Snapshot) (sealedfile.File
 	return sealedfile.In(k.dir, fileName, box), err
 }
 
-// saveLocal replaces the stored local model. It returns false if the model cannot be kept, for
-// example because it is too large, in which case retraining would not help.
+// saveLocal replaces the stored local model. It returns false if the model cannot be kept for a
+// reason that retraining would not fix, for example because it is too large.
 func (e *Evaluator) saveLocal(name string, m *model.Model, source *store.Snapshot) bool {
 	k := e.local
 	k.mu.Lock()
@@ -54,7 +54,7 @@ func (e *Evaluator) saveLocal(name string, m *model.Model, source *store.Snapsho
 		return errors.Is(err, store.ErrErased)
 	}
 	bytes := 4 * int64(len(m.Params))
-	// doubled to include the predictor
+	// The size is doubled to allow for the predictor's copy of the weights.
 	if bytes > maxLocalModelBytes || e.Examples.Budget().IsLarge(2*bytes) {
 		return false
 	}

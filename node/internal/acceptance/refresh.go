@@ -42,8 +42,8 @@ type TableVersion struct {
 	revision uint64
 }
 
-// TableVersion returns the current version of the table that the named model's release in use
-// reads.
+// TableVersion returns the current version of the table that the named model reads. The table is
+// determined by the release in use.
 func (e *Evaluator) TableVersion(name string) TableVersion {
 	m, _ := e.Server.Model(name)
 	if m == nil {
@@ -100,8 +100,8 @@ func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 	}
 }
 
-// awaitsVectors reports whether background text encoding has a large backlog for the model's
-// release in use.
+// awaitsVectors reports whether many texts are still waiting to be encoded as vectors for the
+// release of the model that is in use.
 func (e *Evaluator) awaitsVectors(name string) bool {
 	m, _ := e.Server.Model(name)
 	if m == nil {
@@ -181,7 +181,7 @@ func (e *Evaluator) measureServed(name string) (version uint64, evaluatedRows in
 	}
 	was := known.String() + known.NotEvaluated
 	note(&known)
-	if known.String()+why != was { // skip the write if no displayed digit changed, as is usual
+	if known.String()+why != was { // write only if the displayed text changed, which is rare
 		e.updateResult(name, note)
 	}
 	if why == "" {

@@ -58,8 +58,8 @@ type savedResult struct {
 	RefusedBasis Basis `json:"refused_basis,omitzero"`
 }
 
-// setNotEvaluated records why releases cannot be evaluated. If why is not empty, it also clears the
-// metrics, because the rows that they were computed on no longer apply.
+// setNotEvaluated records why releases cannot be evaluated. If the reason is not empty, it also
+// clears the metrics, because the rows that they were computed on no longer apply.
 func (w *savedResult) setNotEvaluated(why string) {
 	w.NotEvaluated = why
 	if why != "" {
@@ -102,8 +102,8 @@ func (w *results) get(model string) savedResult {
 	return w.byModel[model]
 }
 
-// update applies how to a model's result and writes the file. The change takes effect in memory
-// even if the write fails, for example because the disk is full.
+// update calls the given function to modify a model's result, and then writes the file. The change
+// takes effect in memory even if the write fails, for example because the disk is full.
 func (w *results) update(model string, how func(*savedResult)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

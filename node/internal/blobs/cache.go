@@ -2,10 +2,11 @@
 // to, using as little traffic as possible. Fetcher gets a task's blobs, and Cache stores them on
 // disk.
 //
-// Until a job ends, the node caches the model that it last trained from, the other blobs of that
-// task, and the candidates of the last evaluation. The next model can then be downloaded as a diff,
-// or without its frozen tensors. Files are named by blob id. A file that is damaged, or was not
-// cached for lack of disk space, is downloaded again.
+// Until a job ends, the node caches the model that it last trained from and the other blobs of that
+// task. It also caches the candidates, which are the model variants that its last evaluation task
+// compared. The next model can then be downloaded as a diff, or without its frozen tensors. Files
+// are named by blob id. A file that is damaged, or was not cached for lack of disk space, is
+// downloaded again.
 package blobs
 
 import (
@@ -47,8 +48,8 @@ const (
 	maskedTransfers = "masked" // for a masked upload, which may run concurrently with a task
 )
 
-// Transfers returns the directory for the unfinished transfers that belong to owner, such as a
-// release.
+// Transfers returns the directory for one group of unfinished transfers. The argument names what
+// the transfers are for, such as a release.
 func (c *Cache) Transfers(owner string) partial.Dir {
 	return c.resumable.Sub("transfers").Sub(owner)
 }
@@ -73,8 +74,8 @@ const (
 	baseFile       = "base"
 )
 
-// kept returns one of the directories for a job's cached blobs. part is keptTraining or
-// keptCandidates.
+// kept returns one of the two directories for a job's cached blobs. The second argument selects it,
+// and is keptTraining or keptCandidates.
 func (c *Cache) kept(job, part string) partial.Dir {
 	return partial.In(filepath.Join(c.keptDir(), jobDir(job), part), c.box)
 }
@@ -132,8 +133,8 @@ func (c *Cache) base(job string) (id []byte, frozen uint64) {
 	return b[:32], frozen
 }
 
-// baseOf returns the id of the cached model to which diffs can be applied to obtain the task's
-// model. It returns nil if there is no such model.
+// baseOf returns the id of a cached model from which the task's model can be built by applying
+// diffs. It returns nil if there is no such model.
 func (c *Cache) baseOf(t *choirv1.Task) (id []byte) {
 	if t.Shadowed {
 		id, _ = c.base(t.Key.GetJob())
@@ -141,8 +142,8 @@ func (c *Cache) baseOf(t *choirv1.Task) (id []byte) {
 	return id
 }
 
-// FrozenTensors returns the frozen tensors, with which every model file of a job ends. It returns
-// nil if the job has none or they are not cached.
+// FrozenTensors returns a job's frozen tensors, which form the end of each of its model files. It
+// returns nil if the job has none or they are not cached.
 func (c *Cache) FrozenTensors(job string) []byte {
 	id, frozen := c.base(job)
 	if frozen == 0 {

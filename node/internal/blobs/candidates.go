@@ -13,8 +13,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// smallCandidateBytes is the maximum size of a candidate that is prefetched. For larger candidates,
-// an extra round trip is negligible.
+// smallCandidateBytes is the maximum size of a candidate (a model variant to evaluate) that is
+// prefetched. For larger candidates, an extra round trip is negligible.
 const smallCandidateBytes = 1 << 20
 
 // prefetchCandidates concurrently downloads all of a task's candidates except the first to disk, so

@@ -54,7 +54,7 @@ func (f *Fetcher) firstModel(ctx context.Context, t *choirv1.Task, job *jobspec.
 	if job.Schema == nil {
 		return job.InitialModel(t.Job, nil, nil)
 	}
-	// not cached: the model includes them
+	// The statistics are not cached separately, because the model includes them.
 	body, err := f.Client.Fetch(ctx, f.downloadForTask(t.Statistics))
 	if err != nil {
 		return nil
@@ -66,8 +66,8 @@ func (f *Fetcher) firstModel(ctx context.Context, t *choirv1.Task, job *jobspec.
 	return job.InitialModel(t.Job, statistics, nil)
 }
 
-// isDerived reports whether the node tries to compute candidate i of a task by quantising candidate
-// i-1.
+// isDerived reports whether the node tries to compute a task's candidate model i locally, by
+// quantising candidate i-1.
 func isDerived(t *choirv1.Task, i int, job *jobspec.Job) bool {
 	if job == nil || !job.Adaptive || i < 1 {
 		return false
@@ -77,8 +77,8 @@ func isDerived(t *choirv1.Task, i int, job *jobspec.Job) bool {
 	return name == model.VariantInt8 || name == model.VariantStudentInt8
 }
 
-// int8Candidate quantises the candidate that precedes id to int8. It returns nil if id is not an
-// int8 variant or cannot be derived.
+// int8Candidate computes the int8 candidate model with the given id by quantising the candidate
+// that precedes it in the task. It returns nil if id is not an int8 variant or cannot be derived.
 func (f *Fetcher) int8Candidate(t *choirv1.Task, id []byte, job *jobspec.Job) *model.Model {
 	i := slices.IndexFunc(t.Candidates, func(c []byte) bool { return bytes.Equal(c, id) })
 	if !isDerived(t, i, job) {

@@ -22,8 +22,8 @@ type Fetcher struct {
 	Progress  progress
 	CheckSize func(bytes int64) error // rejects a file that is too large before it is downloaded
 	Log       *slog.Logger
-	// KeepAll enables caching for every job. If it is false, only jobs that need cached blobs to
-	// apply diffs are cached.
+	// KeepAll enables caching for every job. If it is false, blobs are cached only for jobs whose
+	// models are sent as diffs.
 	KeepAll bool
 
 	task         *choirv1.Task // the current task, set once its schema is complete

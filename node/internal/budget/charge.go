@@ -7,8 +7,9 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// A cost is a privacy cost under two assumptions: that no other party is honest (the worst case),
-// and that the peers whom the node owner trusts add their share of the noise.
+// A cost is a privacy cost computed under two alternative assumptions. In the worst case, no other
+// party is honest. Under the other assumption, the peers that the node owner trusts add their share
+// of the noise.
 type cost struct{ worstCase, honestPeers dp.Price }
 
 func (c cost) add(d cost) cost {
@@ -25,7 +26,7 @@ type totals struct{ worstCase, honestPeers dp.Account }
 type charge struct {
 	days      dp.Window // the zero value means all rows
 	price     cost
-	remaining cost // upper bound on the job's remaining cost per row, including price
+	remaining cost // upper bound on what the job will still cost a row, including this charge
 }
 
 func (t totals) begin(c charge) totals {
@@ -40,9 +41,9 @@ func (t totals) pay(c charge) totals {
 }
 
 // costs returns a job's one-time cost (for its noised statistics) and its cost per training round.
-// Unless the node owner has consented to shared noise, only the node's own share of the noise
-// counts. A later consent does not lower earlier costs, because peers may not have been pinned at
-// the time.
+// Only the node's own share of the noise counts, unless the node owner has agreed to rely on the
+// noise of pinned peers. Agreeing later does not lower earlier costs, because the peers may not
+// have been pinned at the time.
 func costs(p policy.Rules, job fedavg.Privacy) (entry, round cost) {
 	entry.worstCase, round.worstCase = dp.Prices(mechanism.WithoutPeers(job))
 	entry.honestPeers, round.honestPeers = entry.worstCase, round.worstCase

@@ -32,7 +32,7 @@ const (
 )
 
 // Run sends the ledger's claims to the coordinators, with retries, until ctx is done. It makes no
-// calls if the ledger has never had a hold.
+// calls if the ledger has never had a Hold.
 func (k *Succession) Run(ctx context.Context, ask ClaimFunc, log *slog.Logger) {
 	// A node that has just started may not know its coordinators yet, so the backoff starts short.
 	for wait := time.Second; ctx.Err() == nil; wait = min(2*wait, retryInterval) {
@@ -57,14 +57,15 @@ func (k *Succession) Run(ctx context.Context, ask ClaimFunc, log *slog.Logger) {
 	}
 }
 
-// claimOf returns the claim to send for a hold. It returns nil if there is nothing to send until
-// the node owner acts.
+// claimOf returns the claim to send in order to lift a Hold. It returns nil if there is nothing to
+// send until the node owner acts.
 func (k *Succession) claimOf(h Hold) *audit.Succeeded {
 	by := func(basis string) *audit.Succeeded {
 		return &audit.Succeeded{Succession: audit.Succession{Node: k.Node, From: h.Node, Basis: basis}}
 	}
 	switch {
-	case h.Kept && bytes.Equal(h.Key, k.public()): // the next node will make the claim
+	// this node has left; the next node in this directory will claim
+	case h.Kept && bytes.Equal(h.Key, k.public()):
 		return nil
 	case h.Claim == nil && h.Quiet && h.Refused == "":
 		return by(audit.BasisUnspent)
@@ -103,9 +104,11 @@ func (k *Succession) handleReply(
 			return fmt.Errorf("decode the coordinators' per-job privacy account of node %s: %w", r.From, err)
 		}
 	}
-	logged = logged.Begin(logged.Most()) // fix the Rényi order now, so that no later job can choose it
+	// choose the Rényi DP order now, so that no later job can choose it
+	logged = logged.Begin(logged.Most())
 	refused, err := refusalReason(r, callErr)
-	// the rows came from another federation
+	// If the coordinators have no record of the previous node, the rows came from another
+	// federation.
 	otherFederation := h.Kept && status.Code(callErr) == codes.NotFound
 	if otherFederation {
 		refused = ""
@@ -146,8 +149,11 @@ func IsDefinitive(callErr error) bool {
 }
 
 // refusalReason returns the reason why the coordinators rejected a claim, or callErr if they made
-// no decision. A claim that the rows have spent nothing is treated as accepted if the coordinators
-// are too old to handle it or do not know the previous node.
+// no decision.
+//
+// There is one exception, for a claim that the rows have spent no budget. Such a claim counts as
+// accepted if the coordinators' version does not support claims, or if they have no record of the
+// previous node.
 func refusalReason(r *audit.Succeeded, callErr error) (string, error) {
 	switch code := status.Code(callErr); {
 	case callErr == nil || !IsDefinitive(callErr):
@@ -155,7 +161,8 @@ func refusalReason(r *audit.Succeeded, callErr error) (string, error) {
 	case r.Basis == audit.BasisUnspent && (code == codes.Unimplemented || code == codes.NotFound):
 		return "", nil
 	case code == codes.Unimplemented:
-		return "the coordinators are too old to transfer a privacy budget; upgrade them", nil
+		return "the coordinators run a version of choir that cannot transfer a privacy budget; " +
+			"upgrade them", nil
 	}
 	// escape untrusted text for the terminal
 	quoted := fmt.Sprintf("%.400q", status.Convert(callErr).Message())

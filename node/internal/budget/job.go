@@ -30,8 +30,8 @@ func AccountKey(job *choirv1.JobSpec) string {
 	return fmt.Sprintf("%s %x %x", job.Name, sha256.Sum256(job.Algorithm), sha256.Sum256(job.Schema))
 }
 
-// account returns a job's account, and whether the ledger contains it. The account includes the
-// rounds that the audit log attributes to a lost machine that had the same rows.
+// account returns a job's account, and whether the ledger contains it. If the rows were restored
+// from a lost machine, the account includes that machine's rounds as recorded in the audit log.
 func (b ledgerState) account(j Job) (a JobAccount, entered bool) {
 	a, entered = b.Jobs[AccountKey(j.Spec)]
 	if logged, ok := b.Succession.Logged[j.Spec.Name]; ok {
@@ -65,7 +65,8 @@ func (l *Ledger) Admit(j Job, today dp.Day) error {
 	if !entered {
 		_, round := l.charges(j, today)
 		round.price = round.remaining
-		if j.Privacy.Window > 0 && j.Spec.EveryMs > 0 { // only later days are charged for every run
+		// check tomorrow: only future days are charged for every run
+		if j.Privacy.Window > 0 && j.Spec.EveryMs > 0 {
 			round.days = dp.Window{From: round.days.To, To: round.days.To + 1}
 		}
 		return l.checkAffordable(round, j.Policy)
@@ -77,8 +78,8 @@ func (l *Ledger) Admit(j Job, today dp.Day) error {
 }
 
 // Enter returns the node's noised row count and statistics for a job. On the first call for the
-// job, it calls draw, charges the ledger for the result, and returns fresh = true. Later calls
-// return the stored result.
+// job, it computes them with the draw function, charges the ledger, and returns fresh = true. Later
+// calls return the stored result.
 func (l *Ledger) Enter(
 	j Job, day dp.Day, draw func() (protect.NoisedStats, error),
 ) (_ protect.NoisedStats, fresh bool, err error) {
@@ -88,7 +89,7 @@ func (l *Ledger) Enter(
 		return a.NoisedStats, false, nil
 	}
 	c, _ := l.charges(j, day)
-	if j.Privacy.Window > 0 { // Admit has not checked this window
+	if j.Privacy.Window > 0 { // Admit may have checked a different range of days
 		if l.current().Succession.Logged[j.Spec.Name].Entry.Most(c.days) > 0 {
 			return a.NoisedStats, false, errEnteredElsewhere
 		}
@@ -112,8 +113,8 @@ func (l *Ledger) Enter(
 const windowHint = "the node resumes when those days have left the window"
 
 // CheckRound returns an error if another round on the given day would exceed the node owner's
-// epsilon or the job's epsilon. It does not check a job that has no window and that the node has
-// not started; Admit does.
+// epsilon or the job's epsilon. If the job has no window and the node has not started it yet,
+// CheckRound does nothing; Admit checks such a job.
 func (l *Ledger) CheckRound(j Job, day dp.Day) error {
 	p := j.Privacy
 	a, entered := l.current().account(j)

@@ -6,13 +6,13 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Updating a job that has a window can change its schema or algorithm, which gives the job a new
-// account in the ledger. The same rows are charged in all of these accounts, so the job's epsilon
+// When a job with a window is updated, its schema or algorithm may change, and the job then gets a
+// new account in the ledger. The old and new accounts charge the same rows, so the job's epsilon
 // applies to their sum.
 
-// paidIn returns the maximum number of noised statistics (entries) and of training rounds that any
-// of the given days was charged for. It sums over all accounts of the job, which must have a
-// window.
+// paidIn returns the most that any one of the given days has been charged for a job, which must
+// have a window. The results are the number of charges for noised statistics (entries) and the
+// number for training rounds. Both are summed over all of the job's accounts.
 func (b ledgerState) paidIn(j Job, days dp.Window) (entries, rounds int64) {
 	var entered, trained dp.Counts
 	for key, a := range b.Jobs {
@@ -47,8 +47,8 @@ func addCounts(a, b dp.Counts) dp.Counts {
 	return a
 }
 
-// withinEpsilon reports whether the given numbers of noised statistics (entries) and training
-// rounds on one row stay within the job's epsilon.
+// withinEpsilon reports whether one row stays within the job's epsilon after the given numbers of
+// charges for noised statistics (entries) and for training rounds.
 func (j Job) withinEpsilon(entries, rounds int64) bool {
 	entry, round := dp.Prices(j.Privacy)
 	budget := dp.Budget(j.Privacy.Epsilon, j.Privacy.Delta)

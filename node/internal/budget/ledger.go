@@ -35,7 +35,7 @@ type Ledger struct {
 	// SentPlain returns the most recent jobs to which the node has sent updates without noise. It
 	// may be nil.
 	SentPlain func() []string
-	// AnsweredQueries returns the jobs among those of SentPlain that are queries. It may be nil.
+	// AnsweredQueries returns the subset of SentPlain's jobs that are queries. It may be nil.
 	AnsweredQueries func() []string
 
 	file           sealedfile.Mirrored
@@ -57,8 +57,8 @@ type ledgerState struct {
 	Days       dp.Account            `json:"days,omitzero"`
 	HonestDays dp.Account            `json:"honest_days,omitzero"`
 	Jobs       map[string]JobAccount `json:"jobs"` // by AccountKey
-	// Unprotected lists the jobs that received updates without noise, because the node's journal of
-	// sent updates drops old entries. See also queryPrefix.
+	// Unprotected lists the jobs that received updates without noise. The ledger keeps its own list
+	// because the node's journal of sent updates drops old entries. See also queryPrefix.
 	Unprotected []string        `json:"unprotected,omitempty"`
 	Succession  SuccessionState `json:"estate,omitzero"`
 }
@@ -140,7 +140,7 @@ func (l *Ledger) save(edit func(ledgerState) (ledgerState, error)) error {
 	return nil
 }
 
-// checkPayable returns an error if any of the days is under a hold, or if the node has retired.
+// checkPayable returns an error if a Hold covers any of the days, or if the node has retired.
 func (b ledgerState) checkPayable(days dp.Window) error {
 	if text, public := b.Succession.RefusalReason(days); text != "" {
 		return &refusal.Error{Text: text, Public: public}
@@ -152,8 +152,9 @@ func (b ledgerState) checkPayable(days dp.Window) error {
 // another machine with the same rows has drawn them.
 var errEnteredElsewhere = refusal.Public(reasons.EnteredElsewhere)
 
-// checkJoinable returns an error if the node cannot participate in a job on any day. Holds are not
-// checked for a job with a window, because the window may lie after the held days.
+// checkJoinable returns an error if the node cannot participate in a job on any day. It ignores
+// holds (see Hold) for a job with a window, because the window may cover only days after those on
+// hold.
 func (b ledgerState) checkJoinable(job string, entered bool, p fedavg.Privacy) error {
 	switch {
 	case p.Window > 0 && b.Succession.Successor == "":

@@ -62,9 +62,10 @@ func (l *Ledger) DisableMirror() error {
 	return l.file.RemoveSpare()
 }
 
-// HoldIfLost rebuilds a lost ledger from the succession file, and places a hold in the node's own
-// name, which TrustLog can lift. It does nothing if the ledger is intact. Set hasPaid if the node
-// is known to have had a ledger, so that a missing file counts as lost.
+// HoldIfLost rebuilds a lost ledger from the succession file. It then places a Hold in the node's
+// own name, so that the budget counts as spent until TrustLog lifts the hold. It does nothing if
+// the ledger is intact. Set hasPaid if the node is known to have had a ledger, so that a missing
+// file counts as lost.
 func (l *Ledger) HoldIfLost(node string, key ed25519.PublicKey, today dp.Day, hasPaid bool) {
 	unnamed := func(h Hold) bool { return h.Lost && h.Key == nil }
 	if !slices.ContainsFunc(l.state.Succession.Holds, unnamed) && (!hasPaid || l.file.Exists()) {
@@ -72,10 +73,11 @@ func (l *Ledger) HoldIfLost(node string, key ed25519.PublicKey, today dp.Day, ha
 	}
 	var s ledgerState
 	e := &s.Succession
-	if l.successionCopy.ReadJSON(&s) != nil { // the rows were restored from an unknown node
+	if l.successionCopy.ReadJSON(&s) != nil { // treat the rows as if restored from an unknown node
 		e.Holds = []Hold{{Until: today}}
 	}
-	// the audit log lacks what these rows spent, so it cannot lift their holds
+	// The audit log does not record what rows spent in another federation, so it cannot be used to
+	// lift the holds on those rows.
 	for _, h := range e.Foreign {
 		e.put(Hold{Node: h.Node, Key: h.Key, Until: h.Until, Refused: "these rows came from another " +
 			"federation, and the audit log does not show what they spent there"})
@@ -93,8 +95,8 @@ func (e SuccessionState) loss() *refusal.Error {
 	if !slices.ContainsFunc(e.Holds, func(h Hold) bool { return h.Lost }) {
 		return nil
 	}
-	return refusal.New("the privacy ledger (the file ledger) and its spare copy were lost, so the "+
-		"node does not know how much budget it has spent and declines all private jobs; to use the "+
+	return refusal.New("the privacy ledger (the file named ledger) and its spare copy were lost, so "+
+		"the node does not know how much budget it has spent and declines all private jobs; to use the "+
 		"spending recorded in the audit log, run choir node succeed --trust-log. The log does not show "+
 		"tasks that a coordinator omitted, or what the rows spent in another federation",
 		reasons.LostLedger)

@@ -27,7 +27,8 @@ type Snapshot struct {
 type JobAccount struct {
 	protect.NoisedStats
 	Model string `json:"model"`
-	// the job's user column; empty if it protects rows, and before protocol 3
+	// User is the job's user column. It is empty if the job protects individual rows, and for jobs
+	// from before protocol version 3.
 	User   string `json:"user,omitempty"`
 	Rounds int64  `json:"rounds,omitempty"` // number of training rounds charged
 	// Days counts the training rounds charged to each day, for a job with a window.
@@ -39,9 +40,10 @@ type JobAccount struct {
 type SuccessionState struct {
 	Serial uint64 `json:"serial,omitempty"` // incremented on each change, to detect older copies
 	Holds  []Hold `json:"holds,omitempty"`
-	Lifted []Hold `json:"lifted,omitempty"` // lifted holds whose node can no longer spend budget
-	// Foreign lists the holds that were lifted although the audit log does not know their node,
-	// because the rows came from another federation.
+	// former holds; the nodes that they name can no longer spend budget
+	Lifted []Hold `json:"lifted,omitempty"`
+	// Foreign lists the holds on rows that came from another federation. They were lifted even
+	// though this federation's audit log has no record of their node.
 	Foreign []Hold `json:"foreign,omitempty"`
 	// Entered lists the jobs that used the rows according to the audit log. Only the old machine
 	// had the noised row counts of these jobs.
@@ -56,14 +58,15 @@ type SuccessionState struct {
 // A Hold treats the budget of all days up to and including Until as exhausted, because another
 // machine may have spent more on those days' rows than this ledger records.
 type Hold struct {
-	Node  string `json:"node,omitempty"` // empty, as is Key, if the backup had no ledger
+	Node  string `json:"node,omitempty"` // Node and Key are empty if the backup had no ledger
 	Key   []byte `json:"key,omitempty"`
 	Until dp.Day `json:"until"`
 	// Quiet is true if neither machine has a privacy policy and the backup records no private job.
 	// Such a hold is lifted automatically if the audit log shows no private job either.
 	Quiet bool `json:"quiet,omitempty"`
-	// Kept is true if Node left the federation and kept its rows in this same directory. The ledger
-	// is then complete, and the audit log only needs to record which node has the rows now.
+	// Kept is true if the node named in the hold left the federation and kept its rows in this same
+	// directory. The ledger is then complete, and the audit log only needs to record which node has
+	// the rows now.
 	Kept bool `json:"kept,omitempty"`
 	// Lost is true if the node's ledger was lost. The hold then also covers the days after Until.
 	Lost    bool   `json:"lost,omitempty"`
@@ -71,8 +74,8 @@ type Hold struct {
 	Refused string `json:"refused,omitempty"` // why the last claim was rejected
 }
 
-// RefusalReason explains why the given days cannot be charged. text is for the node owner, and
-// public is for the coordinators. It returns "" and nil if the days can be charged.
+// RefusalReason explains why the given days cannot be charged. The first result is for the node
+// owner, and the second is for the coordinators. It returns "" and nil if the days can be charged.
 func (e SuccessionState) RefusalReason(days dp.Window) (text string, public *reasons.Reason) {
 	if e.Successor != "" {
 		return fmt.Sprintf("this node has transferred its privacy ledger to %s, so it declines all "+
@@ -101,8 +104,9 @@ func findHold(holds []Hold, key []byte) int {
 	return slices.IndexFunc(holds, func(h Hold) bool { return bytes.Equal(h.Key, key) })
 }
 
-// hold adds a hold, unless its node is known to be unable to spend more budget. If a hold for the
-// same node exists, the two are merged and the node owner's claim is kept.
+// hold adds h to the holds, unless the node that h names is known to be unable to spend more
+// budget. If a hold for the same node exists, the two are merged and the node owner's claim is
+// kept.
 func (e *SuccessionState) hold(h Hold) {
 	if h.Key != nil && findHold(e.Lifted, h.Key) >= 0 {
 		return
@@ -152,7 +156,8 @@ func (b *Snapshot) mergeMax(to Snapshot) {
 	}
 }
 
-// covers reports whether b can be a later state of the ledger earlier.
+// covers reports whether b could have developed from the earlier snapshot, that is, whether its
+// serial number and its spending are at least as high.
 func (b Snapshot) covers(earlier Snapshot) bool {
 	same := func(a, e dp.Account) bool { return reflect.DeepEqual(a.Max(e), a.Max(a)) }
 	return b.Succession.Serial >= earlier.Succession.Serial && same(b.Alone, earlier.Alone) &&

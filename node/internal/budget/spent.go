@@ -16,15 +16,17 @@ type Spent struct {
 	Jobs    int           `json:"jobs"`
 	Policy  policy.Policy `json:"policy"`
 	// Unprotected and OtherUnit count the jobs that Epsilon does not cover. Unprotected counts the
-	// non-private jobs that the node has a record of. OtherUnit counts the private jobs that are
-	// not known to protect the unit (row or user) that the policy names.
+	// non-private jobs that the node has a record of. OtherUnit concerns the unit of privacy (row
+	// or user) that the policy names: it counts the private jobs that are not known to protect that
+	// unit.
 	Unprotected int `json:"unprotected_jobs"`
 	OtherUnit   int `json:"other_unit_jobs"`
 	// Queries counts the exact queries that the node has a record of responding to. Epsilon does
 	// not cover them.
 	Queries int `json:"queries,omitempty"`
-	// HonestPeers is the epsilon assuming that pinned peers are honest. It is 0 unless the node
-	// owner's consent to shared noise made it lower than Epsilon.
+	// HonestPeers is the epsilon assuming that pinned peers are honest. It is set only if the node
+	// owner has agreed to rely on those peers' noise and the result is lower than Epsilon.
+	// Otherwise it is 0.
 	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
 	// Days is nil unless a job had a window. If Days is set, Epsilon is the highest epsilon of any
 	// day.

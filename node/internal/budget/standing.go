@@ -17,7 +17,7 @@ type Standing struct {
 // were restored from a backup.
 type Held struct {
 	From string `json:"from,omitempty"` // the node that made the backup; empty if unknown
-	// From is this node, and its ledger was older than the backup
+	// Own is true if this node made the backup itself, but its ledger was older than the backup.
 	Own     bool   `json:"own,omitempty"`
 	Lost    bool   `json:"lost,omitempty"` // the ledger was lost, so later days are also held
 	LastDay string `json:"last_day"`       // such as 2026-12-31; earlier days are also held

@@ -50,7 +50,7 @@ func (k *Succession) Retire(successor string) ([]byte, error) {
 		switch e := &b.Succession; {
 		case successor == "" || successor == k.Node:
 			return errors.New("the successor must have a name that differs from this node's")
-		case e.loss() != nil: // the successor would accept an empty ledger as final
+		case e.loss() != nil: // otherwise the successor would accept an empty ledger as final
 			return e.loss()
 		case e.Successor == "":
 			e.Successor, e.RetiredMS = successor, k.Now().UnixMilli()
@@ -84,7 +84,7 @@ func (k *Succession) Keep() error {
 		for i := range e.Holds { // a claim names the successor, so the next node must make new claims
 			e.Holds[i].Claim, e.Holds[i].Refused = nil, ""
 		}
-		// a hold on this node means that the ledger may be an old copy
+		// If there is already a hold in this node's own name, the ledger may be an old copy.
 		own := findHold(e.Holds, k.public())
 		e.hold(Hold{Node: k.Node, Key: k.public(), Until: dp.DayOf(k.Now()), Quiet: !k.isProtected(*b),
 			Kept: own < 0 || e.Holds[own].Kept})
@@ -161,8 +161,10 @@ func (k *Succession) TakeFinal(final []byte) error {
 			key := s.Key
 			if findHold(b.Succession.Holds, key) < 0 && findHold(b.Succession.Lifted, key) < 0 {
 				key = nil
-				if findHold(b.Succession.Holds, nil) < 0 { // a hold from a backup that names no node
-					return fmt.Errorf("no backup made with the key of node %.64q was restored on this node",
+				// fall back to the hold for a backup of an unknown node
+				if findHold(b.Succession.Holds, nil) < 0 {
+					return fmt.Errorf("this node has not restored any backup that was made with the key of "+
+						"node %.64q",
 						s.Node)
 				}
 			}
@@ -178,8 +180,8 @@ func (k *Succession) TakeFinal(final []byte) error {
 }
 
 // TrustLog makes claims that accept the audit log's record of what the restored rows have spent.
-// from selects the hold of one node, and is required if a backup does not name its node. An empty
-// from selects all holds.
+// The argument names the node whose hold is claimed; if it is empty, all holds are claimed. The
+// name is required if a backup does not record which node made it.
 func (k *Succession) TrustLog(from string) error {
 	return k.change(func(b *Snapshot) error {
 		holds := b.Succession.Holds
@@ -189,8 +191,8 @@ func (k *Succession) TrustLog(from string) error {
 		case from == "" && unknown:
 			return errors.New("the backup does not record which node made it; name that node with --from")
 		case from != "" && !named && !unknown && len(holds) > 0:
-			return fmt.Errorf("this node has no restored rows of node %.64q whose budget counts as spent; "+
-				"omit --from", from)
+			return fmt.Errorf("this node's privacy budget is not on hold for any rows restored from node "+
+				"%.64q; omit --from", from)
 		}
 		for _, h := range holds {
 			final := decodeClaim(h.Claim) != nil && decodeClaim(h.Claim).Basis == audit.BasisFinal
@@ -204,7 +206,7 @@ func (k *Succession) TrustLog(from string) error {
 	})
 }
 
-// change is like Change, but also wakes Run in case the edit has added a claim.
+// change calls the Change field, and also wakes Run in case the edit has added a claim.
 func (k *Succession) change(edit func(*Snapshot) error) error {
 	err := k.Change(edit)
 	select {

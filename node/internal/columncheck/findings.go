@@ -22,7 +22,7 @@ type Findings struct {
 	LeftOut     []schemafit.Column `json:"left_out,omitempty"`
 	// Odd lists the columns whose magnitude differs greatly from the rest of the federation.
 	Odd []schemafit.Outlier `json:"odd,omitempty"`
-	// Told is true if Odd is reported to the coordinators.
+	// Told is true if the columns in Odd are reported to the coordinators.
 	Told bool `json:"told,omitempty"`
 }
 

@@ -61,8 +61,9 @@ func NewRangeCounter(stats *schemas.Statistics, counts *review.ColumnCounts) *Ra
 }
 
 // byCategories marks the categories that were never observed as out of range. It returns the number
-// of categories that occurred exactly once, which estimates how many past values were previously
-// unseen (Good, 1953, The population frequencies of species).
+// of categories that occurred exactly once. This estimates how many of the observed values would
+// count as new if the statistics had been computed without them (Good, 1953, The population
+// frequencies of species).
 func (k *rangeCheck) byCategories(seen schemas.Seen) (past float64) {
 	for _, share := range seen.Shares {
 		rows := math.Round(share * float64(seen.Values))
@@ -75,7 +76,7 @@ func (k *rangeCheck) byCategories(seen schemas.Seen) (past float64) {
 }
 
 // byQuantiles sets the range from the first and last quantile edges. It returns an upper bound on
-// the number of past values outside that range.
+// how many of the values behind the statistics lie outside that range.
 func (k *rangeCheck) byQuantiles(c *schemas.Column, seen schemas.Seen) (past float64) {
 	const (
 		rounding = 0x1p-18 // relative error of an edge, which may be rounded below its true value
@@ -94,7 +95,8 @@ func (k *rangeCheck) byQuantiles(c *schemas.Column, seen schemas.Seen) (past flo
 }
 
 // byDeviations sets the range to five standard deviations around the mean. It returns an upper
-// bound on the number of past values outside that range, from Chebyshev's inequality.
+// bound, from Chebyshev's inequality, on how many of the values behind the statistics lie outside
+// that range.
 func (k *rangeCheck) byDeviations(c *schemas.Column, seen schemas.Seen) (past float64) {
 	const deviations = 5
 	reach := deviations * math.Sqrt(seen.Variance+seen.Blur)

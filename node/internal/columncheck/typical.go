@@ -14,8 +14,8 @@ const minValues = 30
 
 // typicalMagnitudes returns, for each numeric column, bounds on the median magnitude of its values
 // across the federation. A few rows in a different unit distort the mean and the standard
-// deviation, so the estimate must be robust to them. own holds the statistics of this node's rows,
-// and may be nil.
+// deviation, so the estimate must be robust to them. The own argument holds the statistics of this
+// node's rows, and may be nil.
 func typicalMagnitudes(
 	stats, own *schemas.Statistics, noised bool,
 ) map[string]validate.TypicalRange {
@@ -59,10 +59,10 @@ func roundMagnitude(size float64) float64 {
 	return math.Exp2(math.Round(8*math.Log2(size)) / 8)
 }
 
-// medians bounds the median magnitude using quantiles. Values between two edges are assigned the
-// smaller edge for the lower bound and the larger edge for the upper bound. It uses the 45th and
-// 55th percentiles, so that if the rows are split evenly between two units, neither half is
-// flagged.
+// medians returns lower and upper bounds on the median magnitude, computed from quantiles. A value
+// between two quantile edges counts as the smaller edge for the lower bound, and as the larger edge
+// for the upper bound. The bounds use the 45th and 55th percentiles instead of the 50th. Then, if
+// the rows are split evenly between two units (such as euros and cents), neither half is flagged.
 func medians(seen schemas.Seen) validate.TypicalRange {
 	type weighted struct{ size, share float64 }
 	var small, large []weighted
@@ -108,9 +108,9 @@ func momentsOf(c *schemas.Column, seen schemas.Seen) moments {
 	return m
 }
 
-// without subtracts this node's moments, own, to get those of the other nodes. ok is false if the
-// other nodes have too few values, or if own cannot be included in m, for example because the
-// node's sums arrived too late.
+// without subtracts this node's moments (own) from m to get those of the other nodes. ok is false
+// if the other nodes have too few values. It is also false if the result shows that m does not
+// include this node's values, for example because the node's sums arrived too late.
 func (m moments) without(own moments, seen schemas.Seen) (rest moments, ok bool) {
 	rest = moments{m.n - own.n, m.sum - own.sum, m.squares - own.squares}
 	return rest, rest.n >= minValues &&
@@ -129,10 +129,11 @@ func (m moments) lowerBound(c *schemas.Column) float64 {
 	return untransformed(c, math.Abs(m.sum)/m.n) / (m.skew() * m.skew())
 }
 
-// upperBound returns an approximate upper bound on the median magnitude. A single outlier can cause
-// arbitrary skew, so the correction for skew is capped. The cap is higher if this node's mean is
-// too far above the other nodes' to be explained by higher prices: the skew then comes from a
-// second node that uses the same unit as this one.
+// upperBound returns an approximate upper bound on the median magnitude. It divides the mean by the
+// estimated skew. A single outlier can cause arbitrary skew, so this divisor is capped.
+//
+// The cap is higher if this node's mean is so far above the other nodes' that higher prices cannot
+// explain it. In that case the skew comes from a second node that uses the same unit as this one.
 func (m moments) upperBound(c *schemas.Column, seen schemas.Seen, own moments) float64 {
 	mean, counted := math.Abs(m.sum)/m.n, 2.
 	if own.n >= minValues/2 && own.sum/own.n >= 13*mean {

@@ -8,21 +8,22 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// A job's later statistics may cover only a few days of rows, which a single node that records
-// amounts in cents can dominate. New statistics therefore do not simply replace the typical range.
-// They widen it only as far as the other nodes' values have also moved, and never narrow it to
-// exclude values that were once typical.
+// A job's later statistics may cover only a few days of rows. A single node that uses a different
+// unit, such as cents, can dominate such statistics. New statistics therefore do not simply replace
+// the typical range. They widen it only as far as the other nodes' values have also moved, and
+// never narrow it to exclude values that were once typical.
 
 // typicalBounds is the range of magnitudes that a node considers typical for a column.
 type typicalBounds struct {
 	validate.TypicalRange
-	// Updates keep Max above Floor and Min below Ceiling, because the node has valid rows of about
-	// those magnitudes. Both are 0 until the node has contributed enough rows to the statistics.
+	// Floor and Ceiling limit how far new statistics can narrow the range: Max stays above Floor,
+	// and Min stays below Ceiling. The node has valid rows of about those magnitudes. Both are 0
+	// until the node has contributed enough rows to the statistics.
 	Floor, Ceiling float64 `json:",omitempty"`
 }
 
-// updateBounds returns each column's typical range, updated with new statistics. own holds the
-// statistics of this node's rows, and may be nil.
+// updateBounds returns each column's typical range, updated with new statistics. The own argument
+// holds the statistics of this node's rows, and may be nil.
 func updateBounds(
 	before map[string]typicalBounds, stats, own *schemas.Statistics, noised bool,
 ) map[string]typicalBounds {
@@ -57,8 +58,8 @@ func updateBounds(
 	return all
 }
 
-// update moves the bounds towards the range from new statistics. others is the magnitude of the
-// other nodes' values, or 0 if it is unknown.
+// update moves the bounds towards a range that was computed from new statistics. The second
+// argument is the magnitude of the other nodes' values, or 0 if it is unknown.
 func (u *typicalBounds) update(to validate.TypicalRange, others float64) {
 	was := u.TypicalRange
 	if to.Min < was.Min {

@@ -69,7 +69,7 @@ type trackedJob struct {
 	schema *schemas.Schema
 	found  Findings
 
-	scanning sync.Mutex   // held while the table is read, before Watch.mu; guards the fields below
+	scanning sync.Mutex   // held during a scan; lock it before Watch.mu; guards the fields below
 	table    *store.Store // the table that was last scanned
 	revision uint64
 	next     time.Time // earliest time of the next scan
@@ -265,7 +265,7 @@ func (w *Watch) refresh(ctx context.Context, j *trackedJob) {
 			found, err = j.inspect(ctx, rows)
 		}
 		j.table, j.next = table, time.Now().Add(delayAfterScan(time.Since(began)))
-		if err != nil { // damage is reported in the status; after an erasure, the next scan succeeds
+		if err != nil { // not logged: the status reports damage, and after an erasure the next scan works
 			if ctx.Err() == nil && rows.Err() == nil {
 				j.revision = rows.Revision()
 			} else {

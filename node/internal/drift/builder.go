@@ -10,8 +10,9 @@ import (
 )
 
 // Some columns vary naturally over time: prices are seasonal, and the weather is the same for a
-// whole day. The training rows are therefore split into blocks of consecutive rows, and new rows
-// count as drifted only if they differ from the whole set by far more than most blocks do.
+// whole day. To measure this variation, the training rows are split into blocks of consecutive
+// rows, and each block is compared with all training rows. New rows count as drifted only if they
+// differ from the training rows by far more than most blocks do.
 const (
 	blockRows = 64
 	maxBlocks = 64
@@ -33,7 +34,7 @@ const (
 type Builder struct {
 	stats   *schemas.Statistics
 	watched []int
-	stride  int // one of every stride blocks is sampled
+	stride  int // sampling interval, in blocks
 	rows    int // number of calls to Wants so far
 	values  []float64
 }

@@ -111,12 +111,12 @@ func (r *columnReference) histogram(values []float64, stride int) []float64 {
 	return shares
 }
 
-// distance returns the drift of the histogram shares from the reference, and the kind of drift that
-// best describes it.
+// distance returns how far a histogram (the fraction of values in each bin) has drifted from the
+// reference. It also returns the kind of drift that best describes the difference.
 func (r *columnReference) distance(shares []float64) (drift float64, how string) {
 	missing := shares[0] - r.shares[0]
 	how = "shares"
-	below, above := 0., -missing // excess fraction of values up to the current bin, and after it
+	below, above := 0., -missing // excess over the reference, up to and after the current bin
 	for k := 1; k < len(shares); k++ {
 		more := shares[k] - r.shares[k]
 		below, above = below+more, above-more
@@ -142,10 +142,12 @@ func (r *columnReference) distance(shares []float64) (drift float64, how string)
 }
 
 // needsAlert reports whether a column's result on the given number of rows should raise an alert.
-// There are two special cases. A column that is constant for a whole day always shows maximum
-// drift, so it raises an alert only if its values go missing or out of range. A label that is stuck
-// at its more common value shows little drift, but raises an alert because no metric can be
-// computed that would reveal the problem.
+// There are two special cases:
+//
+//   - A column that is constant for a whole day always shows maximum drift. It raises an alert only
+//     if its values go missing or out of range.
+//   - A boolean label that is stuck at its more common value shows little drift. It still raises an
+//     alert, because no metric can be computed on such rows to reveal the problem.
 func (r *columnReference) needsAlert(c Column, shares []float64, rows int) bool {
 	const unlikely = 1e-5
 	stuck := slices.Max(shares) > 1-.5/float64(rows) &&
@@ -155,9 +157,9 @@ func (r *columnReference) needsAlert(c Column, shares []float64, rows int) bool 
 }
 
 // isDailyConstant reports whether the column may describe the day as a whole, such as a holiday or
-// the weather. This is assumed for a boolean column, and for a column with the same ordinary value
-// in all rows. The reference blocks would reveal such columns only if the table were sorted by
-// time.
+// the weather. This is assumed for a boolean column, and for a column in which all rows have the
+// same value, if that value is ordinary in the reference. The blocks of training rows (see
+// blockRows) would show this daily variation only if the table were sorted by time.
 func (r *columnReference) isDailyConstant(shares []float64) bool {
 	const common = .05
 	top := slices.Index(shares, slices.Max(shares))
@@ -172,8 +174,8 @@ func (r *columnReference) isDailyConstant(shares []float64) bool {
 	return shares[top] > .999 && r.shares[top] >= common
 }
 
-// Compare checks each watched column of a non-empty sample for drift. If requests is true, the
-// sample consists of prediction requests and the label is skipped.
+// Compare checks each watched column of a non-empty sample for drift. If the requests argument is
+// true, the sample consists of prediction requests and the label is skipped.
 func (r *Reference) Compare(s *Sample, requests bool) (all []Column) {
 	width := len(r.columns)
 	for i := range r.columns {
