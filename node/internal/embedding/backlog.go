@@ -64,8 +64,8 @@ func Want(
 	})
 }
 
-// needed returns the encodings in schema whose columns are stored as text in a table with the
-// schema own.
+// needed returns the encodings that schema requires, restricted to the columns that the table
+// stores as text. The own argument is the table's schema.
 func needed(own, schema *schemas.Schema) []vectorcache.Encoding {
 	return slices.DeleteFunc(vectorcache.Encodings(schema),
 		func(e vectorcache.Encoding) bool { return !hasTexts(own, e) })
@@ -84,8 +84,8 @@ func IsWanted(table *store.Store, schema *schemas.Schema) bool {
 		func(e vectorcache.Encoding) bool { return !slices.ContainsFunc(cached, e.Same) })
 }
 
-// SmallBacklog is the maximum number of unencoded rows that a task encodes regardless of its
-// timeout.
+// SmallBacklog is a number of unencoded rows. If no more than this many are left, a task encodes
+// them even if that exceeds its timeout.
 const SmallBacklog = 2048
 
 // Remaining returns the number of rows that are still to be encoded for a schema.
@@ -100,7 +100,7 @@ func Remaining(table *store.Store, schema *schemas.Schema) (rows int) {
 }
 
 // ErrBacklogTooLong is returned if encoding the remaining texts would exceed the timeout.
-var ErrBacklogTooLong = errors.New("too many texts are not encoded yet")
+var ErrBacklogTooLong = errors.New("too many texts remain to be encoded before the timeout")
 
 // Finish encodes the remaining texts of a table that a schema needs. It returns ErrBacklogTooLong
 // as soon as the estimated total time exceeds timeout, unless at most SmallBacklog rows are left.
@@ -158,7 +158,7 @@ func (w *Worker) encodeTable(
 	var rows store.Batch
 	for _, i := range blocks {
 		if sn.Read(i, &rows) != nil {
-			continue // a round that needs the damaged block reports the error
+			continue // skip a damaged block; any round that needs it reports the error
 		}
 		if _, err := w.Encode(ctx, sn, i, &rows, e); err != nil {
 			return err

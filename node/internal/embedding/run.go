@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	checkInterval = 5 * time.Second // between checks for new rows and encodings
+	checkInterval = 5 * time.Second // time between checks for new rows and encodings
 	retryDelay    = time.Minute
 )
 
@@ -78,8 +78,8 @@ func progress(table *store.Store, e vectorcache.Encoding) vectorcache.Progress {
 type Status struct {
 	Table   string    `json:"table"`
 	Encoded []Encoded `json:"encoded,omitempty"`
-	// HashedRows counts the rows that were imported before HashedColumns stored texts. These rows
-	// contain only hashes.
+	// HashedRows counts the rows that were imported before the table started to store the texts of
+	// the columns in HashedColumns. For those columns, these rows contain only hashes.
 	HashedRows    int      `json:"hashed_rows,omitempty"`
 	HashedColumns []string `json:"hashed_columns,omitempty"`
 }
@@ -90,8 +90,8 @@ type Encoded struct {
 	vectorcache.Progress
 }
 
-// Statuses returns the status of each table that has cached vectors, or rows with only hashes,
-// which an encoder cannot use.
+// Statuses returns the status of each table that caches vectors or has hashed rows. A hashed row
+// stores only the hashes of its texts, so an encoder cannot use it.
 func Statuses(tables []*store.Store) (all []Status) {
 	for _, table := range tables {
 		s := Status{Table: table.Schema().Name}
@@ -124,8 +124,8 @@ func (s Status) Lines() (lines []string) {
 		lines = append(lines, line)
 	}
 	if s.HashedRows > 0 {
-		lines = append(lines, fmt.Sprintf("table %s stores only hashes of %s in %s, which jobs with an "+
-			"encoder skip; import the files again to store the texts", s.Table,
+		lines = append(lines, fmt.Sprintf("table %s stores only hashes instead of texts for %s in %s; "+
+			"jobs with an encoder skip these rows; import the files again to store the texts", s.Table,
 			strings.Join(s.HashedColumns, ", "), format.Count(s.HashedRows, "row")))
 	}
 	return lines

@@ -38,8 +38,8 @@ type Deps struct {
 	// Reserve charges an encoder's working memory to the node's memory budget, or returns an error
 	// if it does not fit. Reserving 0 bytes frees the reservation. Reserve may be nil.
 	Reserve func(digest string, bytes int64) error
-	// Lanes is the maximum number of texts that are encoded concurrently for predictions, at least
-	// 1. All other work has a separate limit of the same size.
+	// Lanes is the maximum number of texts that are encoded concurrently for predictions. Values
+	// below 1 mean 1. All other encoding work has a separate limit of the same size.
 	Lanes int
 	Now   func() time.Time
 	Log   *slog.Logger
@@ -120,7 +120,7 @@ func Open(dir string, box *seal.Box, deps Deps) *Cache {
 			e.present = e.present || !part
 		}
 	}
-	// if lost, rebuilt from tasks and saved releases
+	// If the file is lost, the list is rebuilt from tasks and saved releases.
 	_ = json.Unmarshal(k.stateDir.Read(wantedFile), &k.wanted)
 	for _, digests := range k.wanted {
 		for _, digest := range digests {
@@ -144,7 +144,8 @@ func (k *Cache) entry(digest string) *entry {
 	return k.entries[digest]
 }
 
-// Want replaces the set of encoders that an owner needs. Run downloads any that are missing.
+// Want replaces the set of encoders that a job or release needs. Run downloads any that are
+// missing.
 func (k *Cache) Want(by Owner, digests ...string) {
 	digests = slices.DeleteFunc(slices.Clone(digests), func(d string) bool { return !isDigest(d) })
 	k.mu.Lock()
@@ -170,8 +171,8 @@ func (k *Cache) Want(by Owner, digests ...string) {
 
 func isOffer(o Owner) bool { return strings.HasPrefix(string(o), offerPrefix) }
 
-// WantedBy returns the digests of the encoders that an owner needs. The caller must not modify the
-// slice.
+// WantedBy returns the digests of the encoders that a job or release needs. The caller must not
+// modify the slice.
 func (k *Cache) WantedBy(o Owner) []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -198,7 +199,7 @@ func (k *Cache) namesWithPrefix(prefix string) (names []string) {
 	return names
 }
 
-// owners returns the sorted owners that need an encoder. k.mu must be held.
+// owners returns the jobs and releases that need an encoder, in sorted order. k.mu must be held.
 func (k *Cache) owners(digest string) (all []Owner) {
 	for owner, digests := range k.wanted {
 		if slices.Contains(digests, digest) {

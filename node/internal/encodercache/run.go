@@ -12,8 +12,9 @@ import (
 const (
 	checkInterval = time.Minute
 	idleTimeout   = 10 * time.Minute // an encoder that is idle for this long is unmapped
-	// unusedTTL is how long a file is kept after it was last needed. A job's release is published
-	// only after the job ends, and the next job often follows soon.
+	// unusedTTL is how long a file is kept after it was last needed. The delay avoids a second
+	// download, because a job's release is published only after the job ends, and the next job
+	// often follows soon.
 	unusedTTL      = time.Hour
 	verifyInterval = 24 * time.Hour
 )

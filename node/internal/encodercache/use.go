@@ -31,10 +31,10 @@ type mapping struct {
 	predictions, others chan struct{} // semaphores that limit the texts encoded concurrently
 }
 
-// Acquire returns an encoder, which is valid until release is called. If the file is missing,
-// Acquire waits for the download if a job or release needs the encoder, and otherwise returns
-// ErrMissing. It returns an error if the download fails or the node lacks memory. The encoder
-// returns an empty vector if its file turns out to be damaged.
+// Acquire returns an encoder, which is valid until the returned release function is called. If the
+// file is missing and no job or release needs the encoder, Acquire returns ErrMissing. If the file
+// is missing but needed, it waits for the download. It returns an error if the download fails or
+// the node lacks memory. The encoder returns an empty vector if its file turns out to be damaged.
 func (k *Cache) Acquire(
 	ctx context.Context, digest string,
 ) (_ vectors.Encoder, release func(), _ error) {
@@ -52,8 +52,8 @@ func (k *Cache) Acquire(
 	}
 }
 
-// Check returns nil if an encoder can be used now, and ErrMissing while it is being downloaded. It
-// does not map an idle encoder again.
+// Check returns nil if an encoder can be used now, and ErrMissing while it is being downloaded. If
+// the encoder was unmapped because it was idle, Check does not memory-map it again.
 func (k *Cache) Check(digest string) error {
 	k.mu.Lock()
 	e := k.entries[digest]
@@ -182,8 +182,8 @@ func (k *Cache) open(e *entry) (m *mapping, err error) {
 
 func (k *Cache) lanes() int { return max(k.Lanes, 1) }
 
-// reserve reserves an encoder's working memory for as long as the encoder is needed. Whether other
-// work fits in memory therefore does not depend on whether the encoder happens to be idle.
+// reserve reserves an encoder's working memory for as long as the encoder is needed, even while it
+// is idle. This keeps the memory that is available for other work constant.
 func (k *Cache) reserve(e *entry) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()

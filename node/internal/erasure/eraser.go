@@ -43,7 +43,8 @@ func (r *Eraser) Show(ctx context.Context, id string) (*store.Owned, error) {
 	return r.show(r.Tables.FindOwner(ctx, id, true))
 }
 
-// show completes a search result with the data that is kept outside the tables.
+// show adds to found, the result of a search of the tables, the data that the node keeps outside
+// its tables.
 func (r *Eraser) show(found *store.Owned, err error) (*store.Owned, error) {
 	if err != nil {
 		return nil, err
@@ -85,13 +86,15 @@ func (r *Eraser) erase(
 	ctx context.Context, found *store.Owned, message string,
 ) (*store.Owned, error) {
 	found.TrainerData = r.TrainerData
-	// even if no rows were found, or predictions would reveal that fact
+	// Destroy the personal models even if no rows were found. Otherwise, predictions would reveal
+	// whether any rows existed.
 	resume, err := r.dropPersonal()
 	defer resume()
 	if err != nil {
 		return nil, fmt.Errorf("no row was erased: %w", err)
 	}
-	// do this first, because a restart only resumes erasing the tables
+	// Destroy the derived data before the rows. After a crash, the node resumes only the erasure of
+	// the tables.
 	if found.Count() > 0 || found.Err() != nil {
 		resume, err := r.DropState()
 		defer resume()
@@ -114,8 +117,9 @@ func (r *Eraser) erase(
 	return found, nil
 }
 
-// Suspend hides the rows of the row owners in ids, and makes all other suspended rows visible again
-// unless keep is true. It also deletes the cached predictions of the row owners in fresh.
+// Suspend hides the rows of the row owners that are listed in ids. Unless keep is true, it makes
+// all other suspended rows visible again. The fresh argument lists the row owners with new orders;
+// Suspend also deletes their cached predictions.
 func (r *Eraser) Suspend(ctx context.Context, ids, fresh []string, keep bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -124,7 +128,8 @@ func (r *Eraser) Suspend(ctx context.Context, ids, fresh []string, keep bool) er
 		suspend = r.Tables.SuspendAlso
 	}
 	var failed error
-	// even if fresh is empty: the node may have crashed just after an order arrived
+	// Destroy the personal models even if no order is new, because the node may have crashed just
+	// after an order arrived.
 	if len(ids)+len(fresh) > 0 {
 		var resume func()
 		resume, failed = r.dropPersonal()
@@ -151,8 +156,9 @@ func (r *Eraser) dropPersonal() (resume func(), err error) {
 	return r.DropPersonal()
 }
 
-// change calls do, which modifies the tables, while the node continues to serve predictions. If
-// erased is not nil, the cached predictions of that row owner are deleted too.
+// change runs the do callback, which modifies the tables, while the node continues to serve
+// predictions. If the erased argument is not nil, it identifies a row owner whose cached
+// predictions are deleted too.
 func (r *Eraser) change(erased *store.Owned, do func() error) error {
 	if r.Server == nil {
 		return do()
@@ -209,13 +215,13 @@ func (r *Eraser) Expiries() []store.Expiry {
 const (
 	sweepInterval      = time.Hour
 	clockCheckInterval = time.Minute // how often to check whether the clock has jumped
-	// A sweep that deletes rows restarts the node's work on the current round, so it waits for the
-	// round to end, but no longer than maxSweepDelay.
+	// A sweep that deletes rows forces the node to restart its work on the current round. The sweep
+	// therefore waits for the round to end, for at most maxSweepDelay.
 	maxSweepDelay = 6 * time.Hour
 )
 
-// Delay postpones sweeps until done is called, as a round in progress does. Backups use it, because
-// a sweep would abort them.
+// Delay postpones sweeps until the returned function is called, in the same way that a running
+// round postpones them. Backups call Delay because a sweep would abort them.
 func (r *Eraser) Delay() (done func()) {
 	r.delays.Add(1)
 	return func() { r.delays.Add(-1) }

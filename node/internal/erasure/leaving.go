@@ -69,8 +69,8 @@ func CheckNotLeft(dir string) error {
 		return fmt.Errorf("node %s has not finished leaving its federation; run choir node leave "+
 			"to finish", n.Node)
 	}
-	return fmt.Errorf("node %s has left its federation; do not start it again, or enrol it with a "+
-		"new token under another name", n.Node)
+	return fmt.Errorf("node %s has left its federation and cannot be started again; to rejoin, "+
+		"enrol it with a new token under another name", n.Node)
 }
 
 // AllowNewNode prepares the directory of a node that has left for the enrolment of a new node. It
@@ -92,8 +92,8 @@ var (
 		"worth", "last-token", "officers", "roster", "roots", "clock", "orders", "erasures", "heads",
 		"node.sock", ".new-*", sealedfile.RepairsDir}
 
-	// The ledger and the journal (sent.log) record the privacy budget that the rows have spent, so
-	// they are kept as long as the rows.
+	// The ledger and the journal (sent.log) record how much privacy budget has been spent on the
+	// rows. These two files are therefore kept whenever the rows are kept.
 	rowKeys = []string{"keys/data.key", "keys/unseal.key", "keys/*.key.former", "store.keys*",
 		"tables/*/store.keys*"}
 	rowFiles = []string{"store.db*", "store.erased", "store.expiry", "tables", "ledger", "estate",

@@ -9,9 +9,9 @@ import (
 )
 
 // AddAffectedModels adds to o the releases and jobs that may have been trained on a row owner's
-// rows: those that depend on a round which read a table after the rows were added to it. sent
-// returns the time at which the node sent its update for a round. If the table or the time is
-// unknown, the model is included rather than missed.
+// rows. A model is affected if it depends on a round that read a table after those rows were added.
+// The sent callback returns the time at which the node sent its update for a round. If the table or
+// the time is unknown, the model is included rather than missed.
 func AddAffectedModels(
 	o *store.Owned, all *choirv1.LearntReply, sent func(job string, round uint64) (time.Time, bool),
 ) {

@@ -79,7 +79,8 @@ type Queue struct {
 	mu      sync.Mutex // guards the fields below
 	state   queueState
 	counted time.Time // when state.Ran was last updated; zero while the node is not running
-	// state.Ran as last saved; a crash loses up to an hour, which only delays erasures
+	// the last saved value of state.Ran; a crash loses up to an hour of uptime, which only delays
+	// erasures
 	saved time.Duration
 	fresh []string // row owners whose cached predictions are not deleted yet
 	stale bool     // the hidden rows do not match the pending orders
@@ -242,7 +243,7 @@ func (q *Queue) hide(ctx context.Context) error {
 	err := q.Rows.Suspend(ctx, ids, fresh, q.Incomplete.Load())
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if err != nil { // the next attempt deletes these owners' cached predictions
+	if err != nil { // restore the list, so that the next attempt deletes the cached predictions
 		q.fresh, q.stale = append(q.fresh, fresh...), true
 	}
 	return err
@@ -266,7 +267,8 @@ func (q *Queue) confirmDue() (failed error) {
 	return errors.Join(failed, err)
 }
 
-// destroy executes the orders that are due, or every pending order if all is true.
+// destroy executes the orders that are due. If the all argument is true, it executes every pending
+// order.
 func (q *Queue) destroy(ctx context.Context, all bool) error {
 	var due []entry
 	failed := q.change(func(b *queueState) error {

@@ -12,14 +12,14 @@ import (
 // ordersFile is the name of the file in the node's directory that holds the queueState.
 const ordersFile = "erasures"
 
-// queueState is the durable state of a Queue. Its times measure the node's uptime, which is
-// reliably tracked only while the state has entries.
+// queueState is the durable state of a Queue. All its times are measured in node uptime. Uptime is
+// reliably tracked only while Entries is not empty.
 type queueState struct {
 	Ran     time.Duration
 	Entries []entry // in order of arrival
 	// Answers lists the confirmed outcomes, so that no order is executed twice if the node loses
-	// its list of verified orders. A copy of the directory made before an order lacks that outcome,
-	// and therefore does execute the order.
+	// its list of verified orders. If the node's directory is restored from a copy that predates an
+	// order, the outcome is missing, and the node correctly executes the order again.
 	Answers []signedOutcome `json:",omitempty"`
 }
 
@@ -38,7 +38,7 @@ type entry struct {
 	Arrived    time.Duration // when the node received the order
 	Begun      time.Duration // when the node started to destroy the rows; 0 until then
 	Outcome    string        // the outcome, until it has been signed
-	Gaps       string        // as in audit.Confirmation
+	Gaps       string        // why the erasure may be incomplete; see audit.Confirmation
 	Answer     time.Duration // earliest time at which to sign the outcome
 
 	failure string // why the last attempt to destroy the rows failed
@@ -57,7 +57,8 @@ func (b *queueState) find(number uint64) *entry {
 }
 
 // schedule maps the number of each pending order to the earliest uptime at which it may be
-// executed. Orders that have already started keep their place in the daily limit.
+// executed. Orders that have already started are due immediately, and still count towards the daily
+// limit.
 func (b *queueState) schedule(cfg Config, now time.Duration) map[uint64]time.Duration {
 	at := map[uint64]time.Duration{}
 	var begun []time.Duration

@@ -44,7 +44,8 @@ func (r *Reader) LastArrival() (last Mark, _ error) {
 
 // Arrivals calls do with the training and validation rows that arrived after the given mark and
 // before the given time. If there are more than maxRows, it uses only the newest. A row that
-// replaces an existing row does not count as a new arrival. See Validation for the meaning of has.
+// replaces an existing row does not count as a new arrival. The callback's has argument is
+// described at Validation.
 func (r *Reader) Arrivals(
 	after Mark, before time.Time, maxRows int, do func(rows []schemas.Row, has [][]int32) error,
 ) error {
@@ -62,7 +63,7 @@ func (r *Reader) Arrivals(
 // zero value is an empty cache.
 type OrderCache struct {
 	table *store.Store
-	from  *store.Snapshot // already closed; its Err reports whether rows have since been removed
+	from  *store.Snapshot // the last reader's snapshot, now closed; its Err reports removed rows
 	order *timeOrder
 }
 
@@ -95,8 +96,8 @@ func (r *Reader) StoredAfter(after Mark, maxRows int) (Stored, error) {
 	return Stored{s}, err
 }
 
-// StoredUntil returns the rows of the training window that arrived in or before the second given by
-// last.
+// StoredUntil returns the rows of the training window that arrived no later than the given mark.
+// Only the mark's time in seconds is compared.
 func (r *Reader) StoredUntil(last Mark) (Stored, error) {
 	from, err := r.startOf(r.train)
 	if err != nil {

@@ -44,7 +44,7 @@ const (
 // tables and jobs.
 type Budget struct {
 	Memory   int64 // limit for the whole process, in bytes
-	Explicit bool  // the node owner set Memory; if false, work that cannot stream may exceed it
+	Explicit bool  // true if the node owner set Memory; otherwise, non-streaming work may exceed it
 	MaxRows  int   // maximum number of rows per split in a round
 }
 
@@ -96,8 +96,9 @@ type MemoryError struct {
 
 func (e *MemoryError) Error() string { return e.text }
 
-// memoryError returns the error for work, described by what, that needs need bytes. enough is the
-// smallest budget that would suffice, and otherwise is an alternative fix.
+// memoryError returns the error for work that does not fit in memory. The what argument describes
+// the work, and need is its size in bytes. The enough argument is the smallest budget that would
+// suffice. The otherwise argument suggests a fix other than raising the budget.
 func (b Budget) memoryError(what string, need, enough int64, otherwise string) *MemoryError {
 	if !b.Explicit {
 		return &MemoryError{text: fmt.Sprintf("%s: about %s needed, which is too much for this "+
@@ -116,14 +117,15 @@ func (b Budget) forModels() int64 { return (b.Memory - programMemory) / 16 * 11 
 // minMemoryFor returns the smallest budget that leaves the given number of bytes for models.
 func minMemoryFor(models int64) int64 { return programMemory + (models/11+1)*16 }
 
-// rowsBeside is like forRows, but accounts for models that use the given number of bytes.
+// rowsBeside returns the maximum memory for rows and examples while models occupy the given number
+// of bytes. The result is at most forRows.
 func (b Budget) rowsBeside(models int64) int64 {
 	return min(b.forRows(), minRowMemory+max(b.forModels()-models, 0))
 }
 
-// checkModel returns an error if work on a model does not fit in the budget. bytes is the memory
-// that the work needs, held is the memory held for masked rounds, and served is the memory of the
-// served models.
+// checkModel returns an error if work on a model does not fit in the budget. The three sizes are
+// the memory that the work needs (bytes), the memory of updates that are waiting to be masked
+// (held), and the memory of the served models (served).
 func (b Budget) checkModel(bytes, held, served int64) error {
 	what := "the model and its update"
 	bytes += held + served

@@ -7,9 +7,10 @@ import (
 	"choir.example/node/store"
 )
 
-// Coarse makes the reader round the boundaries of windows, age bands and row limits to cells, which
-// are fixed-size runs of consecutive rows. Two sums over the same table then cover either the same
-// rows or differ by whole cells, so subtracting them does not isolate a single row.
+// Coarse makes the reader select rows in whole cells. A cell is a fixed number of consecutive rows.
+// The reader rounds the boundaries of windows, row limits and age bands (groups of rows of similar
+// age) to cell boundaries. Two sums over the same table then cover either the same rows or differ
+// by whole cells, so subtracting them does not isolate a single row.
 //
 // Cells are counted from the oldest row, so their boundaries do not move as rows arrive. The newest
 // cell also includes any remaining rows.
@@ -19,8 +20,9 @@ func (r *Reader) Coarse() { r.coarse = true }
 // the data of small nodes.
 var cellRows = map[store.Part]int{store.Train: 40, store.Validation: 10, trainAndValidation: 50}
 
-// inCells rounds wanted, a number of newest rows out of all, to a cell boundary. If no boundary
-// lies between minRows and maxRows, it returns maxRows regardless of wanted.
+// inCells rounds a number of newest rows (wanted) so that the selection starts at a cell boundary.
+// The all argument is the total number of rows. If no boundary lies between minRows and maxRows,
+// inCells returns maxRows.
 func inCells(part store.Part, all, wanted, minRows, maxRows int) int {
 	cell := cellRows[part]
 	minRows = max(minRows, cell)
@@ -52,9 +54,10 @@ func (s *rows) inCells(minRows, maxRows int) (*rows, error) {
 	return s.count(f)
 }
 
-// coarseBandEnd returns how many of all rows are in the given age band or a newer one. The sizes of
-// the older bands depend only on the number of cells, so the band totals of a fixed set do not
-// reveal its members' exact row counts.
+// coarseBandEnd returns the number of rows in the given age band and all newer bands. The all
+// argument is the total number of rows. The sizes of the older bands depend only on the number of
+// cells. The totals per band of a fixed set of nodes therefore do not reveal each node's exact row
+// count.
 func coarseBandEnd(part store.Part, all, band int) int {
 	cells := all / cellRows[part]
 	return all - (cells-shareOf(cells, review.BandEnd(band)))*cellRows[part]
@@ -81,9 +84,9 @@ func (r *Reader) coarseBandStarts() ([]stamp, error) {
 	return starts, err
 }
 
-// coarseAges returns the Ages of a table with all rows, of which recent are new. New rows are
-// counted in whole cells; otherwise, windows with different start times would reveal when each row
-// arrived.
+// coarseAges returns the Ages of a table, given its total number of rows (all) and its number of
+// new rows (recent). New rows are counted in whole cells. Otherwise, windows with different start
+// times would reveal when each row arrived.
 func coarseAges(all, recent int) (a Ages) {
 	newer, cell := 0, cellRows[trainAndValidation]
 	for band := range a.Bands {

@@ -35,7 +35,8 @@ func (p *Pool) allServed() (bytes int64) {
 }
 
 // CheckModel returns an error if work that needs the given number of bytes does not fit in the
-// budget alongside the served models and the held bytes of masked rounds.
+// budget alongside the served models. The held argument is additional memory, used by updates that
+// are waiting to be masked.
 func (p *Pool) CheckModel(bytes, held int64) error {
 	served := int64(0)
 	if p.budget.Explicit {
@@ -47,8 +48,9 @@ func (p *Pool) CheckModel(bytes, held int64) error {
 // Fits reports whether models with the given total size in bytes fit in the budget.
 func (b Budget) Fits(models int64) bool { return !b.Explicit || models <= b.forModels() }
 
-// ModelMemoryError returns the error for models whose total size in bytes exceeds the budget. what
-// describes the models, and otherwise suggests an alternative to raising the budget.
+// ModelMemoryError returns the error for models whose total size in bytes exceeds the budget. The
+// what argument describes the models. The otherwise argument suggests a fix other than raising the
+// budget.
 func (b Budget) ModelMemoryError(what string, models int64, otherwise string) *MemoryError {
 	short := b.memoryError(what, models, minMemoryFor(models), otherwise)
 	short.Public = formatShortage(minMemoryFor(models), b.Memory)
@@ -100,9 +102,9 @@ func (p *Pool) Claim(ctx context.Context, bytes int64, yield func()) (done func(
 	return func() { p.end(c) }, nil
 }
 
-// grant adds a claim if it can run now, and reports whether it did. Claims run concurrently only if
-// that does not reduce the memory for rows, so that the order of a round's examples does not depend
-// on other work.
+// grant adds a claim if it can run now, and reports whether it did. Several claims run concurrently
+// only if together they do not reduce the memory that is available for rows. This keeps the order
+// of a round's examples independent of other work.
 func (p *Pool) grant(c *claim) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -9,10 +9,10 @@ import (
 	"choir.example/internal/platform/memory"
 )
 
-// ownerReader reads rows in windows so that all rows of one row owner are in the same window, in
-// their stored order. Histories and per-user clipping require this. Each window contains the owners
-// whose hashes lie in one range, and costs a full table scan. If all rows fit in memory, there is a
-// single window.
+// ownerReader reads rows in windows, which are batches that fit in memory. All rows of one row
+// owner are in the same window, in their stored order. Item histories and per-user clipping require
+// this. Each window contains the owners whose hashes lie in one range, and costs a full table scan.
+// If all rows fit in memory, there is a single window.
 type ownerReader struct {
 	*rows
 	w           *window
@@ -57,8 +57,9 @@ func (s *rows) histories() (*ownerReader, error) {
 	return s.byOwner(place, maxRows, float64(all)), nil
 }
 
-// checkRows returns an error unless n rows may be loaded at once even though they exceed the memory
-// for rows. This is allowed only if the budget is not explicit and the machine has enough memory.
+// checkRows is called for n rows that exceed the usual memory limit for rows. It allows them to be
+// loaded at once if the node owner has set no memory budget and the machine has enough memory.
+// Otherwise it returns an error.
 func (s *rows) checkRows(what string, n int, otherwise string) error {
 	b, need := s.pool.budget, int64(n)*(s.rowBytes()+ownerRowBytes)
 	if fits, _ := memory.Fits(need); fits && !b.Explicit {
@@ -137,8 +138,8 @@ func (o *ownerReader) widen(n int) error {
 	return o.fill()
 }
 
-// narrow frees space in a full window for a row with hash h by shrinking the window's hash range.
-// It returns the new end of the range, which is unchanged if all rows have the same owner.
+// narrow shrinks the hash range of a full window, to make space for a row with hash h. It returns
+// the new end of the range. The end is unchanged if all rows have the same owner.
 func (o *ownerReader) narrow(h, to uint64) uint64 {
 	bottom, top := min(h, o.hashes[0]), max(h, o.hashes[0])
 	if !o.singleOwner {

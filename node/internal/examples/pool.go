@@ -35,8 +35,8 @@ type tableCache struct {
 	changes  bool // whether the table changed since the last training with this key
 	sets     map[store.Part]*exampleSet
 	cache    fedavg.Cache // derived from the training examples
-	streamed bool         // cache belongs to a streaming source, so it survives row changes
-	tallied  bool         // bytes includes the size of a tally's cache
+	streamed bool         // the cache field is for streamed examples, so it survives row changes
+	tallied  bool         // the bytes field includes the per-example state of tally-based training
 
 	order *timeOrder // survives changes to the key and the rows
 
@@ -96,9 +96,9 @@ func (p *Pool) Background(table *store.Store, schema *schemas.Schema) (*Reader, 
 	return p.reader(table, schema, p.forRows()/4)
 }
 
-// reserve records that a round is about to allocate stay bytes that remain cached and passing bytes
-// that are temporary. If the total would exceed the reader's limit, it evicts the examples of other
-// tables.
+// reserve records that a round is about to allocate memory. The stay argument is the number of
+// bytes that will remain cached, and passing is the number of temporary bytes. If the total would
+// exceed the reader's limit, reserve evicts the cached examples of other tables.
 func (r *Reader) reserve(stay, passing int64) {
 	p := r.pool
 	p.mu.Lock()

@@ -11,9 +11,10 @@ import (
 // only how they are read, never whether they are read: no method fails for lack of memory, and no
 // row limit applies.
 //
-// Each user contributes at most the first MaxRowsPerUser rows. That limit depends only on the
-// budget and the schema, so one user's contribution does not depend on other users' rows. The same
-// rule holds when all rows are read at once, which happens only if their total is within the limit.
+// Each user contributes at most their first MaxRowsPerUser rows. That limit depends only on the
+// memory budget and the schema, so one user's contribution does not depend on other users' rows.
+// All rows are read at once only if their total is within the same limit, so no user can exceed it
+// in that case either.
 type Private struct {
 	*rows
 	privacy    fedavg.Privacy
@@ -27,9 +28,9 @@ func (r *Reader) MaxRowsPerUser() int {
 	return int(min(max(r.maxBytes/8*7/each, 1), 1<<30))
 }
 
-// Private returns the rows for a private job, restricted to the given days unless days is nil. The
-// error wraps store.ErrUnstableSplit if an import's split is unsuitable for private jobs. It is
-// ErrNoKey if days is set and the table has no key.
+// Private returns the rows for a private job. If the days argument is not nil, only the rows of
+// those days are included, and the error is ErrNoKey if the table has no key column. The error
+// wraps store.ErrUnstableSplit if an import's split is unsuitable for private jobs.
 func (r *Reader) Private(p fedavg.Privacy, days protect.DayIndex) (_ *Private, err error) {
 	if err := r.snapshot.CheckStableSplit(); err != nil {
 		return nil, err
@@ -48,8 +49,8 @@ func (r *Reader) Private(p fedavg.Privacy, days protect.DayIndex) (_ *Private, e
 	return &Private{s, p, r.MaxRowsPerUser()}, nil
 }
 
-// users returns a reader whose windows contain complete users. share is the expected fraction of
-// users that will be selected.
+// users returns a reader that keeps all rows of each user in one window. The share argument is the
+// expected fraction of users that will be selected.
 func (p *Private) users(share float64) *ownerReader {
 	place, _ := p.schema.Place(p.privacy.User)
 	o := p.byOwner(place, min(p.maxPerUser, p.n), share*float64(p.n))
@@ -68,7 +69,7 @@ func eachUserWindow(o *ownerReader, do func([]schemas.Row)) error {
 	return nil
 }
 
-// Enter returns the noised count and statistics with which the node enters a private job.
+// Enter returns the noised count and statistics that the node needs when it joins a private job.
 func (p *Private) Enter(rng protect.RandSource) (protect.NoisedStats, error) {
 	sums, err := protect.NewSums(p.privacy, p.schema), error(nil)
 	if p.privacy.User != "" {
@@ -95,7 +96,7 @@ func (p *Private) Count(round uint64, rng protect.RandSource) (_ protect.NoisedS
 	return protect.NoisedCount(p.privacy, units, round, rng), err
 }
 
-// Train configures work to run DP-SGD on these rows.
+// Train sets up the work argument to run DP-SGD on these rows.
 func (p *Private) Train(
 	e protect.NoisedStats, a *fedavg.Algorithm, stats *schemas.Statistics, work *fedavg.Work,
 	rng protect.RandSource,

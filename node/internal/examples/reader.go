@@ -37,7 +37,7 @@ type Reader struct {
 	gathers  bool
 	maxBytes int64 // memory limit for rows and examples
 	cache    *tableCache
-	shared   bool               // whether cache is registered in the pool
+	shared   bool               // true if the cache field is registered in the pool
 	limits   map[store.Part]int // see Limit
 	minRows  map[store.Part]int // see SetMinRows
 
@@ -52,7 +52,8 @@ type Reader struct {
 	batch store.Batch
 
 	encoded []encodedColumn
-	// returns the context from Watch, which cancels encoding; may be nil
+	// watched returns the context that Watch created. Cancelling that context stops text encoding.
+	// watched may be nil.
 	watched func() context.Context
 }
 
@@ -74,7 +75,8 @@ type exampleSet struct {
 	rows       []schemas.Row
 }
 
-// reader returns a Reader for a new snapshot of a table, limited to room bytes.
+// reader returns a Reader for a new snapshot of a table. The room argument is its memory limit in
+// bytes.
 func (p *Pool) reader(table *store.Store, schema *schemas.Schema, room int64) (*Reader, error) {
 	sn := table.Snapshot()
 	r := &Reader{pool: p, table: table, snapshot: sn, maxBytes: room, order: &timeOrder{}}
@@ -87,8 +89,8 @@ func (p *Pool) reader(table *store.Store, schema *schemas.Schema, room int64) (*
 	return r, nil
 }
 
-// As returns a reader of the same snapshot for another schema, with the same windows. Closing one
-// closes both.
+// As returns a reader of the same snapshot for another schema, with the same training and
+// evaluation windows. Closing either reader closes both.
 func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 	other := &Reader{pool: r.pool, snapshot: r.snapshot, schema: schema, values: schema.Values(),
 		gathers: schema.Gathers(), maxBytes: r.maxBytes, cache: &tableCache{},
@@ -99,7 +101,8 @@ func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 	switch own := r.snapshot.Schema(); {
 	case own == nil:
 		return nil, &ReadError{store.ErrNoSchema}
-	// text inputs need a conversion, to skip hashed rows
+	// Identical schemas need no conversion, unless the model's inputs are texts. In that case the
+	// conversion skips rows that store only hashes.
 	case own.Digest() == other.digest && schema.Inputs() != textvalue.Inputs:
 	case store.Misfit(own, schema) != "":
 		return nil, &ReadError{fmt.Errorf("the table's rows do not match schema %s: %s",
@@ -206,8 +209,9 @@ func (r *Reader) Statistics(maxRows int64) (sums []int64, summed int64, err erro
 	return sums, summed, err
 }
 
-// Train sets the training examples and their cache in work. tally is true if the model learns from
-// a tally, which reads the examples in order and caches some state for each.
+// Train stores the training examples and their cache in the work argument. The tally argument is
+// true if the model learns from sums over its examples, as trees do. Such a model reads the
+// examples in order and caches some state for each example.
 func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool) error {
 	k := r.cacheFor(stats)
 	s, err := r.used(store.Train)
@@ -216,7 +220,7 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	}
 	room, each := r.maxBytes/8*5, 4*int64(stats.Schema().Features())+8
 	if r.gathers {
-		room = r.maxBytes / 8 * 3 // leave memory for a window of histories
+		room = r.maxBytes / 8 * 3 // leave memory for a batch of rows with their item histories
 	}
 	if tally {
 		each += each/2 + 16 + 4*int64(r.schema.Classes())
@@ -225,7 +229,8 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	k.changes = false // the table may not change again before the next round
 	switch {
 	case kept != nil:
-	case n*each <= room && !(tally && changes): // only a streaming source's cache survives row changes
+	// a tally of a changing table streams, to keep its cache
+	case n*each <= room && !(tally && changes):
 		r.reserve(n*each, r.scanBytes())
 		kept, err = s.matrix(stats, false)
 	case n*(r.rowBytes()+4) <= room && !tally:
@@ -255,7 +260,7 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	return nil
 }
 
-// scanBytes returns the window size in bytes for a sequential pass.
+// scanBytes returns the size in bytes of each batch of rows in a sequential pass.
 func (r *Reader) scanBytes() int64 {
 	if r.gathers {
 		return r.maxBytes / 2
@@ -276,7 +281,7 @@ func (r *Reader) Evaluate(
 		}
 		n, room := int64(s.n), r.maxBytes/4
 		bytes := n*(4*int64(stats.Schema().Features())+28) + min(4*n*int64(outputs), 16*mib)
-		if r.gathers { // leave memory for a window of histories and for the owners' items
+		if r.gathers { // leave memory for a batch of histories and the items that customers already have
 			room, bytes = r.maxBytes/8, bytes+8*int64(r.snapshot.Count(store.Train))
 		}
 		if bytes > room {
@@ -296,8 +301,8 @@ func (r *Reader) Evaluate(
 	return task.Evaluate(judge, p, outputs, v.x, v.y, v.ownedItems...), nil
 }
 
-// Validation calls do with the validation rows, one window at a time. For each row, has lists the
-// items that the row's owner already had before that row.
+// Validation calls do with the validation rows, one batch at a time. For each row, the callback's
+// has argument lists the items that the row's owner already had before that row.
 func (r *Reader) Validation(do func(rows []schemas.Row, has [][]int32)) error {
 	s, err := r.used(store.Validation)
 	if err != nil {
@@ -309,7 +314,7 @@ func (r *Reader) Validation(do func(rows []schemas.Row, has [][]int32)) error {
 	})
 }
 
-// Each calls do with the rows of a split that a round uses, one window at a time.
+// Each calls do, one batch at a time, with the rows that a round uses from the given split.
 func (r *Reader) Each(part store.Part, do func(rows []schemas.Row) error) error {
 	s, err := r.used(part)
 	if err != nil {
@@ -344,7 +349,8 @@ func (r *Reader) Digest(h hash.Hash) error {
 	return nil
 }
 
-// matrix returns the features and labels of the rows. See each for the meaning of held.
+// matrix returns the features and labels of the rows. If held is true, it also collects the items
+// that each row's owner already had.
 func (s *rows) matrix(stats *schemas.Statistics, held bool) (*exampleSet, error) {
 	width, at := stats.Schema().Features(), 0
 	m := &exampleSet{x: make([]float32, s.n*width), y: make([]float32, s.n)}
@@ -377,6 +383,6 @@ func (s *rows) copied() (*exampleSet, error) {
 	return &exampleSet{rows: w.rows}, err
 }
 
-// MaxErasureRetries is the maximum number of times that a node starts a piece of work if concurrent
-// erasures keep interrupting it.
+// MaxErasureRetries is the maximum number of attempts at a piece of work that concurrent erasures
+// keep interrupting.
 const MaxErasureRetries = 20

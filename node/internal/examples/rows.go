@@ -15,16 +15,16 @@ import (
 type rows struct {
 	*Reader
 	selection
-	days *dayFilter // nil unless a private job has a window
+	days *dayFilter // nil unless a private job reads only recent days
 
-	stamped bool  // makes read set at even if the filter does not need it
-	at      stamp // stamp of the current row during read
-	// If tag is set, tags holds its result for each row that each or inOrder passes to its
-	// callback.
+	stamped bool  // if true, the read method always sets the at field
+	at      stamp // stamp of the row that the read method is visiting
+	// tag is an optional function that labels each row. When the methods each and inOrder pass a
+	// batch of rows to their callback, tags holds the label of every row in the batch.
 	tag  func(stamp) uint8
 	tags []uint8
 
-	block, index int   // position of the current row during read
+	block, index int   // position of the row that the read method is visiting
 	asTexts      bool  // makes withVectors leave texts unencoded
 	encodeErr    error // first error from withVectors
 }
@@ -35,9 +35,10 @@ type filter struct {
 	from  stamp      // stamp of the oldest selected row
 	first int64      // earliest selected arrival time
 	until int64      // latest selected arrival time
-	raw   bool       // do not convert rows to the job's schema, or skip rows that it rejects
+	raw   bool       // if true, rows are neither converted to nor filtered by the job's schema
 
-	firstPosition uint64 // minimum position among the rows whose arrival time equals first
+	// minimum position for rows that arrived exactly at the earliest selected time
+	firstPosition uint64
 }
 
 const (
@@ -150,7 +151,8 @@ func (r *Reader) count(f filter) (*rows, error) {
 	return s, nil
 }
 
-// countIn returns the number of a block's rows that are in the split given by a filter's part.
+// countIn returns the number of a block's rows in a split. The part argument has the same meaning
+// as filter.part.
 func (r *Reader) countIn(block int, part store.Part) int {
 	switch {
 	case part == "" && !r.snapshot.TrainsPrivately(block), r.wasTrainedOn(block, part):
@@ -161,9 +163,9 @@ func (r *Reader) countIn(block int, part store.Part) int {
 	return r.snapshot.CountIn(block, part)
 }
 
-// read calls each for the selected rows of a block, with mine set to true. If the schema has
-// histories, it also calls each for the other rows, with mine set to false. A row is valid only
-// during the call.
+// read invokes the callback for each selected row of a block, with the mine argument set to true.
+// If the schema has item histories, it also invokes the callback for the unselected rows, with mine
+// set to false. A row is valid only during the call.
 func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 	if s.part == "" && !s.snapshot.TrainsPrivately(block) {
 		return nil
@@ -250,8 +252,8 @@ func (s *rows) inOrder(maxRows int, do func([]schemas.Row) error) error {
 	return failed
 }
 
-// each calls do with all rows, including their histories, one window at a time. If held is true, do
-// also receives the items that each row's owner already had.
+// each calls do with all rows, including their item histories, one batch at a time. If the held
+// argument is true, the callback also receives the items that each row's owner already had.
 func (s *rows) each(held bool, do func(rows []schemas.Row, has [][]int32) error) error {
 	if !s.gathers {
 		return s.inOrder(s.rowsThatFit(min(s.maxBytes/8, inOrderBytes)),
@@ -286,7 +288,7 @@ func (r *Reader) rowBytes() int64 { return 8*int64(r.values) + 24 }
 // rowsThatFit returns how many rows fit in the given number of bytes. The result is at least 1.
 func (r *Reader) rowsThatFit(bytes int64) int { return int(min(max(bytes/r.rowBytes(), 1), 1<<30)) }
 
-// window holds copies of rows, up to a fixed number.
+// window is an in-memory buffer that holds copies of up to a fixed number of rows.
 type window struct {
 	values []float64
 	rows   []schemas.Row

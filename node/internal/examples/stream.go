@@ -38,8 +38,8 @@ func (s *rows) stream(stats *schemas.Statistics) (_ *stream, err error) {
 
 func (s *stream) Len() int { return s.n }
 
-// Room returns the memory available for a tally's cache, which is the part that the window does not
-// use.
+// Room returns the memory that tally-based training may use to cache its per-example state. This is
+// the memory that the stream does not need for its window of rows.
 func (s *stream) Room() int64 { return s.maxBytes / 2 }
 
 func (s *stream) Begin(rng *rand.Rand) {
@@ -70,8 +70,9 @@ func (s *stream) Begin(rng *rand.Rand) {
 	}
 }
 
-// spread orders blocks for the given number of windows. It divides the blocks into consecutive runs
-// of that length and assigns one random block from each run to each window.
+// spread orders the blocks so that each window gets blocks from across the table. With n windows,
+// it divides the blocks into consecutive runs of n blocks, and assigns one random block from each
+// run to each window.
 func spread(blocks []int32, windows int, rng *rand.Rand) []int32 {
 	shuffle := func(b []int32) { rng.Shuffle(len(b), func(i, j int) { b[i], b[j] = b[j], b[i] }) }
 	for run := range slices.Chunk(blocks, windows) {
@@ -90,7 +91,8 @@ func spread(blocks []int32, windows int, rng *rand.Rand) []int32 {
 
 func (s *stream) Read(x, y []float32) error {
 	if len(x) != len(y)*s.width {
-		return fmt.Errorf("cannot read %d values and %d labels from rows with %d features",
+		return fmt.Errorf("cannot read %d feature values for %d labels; expected %d feature values "+
+			"per label",
 			len(x), len(y),
 			s.width)
 	}

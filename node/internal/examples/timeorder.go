@@ -12,7 +12,7 @@ import (
 // stamp is a row's position in time order. Stamps are unique, and a row's stamp does not change
 // when other rows are added or modified.
 type stamp struct {
-	time     int64  // Unix seconds: the row's own time if plausible, otherwise arrived
+	time     int64  // Unix seconds: the row's own time if plausible, otherwise its arrival time
 	arrived  int64  // when the row first reached the node
 	position uint64 // the block's position and the row's index in the block
 }

@@ -27,8 +27,9 @@ func encodedColumns(schema *schemas.Schema) (all []encodedColumn) {
 	return all
 }
 
-// withVectors replaces the texts in the current row of read with their vectors. It is a separate
-// step so that only rows that become examples incur the cost. If it fails, read returns the error.
+// withVectors replaces the texts with their vectors in the row that the read method is visiting. It
+// is a separate step so that only rows that become examples incur the cost. If it fails, the read
+// method returns the error.
 func (s *rows) withVectors(row schemas.Row) schemas.Row {
 	for i := 0; i < len(s.encoded) && s.encodeErr == nil && !s.asTexts; i++ {
 		s.encodeErr = s.putVector(&s.encoded[i], row)
@@ -69,7 +70,7 @@ func (s *rows) encodeBlock(e vectorcache.Encoding) (vectorcache.Block, error) {
 	if s.watched != nil {
 		ctx = s.watched()
 	}
-	// on failure, the vectors are still computed but not cached
+	// If Want fails, the vectors are still computed, but they are not cached.
 	_, _ = embedding.Want(ctx, s.table, s.schema)
 	block, err := s.pool.Backlog.Encode(ctx, s.snapshot, s.block, &s.batch, e)
 	if errors.Is(err, embedding.ErrNotSaved) {
@@ -85,9 +86,9 @@ func (r *Reader) HasLargeBacklog(schema *schemas.Schema) bool {
 		embedding.Remaining(r.table, schema) > embedding.SmallBacklog
 }
 
-// Owners counts the distinct row owners among the training rows that a round uses, up to maxRows. A
-// row without an owner counts as one owner. It uses the table's owner column, which the job's
-// schema may not include.
+// Owners counts the distinct row owners among the training rows that a round uses. The count is
+// capped at maxRows. Each row without an owner counts as a separate owner. Owners uses the table's
+// owner column, which the job's schema may not include.
 func (r *Reader) Owners(maxRows int) (int, error) {
 	s, err := r.used(store.Train)
 	if err != nil {

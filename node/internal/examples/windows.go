@@ -10,8 +10,9 @@ import (
 	"choir.example/node/store"
 )
 
-// SetWindows restricts the training rows to the window train, and the validation rows to the window
-// judge. Histories are still built from all rows. Private ignores both windows.
+// SetWindows sets the training window (train), which restricts the training rows, and the
+// evaluation window (judge), which restricts the validation rows. Item histories are still built
+// from all rows. Reader.Private ignores both windows.
 //
 // A window starts at the same point in time order for both splits. Rows that arrive later but have
 // older times, such as a backfill, therefore stay outside it. If a window has too few rows of a
@@ -20,8 +21,8 @@ func (r *Reader) SetWindows(train, judge review.Window) {
 	r.train, r.eval, r.since = train, judge, judge.At
 }
 
-// NewSince makes Ages count rows as new from the given Unix time in milliseconds, instead of from
-// the time of the evaluation window.
+// NewSince sets the Unix time in milliseconds after which Ages counts a row as new. The default is
+// the evaluation window's reference time (review.Window.At).
 func (r *Reader) NewSince(ms int64) { r.since = ms }
 
 // SetMinRows sets the minimum number of rows of a split that a window contains, provided that the
@@ -53,7 +54,7 @@ type windowKey struct {
 // windowStart is the stamp at which a window starts.
 type windowStart struct {
 	stamp
-	settled bool // the start is final, because rows have arrived after the window's time
+	settled bool // the start is final, because rows have arrived after the window's reference time
 }
 
 // maxWindowStarts is the maximum number of cached window starts per table. A run needs two.
@@ -80,7 +81,7 @@ func (r *Reader) startOf(w review.Window) (stamp, error) {
 		}
 		first, last = min(first, span.first), max(last, span.last)
 	}
-	until := max(key.at, first) // if the node had no rows at that time, use its first import
+	until := max(key.at, first) // if the node had no rows yet, use the time of its first import
 	had, err := r.count(filter{part: trainAndValidation, from: earliest, until: until, raw: true})
 	if err != nil || had.n == 0 {
 		return earliest, err
@@ -90,7 +91,7 @@ func (r *Reader) startOf(w review.Window) (stamp, error) {
 		return earliest, err
 	}
 	if then := (stamp{time: key.at}); first > key.at && r.order.column != "" && then.before(s.stamp) {
-		s.stamp = then // also include all rows whose own time is after the window's time
+		s.stamp = then // also include all rows that are dated after the window's reference time
 	}
 	if len(r.order.starts) >= maxWindowStarts {
 		clear(r.order.starts)
@@ -99,7 +100,8 @@ func (r *Reader) startOf(w review.Window) (stamp, error) {
 	return s.stamp, nil
 }
 
-// shareOf returns a fraction of rows, given in millionths, rounded up.
+// shareOf returns the given fraction of a number of rows, rounded up. The fraction is in
+// millionths.
 func shareOf(rows int, millionths uint32) int {
 	return int((int64(rows)*int64(millionths) + review.WholePPM - 1) / review.WholePPM)
 }
@@ -141,7 +143,8 @@ func bandOf(starts []stamp, at stamp) int {
 type Ages struct {
 	Bands  [review.Bands]int64
 	Window int64 // rows in the training window
-	// rows that arrived after the evaluation window's time; all rows if there is no window
+	// New counts the rows that arrived after the evaluation window's At time, or all rows if
+	// there is no such window.
 	New int64
 }
 

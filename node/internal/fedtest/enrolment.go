@@ -44,8 +44,9 @@ func (r *registrar) Enrol(
 
 func (p *Federation) Registrar(name string) *registrar { return p.LosingRegistrar(name, 0) }
 
-// LosingRegistrar starts a registrar that drops its first lose responses. It sets Lose before
-// serving, which is safe even if a node is already calling.
+// LosingRegistrar starts a mock enrolment service that drops its first responses. The lose argument
+// is the number to drop. The field Lose is set before the service starts, so there is no data race
+// even if a node is already calling.
 func (p *Federation) LosingRegistrar(name string, lose int) *registrar {
 	r := &registrar{p: p, Keys: map[string][]byte{}, Lose: lose}
 	p.Coordinator(name, &Service{OnEnrol: r.Enrol})

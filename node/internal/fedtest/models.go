@@ -67,8 +67,8 @@ func GoodAndBadModel(t *testing.T) (good, bad *model.Model) {
 	return good, bad
 }
 
-// Customers creates a table with one row for each of the customers 1, 2, and so on. hours gives the
-// age of each row in hours.
+// Customers creates a table with one row for each of the customers 1, 2, and so on. The hours
+// arguments give the age of each row in hours.
 func Customers(t *testing.T, tables *store.Tables, hours ...time.Duration) *store.Store {
 	t.Helper()
 	table, err := tables.SetSchema("", nodetest.ParseSchema(t, `{"name":"c","unit":"row",

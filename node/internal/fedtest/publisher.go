@@ -21,10 +21,11 @@ type Publisher struct {
 	Coordinators   map[string]*seal.Credential // the coordinators, by name
 	Releases       map[string]*audit.Released
 	Blobs          map[string][]byte
-	Asked, Fetched int                // number of release requests and blob requests
-	From           uint64             // earlier release that the served releases restore
-	Window         *choirv1.RowWindow // training and evaluation window of the releases
-	History        []audit.Record     // if set, Prove builds its log from these records
+	Asked, Fetched int // number of release requests and blob requests
+	// for a rollback, the earlier release that the served releases restore
+	From    uint64
+	Window  *choirv1.RowWindow // training and evaluation window of the releases
+	History []audit.Record     // if set, Prove builds its log from these records
 }
 
 // NewPublisher returns a Publisher with no coordinators and no releases.

@@ -151,8 +151,8 @@ func Chunks(
 	}
 }
 
-// CountingCoordinator adds a coordinator that responds to each upload with a receipt and sends the
-// update's digest to got.
+// CountingCoordinator adds a coordinator that responds to each upload with a receipt. It sends the
+// digest of each update on the got channel.
 func (p *Federation) CountingCoordinator(name string, got chan<- [32]byte) *Service {
 	s := &Service{}
 	cred := p.Coordinator(name, s)

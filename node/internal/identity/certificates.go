@@ -33,7 +33,7 @@ func (id *Identity) Coordinator(chain [][]byte, now time.Time) (seal.Identity, e
 		return who, ClockError(err, now)
 	}
 	if who.Role != seal.RoleCoordinator {
-		return who, fmt.Errorf("the certificate was issued to %s %s: %w",
+		return who, fmt.Errorf("the certificate was issued to %s %s, not to a coordinator: %w",
 			who.Role, who.Name, seal.ErrRole)
 	}
 	return who, id.Roster.Check(who)

@@ -24,8 +24,8 @@ func ClockError(err error, now time.Time) error {
 
 const (
 	clockFile = "clock"
-	// clockTolerance is the maximum difference at which two clocks are considered to agree.
-	// Certificates are backdated by five minutes.
+	// clockTolerance is the maximum difference at which two clocks are considered to agree. It is
+	// less than the five minutes by which certificates are backdated.
 	clockTolerance = 2 * time.Minute
 )
 
@@ -120,9 +120,9 @@ func (c *Clock) ExplainError(err error) error {
 	return ClockError(err, c.Now())
 }
 
-// Sync adopts the time reported by a majority of the coordinators. If the machine's clock agrees
-// with it, the machine's clock is used again, even if it is below the lower bound. This lets nodes
-// recover after the coordinators' own clocks were ahead.
+// Sync adopts the time t, which a majority of the coordinators reported. If the machine's clock
+// agrees with t, the node returns to using the machine's clock, even if that is earlier than the
+// verified lower bound. This lets nodes recover after the coordinators' own clocks were ahead.
 func (c *Clock) Sync(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

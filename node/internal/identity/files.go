@@ -10,7 +10,7 @@ import (
 )
 
 // readReplaceable reads a file whose loss does not weaken security. If all copies are damaged, it
-// removes them and records a repair, with then as the description.
+// removes them and records a repair. The then argument describes the repair.
 func readReplaceable(f sealedfile.Mirrored, then string) (plain []byte, found bool, err error) {
 	plain, found, err = f.Read()
 	if errors.Is(err, sealedfile.ErrLost) {
@@ -24,8 +24,8 @@ func readReplaceable(f sealedfile.Mirrored, then string) (plain []byte, found bo
 }
 
 // readTrustFile reads a file that determines which coordinators the node trusts. If all copies are
-// damaged, it returns the error as lost and leaves them in place, so that the node detects the loss
-// again at its next start.
+// damaged, it returns the error in the result named lost. It leaves the damaged copies in place, so
+// that the node detects the loss again at its next start.
 func readTrustFile(f sealedfile.Mirrored) (plain []byte, found bool, lost, err error) {
 	plain, found, err = f.Read()
 	if errors.Is(err, sealedfile.ErrLost) {

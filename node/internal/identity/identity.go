@@ -87,7 +87,7 @@ func Load(dir string, box *seal.Box) (*Identity, error) {
 	}
 	r := canon.NewReader(b)
 	if v := r.Uint(); r.Err() == nil && v != 1 {
-		return nil, fmt.Errorf("identity in %s: unknown version %d", dir, v)
+		return nil, fmt.Errorf("identity in %s: unknown version %d; expected 1", dir, v)
 	}
 	id := &Identity{Name: r.String()}
 	seed := r.Bytes()
@@ -128,8 +128,8 @@ func (id *Identity) OpenTrust(dir string, box *seal.Box, log *slog.Logger) (err 
 	if id.Roots, err = openRoots(dir, id.Root, box, log); err != nil {
 		return err
 	}
-	// If the roots are lost, the node accepts no roster either, because a replaced root could sign
-	// a restore.
+	// If the root certificates are lost, the node accepts no roster either. Otherwise, an old root
+	// that has been replaced could sign a restore record and so change the roster.
 	id.Roster.lost = cmp.Or(id.Roster.lost, id.Roots.lost)
 	return nil
 }

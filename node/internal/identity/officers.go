@@ -67,7 +67,7 @@ func (o *Officers) Update(keys [][]byte) {
 	o.known, o.keys = true, keys
 }
 
-// joinKeys concatenates the keys in hexadecimal, each followed by end.
+// joinKeys concatenates the keys in hexadecimal, and appends the terminator (end) to each key.
 func joinKeys(keys [][]byte, end string) string {
 	var b strings.Builder
 	for _, key := range keys {

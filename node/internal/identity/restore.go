@@ -8,20 +8,21 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// LaterRestoreError is returned for a restore of the federation if the node already follows a
-// restore by another coordinator with the same or a higher number.
+// LaterRestoreError is returned if the node rejects a restore of the federation because it has
+// already accepted a restore by another coordinator. The accepted restore has the same or a higher
+// number.
 type LaterRestoreError struct{ restored, Followed uint64 }
 
 func (e *LaterRestoreError) Error() string {
 	return fmt.Sprintf("a coordinator restored the federation with restore number %d, but this node "+
-		"already follows restore %d by another coordinator; if the first of these restores is more "+
-		"recent, repeat it with --number %d",
+		"already follows restore %d by another coordinator; if the rejected restore is the more recent "+
+		"one, repeat it with --number %d",
 		e.restored, e.Followed, e.Followed+1)
 }
 
-// Restore replaces the current roster with the coordinator named in a restore record, provided that
-// the current root signed the record and it is newer than the roster. by is the key of the
-// coordinator that sent the record.
+// Restore replaces the current roster with one that lists only the coordinator named in a restore
+// record. The record must be signed by the current root and be newer than the roster. The by
+// argument is the key of the coordinator that sent the record.
 func (b *Roster) Restore(
 	record []byte, by ed25519.PublicKey, id *Identity, now time.Time,
 ) error {

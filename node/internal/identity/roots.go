@@ -51,7 +51,8 @@ func openRoots(
 		return nil, fmt.Errorf("roots %s: %w", b.file.Path(), err)
 	}
 	if _, ok := known.Find(seal.Fingerprint(enrolled.Raw)); ok {
-		// Otherwise the saved roots predate the node's latest enrolment, and are ignored.
+		// Use the saved roots only if they include the root from the node's latest enrolment. If
+		// they do not, they predate that enrolment.
 		b.roots = known
 	}
 	return b, nil

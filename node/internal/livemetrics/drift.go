@@ -26,7 +26,7 @@ const (
 type Columns struct {
 	Day      time.Time `json:"day"` // start of the day in UTC
 	Requests bool      `json:"requests,omitempty"`
-	Rows     int       `json:"rows"` // topped up to 50 with earlier days' rows, if possible
+	Rows     int       `json:"rows"` // if under 50, earlier days' rows are added where possible
 	// Enough is true if there is enough data to report drift: 50 rows, or 50 requests regardless of
 	// how many rows each has.
 	Enough  bool           `json:"enough"`
@@ -55,7 +55,8 @@ func (h history) newestColumns(now time.Time) (all []Columns) {
 	return all
 }
 
-// reference caches a release's drift reference. It becomes invalid when rows are erased or expire.
+// reference caches the column distributions against which a release's drift is measured. It becomes
+// invalid when rows are erased or expire.
 type reference struct {
 	*drift.Reference
 	release *model.Model
@@ -66,7 +67,7 @@ func (r reference) validFor(m *model.Model, hasTable bool) bool {
 	return r.release == m && (r.from != nil) == hasTable && (r.from == nil || r.from.Err() == nil)
 }
 
-// projection extracts the watched columns from a table's rows.
+// projection extracts the columns that are checked for drift from a table's rows.
 type projection struct {
 	schema    *schemas.Schema
 	terms     *schemas.Terms
@@ -99,9 +100,9 @@ func watchedOffsets(s *schemas.Schema) (places []int) {
 	return places
 }
 
-// project returns a row's values for the watched columns. The result is valid until the next call.
-// If invalid is not nil, project increments it for each value that is unknown or out of range for
-// the release.
+// project returns a row's values for the columns that are checked for drift. The result is valid
+// until the next call. The invalid argument, which may be nil, has one counter per column. project
+// increments a column's counter if the value is unknown to the release or out of its range.
 func (p *projection) project(row schemas.Row, invalid []float64) []float64 {
 	p.terms.Into(p.converted, row) // rows that the release would exclude are also checked
 	for k, i := range p.watched {
@@ -121,8 +122,8 @@ func (p *projection) project(row schemas.Row, invalid []float64) []float64 {
 	return p.values
 }
 
-// referenceOf returns the drift reference for a release. rows is nil if the node has no table for
-// the release.
+// referenceOf returns the distributions against which a release's drift is measured. The rows
+// argument is nil if the node has no table for the release.
 func (w *Monitor) referenceOf(
 	ctx context.Context, m *model.Model, rows *examples.Reader, releaseMark examples.Mark,
 ) (*drift.Reference, error) {
@@ -228,8 +229,8 @@ func (w *Monitor) compareRequests(ctx context.Context, name string) error {
 	}
 	now := Columns{dayOf(requested.Last), true, requested.Rows, s.Enough, ref.Compare(&s, true)}
 	w.updateHistory(name, func(h *history) {
-		// The server discards requests after a day and on restart. Do not replace a conclusive
-		// result with one that is based on the first few requests after that.
+		// The server discards requests after a day and on restart, so only a few may be available.
+		// Do not replace a conclusive result with one that is based on too few requests.
 		conclusive := func(c Columns) bool { return c.Requests && c.Enough }
 		if conclusive(now) || !slices.ContainsFunc(h.newestColumns(requested.Last), conclusive) {
 			h.setColumns(now)

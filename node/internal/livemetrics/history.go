@@ -12,29 +12,32 @@ import (
 // history holds the live metrics and drift results of one model. Its slices and maps are
 // copy-on-write: they are replaced, never modified in place.
 type history struct {
-	// last row that is in Periods or was possibly used for training
+	// Mark is the position after which rows still have to be evaluated. Each earlier row is already
+	// counted in Periods, or may have been used for training.
 	Mark    examples.Mark `json:"mark"`
 	Periods []Period      `json:"periods"`
 	Metric  string        `json:"metric"` // key of the metric in Periods, such as auc
 	Title   string        `json:"title"`  // display name of the metric
 	// Imports holds the days on which each of the table's recent imports added rows, by import id.
 	Imports map[string]dayRange `json:"imports,omitempty"`
-	// FutureMark saves a Mark that was found to be in the future. It is restored when the clock
-	// catches up, in case the clock was only set back temporarily.
+	// FutureMark keeps an earlier value of Mark that was found to lie in the future. That value is
+	// restored when the clock catches up, in case the clock was only set back temporarily.
 	FutureMark  examples.Mark `json:"ahead,omitzero"`
-	First       examples.Mark `json:"first"`   // Mark when the first release arrived
-	ReleaseMark examples.Mark `json:"learnt"`  // Mark when the release in use arrived
+	First       examples.Mark `json:"first"`   // value of Mark when the first release arrived
+	ReleaseMark examples.Mark `json:"learnt"`  // value of Mark when the current release arrived
 	Release     uint64        `json:"release"` // version of the release in use
 	Columns     []Columns     `json:"columns,omitempty"`
-	Points      []point       `json:"figures,omitempty"` // oldest first
-	Pending     point         `json:"pending,omitzero"`  // sum of closed periods not yet in a point
-	// day of the last point, even if it was dropped
+	Points      []point       `json:"figures,omitempty"` // scores to report, oldest first
+	Pending     point         `json:"pending,omitzero"`  // sum of finished periods not yet in Points
+	// LastPointDay is the day of the last entry added to Points, even if that entry has since been
+	// removed.
 	LastPointDay time.Time `json:"told,omitzero"`
-	// releases up to this version produce no points
+	// Withheld is a release version. Live metrics of this and earlier releases are not sent to the
+	// coordinators.
 	Withheld uint64 `json:"withheld,omitempty"`
 
-	// open covers today's rows after Mark, up to openEnd. It is recomputed whenever the table
-	// changes.
+	// open is today's unfinished period. It covers the rows after Mark, up to openEnd, and is
+	// recomputed whenever the table changes.
 	open    *Period
 	openEnd examples.Mark
 }
@@ -76,7 +79,7 @@ func (h *history) moveMark(to examples.Mark) {
 	}
 }
 
-// closeOpen moves the open period into Periods.
+// closeOpen moves today's unfinished period into Periods.
 func (h *history) closeOpen() {
 	if h.open == nil {
 		return
@@ -95,13 +98,14 @@ func (h *history) closeOpen() {
 	}
 }
 
-// all returns all periods, including today's open period.
+// all returns all periods, including today's unfinished period.
 func (h history) all() []Period {
 	h.closeOpen()
 	return h.Periods
 }
 
-// drop removes the results for the rows of every day for which drops returns true.
+// drop removes the results that were computed from the rows of certain days. The drops callback
+// selects the days.
 func (h *history) drop(drops func(day time.Time) bool) {
 	h.Periods = slices.DeleteFunc(slices.Clone(h.Periods), func(p Period) bool { return drops(p.Day) })
 	h.Points = slices.DeleteFunc(slices.Clone(h.Points), func(f point) bool { return drops(f.Day) })
@@ -131,7 +135,7 @@ func (h *history) expire(now time.Time, last examples.Mark) {
 	h.drop(oldest.After)
 	h.Columns = slices.DeleteFunc(h.Columns,
 		func(c Columns) bool { return now.Sub(c.Day) > driftRetentionDays*day })
-	if h.LastPointDay.Unix() > horizon { // a future day would block all further points
+	if h.LastPointDay.Unix() > horizon { // a day in the future would block all further reports
 		h.Points = slices.DeleteFunc(h.Points, func(f point) bool { return f.Day.After(now) })
 		h.LastPointDay = dayOf(now)
 	}

@@ -32,7 +32,7 @@ func (w *Monitor) Later(name string) *Later {
 	if len(periods) == 0 {
 		return nil
 	}
-	// fallback for a stopped node, which has no models loaded
+	// A stopped node has no models loaded, so default to the models of the last period.
 	wanted := periods[len(periods)-1].models()
 	if m := w.served(name); m != nil {
 		wanted = models{w.Evaluator.PersonalModel(m) != nil, w.Evaluator.LocalModel(m) != nil}
@@ -60,7 +60,7 @@ func (w *Monitor) Later(name string) *Later {
 	return l
 }
 
-// served returns the release in use of a model, or nil.
+// served returns the named model's release that is in use, or nil if there is none.
 func (w *Monitor) served(name string) (m *model.Model) {
 	if w.Server != nil {
 		m, _ = w.Server.Model(name)

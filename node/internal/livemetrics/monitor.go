@@ -59,7 +59,7 @@ type Monitor struct {
 	file      sealedfile.File
 	interrupt atomic.Pointer[context.CancelFunc] // cancels the most recent Refresh
 
-	measuring sync.Mutex // held while rows are read, before mu; guards the field below
+	measuring sync.Mutex // held while rows are read; acquire before mu; guards states
 	states    map[string]*modelState
 
 	mu      sync.Mutex // guards the fields below
@@ -102,7 +102,7 @@ func (w *Monitor) Run(ctx context.Context) {
 	}
 	w.measuring.Lock()
 	defer w.measuring.Unlock()
-	for name := range w.states { // save today's results for the status of the stopped node
+	for name := range w.states { // save today's results, so the status shows them after shutdown
 		w.updateHistory(name, (*history).closeOpen)
 	}
 	w.mu.Lock()
@@ -174,8 +174,8 @@ func (w *Monitor) stateOf(name string) *modelState {
 }
 
 // Flush evaluates the models in use on the rows that have arrived so far, and ensures that no later
-// model is evaluated on those rows. Call it before a release is served, and before its personal or
-// local model is replaced.
+// model is evaluated on those rows. Call it before a release is served, and before the release's
+// personal or local model is replaced.
 func (w *Monitor) Flush(release *model.Model) {
 	if interrupt := w.interrupt.Load(); interrupt != nil {
 		(*interrupt)()
@@ -250,7 +250,7 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 		return err
 	}
 	defer rows.Close()
-	// lets cancellation interrupt text encoding, so a rollback is not delayed
+	// Watch lets cancellation interrupt text encoding, so that a rollback is not delayed.
 	_, stop := rows.Watch(ctx)
 	defer stop()
 	last, err := rows.LastArrival()
@@ -322,8 +322,8 @@ func (w *Monitor) replace(name string, h history) {
 	})
 }
 
-// updateHistory applies how to a model's history, and saves the history if its saveKey has changed.
-// If saving fails, the node resumes from the previous mark after a restart.
+// updateHistory modifies a model's history with the given callback, and saves the history if its
+// saveKey has changed. If saving fails, the node resumes from the previous mark after a restart.
 func (w *Monitor) updateHistory(name string, how func(*history)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

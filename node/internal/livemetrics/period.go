@@ -25,7 +25,8 @@ type Period struct {
 	Day     time.Time         `json:"day"` // start of the day in UTC
 	Release uint64            `json:"release"`
 	Shared  livequality.Score `json:"shared"`
-	// Personal and Local cover the same rows as Shared, or no rows if the node had no such model.
+	// Personal and Local cover the same rows as Shared. Each is empty if the node had no such
+	// model.
 	Personal livequality.Score `json:"personal,omitzero"`
 	Local    livequality.Score `json:"alone,omitzero"`
 }

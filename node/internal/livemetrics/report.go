@@ -18,9 +18,9 @@ type point struct {
 	Release uint64            `json:"release"` // release served on that day
 }
 
-// pendingWith returns the pending point with the rows of p added. Rows that do not contribute to
-// the metric, such as a day with only one class, are not added and so do not count towards
-// livequality.MinRows.
+// pendingWith returns h.Pending with the score of period p added. A period that does not contribute
+// to the metric, such as a day with only one class, is not added. Its rows therefore do not count
+// towards livequality.MinRows.
 func (h *history) pendingWith(p Period) point {
 	if p.Shared.Weight == 0 || p.Release <= h.Withheld {
 		return h.Pending
@@ -43,8 +43,8 @@ func (h *history) withhold(version uint64) {
 	}
 }
 
-// addPoint creates a point from the rows that are not yet in one, provided that there are enough of
-// them and their day has no point yet.
+// addPoint adds a reportable score to Points, computed from the rows that no earlier point covers.
+// It does nothing if there are too few such rows, or if their day already has a point.
 func (h *history) addPoint() {
 	next := h.Pending
 	if h.open != nil {

@@ -30,7 +30,7 @@ type Day struct {
 	Release uint64    `json:"release"` // last release served on that day
 	Rows    int64     `json:"rows"`
 	Shared  *float64  `json:"shared,omitempty"`
-	// on rows that arrived while a personal model existed
+	// Personal is the personal model's metric, on the rows that arrived while that model existed.
 	Personal *float64 `json:"personal,omitempty"`
 }
 
@@ -105,7 +105,7 @@ func (c Columns) lines(model string, all bool) []string {
 		noun = "requested row"
 	}
 	if !c.Enough {
-		verdict = "too few to detect drift"
+		verdict = "too few rows to detect drift"
 	}
 	var lines []string
 	for _, one := range c.Columns {

@@ -21,9 +21,10 @@ import (
 // fixed set of nodes. The node records that set before the first such sum can be unmasked. It
 // accepts a different set only with proof that the audit log contains a regrouping.
 
-// metricsSumID returns the id that all sums of a job's evaluations and statistics share under one
-// grouping (one assignment of nodes to fixed sets). The ids of different groupings differ only in
-// their last 8 bytes. The fixed groups of tree jobs predate groupings, and count as grouping 1.
+// metricsSumID returns the id that is common to all sums of a job's evaluations and statistics
+// under one grouping. A grouping is one assignment of nodes to fixed sets. The ids of different
+// groupings differ only in their last 8 bytes. Tree jobs used fixed groups before groupings were
+// introduced, and those groups count as grouping 1.
 func metricsSumID(grouping uint64) [32]byte {
 	var w canon.Writer
 	w.String("all rounds")
@@ -53,8 +54,8 @@ var errOtherSet = &RepeatedSumError{"the node has already helped to unmask these
 	"another set of nodes"}
 
 // allowsSum returns an error if the node has already contributed the same values to a sum over
-// different nodes. It also rejects a set of the first grouping once the node has a set of a later
-// grouping.
+// different nodes. After the job has been regrouped, it also rejects a new fixed set that claims to
+// be from grouping 1.
 func (u unmaskHistory) allowsSum(s sumID) error {
 	i := slices.IndexFunc(u.sums, func(o sumID) bool { return o.content == s.content })
 	if i >= 0 && u.sums[i] != s || i < 0 && s.content == metricsSumID(1) && u.hasSet() {
@@ -115,8 +116,8 @@ func (r *Records) pinSet(job string, s sumID) error {
 	return r.saveHistory(job, u.with(s))
 }
 
-// ownSet returns the fixed set within which the node masks its evaluation, or 0 if it sends no
-// evaluation. The node's update counts in either case.
+// ownSet returns the fixed set of nodes with which this node's evaluation is summed, or 0 if the
+// node sends no evaluation. The node's update is included in the round in either case.
 func (s *session) ownSet(j groupState, w *Work) secagg.Set {
 	if j.set == 0 || !w.Validates {
 		return 0
@@ -129,7 +130,7 @@ func (s *session) ownSet(j groupState, w *Work) secagg.Set {
 		err = s.all.deps.Records.pinSet(s.key.Job, sumID{metricsSumID(w.Grouping), digestOf(keys)})
 	}
 	if err != nil {
-		s.all.deps.Log.Warn("evaluation withheld from the fixed set's sum",
+		s.all.deps.Log.Warn("the node does not contribute its evaluation to the sum of its fixed set",
 			"job", s.key.Job, "round", s.key.Round,
 			"error", withRegroupHint(err, s.key.Job))
 		return 0
@@ -137,8 +138,9 @@ func (s *session) ownSet(j groupState, w *Work) secagg.Set {
 	return j.set
 }
 
-// withRegroupHint adds a suggestion to regroup the job if a different set could fix err. Regrouping
-// does not change weights, so errors about the node's share of a sum get no hint.
+// withRegroupHint adds a suggestion to regroup the job if a different fixed set could resolve err.
+// An error about the node's weight being too large a fraction of a sum gets no hint, because
+// regrouping does not change weights.
 func withRegroupHint(err error, job string) error {
 	if errors.Is(err, errOtherSet) || errors.Is(err, secagg.ErrDemand) {
 		return fmt.Errorf("%w; an operator can run choir job regroup %s", err, job)

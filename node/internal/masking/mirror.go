@@ -51,7 +51,7 @@ func (r *Records) repairAll() {
 		entries, _ := os.ReadDir(dir) // the directories do not exist before the first masked job
 		for _, e := range entries {
 			if name := e.Name(); name[0] != '.' && r.isMirrored(name) {
-				_, _ = r.loadMirrored(name) // Loss and the job's tasks report any failure
+				_, _ = r.loadMirrored(name) // failures are reported later, by Records.Loss and the job's tasks
 			}
 		}
 	}

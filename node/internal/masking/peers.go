@@ -69,8 +69,9 @@ func parseFingerprint(word string) (pin [32]byte, ok bool) {
 	return pin, err == nil && len(b) == len(pin)
 }
 
-// hasFingerprint reports whether word ends with a fingerprint. A fingerprint directly follows a
-// name if a file without a final newline was concatenated with another file.
+// hasFingerprint reports whether the given word ends with a fingerprint. This detects two files
+// that were concatenated without a newline between them, so that a fingerprint directly follows a
+// name.
 func hasFingerprint(word string) bool {
 	_, ok := parseFingerprint(word[max(0, len(word)-64):])
 	return ok

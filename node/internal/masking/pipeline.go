@@ -14,12 +14,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// setupTTL is how long a setup that has joined a group waits for its task before it expires.
+// setupTTL is how long a setup that was prepared in advance (see nextSetup) waits for its task
+// after it has joined a group. After that, the setup expires.
 const setupTTL = 10 * time.Minute
 
-// nextSetup runs the keys and shares steps of a job's next round, concurrently with the session of
-// the current round. Its secrets stay in its goroutine, which either hands them to one session or
-// erases them.
+// nextSetup prepares a job's next round in advance, while the current round is still running. It
+// performs the first two protocol steps, which exchange keys and secret shares. The secrets stay in
+// the setup's goroutine, which either hands them to one session or erases them.
 type nextSetup struct {
 	key   *choirv1.RoundKey // the attempt being prepared
 	work  [32]byte          // the digest that is signed together with the keys
@@ -58,8 +59,8 @@ func (all *Sessions) prepareNext(w *Work) {
 	all.spawnSetup(a, func(ctx context.Context) error { return all.runSetup(ctx, a, t.Key, c) })
 }
 
-// startSetup registers a as its job's setup, cancelling any earlier one, and returns the function
-// for its goroutine to run.
+// startSetup registers the given setup for its job and cancels any earlier one. It returns the
+// function that the setup's goroutine must run.
 func (all *Sessions) startSetup(
 	ctx context.Context, a *nextSetup, steps func(context.Context) error,
 ) func() {
@@ -77,10 +78,10 @@ func (all *Sessions) startSetup(
 	}
 }
 
-// isStable reports whether the node is likely to make the same announcement in the next round.
-// After a changed announcement has cost the node a round, isStable is false until two consecutive
-// rounds have the same announcement. A node whose rows change constantly therefore loses one round
-// rather than every second round.
+// isStable reports whether the node is likely to announce the same weight and evaluation status in
+// the next round. If they change after a round was prepared in advance, the node misses that round.
+// isStable then returns false until two consecutive rounds have the same announcement. A node whose
+// rows change constantly therefore misses one round rather than every second round.
 func (all *Sessions) isStable(w *Work) (steady bool) {
 	all.locked(func() {
 		job, now := w.Task.Key.Job, announcement{w.Weight, w.Evaluated}
@@ -118,7 +119,7 @@ func (all *Sessions) drop(a *nextSetup) {
 func (all *Sessions) runSetup(
 	ctx context.Context, a *nextSetup, during *choirv1.RoundKey, c secagg.Config,
 ) error {
-	// not armed yet: the current round may take hours
+	// The timer starts only after the first response, because the current round may take hours.
 	expiry := time.AfterFunc(math.MaxInt64, func() { all.drop(a) })
 	defer expiry.Stop()
 	step := choirv1.Step_STEP_KEYS
@@ -138,7 +139,8 @@ func (all *Sessions) runSetup(
 		}
 		return reply, nil
 	})
-	// shares are delivered only once the round is open
+	// A fault can be reported at once: peers' shares arrive only after the prepared round has
+	// started.
 	if _, isFault := errors.AsType[*secagg.Fault](err); isFault {
 		all.report(a.key, err)
 		return errReported
@@ -156,10 +158,12 @@ func (all *Sessions) runSetup(
 }
 
 // Claim matches a task with the setup that the node prepared in advance. Call it for each task
-// before working on it. If the task uses the prepared groups, Claim clears t.Grouped, because the
-// node has not done the task yet, and the session that Begin starts adopts the setup. A setup of
-// the job that does not match is erased. A matching setup is erased by release if no session has
-// adopted it by then.
+// before working on it.
+//
+// If the task uses the prepared groups, Claim clears t.Grouped, because the node has not done the
+// task yet. The session that Begin starts then adopts the setup. If the job's setup does not match
+// the task, Claim erases the setup. The returned function erases a matching setup that no session
+// has adopted.
 func (all *Sessions) Claim(t *choirv1.Task) (release func()) {
 	var a *nextSetup
 	all.locked(func() {

@@ -14,8 +14,8 @@ var errNoProbe = &Refusal{errors.New("the node has restarted, so it cannot respo
 
 // probe masks a vector of zeros after the group's sum has failed its check, so that the
 // coordinators can find a faulty node. It is the last step of a session, so a coordinator gets at
-// most one probe per masked update. bytes is the memory that the update used, which is more than
-// the probe needs.
+// most one probe per masked update. The bytes argument is the memory that the update used, which is
+// more than the probe needs.
 func (s *session) probe(ctx context.Context, node *secagg.Node, bytes int64) error {
 	s.all.locked(func() { s.held = bytes })
 	zeros, err := node.MaskZeros()

@@ -128,8 +128,9 @@ func readSum(r *canon.Reader) (s sumID) {
 	return s
 }
 
-// maxSums is the number of repeatable sums that a node remembers per job. Honest coordinators
-// repeat only recent sums, and malicious ones could simply submit a new job instead.
+// maxSums limits the number of sums that a node remembers per job. Only sums whose values could be
+// requested again are remembered. The limit is safe because honest coordinators repeat only recent
+// sums, and malicious ones could simply submit a new job instead.
 const maxSums = 256
 
 // unmaskHistory records the sums that a node has helped to unmask in a job.
@@ -181,9 +182,9 @@ func (r *Records) check(job string, round uint64) error {
 	return u.allows(round, sumID{})
 }
 
-// HasEvaluated reports whether the last round that the node helped to unmask started from this
-// model, and therefore included the node's evaluation of it. It also returns true if the history is
-// unreadable.
+// HasEvaluated reports whether the node has already contributed its evaluation of the given model.
+// That is the case if the model was the starting point of the last round that the node helped to
+// unmask. HasEvaluated also returns true if the history is unreadable.
 func (r *Records) HasEvaluated(job string, model []byte) bool {
 	u, err := r.history(job)
 	return err != nil || len(model) > 0 && bytes.Equal(u.model, model)
@@ -197,8 +198,8 @@ func (u unmaskHistory) allows(round uint64, s sumID) error {
 	return u.allowsSum(s)
 }
 
-// with returns the history with s added, if s is a repeatable sum. If the history is full, it drops
-// the oldest sum that is not over a fixed set.
+// with returns the history with s added, unless the values in s can never be summed again. If the
+// history is full, it drops the oldest sum, but never a sum over a fixed set.
 func (u unmaskHistory) with(s sumID) unmaskHistory {
 	if s.content == [32]byte{} || slices.Contains(u.sums, s) {
 		return u

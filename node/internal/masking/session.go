@@ -24,7 +24,8 @@ type Work struct {
 	Declared   jobspec.Declared // the settings that the task's job declares
 	Recipients []string         // the task's verified epoch keys
 	Owner      secagg.Demand    // the node owner's requirements for the group
-	// the node owner's limit on the node's share of the sum; 0 means no limit
+	// MaxShare is the node owner's limit on the node's fraction of the sum's total weight. 0 means
+	// no limit.
 	MaxShare  float64
 	Weight    uint64
 	Evaluated bool
@@ -33,8 +34,8 @@ type Work struct {
 	Grouping  uint64 // see Sessions.Grouping
 	Bytes     int64  // memory used by the update and its payload
 	Rows      Rows   // nil if erasing rows does not invalidate the update
-	// Mask masks the update and saves the payload. It is called at most once. set is the fixed set
-	// for the evaluation, or 0 if there is none.
+	// Mask masks the update and saves the payload. It is called at most once. Its last argument is
+	// the fixed set of nodes for the evaluation, or 0 if there is none.
 	Mask func(n *secagg.Node, sharers, set secagg.Set) error
 }
 
@@ -117,8 +118,8 @@ func (all *Sessions) config(w *Work) secagg.Config {
 		Job: secagg.Terms{HideAmong: masks.HideAmong, Colluders: masks.Colluders}}
 }
 
-// mask performs the steps up to saving the masked payload, and then releases the update. If the
-// returned node is not nil, the caller must erase it.
+// mask performs the protocol steps up to saving the masked payload, and then frees the update's
+// memory. If the returned secagg.Node is not nil, the caller must erase its secrets.
 func (s *session) mask(ctx context.Context, w *Work) (*secagg.Node, error) {
 	defer s.all.locked(func() { s.held, w.Mask, w.Rows = 0, nil, nil })
 	if rows := w.Rows; rows != nil {
@@ -156,8 +157,8 @@ func (s *session) join(ctx context.Context, w *Work) (groupState, error) {
 	})
 }
 
-// join performs the keys and shares steps with fresh secrets. ask sends a message to the
-// coordinators and returns their reply.
+// join performs the protocol steps that exchange keys and secret shares, using fresh secrets. The
+// ask callback sends a message to the coordinators and returns their reply.
 func (all *Sessions) join(
 	c secagg.Config, ask func([]byte) (*choirv1.ExchangeReply, error),
 ) (_ groupState, err error) {
@@ -215,9 +216,9 @@ func (s *session) resume(ctx context.Context) error {
 // writeRetryDelay is the delay before retrying a failed write of a record.
 const writeRetryDelay = 5 * time.Second
 
-// confirm signs the set of survivors, and sends the shares once enough other members have signed
-// the same set. It keeps retrying if the disk is full, because a round with a repeatable sum cannot
-// end without the shares. It returns nil only if a probe follows.
+// confirm signs the set of survivors, and sends the secret shares once enough other members have
+// signed the same set. It keeps retrying if the disk is full, because a round whose values must not
+// be summed twice cannot end without the shares. It returns nil only if the next step is a probe.
 func (s *session) confirm(ctx context.Context) error {
 	for first := true; ; first = false {
 		err := s.confirmOnce(ctx)
@@ -320,8 +321,8 @@ func (s *session) finish(why error, stopped bool) {
 		all.deps.Log.Error("failed to erase the saved reply of a masked round",
 			"job", s.key.Job, "error", err)
 	}
-	// After errReplaced there is nothing to report: only the coordinators know how the attempt
-	// ended.
+	// If a later attempt replaced the session, there is nothing to report, because the node cannot
+	// tell how the earlier attempt ended.
 	if why != errReplaced && why != errReported {
 		all.report(s.key, why)
 	}

@@ -49,11 +49,12 @@ type Deps struct {
 	// Step is called at the start of each step, before the session does any work for it. An error
 	// ends the session.
 	Step func(*choirv1.RoundKey, choirv1.Step) error
-	// Masked is called with the masked zeros of a probe before they are signed.
+	// Masked is called during a probe with the masked vector of zeros, before that vector is
+	// signed.
 	Masked func([]byte)
-	// Ended is called with the reason why a session ended, which is nil if the update is in the
-	// round's sum. It returns a decline to send to the coordinators, or nil. It is not called if
-	// Admit or a shutdown ends a session whose update may still be counted.
+	// Ended is called with the reason why a session ended. The reason is nil if the update is in
+	// the round's sum. Ended returns a decline to send to the coordinators, or nil. It is not
+	// called if Admit or a shutdown ends the session while the update may still be counted.
 	Ended func(key *choirv1.RoundKey, why error) *choirv1.Decline
 }
 
@@ -71,7 +72,8 @@ type Sessions struct {
 	mu     sync.Mutex            // guards the fields below, and each session's status fields
 	byJob  map[string]*session   // running sessions
 	setups map[string]*nextSetup // by job: setups that no task has claimed
-	// by job: the last announcement, while preparing ahead is suspended
+	// changed holds the last announcement of each job for which the node has stopped preparing
+	// rounds in advance. See isStable.
 	changed  map[string]announcement
 	waiting  []*choirv1.Task    // tasks whose masked payloads await upload; at most one per job
 	declines []*choirv1.Decline // declines that no coordinator has acknowledged
@@ -138,10 +140,12 @@ func (all *Sessions) Admit(key *choirv1.RoundKey) error {
 	all.locked(func() { old, running = all.byJob[key.Job], len(all.byJob) })
 	switch {
 	case old == nil && running >= maxSessions:
-		return &Refusal{fmt.Errorf("the node is already in %d masked rounds", running)}
+		return &Refusal{fmt.Errorf("the node is already in %d masked rounds, which is the maximum",
+			running)}
 	case old == nil:
 	case key.Round < old.key.Round || key.Round == old.key.Round && key.Attempt <= old.key.Attempt:
-		return &Refusal{fmt.Errorf("the node is already in round %d, attempt %d",
+		return &Refusal{fmt.Errorf("the node is already in round %d, attempt %d, and accepts only "+
+			"later attempts",
 			old.key.Round, old.key.Attempt)}
 	default:
 		old.end(errReplaced)
@@ -170,11 +174,11 @@ type Round struct {
 	// Among is the number of nodes whose masks cover the update, including this node. It is 0
 	// before the input step, and after a restart.
 	Among int `json:"among,omitempty"`
-	// Threshold is the minimum number of updates in a sum that can be unmasked. It is 0 if Among is
-	// 0.
+	// Threshold is the minimum number of updates that a sum must contain to be unmasked. It is 0 if
+	// Among is 0.
 	Threshold int `json:"threshold,omitempty"`
-	// Share is the node's largest possible fraction of the weight of such a sum, excluding
-	// colluders. It is 0 if Among is 0.
+	// Share is the largest fraction of an unmasked sum's weight that could come from this node. The
+	// weight of colluders is not counted. It is 0 if Among is 0.
 	Share float64 `json:"share,omitempty"`
 }
 
@@ -198,8 +202,8 @@ func (all *Sessions) Find(key *choirv1.RoundKey) (r Round, ok bool) {
 	return r, ok
 }
 
-// HeldBytes returns the memory that the sessions of all jobs but except use for their updates. It
-// returns 0 for a nil receiver.
+// HeldBytes returns the memory that the sessions use for their updates, excluding the session of
+// the named job. It returns 0 for a nil receiver.
 func (all *Sessions) HeldBytes(except string) (bytes int64) {
 	if all == nil {
 		return 0

@@ -16,8 +16,8 @@ import (
 )
 
 // unmaskReply is the only state that a node keeps for a round once it has confirmed the survivors.
-// It contains only one of the two shares of each sharer, so not even a restart can make the node
-// reveal both.
+// The node receives two secret shares from each sharer, and must never reveal both. The reply
+// contains only one of the two, so not even a restart can make the node reveal both.
 type unmaskReply struct {
 	key      *choirv1.RoundKey
 	sum      sumID
@@ -26,10 +26,10 @@ type unmaskReply struct {
 	prepared *secagg.Prepared
 }
 
-// sumOf returns the sumID of a group's sum. With fixed sets, all sums of a job's evaluations and
-// statistics count as sums of the same values. Otherwise, each run of a recurring job is treated
-// like a new job. If it were not, one absent node would end a job whose model has not changed
-// between runs.
+// sumOf returns the sumID of a group's sum. If the job has fixed sets, all sums of its evaluations
+// and statistics count as sums of the same values. Without fixed sets, each run of a recurring job
+// is treated like a new job. This prevents one absent node from ending a job whose model has not
+// changed between runs.
 func sumOf(work *Work, survivors []ed25519.PublicKey) sumID {
 	t, d := work.Task, work.Declared
 	switch {

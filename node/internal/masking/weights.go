@@ -28,7 +28,7 @@ type publicWeight struct {
 }
 
 // Weigh returns the node's public weight, a coarsely rounded row count, and stores it durably. If
-// atLeast is true, rows is only a lower bound, so the weight never decreases.
+// atLeast is true, the rows argument is only a lower bound, so the weight never decreases.
 func (r *Records) Weigh(of WeightKey, rows int64, atLeast bool) (int64, error) {
 	r.weightsMu.Lock()
 	defer r.weightsMu.Unlock()
@@ -58,8 +58,9 @@ func (r *Records) Weight(of WeightKey, rows int64) int64 {
 	return nextWeight(r.weights(), of, rows, false)
 }
 
-// weights returns the stored public weights, or nil if the file is damaged. Rounding the row counts
-// again reveals at most one rounding step, which does not justify leaving all jobs.
+// weights returns the stored public weights, or nil if the file is damaged. The node then rounds
+// its row counts again. That reveals at most one rounding step, which is too little to justify
+// leaving all jobs.
 func (r *Records) weights() (all []publicWeight) {
 	body, err := r.load(filepath.Join(r.dir, weightsFile))
 	if err != nil || json.Unmarshal(body, &all) != nil {
@@ -68,9 +69,9 @@ func (r *Records) weights() (all []publicWeight) {
 	return all
 }
 
-// nextWeight computes a public weight from the previous weight of the same rows. A new schema
-// reuses an existing weight of its table if one fits. Otherwise, each new job could obtain a fresh
-// rounding of the row count.
+// nextWeight computes a public weight from the previous weight of the same rows. For a new schema,
+// it reuses an existing weight of the same table if that weight still suits the row count. Without
+// this reuse, each new job could obtain a fresh rounding of the row count.
 func nextWeight(all []publicWeight, of WeightKey, rows int64, atLeast bool) int64 {
 	i := slices.IndexFunc(all, func(p publicWeight) bool { return p.WeightKey == of })
 	if i < 0 {

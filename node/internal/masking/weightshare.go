@@ -8,9 +8,10 @@ import (
 	"choir.example/internal/job/weight"
 )
 
-// share returns the node's largest possible fraction of its group's sum, and an error if that
-// exceeds the node owner's limit. The node must decide before it masks: once its update is
-// uploaded, the other members can unmask the sum without its help.
+// share returns the largest fraction of the group's sum that could come from this node. It also
+// returns an error if the fraction exceeds the node owner's limit. The node must decide before it
+// masks its update: once the update is uploaded, the other members can unmask the sum without this
+// node's help.
 func (w *Work) share(j groupState) (float64, error) {
 	sum := updatecodec.SumOf(j.node.Group(), j.sharers, w.Weight, w.Task.Job.WeightCap)
 	return sum.MaxShare(), checkShare(sum, w.MaxShare)

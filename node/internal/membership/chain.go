@@ -10,13 +10,18 @@ import (
 )
 
 // chainEnd verifies a coordinator's chain of rosters and returns the last one. Signatures must link
-// it to the roster that the node holds, to a later restore, or to a later roster pinned by the node
-// owner's token. The caller must check the returned roster's certificates. An empty chain yields a
-// roster with version 0.
+// the last roster to one of the following:
+//
+//   - the node's current roster (held)
+//   - a later restore of the federation
+//   - a later roster that the node owner's token pins
+//
+// The caller must check the returned roster's certificates. An empty chain yields a roster with
+// version 0.
 func chainEnd(held audit.Roster, t reply, token *seal.Token) (end audit.Roster, err error) {
 	trusted, linked := []audit.Roster{held}, true
 	if restored := restoredRoster(held, t); restored.Version > held.Version {
-		restored.Version-- // so that the restored coordinator's own signed roster counts as its successor
+		restored.Version-- // lets the roster signed by the restored coordinator count as a successor
 		trusted[0] = restored
 	}
 	for _, l := range t.catchUp.Chain {
@@ -46,7 +51,8 @@ func followsAny(link audit.RosterLink, trusted []audit.Roster) bool {
 
 // restoredRoster returns the roster from the restore record in a coordinator's reply, or a roster
 // with version 0 if there is no valid record. The record may be signed by a root that has since
-// been rotated, but not by one older than the root that certified the held roster.
+// been rotated. However, that root must not be older than the one that certified the node's current
+// roster (held).
 func restoredRoster(held audit.Roster, t reply) audit.Roster {
 	record, _ := audit.Decode(t.catchUp.Restored) // most replies have no restore record
 	restored, ok := record.(*audit.Restored)

@@ -44,7 +44,7 @@ var errUnconfirmedRoster = errors.New("the roster has not been confirmed by a ma
 type reply struct {
 	address   string
 	peerCerts []*x509.Certificate // from the TLS handshake; nil if there was no handshake
-	who       seal.Identity       // has a key only if the federation has ever certified the peer
+	who       seal.Identity       // the peer; has no key if the federation never certified the peer
 	roots     seal.Lineage        // the node's roots plus any successors that the peer presented
 
 	catchUp    *choirv1.CatchUpReply // nil unless the time in it has a valid signature
@@ -111,7 +111,8 @@ func (d *discovery) mayBeRestored(t reply) bool {
 // coordinator addresses to query, and whether the search is complete.
 func (d *discovery) verify(replies []reply, f *searchResult) (more []string, done bool) {
 	held, _ := d.id.Roster.Latest()
-	// safe to trust: these coordinators sign every log head that the node verifies
+	// The issue times of these certificates are safe to trust, because the same coordinators sign
+	// every log head that the node verifies.
 	for _, c := range held.Coordinators {
 		d.id.Clock.RaiseFloor(identity.Issued(c.Chain))
 	}
@@ -173,8 +174,8 @@ func (d *discovery) answeredAtMajority(r audit.Roster, replies []reply) bool {
 	return len(names) > len(d.id.Addresses)/2
 }
 
-// syncTime sets a suspect clock to the time of a majority of a roster's coordinators, and reports
-// whether it did.
+// syncTime corrects the node's clock if it is marked as suspect, using the time that a majority of
+// the roster's coordinators report. It reports whether it set the clock.
 func (d *discovery) syncTime(r audit.Roster, replies []reply, f *searchResult) bool {
 	c := d.id.Clock
 	if !c.IsSuspect() || len(r.Coordinators) == 0 {

@@ -170,8 +170,8 @@ func isUnavailable(err error) bool {
 	return rpc.HasCode(err, codes.Unavailable) || rpc.HasCode(err, codes.DeadlineExceeded)
 }
 
-// enrolOnce tries each of the token's coordinators in turn. If none enrols the node, absent reports
-// whether any of them was unavailable.
+// enrolOnce tries each of the token's coordinators in turn. If none enrols the node, the boolean
+// result reports whether any of them was unavailable.
 func (e *enrolment) enrolOnce(ctx context.Context) (absent bool, _ error) {
 	req := &choirv1.EnrolRequest{
 		TokenId: e.token.ID, TokenSecret: e.token.Secret, Name: e.id.Name,
@@ -221,9 +221,9 @@ func (e *enrolment) enrolAt(ctx context.Context, address string, req *choirv1.En
 	return nil
 }
 
-// pinned returns the TLS configuration for enrolment. The handshake stores the current root of the
-// token's federation in present. If the node already has a root, the current root must be that root
-// or one of its successors.
+// pinned returns the TLS configuration for enrolment. During the handshake, the federation's
+// current root certificate is stored in the present argument. If the node already has a root, the
+// federation's current root must be that root or one of its successors.
 func (e *enrolment) pinned(present *atomic.Pointer[x509.Certificate]) *tls.Config {
 	config := seal.PinnedTLS(e.token.Root, e.deps.Now, "h2",
 		func(l seal.Lineage) { present.Store(l.Present()) })

@@ -13,7 +13,7 @@ import (
 // instead.
 
 // findRestored asks coordinators outside the roster for a restore record signed by the root. This
-// is needed for coordinators that use protocol 2, which have no chain of rosters.
+// is needed for coordinators that use protocol version 2, which have no chain of rosters.
 func (m *Member) findRestored(ctx context.Context, addresses []string) {
 	ask := func(ctx context.Context, address string) transport.Restoration {
 		answer, _ := m.client.RestorationAt(ctx, address, 0) // on error, the response has no record

@@ -10,8 +10,9 @@ import (
 )
 
 // A token lists the coordinators' addresses and pins their roster. A new token can therefore lead a
-// node to coordinators that it could not otherwise find or verify. A stale token, which a service
-// may pass at every start, has no effect, because its roster is no newer than the node's.
+// node to coordinators that it could not otherwise find or verify. An old token has no effect,
+// because its roster is no newer than the node's. A system service can therefore pass the same
+// token at every start.
 
 // updateToken implements Enrol for a node that is already enrolled.
 func (e *enrolment) updateToken(ctx context.Context, name string) error {
@@ -55,8 +56,9 @@ func (e *enrolment) updateToken(ctx context.Context, name string) error {
 	return e.join(ctx)
 }
 
-// isOwnFederation reports whether a token's root is one of the node's saved roots, or a coordinator
-// proves that it is a predecessor or successor of the node's root.
+// isOwnFederation reports whether a token belongs to the node's federation. It does if the token's
+// root is one of the node's saved roots. It also does if a coordinator proves that the token's root
+// is a predecessor or successor of the node's root.
 func (d *discovery) isOwnFederation(ctx context.Context, token *seal.Token) bool {
 	if d.id.Roots.Knows(token.Root) {
 		return true

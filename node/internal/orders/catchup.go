@@ -15,9 +15,9 @@ import (
 // erasures, therefore fetches them again. Until then the node is "behind", and must not use any row
 // or model that a missing order could forbid.
 
-// Refetch marks lost erasure orders to be fetched again. An order is lost if the node accepted it
-// and has not confirmed it, but waits reports that it is no longer pending. Call Refetch before
-// Run.
+// Refetch marks lost erasure orders to be fetched again. The waits callback reports whether an
+// order is still in the erasure queue. An order is lost if the node has accepted it but not
+// confirmed it, and it is missing from that queue. Call Refetch before Run.
 func (f *Follower) Refetch(waits func(number uint64) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -58,13 +58,14 @@ func (f *Follower) LacksRecalls() bool {
 	return f.verified.lost != nil
 }
 
-// hasLostConfirmation reports whether the audit log contains a confirmation of the order that the
-// node lost with its file. Such an erasure must not run again, because the node owner may have
-// cancelled it or the customer may have returned. f.mu must be held.
+// hasLostConfirmation reports whether the node confirmed an order before it lost its file of
+// orders, according to the audit log. Such an erasure must not run again, because the node owner
+// may have cancelled it or the customer may have returned. f.mu must be held.
 func (f *Follower) hasLostConfirmation(number uint64) bool {
 	open := f.announced.GetUnanswered()
 	at, listed := slices.BinarySearch(open, number)
-	// the summary lists no more orders than this
+	// The summary lists at most maxConfirmationBatch unconfirmed orders, so it proves nothing about
+	// orders beyond that.
 	return f.verified.lost != nil && !listed && at < maxConfirmationBatch
 }
 
@@ -75,7 +76,8 @@ func (f *Follower) logIsComplete() bool {
 	return ok && audit.RestoreBefore(roster.Version) == 0
 }
 
-// catchUp clears the behind state once a poll has announced no order that the node lacks.
+// catchUp ends the state that Behind reports, once a poll shows that the node has every announced
+// order.
 func (f *Follower) catchUp(ctx context.Context) {
 	f.mu.Lock()
 	lost := f.verified.lost

@@ -21,16 +21,22 @@ import (
 const (
 	minBackoff = time.Second // first retry delay; doubles after each failure
 	maxBackoff = 30 * time.Minute
-	// resend a confirmation that is still missing from the audit log
+	// resendAfter is the delay before the node resends a confirmation that is still missing from
+	// the audit log.
 	resendAfter          = 20 * time.Second
 	inquiryInterval      = time.Hour // minimum interval between requests made by Inquire
 	maxConfirmationBatch = 256       // maximum confirmations per request
 )
 
 // Handler executes a verified order. It returns the outcome, or "" if it will call Confirm later.
-// After an error or a crash, it is called again with the same order. secret is nil if the order has
-// no secret, if the coordinators report that they have discarded it, or if the node has already
-// confirmed the order but lost its record of that.
+// After an error or a crash, it is called again with the same order.
+//
+// The secret argument is the order's confidential content, such as the customer's id. It is nil in
+// these cases:
+//
+//   - The order has no secret.
+//   - The coordinators report that they have discarded the secret.
+//   - The node has already confirmed the order but lost its record of that.
 type Handler func(ctx context.Context, o *audit.Order, secret []byte) (outcome string, err error)
 
 // Follower fetches, verifies and executes the orders for a node. Set the exported fields, then call
@@ -45,7 +51,7 @@ type Follower struct {
 	// Committed verifies an inclusion proof and returns its audit record. It fails unless a
 	// majority of the current coordinators signed the proof's log head.
 	Committed func(ctx context.Context, proof []byte) (audit.Record, error)
-	// Sync calls the coordinators one at a time until take accepts a reply.
+	// Sync calls the coordinators one at a time until the take callback accepts a reply.
 	Sync func(ctx context.Context, req *choirv1.SyncOrdersRequest,
 		take func(*choirv1.SyncOrdersReply) error) error
 	Handlers map[string]Handler // keyed by action; Run calls them one at a time
@@ -137,8 +143,9 @@ func (f *Follower) Confirm(number uint64, outcome, gaps string) error {
 	return f.verified.save()
 }
 
-// signOutcome signs a confirmation with the given outcome. It includes the entry's gaps if the
-// coordinators' protocol version supports them. f.mu must be held.
+// signOutcome signs a confirmation with the given outcome. It includes e.Gaps, the reasons why an
+// erasure may be incomplete, if the coordinators' protocol version supports that field. f.mu must
+// be held.
 func (f *Follower) signOutcome(e *entry, outcome string) {
 	c := &audit.Confirmation{Node: f.Node, Order: e.Number, Outcome: outcome,
 		TimeMS: f.Now().UnixMilli()}
@@ -180,9 +187,9 @@ func (f *Follower) Run(ctx context.Context) {
 	}
 }
 
-// request returns the next request to send, or nil if there is nothing to send or fetch. repeats is
-// true if the request resends a confirmation that a coordinator accepted but that is still missing
-// from the audit log.
+// request returns the next request to send, or nil if there is nothing to send or fetch. The
+// boolean result is true if the request resends a confirmation. That happens if a coordinator
+// accepted the confirmation but it is still missing from the audit log.
 func (f *Follower) request() (req *choirv1.SyncOrdersRequest, repeats bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -217,7 +224,8 @@ func (f *Follower) known() []uint64 {
 	return numbers
 }
 
-// hasUnknownOrder reports whether summary refers to an order that is not in known.
+// hasUnknownOrder reports whether the summary refers to an order whose number is missing from the
+// sorted list (known).
 func hasUnknownOrder(known []uint64, summary *choirv1.OrderNews) bool {
 	unknown := func(number uint64) bool {
 		_, ok := slices.BinarySearch(known, number)

@@ -34,7 +34,8 @@ type entry struct {
 	Taken  bool         // the order's handler has succeeded
 	// Answer is the node's latest confirmation, or nil if there is none yet.
 	Answer *audit.Confirmation `json:",omitempty"`
-	// added to Answer once the coordinators support gaps
+	// Gaps lists the reasons why an erasure may be incomplete. It is added to Answer once the
+	// coordinators' protocol version supports it.
 	Gaps string `json:",omitempty"`
 	Sent bool   // a coordinator has accepted Answer
 
@@ -60,7 +61,7 @@ func openVerified(dir string, box *seal.Box) (verifiedOrders, error) {
 }
 
 func (b *verifiedOrders) save() error {
-	if b.lost != nil { // an incomplete list must not look complete after a restart
+	if b.lost != nil { // if saved, the incomplete list would look complete after a restart
 		return nil
 	}
 	if err := b.file.WriteJSON(b.entries); err != nil {

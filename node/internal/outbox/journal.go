@@ -188,7 +188,7 @@ func (j *Journal) recordAck(h fedavg.Header, update [32]byte, a *Ack) (outcome s
 	default:
 		s.Outcome, s.Index = OutcomeCounted, a.Receipt.Index
 	}
-	if !ok || !open { // !ok means that the entry has already been evicted
+	if !ok || !open { // the entry has been evicted, or already has a receipt
 		return s.Outcome, nil
 	}
 	return s.Outcome, j.writeOutcome(s)
@@ -232,9 +232,9 @@ func (j *Journal) Received() (keys []*choirv1.RoundKey) {
 	return keys
 }
 
-// LatestMasked returns, for each job, the attempt of the latest update if that update is masked and
-// has the given outcome. Older attempts are omitted because coordinators store only one decline per
-// job, which an older attempt must not replace.
+// LatestMasked looks at the latest update of each job. It returns the attempts of those that are
+// masked and have the given outcome. Older attempts are omitted because coordinators store only one
+// decline per job, and a decline of an older attempt must not replace it.
 func (j *Journal) LatestMasked(outcome string) (keys []*choirv1.RoundKey) {
 	seen := map[string]bool{}
 	for _, s := range slices.Backward(j.All()) {
@@ -291,8 +291,8 @@ func (j *Journal) find(job string, round uint64, attempt uint32, update string) 
 }
 
 // Finished returns, for each job, the last attempt whose update has been acknowledged, oldest
-// first. It ignores updates sent before founded, the federation's creation time, because they
-// belong to a different federation.
+// first. The founded argument is the federation's creation time. Updates sent before then are
+// ignored, because they belong to a different federation.
 func (j *Journal) Finished(founded time.Time) (keys []*choirv1.RoundKey) {
 	for _, s := range j.All() {
 		if s.Outcome != OutcomePending && s.Time.After(founded) {

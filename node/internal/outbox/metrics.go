@@ -34,8 +34,8 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}),
 		threshold: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "choir_node_masked_threshold_nodes",
-			Help: "Minimum number of updates that a sum containing this node's last masked update needs " +
-				"before it can be unmasked.",
+			Help: "Threshold of this node's last masked update: the minimum number of updates that a sum " +
+				"must contain before it can be unmasked.",
 		}),
 	}
 	for _, outcome := range []string{OutcomeCounted, OutcomeRefused, OutcomeUncounted} {

@@ -15,8 +15,9 @@ const KindQuery = "query"
 // sooner.
 const queryTTL = time.Hour
 
-// Queries maps query names to the times at which the node accepted them. Each query is a separate
-// job, so without expiry every idle poll would carry dozens of names.
+// Queries maps query names to the times at which the node accepted them, so that old queries can
+// expire. Each query is a separate job, and polls list finished jobs. Without expiry, every poll
+// would carry dozens of query names.
 type Queries map[string]time.Time
 
 // Queries returns the queries to which the node has responded.

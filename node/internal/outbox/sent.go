@@ -23,8 +23,8 @@ type Sent struct {
 	// sent the update.
 	Among     int `json:"among,omitempty"`
 	Threshold int `json:"threshold,omitempty"`
-	// Share is the node's largest possible share of that sum, excluding colluders. It is set under
-	// the same conditions as Among.
+	// Share is the largest fraction of the sum's weight that could come from this node, not
+	// counting the weight of colluders. It is set under the same conditions as Among.
 	Share     float64 `json:"share,omitempty"`
 	Mechanism string  `json:"mechanism"` // added noise: none or gaussian
 	// Clip is the L2 norm to which the update was clipped. 0 means that it was not clipped.

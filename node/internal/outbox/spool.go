@@ -56,10 +56,10 @@ func spoolName(h fedavg.Header) string {
 	return fmt.Sprintf("%s.%d.%d", hex.EncodeToString([]byte(h.Job)), h.Round, h.Attempt)
 }
 
-// keepInMemory makes the spool store payloads in memory. This is sufficient for a simulation:
-// unless its update was counted, a killed node receives the same task again and computes the same
-// bytes. All updates of such a node are eventually counted, so its strategy state can be committed
-// without a receipt.
+// keepInMemory makes the spool store payloads in memory, which is sufficient for a simulation. If a
+// simulated node is killed before its update is counted, it receives the same task again and
+// computes the same bytes. All of its updates are therefore eventually counted, so its strategy
+// state can be committed without a receipt.
 func (s *Spool) keepInMemory() { s.memory = map[string][]byte{} }
 
 func (s *Spool) file(name string) sealedfile.File {

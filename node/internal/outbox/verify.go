@@ -25,10 +25,12 @@ func headerOf(t *choirv1.Task, id *identity.Identity) (fedavg.Header, error) {
 	case t.Job == nil || h.Job == "" || t.Job.Name != h.Job:
 		return h, fmt.Errorf("task of round %d has a missing or inconsistent job name", h.Round)
 	case len(t.Plan) != len(h.Plan):
-		return h, fmt.Errorf("task of round %d: the plan digest has an invalid length of %d bytes",
+		return h, fmt.Errorf("task of round %d: the plan digest has an invalid length of %d bytes; "+
+			"expected 32",
 			h.Round, len(t.Plan))
 	case len(t.Model) != 0 && len(t.Model) != len(h.Model):
-		return h, fmt.Errorf("task of round %d: the model id has an invalid length of %d bytes",
+		return h, fmt.Errorf("task of round %d: the model id has an invalid length of %d bytes; "+
+			"expected 32",
 			h.Round, len(t.Model))
 	}
 	copy(h.Plan[:], t.Plan)

@@ -67,8 +67,8 @@ func (p Dir) Write(name string, offset int, b []byte) bool {
 	return true
 }
 
-// LinkOrWrite stores body under name. If the directory from already has that file, it creates a
-// hard link instead of writing a copy.
+// LinkOrWrite stores body in the named file. If the other directory (from) already has a file of
+// that name, LinkOrWrite creates a hard link instead of writing a copy.
 func (p Dir) LinkOrWrite(name string, body []byte, from Dir) {
 	p.Remove(name)
 	if from.dir == "" || os.MkdirAll(p.dir, 0o700) != nil ||
@@ -94,15 +94,16 @@ func (p Dir) Read(name string) []byte {
 	return body
 }
 
-// Peek is like Read but does not modify the file. damage is the file offset of the first damaged
-// segment, or -1 if there is none.
+// Peek is like Read but does not modify the file. Its second result is the file offset of the first
+// damaged segment, or -1 if there is none.
 func (p Dir) Peek(name string) (body []byte, damage int) {
 	damage = -1
 	if p.dir == "" {
 		return nil, damage
 	}
 	path := filepath.Join(p.dir, name)
-	// the previous task's model may not have been garbage-collected yet
+	// Free unused memory before reading a large file. The previous task's model may not have been
+	// garbage-collected yet.
 	if info, err := os.Stat(path); err == nil {
 		memory.Release(int(min(info.Size(), memory.LargeBytes)))
 	}

@@ -29,8 +29,9 @@ import (
 // Config holds the node owner's settings for personal models.
 type Config struct {
 	Dir string // the node's directory
-	// Personalise enables or disables personal models. If it is nil, each release's job decides,
-	// except that they are disabled if the node's rows are privacy-protected.
+	// Personalise enables or disables personal models. If it is nil and the node's rows are
+	// privacy-protected, personal models are disabled. If it is nil and they are not, each
+	// release's job decides.
 	Personalise *bool
 	Protects    bool // whether the node's policy requires differential privacy
 }
@@ -106,8 +107,8 @@ func (a *Adapter) wants(release *model.Model, version uint64) bool {
 }
 
 // Suspend destroys all personal models, and prevents training until resume is called. Every erasure
-// calls it, whether or not the node has rows of the customer. Otherwise, a change in predictions
-// would reveal that it had.
+// calls Suspend, even if the node has no rows of the customer. Otherwise, a change in predictions
+// would reveal that the node had such rows.
 func (a *Adapter) Suspend() (resume func(), err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -143,8 +144,8 @@ func (a *Adapter) isCurrent(e *entry) bool {
 // created.
 func (e *entry) isErased() bool { return e.source != nil && e.source.Erased() }
 
-// keepOnly removes the entries for which keeps returns false, and destroys every saved model that
-// does not belong to a remaining entry. The caller must hold mu.
+// keepOnly keeps the entries that the callback selects and removes the others. It destroys every
+// saved model that does not belong to a remaining entry. The caller must hold mu.
 func (a *Adapter) keepOnly(keeps func(*entry) bool) error {
 	next := maps.Clone(*a.entries.Load())
 	maps.DeleteFunc(next, func(_ string, e *entry) bool { return !keeps(e) })

@@ -138,7 +138,7 @@ func TestAModelLearnsFromTheRowsOfItsRelease(t *testing.T) {
 		time.Sleep(10 * day)
 		newest := review.Window{At: time.Now().UnixMilli(), Newest: review.WholePPM / 4}
 		s.serve(acceptance.Basis{Train: newest, Validation: newest})
-		s.want(time.Second, "the job detected concept drift, and the node's rows predate it")
+		s.want(time.Second, "the job detected concept drift, and the node's rows are from before the drift")
 		s.add(100)
 		// the 100 new rows plus a quarter of the 375 older ones
 		s.want(2*checkInterval, "trained on 194 rows")

@@ -121,8 +121,8 @@ func (a *Adapter) retrain(ctx context.Context, used inference.ModelInUse, releas
 	}
 }
 
-// begin registers abort as the way to cancel the next training run, and reports whether training
-// may start.
+// begin registers the function that cancels the next training run, and reports whether training may
+// start.
 func (a *Adapter) begin(abort context.CancelCauseFunc) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -145,7 +145,8 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 	own := personal.NewExamples(release, a.Server.Predictor(release))
 	training, validation := own.Capacity(a.Evaluator.Examples.Budget().ForPersonalization())
 	if validation == 0 {
-		e.reason = "a personal model needs more memory; raise memory in the node's configuration"
+		e.reason = "a personal model needs more memory; increase the memory setting in the node's " +
+			"configuration"
 		return nil
 	}
 	if training, validation, err = limitRows(rows, training, validation); err != nil {
@@ -156,7 +157,7 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 		e.reason = "the node has no training rows for the model"
 		return nil
 	case validation == 0 && basis.FollowsDrift():
-		e.reason = "the job detected concept drift, and the node's rows predate it"
+		e.reason = "the job detected concept drift, and the node's rows are from before the drift"
 		return nil
 	}
 	done, err := a.Evaluator.Claim(ctx, own.Bytes(training+validation), yield)

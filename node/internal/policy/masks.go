@@ -61,8 +61,9 @@ func (p Rules) AllowsUpdates(job mechanism.Masks) error {
 	return nil
 }
 
-// AllowsSchema returns an error if the node has pinned peers and the job's schema is narrower than
-// the table's, unless the node owner has declared that schema or imported rows with it.
+// AllowsSchema applies only to a node with pinned peers. It returns an error if the job's schema is
+// narrower than the table's, meaning that it has smaller ranges or fewer categories. A narrower
+// schema is allowed if the node owner has declared it or has imported rows with it.
 //
 // An update's weight is public and counts the rows that fit the job's schema. A coordinator that
 // could choose ranges and categories freely could therefore query how many rows fall within them.
@@ -81,7 +82,7 @@ func (p Rules) AllowsSchema(table *store.Store, job *schemas.Schema) error {
 }
 
 // isNarrower reports whether any column of s has fewer categories or a smaller range than the same
-// column in own.
+// column in the table's schema (own).
 func isNarrower(s, own *schemas.Schema) bool {
 	return slices.ContainsFunc(s.Columns, func(c schemas.Column) bool {
 		return slices.ContainsFunc(own.Columns, func(o schemas.Column) bool {
@@ -92,7 +93,7 @@ func isNarrower(s, own *schemas.Schema) bool {
 }
 
 // Demand returns the policy's requirements for a job's secure aggregation groups. It rereads the
-// peers file on every call. key is the node's own key, which does not count as a peer.
+// peers file on every call. The key argument is the node's own key, which does not count as a peer.
 func (p Rules) Demand(job fedavg.Privacy, key ed25519.PublicKey) (d secagg.Demand, err error) {
 	m := p.Masks()
 	if p.pinned() && job.Noise == mechanism.SharedNoise {
@@ -126,8 +127,8 @@ func (p Rules) AdmitMasks(job fedavg.Privacy, key ed25519.PublicKey) error {
 }
 
 // checkPeerCount returns an error if too few peers are pinned for any group to satisfy the policy.
-// Each unpinned member counts as a colluder and raises the threshold by one, so only the node and
-// its pinned peers help to reach it.
+// Each unpinned member counts as a colluder and raises the threshold by one. Adding unpinned
+// members therefore never helps a group to reach the threshold.
 func checkPeerCount(d secagg.Demand) error {
 	if need := d.HideAmong + d.Colluders - 1; d.Peers != nil && len(d.Peers) < need {
 		return Forbidden("pins too few peers for hide_among: %d and colluders: %d; policy.peers lists "+

@@ -19,7 +19,7 @@ import (
 
 // Policy restricts the jobs in which a node participates. The zero value allows all jobs.
 type Policy struct {
-	// set to example to allow only differentially private jobs; implied by epsilon or user
+	// the value "example" allows only differentially private jobs; implied by epsilon or user
 	Protect string `json:"protect,omitempty" yaml:"protect"`
 	// column that identifies the users whom jobs must protect; if unset, jobs must protect
 	// individual rows
@@ -32,13 +32,13 @@ type Policy struct {
 	// holds only if the pinned peers are honest; this requires peers. With own, they cost the
 	// higher epsilon that holds without honest peers
 	Noise string `json:"noise,omitempty" yaml:"noise" usual:"own"`
-	// set to allow to accept HTTP rows and feedback without a key even though epsilon is counted
+	// the value "allow" accepts HTTP rows and feedback without a key even though epsilon is counted
 	// per row; a row that is sent twice then spends epsilon twice
 	Keyless string `json:"keyless,omitempty" yaml:"keyless" usual:"refuse"`
 	// the node declines jobs whose minimum_cohort is smaller
 	MinimumCohort uint32 `json:"minimum_cohort,omitempty" yaml:"minimum_cohort"`
-	// set to masked to allow only jobs with secure aggregation; implied by hide_among, colluders or
-	// peers
+	// the value "masked" allows only jobs with secure aggregation; implied by hide_among, colluders
+	// or peers
 	Updates string `json:"updates,omitempty" yaml:"updates"`
 	// the node declines jobs that hide its update among fewer honest nodes than this
 	HideAmong int `json:"hide_among,omitempty" yaml:"hide_among" usual:"2"`
@@ -53,9 +53,10 @@ type Policy struct {
 	MaxShare float64 `json:"max_share,omitempty" yaml:"max_share" usual:"no limit"`
 }
 
-// Overlap returns how to handle an import without a key that overlaps an earlier import. chosen is
-// the node owner's setting. If it is empty and the policy requires differential privacy, such
-// imports are rejected, because each copy of a row would spend epsilon again.
+// Overlap returns how to handle an import that has no key column and overlaps an earlier import.
+// The argument is the node owner's setting. If that setting is empty and the policy requires
+// differential privacy, such imports are rejected, because each copy of a row would spend epsilon
+// again.
 func (p Policy) Overlap(chosen store.Overlap) store.Overlap {
 	if chosen == "" && Rules(p).Protects() {
 		return store.OverlapRefuse

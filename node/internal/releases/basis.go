@@ -9,16 +9,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// basisRetryInterval is the delay before retrying if no coordinator returned the basis of a
-// release.
+// basisRetryInterval is the delay before fetchBases retries a failed request.
 const basisRetryInterval = 10 * time.Minute
 
-// fetchBases requests the acceptance.Basis of each release in use that has none, because an older
-// version of choir fetched the release or the results file was lost. It returns the maximum time
-// until it should be called again.
+// fetchBases requests the missing acceptance.Basis of each release in use. A Basis determines which
+// rows are used to evaluate the release. It is missing if an older version of choir fetched the
+// release, or if the results file was lost. fetchBases returns the maximum time until it should be
+// called again.
 //
-// A node with protected rows waits for the next release instead, because the request would reveal
-// which release it serves.
+// A node with privacy-protected rows waits for the next release instead, because the request would
+// reveal which release it serves.
 func (f *Follower) fetchBases(ctx context.Context) (wait time.Duration) {
 	wait = math.MaxInt64
 	for _, used := range f.Server.InUse() {

@@ -33,9 +33,10 @@ func (f *Follower) CanarySums() (out []*choirv1.Serving) {
 
 // Servings returns the serving statistics that may be sent to the coordinators.
 //
-// Rejecting a release as worse reveals information about the node's rows. A node that rejected a
-// release therefore reports as if it served that release and received no requests. A node that may
-// not report metrics also reports no requests, because these statistics have no noise added.
+// If a node rejects a release because it performs worse, that reveals information about the node's
+// rows. Such a node therefore reports that it serves the rejected release and has received no
+// requests. A node that is not allowed to report metrics also reports no requests, because these
+// statistics have no noise added.
 func (f *Follower) Servings() []inference.Serving {
 	all := f.Server.Servings()
 	for i, s := range all {

@@ -19,15 +19,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A release contains only the model's head, and refers to its text encoders by digest. Encoders are
-// downloaded in the background. In the meantime the offer waits, and other releases can be
-// installed.
+// A release contains only the layers that follow the text encoders, and refers to the encoders by
+// digest. Encoders are downloaded in the background. In the meantime the offered release waits, and
+// other releases can be installed.
 
 // awaitCheckInterval is how often the follower checks whether a waiting offer can proceed.
 const awaitCheckInterval = 2 * time.Second
 
-// awaitError suspends an offer until changed returns true. The offer causes no requests to
-// coordinators in the meantime.
+// awaitError suspends the installation of an offered release until its changed callback returns
+// true. In the meantime, the node sends no requests for that release to the coordinators.
 type awaitError struct {
 	error
 	changed func() bool
@@ -111,10 +111,10 @@ func (f *Follower) testEncoders(m *model.Model) error {
 		reasons.SelfTestFailed))
 }
 
-// keepEncoders marks the encoders of a release as needed by its model. If alone is true, they
-// replace the model's previous encoders; otherwise both are kept. Callers keep both if protected
-// rows decide which release is served, so that neither memory usage nor a later download reveals
-// the decision.
+// keepEncoders marks the encoders of a release as needed by its model. If the alone argument is
+// true, they replace the model's previous encoders. Otherwise both sets are kept. Callers keep both
+// if the choice between the releases depends on privacy-protected rows, so that neither memory
+// usage nor a later download reveals the choice.
 func (f *Follower) keepEncoders(m *model.Model, alone bool) {
 	k, digests := f.Trainer.Encoders, encodercache.Digests(m.Schema)
 	if k == nil {
@@ -139,8 +139,8 @@ func (f *Follower) loadEncoders(m *model.Model, version uint64) error {
 	return err
 }
 
-// pruneEncoders releases the encoders that were requested for settled offers, or for models that
-// have no saved release.
+// pruneEncoders marks encoders as no longer needed if their offer has been installed or permanently
+// rejected, or if their model has no saved release.
 func (f *Follower) pruneEncoders() {
 	k := f.Trainer.Encoders
 	if k == nil {

@@ -67,7 +67,7 @@ type Follower struct {
 	warned  map[string]bool   // warnings that have already been logged
 	fetched map[string][]byte // per model, a downloaded release that is not yet installed
 	sizes   map[[32]byte]size // memory usage of downloaded files, by blob id
-	loading map[string]int64  // per model, the Size.Loading that is accounted for it
+	loading map[string]int64  // per model, the memory that is budgeted for loading it
 
 	compared      map[string]comparison // per model, the last test of its rejected release
 	retried       time.Time             // when retryRefused last checked for new rows
@@ -88,8 +88,8 @@ func (f *Follower) serves(model string) bool {
 	return f.Models == nil || slices.Contains(f.Models, model)
 }
 
-// HandlePollReply processes the offers and canaries in a poll reply. named holds the model versions
-// that the poll reported.
+// HandlePollReply processes the offers and canaries in a poll reply. The first argument holds the
+// model versions that the node reported in the poll.
 func (f *Follower) HandlePollReply(named map[string]uint64, reply *choirv1.PollReply) {
 	f.offers.update(named, reply, f.rosterVersion())
 	f.trackCanaries(reply.Canaries)
@@ -211,7 +211,8 @@ func (f *Follower) Apply(ctx context.Context, ref *choirv1.ReleaseRef) (settled 
 		f.Refusals.Inc()
 		f.warnOnce(ref, "release rejected; the previous release stays in use", "error", err)
 	}
-	// these conditions can clear
+	// Do not skip a release permanently for lack of memory or of an encoder, because both can be
+	// temporary.
 	if transport.IsPermanent(err) && !errors.Is(err, errTooLarge) && !isAwaiting(err) {
 		f.Server.Skip(ref.Model, ref.Version)
 	}

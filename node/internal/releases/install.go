@@ -33,8 +33,8 @@ import (
 func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	again := f.offers.isRepeated(ref)
 	if version, ok := f.Server.Versions()[ref.Model]; ok && ref.Version <= version && !again {
-		return fmt.Errorf("this node has already seen version %d, but a coordinator offered a version "+
-			"that is not newer", version)
+		return fmt.Errorf("a coordinator offered an outdated release; expected a version newer than "+
+			"%d, which this node has already seen", version)
 	}
 	var rel *audit.Released
 	c, head := candidate{ReleaseRef: ref}, f.Witness.Request()
@@ -100,9 +100,9 @@ func (f *Follower) localCopy(rel *audit.Released, v *audit.Variant) []byte {
 	if body := f.fetched[rel.Model]; blob.ID(body) == v.Blob {
 		return body
 	}
-	// A rollback may restore the model that the node already serves. A node with protected rows
-	// downloads it anyway, because skipping the download would reveal that it rejected the release
-	// in between.
+	// A rollback may restore the model that the node already serves. A node with privacy-protected
+	// rows downloads the model anyway. Skipping the download would reveal that the node had
+	// rejected the release that is being rolled back.
 	if body, ok := f.savedModel(rel.Model, v); ok && !f.Trainer.ProtectsRows() {
 		return body
 	}
@@ -236,8 +236,8 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 			return err
 		}
 		defer os.Remove(staged)
-		// A kept file is not marked: a later release may already be verified, and reporting an
-		// earlier version would reveal the rejection.
+		// Do not mark a previously rejected release as verified again. A later release may already
+		// be verified, and reporting an earlier version would reveal the rejection.
 		f.offers.markVerified(ref)
 	}
 	hidden := !c.rollback && f.countCandidate(m.Name, s)
@@ -256,7 +256,7 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	}
 	if worse != nil {
 		f.compared[m.Name] = comparison{rows: rows, at: time.Now()}
-		_ = osfile.Rename(staged, f.refusedPath(m.Name)) // retry handles a missing file
+		_ = osfile.Rename(staged, f.refusedPath(m.Name)) // Follower.retry copes if this fails
 		return worse
 	}
 	f.Evaluator.RecordServing(m, c.basis)
@@ -273,8 +273,8 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 }
 
 // verify returns an error if a model fails its self-test, predicts a different label or performs
-// worse than the one in use. Each test creates a predictor, so verify first frees the memory of the
-// file or of the previous predictor.
+// worse than the one in use. Each of these tests creates a predictor. Before each test, verify
+// frees the memory that the model file or the previous predictor used.
 func (f *Follower) verify(m *model.Model, c candidate, s size) error {
 	collect := func() { f.pool().Budget().Collect(s.Served) }
 	collect()

@@ -364,8 +364,8 @@ func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 				liar.OnRelease = honest // now it offers a genuine but old release
 				s.Add(t, old, 1)
 				if n.Apply(t.Context(), fedtest.Ref("toy", 1)) ||
-					p.Log.Count("already seen version 2, but a coordinator offered a version that is not "+
-						"newer") == 0 {
+					p.Log.Count("a coordinator offered an outdated release; expected a version newer "+
+						"than 2,") == 0 {
 					t.Errorf("an older release is taken: %s", p.Log)
 				}
 				serves(t, n, good, 2)

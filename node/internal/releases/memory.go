@@ -21,14 +21,15 @@ import (
 )
 
 // Served models count towards the node's memory limit, and this accounting affects what the node
-// downloads, declines and reports. If the node's rows are protected, the accounting must not reveal
-// which release they caused the node to keep. Each model is therefore counted at the size of the
-// largest release that the node might be serving.
+// downloads, declines and reports. The node's rows determine whether it accepts a new release or
+// keeps the old one. If the rows are privacy-protected, the accounting must not reveal that choice.
+// Each model is therefore counted at the size of the largest release that the node might be
+// serving.
 
 type size = acceptance.Size
 
-// sizeOf returns the memory usage of the model in a file. During loading, the model is in memory
-// together with first its file, and then one predictor at a time.
+// sizeOf returns the memory usage of the model in a file. During loading, memory first holds the
+// model and its file. It then holds the model and one predictor at a time.
 func sizeOf(file []byte) (size, error) {
 	m, err := model.MemoryOf(file)
 	predictor := m.Predictor + m.Workspace
@@ -54,8 +55,8 @@ func estimateSize(rel *audit.Released, v *audit.Variant) size {
 func (f *Follower) pool() *examples.Pool { return f.Evaluator.Examples }
 
 // memoryNeeded returns the total memory for all models while a release of the given model is
-// loading. If successor is true, it includes enough memory to load the following release while this
-// one is served.
+// loading. If the successor argument is true, the total also leaves enough memory to load the next
+// release while this release is served.
 func (f *Follower) memoryNeeded(model string, s size, successor bool) int64 {
 	own, others := f.pool().Served(model)
 	if successor {
@@ -71,9 +72,9 @@ func (f *Follower) fits(model string, s size, successor bool) bool {
 // errTooLarge indicates that a variant does not fit in the node's memory.
 var errTooLarge = errors.New("the release does not fit in the node's memory")
 
-// tryVariants calls take with the preferred variant of a release, and then with smaller ones, until
-// one fits in memory. Every variant except the smallest must also leave enough memory to load the
-// next release, so that a node does not alternate between variants.
+// tryVariants passes the preferred variant of a release to the callback, and then smaller ones,
+// until one fits in memory. Every variant except the smallest must also leave enough memory to load
+// the next release, so that a node does not alternate between variants.
 func (f *Follower) tryVariants(
 	rel *audit.Released, wanted *audit.Variant, take func(v *audit.Variant, successor bool) error,
 ) error {
@@ -207,9 +208,10 @@ func (f *Follower) claim(ctx context.Context, bytes int64) (done func(), err err
 	}
 }
 
-// countCandidate accounts for a new release's memory before the node's rows determine whether it
-// replaces the release in use. It does so, and returns true, only if the rows are protected and a
-// release is already in use. The accounted size must then not change with the outcome.
+// countCandidate charges a new release's memory to the budget before the release is evaluated on
+// the node's rows. The charge must then stay the same whether the release is accepted or rejected.
+// This applies only if the rows are privacy-protected and a release is already in use. Otherwise
+// countCandidate does nothing and returns false.
 func (f *Follower) countCandidate(name string, s size) (hidden bool) {
 	own, _ := f.pool().Served(name)
 	if own == 0 || !f.Trainer.ProtectsRows() {
@@ -227,9 +229,9 @@ func (f *Follower) count(name string, s size) {
 	f.loading[name] = s.Loading
 }
 
-// countServed accounts for the memory of a model's release whose use is not secret. The zero size
-// means that no release is in use. If this frees memory, it retries other models' releases that did
-// not fit.
+// countServed charges the memory of a model's served release to the budget, if the choice of
+// release need not be hidden from the coordinators. The zero size means that no release is in use.
+// If this frees memory, countServed retries other models' releases that did not fit.
 func (f *Follower) countServed(name string, s size) {
 	was, _ := f.pool().Served(name)
 	f.count(name, s)
@@ -251,16 +253,16 @@ func (f *Follower) countRecalled() {
 	}
 }
 
-// isHidden reports whether protected rows determined which release of a model is in use, in which
-// case the coordinators must not learn which one it is.
+// isHidden reports whether the coordinators must not learn which release of a model is in use. That
+// is the case if the choice depended on privacy-protected rows.
 func (f *Follower) isHidden(name string) bool {
 	_, hidden := f.Evaluator.Largest()[name]
 	return hidden
 }
 
-// retryFallbacks retries the releases that are served in a smaller variant for lack of memory,
-// skipping the model named except. It also skips hidden releases (see isHidden), because requesting
-// a release reveals that it is in use.
+// retryFallbacks retries the releases that are served in a smaller variant for lack of memory. It
+// skips the model that the argument names. It also skips hidden releases (see isHidden), because
+// requesting a release reveals that it is in use.
 func (f *Follower) retryFallbacks(except string) {
 	for _, m := range f.Server.InUse() {
 		if m.Name != except && f.isFallback(m.Variant) && !f.isHidden(m.Name) {
@@ -269,8 +271,8 @@ func (f *Follower) retryFallbacks(except string) {
 	}
 }
 
-// isFallback reports whether the node can only be serving this variant for lack of memory, rather
-// than because variantOf selected it.
+// isFallback reports whether lack of memory is the only possible reason for serving the given
+// variant. It returns false for any variant that variantOf could have selected.
 func (f *Follower) isFallback(variant string) bool {
 	return variant != f.Variant && variant != model.VariantFloat32 &&
 		(variant != model.VariantInt8 || f.Variant == model.VariantFloat32)

@@ -69,9 +69,9 @@ func (o *offers) onChange(f func()) {
 	o.cancelPoll = f
 }
 
-// update queues the releases in a poll reply. named holds the model versions that the poll
-// reported. It drops failed offers that the coordinators have withdrawn, and ends the backoff of
-// the others if the roster has changed.
+// update queues the releases in a poll reply. Its first argument holds the model versions that the
+// node reported in the poll. It drops failed offers that the coordinators have withdrawn. If the
+// roster has changed, it ends the backoff of the other failed offers.
 func (o *offers) update(named map[string]uint64, reply *choirv1.PollReply, roster uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -90,9 +90,9 @@ func (o *offers) update(named map[string]uint64, reply *choirv1.PollReply, roste
 	o.roster = roster
 }
 
-// queue adds an offer. A rollback interrupts the download in progress. Other releases wait for it
-// to finish, because they may arrive faster than the connection can download them. o.mu must be
-// held.
+// queue adds an offer. A rollback interrupts the download in progress. Any other release waits for
+// that download to finish, because new releases may arrive faster than the node can download them.
+// o.mu must be held.
 func (o *offers) queue(ref *choirv1.ReleaseRef, rollback bool) {
 	one := &offer{ReleaseRef: ref}
 	at := len(o.all)
@@ -119,8 +119,8 @@ func (o *offers) queue(ref *choirv1.ReleaseRef, rollback bool) {
 	}
 }
 
-// next returns the next release to install, and registers interrupt to be called if a rollback
-// arrives. If nothing is queued, it returns the time until it should be called again.
+// next returns the next release to install, and registers a callback to be called if a rollback
+// arrives. If nothing is queued, it returns the time until next should be called again.
 func (o *offers) next(interrupt func()) (_ *choirv1.ReleaseRef, wait time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

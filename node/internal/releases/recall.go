@@ -59,9 +59,9 @@ func (f *Follower) HandleRecall(ctx context.Context, o *audit.Order, _ []byte) (
 }
 
 // stopServing removes a recalled release from the prediction server. If the node had rejected a
-// later release as worse, it now installs that release. It requests the release again, unless the
-// request would reveal information about protected rows. In that case, retryRefused installs it
-// from the kept file.
+// later release as worse, it now installs that later release. Normally the node requests it again
+// from the coordinators. If the rows are privacy-protected, such a request would reveal information
+// about them, so retryRefused installs the release from the kept file instead.
 func (f *Follower) stopServing(o *audit.Order) {
 	if f.Server == nil || !f.Server.Recall(o) {
 		return

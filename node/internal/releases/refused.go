@@ -29,11 +29,12 @@ func (f *Follower) refusedPath(model string) string { return f.releasePath(model
 type comparison struct {
 	rows  acceptance.TableVersion
 	at    time.Time     // when the evaluation ended
-	delay time.Duration // minimum time until the next one, as each can block tasks
+	delay time.Duration // minimum time until the next evaluation, which can block tasks
 }
 
 // isOutdated reports whether repeating the comparison could give a different result. That is the
-// case if the rows have changed or, after concept drift, if old rows may have aged out.
+// case if the rows have changed. After concept drift, it is also the case once a day has passed,
+// because old rows may have aged out.
 func (c comparison) isOutdated(rows acceptance.TableVersion, b acceptance.Basis) bool {
 	age := time.Since(c.at)
 	return age >= c.delay && (rows != c.rows || b.FollowsDrift() && age >= 24*time.Hour)
@@ -58,7 +59,7 @@ func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 		wait = retryCheckInterval - time.Since(f.retried)
 		last, tried := f.compared[name]
 		rows := f.Evaluator.TableVersion(name)
-		// try once: rows is constant without a release
+		// If no release is in use, the table version never changes, so the node tries only once.
 		lost := used == nil && (!tried || rows != last.rows)
 		if lost || due && last.isOutdated(rows, f.Evaluator.RefusedBasis(name)) && !f.Paused() {
 			f.compareAgain(ctx, &choirv1.ReleaseRef{Model: name, Version: r.Release}, rows)
@@ -85,7 +86,7 @@ func (f *Follower) compareAgain(
 func (f *Follower) retry(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	path := f.refusedPath(ref.Model)
 	version, id := releaseHeader(path)
-	if version != ref.Version { // recalled, or rejected by an older version that kept no file
+	if version != ref.Version { // recalled, or an older version of choir kept no file
 		return f.fetchAgain(ref)
 	}
 	s, measured := f.sizes[id]

@@ -84,9 +84,9 @@ func (f *Follower) ModelReports(verifiedOnly bool) (reports []*choirv1.ModelRepo
 }
 
 // modelReport reports which release of a model the node serves, and why it does not serve a newer
-// one. Keeping an older release reveals information about the node's rows. If verifiedOnly is true,
-// the report therefore names the latest verified release instead, and omits the variant, which
-// could identify the release.
+// one. Keeping an older release reveals information about the node's rows. To hide that, set
+// verifiedOnly. The report then names the latest verified release instead, and omits the variant,
+// which could identify the release.
 func (f *Follower) modelReport(
 	name string, newer *offer, verified uint64, verifiedOnly bool,
 ) *choirv1.ModelReport {

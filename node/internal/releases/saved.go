@@ -49,7 +49,7 @@ func (f *Follower) savedPath(model, variant string) string {
 	return f.replacementPath(model)
 }
 
-// removeSaved removes a model's saved files, except the one at the path except.
+// removeSaved removes a model's saved files, but keeps the file at the given path.
 func (f *Follower) removeSaved(model, except string) {
 	paths := []string{f.releasePath(model), f.replacementPath(model), f.refusedPath(model)}
 	for _, path := range paths {

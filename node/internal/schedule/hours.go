@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// hours is the part of the day in which a node trains: from the hour from, up to but excluding the
-// hour to. The range may span midnight. The zero value means the whole day.
+// hours is the part of the day in which a node trains. The start hour (from) is inclusive, and the
+// end hour (to) is exclusive. The range may span midnight. The zero value means the whole day.
 type hours struct {
 	from, to int
 	zone     *time.Location // nil means the machine's time zone

@@ -111,9 +111,9 @@ func (s *Schedule) Unchanged() context.Context {
 	return s.untilChange.get()
 }
 
-// UntilPause runs work with a context that is cancelled when the mode changes to Paused. If work
-// then fails, UntilPause returns ErrPaused. Work that starts during a pause is not cancelled,
-// because it may only need to deliver a finished update.
+// UntilPause calls the work function with a context that is cancelled when the mode changes to
+// Paused. If the function then fails, UntilPause returns ErrPaused. A call that starts during a
+// pause is not cancelled, because it may only need to deliver a finished update.
 func (s *Schedule) UntilPause(ctx context.Context, work func(context.Context) error) error {
 	s.mu.Lock()
 	working := s.untilPause.get()
@@ -128,7 +128,8 @@ func (s *Schedule) UntilPause(ctx context.Context, work func(context.Context) er
 	return err
 }
 
-// renewableContext returns the same context until end cancels it, and then creates a new one.
+// renewableContext holds a cancellable context. After the end method cancels it, the next call to
+// get creates a new one.
 type renewableContext struct {
 	ctx    context.Context
 	cancel context.CancelFunc

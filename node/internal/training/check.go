@@ -165,8 +165,8 @@ func (w *Trainer) schemaMismatch(job *Spec, want *schemas.Schema, how string) er
 }
 
 // CheckFile returns an error if a model file of the given size does not fit in the node's memory.
-// It requires twice the size, because frozen tensors are copied out of the file and the job does
-// not state their size.
+// It requires memory for twice the file size. Frozen tensors are copied out of the file, and the
+// job does not state how large they are.
 func (w *Trainer) CheckFile(bytes int64) error {
 	return refusalOf(w.Examples.CheckModel(2*bytes, 0))
 }

@@ -7,7 +7,8 @@ import (
 	"choir.example/node/internal/columncheck"
 )
 
-// countColumns returns the per-column data validation counts that the node contributes to a review.
+// countColumns counts, per column, the values that do not fit the job's schema or statistics. The
+// counts are part of the node's review (see package review).
 func (w *Trainer) countColumns(s *ParsedJob, stats *schemas.Statistics) ([]int64, error) {
 	counts, err := columncheck.CountExcluded(w.rows.Snapshot(), s.Schema)
 	if err != nil {

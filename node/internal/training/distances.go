@@ -14,11 +14,12 @@ import (
 type comparer struct {
 	layout        gate.Layout
 	full, current *gate.Recorder  // full is nil when the next candidate is a full model
-	distances     []gate.Distance // distances from full of the variants seen so far
+	distances     []gate.Distance // each variant's distance from the full model so far
 	scalars       []int64
 }
 
-// wrap returns a predictor that records the predictions of p for c. If c is nil, it returns p.
+// wrap returns a predictor that calls p and records its predictions in the comparer. If c is nil,
+// it returns p.
 func (c *comparer) wrap(m *model.Model, p task.Predictor) task.Predictor {
 	if c == nil {
 		return p
@@ -40,8 +41,9 @@ func (c *comparer) next() {
 	}
 }
 
-// compare is like evaluateModel, but also compares the model's predictions with those of its full
-// model. A reviewed model is run twice, because a review reads different rows in a different order.
+// compare is like evaluateModel, but also compares a variant's predictions with those of the full
+// model. If the model is also reviewed (see package review), it is run twice, because a review
+// reads different rows in a different order.
 func (w *Trainer) compare(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, reviewed bool, r *reviewer,
 ) (e model.Evaluation, err error) {

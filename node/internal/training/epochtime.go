@@ -33,8 +33,8 @@ func (p *epochTimes) begin(now func() time.Time) {
 }
 
 // plan returns the number of epochs to train; 0 means the number that the job specifies. If there
-// is not enough time for all epochs and the strategy accepts partial work, it returns as many as
-// fit, but at least one.
+// is not enough time for all epochs and the strategy accepts partial work, plan returns as many
+// epochs as fit, but at least one.
 func (p *epochTimes) plan(t *choirv1.Task, s *ParsedJob) int {
 	if p.now == nil {
 		return 0

@@ -18,7 +18,7 @@ import (
 // node's rows goes through it.
 type guard interface {
 	// admit returns an error if the node lacks the privacy budget for a job, or if the row count
-	// that it has reported is too low.
+	// that the node has reported is too low for the job.
 	admit(w *Trainer, job *Spec) error
 	// checkCount returns an error if a job requires more rows than the node has.
 	checkCount(w *Trainer, job *Spec, schema *schemas.Schema) error

@@ -16,8 +16,9 @@ type Host interface {
 	Take(ctx context.Context) (*Slot, error)
 	// Run calls compute and waits for it to return.
 	Run(compute func())
-	// Computed receives the result of a task. u is valid only during the call. If substitute is not
-	// nil, the trainer releases its slot and uses the result of substitute instead.
+	// Computed receives the result of a task. u is valid only during the call. If Computed returns
+	// a function, the trainer releases its slot, calls that function, and uses the function's
+	// result instead of its own.
 	Computed(t *choirv1.Task, u *fedavg.Update,
 		err error) (substitute func(context.Context) (*fedavg.Update, error))
 	// Return frees the slot.
@@ -25,8 +26,8 @@ type Host interface {
 }
 
 // Tensors controls how a node trains on its slot's examples in a round. It returns the number of
-// epochs, or 0 for the number that the job specifies. If absent is not empty, the node declines the
-// task with that reason.
+// epochs, or 0 for the number that the job specifies. If the second result is not empty, the node
+// declines the task with that text as the reason.
 type Tensors func(job string, round uint64) (epochs int, absent string)
 
 // localHost is the Host for a node that does not share its slot. It trains at low CPU priority.

@@ -10,8 +10,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// paidFile returns the name of the file that caches a job's last noised update. Another attempt at
-// the same round reuses the update and spends no further privacy budget.
+// paidFile returns the name of the file that caches a job's last noised update, for which privacy
+// budget has already been spent. Another attempt at the same round reuses the update and spends no
+// further budget.
 func paidFile(job string) string { return "paid-" + jobFile(job) }
 
 // paidFor returns the cache key of a noised update. Tasks with the same key can reuse the update.
@@ -27,10 +28,10 @@ func paidFor(t *choirv1.Task) string {
 	return tasks
 }
 
-// savePaidUpdate caches a noised update, with the strategy's state in rest. After a failed
-// training, update is empty and rest is the error text.
+// savePaidUpdate caches a noised update. The rest argument is normally the strategy's state. After
+// a failed training, the update is empty and the rest argument is the error text.
 //
-// Nothing is cached if nodes each add only a share of the noise. Such an update may be used in only
+// Nothing is cached if each node adds only a share of the noise. Such an update may be used in only
 // one sum, because across two sums the other nodes' noise would average out.
 func (w *Trainer) savePaidUpdate(t *choirv1.Task, s *ParsedJob, update, rest []byte) error {
 	if mechanism.SharesNoise(s.Privacy) {

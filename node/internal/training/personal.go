@@ -11,8 +11,9 @@ import (
 // any other state of its trainer.
 func personalFile(job string) string { return "personal-" + jobFile(job) }
 
-// previousPersonalFile returns the name of the file that holds the number of the last round trained
-// (8 bytes), followed by the contents of personalFile from before that round.
+// previousPersonalFile returns the name of the file that holds a job's previous personal state. The
+// file starts with the number of the last round trained (8 bytes). The rest is the content that
+// personalFile had before that round.
 func previousPersonalFile(job string) string { return "personal-previous-" + jobFile(job) }
 
 // loadPersonal returns the personal state from which a round starts, or the latest state if round

@@ -22,9 +22,10 @@ import (
 )
 
 // privateGuard is the guard of a differentially private job. It reads rows only through
-// examples.Private, and anything derived from them leaves the node only through package protect. A
-// refusal may depend on the rows only through the noised count, which admit checks, so checkCount
-// does nothing.
+// examples.Private, and anything derived from them leaves the node only through package protect.
+//
+// When the node declines a task, the only information about its rows that it may use is the noised
+// row count. The admit method checks that count, so checkCount does nothing.
 type privateGuard struct{}
 
 func (privateGuard) checkCount(*Trainer, *Spec, *schemas.Schema) error { return nil }
@@ -35,8 +36,8 @@ func (privateGuard) checkRows(w *Trainer, of Requirements) error {
 
 func (privateGuard) publicDifference(*Trainer, string) string { return redactedDifference }
 
-// statePrefix prevents the reuse of state without noise, which an earlier job with the same name
-// may have left.
+// statePrefix marks the saved state as belonging to this private job. An earlier job with the same
+// name may have left state that has no noise, and that state must not be reused.
 func (privateGuard) statePrefix(job *Spec) []byte {
 	return []byte(privatePrefix + budget.AccountKey(job.JobSpec))
 }
@@ -87,8 +88,8 @@ func (w *Trainer) checkBudget(job *Spec, day dp.Day) error {
 }
 
 // checkImports returns an error if the node's imports are unsuitable for a private job. It need not
-// check the user column: the job's schema makes that a required owner column, so rows imported
-// before the table had it are skipped.
+// check the user column, because the job's schema declares it as a required owner column. Rows that
+// were imported before the table had that column are therefore skipped.
 func (w *Trainer) checkImports(job *Spec, schema *schemas.Schema) error {
 	table, err := w.table(schema)
 	if err != nil {
@@ -178,8 +179,8 @@ func (privateGuard) compute(
 		fedavg.EncodeState(w.slot.client.Memory()))
 }
 
-// beginPrivate prepares work for DP-SGD. In a job with a window, each round draws its own noised
-// count, which is included in the round's privacy cost.
+// beginPrivate sets up the work argument for DP-SGD. In a job with a window, each round draws its
+// own noised count, which is included in the round's privacy cost.
 func (w *Trainer) beginPrivate(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, e protect.NoisedStats, rows *examples.Private,
 	work *fedavg.Work,

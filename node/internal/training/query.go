@@ -54,7 +54,8 @@ func (w *Trainer) checkQuery(t Task, s *ParsedJob) error {
 		return err
 	}
 	if t.Kind != choirv1.RoundKind_ROUND_KIND_STATISTICS {
-		return fmt.Errorf("query %s has a round of unexpected kind %v", t.Job.Name, t.Kind)
+		return fmt.Errorf("query %s has a round of kind %v; expected a statistics round",
+			t.Job.Name, t.Kind)
 	}
 	return refusalOf(w.Examples.CheckModel(s.Query.Memory(), w.Sessions.HeldBytes(t.Job.Name)))
 }

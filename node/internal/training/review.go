@@ -16,8 +16,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// reviewer accumulates the node's review as the candidates of an evaluation round are evaluated one
-// at a time.
+// reviewer accumulates the node's review while the candidate models of an evaluation round are
+// evaluated one at a time. A review holds additional statistics that are used to detect concept
+// drift; see package review.
 type reviewer struct {
 	own  review.NodeReview
 	unit *schemas.Statistics // statistics of the first candidate, which set the unit of all losses
@@ -28,7 +29,8 @@ type reviewer struct {
 	comparer comparer
 }
 
-// checkReviewed rejects a task whose review parameters no correct leader would send.
+// checkReviewed rejects a task whose review parameters are invalid. A correctly working leader
+// never sends such a task.
 func checkReviewed(t *choirv1.Task, s *ParsedJob) error {
 	n := len(t.Reviewed)
 	switch {

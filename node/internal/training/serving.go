@@ -17,8 +17,8 @@ import (
 // that the trainer may need to start.
 const predictionTimeout = 30 * time.Second
 
-// Runnable prepares a released model for prediction. It uses choir's built-in layers if possible,
-// and otherwise the external trainer, which must pass probe.
+// Runnable prepares a released model for prediction. It uses choir's built-in layers if possible.
+// Otherwise it uses the external trainer, which it first tests with the probe callback.
 func (w *Trainer) Runnable(
 	m *model.Model, probe func(*outside.Session) error, log *slog.Logger,
 ) (*model.Model, error) {
@@ -53,8 +53,8 @@ func (w *Trainer) Runnable(
 }
 
 // ProbeNew returns a probe that requires one successful prediction before a new release is served.
-// If the trainer is still starting when the probe times out, it continues to start and the release
-// is retried later.
+// If the probe times out while the trainer is still starting, the trainer is left running and the
+// release is retried later.
 func ProbeNew(ctx context.Context) func(*outside.Session) error {
 	return func(s *outside.Session) error {
 		ctx, cancel := context.WithTimeout(ctx, predictionTimeout)
@@ -67,9 +67,10 @@ func ProbeNew(ctx context.Context) func(*outside.Session) error {
 // startup.
 const savedProbeTimeout = 10 * time.Second
 
-// ProbeSaved returns an error if the trainer fails on a saved release. A trainer that is slow or
-// has not started is not an error: it does not show that the release is bad, and a node that cannot
-// reach the coordinators could not fetch the release again.
+// ProbeSaved returns an error if the trainer fails on a saved release. It returns nil if the
+// trainer is slow or has not started, since that does not show that the release is bad. Discarding
+// the release would also leave the node without a model for as long as the coordinators are
+// unreachable.
 func ProbeSaved(s *outside.Session) error {
 	ctx, cancel := context.WithTimeout(context.Background(), savedProbeTimeout)
 	defer cancel()

@@ -23,7 +23,8 @@ func NewTask(t *choirv1.Task) Task {
 	return Task{t, s}
 }
 
-// With returns a Task for whole, which must be a copy of t that differs only in the job's schema.
+// With returns a Task that wraps the given message and reuses the parsed job of t. The message must
+// be a copy of t that differs only in the job's schema.
 func (t Task) With(whole *choirv1.Task) Task {
 	spec := *t.Spec
 	spec.JobSpec = whole.Job

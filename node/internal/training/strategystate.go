@@ -83,9 +83,9 @@ func attemptFile(k *choirv1.RoundKey) string {
 // privatePrefix is the prefix of a private job's saved state.
 const privatePrefix = "private "
 
-// runPrefix follows the guard's prefix in the saved state of a planned run. Coordinators reset
-// their part of the strategy state for each such run, so the node's state from another run would
-// not match.
+// runPrefix marks the saved state of one run of a recurring job. It follows the prefix from
+// guard.statePrefix. Coordinators reset their part of the strategy state for each planned run, so
+// the node's state from another run would not match.
 const runPrefix = "run "
 
 // statePrefixOf returns the prefix of a job's saved state.

@@ -112,9 +112,9 @@ func (w *Trainer) withHashedRowsHint(job *Spec, schema *schemas.Schema, tooFew e
 	return &public
 }
 
-// checkOwners rejects a round of a non-private job with an encoder unless its rows have at least
-// minOwners owners. A window is widened to contain that many rows, but they may belong to fewer
-// owners.
+// checkOwners rejects a round of a non-private job with an encoder unless its rows belong to at
+// least minOwners row owners. The training window is already widened to contain minOwners rows, but
+// several rows may have the same owner.
 func (w *Trainer) checkOwners(s *ParsedJob) error {
 	if !vectors.NeedsEncoder(s.Schema) {
 		return nil

@@ -33,10 +33,10 @@ func (w *Trainer) statistics(ctx context.Context, s *ParsedJob) (*fedavg.Update,
 	return &fedavg.Update{Scalars: sums, Weight: rows}, nil
 }
 
-// train runs local training. begin sets the model and the examples in the work, and returns the
-// model's evaluation before training. The returned update contains the delta on the job's
-// quantisation grid, and any other values that the strategy sends. The job's guard settles the
-// outcome before anything is saved or reported.
+// train runs local training. The begin callback stores the model and the examples in a fedavg.Work,
+// and returns the model's evaluation before training. The returned update contains the delta on the
+// job's quantisation grid, and any other values that the strategy sends. The outcome passes through
+// guard.settle before anything is saved or reported.
 func (w *Trainer) train(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 	begin func(*fedavg.Work) (model.Evaluation, error),
@@ -135,8 +135,8 @@ func (w *Trainer) runValidation(
 	return updatecodec.EvaluationForProtocol(t.Protocol, measured, e), cmp.Or(err, p.Err())
 }
 
-// globalModel fetches the model to train. In protocol V1, the statistics of a multiclass model are
-// in a separate blob.
+// globalModel fetches the model to train. In protocol version 1, the statistics of a multiclass
+// model are in a separate blob.
 func (w *Trainer) globalModel(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 ) (*model.Model, error) {
@@ -269,8 +269,9 @@ func (w *Trainer) evaluateCandidate(
 	return w.evaluateModel(ctx, t, s, m)
 }
 
-// fetchModel fetches and decodes a model. If the model has a schema, it must equal the job's. If
-// older is true, a schema that is compatible with the job's rows is also accepted.
+// fetchModel fetches and decodes a model. If the model has a schema, it must equal the job's
+// schema. If the older argument is true, an earlier schema that is compatible with the job's rows
+// is also accepted.
 func (w *Trainer) fetchModel(
 	ctx context.Context, id []byte, schema *schemas.Schema, older bool,
 ) (*model.Model, error) {

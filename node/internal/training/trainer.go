@@ -56,7 +56,8 @@ type Trainer struct {
 	Columns       *columncheck.Watch  // may be nil
 	Encoders      *encodercache.Cache // may be nil
 	Records       *masking.Records    // may be nil
-	// their pending updates count against the memory budget; may be nil
+	// Sessions holds the masked rounds, whose pending updates count against the memory budget. It
+	// may be nil.
 	Sessions *masking.Sessions
 
 	// Fetch returns a blob to which a task of the job refers.
@@ -120,8 +121,8 @@ func (w *Trainer) parseJob(job *Spec) (*ParsedJob, error) {
 	return s, nil
 }
 
-// Work computes the update for a task and calls use with it and the round's encoding. The update is
-// valid until use returns.
+// Work computes the update for a task, and passes the update and the round's encoding to the
+// callback. The update is valid until the callback returns.
 func (w *Trainer) Work(
 	ctx context.Context, t Task, use func(*fedavg.Update, updatecodec.Encoding) error,
 ) error {
@@ -161,7 +162,8 @@ func (w *Trainer) Work(
 		return fmt.Errorf("round %d of job %s: %w", t.Key.GetRound(), t.Job.Name, err)
 	}
 	if w.Host == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && !s.Masks().On {
-		// the buffer holds the update, which only a masked round needs after this point
+		// The file's buffer holds the update. It can be recycled, because only a masked round needs
+		// the update after this point.
 		memory.Reuse(w.file)
 	}
 	return nil
@@ -231,9 +233,9 @@ func (w *Trainer) computeOnce(
 	return u, err
 }
 
-// minEvalRows is the minimum number of validation rows in a window. With fewer, a node could almost
-// never detect that a model is worse. With more, small nodes would have to evaluate on rows from
-// long before a concept drift.
+// minEvalRows is the minimum number of validation rows in a window. With a lower minimum, a node
+// could almost never detect that a model is worse. With a higher one, small nodes would have to
+// evaluate on rows from long before a concept drift.
 const minEvalRows = 5
 
 // applyWindows applies a task's training and evaluation windows to the reader. The training window

@@ -40,9 +40,9 @@ func (w *Trainer) Weigh(
 // windows: coordinators can choose windows freely, so a weight that depended on them would let
 // coordinators count individual rows.
 //
-// weight_cap by itself limits neither tallies nor evaluations. If the node owner limits the node's
-// share, a tally therefore reads at most weight_cap rows, and an evaluation reads the same fraction
-// of the validation rows.
+// By itself, weight_cap does not limit evaluations or tallies (the sums over rows from which models
+// such as trees learn). If the node owner limits the node's share of a sum, a tally therefore reads
+// at most weight_cap rows. An evaluation reads the same fraction of the validation rows.
 func (w *Trainer) countWeightRows(t *choirv1.Task, s *ParsedJob) error {
 	if !s.Masks().On || s.spec.IsPrivate() {
 		return nil
@@ -61,10 +61,12 @@ func (w *Trainer) countWeightRows(t *choirv1.Task, s *ParsedJob) error {
 }
 
 // boundWindows narrows a task's windows to enforce the node owner's limit on the node's share of a
-// sum. Each peer has at least the window's fraction of its weight in rows within the window. This
-// node therefore sums at most the same fraction of its own weight, however many rows it has
-// received since the window's time. Gradient rounds need no such limit, since a gradient
-// contributes only according to its weight.
+// sum.
+//
+// Suppose that a window selects a fraction f of the rows. Each peer then contributes at least f
+// times its weight in rows. This node therefore contributes at most f times its own weight, even if
+// it has received many rows since the window's reference time. Gradient rounds need no such limit,
+// since a gradient contributes only according to its weight.
 func (w *Trainer) boundWindows(
 	t *choirv1.Task, s *ParsedJob, train, evalWindow review.Window,
 ) (_, _ review.Window) {
