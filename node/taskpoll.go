@@ -24,8 +24,9 @@ type pollResult struct {
 	reply *choirv1.PollReply
 }
 
-// work runs a task and reports whether to poll again immediately. If next is not nil, that poll has
-// already been made, and next is its result.
+// work runs a task and reports whether to poll again immediately. If the node has already made that
+// poll while the task was running, the second result (next) holds its request and reply. Otherwise
+// it is nil.
 func (n *Node) work(
 	ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey,
 ) (again bool, next *pollResult) {
@@ -33,10 +34,10 @@ func (n *Node) work(
 	return n.env.work(n, ctx, t, finished)
 }
 
-// workWhilePolling implements work for a deployed node. While the task runs, the node reports its
-// progress, follows releases and uploads the masked updates of other rounds. It stops the task when
-// the round is over. On a high-latency connection, it polls for the next task while the update is
-// being uploaded.
+// workWhilePolling implements Node.work for a deployed node. While the task runs, the node reports
+// its progress, checks for new releases and uploads the masked updates of other rounds. The node
+// stops the task when the round is over. On a high-latency connection, it polls for the next task
+// while the update is being uploaded.
 func (n *Node) workWhilePolling(
 	ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey,
 ) (ok bool, next *pollResult) {
@@ -136,9 +137,9 @@ func (l *taskPoller) pollDelay(reply *choirv1.PollReply) time.Duration {
 }
 
 // pollForNextTask polls for the next task while an update is being uploaded, until nextPollCtx is
-// cancelled. The last poll may return after the current task has finished. left holds the request
-// fields that the current task provides. over is true if the update has been counted or can no
-// longer be counted.
+// cancelled. The last poll may return after the current task has finished. The left argument holds
+// the poll request fields that the current task provides. The second result (over) is true if the
+// update has been counted or can no longer be counted.
 func (l *taskPoller) pollForNextTask(
 	ctx, nextPollCtx, working context.Context, left *choirv1.PollRequest,
 ) (next *pollResult, over bool) {

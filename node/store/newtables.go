@@ -11,9 +11,9 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// unfinishedFile is the name of a marker file in TablesDir, to which a random extension is added.
-// While the marker exists, directories with the same extension are not treated as tables. Removing
-// the marker commits all of them atomically.
+// unfinishedFile is the base name of a marker file in TablesDir. The marker and the directories of
+// the tables being created share one random extension. While the marker exists, those directories
+// are not treated as tables. Removing the marker therefore commits all the new tables atomically.
 const unfinishedFile = ".unfinished"
 
 // newTables is a set of tables that have been created but not yet committed. The creator must hold
@@ -52,7 +52,8 @@ func (n *newTables) add(name string) (*Store, error) {
 	return s.store, errors.Join(s.err, osfile.SyncDir(filepath.Dir(dir)))
 }
 
-// commit makes the new tables visible, replacing the tables in empty, which must have no rows.
+// commit makes the new tables visible. They replace the tables passed as arguments, which must have
+// no rows.
 func (n *newTables) commit(empty ...*slot) error {
 	if err := os.Remove(n.path(unfinishedFile)); err != nil {
 		return err

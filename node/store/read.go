@@ -28,11 +28,13 @@ func (s *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
 	return s.table.CountAs(schema, part)
 }
 
-// PrivateRows returns the rows that a differentially private job trains on, converted to schema.
-// Without keys, rows are split by the digest of their file, so adding one row would change the
-// split of all other rows. An import that has training rows is therefore used with its validation
-// rows too. Some rows of such an import can be held out only if it was split by key; otherwise the
-// error is ErrUnstableSplit.
+// PrivateRows returns the rows that a differentially private job trains on, converted to the given
+// schema.
+//
+// Without a key column, rows are assigned to splits by the digest of their file, so adding one row
+// would change the split of all other rows. A private job therefore trains on both the training and
+// the validation rows of any import that has training rows. If such an import also has test rows,
+// it must have been split by key. Otherwise PrivateRows returns ErrUnstableSplit.
 func (s *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 	return s.table.PrivateRows(schema)
 }
@@ -41,23 +43,26 @@ func (s *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 // see PrivateRows.
 func (s *Store) CheckStableSplit() error { return table.CheckStableSplit(s.table.State()) }
 
-// Holdings returns the items that each row owner has, computed from the rows of all splits
-// converted to schema. It returns nil unless schema is a recommender's schema. If the store's
-// schema is unrelated to schema, the result is empty.
+// Holdings returns the items that each row owner already has, so that a recommender can exclude
+// them. It uses the rows of all splits, converted to the given schema. It returns nil unless that
+// schema is a recommender's. If the store's schema is unrelated to it, the result is empty.
 func (s *Store) Holdings(schema *schemas.Schema) (*schemas.Holdings, error) {
 	return s.NewestHoldings(schema, 0)
 }
 
-// NewestHoldings is like Holdings but uses at most the limit most recent rows; 0 means all rows. It
-// keeps only one block of rows in memory at a time.
+// NewestHoldings is like Holdings but reads only the newest rows, up to the given limit. A limit of
+// 0 means all rows. It keeps only one block of rows in memory at a time.
 func (s *Store) NewestHoldings(schema *schemas.Schema, limit int) (*schemas.Holdings, error) {
 	return s.table.NewestHoldings(schema, limit)
 }
 
-// Declares reports whether the node owner's declared schema covers a job's schema, for a table
-// whose schema has been extended by its rows. This is the case if the owner has set the job's
-// schema, or if the job would skip no row that matches the declared schema and needs no wider id
-// range.
+// Declares reports whether the node owner has effectively approved a job's schema. It is for tables
+// whose schema has been extended by imported rows. The job's schema counts as approved in two
+// cases:
+//
+//   - The owner has set that schema on the table.
+//   - The job accepts every row that matches the owner's declared schema, and needs no wider range
+//     of ids.
 func (s *Store) Declares(job *schemas.Schema) bool { return s.table.Declares(job) }
 
 // DeclaredSchema returns the table's schema with only the categories, ids and ranges that were set
@@ -83,18 +88,18 @@ func (s *Store) ChangeEncodings(
 	return s.table.ChangeEncodings(ctx, edit)
 }
 
-// Misfit returns the reason why a table with the schema own cannot be used for a job or model with
-// the schema job. It returns "" if the schemas are compatible.
+// Misfit returns the reason why a table's schema (own) is incompatible with the schema of a job or
+// model. It returns "" if the schemas are compatible.
 //
-// A table without Grow must cover the job's schema. For a table with Grow, category lists, ranges
-// and column order do not matter, because its rows are converted. No row can therefore affect the
-// result, and the text reveals nothing derived from rows.
+// If the table's schema does not set Grow, it must cover the job's schema. If it sets Grow, the
+// rows are converted, so category lists, ranges and column order do not matter. No row can
+// therefore affect the result, and the returned text reveals nothing derived from rows.
 func Misfit(own, job *schemas.Schema) string { return table.Misfit(own, job) }
 
-// SchemaDifference describes the first difference between a node's schema, own, and the schema that
-// a job or store requires, want. who is "job" or "store". Differences caused by extending a schema
-// are ignored. The text may reveal information about a single row, because schemas are often
-// drafted from rows.
+// SchemaDifference describes the first difference between a node's schema (own) and the required
+// schema (want). The who argument names what requires that schema: "job" or "store". Differences
+// caused by extending a schema are ignored. The text may reveal information about a single row,
+// because schemas are often drafted from rows.
 func SchemaDifference(own, want *schemas.Schema, who string) string {
 	return table.SchemaDifference(own, want, who)
 }

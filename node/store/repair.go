@@ -44,7 +44,7 @@ func (t *Tables) Repair(ctx context.Context, name string, dryRun bool) ([]Repair
 	if err != nil || dryRun {
 		return all, err
 	}
-	_ = t.FinishErasures(ctx) // damage may have blocked them; Erasing reports a failure
+	_ = t.FinishErasures(ctx) // damage may have blocked erasures; Tables.Erasing stays true on failure
 	return all, nil
 }
 

@@ -20,8 +20,8 @@ func (t *Tables) node() retention.Node {
 }
 
 // FindOwner searches all tables for the rows of the owner with the given id, including hidden rows.
-// The result includes the rows' values only if values is true. It also lists the data that could
-// not be searched, such as damaged rows.
+// The result includes the rows' contents only if the values argument is true. It also lists the
+// data that could not be searched, such as damaged rows.
 func (t *Tables) FindOwner(ctx context.Context, id string, values bool) (*Owned, error) {
 	return t.node().FindOwner(ctx, id, values)
 }
@@ -67,8 +67,9 @@ func (t *Tables) FinishErasures(ctx context.Context) error {
 	return t.node().FinishErasures(ctx, orders)
 }
 
-// Lift relaxes the tombstone of an erased owner, so that new rows without a time are accepted. If
-// earlier is true, all of the owner's rows are accepted, including those dated before the erasure.
+// Lift relaxes the tombstone of an erased owner, so that new rows without a timestamp are accepted.
+// If the earlier argument is true, all of the owner's rows are accepted, including those dated
+// before the erasure.
 func (t *Tables) Lift(id string, earlier bool) (*Tombstone, error) {
 	return t.node().Lift(id, earlier)
 }
@@ -109,9 +110,9 @@ func (s *Store) Suspended(schema *schemas.Schema) func(schemas.Row) bool {
 func (t *Tables) SetKeep(k Keep) error { return t.policy.SetKeep(k) }
 
 // Expire hides the rows that are older than their retention period (see Keep), and unhides rows
-// that no longer are. It then destroys hidden rows and their encryption keys, as far as the Sweep
-// options allow. If one table fails, it continues with the others. See docs/how-to/retention.md
-// for the cases that need confirmation.
+// that are within the period again. It then destroys hidden rows and their encryption keys, as far
+// as the Sweep options allow. If one table fails, Expire continues with the other tables. See
+// docs/how-to/retention.md for the cases that need confirmation.
 func (t *Tables) Expire(ctx context.Context, how Sweep) ([]Expiry, error) {
 	t.sweeping.Lock()
 	defer t.sweeping.Unlock()

@@ -32,7 +32,7 @@ const (
 	TablesDir = "tables"
 	// encrypted file in TablesDir that names the default table; see Find
 	latestFile  = "latest"
-	droppedFile = FileName + ".dropped" // renaming FileName to this drops the table
+	droppedFile = FileName + ".dropped" // a table is dropped by giving its file this name
 )
 
 // OpenTables opens the tables in a node's directory with the node's data key, and completes
@@ -60,7 +60,7 @@ func OpenTablesLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Tables,
 		return nil, errors.Join(err, t.Close())
 	}
 	t.node().RecoverClock()
-	_ = t.FinishErasures(context.Background()) // Erasing reports a failure
+	_ = t.FinishErasures(context.Background()) // on failure, Tables.Erasing stays true
 	return t, nil
 }
 
@@ -137,8 +137,9 @@ func (t *Tables) openOther(dir string) error {
 	return nil
 }
 
-// take adds an opened table to t. If two tables have the same name, it destroys the empty one,
-// which an interrupted restore was replacing.
+// take adds an opened table to t. An interrupted restore can leave two tables with the same name:
+// the restored table, and the empty table that it was replacing. In that case, take destroys the
+// empty table.
 func (t *Tables) take(s *slot) error {
 	twin := t.named(s.name())
 	t.replace(nil, s)

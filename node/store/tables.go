@@ -135,9 +135,11 @@ func namesOf(slots []*slot) string {
 	return cmp.Or(strings.Join(names, ", "), "none")
 }
 
-// Find returns the named table. An empty name selects the default table, which is the node's only
-// table; if there is no table yet, the error is ErrNoSchema. If several schemas were set while no
-// table had rows, the last one is the default until another table gets rows.
+// Find returns the named table. An empty name selects the default table, which is normally the
+// node's only table. If there is no table yet, the error is ErrNoSchema.
+//
+// If several schemas were set while no table had rows, the table whose schema was set last is the
+// default. It stays the default until another table gets rows.
 func (t *Tables) Find(name string) (*Store, error) {
 	s, err := t.find(name)
 	if err != nil {
@@ -167,8 +169,8 @@ func (t *Tables) find(name string) (*slot, error) {
 		ErrWhichTable)
 }
 
-// Main returns the default table (see Find) if there is one, and otherwise the store that Open
-// would open. It returns nil if that store could not be opened.
+// Main returns the default table (see Find) if there is one. Otherwise it returns the store whose
+// files are directly in the node's directory, or nil if that store could not be opened.
 func (t *Tables) Main() *Store {
 	if s, err := t.Find(""); err == nil {
 		return s
@@ -176,9 +178,10 @@ func (t *Tables) Main() *Store {
 	return t.first.Load()
 }
 
-// For returns the table that has the same name as schema. The error matches ErrNoTable only if the
-// table certainly does not exist. If the first table is too damaged to open, its name is unknown,
-// so its error is returned instead.
+// For returns the table that has the same name as the given schema. The error matches ErrNoTable
+// only if the table certainly does not exist. If the node's first table is too damaged to open, its
+// name is unknown and it may be the requested table. For then returns the error from opening that
+// table instead of ErrNoTable.
 func (t *Tables) For(schema *schemas.Schema) (*Store, error) {
 	if s := cmp.Or(t.named(schema.Name), t.nameless()); s != nil {
 		return s.open()
@@ -227,7 +230,7 @@ func (s *slot) describe() Table {
 	for _, part := range Parts() {
 		table.Rows[part], _ = s.store.Count(part) // fails only for an unknown split
 	}
-	table.Dialect, _ = s.store.Dialect() // Damage reports any error
+	table.Dialect, _ = s.store.Dialect() // an error is reported by Store.Damage below
 	if schema := s.store.Schema(); schema != nil {
 		table.Zone = schema.Zone()
 	}
@@ -300,8 +303,8 @@ func (t *Tables) SetSchema(name string, schema *schemas.Schema) (*Store, error) 
 	return s, err
 }
 
-// target returns the slot of the table that schema belongs to, or nil if that table does not exist
-// yet, and a copy of schema with the table's name. The caller must hold t.mu.
+// target returns the slot of the table that the schema belongs to, and a copy of the schema renamed
+// to that table's name. The slot is nil if the table does not exist yet. The caller must hold t.mu.
 func (t *Tables) target(name string, schema *schemas.Schema) (*slot, *schemas.Schema, error) {
 	renamed := *schema
 	renamed.Name = cmp.Or(name, schema.Name)
@@ -326,8 +329,8 @@ func (t *Tables) target(name string, schema *schemas.Schema) (*slot, *schemas.Sc
 	return known, &renamed, nil
 }
 
-// set sets the schema of the table in known, or creates a table if known is nil. The caller must
-// hold t.mu.
+// set sets the schema of the table in the given slot, or creates a table if the slot is nil. The
+// caller must hold t.mu.
 func (t *Tables) set(known *slot, schema *schemas.Schema) (*Store, error) {
 	if s := t.nameless(); known == nil && s != nil {
 		return nil, fmt.Errorf("create table %s: the unreadable table in %s may have the same name; "+
@@ -374,7 +377,8 @@ func (t *Tables) unused() *slot {
 	return nil
 }
 
-// twinsOf returns the tables whose files have the same columns as the files that schema describes.
+// twinsOf returns the tables that expect the same columns in imported files as the given schema
+// does.
 func twinsOf(schema *schemas.Schema, all []*slot) (twins []*slot) {
 	for _, s := range all {
 		if s.store != nil && SameColumns(s.store.Schema(), schema) {
@@ -401,8 +405,7 @@ func fileColumns(schema *schemas.Schema) map[string]bool {
 	return names
 }
 
-// replace atomically removes the slots in old and adds the slots in fresh. The caller must hold
-// t.mu.
+// replace atomically removes the old slots and adds the fresh ones. The caller must hold t.mu.
 func (t *Tables) replace(old []*slot, fresh ...*slot) {
 	next := slices.DeleteFunc(slices.Clone(*t.slots.Load()),
 		func(s *slot) bool { return slices.Contains(old, s) })

@@ -9,25 +9,29 @@ import (
 )
 
 // Account holds the privacy costs of one job and the number of times each node was charged. Entry
-// is the one-time cost of the statistics round, and Round is the cost of one training round.
+// is the one-time cost of the statistics round, called the entry cost. Round is the cost of one
+// training round.
 //
-// No row is charged more than Cost(Most), which is fixed in advance. The job's own epsilon may
-// therefore be computed at whichever Rényi order gives the lowest value.
+// No row is charged more than the entry cost plus the maximum number of rounds (the Most field),
+// and this bound is fixed in advance. The job's own epsilon may therefore be computed at whichever
+// Rényi order gives the lowest value.
 type Account struct {
 	Entry, Round dp.Price
 	Most         int64 // maximum number of training rounds per row within the job's budget
-	// nodes that were charged the entry cost, or charged for any day
+	// Paid has an entry for each node that this job has charged at least once.
 	Paid map[string]Paid `json:",omitempty"`
-	// Shared is true for a job with shared noise. In such a job, every attempt at a round draws
-	// fresh noise and is charged. Round accounts only for a node's own share of the noise, so
-	// totals and the cap hold even if no peer is honest.
+	// Shared is true if each node adds only a share of the job's noise. In such a job, every
+	// attempt at a round draws fresh noise and is charged. The cost in the Round field accounts
+	// only for a node's own share of the noise. The totals and the federation's cap on epsilon
+	// therefore hold even if no peer is honest.
 	Shared bool `json:",omitempty"`
 
 	// Window is the number of days of rows that a round reads, ending with the day of the round. 0
 	// means that a round reads all rows.
 	Window int              `json:",omitempty"`
 	Days   map[string]*Days `json:",omitempty"` // one entry per node in Paid; only if Window > 0
-	Renews bool             `json:",omitempty"` // true if a job update may have recollected statistics
+	// true if an update to the job allows new statistics rounds
+	Renews bool `json:",omitempty"`
 }
 
 // Paid counts the rounds that a node was charged for in one job.
@@ -41,7 +45,8 @@ type Paid struct {
 type Days struct {
 	Entry  dp.Counts `json:",omitzero"` // 1 for each day that was charged the entry cost
 	Rounds dp.Counts `json:",omitzero"`
-	// the only day on which further attempts at Paid.Last are free
+	// Last is the day on which the last round (Paid.Last) was charged. Further attempts at that
+	// round are free only on the same day.
 	Last dp.Day `json:",omitempty"`
 }
 
@@ -82,11 +87,12 @@ func (a *Account) Of(node string) (paid dp.Account) {
 	return paid
 }
 
-// Epsilon returns the highest epsilon that any row of any node has spent in this job, given the
-// costs of the entry and of one round. Pass the account's own costs, or the lower costs that apply
-// if peers are honest.
+// Epsilon returns the highest epsilon that any row of any node has spent in this job. The entry and
+// round arguments are the costs of the statistics round and of one training round. Pass the
+// account's own costs, or the lower costs that apply if peers are honest.
 func (a *Account) Epsilon(entry, round dp.Price, delta float64) float64 {
-	// maximum rounds among rows charged the entry cost, and among all rows
+	// The highest number of rounds charged to any row that was also charged for statistics
+	// (entered), and to any row at all (others).
 	entered, others := int64(-1), int64(0)
 	for node, p := range a.Paid {
 		others = max(others, p.Rounds)
@@ -119,8 +125,9 @@ func (a *Account) nodeAccount(node string) nodeAccount {
 	return nodeAccount{p, entered, a.Days[node]}
 }
 
-// bill is the amount that a record charges one node for each day of a window: a number of rounds,
-// and optionally the entry cost. A day is charged the entry cost only once.
+// bill is what one record charges one node for each day of a window: a number of training rounds,
+// and optionally the cost of the statistics round (entry). A day is charged that entry cost only
+// once.
 type bill struct {
 	window dp.Window
 	entry  bool
@@ -145,8 +152,9 @@ func (r *RoundOpened) priced() pricedRound {
 	return pricedRound{r.Round, r.Round == 0 || r.RoundKind == roundStatistics}
 }
 
-// attemptBill returns the bill for an attempt at a round. A repeated attempt is free because the
-// node resends the same bytes, unless the noise is shared or the window has moved.
+// attemptBill returns the charge for an attempt at a round. A repeated attempt is normally free,
+// because the node resends the same bytes. It is charged if the job uses shared noise, or if the
+// job's window has moved to a new day.
 func (a *Account) attemptBill(s nodeAccount, round pricedRound, day dp.Day) bill {
 	b := bill{window: a.window(day), entry: !s.entered}
 	again := s.entered && round.number == s.Last
@@ -163,9 +171,10 @@ func (a *Account) attemptBill(s nodeAccount, round pricedRound, day dp.Day) bill
 	return b
 }
 
-// entryInRounds returns a number of rounds that costs at least as much as the entry at every Rényi
-// order. A day that is charged for statistics a second time is charged this number of rounds
-// instead, so that its total stays within Cost(Most).
+// entryInRounds converts the cost of the statistics round (the entry cost) into a number of
+// training rounds that costs at least as much at every Rényi order. If a day's rows are used for
+// statistics a second time, they are charged this number of rounds instead. Their total then stays
+// within Cost(Most).
 func (a *Account) entryInRounds() (n int64) {
 	for i, round := range a.Round {
 		n = max(n, min(a.Entry[i]/max(round, 1), maxRounds)+1)
@@ -178,7 +187,8 @@ func (a *Account) refuses(s nodeAccount, b bill, round uint64) bool {
 	switch {
 	case a.Window == 0:
 		return s.Rounds+b.rounds > a.Most ||
-			round == 0 && s.Rounds >= max(a.Most, 1) // the budget was written off before the job started
+			// a restore charged the whole budget before the job started
+			round == 0 && s.Rounds >= max(a.Most, 1)
 	case s.days == nil:
 		return b.rounds > a.Most
 	}
@@ -186,8 +196,9 @@ func (a *Account) refuses(s nodeAccount, b bill, round uint64) bool {
 }
 
 // pay adds the bills to a node's total over all jobs and returns the node's updated account for
-// this job. No day is charged for more than Most rounds, because no more can have run. pay modifies
-// total and s.days in place, so they must not be shared with another node.
+// this job. No day is charged for more than the job's maximum number of rounds (a.Most), because no
+// more can have run. pay modifies the total argument and s.days in place, so they must not be
+// shared with another node.
 func (a *Account) pay(s nodeAccount, total *dp.Account, bills ...bill) nodeAccount {
 	for _, b := range bills {
 		if a.Window > 0 {
@@ -225,10 +236,10 @@ func (a *Account) payDays(days *Days, total *dp.Account, b bill) {
 	}
 }
 
-// writeOffBills returns the bills for all rounds that may have run on the given days, whose records
-// a restore has lost. A row may have been used in the remainder of the job's current run, and in as
-// many further runs as fit into the lost days whose windows contain the row. Rows of later days are
-// not charged.
+// writeOffBills returns the charges for all rounds that may have run on the given days. A restore
+// has lost the records of those days, so the worst case is assumed. Each row is charged for the
+// remainder of the job's current run. It is also charged for as many further runs as could have
+// read it during the lost days. Rows that arrived after those days are not charged.
 func (a *Account) writeOffBills(s nodeAccount, r *WrittenOff, days dp.Window) (bills []bill) {
 	rest := int64(min(r.To-min(r.To, max(r.After, s.Last)), maxRounds))
 	if a.Shared { // every attempt is charged, and any number of them may have been lost

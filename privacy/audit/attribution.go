@@ -12,12 +12,13 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Acted records who caused the next record, and when. Such an action by a person is called an act.
-// The coordinator that handled the request has verified the person's certificate.
+// Acted records which person caused the next record, and when. A record that only a person can
+// cause is called an act. The coordinator that handled the request has verified the person's
+// certificate.
 //
-// Coordinators write Acted records from protocol 3 on. Once a log contains one, every later act
-// must be preceded by one. A restore is the exception: the root key signs the restore, including
-// its time.
+// Coordinators write Acted records from protocol version 3 on. Once a log contains an Acted record,
+// every later act must be preceded by its own Acted record. A restore is the exception: the root
+// key signs the restore, including its time.
 type Acted struct {
 	Name, Role       string
 	Key, Certificate [32]byte // SHA-256 of the person's public key and certificate
@@ -35,9 +36,9 @@ func (r *Acted) visit(v visitor) {
 // Kind returns KindActed.
 func (*Acted) Kind() Kind { return KindActed }
 
-// IsAct reports whether record is an act, which means that only a person can cause it. before is
-// the preceding record. It is needed because the "stop" that follows an officer's halt belongs to
-// the same act as the halt.
+// IsAct reports whether a record is an act, which means that only a person can cause it. The before
+// argument is the preceding record. It is needed because a "stop" that directly follows an
+// officer's halt is part of that halt, and not a separate act.
 func IsAct(before, record Record) bool {
 	switch r := record.(type) {
 	case *TokenCreated, *TokenRevoked, *NodeRevoked, *PersonRevoked, *OfficerAdmitted,
@@ -57,7 +58,7 @@ func IsAct(before, record Record) bool {
 	return false
 }
 
-// Check returns an error if the person in r cannot have caused the record act.
+// Check returns an error if the person named in r cannot have caused the given record.
 func (r *Acted) Check(act Record) error {
 	role := seal.Role(r.Role)
 	if role != seal.RoleOperator && role != seal.RoleOfficer {
@@ -91,7 +92,7 @@ func (r *Acted) Check(act Record) error {
 func (h *history) attribute(r *Acted) error {
 	switch {
 	case r.TimeMS <= 0 || r.TimeMS/dayMS != h.day:
-		return fmt.Errorf("the action by %s is not dated on the log's last date", r.Name)
+		return fmt.Errorf("the time of the action by %s does not fall on the log's current date", r.Name)
 	case h.revokedCerts[hex.EncodeToString(r.Certificate[:])]:
 		return fmt.Errorf("%s used a revoked certificate", r.Name)
 	}
@@ -108,7 +109,8 @@ func (h *history) checkPerson(r Record) error {
 			return fmt.Errorf("%v: %w", r.Kind(), err)
 		}
 	} else if h.attributed && IsAct(h.previous, r) {
-		return fmt.Errorf("%v: no preceding record gives the person and time", r.Kind())
+		return fmt.Errorf("%v: the action is not preceded by a record of who performed it and when",
+			r.Kind())
 	}
 	return nil
 }

@@ -8,7 +8,8 @@ type Baseline struct {
 	Job     string
 	Model   string
 	Version uint64
-	Start   [32]byte // the release's model if the run starts from it; zero if the job keeps its own
+	// the release's model if the run starts from it; zero if the job continues from its own model
+	Start [32]byte
 }
 
 func (r *Baseline) visit(v visitor) {

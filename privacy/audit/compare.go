@@ -24,7 +24,7 @@ const (
 type Comparison struct {
 	Verdict string `json:"verdict"`
 	Records uint64 `json:"records"` // number of records that the older head covers
-	// last date in the records that the older head proves unchanged
+	// Through is the latest date among the records that the older head proves to be unchanged.
 	Through string `json:"through,omitempty"`
 	// Differs is the index of the first record that differs. It is set only when comparing with a
 	// bundle, because a head alone cannot locate the difference.
@@ -199,8 +199,9 @@ func (l *logSummary) compareBundle(file []byte) (Comparison, error) {
 	return c, nil
 }
 
-// explainDifference compares two logs that first differ at index at. The difference is a fork
-// unless one log has a restore at exactly that index and the other log has no later restore.
+// explainDifference compares two logs, given the index of the first record in which they differ. A
+// restore explains the difference if one log has it at exactly that index and the other log has no
+// later restore. Any other difference is a fork.
 func (l *logSummary) explainDifference(old *logSummary, at uint64) Comparison {
 	size := old.log.Size()
 	if r := l.restoreAt(at); r != nil && l.lastRestore() > old.lastRestore() {
@@ -259,8 +260,8 @@ func (l *logSummary) compareHead(k KeptHead) (Comparison, error) {
 		return behind(h.Size, fmt.Sprintf("the head was signed after restore %d, which this bundle lacks",
 			RestoreBefore(k.Roster.Version))), nil
 	case !majority:
-		return Comparison{}, fmt.Errorf("the signers of the file's head of %d records were never a "+
-			"majority of the coordinators in this bundle", h.Size)
+		return Comparison{}, fmt.Errorf("the file's log head (%d records) was not signed by a majority "+
+			"of any set of coordinators in this bundle", h.Size)
 	case !covered:
 		return behind(h.Size, fmt.Sprintf("the head covers %d more records than this bundle, so either "+
 			"the head is newer or records were removed from the bundle", h.Size-l.log.Size())), nil
@@ -285,8 +286,8 @@ func (l *logSummary) checkKept(k KeptHead) (err error) {
 }
 
 // restoreThatLost returns the first restore that discarded records covered by the head, or nil if
-// there is none. A restore cannot explain a head that was signed after it, so no coordinator from
-// after the restore may be among the head's signers.
+// there is none. A restore can explain only a head that was signed before it. The restore is
+// therefore ignored if any signer of the head was a coordinator after the restore.
 func (l *logSummary) restoreThatLost(k KeptHead) *Restored {
 	for _, r := range l.restores {
 		later := func(c coordinatorSet) bool { return c.from >= r.Records && c.signers(k.Head) > 0 }
@@ -298,7 +299,7 @@ func (l *logSummary) restoreThatLost(k KeptHead) *Restored {
 	return nil
 }
 
-// dayOf returns the latest date in the first size records.
+// dayOf returns the latest date in the log's first records, up to the given number.
 func (l *logSummary) dayOf(size uint64) string {
 	var d dates
 	for i := range size {

@@ -51,9 +51,9 @@ type Confirmation struct {
 	Outcome   string
 	TimeMS    int64 // according to the node's clock
 	Signature []byte
-	// Gaps is set for erasures from protocol 4 on. It is NoGaps with OutcomeDone, and a
-	// comma-separated list of gaps with OutcomePartial. If Gaps is empty, the node may have checked
-	// only for GapColumn.
+	// Gaps is set for erasures from protocol version 4 on. It is NoGaps if the outcome is
+	// OutcomeDone, and a comma-separated list of gaps if the outcome is OutcomePartial. If Gaps is
+	// empty, the node may have checked only for GapColumn.
 	Gaps string
 }
 
@@ -88,7 +88,7 @@ func (c *Confirmation) statement(v visitor) {
 	v.uint(&c.Order)
 	word := c.outcomeText()
 	v.str(&word)
-	if word != c.outcomeText() { // v is decoding
+	if word != c.outcomeText() { // the visitor changed the text, so it is decoding
 		c.Outcome, c.Gaps = word, ""
 		if outcome, gaps, _ := strings.Cut(word, ":"); gaps != "" {
 			c.Outcome, c.Gaps = outcome, gaps

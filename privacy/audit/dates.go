@@ -15,7 +15,7 @@ func (r *Dated) visit(v visitor) { v.int(&r.TimeMS) }
 
 func (h *history) date(r *Dated) error {
 	if r.TimeMS <= 0 {
-		return fmt.Errorf("time %d ms is not after 1970", r.TimeMS)
+		return fmt.Errorf("the timestamp is %d ms; expected a time after the start of 1970", r.TimeMS)
 	}
 	h.day = r.TimeMS / dayMS
 	return nil
@@ -46,9 +46,9 @@ func (d *dates) read(index int, r Record) {
 	}
 }
 
-// timeOf returns the timestamp of a record that sets the log's date. This includes every record
-// that introduces a coordinator's certificate, so the log's last date never precedes the start of a
-// signer's certificate.
+// timeOf returns a record's timestamp if the record sets the log's date. Every record that
+// introduces a coordinator's certificate sets the date. The log's last date is therefore never
+// earlier than the start of a signer's certificate.
 func timeOf(r Record) (ms int64, ok bool) {
 	switch r := r.(type) {
 	case *Dated:
@@ -72,7 +72,7 @@ func timeOf(r Record) (ms int64, ok bool) {
 // describe formats the date as of which the log is valid. It adds a warning if that date is more
 // than a day after now.
 func (d *dates) describe(now time.Time) string {
-	text := fmt.Sprintf("as of %s, the log's last date; this date is the signers' claim",
+	text := fmt.Sprintf("as of %s, the log's last date; this date is only what the signers claim",
 		d.latest.Format(time.DateOnly))
 	if d.latest.Sub(now) > 24*time.Hour {
 		text += ", and is in the future according to this machine's clock"

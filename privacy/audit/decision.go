@@ -43,9 +43,9 @@ type Decision struct {
 	// three are empty if there is no cap.
 	Epsilon, Delta string
 	Cap            []int64
-	// Masks is the minimum secure aggregation that a policy requires of every later round, and
-	// LiftsMasks removes that requirement. If neither is set, the previous requirement stays in
-	// force, so a version of choir that predates secure aggregation cannot remove it.
+	// Masks holds the weakest secure aggregation settings that a policy allows in later rounds.
+	// LiftsMasks removes that requirement. If neither field is set, the previous requirement stays
+	// in force. A version of choir that predates secure aggregation therefore cannot remove it.
 	Masks      Masks
 	LiftsMasks bool
 	Limits     Limits // only for an approval
@@ -62,8 +62,8 @@ func (r *Decision) visit(v visitor) {
 	r.visitExtension(v)
 }
 
-// visitExtension visits the fields that older records lack. In the signed message, they follow the
-// fields that statement visits.
+// visitExtension visits the fields that older records lack. In the signed message, these fields
+// come after those of the statement method.
 func (r *Decision) visitExtension(v visitor) {
 	if !v.more(r.DecidesMasks() || r.Limits != Limits{}) {
 		return
@@ -236,7 +236,8 @@ func (r *OfficerRequired) visit(v visitor) { v.str(&r.Coordinator) }
 
 func (h *history) requireOfficer(r *OfficerRequired) error {
 	if h.keys[r.Coordinator] == nil {
-		return fmt.Errorf("%v by %s, which is not a coordinator", r.Kind(), r.Coordinator)
+		return fmt.Errorf("the \"%v\" record names %s, which is not a coordinator",
+			r.Kind(), r.Coordinator)
 	}
 	h.approvalRequired = true
 	return nil

@@ -11,8 +11,8 @@ type Descendant struct {
 	*Released
 	Parent *Released // the closest ancestor release
 	Same   bool      // true if the model is the same as Parent's, as in a rollback
-	// Round, if not 0, means that the release derives from an intermediate model of Parent's job:
-	// the model of this round, which later led to Parent.
+	// Round is normally 0. Otherwise the release derives from an intermediate model that later led
+	// to Parent, and Round is the round of Parent's job that produced that model.
 	Round uint64
 }
 
@@ -23,11 +23,11 @@ type Reach struct {
 	// directly or transitively.
 	Copies      []*Released
 	Descendants []Descendant
-	// Doubtful lists releases that may also derive from the release. The log lacks the weights
-	// digests that are needed to decide.
+	// Doubtful lists releases that may also derive from the release. This cannot be decided,
+	// because the log lacks the digests of some models' weights.
 	Doubtful []*Released
-	// Jobs lists, in sorted order, the jobs that hold other models which derive from the release or
-	// led to it.
+	// Jobs lists, in sorted order, the jobs that hold related models other than releases. A model
+	// is related if it derives from the release or led to it.
 	Jobs []string
 }
 
@@ -115,7 +115,7 @@ func (d *descendantFinder) findCopies(root *Released, all []*Released) {
 	}
 }
 
-// findRounds finds the rounds that led to each copy, back to the release before it.
+// findRounds finds, for each copy, the training rounds that led to it since the previous release.
 func (d *descendantFinder) findRounds(l *Lineage) {
 	for _, r := range l.Releases {
 		last := l.released[releaseKey{r.Model, r.Version}]
@@ -157,7 +157,7 @@ func (d *descendantFinder) read(record Record) (one Descendant) {
 		}
 		d.startFrom(r.Job, r.Model)
 	case *RoundClosed:
-		// with a schema, an external trainer's initial model appears here
+		// in a job with a schema, an external trainer's initial model first appears in this record
 		if r.Round == 0 && d.jobs[r.Job].release == nil {
 			d.startFromFile(r.Job, r.Model)
 		}
@@ -225,8 +225,8 @@ func (d *descendantFinder) release(r *Released) Descendant {
 	return one
 }
 
-// possiblyRelated returns the other releases that may derive from the model, and the releases that
-// the model may be a copy of.
+// possiblyRelated returns the releases whose relation to the tracked release cannot be decided.
+// They may derive from it, or it may be a copy of them.
 func (d *descendantFinder) possiblyRelated(l *Lineage) (all []*Released) {
 	family, originals := maps.Clone(d.holders), map[*ancestor]bool{}
 	for _, r := range l.Releases {

@@ -9,10 +9,10 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// Evaluations and statistics yield the same values when they are repeated, so subtracting two sums
-// over different nodes could reveal one node's values. From a job's first round with InSets, they
-// are therefore summed only over fixed, disjoint sets of nodes. The sets change only when a person
-// regroups the job.
+// Evaluations and statistics yield the same values when they are repeated. Subtracting two sums
+// over different nodes could therefore reveal one node's values. To prevent this, these values are
+// summed only over fixed, disjoint sets of nodes, starting with the job's first round that sets
+// GroupsFixed.InSets. The sets change only when a person regroups the job.
 
 // ActionRegroup is the JobControlled action that dissolves the job's fixed sets at its next round.
 const ActionRegroup = "regroup"
@@ -56,13 +56,13 @@ func (j *jobHistory) enterSets(r *GroupsFixed) error {
 	for i := range m.groups {
 		g := &m.groups[i]
 		if m.whole && !j.isWholeGroup(g.members) {
-			return fmt.Errorf("group %d changes a fixed group of the job", i+1)
+			return fmt.Errorf("group %d does not match the job's fixed groups of nodes", i+1)
 		}
 		if len(r.Sets) > 0 {
 			g.sets = r.Sets[i]
 		}
 		if slices.ContainsFunc(g.sets, func(set uint64) bool { return !j.isWholeGroup(g.names(set)) }) {
-			return fmt.Errorf("group %d changes a fixed set of the job", i+1)
+			return fmt.Errorf("group %d does not match the job's fixed sets of nodes", i+1)
 		}
 	}
 	return nil

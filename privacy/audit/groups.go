@@ -6,14 +6,15 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// A masked round adds its own records between those of an ordinary round, in this order:
+// A masked round writes extra records between the records of an ordinary round. The complete order
+// is:
 //
 //	opened, groups fixed, sharers fixed, batches, cut, groups confirmed, charged,
 //	groups counted, closed
 //
-// These records identify nodes by their position in the cohort or in a group, which takes about one
-// byte per node. A set of members is a bit mask in which bit i is the group's i-th member in order
-// of name.
+// The extra records identify nodes by their position in the cohort or in a group, which takes about
+// one byte per node. A set of members is a bit mask in which bit i is the group's i-th member in
+// order of name.
 
 // GroupsFixed records how the nodes that announced keys in a masked round were divided into groups.
 // The updates of each group are summed separately.
@@ -22,7 +23,7 @@ type GroupsFixed struct {
 	Round   uint64
 	Attempt uint32
 	Keys    [32]byte // digest of the members' signed keys
-	Unit    int64    // the weight that one unit of the masked integers represents
+	Unit    int64    // a power of two that no node's weight in the round exceeds
 	GroupOf []uint32 // group number (from 1) of each node in the cohort; 0 means no group
 	Groups  []GroupTerms
 
@@ -69,7 +70,7 @@ type GroupsCounted struct {
 	Round   uint64
 	Attempt uint32
 	Groups  []uint32 // group numbers, in ascending order
-	LeftOut []string // nodes of other groups whose updates were accepted, sorted
+	LeftOut []string // nodes whose updates were accepted but whose group was not counted, sorted
 	// Sets lists, for each entry in Groups, the fixed sets whose evaluations are included in the
 	// RoundClosed record. It is empty if no evaluations are included.
 	Sets [][]uint64
@@ -81,7 +82,7 @@ type RoundVoid struct {
 	Job     string
 	Round   uint64
 	Attempt uint32
-	Skipped bool // true if nodes unmasked the round before a restore, so this log has no charge for it
+	Skipped bool // true if the round was unmasked before a restore that lost the record of its charge
 }
 
 // GroupName returns the name of a group as it appears in Incident.Node for ReasonGroupSum. It is

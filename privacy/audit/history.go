@@ -23,8 +23,8 @@ type history struct {
 	voters   map[string][][]byte          // current coordinators' certificates
 	epochs   map[string]uint64            // last epoch that each coordinator announced
 	tokens   map[string]*tokenHistory     // all created tokens, by id
-	// tokenUses counts, for each public key, the single-use tokens redeemed with that key, minus
-	// those already reported as reused.
+	// tokenUses counts, for each public key, the single-use tokens that were redeemed with that
+	// key. Tokens that have already been reported as reused are not counted.
 	tokenUses map[string]int
 	nodes     map[string]*Enrolled // enrolled nodes
 	revoked   map[string]bool      // revoked nodes
@@ -37,7 +37,7 @@ type history struct {
 	models       map[string]uint64 // last released version of each model
 	releases     map[releaseKey]*Released
 	canaries     map[string]uint64 // version of each model's canary release
-	announced    *RolledOut        // rollout whose release must be the next record, or nil
+	announced    *RolledOut        // rollout that is waiting for its Released record, or nil
 	// updates holds the digests of all counted updates. A digest covers the attempt and the node,
 	// so the same digest must never be counted twice in the whole log.
 	updates  map[[32]byte]bool
@@ -60,7 +60,8 @@ type history struct {
 
 	ledger   Ledger
 	capDelta string // delta of the cap, as written in the policy
-	// private jobs that still need a WrittenOff record after a restore
+	// uncharged holds the private jobs that still need a WrittenOff record, which charges for the
+	// rounds that a restore may have lost.
 	uncharged        map[string]bool
 	approvalRequired bool   // whether every job needs an approval
 	masks            Masks  // minimum secure aggregation that officers require of each round
@@ -297,8 +298,8 @@ func (h *history) incident(r *Incident) error {
 func (h *history) tokenReused(r *Incident) error {
 	if r.Job != "" || r.Round != 0 || r.Attempt != 0 ||
 		!differ(r.First, r.Second, ed25519.PublicKeySize) || h.tokenUses[string(r.First)] == 0 {
-		return fmt.Errorf("incident of node %s: the record does not match a token that was used with "+
-			"the first key and presented again with a different key", r.Node)
+		return fmt.Errorf("incident of node %s: the token reuse is invalid; expected a token that was "+
+			"redeemed with one key and then presented with a different key", r.Node)
 	}
 	h.tokenUses[string(r.First)]--
 	return nil

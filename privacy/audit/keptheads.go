@@ -27,7 +27,7 @@ func (k *KeptHead) visit(v visitor) {
 // by root and valid at TimeMS.
 func (k KeptHead) Verify(root *x509.Certificate) error {
 	if k.Head.Size == 0 {
-		return errors.New("the log head covers no records")
+		return errors.New("the log head covers no records; expected at least one")
 	}
 	return k.Roster.checkHead(k.Head, root, time.UnixMilli(k.TimeMS))
 }
@@ -36,7 +36,8 @@ func (k KeptHead) Verify(root *x509.Certificate) error {
 type KeptHeads struct {
 	Newest KeptHead
 	Root   string // fingerprint of the root that Newest was verified with
-	// true once the federation has used protocol 3, which requires consistency proofs
+	// Proves is true once the federation has used protocol version 3. From then on, coordinators
+	// must provide consistency proofs.
 	Proves bool
 	Fork   []KeptHead // two conflicting heads if a fork was detected; otherwise empty
 	Lost   []KeptHead // heads whose records were lost in restores, oldest first

@@ -24,11 +24,11 @@ type Ledger struct {
 	// Cap is the maximum that a row may spend over all jobs, at each Rényi order. It is empty if
 	// there is no cap.
 	Cap []int64 `json:",omitempty"`
-	// Filter is true from protocol 3 on. The cap is then enforced at a single Rényi order; see
-	// dp.Account.Affords.
+	// Filter is true from protocol version 3 on. The cap is then enforced by a privacy filter at a
+	// single Rényi order; see dp.Account.Affords.
 	Filter bool `json:",omitempty"`
 	// First maps each node to the first job that charged it. A node has no entry if two jobs had
-	// already charged it before Filter was set.
+	// already charged it when the Filter field became true.
 	First map[string]string `json:",omitempty"`
 	// Successions lists the nodes that took over another node's rows, in log order.
 	Successions []Succession `json:",omitempty"`
@@ -198,8 +198,8 @@ func (l *Ledger) payer(a *Account, node string) payer {
 	return payer{a.nodeAccount(node), l.total(node)}
 }
 
-// isFirstJob reports whether the job is about to become the node's first job, which determines the
-// Rényi order at which the cap is enforced for that node.
+// isFirstJob reports whether the job is about to be recorded as the node's first job. A node's
+// first job determines the Rényi order at which the cap is enforced for that node.
 func (l *Ledger) isFirstJob(p payer) bool {
 	only := p.total.jobs == 0 || p.total.jobs == 1 && p.entered
 	return l.Filter && only && p.total.First == dp.Price{}
@@ -322,8 +322,8 @@ func (l *Ledger) writeOff(r *WrittenOff, inPlace bool) {
 	})
 }
 
-// edit applies change to the nodes' accounts in a job. It calls change only once for all nodes that
-// have the same history.
+// edit applies the change function to the given nodes' accounts in a job. Nodes that have the same
+// history share one call of the function.
 func (l *Ledger) edit(
 	job string, nodes []string, inPlace bool, change func(*Account, nodeAccount,
 		*dp.Account) nodeAccount,
@@ -368,8 +368,8 @@ func (l *Ledger) edit(
 	}
 }
 
-// writable returns the payer with a total and days that are safe to modify. It copies them if
-// another node may share them, or if inPlace is false.
+// writable returns a payer whose running total and per-day counts are safe to modify. It copies
+// them if another node may share them, or if inPlace is false.
 func (p payer) writable(a *Account, inPlace bool) payer {
 	if !inPlace || !p.total.unshared {
 		p.total = &total{Account: p.total.Clone(), jobs: p.total.jobs, unshared: inPlace}

@@ -53,10 +53,10 @@ type ancestor struct {
 	given  *StartModel // set if the model was supplied rather than produced by a round
 	origin *Origin     // set if the supplied file has the weights of an earlier model in the log
 
-	initial  bool // true if a statistics round produced the model, so this job has not trained it
+	initial  bool // true for the untrained model that a statistics round produced
 	released bool
-	// unknown is true if the model or one of its variants could be downloaded, but the log has no
-	// weights digest for that file.
+	// unknown is true if the log lacks the weights digest of a file that could have been
+	// downloaded: this model or one of its variants.
 	unknown bool
 }
 
@@ -173,7 +173,7 @@ func (l *lineageReader) addStartModel(s *StartModel) {
 
 func (l *lineageReader) close(blob [32]byte, a *ancestor) {
 	if a.round == 0 && a.parent == nil && l.origins[l.weights.model(blob)] != nil {
-		// an external trainer's initial model, in a job with a schema
+		// In a job with a schema, this is where an external trainer's initial model first appears.
 		l.addStartModel(&StartModel{Job: a.job, Blob: blob})
 		a.parent = l.latest[a.job]
 	}
@@ -232,9 +232,9 @@ func (l *lineageReader) recordVariants(r *Released, a *ancestor) {
 	}
 }
 
-// mayBeCopyOf yields the earlier models that an operator's file of unknown origin could be a copy
-// of, because the log lacks the weights digest of the file or of the earlier model. It yields
-// nothing if file is any other kind of model.
+// mayBeCopyOf yields the earlier models of which an operator's file could be a copy. A copy cannot
+// be ruled out if the log lacks the weights digest of either the file or the earlier model. It
+// yields nothing unless the argument is an operator's file of unknown origin.
 func (l *Lineage) mayBeCopyOf(file *ancestor) iter.Seq[*ancestor] {
 	return func(yield func(*ancestor) bool) {
 		if file == nil || file.given == nil || file.parent != nil {
@@ -263,8 +263,8 @@ type Training struct {
 	Nodes    map[string]int // number of Rounds that each node contributed to
 	Start    *StartModel    // the initial release or file; nil for a randomly initialised model
 	Origin   *Origin        // origin of the initial file; nil if unknown
-	// Doubtful is true if the initial file may be a copy of an earlier model, but the log lacks the
-	// weights digests that are needed to decide.
+	// Doubtful is true if the initial file may be a copy of an earlier model. This cannot be
+	// decided, because the log lacks the digests of some models' weights.
 	Doubtful bool
 }
 
@@ -311,9 +311,9 @@ func (l *Lineage) LearntFrom(node string) []Learnt { return l.Taught(node).Relea
 // Taught lists the releases that were trained on one node's data.
 type Taught struct {
 	Releases []Learnt
-	// Doubtful lists releases that may have been trained on the node's data, because they derive
-	// from a file that may be a copy. Their Jobs field holds the node's contributions to the
-	// possible originals.
+	// Doubtful lists releases that may have been trained on the node's data. They derive from an
+	// operator's file, which may be a copy of an earlier model. Their Jobs field holds the node's
+	// contributions to those earlier models.
 	Doubtful []Learnt
 
 	lineage *Lineage

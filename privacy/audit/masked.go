@@ -76,7 +76,8 @@ func (h *history) findMaskedAttempt(
 	case err != nil:
 		return nil, nil, err
 	case a.masks == nil:
-		return nil, nil, fmt.Errorf("%v in job %s, whose terms do not enable secure aggregation",
+		return nil, nil, fmt.Errorf("unexpected \"%v\" record in job %s, whose terms do not enable "+
+			"secure aggregation",
 			what.Kind(), job)
 	}
 	return j, a, a.checkStep(what, s)
@@ -93,7 +94,7 @@ func (a *attemptHistory) checkStep(what Record, s step) error {
 }
 
 func (a *attemptHistory) errorf(what Record, format string, args ...any) error {
-	return fmt.Errorf("%v of round %d of job %s: %w", what.Kind(), a.Round, a.Job,
+	return fmt.Errorf("\"%v\" record for round %d of job %s: %w", what.Kind(), a.Round, a.Job,
 		fmt.Errorf(format, args...))
 }
 
@@ -182,8 +183,8 @@ func (a *attemptHistory) markSurvivors(r *BatchAccepted) error {
 	return nil
 }
 
-// checkViable rejects the RoundCut of a masked round if the groups that can be unmasked have fewer
-// nodes than the minimum cohort.
+// checkViable checks the RoundCut record of a masked round. Together, the groups that can be
+// unmasked must have at least as many nodes as the minimum cohort.
 func (j *jobHistory) checkViable(r *RoundCut) error {
 	a, total := j.last, 0
 	if err := a.checkStep(r, stepSharers); err != nil || a.masks == nil {
@@ -282,9 +283,9 @@ func (h *history) void(r *RoundVoid) error {
 	return nil
 }
 
-// mayRepeat reports whether a later run may repeat a void round's sum, which is safe if the sum was
-// over fixed sets. For a skipped round the log does not record the sets, so only the nodes can
-// check them.
+// mayRepeat reports whether a later run may compute a void round's sum again. This is safe if the
+// sum was over fixed sets. If the round's records were lost in a restore (RoundVoid.Skipped), the
+// log does not show the sets, so only the nodes can check them.
 func (j *jobHistory) mayRepeat(r *RoundVoid) bool {
 	m := j.last.masks
 	return j.mayRecur() && !j.terms.Protects() && (r.Skipped || m.inSets && m.whole)

@@ -134,7 +134,8 @@ func (h *history) approve(r *CoordinatorApproved) error {
 	c := r.Coordinator
 	asked := h.joins[c.Name]
 	if asked == nil || asked.Address != c.Address {
-		return fmt.Errorf("coordinator %s was approved, but has no join request from %s",
+		return fmt.Errorf("coordinator %s was approved, but there is no join request from its "+
+			"address, %s",
 			c.Name, c.Address)
 	}
 	if err := CheckApproval(h.root, c.Name, asked.Key, asked.IssuerKey, c.Chain, r.Issuer,
@@ -166,9 +167,9 @@ func (h *history) remove(r *CoordinatorRemoved) error {
 	return nil
 }
 
-// CheckApproval checks that root had certified, at time now, the two keys in the named
-// coordinator's join request. chain must certify key, and the constrained issuing certificate
-// issuer must certify issuerKey.
+// CheckApproval checks that the root had certified the two keys in the named coordinator's join
+// request, as of the given time. The certificate chain must certify the coordinator's own key. The
+// issuer argument is a constrained issuing certificate, and must certify issuerKey.
 func CheckApproval(
 	root *x509.Certificate, name string, key, issuerKey []byte, chain [][]byte, issuer []byte,
 	now time.Time,

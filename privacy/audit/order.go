@@ -19,7 +19,7 @@ import (
 // Values of Order.Action.
 const (
 	OrderRecall = "recall" // all nodes stop serving a release and destroy it
-	OrderErase  = "erase"  // the listed nodes erase the rows of the owner identified in the secret
+	OrderErase  = "erase"  // the listed nodes erase the customer whose id is in the blob Order.Secret
 )
 
 const domainOrder = "choir/order/v1"
@@ -113,7 +113,8 @@ func (r *Order) Verify(roots seal.Lineage) (seal.Identity, error) {
 	case err != nil:
 		return id, fmt.Errorf("certificate of %.64q: %w", r.By, err)
 	case id.Name != r.By || id.Cluster != r.Cluster:
-		return id, fmt.Errorf("the order's certificate was issued to %s in federation %s",
+		return id, fmt.Errorf("the order's signer or federation does not match its certificate, which "+
+			"was issued to %s in federation %s",
 			id.Name, id.Cluster)
 	case id.Role != seal.RoleOfficer && (id.Role != seal.RoleOperator || r.Action != OrderRecall):
 		return id, fmt.Errorf("%s %s may not %s: %w", id.Role, id.Name, r.Action, seal.ErrRole)
@@ -159,8 +160,8 @@ type Members struct {
 	NodeKey func(name string) []byte // returns nil if the node never enrolled
 }
 
-// Check verifies that the order has the number next and was signed by a current member of the
-// federation.
+// Check verifies that the order has the expected number (next) and was signed by a current member
+// of the federation.
 func (r *Order) Check(m Members, next uint64) error {
 	id, err := r.Verify(seal.LineageFrom(m.Root))
 	switch {

@@ -30,8 +30,8 @@ type Answer struct {
 	Outcome string
 	TimeMS  int64 // according to the node's clock
 	Count   int   // number of confirmations that the node has sent for this order
-	// Redone is the number of a later order that repeats this one and that the node has confirmed
-	// as done. It is 0 if there is none.
+	// Redone is the number of a later order that repeats this order, if the node has confirmed that
+	// later order as done. Otherwise it is 0.
 	Redone uint64 `json:",omitempty"`
 	Gaps   string `json:",omitempty"` // see Confirmation.Gaps
 	// Rechecked is true if the node has confirmed a repeat of this order with NoGaps.
@@ -69,8 +69,8 @@ func (o OrderState) Outstanding() []string {
 }
 
 // Checked returns, in sorted order, the nodes that have completed an erasure and found no gaps. A
-// node that is neither checked nor outstanding confirmed under the weaker rules that applied before
-// protocol 4.
+// node may be neither checked nor outstanding. Such a node confirmed the order under the weaker
+// rules that applied before protocol version 4.
 func (o OrderState) Checked() []string {
 	return slices.DeleteFunc(slices.Clone(o.Asked), func(node string) bool {
 		return o.Answers[node].Gaps != NoGaps && !o.Answers[node].Rechecked
@@ -127,8 +127,8 @@ func (all Orders) With(r *Order, leaf uint64, enrolled []string) Orders {
 	return append(slices.Clip(all), o)
 }
 
-// Sift returns the confirmations in batch that are valid and can be logged together. If it rejects
-// any, refused is the error for the first one.
+// Sift returns those confirmations of a batch that are valid and can be logged together. If it
+// rejects any, it also returns the error for the first rejected confirmation.
 func (all Orders) Sift(
 	batch []Confirmation, keyOf func(node string) []byte,
 ) (fresh []Confirmation, refused error) {
@@ -210,13 +210,13 @@ func (all Orders) Confirmed(r *OrdersConfirmed) Orders {
 	return all
 }
 
-// OutcomeInherited marks a node that restored another node's rows from a backup after an erasure
-// order had named that other node. Nodes never send this outcome. The order is outstanding because
-// the log does not show whether the backup predates the erasure.
+// OutcomeInherited marks a node that took over another node's rows from a backup, after an erasure
+// order was issued for the original node. Nodes never send this outcome. The order is outstanding
+// on the new node, because the log does not show whether the backup predates the erasure.
 const OutcomeInherited = "inherited"
 
-// Inherited returns a copy in which a successor node is outstanding for every erasure order of the
-// node whose rows it restored.
+// Inherited returns a copy that accounts for a node that restored another node's rows. Every
+// erasure order for the original node becomes outstanding on its successor.
 func (all Orders) Inherited(s Succession) Orders {
 	all = slices.Clone(all)
 	for i, o := range all {

@@ -9,9 +9,9 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// ProtocolAdopted records that the rules of a protocol version apply from this point in the log. It
-// is written from version 3 on, as soon as officer approval is required or an officer makes a
-// decision.
+// ProtocolAdopted records that the rules of a protocol version apply from this point in the log.
+// From protocol version 3 on, it is written as soon as officer approval is required or an officer
+// makes a decision.
 type ProtocolAdopted struct{ Version uint32 }
 
 func (r *ProtocolAdopted) visit(v visitor) { v.uint32(&r.Version) }
@@ -22,9 +22,10 @@ var errNewer = errors.New("verify it with a newer version of choir")
 func (h *history) adopt(r *ProtocolAdopted) error {
 	switch {
 	case r.Version > protocol.Current:
-		return fmt.Errorf("the log uses protocol %d; %w", r.Version, errNewer)
+		return fmt.Errorf("the log uses protocol version %d; %w", r.Version, errNewer)
 	case r.Version <= h.protocol || !protocol.ProtocolRecords.In(r.Version):
-		return fmt.Errorf("protocol %d was adopted, but is not newer than the current protocol",
+		return fmt.Errorf("protocol version %d was adopted, but is not newer than the current "+
+			"protocol version",
 			r.Version)
 	}
 	h.protocol = r.Version

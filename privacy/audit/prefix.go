@@ -20,8 +20,8 @@ type Prefix struct {
 // this log.
 func (l Log) ProvePrefix(size uint64, h Head) (Prefix, error) {
 	if size == 0 || size > h.Size || h.Size > l.Size() {
-		return Prefix{}, fmt.Errorf("cannot prove the first %d records against a head of %d records in "+
-			"a log of %d",
+		return Prefix{}, fmt.Errorf("cannot create a consistency proof for the first %d records: the "+
+			"log head covers %d records, and the log has %d",
 			size, h.Size, l.Size())
 	}
 	path, err := tlog.ProveTree(int64(h.Size), int64(size), l)

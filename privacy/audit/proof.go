@@ -22,7 +22,8 @@ type Proof struct {
 // log. h may cover only a prefix of the log.
 func (l Log) Prove(leaf uint64, h Head) (Proof, error) {
 	if h.Size > l.Size() || leaf >= h.Size {
-		return Proof{}, fmt.Errorf("cannot prove record %d against a head of %d records in a log of %d",
+		return Proof{}, fmt.Errorf("cannot create an inclusion proof for record %d: the log head "+
+			"covers %d records, and the log has %d",
 			leaf, h.Size, l.Size())
 	}
 	path, err := tlog.ProveRecord(int64(h.Size), int64(leaf), l)
@@ -53,9 +54,9 @@ func DecodeProof(b []byte) (Proof, error) {
 	return p, err
 }
 
-// Verify checks the proof and returns the decoded record. A majority of the coordinators in r,
-// which must already be verified, must have signed the head with certificates that were issued by
-// root and are valid at time now.
+// Verify checks the proof and returns the decoded record. The caller must already have verified the
+// roster r. A majority of its coordinators must have signed the head, with certificates that were
+// issued by the root and are valid at the given time.
 func (p Proof) Verify(r Roster, root *x509.Certificate, now time.Time) (Record, error) {
 	if err := r.checkHead(p.Head, root, now); err != nil {
 		return nil, err

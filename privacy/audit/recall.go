@@ -42,12 +42,12 @@ func (r *Released) Blobs() (blobs [][32]byte) {
 	return blobs
 }
 
-// CheckRecall checks the recall order r against the release that it names. The argument of is nil
+// CheckRecall checks a recall order against the release that it names. The release argument is nil
 // if the log does not contain that release. This is allowed only after a restore, because nodes may
 // still serve a release that the backup lacked.
 //
 // If an earlier order recalled only some of the release's files, the release can be recalled again
-// for the remaining files. Coordinators accept such an order from protocol 4 on.
+// for the remaining files. Coordinators accept such an order from protocol version 4 on.
 func (all Orders) CheckRecall(r *Order, of *Released, restore uint64) error {
 	switch {
 	case of == nil && (r.Version >= NumbersAfter(restore) || r.Job != "" || len(r.Blobs) > 0):
@@ -66,8 +66,8 @@ func (all Orders) CheckRecall(r *Order, of *Released, restore uint64) error {
 
 // recall checks a recall order and records its blobs as recalled.
 func (h *history) recall(r *Order) error {
-	// A log without Weights records predates protocol 4, when a release could be recalled only
-	// once.
+	// A log without Weights records predates protocol version 4. In earlier versions, a release
+	// could be recalled only once.
 	if o := h.orders.Recalling(r.Model, r.Version, r.Blobs...); o != nil && h.weights == nil {
 		return fmt.Errorf("the release was already recalled by order %d", o.Number)
 	}

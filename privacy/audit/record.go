@@ -134,8 +134,8 @@ type RoundClosed struct {
 	Model                               [32]byte
 	Statistics                          [32]byte
 	EvalExamples, EvalCorrect, EvalLoss int64
-	// Strategy is the digest of the strategy state for the next round. It is not encoded if both it
-	// and Shadow are zero.
+	// Strategy is the digest of the strategy state for the next round. It is omitted from the
+	// encoding if both Strategy and Shadow are zero.
 	Strategy [32]byte
 	// Shadow is the digest of the rounded copy of Model that nodes train from in the next round. It
 	// is not encoded if zero.
@@ -204,11 +204,12 @@ const (
 	ReasonWrongShare = "wrong-share"
 	// the node's shares do not reconstruct the seed that it announced
 	ReasonWrongDealer = "wrong-dealer"
-	ReasonWrongMasks  = "wrong-masks" // the node incorrectly masked an all-zero probe vector
-	// a peer could not decrypt the node's shares; either may be at fault
-	ReasonBoxSender    = "box-sender"
-	ReasonBoxRecipient = "box-recipient" // the node is the peer in a ReasonBoxSender incident
-	ReasonGroupSum     = "group-sum"     // a group's sum failed verification; see GroupName
+	ReasonWrongMasks  = "wrong-masks" // in a test with an all-zero vector, the node's masks were wrong
+	// a peer could not decrypt the node's shares; the node or the peer may be at fault
+	ReasonBoxSender = "box-sender"
+	// the node could not decrypt a peer's shares; see ReasonBoxSender
+	ReasonBoxRecipient = "box-recipient"
+	ReasonGroupSum     = "group-sum" // a group's sum failed verification; see GroupName
 )
 
 // KnownReason reports whether reason is one of the Reason constants.
@@ -231,9 +232,9 @@ func MaskingReason(reason string) bool {
 	return false
 }
 
-// Graver reports whether the incident reason is more severe than the reason than, which is empty if
-// there was no earlier incident. A node's further incident in an attempt is recorded only if it is
-// more severe than the previous one.
+// Graver reports whether the first incident reason is more severe than the second. The second is
+// empty if there was no earlier incident. If a node has several incidents in one attempt, each is
+// recorded only if it is more severe than the previous one.
 func Graver(reason, than string) bool { return severity(reason) > severity(than) }
 
 func severity(reason string) int {
@@ -278,7 +279,7 @@ func (r *TokenCreated) visit(v visitor) {
 	if v.more(r.Uses > 0) {
 		v.uint32(&r.Uses)
 		if r.Uses == 0 {
-			v.fail("the optional number of uses is present but zero")
+			v.fail("the optional number of uses is zero; expected a positive number or no field")
 		}
 	}
 }
@@ -344,7 +345,7 @@ func (r *RoundClosed) visit(v visitor) {
 		v.digest(&r.Strategy)
 		trailingDigest(v, &r.Shadow)
 		if r.Strategy == none && r.Shadow == none {
-			v.fail("an optional digest is present but zero")
+			v.fail("an optional digest is zero; expected a non-zero digest or no field")
 		}
 	}
 }

@@ -105,7 +105,8 @@ func (r *Restored) Verify(root *x509.Certificate) error {
 }
 
 // CheckRestoration checks that the root authorised a restore of the log with exactly the given
-// number of records and Merkle root, and that the restore's number is greater than last.
+// number of records and Merkle root. The restore's number must also be greater than that of the
+// previous restore (last).
 func CheckRestoration(
 	root *x509.Certificate, r *Restored, last, records uint64, tree [32]byte,
 ) error {

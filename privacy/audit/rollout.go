@@ -84,12 +84,13 @@ func (h *history) rollOut(r *RolledOut) error {
 		delete(h.canaries, r.Model)
 		return h.checkReleaseAllowed(h.newest[r.Model])
 	}
-	return fmt.Errorf("release %d of model %s was rolled out from release %d to %d %% of the nodes, which was not possible at that time",
+	return fmt.Errorf("release %d of model %s was rolled out from release %d to %d %% of the nodes, "+
+		"which is not a valid canary, promotion or rollback at this point in the log",
 		r.Version, r.Model, r.From, r.Percent)
 }
 
-// checkRerelease checks that the release r of a rollback has the same job, round and variants as
-// the earlier release that the rollout a names.
+// checkRerelease checks the release that a rollback creates. It must have the same job, round and
+// variants as the earlier release that the rollback restores.
 func (h *history) checkRerelease(a *RolledOut, r *Released) error {
 	old := h.releases[releaseKey{a.Model, a.From}]
 	if r.Job != old.Job || r.Round != old.Round || !slices.Equal(r.Variants, old.Variants) {

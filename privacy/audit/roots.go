@@ -113,9 +113,9 @@ func CheckRotation(
 	return roots.Present(), nil
 }
 
-// CheckRenewal checks that root had certified, at time now, the named coordinator's current keys.
-// c.Chain must certify keys.Key, and the constrained issuing certificate c.Issuer must certify
-// keys.Issuer.
+// CheckRenewal checks that the root had certified the named coordinator's current keys, as of the
+// given time. c.Chain must certify keys.Key. c.Issuer is a constrained issuing certificate, and
+// must certify keys.Issuer.
 func CheckRenewal(root *x509.Certificate, c Certified, keys Keys, now time.Time) error {
 	id, err := seal.VerifyChain(c.Chain, root, now)
 	if err != nil {

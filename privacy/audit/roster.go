@@ -85,11 +85,12 @@ func (r Roster) Lists(name string, key ed25519.PublicKey) bool {
 }
 
 // Verify checks that the roster belongs to the root's federation, and that a majority of its
-// coordinators signed it with certificates that were issued by root and are valid at time now.
+// coordinators signed it. Their certificates must have been issued by the root and be valid at the
+// given time.
 //
-// A removed coordinator can still sign a roster that lists only itself. A caller that already holds
-// a roster must therefore accept a new one only if it has a higher version and is also
-// SignedByMajorityOf the held roster.
+// A removed coordinator can still sign a roster that lists only itself. A caller that already has a
+// roster must therefore accept a new one only if it has a higher version, and if a majority of the
+// old roster signed it; see SignedByMajorityOf.
 func (r Roster) Verify(root *x509.Certificate, now time.Time) error {
 	switch {
 	case r.Cluster != root.Subject.CommonName:
@@ -135,8 +136,8 @@ func (r Roster) checkSigner(
 	return nil
 }
 
-// SignedByMajorityOf reports whether the signers of r include a majority of the coordinators in
-// held, with the same keys in both rosters. It does not verify the signatures; Verify does.
+// SignedByMajorityOf reports whether the signers of r include a majority of the coordinators in the
+// given roster, with the same keys in both rosters. It does not verify the signatures; Verify does.
 func (r Roster) SignedByMajorityOf(held Roster) bool {
 	n := 0
 	for _, sig := range r.Signatures {

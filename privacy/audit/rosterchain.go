@@ -12,8 +12,8 @@ import (
 const (
 	domainResignation = "choir/resignation/v1"
 	domainTokenPin    = "choir/token-roster/v1"
-	// tokenPinBytes is the number of bytes at the end of a token's secret that pin a roster. The
-	// same number of bytes before them remain random.
+	// tokenPinBytes is the length of the roster hash that PinIn writes into the second half of a
+	// token's secret. The first half has the same length and stays random.
 	tokenPinBytes = 16
 )
 
@@ -26,7 +26,7 @@ type RosterLink struct {
 	Resignation []byte `json:",omitempty"`
 }
 
-// Follows reports whether the link is newer than the trusted roster held and is signed by a
+// Follows reports whether the link is newer than the given trusted roster and is signed by a
 // majority of that roster. It checks keys but not certificates, because the certificates in old
 // links expire. The last roster of a chain must therefore also pass Verify.
 func (l RosterLink) Follows(held Roster) bool {
@@ -43,7 +43,8 @@ func (l RosterLink) Follows(held Roster) bool {
 	return signers > len(held.Coordinators)/2
 }
 
-// dropsOnly reports whether the link's roster equals held with only the named coordinator removed.
+// dropsOnly reports whether the link's roster equals the given roster with only the named
+// coordinator removed.
 func (l RosterLink) dropsOnly(held Roster, name string) bool {
 	held.Version = l.Roster.Version
 	held.Coordinators = slices.DeleteFunc(slices.Clone(held.Coordinators),

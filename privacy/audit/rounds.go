@@ -27,20 +27,22 @@ type jobHistory struct {
 	waiting   bool     // true while the job is idle, waiting for its next run
 	failed    bool     // true while the job is idle in the middle of a failed run
 	served    [32]byte // float32 model of the newest release with a published variant
-	baseline  [32]byte // float32 model from another job that was the latest baseline
+	baseline  [32]byte // latest baseline: the float32 model of another job's release
 	resumedAt int      // index of the record that started the latest run
 	stopping  bool     // true if the job stops when its open round ends
 	released  uint64   // last training round at the time of the last release
 	// true if the job started from a given model, without a statistics round
 	hasStartModel bool
-	next          uint64              // number of the next round
-	lastAttempt   uint32              // number of the last attempt at round next; 0 if there was none
-	last          *attemptHistory     // most recently opened attempt; nil before the first
-	model         [32]byte            // result of the last closed round, or the initial model
-	strategy      [32]byte            // strategy state after the last closed training round
-	trained       uint64              // number of the last closed training round
-	roundModels   map[uint64][32]byte // model of each closed training round
-	// candidates of the closed evaluation round; nil until that round closes
+	next          uint64 // number of the next round
+	// number of the last attempt at the next round; 0 if there was none
+	lastAttempt uint32
+	last        *attemptHistory     // most recently opened attempt; nil before the first
+	model       [32]byte            // result of the last closed round, or the initial model
+	strategy    [32]byte            // strategy state after the last closed training round
+	trained     uint64              // number of the last closed training round
+	roundModels map[uint64][32]byte // model of each closed training round
+	// candidates holds the models that the evaluation round measured. It is nil until that round
+	// closes.
 	candidates [][32]byte
 
 	run           RunPlanned // plan of the current run; zero if there is none
@@ -48,10 +50,10 @@ type jobHistory struct {
 	hasStatistics bool       // whether a statistics round has closed
 	trials        int        // number of trials since the last ordinary run
 
-	steps   []int32 // the adaptive codec's steps in the last round that recorded any
+	steps   []int32 // the adaptive codec's most recently recorded quantisation steps
 	stepped uint64  // number of the round that recorded steps
 
-	exempt map[string]*Enrolled // nodes omitted from a write-off, with their enrolment at that time
+	exempt map[string]*Enrolled // nodes not charged after a restore, with their enrolment at that time
 
 	terms            *JobTerms      // nil in older logs
 	update           *pendingUpdate // nil if there is none
@@ -61,7 +63,7 @@ type jobHistory struct {
 	// and closed.
 	submitted, added, recurred, trainings uint64
 
-	unmasked bool                // true if the sum of round next may already have been unmasked
+	unmasked bool                // true if the next round's sum may already have been unmasked
 	fixed    map[string][]string // the fixed set that each node belongs to
 	// mustFail is true if a round of the current run is void and another round would repeat its
 	// sum. The run may then open no further round.
@@ -140,12 +142,13 @@ func (h *history) findAttempt(
 	}
 	a := j.last
 	if a == nil || a.Round != round || a.Attempt != attempt || a.phase == phaseOver {
-		return nil, nil, fmt.Errorf("%v of round %d attempt %d of job %s, which is not open",
+		return nil, nil, fmt.Errorf("unexpected \"%v\" record for round %d attempt %d of job %s, which "+
+			"is not open",
 			what.Kind(), round, attempt, job)
 	}
 	if !slices.Contains(phases, a.phase) {
-		return nil, nil, fmt.Errorf("%v of round %d of job %s is out of order: a round must be opened, "+
-			"cut, charged and closed, in that order", what.Kind(), round, job)
+		return nil, nil, fmt.Errorf("\"%v\" record for round %d of job %s is out of order: a round "+
+			"must be opened, cut, charged and closed, in that order", what.Kind(), round, job)
 	}
 	return j, a, nil
 }
@@ -173,7 +176,7 @@ func (h *history) open(r *RoundOpened) error {
 			r.Round, r.Job, j.last.Round)
 	}
 	if j.last == nil && !j.hasStartModel && r.Round == 1 && r.RoundKind == roundTraining {
-		// A job without a statistics round names its initial model here.
+		// A job without a statistics round names its initial model in its first RoundOpened record.
 		j.next, j.model = 1, r.Model
 	}
 	if next := h.nextAttempt(j); r.Round != j.next || r.Attempt != next {
@@ -215,7 +218,7 @@ func (j *jobHistory) checkRoundKind(r *RoundOpened) error {
 		want = []uint8{roundTraining, roundEvaluation}
 	}
 	if !slices.Contains(want, r.RoundKind) {
-		return fmt.Errorf("a round of kind %d is not allowed here", r.RoundKind)
+		return fmt.Errorf("a round of kind %d is not allowed at this point in the job", r.RoundKind)
 	}
 	var from [32]byte
 	if r.RoundKind == roundTraining {
@@ -235,7 +238,8 @@ func (j *jobHistory) checkRoundKind(r *RoundOpened) error {
 		return fmt.Errorf("the round does not start from the previous round's strategy state")
 	}
 	if (r.RoundKind == roundEvaluation) != (len(r.Candidates) > 0) {
-		return fmt.Errorf("%d candidate models are invalid in a round of kind %d",
+		return fmt.Errorf("%d candidate models are listed in a round of kind %d; an evaluation round "+
+			"must have candidates, and other rounds must have none",
 			len(r.Candidates), r.RoundKind)
 	}
 	if len(r.Candidates) > 0 && r.Candidates[0] != j.model {
@@ -254,8 +258,8 @@ func (h *history) checkCohort(j *jobHistory, r *RoundOpened) error {
 		}
 	}
 	if r.MinimumCohort < 1 || r.Goal < r.MinimumCohort || uint64(r.Goal) > uint64(len(r.Cohort)) {
-		return fmt.Errorf("the goal of %d updates, the cohort of %d nodes and the minimum cohort of %d "+
-			"are inconsistent",
+		return fmt.Errorf("the goal is %d updates, the cohort has %d nodes and the minimum cohort is "+
+			"%d; expected 1 <= minimum cohort <= goal <= cohort size",
 			r.Goal, len(r.Cohort), r.MinimumCohort)
 	}
 	if j.terms == nil && j.last != nil && r.MinimumCohort != j.last.MinimumCohort {
@@ -319,8 +323,8 @@ func (h *history) count(a *attemptHistory, u Accepted) error {
 // checkCounts checks the counts in a record against the accepted batches.
 func (a *attemptHistory) checkCounts(r Record, count uint64, weight int64) error {
 	if count != uint64(a.count) || weight != a.weight {
-		return fmt.Errorf("%v of round %d of job %s: the record has %d updates with total weight %d, "+
-			"but the accepted batches have %d with total weight %d",
+		return fmt.Errorf("\"%v\" record for round %d of job %s: the record has %d updates with total "+
+			"weight %d, but the accepted batches have %d with total weight %d",
 			r.Kind(), a.Round, a.Job, count, weight, a.count, a.weight)
 	}
 	return nil
@@ -379,8 +383,8 @@ func (h *history) close(r *RoundClosed) error {
 			"round of kind %d", r.Round, r.Job, a.RoundKind)
 	}
 	if r.Shadow != none && a.RoundKind != roundTraining {
-		return fmt.Errorf("round %d of job %s closed with a shadow model, which is not allowed in a "+
-			"round of kind %d", r.Round, r.Job, a.RoundKind)
+		return fmt.Errorf("round %d of job %s closed with a rounded copy of the model, which is not "+
+			"allowed in a round of kind %d", r.Round, r.Job, a.RoundKind)
 	}
 	if r.EvalCorrect < 0 || r.EvalCorrect > r.EvalExamples || r.EvalLoss < 0 ||
 		a.RoundKind == roundStatistics && r.EvalExamples != 0 {
@@ -456,7 +460,8 @@ func (j *jobHistory) madeByRound(model [32]byte) bool {
 func (h *history) release(r *Released) error {
 	defer func() { h.announced = nil }()
 	if a := h.announced; a != nil && (r.Model != a.Model || r.Version != a.Version) {
-		return fmt.Errorf("release %d of model %s follows the rollout of release %d of model %s",
+		return fmt.Errorf("release %d of model %s does not match the preceding rollout, which is for "+
+			"release %d of model %s",
 			r.Version, r.Model, a.Version, a.Model)
 	} else if a != nil && a.From > 0 {
 		return h.checkRerelease(a, r)
@@ -552,13 +557,14 @@ func (h *history) control(r *JobControlled) error {
 	case "early": // early stopping: the job ends after its current training round
 		allowed = allowed && j.ended == "" && j.trained > 0 && j.last.phase == phaseOver &&
 			j.last.RoundKind == roundTraining
-	// a run ended, with a release or because the served model is better or rounds were void
+	// A run has ended. Either it created a release, or the served model was better, or its rounds
+	// were void.
 	case "rest":
 		evaluable := !j.paused && !j.stopping && (j.trained > 0 || j.hasStartModel)
 		allowed = allowed && j.ended == "" && !j.waiting &&
 			(j.last == nil || j.last.phase == phaseOver) && (evaluable || j.last != nil && j.last.void)
 		j.waiting = true
-	// start a new run from the served release or the job's last model, respectively
+	// A new run starts, from the served release ("again") or from the job's last model ("onward").
 	case "again", "onward":
 		allowed = j.ended == "" && !j.paused && !j.stopping && j.waiting && r.Rounds > 0 &&
 			j.recur(r.Rounds)
@@ -601,8 +607,8 @@ func (j *jobHistory) startFromServed() {
 	}
 }
 
-// continueJob lets a job continue. If rounds are added, the evaluation round is finished and its
-// round number is not reused, whether or not it measured anything.
+// continueJob lets a job continue. If rounds are added after an evaluation round, that round counts
+// as finished, whether or not it measured anything. Its round number is not reused.
 func (j *jobHistory) continueJob(rounds uint64) {
 	j.ended = ""
 	if rounds > 0 {

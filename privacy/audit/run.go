@@ -28,8 +28,9 @@ type RunPlanned struct {
 	Why          string
 }
 
-// Window selects each node's newest rows: a fraction of the rows that the node had at time At, plus
-// all rows that arrived later. The zero value selects all rows.
+// Window selects each node's newest rows. These are the newest fraction of the rows that the node
+// had at the time in the At field, plus all rows that arrived later. The zero value selects all
+// rows.
 type Window struct {
 	At     int64  // in Unix milliseconds
 	Newest uint32 // the fraction, in millionths

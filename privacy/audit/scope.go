@@ -8,7 +8,7 @@ import (
 )
 
 // Scope is the part of a job's terms that specifies which data the job reads, on which nodes, and
-// how often. Jobs from before protocol 3 have no scope.
+// how often. Jobs from before protocol version 3 have no scope.
 type Scope struct {
 	Model       string // model name of the job's releases
 	Table       string // empty for a job without a schema
@@ -20,11 +20,11 @@ type Scope struct {
 	// EveryMS is the pause after each release, in milliseconds, and EveryRounds is the number of
 	// training rounds after each pause. Both are 0 if the job runs only once.
 	EveryMS, EveryRounds uint64
-	// Trainer holds the settings for external trainers as a JSON object, which may be empty. It is
-	// "" if the job does not use external trainers.
+	// Trainer holds the settings for external trainers as a JSON object, which may have no keys.
+	// Trainer is the empty string if the job does not use external trainers.
 	Trainer string
-	// Renews is true if a masked or private job may recollect its statistics. Other jobs may always
-	// do so.
+	// Renews is true if a masked or private job may run its statistics round again. Other jobs may
+	// always do so.
 	Renews bool
 	// Question is a human-readable description of a query, and is empty for other jobs. A query has
 	// one statistics round, and no model or label.
@@ -39,7 +39,7 @@ type Encoder struct {
 	Digest string `json:"digest"` // blob id of the encoder's file, in hex
 }
 
-// Condition selects the nodes whose label Label has one of the listed values.
+// Condition selects the nodes on which the named node label has one of the listed values.
 type Condition struct {
 	Label  string   `json:"label"`
 	Values []string `json:"values"`
@@ -62,7 +62,7 @@ func (s *Scope) visit(v visitor) {
 	v.uint(&s.EveryMS)
 	v.uint(&s.EveryRounds)
 	if s.IsZero() {
-		v.fail("the optional scope is present but empty")
+		v.fail("the optional scope is empty; expected a non-empty scope or no field")
 	}
 	encodes := len(s.Encoders) > 0
 	if !v.more(s.Trainer != "" || s.Renews || s.Question != "" || encodes) {
@@ -71,21 +71,21 @@ func (s *Scope) visit(v visitor) {
 	v.str(&s.Trainer)
 	if !v.more(s.Renews || s.Question != "" || encodes) {
 		if s.Trainer == "" {
-			v.fail("the optional trainer settings are present but empty")
+			v.fail("the optional trainer settings are empty; expected non-empty settings or no field")
 		}
 		return
 	}
 	v.bool(&s.Renews)
 	if !v.more(s.Question != "" || encodes) {
 		if !s.Renews {
-			v.fail("the optional statistics renewal flag is present but false")
+			v.fail("the optional statistics renewal flag is false; expected true or no field")
 		}
 		return
 	}
 	v.str(&s.Question)
 	if !v.more(encodes) {
 		if s.Question == "" {
-			v.fail("the optional query description is present but empty")
+			v.fail("the optional query description is empty; expected a description or no field")
 		}
 		return
 	}
@@ -95,15 +95,15 @@ func (s *Scope) visit(v visitor) {
 		v.str(&e.Digest)
 	})
 	if len(s.Encoders) == 0 {
-		v.fail("the optional list of encoders is present but empty")
+		v.fail("the optional list of encoders is empty; expected at least one encoder or no field")
 	}
 }
 
 // Limits restricts an approval. An approval without limits never expires, and also covers rounds
-// that operators add later. Approvals from before protocol 3 have no limits.
+// that operators add later. Approvals from before protocol version 3 have no limits.
 type Limits struct {
 	Set   bool
-	Added uint64 // rounds that operators had added when approved; adding more requires a new approval
+	Added uint64 // extra rounds at the time of approval; adding more requires a new approval
 	Until int64  // last valid UTC day, in days since 1970; 0 means no expiry
 }
 
@@ -115,7 +115,7 @@ func (l *Limits) visit(v visitor) {
 	v.uint(&l.Added)
 	v.int(&l.Until)
 	if *l == (Limits{}) {
-		v.fail("the optional approval limits are present but empty")
+		v.fail("the optional approval limits are empty; expected limits or no field")
 	}
 }
 
@@ -131,8 +131,9 @@ func (l Limits) LastDay() string {
 	return time.UnixMilli(l.Until * dayMS).UTC().Format(time.DateOnly)
 }
 
-// CheckLimits rejects malformed limits, and limits whose number of added rounds differs from added.
-// A difference means that the officer has not seen all the rounds that were added to the job.
+// CheckLimits rejects malformed limits. It also checks that the limits cover exactly the given
+// number of rounds that operators have added to the job. A different number means that the officer
+// has not seen all the added rounds.
 func (r *Decision) CheckLimits(added uint64) error {
 	switch l := r.Limits; {
 	case l == Limits{}:

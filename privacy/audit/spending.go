@@ -10,8 +10,9 @@ import (
 )
 
 // Spending is the epsilon that one node's rows have spent over all private jobs. Each value is
-// computed at the Rényi order that minimises it, so it is a guarantee only if the jobs were not
-// chosen based on earlier results. Otherwise, the guarantee is the cap.
+// computed at the Rényi order that minimises it. The value is therefore a guarantee only if the
+// jobs were not chosen based on earlier results. Otherwise, only the federation's cap on epsilon is
+// guaranteed.
 type Spending struct {
 	Node    string
 	Epsilon float64     // highest epsilon of any period

@@ -26,8 +26,8 @@ func (r *RoundSteps) visit(v visitor) {
 }
 
 // setSteps checks that the quantisation steps precede the round's updates and are close to the
-// previous steps. In a masked job, the previous round may have recorded no steps, so only their
-// bounds are checked.
+// previous steps. In a masked job, the previous round may have recorded no steps. It then checks
+// only that the new steps are within the allowed range.
 func (h *history) setSteps(r *RoundSteps) error {
 	j, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen)
 	if err != nil {

@@ -16,15 +16,15 @@ import (
 // privacy budget that the other node has spent.
 type Succeeded struct {
 	Succession
-	// The following fields are set only with BasisFinal: the time at which From retired, the
-	// SHA-256 of its final ledger, and its signature.
+	// The following fields are set only if the basis is BasisFinal. They hold the time at which the
+	// old node retired, the SHA-256 of its final ledger, and the old node's signature.
 	TimeMS    int64
 	Ledger    [32]byte
 	Signature []byte
 }
 
-// Succession records that Node has restored the rows of the node From. Basis is one of the Basis
-// constants.
+// Succession records that a node (Node) has restored the rows of another node (From). Basis is one
+// of the Basis constants.
 type Succession struct{ Node, From, Basis string }
 
 // Values of Succession.Basis. Each is a reason why the successor's account can be trusted to
@@ -88,9 +88,9 @@ func (r *Succeeded) SignedBy(cluster string, key []byte) bool {
 	return seal.Verify(key, domainFinal, r.message(cluster), r.Signature)
 }
 
-// Check verifies that no other node that has held these rows can still spend privacy budget. Both
-// the coordinators and the verifier use it. member returns a node's key, which is nil if the node
-// never enrolled, and whether the node is revoked.
+// Check verifies that the successor is the only holder of these rows that can still spend privacy
+// budget. Both the coordinators and the verifier use it. The member callback returns a node's key
+// and whether the node is revoked. The key is nil if the node never enrolled.
 func (r *Succeeded) Check(
 	cluster string, l Ledger, member func(node string) (key []byte, revoked bool),
 ) error {
@@ -104,8 +104,8 @@ func (r *Succeeded) Check(
 		return fmt.Errorf("the final ledger was not signed by %s for the successor %s", r.From, r.Node)
 	case r.Basis != BasisFinal && (r.Basis != BasisLog && r.Basis != BasisUnspent ||
 		r.TimeMS != 0 || r.Ledger != [32]byte{} || len(r.Signature) > 0):
-		return errors.New("the succession has an unknown basis, or a final ledger that its basis " +
-			"does not use")
+		return errors.New("the succession has an unknown basis, or includes a final ledger although " +
+			"its basis is not \"final\"")
 	}
 	for _, node := range l.Holders(r.Succession) {
 		_, revoked := member(node)
@@ -144,9 +144,11 @@ func (h *history) succeed(r *Succeeded) error {
 // succession.
 func (l Ledger) HasPaid(node string) bool { return l.total(node).jobs > 0 }
 
-// Holders returns the nodes other than the successor that have held the rows of a succession: the
-// old node, and the nodes linked to it by earlier successions. An earlier BasisUnspent succession
-// is followed only from the original to the copy, and is ignored if of has BasisFinal.
+// Holders returns the nodes that have held the rows of the given succession, apart from its
+// successor. These are the old node and the nodes linked to it by earlier successions.
+//
+// An earlier succession with BasisUnspent is followed in one direction only, from the old node to
+// its successor. It is not followed at all if the given succession has BasisFinal.
 func (l Ledger) Holders(of Succession) []string {
 	nodes := []string{of.From}
 	add := func(node string) {
@@ -190,8 +192,8 @@ func (l *Ledger) inherit(s Succession) {
 	}
 }
 
-// inherited returns a copy of the account with a succession applied. The successor does not have
-// the old node's last update, so another attempt at that round is charged.
+// inherited returns a copy of the account with a succession applied. The successor cannot resend
+// the old node's last update, so it is charged for any further attempt at that update's round.
 func (a Account) inherited(successor, from string) *Account {
 	a.Paid, a.Days = maps.Clone(a.Paid), maps.Clone(a.Days)
 	paid := a.Paid[successor]

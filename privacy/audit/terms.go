@@ -22,8 +22,8 @@ const Unprotected = mechanism.None
 const UncoveredStart = mechanism.WarmStartCaveat
 
 // JobTerms records a job's purpose, its privacy protection and its privacy cost. An officer
-// approves these terms, and only a JobUpdated record can replace them. Jobs from before protocol 2
-// have no terms and no privacy protection.
+// approves these terms, and only a JobUpdated record can replace them. Jobs from before protocol
+// version 2 have no terms and no privacy protection.
 type JobTerms struct {
 	Job           string
 	Spec          [32]byte // digest of the specification as submitted
@@ -38,8 +38,8 @@ type JobTerms struct {
 	EntryPrice, RoundPrice, Budget []int64
 	Masks                          Masks // zero without secure aggregation
 	// FixedGroups and Repeats apply only to masked jobs. FixedGroups is true if the job's groups
-	// never change. Repeats is true if the next round would repeat the sum of a void training
-	// round, so no round may be void.
+	// never change. Repeats is true if the round after a void training round would compute the same
+	// sum again. In that case, no round may be void.
 	FixedGroups, Repeats bool
 
 	Scope Scope
@@ -67,7 +67,7 @@ func (r *JobTerms) visit(v visitor) {
 	}
 	plain := r.Masks == Masks{} && !r.FixedGroups && !r.Repeats && !r.Scope.IsZero()
 	if r.Masks.HideAmong == 0 && !plain {
-		v.fail("the secure aggregation settings have a hide_among of 0")
+		v.fail("the secure aggregation settings have a hide_among of 0; expected a positive number")
 	}
 }
 
@@ -114,7 +114,7 @@ func (r *JobTerms) Masking() (m Masks, masked bool) {
 	return r.Masks, r.Masks != Masks{}
 }
 
-// MayRenew reports whether the job may recollect its statistics. r may be nil.
+// MayRenew reports whether the job may run its statistics round again. r may be nil.
 func (r *JobTerms) MayRenew() bool {
 	_, masked := r.Masking()
 	return !masked && !r.Protects() || r.Scope.Renews
@@ -169,8 +169,8 @@ func (r *JobTerms) String() string {
 // fedavg.Privacy.
 func Unit(p mechanism.Privacy) string { return mechanism.Unit(p) }
 
-// Check validates the secure aggregation thresholds, and makes those checks of the privacy costs
-// that need only integer arithmetic.
+// Check validates the secure aggregation thresholds and the privacy costs. It uses only integer
+// arithmetic; checkPrices makes the remaining checks.
 func (r *JobTerms) Check() error {
 	if m, masked := r.Masking(); masked && m.Check() != nil {
 		return m.Check()
@@ -221,8 +221,9 @@ func (r *JobTerms) checkPrices() error {
 }
 
 // exceedsEpsilon reports whether the budget lets a node spend more than the job's epsilon. With
-// shared noise, the budget is expressed in the higher costs that assume no honest peers. In that
-// case it checks the cost, with honest peers, of the number of rounds that the budget allows.
+// shared noise, the budget is expressed in the higher costs that assume no honest peers, but the
+// job's epsilon assumes honest peers. It therefore finds the number of rounds that the budget
+// allows, and compares their cost with honest peers against the job's epsilon.
 func (r *JobTerms) exceedsEpsilon(p mechanism.Privacy) bool {
 	a := newAccount(r)
 	if !a.Shared {
@@ -233,9 +234,9 @@ func (r *JobTerms) exceedsEpsilon(p mechanism.Privacy) bool {
 	return !a.Cost(a.Most).Within(dp.Budget(p.Epsilon*(1+1e-6), p.Delta))
 }
 
-// exceeds reports whether a is greater than b at any Rényi order. Floating-point rounding differs
-// between processors, so it tolerates a relative error of one billionth, plus one unit for each
-// time that a was rounded.
+// exceeds reports whether price a is greater than price b at any Rényi order. Floating-point
+// rounding differs between processors, so it tolerates a relative error of one billionth, plus one
+// unit for each time that the first price was rounded.
 func exceeds(a, b dp.Price, roundings int64) bool {
 	for i := range a {
 		if a[i] > 0 && a[i]-a[i]>>30-roundings > max(b[i], 0) {
@@ -268,7 +269,8 @@ func (h *history) checkRoundAllowed(j *jobHistory, r *RoundOpened) error {
 	masks, _ := j.terms.Masking()
 	switch {
 	case j.update != nil && j.update.binds:
-		return errors.New("an approved update restricts the job's terms and has not taken effect yet")
+		return errors.New("no round may open until the approved update that restricts the job's terms " +
+			"has taken effect")
 	case !masks.Meets(h.masks):
 		return fmt.Errorf("the job has %v, but an officer requires %v", masks, h.masks)
 	case j.terms.IsQuery() && (len(h.ledger.Cap) > 0 || h.masks != Masks{}):
@@ -311,7 +313,7 @@ func (r *WrittenOff) visit(v visitor) {
 		v.uint(&r.EveryMS)
 		v.uint(&r.EveryRounds)
 		if r.EveryMS == 0 || r.EveryRounds == 0 {
-			v.fail("a recurring job has a pause of zero or no rounds")
+			v.fail("the interval between runs and the number of rounds per run must both be positive")
 		}
 	}
 }
@@ -321,19 +323,20 @@ func (h *history) writeOff(r *WrittenOff) error {
 	ended := j != nil && j.ended != "" // older logs have no write-offs for ended jobs
 	if h.ledger.Accounts[r.Job] == nil || !h.uncharged[r.Job] && !ended ||
 		r.After != j.trained || r.To < j.terms.Rounds {
-		return fmt.Errorf("the rounds that job %q wrote off do not match the rounds that a restore may "+
-			"have lost", r.Job)
+		return fmt.Errorf("the rounds charged to job %q after a restore do not match the rounds that "+
+			"the restore may have lost", r.Job)
 	}
 	s := j.terms.Scope
 	if !s.IsZero() && (r.EveryMS != s.EveryMS || r.EveryRounds != s.EveryRounds) {
-		return fmt.Errorf("job %s wrote off runs with a schedule that differs from its terms", r.Job)
+		return fmt.Errorf("the runs charged to job %s after a restore have a schedule that differs "+
+			"from the job's terms", r.Job)
 	}
 	delete(h.uncharged, r.Job)
 	return h.checkNamed(j, r)
 }
 
-// forgetAfterRestore clears all approvals, because the restore may have lost a halt, and records
-// which jobs need a write-off.
+// forgetAfterRestore clears all approvals, because the restore may have lost an officer's halt. It
+// also records which jobs must be charged for lost rounds with a WrittenOff record.
 func (h *history) forgetAfterRestore() {
 	for _, j := range h.jobs {
 		j.approved = false

@@ -51,17 +51,18 @@ func (r *UpdateSettled) visit(v visitor) {
 	v.bool(&r.EndsApproval)
 }
 
-// CheckUpdate returns an error if a job with the terms r may never be updated to next, even with an
-// approval. The coordinators' state.Apply depends on it, so its rules must never change.
+// CheckUpdate returns an error if a job's current terms (r) may never be changed to the new terms
+// (next), even with an approval. The coordinators' state.Apply depends on it, so its rules must
+// never change.
 func (r *JobTerms) CheckUpdate(next *JobTerms) error {
 	const newJob = "; submit a new job with a different name"
 	was, now := &r.Scope, &next.Scope
 	switch {
 	case now.EveryMS == 0:
-		return errors.New("the every setting is missing; to end the job, run choir job stop")
-	case was.IsZero(): // jobs from before protocol 3 have no scope to compare
+		return errors.New("the setting \"every\" is missing; to end the job, run choir job stop")
+	case was.IsZero(): // jobs from before protocol version 3 have no scope to compare
 	case was.EveryMS == 0:
-		return errors.New("the job runs only once" + newJob)
+		return errors.New("the job runs only once, so it cannot be updated" + newJob)
 	case now.Model != was.Model:
 		return fmt.Errorf("the model cannot change from %s to %s%s", was.Model, now.Model, newJob)
 	case now.Table != was.Table:
@@ -95,9 +96,9 @@ func (r *JobTerms) samePlan(o *JobTerms) bool {
 		slices.Equal(r.EntryPrice, o.EntryPrice) && slices.Equal(r.RoundPrice, o.RoundPrice)
 }
 
-// Covers reports whether an approval of the terms r also applies to the updated terms next, which
-// must have passed CheckUpdate. A covered update may read fewer columns, train less and add
-// protection. The coordinators' state.Apply depends on it, so its rules must never change.
+// Covers reports whether an approval of the current terms (r) also applies to the updated terms
+// (next), which must have passed CheckUpdate. A covered update may read fewer columns, train less
+// and add protection. The coordinators' state.Apply depends on it, so its rules must never change.
 func (r *JobTerms) Covers(next *JobTerms) bool {
 	was, now := &r.Scope, &next.Scope
 	known := map[string]bool{}
@@ -116,20 +117,22 @@ func (r *JobTerms) Covers(next *JobTerms) bool {
 		now.Trainer == was.Trainer && (r.MayRenew() || !next.MayRenew())
 }
 
-// NarrowedBy reports whether the terms r allow something that the updated terms next do not. The
-// coordinators' state.Apply depends on it, so its rules must never change.
+// NarrowedBy reports whether the current terms (r) allow something that the updated terms (next) do
+// not. The coordinators' state.Apply depends on it, so its rules must never change.
 func (r *JobTerms) NarrowedBy(next *JobTerms) bool {
 	return next.CheckUpdate(r) != nil || !next.Covers(r)
 }
 
-// asRecorded returns a copy of where that is nil if empty, as it is after decoding.
+// asRecorded returns a copy of the conditions. An empty list becomes nil, as it does after
+// decoding.
 func asRecorded(where []Condition) []Condition { return append([]Condition(nil), where...) }
 
 // pendingUpdate is a job update that has not taken effect yet.
 type pendingUpdate struct {
 	terms           *JobTerms
 	exceedsApproval bool // true if the job's approval does not cover the update
-	// true if the latest decision approves the update and it narrows the job's terms
+	// binds is true if the update narrows the job's terms and the latest decision approves it. No
+	// round may then open until the update takes effect.
 	binds bool
 }
 
@@ -202,7 +205,7 @@ func (h *history) settleUpdate(r *UpdateSettled) error {
 	return nil
 }
 
-// update records that a private job's update may recollect statistics.
+// update marks a private job's account if the updated terms allow new statistics rounds.
 func (l *Ledger) update(r *JobUpdated) {
 	if a := l.Accounts[r.Terms.Job]; a != nil && r.Terms.Scope.Renews {
 		a.Renews = true

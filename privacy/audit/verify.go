@@ -46,8 +46,8 @@ type Check struct {
 	Detail string
 }
 
-// add appends the result of a check. If err is not nil, the check failed and the error replaces
-// detail.
+// add appends the result of a check. If err is not nil, the check failed, and the error's text is
+// reported instead of the detail argument.
 func (r *Report) add(name string, err error, detail string) {
 	if err != nil {
 		detail = err.Error()

@@ -19,8 +19,8 @@ type visitor interface {
 	bool(*bool)
 	length(n int) int // encoding: writes and returns n; decoding: returns the length read
 	failed() bool     // reports whether decoding has failed; all later values are then empty
-	// more reports whether an optional trailing field follows. When encoding, it returns has. When
-	// decoding, it reports whether any bytes remain.
+	// more reports whether an optional trailing field follows. When encoding, it returns its
+	// argument. When decoding, it reports whether any bytes remain.
 	more(has bool) bool
 	fail(why string) // decoding: rejects a non-canonical encoding; encoding: does nothing
 }
@@ -46,7 +46,7 @@ func trailing[T any](v visitor, s *[]T, each func(*T)) {
 	}
 	list(v, s, each)
 	if len(*s) == 0 {
-		v.fail("an optional list is present but empty")
+		v.fail("an optional list is empty; expected at least one element or no field")
 	}
 }
 
@@ -57,7 +57,7 @@ func trailingDigest(v visitor, p *[32]byte) {
 	}
 	v.digest(p)
 	if *p == [32]byte{} {
-		v.fail("an optional digest is present but zero")
+		v.fail("an optional digest is zero; expected a non-zero digest or no field")
 	}
 }
 

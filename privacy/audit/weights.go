@@ -8,10 +8,10 @@ import (
 // KindWeights is the kind of a Weights record.
 const KindWeights Kind = 60
 
-// Weights records the weights digests of model files. A model file also contains a name and
-// thresholds, so the file's digest changes when they do, but the digest of its weights does not.
-// From protocol 4 on, coordinators write this record before the first record that refers to a file.
-// For older files, they write it later.
+// Weights records the digests of the weights in model files. A model file also contains a name and
+// thresholds. Changing those changes the file's digest, but not the digest of its weights. From
+// protocol version 4 on, coordinators write this record before the first record that refers to a
+// file. For older files, they write it later.
 type Weights struct{ Files []FileWeights }
 
 // FileWeights maps a model file to the digest of its weights.

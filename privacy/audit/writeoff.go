@@ -8,10 +8,10 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// checkNamed rejects a write-off that omits a node which the job may invite. The check applies from
-// protocol 4 on. The log does not contain node labels, so if the job selects nodes by label, the
-// write-off may omit a node that the job has never charged. The job must not invite such a node
-// afterwards.
+// checkNamed checks that a WrittenOff record charges every node that the job may invite. The check
+// applies from protocol version 4 on. The log does not contain node labels. If the job selects
+// nodes by label, the record may therefore omit a node that the job has never charged. The job must
+// not invite such a node afterwards.
 func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
 	if !protocol.NamedWriteOffs.In(h.protocol) {
 		return nil
@@ -24,7 +24,8 @@ func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
 	scope := j.terms.Scope
 	for _, node := range slices.Sorted(maps.Keys(spared)) {
 		if !scope.IsZero() && len(scope.Where) == 0 || h.wasInvited(r.Job, node) {
-			return fmt.Errorf("the write-off of job %s omits node %s, which the job may invite", r.Job, node)
+			return fmt.Errorf("the charges to job %s after a restore omit node %s, which the job may invite",
+				r.Job, node)
 		}
 	}
 	for node, enrolled := range spared {
@@ -33,17 +34,18 @@ func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
 	return nil
 }
 
-// wasInvited reports whether a private job has invited a node whose labels cannot have changed
-// since. It is false for a node that has re-enrolled, which can change its labels, and for a
-// successor, which may only have inherited its charges.
+// wasInvited reports whether a private job has invited a node, and the node's labels cannot have
+// changed since then. It is false for a node that has re-enrolled, because re-enrolment can change
+// labels. It is also false for a node that took over another node's rows, because its charges may
+// only be inherited.
 func (h *history) wasInvited(job, node string) bool {
 	_, paid := h.ledger.Accounts[job].Paid[node]
 	return paid && !h.enrolledAgain[node] &&
 		!slices.ContainsFunc(h.ledger.Successions, func(s Succession) bool { return s.Node == node })
 }
 
-// checkExempt rejects a round that invites a node which a write-off omitted, unless the node has
-// re-enrolled since.
+// checkExempt rejects a round that invites a node which was omitted from the job's WrittenOff
+// record after a restore. Such a node may be invited again once it has re-enrolled.
 func (h *history) checkExempt(j *jobHistory, r *RoundOpened) error {
 	for _, node := range r.Cohort {
 		if was := j.exempt[node]; was != nil && was == h.nodes[node] {

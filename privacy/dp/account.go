@@ -12,8 +12,8 @@ import "slices"
 type Account struct {
 	Base  Price    `json:"base,omitzero"`   // charged to the rows of all days, including future days
 	Daily []Charge `json:"daily,omitempty"` // one entry per distinct price, in order of first use
-	// First is the maximum total cost of the first job per row. It fixes the Rényi order that
-	// Affords uses.
+	// First is the maximum total cost per row of the first job that charged this account. It fixes
+	// the Rényi order that Affords uses.
 	First Price `json:"first,omitzero"`
 }
 
@@ -23,8 +23,9 @@ type Charge struct {
 	Times Counts `json:"times"`
 }
 
-// Begin returns the account with First set to whole, a job's maximum lifetime cost per row, unless
-// First is already set. Call it before Affords and Pay.
+// Begin returns the account with its First field set to the given price, which is a job's maximum
+// lifetime cost per row. It changes nothing if First is already set. Call it before Affords and
+// Pay.
 func (a Account) Begin(whole Price) Account {
 	if a.First == (Price{}) {
 		a.First = whole
@@ -146,9 +147,10 @@ func (a *Account) changeDays(w Window) []Day {
 	return slices.Compact(days)
 }
 
-// Affords reports whether every day of w stays within limit if it is also charged p. The limit
-// comes from Budget. Affords checks a single Rényi order, which is determined by the limit and
-// First, so the limit holds even if jobs are chosen adaptively, based on earlier results.
+// Affords reports whether every day in the window stays within the limit if it is also charged the
+// price p. The limit comes from Budget. Affords checks a single Rényi order, which is determined by
+// the limit and the First field. The limit therefore holds even if jobs are chosen adaptively,
+// based on earlier results.
 func (a Account) Affords(w Window, p, limit Price) bool {
 	f := NewFilter(&limit)
 	return f.Admits(&a, w, &p)

@@ -3,11 +3,11 @@ package dp
 import "math"
 
 // AuditBound returns an empirical lower bound on epsilon that holds with the given confidence, such
-// as 0.95. In the audit, each of the canary examples was included in training with probability 1/2.
-// An attack then guessed, for some canaries, whether they were included; guesses is the number of
-// guesses, and right is the number of correct ones. The number of guesses must be chosen without
-// knowing which canaries were included. AuditBound returns 0 if the result proves nothing or the
-// arguments are invalid.
+// as 0.95. In the audit, each of several test examples (canaries) was included in training with
+// probability 1/2. An attack then guessed, for some canaries, whether they were included. The first
+// three arguments are the numbers of canaries, guesses and correct guesses. The number of guesses
+// must be chosen without knowing which canaries were included. AuditBound returns 0 if the result
+// proves nothing or the arguments are invalid.
 //
 // See Steinke, Nasr and Jagielski 2023, "Privacy Auditing with One (1) Training Run", §5.
 func AuditBound(canaries, guesses, right int, delta, confidence float64) float64 {

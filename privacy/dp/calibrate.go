@@ -6,7 +6,7 @@ import (
 )
 
 // Calibrate returns the smallest noise multiplier, in multiples of 0.00001, whose privacy loss is
-// at most epsilon. The function account returns the epsilon for a noise multiplier, and must
+// at most epsilon. The callback returns the epsilon for a noise multiplier, and its result must
 // decrease as the multiplier grows.
 func Calibrate(epsilon float64, account func(float64) (float64, error)) (float64, error) {
 	if !(epsilon > 0) || math.IsInf(epsilon, 1) {

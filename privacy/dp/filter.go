@@ -23,8 +23,8 @@ type Filter struct {
 func NewFilter(limit *Price) Filter {
 	best, highest, of := 0, int64(0), int64(1)
 	for i := range limit {
-		// Compare room/order with highest/of without dividing. The cap of 2^53 units is an epsilon
-		// of two million.
+		// Find the largest ratio of limit to order, by cross-multiplying instead of dividing.
+		// Limits are capped at 2^53 units, which is an epsilon of two million.
 		if room := min(max(limit[i], 0), 1<<53); room*of > highest*tenths(i) {
 			best, highest, of = i, room, tenths(i)
 		}

@@ -122,9 +122,9 @@ func (c *cover) tryTail(offset uint64, s *Source) (x uint64, ok bool) {
 	return x, c.curve.above(x, s.height(0, c.levels, uint(block)+blockBits+1), s)
 }
 
-// addInner is the fast path of try. It uses one word of random for each element of v, and stops at
-// the first word that needs a rejection test. It returns the number of elements to which it added
-// noise.
+// addInner is the fast path of cover.try. It uses 8 of the given random bytes for each element of
+// v, and stops at the first sample that needs a rejection test. It returns the number of elements
+// to which it added noise.
 func (c *cover) addInner(v []int64, random []byte) int {
 	v = v[:min(len(v), len(random)/8)]
 	inner, width := c.inner, uint64(1)<<c.widthBits

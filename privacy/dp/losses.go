@@ -40,8 +40,8 @@ func (d lossDistribution) tilted(tilt float64) lossDistribution {
 	return d.trimmed()
 }
 
-// trimmed removes both tails, as long as their mass is small compared with slack, and adds that
-// mass to slack.
+// trimmed removes both tails, as long as their mass is small compared with the existing error bound
+// (d.slack). It adds the removed mass to that bound.
 func (d lossDistribution) trimmed() lossDistribution {
 	limit := min(d.slack/64, 1e-6)
 	var left, right float64
@@ -72,9 +72,9 @@ func (d lossDistribution) normalised() lossDistribution {
 	return d
 }
 
-// onGrid doubles the grid spacing until it is at least grid. The mass of each removed point is
-// split between its neighbours so that both P and Q keep their total mass, as in
-// dominatingPair.discretise.
+// onGrid doubles the grid spacing until it is at least the given spacing. The mass of each removed
+// point is split between its neighbours, so that both output distributions (P and Q) keep their
+// total mass. See dominatingPair.discretise.
 func (d lossDistribution) onGrid(grid float64) lossDistribution {
 	for d.grid < grid {
 		up := math.Exp(d.tilt*d.grid) / (1 + math.Exp(-d.grid))
@@ -96,8 +96,8 @@ func (d lossDistribution) onGrid(grid float64) lossDistribution {
 	return d
 }
 
-// delta returns an upper bound on E[max(0, 1-exp(epsilon-loss))]. It assumes that the slack lies
-// where it contributes most.
+// delta returns an upper bound on E[max(0, 1-exp(epsilon-loss))]. It assumes that the mass lost to
+// round-off and trimming (d.slack) lies where it contributes most.
 func (d lossDistribution) delta(epsilon float64) float64 {
 	start := int(min(max(math.Ceil((epsilon-d.first)/d.grid), 0), float64(len(d.mass))))
 	excess := max(d.loss(start)-epsilon, 0)

@@ -50,8 +50,8 @@ func normalTails(z float64) tails {
 	return tails{1 - small, small}
 }
 
-// until returns the probability mass between t and the later point next, and a bound on its
-// round-off error.
+// until returns the probability mass between the point of t and a later point, and a bound on the
+// round-off error of that mass.
 func (t tails) until(next tails) (mass, allowance float64) {
 	if next.below < t.above && t.below < t.above {
 		return max(next.below-t.below, 0), next.below * roundOffMargin

@@ -13,7 +13,8 @@ type dominatingPair struct {
 	low, high float64 // range of the losses on the grid
 }
 
-// newPair returns a pair whose loss exceeds high with a probability of at most tail.
+// newPair returns the dominating pair for an event. The probability that the loss exceeds the
+// pair's upper bound (the high field) is at most the tail argument.
 func newPair(e Event, adding bool, tail float64) dominatingPair {
 	shift := 1 / e.Multiplier
 	logRatio := func(z float64) float64 {
@@ -61,8 +62,8 @@ func (p dominatingPair) discretise(grid float64) lossDistribution {
 	return d
 }
 
-// tails returns the masses of P and Q on each side of a loss. The masses of Q are multiplied by
-// exp(loss), so that its upper tail does not underflow.
+// tails returns the masses of the distributions P and Q on each side of a loss. The masses of Q are
+// multiplied by exp(loss), so that Q's upper tail does not underflow.
 func (p dominatingPair) tails(loss float64) (ofP, ofQ tails) {
 	logRatio := loss
 	if p.adding {

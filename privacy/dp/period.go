@@ -44,8 +44,9 @@ func (w Window) bounds() (from, to Day) {
 }
 
 // Counts holds a count for each day, initially 0. It stores only the days on which the count
-// changes, so a job that runs daily for years needs no more memory than it did after two windows.
-// Raise modifies a Counts in place; Add and Max return a new one. Counts saturate at MostCount.
+// changes. A job that runs daily for years therefore needs no more memory than after running for
+// twice the length of its window. Raise modifies a Counts in place; Add and Max return a new one.
+// Counts saturate at MostCount.
 type Counts struct{ steps []step }
 
 // A step gives the count from its day until the next step. The last step's count is 0.
@@ -116,7 +117,7 @@ func (c *Counts) Raise(w Window, n int64) {
 	}
 	first, end := w.bounds()
 	i, j := c.after(first-1), c.after(end)
-	before := max(i-1, 0) // include the previous step, which set compares with
+	before := max(i-1, 0) // include the previous step, because Counts.set compares with it
 	part := Counts{append(make([]step, 0, j-before+2), c.steps[before:i]...)}
 	part.set(first, c.On(first)+n)
 	for _, s := range c.steps[c.after(first):c.after(end-1)] {
@@ -140,7 +141,8 @@ func (c *Counts) set(d Day, n int64) {
 	}
 }
 
-// changes appends to days each day of w, other than the first, on which the count changes.
+// changes finds the days in the window on which the count changes, apart from the window's first
+// day, and appends them to the given slice.
 func (c Counts) changes(days []Day, w Window) []Day {
 	from, to := w.bounds()
 	for _, s := range c.steps[c.after(from):c.after(to-1)] {

@@ -82,7 +82,8 @@ type composition struct {
 	fft   fft
 }
 
-// epsilon returns the smallest epsilon in [low, high] that it can prove, or high if there is none.
+// epsilon returns the smallest epsilon in [low, high] that it can prove. If it can prove none, it
+// returns the upper end of that range.
 func (c *composition) epsilon(low, high float64) float64 {
 	singles, chernoff := c.discretise()
 	if chernoff < low*(1-1e-6) {
@@ -152,7 +153,7 @@ func (c *composition) bestTilt(singles []lossDistribution) (tilt, epsilon float6
 	}
 	best := b + (a-b)/math.Phi
 	epsilon = bound(best)
-	for math.Abs(b-a) > .02 { // best is nearer to a than to b
+	for math.Abs(b-a) > .02 { // the best point so far is nearer to a than to b
 		next := a + (b-a)/math.Phi
 		if e := bound(next); e < epsilon {
 			a, best, epsilon = best, next, e

@@ -148,10 +148,10 @@ func tenths(i int) int64 {
 	return int64(12+i-fractions) * 10
 }
 
-// Prices returns a node's privacy costs in a job with the settings p (a fedavg.Privacy). entry is
-// charged once, for the noised row count and statistics; round is charged for each training round.
-// Audits recompute these prices, so they must never increase for the same settings. With shared
-// noise, they are valid only if the node's peers are honest.
+// Prices returns a node's privacy costs in a job with the settings p (a fedavg.Privacy). The entry
+// price is charged once, for the noised row count and statistics. The round price is charged for
+// each training round. Audits recompute these prices, so they must never increase for the same
+// settings. With shared noise, they are valid only if the node's peers are honest.
 func Prices(p mechanism.Privacy) (entry, round Price) {
 	round = Gaussian(p.NoiseMultiplier, p.SampleRate).Times(int64(p.Steps))
 	if p.Window > 0 { // the window's rows change, so each round counts them again
@@ -160,9 +160,10 @@ func Prices(p mechanism.Privacy) (entry, round Price) {
 	return Gaussian(mechanism.CountNoise, 1).Add(Gaussian(p.StatisticsNoise, 1)), round
 }
 
-// Charges returns a job's worst-case prices, which trust no other party, and the maximum that a
-// node may spend in the job. With shared noise, the prices count only the node's own share of the
-// noise, and the budget covers as many rounds as the job's epsilon allows when peers are honest.
+// Charges returns a job's worst-case prices, which hold even if no other party is honest, and the
+// maximum that a node may spend in the job. With shared noise, the prices count only the node's own
+// share of the noise. The budget then covers as many rounds as the job's epsilon allows when peers
+// are honest.
 func Charges(p mechanism.Privacy) (entry, round, budget Price) {
 	entry, round = Prices(p)
 	budget = Budget(p.Epsilon, p.Delta)

@@ -40,9 +40,9 @@ func newSource(key [32]byte) *Source {
 }
 
 // Poisson selects each index from 0 to n-1 independently, and returns the selected indices in
-// ascending order. It reuses the slice into, which may be nil. The selection probability is rate,
-// rounded down to a multiple of 2^-63. Each index consumes one word of the stream, regardless of
-// the rate.
+// ascending order. It reuses the memory of the last argument, which may be nil. The selection
+// probability is the given rate, rounded down to a multiple of 2^-63. Each index consumes 64 bits
+// of the random stream, regardless of the rate.
 func (s *Source) Poisson(n int, rate float64, into []int32) []int32 {
 	var threshold uint64
 	if rate > 0 {

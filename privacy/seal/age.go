@@ -10,7 +10,8 @@ import (
 	"filippo.io/age"
 )
 
-// SealTo encrypts plain to the given recipients, which are X25519 public keys in the age format.
+// SealTo encrypts a plaintext to the given recipients, which are X25519 public keys in the age
+// format.
 func SealTo(plain []byte, recipients []string) ([]byte, error) { return sealTo(recipients, plain) }
 
 func parseRecipients(recipients []string) (to []age.Recipient, err error) {
@@ -53,8 +54,8 @@ func sealTo(recipients []string, parts ...[]byte) ([]byte, error) {
 }
 
 // maxHeader is the maximum size in bytes of an age header that OpenFrom accepts, enough for more
-// than a hundred X25519 recipients. Decryption costs one X25519 operation per recipient, so a huge
-// header could otherwise keep the reader busy for seconds.
+// than a hundred X25519 recipients. Decryption costs one X25519 operation per recipient, so a
+// header with thousands of recipients could otherwise keep the reader busy for seconds.
 const maxHeader = 16 << 10
 
 // OpenFrom decrypts data that was encrypted to an epoch key. The error wraps ErrRecipient if key is

@@ -70,7 +70,7 @@ func (b *Box) AppendSeal(dst, aad, plain []byte) []byte {
 // Open decrypts the result of Seal. It returns ErrSealed if authentication fails.
 func (b *Box) Open(aad, sealed []byte) ([]byte, error) { return b.AppendOpen(nil, aad, sealed) }
 
-// OpenInPlace is like Open but allocates no buffer: the plaintext overwrites sealed.
+// OpenInPlace is like Open but allocates no buffer: the plaintext overwrites the ciphertext.
 func (b *Box) OpenInPlace(aad, sealed []byte) ([]byte, error) {
 	if len(sealed) < Overhead {
 		return nil, ErrSealed
@@ -83,8 +83,8 @@ func (b *Box) OpenInPlace(aad, sealed []byte) ([]byte, error) {
 	return plain, nil
 }
 
-// AppendOpen is like Open but appends the plaintext to dst, which must not overlap sealed. On error
-// it returns a nil slice.
+// AppendOpen is like Open but appends the plaintext to dst, which must not overlap the ciphertext.
+// On error it returns a nil slice.
 func (b *Box) AppendOpen(dst, aad, sealed []byte) ([]byte, error) {
 	if len(sealed) < Overhead {
 		return nil, ErrSealed

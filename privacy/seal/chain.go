@@ -100,8 +100,8 @@ func splitChain(certs []*x509.Certificate) (holder, crosses []*x509.Certificate,
 }
 
 // authority returns the certificate that signed cert: either the known root, or the cross
-// certificate of a later root. If there is none, it returns root, so that the caller's signature
-// check fails.
+// certificate of a later root. If neither signed it, authority returns the known root, so that the
+// caller's signature check fails.
 func authority(
 	cert *x509.Certificate, crosses []*x509.Certificate, root *x509.Certificate, now time.Time,
 ) *x509.Certificate {

@@ -29,8 +29,8 @@ type Opened struct {
 	err    error // the first error, including io.EOF
 }
 
-// OpenPieces is the streaming form of OpenFrom. It decrypts size bytes from sealed, using the first
-// of the keys that is a recipient. It never reads more than size bytes.
+// OpenPieces is the streaming form of OpenFrom. It decrypts a ciphertext of the given size, using
+// the first of the keys that is a recipient. It never reads beyond that size.
 func OpenPieces(sealed io.Reader, size int64, keys ...*EpochKey) (*Opened, error) {
 	start := make([]byte, min(max(size, 0), maxHeader))
 	if _, err := io.ReadFull(sealed, start); err != nil {

@@ -72,9 +72,10 @@ func OpenKeys(dir string, rand io.Reader) (*Box, error) {
 	return Unseal{Mode: UnsealFile}.Open(dir, rand)
 }
 
-// KeyLost returns an error that wraps ErrKeyLost if the directory keys has no data key although dir
-// contains encrypted files. files are the fs.Glob patterns of those files. A newly created key
-// could not decrypt the files, and would hide the loss.
+// KeyLost detects a missing data key. It returns an error that wraps ErrKeyLost if the key
+// directory (keys) has no data key although the data directory (dir) contains encrypted files. The
+// remaining arguments are the fs.Glob patterns of those files. A newly created key could not
+// decrypt the files, and would hide the loss.
 func KeyLost(keys, dir string, files ...string) error {
 	path := filepath.Join(keys, "data.key")
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
@@ -271,9 +272,9 @@ func Reseal(dir string, from, to Unseal) error {
 	return shred.File(unseal)
 }
 
-// resealLock is like lock, for a directory whose data key is currently protected with another mode.
-// With UnsealFile, it creates the identity if it is missing. An existing identity was left by an
-// interrupted Reseal, and is reused.
+// resealLock is like Unseal.lock, for a directory whose data key is currently protected with
+// another mode. With UnsealFile, it creates the age identity if it is missing. If the identity
+// already exists, an interrupted Reseal left it behind, and it is reused.
 func (u Unseal) resealLock(unseal string) (ageLock, error) {
 	if u.Mode != UnsealFile {
 		return u.lock(filepath.Dir(unseal))

@@ -27,8 +27,8 @@ func admissionMessage(cluster string, key, replaces [32]byte, name string) []byt
 	return w.Buf
 }
 
-// AdmitOfficer signs a statement that admits the officer key with the fingerprint key. If replaces
-// is not zero, the statement also retires the key with that fingerprint.
+// AdmitOfficer signs a statement that admits an officer's key, given its fingerprint. If the
+// replaces argument is not zero, the statement also retires the key with that fingerprint.
 func (r *Root) AdmitOfficer(key, replaces [32]byte, name string) []byte {
 	return Sign(r.key, domainOfficer, admissionMessage(r.cert.Subject.CommonName, key, replaces, name))
 }

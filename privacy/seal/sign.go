@@ -69,8 +69,8 @@ func VerifyRenewal(key ed25519.PublicKey, cluster, name string, timeMS int64, pr
 
 const domainMembership = "choir/membership/v1"
 
-// ProveMembership signs a request to check whether the holder of the certificate leaf is still a
-// member of the federation. key is the certificate's private key.
+// ProveMembership signs a request to check whether the holder of the given leaf certificate is
+// still a member of the federation. The key argument is that certificate's private key.
 func ProveMembership(key ed25519.PrivateKey, leaf []byte) []byte {
 	return Sign(key, domainMembership, leaf)
 }

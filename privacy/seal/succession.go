@@ -101,8 +101,8 @@ func (l Lineage) Roots() []*x509.Certificate { return slices.Clone(l.roots) }
 // Len returns the number of roots.
 func (l Lineage) Len() int { return len(l.roots) }
 
-// Succeed returns the lineage with root appended. cross must be the current root's cross
-// certificate for root, and must be valid at the time now.
+// Succeed returns the lineage with a new root appended. The cross argument must be the cross
+// certificate that the current root issued for the new root, and must be valid at the given time.
 func (l Lineage) Succeed(cross, root []byte, now time.Time) (Lineage, error) {
 	next, err := ParseRoot(root)
 	if err != nil {
@@ -138,7 +138,8 @@ func (l Lineage) succeed(cross, next *x509.Certificate, now time.Time) (Lineage,
 	return Lineage{append(slices.Clone(l.roots), next), append(slices.Clone(l.crosses), cross)}, nil
 }
 
-// verifyCross checks that cross is a valid cross certificate issued by the root by.
+// verifyCross checks that the first certificate is a valid cross certificate issued by the given
+// root.
 func verifyCross(cross, by *x509.Certificate, now time.Time) error {
 	if err := verifyLink(cross, by, now); err != nil {
 		return fmt.Errorf("cross certificate: %w", err)

@@ -12,11 +12,11 @@ import (
 
 // ServerTLS returns the TLS configuration for a coordinator's listener. A client certificate is
 // optional, because enrolling nodes have none. If a client presents one, it must be valid and pass
-// check, which is responsible for revocation. The server sends all its roots after its own
-// certificate, for clients that know only a fingerprint or an earlier root.
+// the check callback, which is responsible for revocation. The server sends all its roots after its
+// own certificate, for clients that know only a fingerprint or an earlier root.
 //
-// now and check are called at each handshake. check must not be nil. It runs before the client has
-// proved possession of its key, so it must have no side effects.
+// The now and check callbacks are called at each handshake. The check callback must not be nil. It
+// runs before the client has proved possession of its key, so it must have no side effects.
 func ServerTLS(
 	cred *Credential, roots Lineage, now func() time.Time, protos []string, check func(Identity) error,
 ) *tls.Config {
@@ -41,9 +41,9 @@ func ServerTLS(
 	}
 }
 
-// ClientTLS returns the TLS configuration for connecting to a coordinator. The client presents cred
-// unless it is nil. It accepts only a coordinator of the federation. If want is not nil, want must
-// also accept the coordinator's identity.
+// ClientTLS returns the TLS configuration for connecting to a coordinator. The client presents the
+// credential unless it is nil. It accepts only a coordinator of the federation. If the want
+// callback is not nil, it must also accept the coordinator's identity.
 func ClientTLS(
 	cred *Credential, root *x509.Certificate, now func() time.Time, proto string,
 	want func(Identity) error,
@@ -101,8 +101,8 @@ func verifyServer(
 }
 
 // PinnedTLS returns the TLS configuration for enrolment, when the client has no certificate and
-// knows only the fingerprint of a current or earlier root. If learn is not nil, it is called with
-// the lineage that starts at that root.
+// knows only the fingerprint of a current or earlier root. If the learn callback is not nil, it is
+// called with the sequence of roots that starts at that root.
 func PinnedTLS(
 	fingerprint string, now func() time.Time, proto string, learn func(Lineage),
 ) *tls.Config {

@@ -13,8 +13,9 @@ import (
 	"filippo.io/age"
 )
 
-// WriteSealed is the streaming form of SealTo. write must write exactly size bytes of plaintext.
-// WriteSealed writes the length of the ciphertext to w as a varint, followed by the ciphertext.
+// WriteSealed is the streaming form of SealTo. The callback must write exactly size bytes of
+// plaintext. WriteSealed writes the length of the ciphertext to w as a varint, followed by the
+// ciphertext.
 func WriteSealed(w io.Writer, recipients []string, size int64, write func(io.Writer) error) error {
 	to, err := parseRecipients(recipients)
 	if err != nil {

@@ -16,14 +16,17 @@ type LeftOut struct {
 
 // Arrange forms the groups of a round from announcements that ReadKeys returned. The result does
 // not depend on their order. Each group gets the weakest terms that satisfy the job and all
-// members.
+// members. Nodes are placed in this order:
 //
-// Each list of names in fixed is a fixed group, which is formed with exactly those members or not
-// at all. Nodes that pin each other are kept together, along with the nodes that they pin and that
-// have no pins of their own. The other nodes are sorted by a hash of job and name, and split into
-// as few evenly sized groups as possible. The same nodes therefore form the same groups in every
-// round; shuffling them would give a coordinator more sums to subtract. Each remaining node joins a
-// group that still meets all members' demands with it, or is excluded.
+//   - Each list of names in the fixed argument is a fixed group. It is formed with exactly those
+//     members or not at all.
+//   - Nodes that pin each other as trusted peers are kept together. A node that they pin stays with
+//     them if it has no pins of its own.
+//   - The other nodes are sorted by a hash of job and name, and split into as few evenly sized
+//     groups as possible. The same nodes therefore form the same groups in every round. Shuffling
+//     them would give a coordinator more sums to subtract from each other.
+//   - Each remaining node joins a group if the enlarged group still meets the requirements of all
+//     members. Otherwise the node is excluded.
 func Arrange(
 	job string, work [32]byte, t Terms, nodes []*Announcement, fixed [][]string,
 ) (*Roster, []LeftOut) {
@@ -68,8 +71,8 @@ type candidate struct {
 	*Announcement
 	order [32]byte
 	id    uint64 // the short key hint by which other nodes pin this node
-	// fixedSet is the node's fixed set, if that set must stay within one group. former is the
-	// node's set before a regrouping.
+	// fixedSet is the node's fixed set, if that set must stay within one group. The former field is
+	// the set that the node belonged to before the job was regrouped.
 	fixedSet, former []*candidate
 	// hidden is true if other nodes have sent unmasked reports, but this node has not.
 	hidden bool
@@ -217,7 +220,8 @@ func join(groups []*draftGroup, c *candidate) bool {
 type draftGroup struct {
 	job     Terms
 	members []*candidate
-	demands []Terms // per member; each distrusted member counts as one more colluder
+	// each member's requirements, counting every member that it distrusts as a colluder
+	demands []Terms
 }
 
 func (d *draftGroup) add(c *candidate) {
@@ -258,7 +262,7 @@ func (d *draftGroup) terms() Terms {
 // too small.
 func (d *draftGroup) slack() int { return len(d.members) - d.terms().Threshold(len(d.members)) }
 
-// slackWith returns the slack that the group would have after adding c.
+// slackWith returns the number of drop-outs that the group would tolerate after adding the node c.
 func (d *draftGroup) slackWith(c *candidate) int {
 	t, own := d.job, c.demand
 	for i, m := range d.members {

@@ -32,10 +32,10 @@ type Policy struct {
 	keep       atomic.Pointer[Keep]
 	expiry     atomic.Pointer[ExpiryState]
 
-	// suspended holds the suspended owners, represented as unfinished erasures that are never
-	// saved.
+	// suspended holds the row owners whose rows are suspended (hidden but not destroyed). Each one
+	// is represented as an unfinished erasure. The list is never saved to disk.
 	suspended     atomic.Pointer[forget.Tombstones]
-	keepSuspended atomic.Bool // keep other owners' rows suspended too; see Suspend
+	keepSuspended atomic.Bool // already suspended rows stay hidden; see Suspend
 
 	lostTombstones error // see LostTombstones
 	lostExpiry     bool  // Load found no intact copy of ExpiryFileName
@@ -44,8 +44,8 @@ type Policy struct {
 
 }
 
-// NewPolicy returns a Policy that keeps all rows. dir is the node's directory, and box is the
-// encryption box of its stores.
+// NewPolicy returns a Policy that keeps all rows. dir is the node's directory, and box holds the
+// encryption key of the node's stores.
 func NewPolicy(dir string, box *seal.Box) *Policy {
 	p := &Policy{dir: dir, box: box.Sub("forgetting")}
 	p.tombstones.Store(new(forget.Tombstones))
@@ -72,7 +72,7 @@ func (p *Policy) Load() error {
 	err = p.file(ExpiryFileName).ReadJSON(state)
 	p.lostExpiry = errors.Is(err, sealedfile.ErrLost)
 	if err != nil && !p.lostExpiry {
-		return fmt.Errorf("read the confirmed time: %w", err)
+		return fmt.Errorf("read the saved clock state for row expiry: %w", err)
 	}
 	p.tombstones.Store(&stones)
 	p.expiry.Store(state)
@@ -93,8 +93,8 @@ func (p *Policy) Tombstones() forget.Tombstones { return *p.tombstones.Load() }
 // LostTombstones returns an error if Load found no intact copy of the tombstones.
 func (p *Policy) LostTombstones() error { return p.lostTombstones }
 
-// UpdateTombstones applies how to the tombstones. It writes the result to disk before it makes the
-// result visible.
+// UpdateTombstones replaces the tombstones with the result of the given function. It writes the new
+// tombstones to disk before it makes them visible.
 func (p *Policy) UpdateTombstones(how func(forget.Tombstones) forget.Tombstones) error {
 	if p.lostTombstones != nil {
 		return p.lostTombstones
@@ -117,11 +117,13 @@ func (p *Policy) OrderErasure(who forget.Person, latest int64) error {
 	})
 }
 
-// Now returns the arrival time for new rows. It is never earlier than the confirmed time, so that
-// rows that arrive before the machine has set its clock do not look old afterwards.
+// Now returns the arrival time for new rows. It is never earlier than the confirmed time, which is
+// the latest time that the node trusts (see forget.Clock). Otherwise, rows that arrive before the
+// machine has set its clock would look old afterwards.
 func (p *Policy) Now() time.Time { return p.Arrival(p.keep.Load().Now()) }
 
-// Arrival returns now, or the confirmed time if that is later.
+// Arrival returns the later of the now argument and the confirmed time (the latest time that the
+// node trusts).
 func (p *Policy) Arrival(now time.Time) time.Time {
 	if confirmed := p.expiry.Load().Clock.Confirmed; now.Unix() < confirmed {
 		return time.Unix(confirmed, 0)

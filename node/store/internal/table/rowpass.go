@@ -77,7 +77,8 @@ func (pass *RowPass) Scan(f func(b *engine.Block, row schemas.Row, m *engine.Met
 	})
 }
 
-// historiesWith finds the history columns that may contain values from the rows selected by gone.
+// historiesWith finds the history columns (sequences of ids from earlier rows) that may contain
+// values from the rows that the predicate selects.
 func (pass *RowPass) historiesWith(gone Predicate) (*forget.Histories, error) {
 	histories := forget.HistoriesOf(pass.Schema())
 	if !pass.Schema().Gathers() || pass.WholeOwners && !forget.SharesHistories(pass.Schema()) {
@@ -102,8 +103,8 @@ func blankHistories(histories *forget.Histories, rows *engine.Rows, except uint8
 	return changed
 }
 
-// setHidden sets a bit of Meta.Hidden in the rows selected by hidden and clears it in all other
-// rows. It reports whether any row changed.
+// setHidden sets a bit of Meta.Hidden in the rows that the predicate selects, and clears the bit in
+// all other rows. It reports whether any row changed.
 func setHidden(rows *engine.Rows, bit uint8, hidden Predicate) (flipped bool) {
 	for i := range rows.Meta {
 		if m := &rows.Meta[i]; hidden(rows.Row(i), m) != (m.Hidden&bit != 0) {
@@ -113,9 +114,10 @@ func setHidden(rows *engine.Rows, bit uint8, hidden Predicate) (flipped bool) {
 	return flipped
 }
 
-// HideOnly sets a bit of Meta.Hidden in the rows selected by hidden, clears it in all other rows,
-// and commits. It does not clear the histories of feedback rows, because a client may have supplied
-// them and hiding must be reversible.
+// HideOnly sets a bit of Meta.Hidden in the rows that the predicate selects, clears the bit in all
+// other rows, and commits. It also clears the history columns that refer to hidden rows, except in
+// feedback rows. A client may have supplied the history of a feedback row, so it could not be
+// rebuilt when the rows are unhidden.
 func (pass *RowPass) HideOnly(bit uint8, hidden Predicate) error {
 	histories, err := pass.historiesWith(hidden)
 	if err != nil {
@@ -141,9 +143,9 @@ func (pass *RowPass) HideOnly(bit uint8, hidden Predicate) error {
 	return pass.Commit()
 }
 
-// RemoveRows removes the rows selected by gone from their blocks and from history columns, and
-// returns their number. An import that becomes empty is removed too, unless it has lost rows that
-// may be restored.
+// RemoveRows removes the rows that the predicate selects from their blocks and from history
+// columns. It returns the number of removed rows. An import that becomes empty is removed too,
+// unless some of its rows were lost and may still be restored.
 func (pass *RowPass) RemoveRows(gone Predicate) (removed int, err error) {
 	histories, err := pass.historiesWith(gone)
 	if err != nil {
@@ -175,9 +177,9 @@ func (pass *RowPass) RemoveRows(gone Predicate) (removed int, err error) {
 	return removed, nil
 }
 
-// DestroyRows removes the rows selected by gone and the vocabulary entries that only they used. It
-// then commits, and destroys the encryption keys that could decrypt those rows in an older copy of
-// the file.
+// DestroyRows removes the rows that the predicate selects, and the vocabulary entries that no other
+// row uses. It then commits, and destroys the encryption keys that could decrypt the removed rows
+// in an older copy of the file.
 func (pass *RowPass) DestroyRows(gone Predicate) (int, error) {
 	pass.Destroy()
 	removed, err := pass.RemoveRows(gone)

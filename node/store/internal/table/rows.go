@@ -16,9 +16,10 @@ func (t *Table) Rows(part engine.Part) ([]schemas.Row, error) {
 	return t.rowsIn(sn, sn.State().Schema, nil, part)
 }
 
-// rowsIn returns the rows of a split, converted to schema. terms is nil if schema is the table's
-// own. It converts rows before it builds their histories, so that the histories hold the newest
-// items in that schema, as they do for predictions.
+// rowsIn returns the rows of a split, converted to the given schema. The terms argument is the
+// converter, or nil if no conversion is needed. Rows are converted before their history columns are
+// built. Each history therefore holds the newest items that the given schema knows, just as it does
+// at prediction time.
 func (t *Table) rowsIn(
 	sn *engine.Snapshot, schema *schemas.Schema, terms *schemas.Terms, part engine.Part,
 ) ([]schemas.Row, error) {
@@ -55,7 +56,8 @@ func (t *Table) rowsIn(
 }
 
 // convert converts rows to another schema, reusing each row's memory if it is large enough. It
-// calls invalid for each row that then lacks the label or a required value.
+// calls the invalid callback for each row that lacks the label or a required value after
+// conversion.
 func convert(rows []schemas.Row, terms *schemas.Terms, to *schemas.Schema, invalid func(i int)) {
 	out := make(schemas.Row, to.Values())
 	for i, row := range rows {
@@ -168,8 +170,8 @@ func (t *Table) CountAs(schema *schemas.Schema, part engine.Part) (int, error) {
 	return n, nil
 }
 
-// NewestHoldings returns the items that each row owner has, according to the newest limit rows. A
-// limit of 0 means all rows.
+// NewestHoldings returns the items that each row owner already has, so that a recommender can
+// exclude them. It reads only the newest rows, up to the given limit. A limit of 0 means all rows.
 func (t *Table) NewestHoldings(schema *schemas.Schema, limit int) (*schemas.Holdings, error) {
 	sn := t.Pin()
 	defer sn.Close()

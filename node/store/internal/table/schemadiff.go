@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// SchemaDifference describes the first difference between own, a node's schema, and want, the
-// schema that a job or store requires. who is "job" or "store".
+// SchemaDifference describes the first difference between a node's schema (own) and the required
+// schema (want). The who argument names what requires that schema: "job" or "store".
 func SchemaDifference(own, want *schemas.Schema, who string) string {
 	held := ColumnsByName(own)
 	for i := range want.Columns {
@@ -69,7 +69,8 @@ func mayBeAdded(s *schemas.Schema, c *schemas.Column) bool {
 	return c.Kind == schemas.Key || c.Owner || !c.Required && s.Image == nil
 }
 
-// columnDifference describes why column own does not cover column want.
+// columnDifference describes why the node's column (own) does not satisfy the required column
+// (want).
 func columnDifference(own, want *schemas.Column, who string) string {
 	if own.Kind != want.Kind {
 		return fmt.Sprintf("is %s, but the %s expects %s", own.Kind, who, want.Kind)

@@ -7,8 +7,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Misfit returns the reason why a table with schema own cannot be used for a job or model with
-// schema job. It returns "" if it can.
+// Misfit returns the reason why a table's schema (own) is incompatible with the schema of a job or
+// model. It returns "" if the schemas are compatible.
 func Misfit(own, job *schemas.Schema) string {
 	switch hashed := hashedWhereNeeded(own, job); {
 	case hashed != "":

@@ -51,8 +51,8 @@ func (t *Table) hideOwners(ctx context.Context, bit uint8, owners forget.Tombsto
 	})
 }
 
-// orStillSuspended extends hidden to also select the rows that must stay suspended because
-// Policy.Suspend was called with keep.
+// orStillSuspended extends a predicate so that it also selects the rows that are already suspended.
+// It does so only if Policy.Suspend was last called with keep set to true.
 func (t *Table) orStillSuspended(bit uint8, hidden Predicate) Predicate {
 	if !t.policy.keepSuspended.Load() {
 		return hidden

@@ -13,12 +13,13 @@ import (
 // Erased and expired rows must not come back. New rows therefore pass through a forget.Gate, and
 // every commit calls enforceTombstones.
 
-// TombstonesValue is the name of the value in which each table of a backup stores the node's
+// TombstonesValue is the key under which each table of a backup stores a copy of the node's
 // tombstones.
 const TombstonesValue = "tombstones"
 
 // NewGate returns the filter that drops a transaction's new rows if they are expired or blocked by
-// a tombstone. It measures a row's age only against the confirmed time.
+// a tombstone. It computes a row's age from the confirmed time (the latest time that the node
+// trusts), and not from the current clock.
 func (tx *Tx) NewGate() *forget.Gate {
 	tx.gated = true
 	_, cutoff := tx.table.policy.Moment(0).Cutoffs(tx.Schema().Name)
@@ -32,9 +33,9 @@ func ErasedBy(schema *schemas.Schema, stones forget.Tombstones) Predicate {
 }
 
 // enforceTombstones runs under the edit lock before a transaction commits. An erasure that starts
-// later waits for that lock, so it will see the transaction's rows. An erasure that started while
-// the transaction was staging without the lock may have missed rows, in which case the commit
-// fails.
+// later waits for that lock, so it will see the transaction's rows. However, an erasure may have
+// started while the transaction was adding rows without the lock. If any of the new rows belong to
+// the erased owner, the commit fails.
 func (tx *Tx) enforceTombstones() error {
 	now := tx.table.policy.tombstones.Load()
 	lost := tx.table.policy.lostTombstones

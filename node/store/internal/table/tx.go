@@ -63,7 +63,7 @@ func (tx *Tx) Commit() error {
 	return tx.engineTx.Commit()
 }
 
-// DropImport removes an import with its rows, and keeps its time in the import log.
+// DropImport removes an import with its rows. The import log still records when the import arrived.
 func (tx *Tx) DropImport(id string) {
 	if tx.Base().Import(id) != nil {
 		tx.keepImportLog()

@@ -36,8 +36,9 @@ func DescribeValue(name string) string {
 	return fmt.Sprintf("the internal value %q", name)
 }
 
-// RepairValue corrects a damaged value if only one bit has flipped. Otherwise it removes the value,
-// or, for the list of key gaps, marks all keys as possibly lost.
+// RepairValue corrects a damaged value if only one bit has flipped. Otherwise it removes the value.
+// The exception is the list of ranges that the key index has lost (keyGapsName), which is replaced
+// by one range that covers all keys.
 func (tx *Tx) RepairValue(name string) error {
 	sn := tx.table.Pin()
 	defer sn.Close()

@@ -17,12 +17,14 @@ import (
 )
 
 // An embedding vector reveals its text, so cached vectors are kept in the store and destroyed with
-// their rows. Each block has one value per encoding, which maps the hash of a text to its vector. A
-// vector therefore survives changes to other rows. Backups omit these values.
+// their rows. For each block and text encoding, the store holds one named value: a map from the
+// hash of a text to its vector. A vector therefore survives changes to other rows. Backups omit
+// these values.
 //
-// A value is named ~vectors/ENCODING/PLACE/VERSION/CUT. VERSION is the block version if the value
-// has vectors for exactly that version's texts, and otherwise 0. CUT is the number of rows whose
-// text was truncated. The names alone therefore show which blocks still need encoding.
+// A value is named ~vectors/ENCODING/PLACE/VERSION/CUT. PLACE identifies the block. VERSION is the
+// block's version if the value has vectors for exactly the texts of that version, and otherwise 0.
+// CUT is the number of rows whose text was truncated. The names alone therefore show which blocks
+// still need encoding.
 const (
 	VectorsPrefix = engine.LocalPrefix + "vectors/"
 	encodingsName = engine.LocalPrefix + "encodings" // lists the encodings that have cached vectors
@@ -128,8 +130,8 @@ func (t *Table) Vectors(
 	return vectorcache.Decode(b, e.Dim), whole && err == nil
 }
 
-// SaveVectors adds vectors to the cache of the block at place. It discards vectors whose texts are
-// no longer in the block.
+// SaveVectors adds vectors to the cache of the block with the given position (place). It discards
+// vectors whose texts are no longer in the block.
 func (t *Table) SaveVectors(
 	ctx context.Context, place uint64, e vectorcache.Encoding, more vectorcache.Block,
 ) error {
@@ -152,8 +154,8 @@ func (t *Table) SaveVectors(
 	return nil
 }
 
-// putVectors merges more into a block's cached vectors, and keeps only those whose texts are in the
-// block. After an error the block has no cached vectors.
+// putVectors merges new vectors (more) into a block's cached vectors, and keeps only the vectors
+// whose texts are in the block. After an error the block has no cached vectors.
 func (tx *Tx) putVectors(
 	e vectorcache.Encoding, b *engine.Block, more vectorcache.Block, rows *engine.Rows,
 ) error {

@@ -12,11 +12,13 @@ import (
 // errAllUsed stops the search for unused vocabulary entries early.
 var errAllUsed = errors.New("all vocabulary entries are in use")
 
-// PruneVocabulary replaces vocabulary entries with placeholders if they were added by growth and no
-// remaining row uses them, because an entry may be a person's name. Category numbers keep their
-// meaning, so no row changes, and an older schema recovered by a repair still reads the rows
-// correctly. Nothing is pruned if a block is unreadable. A table without Grow is never pruned,
-// because its vocabulary determines which files and jobs it accepts.
+// PruneVocabulary replaces unused vocabulary entries with placeholders, because an entry may be a
+// person's name. It replaces only entries that imported rows added, and not declared ones.
+//
+// Category numbers keep their meaning, so no row changes. If a repair recovers an older schema,
+// that schema still reads the rows correctly. Nothing is pruned if a block is unreadable. A table
+// whose schema does not set Grow is never pruned, because its vocabulary determines which files and
+// jobs it accepts.
 func (tx *Tx) PruneVocabulary(ctx context.Context) error {
 	var d Declared
 	if b, _ := tx.Value(declaredName); !tx.Schema().Grow || json.Unmarshal(b, &d) != nil ||
