@@ -104,7 +104,7 @@ func TestSince(t *testing.T) {
 			"extends - 0 0; fork - 0 0"},
 
 		"a minority's head":   {bundle(other), head(f.kept(one, founders, "a")), "not validly signed"},
-		"a roster of its own": {bundle(other), head(f.kept(one, alone, "a")), "never a majority"},
+		"a roster of its own": {bundle(other), head(f.kept(one, alone, "a")), "not signed by a majority"},
 		"a changed head":      {bundle(one), head(changed), "not validly signed"},
 		"signed after expiry": {bundle(one), head(expired), "not validly signed"},
 		"a stranger's head": {stranger.bundle(stranger.story()).Encode(), head(ofOne),

@@ -72,7 +72,7 @@ func timeOf(r Record) (ms int64, ok bool) {
 // describe formats the date as of which the log is valid. It adds a warning if that date is more
 // than a day after now.
 func (d *dates) describe(now time.Time) string {
-	text := fmt.Sprintf("as of %s, the log's last date; this date is only what the signers claim",
+	text := fmt.Sprintf("as of %s, the log's last date; this date is only the signers' claim",
 		d.latest.Format(time.DateOnly))
 	if d.latest.Sub(now) > 24*time.Hour {
 		text += ", and is in the future according to this machine's clock"

@@ -208,7 +208,7 @@ func (h *history) decide(r *Decision) error {
 		err = cmp.Or(r.checkCap(), r.CheckLimits(added))
 	}
 	if err == nil && r.DecidesMasks() && !protocol.SecureAggregation.In(h.protocol) {
-		err = fmt.Errorf("a decision on secure aggregation requires protocol %d",
+		err = fmt.Errorf("a decision on secure aggregation requires protocol version %d",
 			protocol.SecureAggregation.Version())
 	}
 	if err != nil {

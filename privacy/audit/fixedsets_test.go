@@ -35,8 +35,8 @@ func TestForgedSets(t *testing.T) {
 	for _, c := range []forgery{
 		{"nothing", func(*tale) {}, ""},
 		{"a group that is more than its set", withD(7), ""},
-		{"a set that grows", withD(15), "changes a fixed set"},
-		{"a set with another member", withD(11), "changes a fixed set"},
+		{"a set that grows", withD(15), "does not match the job's fixed sets"},
+		{"a set with another member", withD(11), "does not match the job's fixed sets"},
 		{"a regrouping", func(s *tale) {
 			withD(15)(s)
 			regroup(s)

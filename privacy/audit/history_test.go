@@ -120,8 +120,8 @@ func digest(b byte) []byte { d := dig(b); return d[:] }
 func TestUnlawfulHistoryIsFound(t *testing.T) {
 	f, other := found(t, 1, "a", "b", "c"), found(t, 2, "a", "b", "c")
 	type R = *RoundOpened
-	const thief = "incident of node thief: the record does not match a token that was used with the " +
-		"first key and presented again with a different key"
+	const thief = "incident of node thief: the token reuse is invalid; expected a token that was " +
+		"redeemed with one key and then presented with a different key"
 	equivocation := func(first, second []byte) func(s *tale) {
 		return func(s *tale) {
 			x := nth[*Incident](s, 1)
@@ -186,27 +186,27 @@ func TestUnlawfulHistoryIsFound(t *testing.T) {
 		{"attempt 0", func(s *tale) { nth[R](s, 0).Attempt = 0 },
 			"round 0 attempt 0 of job j opened; expected round 0 attempt 1"},
 		{"training first", func(s *tale) { nth[R](s, 0).RoundKind = roundTraining },
-			"round 0 of job j: a round of kind 2 is not allowed here"},
+			"round 0 of job j: a round of kind 2 is not allowed at this point"},
 		{"statistics again", func(s *tale) { nth[R](s, 1).RoundKind = roundStatistics },
-			"round 1 of job j: a round of kind 1 is not allowed here"},
+			"round 1 of job j: a round of kind 1 is not allowed at this point"},
 		{"evaluation before training", func(s *tale) { nth[R](s, 1).RoundKind = roundEvaluation },
-			"round 1 of job j: a round of kind 3 is not allowed here"},
+			"round 1 of job j: a round of kind 3 is not allowed at this point"},
 		{"another kind at the second attempt", func(s *tale) {
 			r := nth[R](s, 3)
 			s.insertBefore(r, copyOf(r), &RoundAbandoned{"j", 2, 1, "too few"})
 			r.Attempt, r.RoundKind, r.Model, r.Candidates = 2, roundTraining, made(1), nil
-		}, "round 2 of job j: a round of kind 2 is not allowed here"},
+		}, "round 2 of job j: a round of kind 2 is not allowed at this point"},
 		{"training after the evaluation",
 			func(s *tale) { s.insertBefore(nth[*Released](s, 0), f.round(3, 1, roundTraining, "m n")...) },
-			"round 3 of job j: a round of kind 2 is not allowed here"},
+			"round 3 of job j: a round of kind 2 is not allowed at this point"},
 		{"training from another model", func(s *tale) { nth[R](s, 2).Model = dig(9) },
 			"round 1 of job j: the round does not start from the previous round's model"},
 		{"statistics of a model", func(s *tale) { nth[R](s, 0).Model = dig(9) },
 			"round 0 of job j: the round does not start from the previous round's model"},
 		{"candidates in training", func(s *tale) { nth[R](s, 1).Candidates = [][32]byte{candidate} },
-			"round 1 of job j: 1 candidate models are invalid in a round of kind 2"},
+			"round 1 of job j: 1 candidate models are listed in a round of kind 2"},
 		{"evaluation of nothing", func(s *tale) { nth[R](s, 3).Candidates = nil },
-			"round 2 of job j: 0 candidate models are invalid in a round of kind 3"},
+			"round 2 of job j: 0 candidate models are listed in a round of kind 3"},
 		{"evaluation of another model", func(s *tale) { nth[R](s, 3).Candidates[0] = dig(9) },
 			"round 2 of job j: the first candidate is not the model that training produced"},
 		{"cohort out of order", func(s *tale) { slices.Reverse(nth[R](s, 0).Cohort) },
@@ -216,28 +216,28 @@ func TestUnlawfulHistoryIsFound(t *testing.T) {
 		{"stranger in the cohort", func(s *tale) { nth[R](s, 0).Cohort[2] = "p" },
 			"round 0 of job j: the cohort contains node p, which is revoked or not enrolled"},
 		{"no minimum cohort", func(s *tale) { nth[R](s, 0).MinimumCohort = 0 },
-			"round 0 of job j: the goal of 3 updates, the cohort of 3 nodes and the minimum cohort of 0 " +
-				"are inconsistent"},
+			"round 0 of job j: the goal is 3 updates, the cohort has 3 nodes and the minimum " +
+				"cohort is 0; expected"},
 		{"goal below the minimum cohort", func(s *tale) { nth[R](s, 0).Goal = 1 },
-			"round 0 of job j: the goal of 1 updates, the cohort of 3 nodes and the minimum cohort of 2 " +
-				"are inconsistent"},
+			"round 0 of job j: the goal is 1 updates, the cohort has 3 nodes and the minimum " +
+				"cohort is 2; expected"},
 		{"goal above the cohort", func(s *tale) { nth[R](s, 0).Goal = 4 },
-			"round 0 of job j: the goal of 4 updates, the cohort of 3 nodes and the minimum cohort of 2 " +
-				"are inconsistent"},
+			"round 0 of job j: the goal is 4 updates, the cohort has 3 nodes and the minimum " +
+				"cohort is 2; expected"},
 		{"minimum cohort lowered", func(s *tale) { nth[R](s, 2).MinimumCohort = 1 },
 			"round 1 of job j: the minimum cohort is 1, but was 2 in the previous round"},
 
 		// Accepting updates.
 		{"batch of a round that is not open", func(s *tale) { nth[*BatchAccepted](s, 0).Round = 1 },
-			"batch accepted of round 1 attempt 1 of job j, which is not open"},
+			"\"batch accepted\" record for round 1 attempt 1 of job j, which is not open"},
 		{"batch of another attempt", func(s *tale) { nth[*BatchAccepted](s, 0).Attempt = 2 },
-			"batch accepted of round 0 attempt 2 of job j, which is not open"},
+			"\"batch accepted\" record for round 0 attempt 2 of job j, which is not open"},
 		{"batch before any round",
 			func(s *tale) { s.insertBefore(nth[R](s, 0), copyOf(nth[*BatchAccepted](s, 0))) },
-			"batch accepted of round 0 attempt 1 of job j, which is not open"},
+			"\"batch accepted\" record for round 0 attempt 1 of job j, which is not open"},
 		{"batch after the cut",
 			func(s *tale) { s.insertAfter(nth[*RoundCut](s, 1), late(nth[*BatchAccepted](s, 4))) },
-			"batch accepted of round 1 of job j is out of order"},
+			"\"batch accepted\" record for round 1 of job j is out of order"},
 		{"batch accepted twice",
 			func(s *tale) { nth[*BatchAccepted](s, 1).Batch = nth[*BatchAccepted](s, 0).Batch },
 			"round 0 of job j accepts the same batch twice"},
@@ -279,48 +279,48 @@ func TestUnlawfulHistoryIsFound(t *testing.T) {
 			c.Count, c.Weight = 1, 1
 		}, "round 0 of job j was cut with 1 updates, but its minimum cohort is 2"},
 		{"cut twice", func(s *tale) { s.insertAfter(nth[*RoundCut](s, 0), copyOf(nth[*RoundCut](s, 0))) },
-			"round cut of round 0 of job j is out of order"},
+			"\"round cut\" record for round 0 of job j is out of order"},
 		{"cut with another count", func(s *tale) { nth[*RoundCut](s, 0).Count++ },
-			"round cut of round 0 of job j: the record has 4 updates with total weight 6, but the " +
+			"\"round cut\" record for round 0 of job j: the record has 4 updates with total weight 6, but the " +
 				"accepted batches have 3 with total weight 6"},
 		{"cut with another weight", func(s *tale) { nth[*RoundCut](s, 0).Weight++ },
-			"round cut of round 0 of job j: the record has 3 updates with total weight 7, but the " +
+			"\"round cut\" record for round 0 of job j: the record has 3 updates with total weight 7, but the " +
 				"accepted batches have 3 with total weight 6"},
 		{"batch left out", func(s *tale) { s.drop(nth[*BatchAccepted](s, 0)) },
-			"round cut of round 0 of job j: the record has 3 updates with total weight 6, but the " +
+			"\"round cut\" record for round 0 of job j: the record has 3 updates with total weight 6, but the " +
 				"accepted batches have 2 with total weight 5"},
 		{"charge for fewer nodes", func(s *tale) { nth[*Charged](s, 0).Nodes-- },
-			"charged of round 0 of job j: the record has 2 updates with total weight 6, but the accepted " +
+			"\"charged\" record for round 0 of job j: the record has 2 updates with total weight 6, but the accepted " +
 				"batches have 3 with total weight 6"},
 		{"charge before the cut",
 			func(s *tale) { c := nth[*Charged](s, 0); s.drop(c); s.insertBefore(nth[*RoundCut](s, 0), c) },
-			"charged of round 0 of job j is out of order"},
+			"\"charged\" record for round 0 of job j is out of order"},
 		{"charged twice", func(s *tale) {
 			s.insertAfter(nth[*Charged](s, 0),
 				copyOf(nth[*Charged](s, 0)))
-		}, "charged of round 0 of job j is out of order"},
+		}, "\"charged\" record for round 0 of job j is out of order"},
 
 		// Closing rounds.
 		{"closed without a charge", func(s *tale) { s.drop(nth[*Charged](s, 0)) },
-			"round closed of round 0 of job j is out of order"},
+			"\"round closed\" record for round 0 of job j is out of order"},
 		{"closed without a cut",
 			func(s *tale) { s.drop(nth[*RoundCut](s, 0)); s.drop(nth[*Charged](s, 0)) },
-			"round closed of round 0 of job j is out of order"},
+			"\"round closed\" record for round 0 of job j is out of order"},
 		{"closed after being abandoned",
 			func(s *tale) { s.insertAfter(nth[*RoundAbandoned](s, 0), closeOf(f, 1, 1)) },
-			"round closed of round 1 attempt 1 of job j, which is not open"},
+			"\"round closed\" record for round 1 attempt 1 of job j, which is not open"},
 		{"closed twice", func(s *tale) {
 			s.insertAfter(nth[*RoundClosed](s, 0),
 				copyOf(nth[*RoundClosed](s, 0)))
 		},
-			"round closed of round 0 attempt 1 of job j, which is not open"},
+			"\"round closed\" record for round 0 attempt 1 of job j, which is not open"},
 		{"another attempt closed", func(s *tale) { nth[*RoundClosed](s, 1).Attempt = 1 },
-			"round closed of round 1 attempt 1 of job j, which is not open"},
+			"\"round closed\" record for round 1 attempt 1 of job j, which is not open"},
 		{"closed with another count", func(s *tale) { nth[*RoundClosed](s, 0).Count-- },
-			"round closed of round 0 of job j: the record has 2 updates with total weight 6, but the " +
+			"\"round closed\" record for round 0 of job j: the record has 2 updates with total weight 6, but the " +
 				"accepted batches have 3 with total weight 6"},
 		{"closed with another weight", func(s *tale) { nth[*RoundClosed](s, 0).Weight-- },
-			"round closed of round 0 of job j: the record has 3 updates with total weight 5, but the " +
+			"\"round closed\" record for round 0 of job j: the record has 3 updates with total weight 5, but the " +
 				"accepted batches have 3 with total weight 6"},
 		{"closed with another sum", func(s *tale) { nth[*RoundClosed](s, 1).Sum = dig(9) },
 			"round 1 of job j closed with a sum that differs from the sum of its only batch"},
@@ -342,10 +342,10 @@ func TestUnlawfulHistoryIsFound(t *testing.T) {
 			"round 0 of job j closed with an invalid evaluation: 0 of 5 examples correct"},
 		{"abandoned after its close",
 			func(s *tale) { s.insertAfter(nth[*RoundClosed](s, 0), &RoundAbandoned{"j", 0, 1, "late"}) },
-			"round abandoned of round 0 attempt 1 of job j, which is not open"},
+			"\"round abandoned\" record for round 0 attempt 1 of job j, which is not open"},
 		{"abandoned twice",
 			func(s *tale) { s.insertAfter(nth[*RoundAbandoned](s, 0), copyOf(nth[*RoundAbandoned](s, 0))) },
-			"round abandoned of round 1 attempt 1 of job j, which is not open"},
+			"\"round abandoned\" record for round 1 attempt 1 of job j, which is not open"},
 
 		// Releases.
 		{"release of no job", func(s *tale) { nth[*Released](s, 0).Job = "k" },

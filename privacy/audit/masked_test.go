@@ -140,7 +140,7 @@ func TestForgedSharersAndSurvivors(t *testing.T) {
 		{"a batch of two groups", func(s *tale) { nth[*BatchAccepted](s, 1).Accepted[0].Node = "d" },
 			"more than one group"},
 		{"a cut without a threshold", func(s *tale) { lose(s, 0); lose(s, 1) },
-			"round cut of round 0 of job j: the groups have 0 nodes"},
+			"\"round cut\" record for round 0 of job j: the groups have 0 nodes"},
 		{"too few survivors", func(s *tale) { lose(s, 1); confirmed(s, 7, 3) }, "too few survivors"},
 		{"other survivors", func(s *tale) { confirmed(s, 15, 7) },
 			"differ from the nodes whose updates were accepted"},
@@ -188,7 +188,7 @@ func TestStepsOfAMaskedRoundAreInOrder(t *testing.T) {
 		{"a plain round in a masked job", func(s *tale) {
 			s.drop(nth[*GroupsFixed](s, 1))
 			s.drop(nth[*SharersFixed](s, 1))
-		}, "batch accepted of round 1 of job j: the record is out of order"},
+		}, "\"batch accepted\" record for round 1 of job j: the record is out of order"},
 		{"groups in a plain job", func(s *tale) { s.drop(nth[*JobTerms](s, 0)) },
 			"terms do not enable secure aggregation"},
 	})
@@ -223,7 +223,7 @@ func TestForgedSecondSums(t *testing.T) {
 		{"skipped without a restore", func(s *tale) { uncharge(s); void(s).Skipped = true },
 			"no restore"},
 		{"a newcomer in a fixed group", func(s *tale) { nth[*GroupsFixed](s, 1).GroupOf[3] = 1 },
-			"changes a fixed group"},
+			"does not match the job's fixed groups"},
 	})
 	// If all of abcd survive, the group's threshold would still allow a second sum without d.
 	whole := func(s *tale) {
@@ -239,7 +239,7 @@ func TestForgedSecondSums(t *testing.T) {
 		{"a fixed group without a survivor", func(s *tale) {
 			whole(s)
 			nth[*SharersFixed](s, 1).Sharers[0] = 15
-		}, "groups confirmed of round 1 of job j: group 1 has too few survivors, or is a fixed set"},
+		}, "\"groups confirmed\" record for round 1 of job j: group 1 has too few survivors, or is a fixed set"},
 	})
 }
 

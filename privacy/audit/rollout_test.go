@@ -35,7 +35,7 @@ func TestRolloutsVerify(t *testing.T) {
 
 func TestUnlawfulRollouts(t *testing.T) {
 	f := found(t, 1, "a", "b", "c")
-	const impossible = "which was not possible at that time"
+	const impossible = "which is not a valid canary, promotion or rollback"
 	for _, c := range []struct {
 		name   string
 		change func(s *tale)
@@ -62,7 +62,7 @@ func TestUnlawfulRollouts(t *testing.T) {
 			"the rollout of release 2 of model model is followed by rolled out instead of the " +
 				"release record"},
 		{"and another one released", func(s *tale) { nth[*Released](s, 1).Version = 3 },
-			"release 3 of model model follows the rollout of release 2"},
+			"release 3 of model model does not match the preceding rollout, which is for release 2"},
 	} {
 		s := f.rollouts()
 		c.change(s)

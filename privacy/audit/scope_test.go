@@ -114,9 +114,9 @@ func TestActsNeedTheirPerson(t *testing.T) {
 	}{
 		"an older log": {[]Record{node}, "", 1},
 		"a later act": {[]Record{ada, node, &NodeRevoked{"n"}},
-			"no preceding record gives the person", 1},
+			"not preceded by a record of who performed it", 1},
 		"no act":      {[]Record{ada, ada}, "not followed by that person's action", 1},
-		"another day": {[]Record{&Dated{now + dayMS}, ada, node}, "not dated on the log's last date", 1},
+		"another day": {[]Record{&Dated{now + dayMS}, ada, node}, "not fall on the log's current date", 1},
 		"an auditor": {[]Record{&Acted{"al", "auditor", dig(1), dig(2), now}, node},
 			"expected operator or officer", 1},
 		"for an officer":   {[]Record{ada, first}, "other than the officer who signed", 1},

@@ -77,7 +77,7 @@ func TestVerifyHoldsRequiredMasks(t *testing.T) {
 		{Masks{3, 1}, []Record{v3, required}, ""},
 		{Masks{}, []Record{v3, &stripped}, "signature"},
 		{Masks{}, []Record{v3, required, &forged}, "signature"},
-		{Masks{}, []Record{required}, "requires protocol 3"},
+		{Masks{}, []Record{required}, "requires protocol version 3"},
 		{Masks{}, []Record{v3, policy(1, Decision{Masks: Masks{1, 1}})}, "hide_among must be at least 2"},
 		{Masks{60, 5}, nil, "at most 64"},
 	} {
@@ -160,14 +160,14 @@ func TestVerifyHoldsLedgerAndDecisions(t *testing.T) {
 			"evaluation round": func(s *tale) { s.add(f.round(2, 1, roundEvaluation)[0]) },
 		"privacy costs " +
 			"are lower": func(s *tale) { nth[*JobTerms](s, 0).RoundPrice[70] -= 1000 },
-		"budget is higher":                  func(s *tale) { nth[*JobTerms](s, 0).Budget[70] += 1000 },
-		"the approved terms differ":         func(s *tale) { nth[*JobTerms](s, 0).MinimumCohort = 1 },
-		"differs from the job's terms":      func(s *tale) { nth[*RoundOpened](s, 0).MinimumCohort = 1 },
-		"no officer has approved":           func(s *tale) { s.drop(nth[*Decision](s, 0)) },
-		"to a current officer":              func(s *tale) { nth[*Decision](s, 0).Sign(f.keys["a"]) },
-		"signature":                         func(s *tale) { nth[*Decision](s, 0).Reason = "changed" },
-		"expected number 2":                 func(s *tale) { s.add(copyOf(nth[*Decision](s, 0))) },
-		"wrote off do not match the rounds": func(s *tale) { s.add(&WrittenOff{Job: "j"}) },
+		"budget is higher":                func(s *tale) { nth[*JobTerms](s, 0).Budget[70] += 1000 },
+		"the approved terms differ":       func(s *tale) { nth[*JobTerms](s, 0).MinimumCohort = 1 },
+		"differs from the job's terms":    func(s *tale) { nth[*RoundOpened](s, 0).MinimumCohort = 1 },
+		"no officer has approved":         func(s *tale) { s.drop(nth[*Decision](s, 0)) },
+		"to a current officer":            func(s *tale) { nth[*Decision](s, 0).Sign(f.keys["a"]) },
+		"signature":                       func(s *tale) { nth[*Decision](s, 0).Reason = "changed" },
+		"expected number 2":               func(s *tale) { s.add(copyOf(nth[*Decision](s, 0))) },
+		"restore do not match the rounds": func(s *tale) { s.add(&WrittenOff{Job: "j"}) },
 	} {
 		s := &tale{f.story()}
 		s.records = s.records[:len(s.records)-7] // up to the evaluation round
