@@ -10,7 +10,7 @@ import (
 
 // Leaving holds the options for leaving a federation.
 type Leaving struct {
-	KeepRows bool `json:"keep_rows"` // keep the rows, their keys and their privacy ledger
+	KeepRows bool `json:"keep_rows"` // keep the rows, their encryption keys and privacy ledger
 	Force    bool `json:"force"`     // leave even without a receipt from the coordinators
 }
 
@@ -25,7 +25,7 @@ func (n *Node) Leave(ctx context.Context, how Leaving) error {
 		return err
 	}
 	quit := n.quit.Load()
-	if quit == nil { // not running; the coordinators may have changed since the last run
+	if quit == nil { // the node is not running, so its list of coordinators may be out of date
 		n.member.Discover(ctx, n.client.Addresses())
 	}
 	receipt, err := n.member.Withdraw(ctx)

@@ -73,7 +73,7 @@ func (m *metrics) observe(n *Node) {
 		func() float64 { return float64(min(len(n.damages()), 1)) })
 	gauge("choir_node_damaged_rows", "Rows in the store that cannot be read.", nil,
 		func() (rows float64) {
-			all, _ := n.tables.All() // the next gauge covers tables that cannot be opened
+			all, _ := n.tables.All() // tables that cannot be opened are reported by the next gauge
 			for _, table := range all {
 				rows += float64(table.DamagedRows())
 			}

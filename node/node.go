@@ -47,7 +47,7 @@ import (
 // with New and start it with Run.
 type Node struct {
 	cfg  Config
-	deps Deps // open replaces Now with the identity's corrected clock
+	deps Deps // Node.open replaces deps.Now with the identity's corrected clock
 	env  environment
 	box  *seal.Box // encrypts the identity and other small files
 
@@ -97,8 +97,8 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	if err := erasure.CheckNotLeft(cfg.Dir); err != nil {
 		return nil, err
 	}
-	// Check for an identity before opening the data key, which would create a key. Another process
-	// may be enrolling in this directory and creating its own.
+	// Check that an identity exists before opening the data key, because opening it creates one if
+	// there is none. Another process may be enrolling in this directory and creating its own key.
 	if !identity.Exists(cfg.Dir) {
 		return nil, notEnrolled(cfg)
 	}
@@ -110,7 +110,7 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	if deps.Lab != nil {
 		n.env = simulatedEnvironment(deps.Lab, cfg.Name)
 	} else {
-		// look up Now on each call, because open replaces it
+		// Look up deps.Now on each call, because Node.open replaces it.
 		n.env = deployedEnvironment(func() time.Time { return n.deps.Now() })
 	}
 	if n.id, err = identity.Load(cfg.Dir, n.box); err != nil {

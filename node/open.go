@@ -241,7 +241,7 @@ func (n *Node) connectAdapter() {
 }
 
 // openErasure connects the eraser to every component that holds data derived from rows, and
-// configures row expiry. machine is the machine's uncorrected clock.
+// configures row expiry. The machine argument is the system clock, without the node's correction.
 func (n *Node) openErasure(machine func() time.Time) error {
 	n.eraser = &erasure.Eraser{Tables: n.tables, Server: n.server, Log: n.deps.Log, Now: n.deps.Now,
 		Busy:      func() bool { return n.trainer.IsBusy() || n.sessions.HeldBytes("") > 0 },

@@ -41,7 +41,7 @@ func (n *Node) pollRequestDuringTask(finished []*choirv1.RoundKey) *choirv1.Poll
 		Declined: n.sessions.Declines(), LastOrder: n.orders.LastAnnounced(),
 	}
 	req.Roster = n.member.KnownRoster()
-	// get the permission to report metrics quickly
+	// Use a short poll, so that the node soon receives the permission to report metrics.
 	if len(req.Versions) > 0 && !n.permission.Load().isValid() {
 		req.WaitMs = uint64(minPoll.Milliseconds())
 	}
@@ -57,7 +57,7 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) *pollResu
 	current, cancel := n.beforePoll(ctx)
 	defer cancel()
 	req := n.pollRequest(finished)
-	if n.sessions.NextUpload() != nil { // it became ready before beforePoll registered its callback
+	if n.sessions.NextUpload() != nil { // an upload became ready too early to cancel this poll
 		return nil
 	}
 	current, stop := n.worker.UntilDataChange(current, req.Unfit)
@@ -86,9 +86,9 @@ func (n *Node) dropEndedJobs(req *choirv1.PollRequest, reply *choirv1.PollReply)
 	}
 }
 
-// beforePoll renews the certificate if renewal is due. It returns a context for the poll, which is
-// cancelled when the next renewal is due, or when the node has a change to report about a release,
-// a masked round or its schedule.
+// beforePoll renews the certificate if renewal is due, and returns a context for the poll. The
+// context is cancelled when the next renewal is due. It is also cancelled when the node has a
+// change to report about a release, a masked round or its schedule.
 func (n *Node) beforePoll(ctx context.Context) (context.Context, context.CancelFunc) {
 	n.member.RenewIfDue(ctx)
 	n.member.WarnOfRootExpiry()
@@ -121,7 +121,8 @@ func (n *Node) handlePollReply(
 	n.client.PreferAdvised(reply.Addresses)
 	n.releases.HandlePollReply(req.Versions, reply)
 	known := func(r *choirv1.ReleaseRef) bool { return r.Version <= req.Versions[r.Model] }
-	// back off, or a faulty coordinator could cause a busy loop
+	// If the reply offers a release that the node already has, back off. Otherwise a faulty
+	// coordinator could cause a busy loop.
 	if slices.ContainsFunc(reply.Releases, known) {
 		reply.ComeBackMs = max(reply.ComeBackMs, uint64(n.cfg.Poll.Milliseconds()))
 	}

@@ -33,7 +33,8 @@ func (n *Node) Run(ctx context.Context) error {
 	defer n.env.startRetention(n, ctx)()
 	n.releases.RepairVersions()
 	n.releases.FinishRecalls()
-	// otherwise releases are downloaded again once the recall orders are known
+	// If the node has lost its recall orders, any saved release may have been recalled. The
+	// releases are then downloaded again once the orders are known.
 	if !n.orders.LacksRecalls() {
 		n.releases.LoadSaved()
 	}
@@ -71,8 +72,8 @@ func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ er
 	if err := n.worker.Start(ctx); err != nil {
 		return nil, err
 	}
-	// Start from the attempts in the journal, because coordinators offer old rounds again while
-	// they replay their log.
+	// Initialise the finished attempts from the journal, because coordinators offer old rounds
+	// again while they replay their log.
 	finished = n.outbox.Journal.Finished(n.id.Root.NotBefore)
 	queries := n.outbox.Journal.Queries()
 	var next *pollResult // result of a poll made during the previous task
@@ -148,7 +149,8 @@ func (n *Node) serveAll() (stop func(), err error) {
 }
 
 // announceShutdown notifies a coordinator that the node is stopping, so that rounds do not wait for
-// it. The exception is a slow transfer that the node will resume after a restart.
+// the node. If a slow transfer was interrupted and will resume after a restart, it reports that
+// transfer, so that its round can still wait.
 func (n *Node) announceShutdown(ctx context.Context, finished []*choirv1.RoundKey) {
 	req := n.pollRequest(finished)
 	req.WaitMs, req.Leaving, req.Working = 0, true, n.worker.Interrupted()

@@ -10,7 +10,8 @@ import (
 
 const (
 	scrubInterval = 24 * time.Hour // how often the whole store is read
-	// how often to check whether a scrub is due, because the clock may change
+	// scrubCheckInterval is how often to check whether a scrub is due. One long sleep would miss
+	// changes of the clock.
 	scrubCheckInterval = 10 * time.Minute
 )
 

@@ -25,8 +25,8 @@ func (n *Node) servedSchemas() (all []*schemas.Schema) {
 	return all
 }
 
-// personalAdjuster returns the function that applies a served release's personal model to its
-// outputs, or nil if it has no personal model.
+// personalAdjuster returns a function that adjusts a served release's outputs with the node's
+// personal model. It returns nil if there is no personal model for the release.
 func (n *Node) personalAdjuster(release *model.Model) func([]schemas.Row, []float32) {
 	if own := n.adapter.Of(release); own != nil {
 		return own.Adjust

@@ -23,14 +23,16 @@ type Simulation = Lab
 // Deprecated: Use Simulation.
 type Lab interface {
 	// Part returns the number of local epochs that a node trains in a round; 0 means the job's
-	// setting. If absent is not empty, the node sends no update, and absent is the reason.
+	// setting. A non-empty second result (absent) is the reason why the node sends no update in
+	// that round.
 	Part(node, job string, round uint64) (epochs int, absent string)
 	// Take waits for a free slot and fills it with the node's training examples. The node holds the
 	// slot until it calls Return.
 	Take(ctx context.Context, node string) (*Slot, error)
-	// Computed is called with each update that a node computes in a training round, or with the
-	// error. u is valid only during the call. If substitute is nil, the node sends u. Otherwise the
-	// node releases its slot and sends the result of substitute, which may wait for other nodes.
+	// Computed is called after a node has trained in a round, with its update u or with the error.
+	// The update is valid only during the call. If Computed returns nil, the node sends u. If it
+	// returns a function, the node releases its slot and sends that function's result instead. The
+	// function may wait for other nodes.
 	Computed(node string, round uint64, u *fedavg.Update,
 		err error) (substitute func(ctx context.Context) (*fedavg.Update, error))
 	// Return frees a slot.
@@ -44,7 +46,7 @@ type Slot struct {
 	// while a node holds the slot.
 	X, Y    []float32
 	Trainer *outside.Program // trainer of an external model; nil for other models
-	Steps   []int32          // adaptive codec's steps for the current round; set by the node
+	Steps   []int32          // step sizes of the adaptive codec in this round; set by the node
 
 	inner training.Slot
 }
@@ -63,7 +65,7 @@ type Place = Slot
 type environment struct {
 	host       training.Host
 	tensors    training.Tensors
-	epochClock func() time.Time // if set, a slow node trains fewer epochs
+	epochClock func() time.Time // times the epochs, so that a slow node trains fewer; may be nil
 	// enterStep returns an error if the node should drop out of a masked round at this step.
 	enterStep func(round uint64, step string) error
 

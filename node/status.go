@@ -39,24 +39,24 @@ type Status struct {
 	// row counts of all tables, by split
 	Rows   map[store.Part]int `json:"rows"`
 	Tables []store.Table      `json:"tables"` // sorted by name
-	// Expiry lists the tables that have a retention period, with their hidden rows and why they are
-	// hidden.
+	// Expiry lists the tables that have a retention period. For each table, it reports how many
+	// expired rows are hidden but not yet destroyed, and why.
 	Expiry []store.Expiry `json:"expiry,omitempty"`
-	// Erasing is true while the erasure of a row owner is unfinished.
+	// Erasing is true while the erasure of a customer's rows is unfinished.
 	Erasing bool  `json:"erasing,omitempty"`
 	Memory  int64 `json:"memory"` // memory limit in bytes
 	// Erasures lists officers' erasure orders that the node owner can still cancel.
 	Erasures []Erasure `json:"erasures,omitempty"`
-	// Cuts describes the rows that the node skips because of a limit, and which setting causes
-	// that.
+	// Cuts describes the rows that the node skips because of a limit, and names the setting that
+	// imposes the limit.
 	Cuts []string `json:"cuts,omitempty"`
-	// Texts reports the progress of encoding stored texts, and the rows that have only hashes of
-	// their texts. It is never sent to the coordinators.
+	// Texts reports the progress of encoding the stored texts. It also reports the rows for which
+	// only hashes are stored instead of the text. It is never sent to the coordinators.
 	Texts []embedding.Status `json:"texts,omitempty"`
 	// Encoders lists the pretrained text encoders that the node has or is downloading.
 	Encoders []encodercache.Status `json:"encoders,omitempty"`
-	// Fit lists the data that jobs' schemas do not cover, and the columns that differ strongly from
-	// the rest of the federation.
+	// Fit lists mismatches between the node's rows and its jobs: data that a job's schema does not
+	// cover, and columns that differ strongly from the rest of the federation.
 	Fit []JobFit `json:"fit,omitempty"`
 	// HeadRecords is the number of audit log records covered by the newest log head that the node
 	// has verified.
@@ -74,8 +74,8 @@ type Status struct {
 	// TooLarge lists the releases that the node cannot serve, or serves in a smaller variant, for
 	// lack of memory, and how much memory they need.
 	TooLarge []string `json:"too_large,omitempty"`
-	// Unserved lists the other releases that the node was offered but does not serve, with the
-	// reasons.
+	// Unserved lists the releases that the node was offered but does not serve, with the reasons.
+	// It excludes those in TooLarge.
 	Unserved []string `json:"unserved,omitempty"`
 	// OnlyModels lists the models that Config.Models restricts the node to.
 	OnlyModels []string `json:"only_models,omitempty"`
@@ -97,8 +97,8 @@ type Status struct {
 	// Told describes, as text, what a running node reports to the coordinators about live metrics,
 	// drift, imports and disk space.
 	Told []string `json:"told,omitempty"`
-	// Personal reports, for each release that should be adapted, whether a personal model is being
-	// served.
+	// Personal has an entry for each release that the node should adapt to its own rows. The entry
+	// reports whether a personal model is being served.
 	Personal []PersonalModel `json:"personal,omitempty"`
 	// Serving holds the prediction statistics that the node reports to the coordinators during a
 	// canary rollout.
@@ -123,7 +123,8 @@ type PersonalModel = personalize.Status
 // JobPart summarises a node's contribution to a job.
 type JobPart struct {
 	Job string `json:"job"` // name of the job
-	// updates with a receipt; masked updates only once included in a sum
+	// Counted is the number of updates with a receipt. A masked update counts only once it has been
+	// included in a sum.
 	Counted int       `json:"counted"`
 	Refused int       `json:"refused"` // updates with a signed refusal
 	Bytes   int64     `json:"bytes"`   // total size of the encrypted updates

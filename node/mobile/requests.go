@@ -116,8 +116,8 @@ func requestFor(row string) (string, error) {
 	return string(request), err
 }
 
-// inferDatatype returns a datatype that represents a JSON value without loss. An array, which holds
-// a history, is sent as a string.
+// inferDatatype returns an Open Inference Protocol datatype that represents a JSON value without
+// loss. An array (the value of a history column) is sent as a string.
 func inferDatatype(value json.RawMessage) (datatype string, _ any) {
 	text := string(value)
 	if _, err := strconv.ParseInt(text, 10, 64); err == nil {

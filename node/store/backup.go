@@ -30,8 +30,8 @@ func (s *Store) Backup(
 
 // Restore reads a backup into a store that has no rows. It is atomic: nothing is restored if the
 // backup is damaged, truncated or encrypted for another key, or if ctx is cancelled. The restored
-// imports get new encryption keys and ids. size is the size of the backup in bytes, or 0 if
-// unknown. If progress is not nil, it is called with the number of bytes read and size.
+// imports get new encryption keys and ids. The size argument is the size of the backup in bytes, or
+// 0 if unknown. If progress is not nil, it is called with the number of bytes read and that size.
 func (s *Store) Restore(
 	ctx context.Context, r io.Reader, unlock seal.Unlock, size int64,
 	progress func(done, size int64),
@@ -62,8 +62,8 @@ func (t *Tables) Backup(ctx context.Context, name string, w io.Writer, lock seal
 	return t.backup(ctx, name, w, lock, func(*recovery.Backup) error { return nil })
 }
 
-// BackupSound is like Backup but skips damaged blocks. It first reads all rows, and calls lacks for
-// each import that has damaged blocks.
+// BackupSound is like Backup but skips damaged blocks. It first reads all rows, and reports each
+// import that has damaged blocks to the lacks callback.
 func (t *Tables) BackupSound(
 	ctx context.Context, name string, w io.Writer, lock seal.Lock, lacks func(Loss),
 ) error {
@@ -141,13 +141,13 @@ func (t *Tables) Restore(
 		b.Latest = wanted[0]
 	}
 	if empty && len(t.tables()) > 1 {
-		_ = t.setLatest(b.Latest) // if this fails, commands just need an explicit table name
+		_ = t.setLatest(b.Latest) // on failure, commands just need an explicit table name
 	}
 	return imports, nil
 }
 
-// wantedTables returns the names of the tables to restore: the table named by only, or all tables
-// in the backup if only is empty.
+// wantedTables returns the names of the tables to restore. The only argument selects a single
+// table; if it is empty, all tables in the backup are restored.
 func wantedTables(b *recovery.Archive, only string) ([]string, error) {
 	switch {
 	case only == "":
@@ -159,7 +159,7 @@ func wantedTables(b *recovery.Archive, only string) ([]string, error) {
 		table.ShortName(only), strings.Join(b.Names, ", ")), ErrNoTable)
 }
 
-// restore restores the tables listed in wanted. The caller must hold t.mu.
+// restore restores the named tables from the backup. The caller must hold t.mu.
 func (t *Tables) restore(b *recovery.Archive, wanted []string) error {
 	var empty []*slot // existing empty tables that the restore replaces
 	for _, name := range wanted {
@@ -195,8 +195,8 @@ func (t *Tables) restoreInPlace(b *recovery.Archive, wanted []string, s *Store) 
 	return r.Commit(s.table)
 }
 
-// restoreIntoNew restores tables into new stores, and then atomically replaces the tables in empty
-// with them.
+// restoreIntoNew restores tables into new stores. The new stores then atomically replace the
+// existing tables without rows, which the empty argument lists.
 func (t *Tables) restoreIntoNew(b *recovery.Archive, wanted []string, empty []*slot) (err error) {
 	fresh, err := t.beginTables()
 	if err != nil {

@@ -14,9 +14,10 @@ import (
 )
 
 // SetSchema sets the schema of the store's rows. If the store has rows, the schema must equal the
-// current schema or be a compatible extension of it; existing categories keep their numbers. If the
-// table's schema has Grow set, the new schema may also omit things that the table has, and the
-// table keeps them; see schemas.Schema.Join. A schema without a time zone inherits the zone of the
+// current schema or be a compatible extension of it; existing categories keep their numbers.
+//
+// If the current schema has Grow set, the new schema may also omit parts of it. The table keeps
+// those parts; see schemas.Schema.Join. A schema without a time zone inherits the zone of the
 // table, or of a release that the node serves.
 func (s *Store) SetSchema(schema *schemas.Schema) error { return s.importer.SetSchema(schema) }
 
@@ -29,14 +30,16 @@ func (s *Store) SetSchema(schema *schemas.Schema) error { return s.importer.SetS
 // Without a key, it adds all rows, with these exceptions:
 //
 //   - If a file with the same bytes was imported before, Import only restores the rows that Repair
-//     dropped. It returns an error if different settings would produce different rows from that
-//     file.
+//     dropped. It returns an error if the settings have changed so that the file would now produce
+//     different rows.
 //   - From a sheet of a workbook, Import adds only the rows that are not in the sheets already
 //     imported.
 //
-// A stored row without an owner gets the owner of an equal row in the file, or is destroyed if that
-// owner has been erased. If the schema has Grow set, it is extended with the new categories and
-// ranges of the stored rows in the same commit.
+// If a stored row has no owner and the file has an equal row with an owner, the stored row gets
+// that owner. If that owner has been erased, the stored row is destroyed instead.
+//
+// If the schema has Grow set, the same commit extends it with the new categories and ranges of the
+// stored rows.
 func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
 	return s.importer.Import(ctx, r, src)
 }
@@ -71,14 +74,14 @@ func (s *Store) AddExample(id string, row schemas.Row, at time.Time) error {
 	return err
 }
 
-// AddOutcomes atomically stores outcomes as rows of the import FeedbackID. The rows are split using
-// the percentages that most imports use. Outcomes that are already stored are skipped, so the call
-// is safe to retry. Additional items of a basket get the inputs and the arrival time of the
-// basket's first item.
+// AddOutcomes atomically stores outcomes as rows of the feedback import (FeedbackID). The rows are
+// assigned to splits with the percentages that most imports use. Outcomes that are already stored
+// are skipped, so the call is safe to retry. A basket is an outcome that consists of several items.
+// Its additional items get the inputs and the arrival time of its first item.
 //
-// If replace is false, AddOutcomes returns ErrAnswered if no outcome is new, or if an outcome other
-// than a basket contradicts an earlier outcome. If replace is true, each outcome replaces the
-// earlier one. If another row of the table has the same key as an outcome, that row's label is
+// If the replace argument is true, each outcome replaces the earlier one. Otherwise AddOutcomes
+// returns ErrAnswered if no outcome is new, or if an outcome other than a basket contradicts an
+// earlier outcome. If another row of the table has the same key as an outcome, that row's label is
 // treated as the earlier outcome.
 func (s *Store) AddOutcomes(outcomes []Outcome, replace bool, at time.Time) (Taken, error) {
 	return s.GrowByOutcomes(nil, outcomes, replace, at)
@@ -136,8 +139,8 @@ func (t *Tables) DryRun(
 }
 
 // wouldSet returns the table that SetSchema would update, and the schema that it would set. If that
-// table does not exist yet, wouldSet instead calls load with a temporary table, removes it
-// afterwards, and returns nil for both.
+// table does not exist yet, wouldSet creates a temporary table, passes it to the load callback and
+// removes it again. It then returns a nil table and a nil schema.
 func (t *Tables) wouldSet(
 	name string, schema *schemas.Schema, load func(*Store, *schemas.Schema) error,
 ) (_ *Store, _ *schemas.Schema, err error) {
@@ -157,7 +160,7 @@ func (t *Tables) wouldSet(
 	}
 	table, err := fresh.add(schema.Name)
 	if err == nil {
-		t.mu.Unlock() // input may be slow, and this table is never committed
+		t.mu.Unlock() // reading the input may be slow; unlocking is safe, as nothing is committed
 		err = load(table, schema)
 		t.mu.Lock()
 	}

@@ -256,7 +256,7 @@ func TestSheetsThatAreEqualByChanceKeepTheirRows(t *testing.T) {
 	t.Parallel()
 	s := newSheetTable(t, []sheet{{"a", []int{1, 2, 1, 1, 2}}, {"b", []int{2, 2, 1}}})
 	s.want("a", 5, "")
-	s.want("b", 8, "the values of 3 rows of this sheet also occur in other sheets, possibly by chance")
+	s.want("b", 8, "3 rows of this sheet matched rows of other sheets, possibly by coincidence")
 	s.want("b", 8, "already")
 	s.want("a", 8, "already")
 }

@@ -10,8 +10,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// After a coordinator fails, it is tried last for a cooldown period. The period doubles if the
-// coordinator fails again afterwards, because each try may cost a TLS handshake.
+// After a call to a coordinator fails, that coordinator is moved to the end of the list for a
+// cooldown period. The period doubles if the coordinator fails again afterwards, because each try
+// may cost a TLS handshake.
 const (
 	FailureCooldown    = 30 * time.Second
 	maxFailureCooldown = time.Hour
@@ -20,7 +21,7 @@ const (
 // failure is a failed call to a coordinator.
 type failure struct {
 	address  string
-	at       time.Time // by the monotonic clock
+	at       time.Time // when the call failed, on the monotonic clock
 	cooldown time.Duration
 }
 
@@ -37,7 +38,7 @@ func rankAddresses(node string, addresses []string) []string {
 		func(a, b string) int { return cmp.Compare(rank(b), rank(a)) })
 }
 
-// firstAddresses returns the addresses with which a node starts.
+// firstAddresses returns the initial list of coordinator addresses, with those in the roster first.
 func firstAddresses(id *identity.Identity) []string {
 	return addressesFrom(id, id.Roster.Addresses())
 }

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// GetRelease requests a release from each coordinator in turn, once each, until take accepts a
-// response.
+// GetRelease requests a release from one coordinator after another, until the take callback accepts
+// a response by returning nil. Each coordinator is tried once.
 func (c *Client) GetRelease(
 	ctx context.Context, ref *choirv1.ReleaseRef, head *choirv1.ProveHeadRequest,
 	take func(rel *choirv1.Release, address string) error,
@@ -28,8 +28,8 @@ func (c *Client) GetRelease(
 	})
 }
 
-// SyncOrders requests erasure and recall orders from each coordinator in turn, once each, until
-// take accepts a response.
+// SyncOrders requests erasure and recall orders from one coordinator after another, until the take
+// callback accepts a response by returning nil. Each coordinator is tried once.
 func (c *Client) SyncOrders(
 	ctx context.Context, req *choirv1.SyncOrdersRequest, take func(*choirv1.SyncOrdersReply) error,
 ) error {
@@ -77,8 +77,9 @@ func (c *Client) inquireOrders(
 	return err
 }
 
-// ProveHead requests a proof for a log head from each coordinator in turn, once each, until take
-// accepts a response. take receives nil if a coordinator does not implement the call.
+// ProveHead requests a proof for a log head from one coordinator after another, until the take
+// callback accepts a response by returning nil. Each coordinator is tried once. The callback
+// receives nil if a coordinator does not implement the call.
 func (c *Client) ProveHead(
 	ctx context.Context, req *choirv1.ProveHeadRequest, take func(*choirv1.ProveHeadReply) error,
 ) error {
@@ -93,9 +94,9 @@ func (c *Client) ProveHead(
 	})
 }
 
-// ClaimSuccession sends a succession claim to each coordinator in turn, once each, until one
-// accepts or rejects it. isAnswer reports whether an error is a rejection rather than a failed
-// call.
+// ClaimSuccession sends the node's claim to replace an earlier node. It tries each coordinator
+// once, until one accepts or rejects the claim. The isAnswer callback reports whether an error is a
+// rejection rather than a failed call.
 func (c *Client) ClaimSuccession(
 	ctx context.Context, req *choirv1.SucceedRequest, isAnswer func(error) bool,
 ) (reply *choirv1.SucceedReply, err error) {

@@ -67,8 +67,9 @@ type Options struct {
 	// IgnoreSilence disables liveness probes of a coordinator that has stopped sending. Set it if
 	// the coordinator shares its CPU with the node.
 	IgnoreSilence bool
-	// PlainPolls makes polls request complete tasks, without inlined models. Set it if many nodes
-	// share one process's memory and there is no real network.
+	// PlainPolls makes polls request tasks in full, with no cached parts omitted and no model
+	// included in the response. Set it if many nodes share one process's memory and there is no
+	// real network.
 	PlainPolls bool
 }
 
@@ -116,8 +117,8 @@ func (c *Client) disconnectAll() {
 	c.disconnect(func(string) bool { return true })
 }
 
-// disconnectIfSilent closes the connection to an address if a probe on it has had no response. A
-// router may have dropped the connection's state.
+// disconnectIfSilent closes the connection to an address if a liveness probe on that connection has
+// had no response. The likely cause is a router that has dropped the connection's state.
 func (c *Client) disconnectIfSilent(address string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 type Copy struct {
 	ID      []byte
 	To      io.WriterAt
-	Written int64 // bytes already written; reset to 0 if the blob turns out to be shorter
+	Written int64 // bytes already written; reset to 0 if this exceeds the blob's length
 	// Progress is called once the blob's length is known, and again after each chunk. If it returns
 	// an error, the copy stops.
 	Progress func(done, total int64) error

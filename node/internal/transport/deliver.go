@@ -14,8 +14,8 @@ import (
 // SettleTimeout is how long GetOutcome retries on a fast connection.
 const SettleTimeout = 30 * time.Second
 
-// Deliver retries an encrypted upload until accept returns nil for a coordinator's outcome, or ctx
-// is done.
+// Deliver uploads an encrypted update and passes the coordinator's outcome to the accept callback.
+// It retries until the callback returns nil or ctx is done.
 func (c *Client) Deliver(
 	ctx context.Context, u *Upload, accept func(*choirv1.Outcome) error,
 ) error {
@@ -28,7 +28,7 @@ func (c *Client) Deliver(
 			// Keep retrying: once the round ends, the coordinator returns a signed refusal.
 			c.log.Warn("update rejected without a signed refusal", "job", u.Key.GetJob(),
 				"round", u.Key.GetRound(), "attempt", u.Key.GetAttempt(), "error", err)
-			_ = pause.For(ctx, MaxInitialBackoff) // retry checks ctx
+			_ = pause.For(ctx, MaxInitialBackoff) // c.retry notices if ctx is done
 		}
 		return err
 	})

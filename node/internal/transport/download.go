@@ -30,15 +30,16 @@ const (
 	// a download fails after this long without progress from any coordinator
 	FetchTimeout = 5 * time.Minute
 	maxBlob      = min(2<<30, math.MaxInt)
-	// maximum bytes allocated based only on the size that a coordinator declares
+	// maxPrealloc is the maximum number of bytes to allocate in advance. The size that a
+	// coordinator declares is not trusted until this much data has arrived.
 	maxPrealloc = 8 << 20
 )
 
 // Download is the state of a blob download. It can resume from any coordinator.
 type Download struct {
 	ID       []byte
-	Base     []byte // if set, download the chain of diffs from this blob to ID instead
-	Tail     []byte // expected end of the blob, which is downloaded only if it turns out to differ
+	Base     []byte // if set, download the diffs from blob Base to blob ID, not the blob itself
+	Tail     []byte // expected last bytes of the blob; they are downloaded only if they prove wrong
 	Disk     partial.Dir
 	Progress func(done, total uint64) // may be nil
 	// rejects a blob that is too large before it is stored; may be nil
@@ -47,7 +48,7 @@ type Download struct {
 	route       route
 	timeout     *time.Timer
 	body        []byte
-	maxReceived int // greatest length that body has reached
+	maxReceived int // maximum of len(body) so far
 	written     int // bytes saved to disk
 	wrote       time.Time
 }
@@ -159,8 +160,8 @@ func (d *Download) receive(ctx context.Context, w *watchdog) error {
 	return nil
 }
 
-// addTail completes the blob with the last bytes of d.Tail, and reports whether the result matches
-// d.ID.
+// addTail appends the given number of bytes from the end of d.Tail to the downloaded data, provided
+// that the result matches d.ID. It reports whether it did.
 func (d *Download) addTail(bytes int) bool {
 	whole := append(d.body, d.Tail[len(d.Tail)-bytes:]...)
 	d.Tail = nil
@@ -213,8 +214,9 @@ func HasID(body, id []byte) bool {
 	return bytes.Equal(own[:], id)
 }
 
-// ChainFile returns the file name for a download of the diffs from base. The name does not depend
-// on the target, because the chain for a later round starts with the same bytes.
+// ChainFile returns the file name for a download of the chain of diffs that starts at the blob with
+// id base. The name does not depend on the blob at which the chain ends, because the chain for a
+// later round starts with the same bytes.
 func ChainFile(base []byte) string { return "chain-" + hex.EncodeToString(base) }
 
 // IsOnDisk reports whether the whole download has been written to its directory.

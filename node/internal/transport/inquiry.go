@@ -24,8 +24,9 @@ import (
 // 6 kB.
 
 const (
-	// InquiryTimeout allows for concurrent handshakes with all coordinators over a connection of 64
-	// kbit/s with a round trip of 1.5 s, before the node has measured the connection.
+	// InquiryTimeout is the timeout of an inquiry before the node has measured its connection. It
+	// is long enough for concurrent handshakes with all coordinators at 64 kbit/s with a round trip
+	// of 1.5 s.
 	InquiryTimeout = 30 * time.Second
 	InquiryDial    = 5 * time.Second // the part of InquiryTimeout allowed for the TCP connection
 
@@ -33,8 +34,9 @@ const (
 	offlineInquiryPause = 30 * time.Second
 
 	HandshakeBytes = 6000
-	// Unsuccessful inquiries may use a burst of freeInquiryBytes. Each further byte delays the next
-	// inquiry by inquiryPausePerByte, which limits the traffic to 0.4 MB a day.
+	// Failed inquiries are rate-limited by their traffic. The first freeInquiryBytes cause no
+	// delay. Each further byte delays the next inquiry by inquiryPausePerByte, which limits the
+	// traffic to 0.4 MB a day.
 	freeInquiryBytes    = 300_000
 	inquiryPausePerByte = 200 * time.Millisecond
 )
@@ -44,15 +46,16 @@ const (
 type Backoff struct {
 	next time.Time
 	wait time.Duration
-	paid time.Time // when the delay for the traffic so far has elapsed
+	paid time.Time // end of the delay that the traffic so far has incurred; see AddTraffic
 }
 
 // IsDue reports whether it is time for the next inquiry.
 func (p *Backoff) IsDue() bool { return !time.Now().Before(p.next) }
 
-// Postpone schedules the next inquiry and returns the delay, which starts at first and doubles. If
-// no coordinator was reached, the inquiry cost almost nothing, so the delay stops growing at
-// offlineInquiryPause and the node reconnects promptly after a long outage.
+// Postpone schedules the next inquiry and returns the delay until then. The initial delay is given
+// by the first argument, and it doubles with each call. If no coordinator was reached, the inquiry
+// cost almost nothing. The delay then stops growing at offlineInquiryPause, so that the node
+// reconnects promptly after a long outage.
 func (p *Backoff) Postpone(first time.Duration, reached bool) time.Duration {
 	longest := maxInquiryPause
 	if !reached {
@@ -133,7 +136,7 @@ func (c *Client) RestorationAt(
 		}
 		answer.By, _ = cs.PeerCertificates[0].PublicKey.(ed25519.PublicKey)
 		if c.id.Roots != nil {
-			c.id.Roots.Learn(cs.PeerCertificates, c.now()) // the record is signed by the current root
+			c.id.Roots.Learn(cs.PeerCertificates, c.now()) // the current root signs the restore record
 		}
 		return nil
 	}

@@ -104,8 +104,8 @@ func (c *watchedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// silence returns the time since data last arrived, how much of that time has passed since the
-// pending probe was sent, and whether a probe is pending.
+// silence returns how long no data has arrived: in total (all), and since the pending probe was
+// sent (probed). It also reports whether a probe is pending.
 func (l *link) silence() (all, probed time.Duration, probing bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -152,8 +152,8 @@ func (l *link) probe() {
 	})
 }
 
-// closeDead closes a link that has received no data for the duration silent. If the same is true of
-// all other links, it closes them too, because the node's own address may have changed, which
+// closeDead closes a link that has received no data for the given duration. If all other links have
+// been silent for as long, it closes them too: the node's own address may have changed, which
 // breaks all connections.
 func (l *link) closeDead(silent time.Duration) {
 	c := l.client

@@ -47,7 +47,7 @@ type netPath struct {
 	roundTrip    time.Duration
 	record       time.Duration // time to send one TLS record
 	busy         time.Duration // response delay last reported by a coordinator
-	fetched      float64       // bytes per inlineTime at the rate of the last download
+	fetched      float64       // bytes that arrive within inlineTime, at the last download's speed
 	lastWindow   uint64        // window size in bytes that the last upload reached
 	lastWindowAt time.Time
 }

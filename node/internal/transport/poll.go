@@ -16,8 +16,8 @@ type PollFailure struct {
 	// Recover is called after each failure. It may renew the certificate or search for other
 	// coordinators.
 	Recover func(ctx context.Context)
-	// IsStranded reports whether the node rejects the coordinators that respond. If so, polling
-	// slows to ExcludedPollInterval.
+	// IsStranded reports whether the node is stranded: it has rejected the latest roster, and
+	// coordinators outside its own roster respond. Polling then slows to ExcludedPollInterval.
 	IsStranded func() bool
 	Revoked    func() // called after each failed poll of a revoked node
 }
@@ -27,9 +27,9 @@ type PollFailure struct {
 // slowly.
 const EagerTime = 30 * time.Second
 
-// Poll requests a task with a long poll. If the last call to this coordinator failed, or all
-// coordinators failed, it requests an immediate response instead, to find out quickly whether the
-// coordinator is alive.
+// Poll requests a task with a long poll. If the previous call to the chosen coordinator failed, or
+// all coordinators failed, Poll requests an immediate response instead, to find out quickly whether
+// the coordinator is alive.
 func (c *Client) Poll(
 	ctx context.Context, req *choirv1.PollRequest,
 ) (reply *choirv1.PollReply, err error) {
@@ -59,9 +59,10 @@ type lastSent struct {
 	at      time.Time
 }
 
-// Intervals at which an unchanged report or condition is resent. Resending is needed because an
-// older poll, sent on an abandoned connection, may have reached the coordinator later and
-// overwritten it. A condition is larger and less urgent than a report.
+// Intervals at which a poll resends its Report and Condition fields even if they are unchanged.
+// Resending is needed because an older poll, sent on an abandoned connection, may have reached the
+// coordinator late and overwritten the newer value. Condition (the node's health report) is larger
+// and less urgent than Report.
 const (
 	reportResendInterval    = 3 * time.Minute
 	conditionResendInterval = time.Hour
@@ -89,7 +90,7 @@ func (c *Client) pollAt(
 	}
 	if c.conditionSent.has(l, req.Condition, conditionResendInterval) {
 		req.Condition = nil
-	} else if req.Condition != nil { // the coordinator may receive it even if the call fails
+	} else if req.Condition != nil { // the new condition may arrive even if the call fails
 		c.conditionSent = lastSent{}
 	}
 	roundTrip, _ := c.path.state()
@@ -104,7 +105,7 @@ func (c *Client) pollAt(
 		err = c.completeTask(reply)
 	}
 	if err != nil {
-		if ctx.Err() == nil { // inline less next time, because an inlined download cannot resume
+		if ctx.Err() == nil { // request a smaller inlined model next time: its download cannot resume
 			c.path.resetDownloads()
 		}
 		return nil, err
@@ -121,9 +122,9 @@ func (c *Client) pollAt(
 	return reply, nil
 }
 
-// requestCompactTask adds to a poll the task parts that the node has cached, and the maximum size
-// of an inlined model. An idle node omits both, because they would enlarge every poll and its
-// bandwidth measurement may be stale.
+// requestCompactTask adds two things to a poll: the digests of the task parts that the node has
+// cached, and the maximum size of a model that may be inlined in the response. An idle node omits
+// both, because they would enlarge every poll and its bandwidth measurement may be stale.
 func (c *Client) requestCompactTask(req *choirv1.PollRequest) {
 	req.Parts, req.Models, req.EncloseBytes = nil, nil, 0
 	switch {
@@ -173,9 +174,9 @@ func (c *Client) lastPoll(ctx context.Context, address string, req *choirv1.Poll
 // polling goroutine may call it.
 func (c *Client) RecordTaskEnd() { c.lastTaskEnd = time.Now() }
 
-// Reset closes all connections after a change of roster or time, since they were verified against
-// the old values. It also resets the backoff of calls that may have failed for that reason. Only
-// the polling goroutine may call it.
+// Reset closes all connections after the roster or the node's clock has changed, because the
+// connections were verified against the old roster and time. It also resets the backoff, since
+// earlier calls may have failed because of the old values. Only the polling goroutine may call it.
 func (c *Client) Reset() {
 	c.disconnectAll()
 	c.reachability.resetBackoff()

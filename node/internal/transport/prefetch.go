@@ -23,8 +23,9 @@ type Prefetch struct {
 	MaxSize int // if Size is 0, larger blobs are skipped and left to Fetch
 	Written int // bytes already on disk
 	Omit    int // bytes at the end that are not needed
-	// Progress is called with the size of each chunk. If Size was unknown, the first call also
-	// receives the total number of bytes to download; total is otherwise 0. Progress may be nil.
+	// Progress, if not nil, is called with the size of each chunk (more). The total argument is 0,
+	// except in the first call for a blob of unknown Size, where it is the number of bytes to
+	// download.
 	Progress func(more, total int)
 
 	route   route

@@ -19,8 +19,9 @@ const (
 	MembershipRetry = 30 * time.Second
 	// membershipTimeout is the timeout of the first membership check. It is short so that the node
 	// is not delayed while the coordinators elect a leader.
-	membershipTimeout    = time.Second
-	ExcludedPollInterval = time.Minute // minimum delay between polls of a revoked or stranded node
+	membershipTimeout = time.Second
+	// minimum poll interval if revoked or stranded (see PollFailure)
+	ExcludedPollInterval = time.Minute
 )
 
 // reachability tracks whether the coordinators respond to the node's polls.
@@ -28,7 +29,7 @@ type reachability struct {
 	handshakes atomic.Int64 // number of TLS handshakes, including rejected ones
 
 	mu       sync.Mutex // guards the fields below
-	answered bool       // a poll succeeded, and no poll has failed at all coordinators since
+	answered bool       // a poll has succeeded since the last time that all coordinators failed
 	// excluded is the reason why the coordinators reject the node: it was revoked, or its enrolment
 	// was lost in a restore.
 	excluded error
@@ -116,9 +117,10 @@ func (c *reachability) check() error {
 		"node with --join-file and a new token", c.lastErr)
 }
 
-// handleUnreachable records that a poll failed at all coordinators. It then checks whether the node
-// is still a member, which a failed handshake does not reveal. A revoked or stranded node waits
-// before it polls again, because each try costs a handshake with every coordinator.
+// handleUnreachable records that a poll failed at all coordinators. It then asks whether the node
+// is still a member, because a failed handshake does not reveal that. A node that is revoked or
+// stranded (see PollFailure.IsStranded) waits before it polls again, because each try costs a
+// handshake with every coordinator.
 func (c *Client) handleUnreachable(ctx context.Context, why error) {
 	if timeout := c.reachability.recordFailure(why); timeout > 0 {
 		handshakes := c.reachability.handshakes.Load()

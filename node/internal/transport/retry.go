@@ -14,9 +14,9 @@ import (
 const (
 	MinBackoff        = 50 * time.Millisecond
 	MaxInitialBackoff = 2 * time.Second // cap on the backoff at the start of an outage
-	// Later in an outage, the backoff is an eighth of the outage's duration so far. It is capped at
-	// outageBackoff, or at up to refusedBackoff if the failed calls use traffic, as rejected
-	// handshakes do.
+	// Later in an outage, the backoff is an eighth of the outage's duration so far, and is normally
+	// capped at outageBackoff. If the failed calls cause traffic, as rejected handshakes do, the
+	// cap rises with that traffic, up to refusedBackoff.
 	outageBackoff  = 30 * time.Second
 	refusedBackoff = time.Hour
 	backoffPerByte = 100 * time.Millisecond // limits retry traffic to 0.9 MB a day
@@ -34,8 +34,9 @@ type route struct {
 	wait  time.Duration // the next backoff delay
 }
 
-// errGoBack signals that the network is working, so the route's first address should be tried
-// again.
+// errGoBack interrupts an upload that has failed over to another coordinator. That coordinator's
+// response shows that the network works, so the upload should return to route.first, which already
+// has part of the data.
 var errGoBack = errors.New("another coordinator has already received part of the upload")
 
 // retry calls f for each coordinator in turn until f succeeds, f fails permanently or ctx is done.
@@ -112,9 +113,9 @@ func (c *Client) next(r *route, tried map[string]bool) string {
 	return append(left, "")[0]
 }
 
-// callAt calls f for one coordinator. It retries the same coordinator if the coordinator requests a
-// retry after a delay, or if the connection was dropped, which more likely indicates a network
-// problem than a failed coordinator.
+// callAt calls f for one coordinator. It retries the same coordinator in two cases: the coordinator
+// requests a retry after a delay, or the connection was dropped. A dropped connection is more
+// likely a network problem than a failed coordinator.
 func (c *Client) callAt(
 	ctx context.Context, address string, r *route, f func(context.Context, *link) error,
 ) error {

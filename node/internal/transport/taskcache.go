@@ -25,8 +25,9 @@ type part struct {
 	task   *choirv1.Task
 }
 
-// jobModel identifies the model of a job's last training task. If the node never actually fetched
-// that model, the next inlined diff is wasted.
+// jobModel identifies the model of a job's last training task. Polls report this model, so that the
+// coordinator can inline a diff from it in the next task. If the node never actually fetched the
+// model, that diff is wasted.
 type jobModel struct {
 	job string
 	id  []byte
@@ -72,7 +73,8 @@ func (k *taskCache) add(p part) {
 	k.parts = append(others[max(0, len(others)-rpc.MaxKnown+1):], p)
 }
 
-// inlineModel is the model that was inlined in the last task, or its diff from base.
+// inlineModel holds the model that was included in the last task's response. If base is set, data
+// is a diff from the model with that id.
 type inlineModel struct{ id, base, data []byte }
 
 // completeTask fills in the omitted parts of a response's task, and saves any inlined model for

@@ -24,13 +24,13 @@ type watchdog struct {
 
 	mu       sync.Mutex    // guards the fields below
 	since    time.Time     // time of the last progress
-	timeout  time.Duration // time allowed for the next progress, on a fast connection
+	timeout  time.Duration // time allowed between progress reports, on a fast connection
 	received int64         // bytes that the link had received at the last progress
 	stalled  string        // error message to use on timeout
 }
 
-// call runs f under a watchdog. f must return or report progress before the timeout given by
-// within.
+// call runs f under a watchdog. The within argument is the timeout: f must return or report
+// progress before it expires.
 func (l *link) call(
 	ctx context.Context, within, probeFor time.Duration, f func(context.Context, *watchdog) error,
 ) error {
@@ -54,8 +54,8 @@ func (l *link) call(
 	}
 }
 
-// expect records progress and sets the timeout for the next progress. stalled is the error message
-// to use if it expires.
+// expect records progress and restarts the timeout with the given duration. The stalled argument is
+// the error message to use if the timeout expires.
 func (w *watchdog) expect(within time.Duration, stalled string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -70,7 +70,7 @@ func (w *watchdog) run(ctx context.Context) error {
 		if silent && len(w.link.client.Addresses()) > 1 {
 			return errSilent
 		}
-		if !silent { // if the only coordinator is silent, wait for the probe to succeed or close the link
+		if !silent { // with no other coordinator, wait until the probe succeeds or closes the link
 			left, err := w.checkProgress()
 			if err != nil {
 				return err
@@ -105,9 +105,9 @@ func (w *watchdog) checkSilence() (next time.Duration, silent bool) {
 	return quietTimeout, true
 }
 
-// checkProgress returns the time left until the call times out. Receiving more data than handshakes
-// and probes account for counts as progress, since the response may be large or queued behind a
-// download.
+// checkProgress returns the time left until the call times out. Incoming data on the link counts as
+// progress, since the response may be large or queued behind a download. The small amount that
+// handshakes and probes could cause does not count.
 func (w *watchdog) checkProgress() (left time.Duration, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -22,13 +22,14 @@ type window struct {
 	began     time.Time
 	roundTrip time.Duration // time to the first acknowledgement
 	recent    []ack
-	bytes     uint64 // total bytes in recent
+	bytes     uint64 // sum of the bytes acknowledged in w.recent
 	all       uint64
-	inherited uint64 // used instead of bytes until enough acknowledgements have arrived
+	inherited uint64 // the previous upload's window, used until enough acknowledgements arrive
 }
 
-// takeWindow returns the initial window for an upload. If the upload fails, the next one inherits
-// nothing.
+// takeWindow returns the initial window for an upload, which inherits the size that the previous
+// upload saved. It clears the saved size, so that the next upload inherits nothing if this one
+// fails.
 func (l *netPath) takeWindow() (w window) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

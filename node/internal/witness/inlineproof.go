@@ -27,16 +27,16 @@ type inlineProof struct {
 	reply *choirv1.ProveHeadReply
 }
 
-// WithReply returns a context that carries the result of Request and its reply, so that Admit tries
-// that reply before it calls a coordinator. req and reply may be nil.
+// WithReply returns a context that carries a proof request (from Request) and the coordinator's
+// reply to it. Admit tries that reply before it calls a coordinator. Both req and reply may be nil.
 func WithReply(
 	ctx context.Context, req *choirv1.ProveHeadRequest, reply *choirv1.ProveHeadReply,
 ) context.Context {
 	return context.WithValue(ctx, inlineProofKey{}, inlineProof{req, reply})
 }
 
-// proveHead uses the reply in ctx if it is for the same log head and take accepts it. Otherwise it
-// calls ProveHead.
+// proveHead first offers the reply stored in ctx to the take callback, if that reply is for the
+// same log head. If there is no such reply or the callback rejects it, proveHead calls ProveHead.
 func (w *Witness) proveHead(
 	ctx context.Context, req *choirv1.ProveHeadRequest, take func(*choirv1.ProveHeadReply) error,
 ) error {

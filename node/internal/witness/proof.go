@@ -45,10 +45,12 @@ func (w *Witness) Verify(ctx context.Context, proof []byte) (audit.Record, error
 	return record, nil
 }
 
-// provenRecall returns the recall order in a proof that a revoked node received, or nil if the
-// proof is invalid or is for another record. A revoked node must still delete recalled models, but
-// receives neither consistency proofs nor new rosters. The keys in its roster may therefore be
-// certified by an earlier root.
+// provenRecall verifies a proof that a revoked node received, and returns the recall order in it.
+// It returns nil if the proof is invalid or is for another kind of record.
+//
+// A revoked node must still delete recalled models, but receives neither consistency proofs nor new
+// rosters. The keys in its roster may therefore be certified by an earlier root certificate, so all
+// known roots are tried.
 func provenRecall(
 	p audit.Proof, roster audit.Roster, roots seal.Lineage, now time.Time,
 ) *audit.Order {

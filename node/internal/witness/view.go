@@ -18,8 +18,8 @@ var (
 		"node has seen")
 	errOtherHistory = errors.New("the log head belongs to a different history than the one this " +
 		"node has seen")
-	errNoProofs = errors.New("the coordinator provides no consistency proofs, which are " +
-		"required since protocol 3; upgrade the coordinator")
+	errNoProofs = errors.New("the coordinator provides no consistency proofs, which are required " +
+		"since protocol version 3; upgrade the coordinator")
 )
 
 // view is a working copy of the stored log heads, to which a coordinator's reply is applied.
@@ -30,7 +30,8 @@ type view struct {
 
 func (v *view) isEmpty() bool { return v.Newest.Head.Size == 0 }
 
-// restore returns the number of the federation's last restore before the newest log head.
+// restore returns the sequence number of the federation's last restore from a backup, as of the
+// newest log head.
 func (v *view) restore() uint64 { return audit.RestoreBefore(v.Newest.Roster.Version) }
 
 // advance makes k the newest log head.
@@ -52,8 +53,8 @@ func (v *view) acceptUnproved(k audit.KeptHead) error {
 	return nil
 }
 
-// accept verifies the log head in a reply and makes it the newest. If offered is not nil, the
-// reply's head must also extend offered.
+// accept verifies the log head in a reply and makes it the newest head. If the offered argument is
+// not nil, the reply's head must also extend that head.
 func (v *view) accept(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) error {
 	h, err := audit.DecodeHead(reply.Head)
 	if err != nil {
@@ -81,8 +82,8 @@ func (v *view) accept(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) er
 	return err
 }
 
-// checkSuccessor returns an error unless next extends the newest log head or follows a valid
-// restore.
+// checkSuccessor returns an error unless the given head (next) extends the newest log head or
+// follows a valid restore from a backup.
 func (v *view) checkSuccessor(next audit.KeptHead, reply *choirv1.ProveHeadReply) error {
 	err := extends(next.Head, v.Newest.Head, reply)
 	r := v.justifyingRestore(next, reply)
@@ -110,9 +111,13 @@ func (v *view) recordFork(known, other audit.KeptHead) {
 }
 
 // justifyingRestore returns the restore record in a reply if that record permits the log to restart
-// from a backup, and nil otherwise. The root must have signed the record, the restore must lie
-// between the newest log head and next, and next must extend the backup's log. The roster version
-// alone is not sufficient evidence, because the coordinators choose it.
+// from a backup, and nil otherwise. There are three conditions:
+//
+//   - The record is signed with the federation's root key.
+//   - The restore happened after the newest stored head and before the new head (next).
+//   - The new head extends the backup's log.
+//
+// The roster version alone is not sufficient evidence, because the coordinators choose it.
 func (v *view) justifyingRestore(
 	next audit.KeptHead, reply *choirv1.ProveHeadReply,
 ) *audit.Restored {
@@ -133,8 +138,8 @@ func (v *view) justifyingRestore(
 	return nil
 }
 
-// extends uses the consistency proofs in a reply to check that the log with head h starts with the
-// log with head older.
+// extends checks that the log of head h is a continuation of the log of the older head. It uses the
+// consistency proofs in the reply.
 func extends(h, older audit.Head, reply *choirv1.ProveHeadReply) error {
 	if h.Size < older.Size {
 		return fmt.Errorf("%w: %d records instead of %d", errBehind, h.Size, older.Size)

@@ -52,8 +52,8 @@ type Witness struct {
 
 	// IsRevoked reports whether the coordinators have revoked the node. Only Verify calls it.
 	IsRevoked func() bool
-	// Distrust returns an error if damage to the node's files means that Verify must reject a
-	// record. The field may be nil.
+	// Distrust, if not nil, returns an error if Verify must reject the given record because some of
+	// the node's files are damaged.
 	Distrust func(audit.Record) *refusal.Error
 
 	file      sealedfile.Mirrored
@@ -78,7 +78,8 @@ func (w *Witness) Open(dir string) error {
 		return err
 	}
 	kept, _ := audit.DecodeKeptHeads(file) // cannot fail: Check has already decoded the file
-	// Ignore heads under an unknown root: they date from before the node enrolled again.
+	// Ignore the saved heads if their root certificate is unknown: they date from before the node
+	// enrolled again.
 	if _, ok := w.Roots().Find(kept.Root); ok {
 		w.kept.Store(&kept)
 	}
@@ -102,8 +103,8 @@ func Read(dir string) (audit.KeptHeads, error) {
 }
 
 // Loss returns an error if the node has lost its stored log heads, and nil otherwise. The lost
-// heads may have been evidence of a fork, and a new first head could belong to any history, so only
-// the node owner can let the node start from scratch.
+// heads may have been evidence of a fork, and without them the node would accept a head from any
+// history. The node therefore does not start from scratch until its owner intervenes.
 func (w *Witness) Loss() *refusal.Error {
 	if w.lost == nil {
 		return nil
@@ -137,9 +138,10 @@ func (w *Witness) Fork() string {
 }
 
 // Admit returns nil if a log head, such as the one in an inclusion proof, is signed by a majority
-// of the coordinators and is consistent with the history that the node has seen. Set requireProof
-// if the proof's record type was introduced in protocol 3, because the coordinators then cannot be
-// too old to provide consistency proofs.
+// of the coordinators and is consistent with the history that the node has seen.
+//
+// Set requireProof if the inclusion proof is for a record type that was introduced in protocol
+// version 3. Coordinators that write such records always support consistency proofs.
 func (w *Witness) Admit(ctx context.Context, h audit.Head, requireProof bool) error {
 	offered, err := w.verify(h)
 	if err != nil {
@@ -220,7 +222,7 @@ func (w *Witness) refresh(ctx context.Context) error {
 		if !v.isEmpty() {
 			req.Sizes = []uint64{v.Newest.Head.Size}
 		}
-		var verdict error // errBehind is no reason to call other coordinators or avoid this one
+		var verdict error // a lagging coordinator (errBehind) does not count as a failed call
 		err := w.ProveHead(ctx, req, func(reply *choirv1.ProveHeadReply) error {
 			if reply != nil {
 				verdict = v.accept(reply, nil)

@@ -18,8 +18,8 @@ import (
 // maxDeclines is the maximum number of declines that are queued for the next poll.
 const maxDeclines = 16
 
-// Decline queues a decline of a task for the next poll. The coordinators receive only the public
-// reason for the error why.
+// Decline declines a task because of an error (why). The decline is queued for the next poll. The
+// coordinators receive only the error's public reason, not its full text.
 func (w *Worker) Decline(ctx context.Context, t training.Task, why error) {
 	if ctx.Err() != nil {
 		return // the node is stopping and reports that separately
@@ -28,14 +28,15 @@ func (w *Worker) Decline(ctx context.Context, t training.Task, why error) {
 	if _, unfit := errors.AsType[*refusal.Error](why); unfit {
 		w.rememberUnfit(t)
 	} else if errors.Is(why, model.ErrDiverged) && !t.Spec.IsPrivate() &&
-		!t.Spec.Declared.Masks.On { // safe to report: the update would have revealed more
+		!t.Spec.Declared.Masks.On { // safe: this job's update would have revealed more than this
 		setReason(d, reasons.New(reasons.TrainingDiverged))
 	}
 	w.describeTrainerFailure(d, t.Spec, why)
 	w.queueDecline(d)
 }
 
-// declineFor returns a decline that carries only the public reason for the error why.
+// declineFor returns a decline for an error (why). It carries only the error's public reason, not
+// its full text.
 func declineFor(key *choirv1.RoundKey, why error) *choirv1.Decline {
 	d := &choirv1.Decline{Key: key}
 	public := reasons.New(reasons.TaskFailed)

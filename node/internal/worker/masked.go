@@ -24,8 +24,8 @@ import (
 var errSecretsLost = &masking.Refusal{Err: errors.New(
 	"the node no longer has its secrets for this attempt, for example after a restart")}
 
-// maskedPayload is like payload, for a masked round. It returns nil if a masking session holds the
-// update.
+// maskedPayload is the counterpart of Worker.payload for a masked round. It returns nil if a
+// masking session holds the update.
 func (w *Worker) maskedPayload(
 	ctx context.Context, t training.Task, h fedavg.Header,
 ) ([]byte, error) {
@@ -34,7 +34,7 @@ func (w *Worker) maskedPayload(
 		return nil, err
 	}
 	if payload != nil {
-		// left by an unmasked job with the same name
+		// An unmasked payload can only have been left by an earlier job with the same name.
 		if _, err := fedavg.DecodePayload(payload); err == nil {
 			return nil, errSecretsLost
 		}
@@ -80,7 +80,7 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	return w.Trainer.Work(ctx, t, func(u *fedavg.Update, _ updatecodec.Encoding) error {
 		if work.Grouping == 0 && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN &&
 			w.Trainer.Records.HasEvaluated(t.Job.Name, t.Model) {
-			clear(u.Evaluations) // after a void round, the same values would otherwise enter a second sum
+			clear(u.Evaluations) // a void round may have summed them; never add them to a second sum
 			work.Withheld = true
 		}
 		round := s.ForTask(t.Task).Round(t.Kind, t.Key.Round, len(t.Candidates))
@@ -167,8 +167,9 @@ func (w *Worker) declineLost(keys ...*choirv1.RoundKey) {
 	}
 }
 
-// DeclineUnconfirmed handles the unconfirmed attempts after a poll. If the poll returned no task (t
-// is nil), it declines them all. Otherwise it forgets those of t's job, which the task supersedes.
+// DeclineUnconfirmed is called after a poll. It handles the attempts whose masked updates were
+// unacknowledged at startup. If the poll returned no task (t is nil), it declines all of them.
+// Otherwise it discards the attempts of the task's job, because the task supersedes them.
 func (w *Worker) DeclineUnconfirmed(t *choirv1.Task) {
 	w.unconfirmed = slices.DeleteFunc(w.unconfirmed, func(key *choirv1.RoundKey) bool {
 		if t == nil {
@@ -184,7 +185,7 @@ func (w *Worker) DeclineUnconfirmed(t *choirv1.Task) {
 func (w *Worker) UploadInBackground(ctx context.Context, task *choirv1.RoundKey) (sent bool) {
 	for t := w.Sessions.AwaitUpload(ctx); t != nil; t = w.Sessions.AwaitUpload(ctx) {
 		if proto.Equal(t.Key, task) {
-			break // the task is about to end, and interrupting its upload would cost a round trip
+			break // leave it to the current task: ctx ends soon, and resuming would cost a round trip
 		}
 		err := w.uploadSpooled(ctx, t)
 		sent = true

@@ -37,9 +37,9 @@ type SharedError struct {
 	Lines   []string  `json:"lines"`
 }
 
-// describeTrainerFailure adds the details of a trainer failure, if why is one, to a decline. The
-// rows may have caused the failure, so a node with protected rows does not even report that the
-// trainer failed.
+// describeTrainerFailure adds details to a decline if the error (why) is a trainer failure. The
+// rows may have caused the failure. If they are protected by the privacy policy or by a private or
+// masked job, the node therefore does not even report that the trainer failed.
 func (w *Worker) describeTrainerFailure(d *choirv1.Decline, job *training.Spec, why error) {
 	failure, ok := errors.AsType[*trainer.Error](why)
 	if !ok || job.IsPrivate() || job.Declared.Masks.On || w.Trainer.ProtectsRows() {

@@ -12,8 +12,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// SettleStrategyState commits or discards the unsettled strategy state of attempts that have ended.
-// If the node has no receipt or refusal for its update yet, the decision is postponed.
+// SettleStrategyState commits or discards the tentative strategy state of each attempt that has
+// ended. If the node has not yet received a receipt or refusal for its update in that attempt, the
+// decision is postponed.
 func (w *Worker) SettleStrategyState(ended []*choirv1.RoundEnd) error {
 	for _, e := range ended {
 		k := w.Trainer.StrategyState.Unsettled(e.Key.GetJob())

@@ -24,9 +24,10 @@ var ErrRoundOver = errors.New("the round ended before this node finished")
 // Do runs a task and reports whether it succeeded. Afterwards it requests the outcomes of any
 // earlier updates that are still unacknowledged.
 //
-// Just before it uploads an unmasked update, Do calls sending with the fields that AddToPoll would
-// set once the update is counted, so that the caller can pipeline the next poll. It skips this call
-// if there are declines or unsuitable jobs to report. sending may be nil.
+// The sending callback, which may be nil, lets the caller send the next poll together with the
+// update. Do calls it just before it uploads an unmasked update. Its argument holds the fields that
+// AddToPoll would set once that update has been counted. Do skips the callback if there are
+// declines or unsuitable jobs to report.
 func (w *Worker) Do(
 	ctx context.Context, arrived *choirv1.Task, sending func(*choirv1.PollRequest),
 ) bool {
@@ -49,8 +50,8 @@ func (w *Worker) Do(
 	case err != nil && ctx.Err() != nil && len(disk.Files()) > 0:
 		w.interrupted = w.Progress.Of(t.Key)
 	case err != nil && ctx.Err() != nil:
-		// The update may be in the spool. The node sends it after the restart if the attempt is
-		// still open.
+		// The node is stopping. If the update is already in the spool, the node sends it after the
+		// restart, provided that the attempt is still open.
 		w.queueDecline(declineFor(t.Key, refusal.Public(reasons.Stopped)))
 	case err == nil:
 		disk.KeepOnly()
@@ -61,7 +62,7 @@ func (w *Worker) Do(
 	if err == nil && w.Outbox.HasUnacked && !over {
 		err = w.Outbox.Resume(ctx)
 	}
-	if !t.Grouped { // a masked upload's task was already counted when the node trained
+	if !t.Grouped { // do not count a masked task twice, for its training and for its upload
 		w.Metrics.task(t.Kind, err)
 	}
 	if err != nil && (ctx.Err() == nil || over) {
@@ -147,7 +148,7 @@ func (w *Worker) send(
 // same bytes are sent after a restart. If there is none, it computes one and saves it to the spool.
 // In a masked round, the masking session creates the payload later, and payload returns nil.
 func (w *Worker) payload(ctx context.Context, t training.Task, h fedavg.Header) ([]byte, error) {
-	// check first, so that masked and spooled payloads are covered too
+	// Check the query first, so that the check also applies to masked and spooled payloads.
 	if err := w.Trainer.AdmitQuery(t.Spec); err != nil {
 		return nil, err
 	}

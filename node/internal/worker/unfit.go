@@ -12,7 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// MaxUnfit is the maximum number of unsuitable jobs that a poll reports.
+// MaxUnfit is the maximum number of unsuitable jobs that a poll reports. A job is unsuitable
+// (unfit) if the node's data or policy does not meet its requirements.
 const MaxUnfit = 64
 
 // rememberUnfit records a job whose task the node declined because of its data. Polls report the
@@ -51,9 +52,9 @@ func (w *Worker) checkUnfitJobs() (unmet []training.Requirements, reported []*ch
 	return unmet, reported
 }
 
-// Rows may arrive many times a second, and a check may read all rows. After a check that finds no
-// change, the node therefore waits for recheckPause or for recheckShare times the duration of the
-// check, whichever is longer.
+// These constants limit how often the node rechecks the unsuitable jobs. Rows may arrive many times
+// a second, and a check may read all rows. After a check that finds no change, the node therefore
+// waits recheckShare times as long as the check took, and at least recheckPause.
 const (
 	recheckPause = 250 * time.Millisecond
 	recheckShare = 50

@@ -14,10 +14,10 @@ import (
 // starting a new block, so many small commits create no more blocks than one large commit.
 type Appender struct {
 	tx     *Tx
-	Import *ImportRecord // the transaction's copy; Commit sets Order and the row counts
+	Import *ImportRecord // the transaction's copy of the record; Commit sets Order and row counts
 	Now    int64         // default arrival time of rows, in Unix seconds
 	place  uint64        // Block.Place of the import's last block, or 0 if it has no blocks
-	rows   Rows          // the last block's rows plus the new rows; valid if open is true
+	rows   Rows          // the last block's rows plus the new rows; valid only if a.open
 	open   bool
 	err    error // error from flush, returned by the next Add or by Commit
 }

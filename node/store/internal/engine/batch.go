@@ -29,7 +29,7 @@ type Batch struct {
 
 	plain    []byte // plain and column are scratch buffers
 	column   []float64
-	widening widening // cached conversion from the older row layout that was last read
+	widening widening // cached conversion from an older row layout to the current one
 }
 
 // Len returns the number of rows.

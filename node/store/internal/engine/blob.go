@@ -13,12 +13,12 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 )
 
-// blob refers to the rows of a block, or to a value, encrypted under its own key. That key is
-// stored only in the table's directory of entries. A blob is immutable, and is deleted when it is
-// no longer referenced.
+// blob refers to data that is encrypted under its own key: the rows of a block, or a value. The key
+// is stored only in the table's index of entries (the directory). A blob is immutable, and is
+// deleted when it is no longer referenced.
 //
-// Each blob has its own bucket. Values in the same bucket share pages, so bbolt would otherwise
-// copy the neighbouring blobs whenever a blob is added or deleted.
+// Each blob has its own bbolt bucket. Values in the same bucket share pages, so bbolt would
+// otherwise copy the neighbouring blobs whenever a blob is added or deleted.
 type blob struct {
 	id   uint64 // 0 means no blob
 	key  [keyBytes]byte
@@ -121,8 +121,8 @@ func deleteBlobs(btx *bbolt.Tx, ids []uint64) error {
 	return nil
 }
 
-// retiredBlob is a blob that awaits deletion. It is referenced by the states whose version is in
-// the range [born, died).
+// retiredBlob is a blob that awaits deletion. The born field is the version of the first State that
+// references the blob, and died is the version of the first later State that does not.
 type retiredBlob struct{ id, born, died uint64 }
 
 // retire queues blobs for deletion.
@@ -132,9 +132,10 @@ func (db *DB) retire(blobs ...retiredBlob) {
 	db.retired = append(db.retired, blobs...)
 }
 
-// takeGarbage dequeues and returns at most n retired blobs that are referenced neither by a
-// snapshot nor by the state saved in the file. The caller must delete them or requeue them with
-// retireUnused. Unreferenced blobs that exist only in memory are discarded rather than returned.
+// takeGarbage dequeues and returns at most n retired blobs that are safe to delete. A blob is safe
+// to delete if no snapshot references it, and the state saved in the file does not either. The
+// caller must delete the blobs or requeue them with retireUnused. Unreferenced blobs that exist
+// only in memory are discarded rather than returned.
 func (db *DB) takeGarbage(n int) (ids []uint64) {
 	db.pins.Lock()
 	defer db.pins.Unlock()
@@ -171,8 +172,9 @@ const (
 	manyBlobs = 1024
 )
 
-// collect deletes unreferenced blobs, if there are at least minimum of them, and then shrinks the
-// file. If the disk is too full for the deletion, the remaining blobs stay queued.
+// collect deletes unreferenced blobs and then shrinks the file. It does nothing if their number is
+// below the given minimum. If the disk is too full for the deletion, the remaining blobs stay
+// queued.
 func (db *DB) collect(minimum int) error {
 	ids := db.takeGarbage(manyBlobs)
 	if len(ids) < minimum {

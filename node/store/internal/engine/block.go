@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// Block is the directory entry for a group of rows from one import. It is immutable: changing the
-// rows creates a new Block with the same Place.
+// Block describes a group of rows from one import. It is an entry in the table's index (the
+// directory). It is immutable: changing the rows creates a new Block with the same Place.
 type Block struct {
 	// Place is the block's sequence number. It identifies the block for as long as the block has
 	// rows, even across a backup and restore. The blocks of an import are ordered by Place.
@@ -23,7 +23,7 @@ type Block struct {
 	counts  [3]int32 // number of visible rows in each split, indexed by Part.code
 	hidden  int32    // number of hidden rows
 	marks   []byte   // Meta.Hidden of the rows, run-length encoded; nil if all are 0
-	hintSum uint64   // sum of hintSum over the feedback rows
+	hintSum uint64   // this block's part of the feedback index's checksum; see func hintSum
 }
 
 // Len returns the number of rows, including hidden rows.
@@ -63,8 +63,8 @@ func (b *Block) CountIn(part Part) int {
 // requires.
 func (b *Block) AllAssigned() bool { return b.Visible()+int(b.hidden) == b.Len() }
 
-// marksOf run-length encodes the Hidden field of the rows. Appending visible rows does not change
-// the result.
+// marksOf run-length encodes the Hidden field of the rows. A final run of visible rows is omitted,
+// so appending visible rows does not change the result.
 func marksOf(meta []Meta) (marks []byte) {
 	for start, end := 0, 0; start < len(meta); start = end {
 		for end < len(meta) && meta[end].Hidden == meta[start].Hidden {
@@ -83,7 +83,7 @@ func applyMarks(marks []byte, meta []Meta) error {
 	for r.More() {
 		n, mark := r.Uint(), r.Fixed(1)
 		if r.Err() != nil || n > uint64(len(meta)) {
-			r.Fail("hidden-row marks for more rows than the block has")
+			r.Fail("the list of hidden rows covers more rows than the block has")
 			break
 		}
 		for i := range meta[:n] {
@@ -127,7 +127,7 @@ func (b *Block) HasHidden() bool { return b.hidden > 0 }
 // BlockVersion identifies the contents of a block. Within one open store, equal versions imply the
 // same visible rows, provided that no rows have been erased in between.
 type BlockVersion struct {
-	Place uint64 // stable when the block's rows change; higher for later blocks
+	Place uint64 // the Block.Place, which stays the same when the block's rows change
 
 	blob   uint64
 	hidden int32

@@ -7,8 +7,8 @@ type BlockData struct {
 	Plain []byte // the encoded rows, in the row layout of the table's current schema
 }
 
-// ExportBlock reads a block and returns its portable representation. The result is valid until
-// buffer is used again.
+// ExportBlock reads a block and returns its portable representation. The result shares memory with
+// the buffer argument, and is valid until that buffer is used again.
 func (sn *Snapshot) ExportBlock(b *Block, buffer *Rows) (BlockData, error) {
 	if err := sn.ReadBlock(b, buffer); err != nil {
 		return BlockData{}, err
@@ -19,7 +19,8 @@ func (sn *Snapshot) ExportBlock(b *Block, buffer *Rows) (BlockData, error) {
 	return BlockData{b.Place, b.marks, buffer.plain}, nil
 }
 
-// Decode decodes the rows, which have the layout sh. Its errors never contain row values.
+// Decode decodes the block's rows, whose row layout is given by sh. Its errors never contain row
+// values.
 func (d BlockData) Decode(sh *Shape, into *Rows) error {
 	if err := into.decode(d.Plain, sh.Width(), nil); err != nil {
 		return err
@@ -28,8 +29,8 @@ func (d BlockData) Decode(sh *Shape, into *Rows) error {
 	return applyMarks(d.Marks, into.Meta)
 }
 
-// RestoreBlock adds rows from BlockData.Decode to an import, as a block that keeps its original
-// Block.Place.
+// RestoreBlock adds a block from a backup to an import. The rows must come from BlockData.Decode.
+// The block keeps its original sequence number (Block.Place).
 func (tx *Tx) RestoreBlock(importID string, rows *Rows) error {
 	for last := tx.db.lastPlace.Load(); last < rows.place; last = tx.db.lastPlace.Load() {
 		tx.db.lastPlace.CompareAndSwap(last, rows.place)

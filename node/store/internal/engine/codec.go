@@ -161,8 +161,9 @@ func (b *Batch) decode(plain []byte, width int, w *widening) error {
 	return r.Close()
 }
 
-// readValues decodes the next column, image or text into each row, starting at index place. It
-// returns the number of values set per row, between 1 and limit.
+// readValues decodes the next column, image or text of a block. The place argument is the index in
+// each row at which to store the result. It returns the number of values stored per row, which is
+// between 1 and limit.
 func (b *Batch) readValues(r *canon.Reader, place, limit int) int {
 	form := r.Uint()
 	switch form {
@@ -197,7 +198,8 @@ func (b *Batch) decodeMeta(r *canon.Reader) {
 	}
 }
 
-// readColumn decodes n numbers in the encoding form, and stores them in into with a stride of step.
+// readColumn decodes n numbers whose encoding is given by the form argument. It stores number i at
+// into[i*step].
 func readColumn(r *canon.Reader, form uint64, into []float64, n, step int) {
 	if !slices.Contains([]uint64{formConstant, formByte, formShort, formFloat32, formFloat64},
 		form) {
@@ -252,8 +254,9 @@ func orMissing(x float64) float64 {
 	return x
 }
 
-// formPixels is the encoding that covers all columns of an image. It is followed by the number of
-// columns, and then by the pixels of each row, one byte per pixel.
+// formPixels is the encoding for an image, which stores all of the image's columns together. In a
+// block, this constant is followed by the number of columns, and then by the pixels of each row,
+// one byte per pixel.
 const formPixels = imagefile.Packed
 
 // appendPixels appends the values [from:to] of each row, which hold packed pixels.
@@ -267,8 +270,8 @@ func (b *Batch) appendPixels(out []byte, from, to int) []byte {
 	return out
 }
 
-// readPixels decodes an image in the formPixels encoding into each row, starting at index from. It
-// returns the number of values set per row, which must be between 1 and limit.
+// readPixels decodes one image per row from the formPixels encoding, and stores it at row[from:].
+// It returns the number of values stored per row, which must be between 1 and limit.
 func (b *Batch) readPixels(r *canon.Reader, from, limit int) int {
 	n := int(min(r.Uint(), math.MaxInt32))
 	if n < 1 || n > limit || n > b.width-from {
@@ -284,9 +287,10 @@ func (b *Batch) readPixels(r *canon.Reader, from, limit int) int {
 	return n
 }
 
-// formTexts is the encoding that covers all values of a text column that stores its original text.
-// It is followed by the number of values. Each row then starts with a varint: 2n if n hashed
-// n-grams follow, or 2n+1 if n bytes of text follow.
+// formTexts is the encoding for a text column that keeps its original text. Such a column occupies
+// several values of a row, which are stored together. In a block, this constant is followed by the
+// number of those values. Each row then starts with a varint: 2n if n hashed n-grams follow, or
+// 2n+1 if n bytes of text follow.
 const formTexts = 7
 
 // appendTexts appends the values [from:to] of each row in the formTexts encoding.

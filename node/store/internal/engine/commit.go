@@ -60,8 +60,9 @@ func (tx *Tx) Commit() error {
 	return err
 }
 
-// wrappingKey returns the box that encrypts the directory entries of next. If the transaction
-// destroys data, it first creates a new wrapping key and records the key's name in next.
+// wrappingKey returns the seal.Box that encrypts the directory entries of the next state. If the
+// transaction destroys data, it first creates a new wrapping key and records the key's name in that
+// state.
 func (tx *Tx) wrappingKey(next *State) (*seal.Box, error) {
 	if KeepsTexts(next.Schema) && !tx.db.keys.texts {
 		if err := tx.db.exclusively(tx.db.keys.markTexts); err != nil {
@@ -83,8 +84,8 @@ func (db *DB) finishDestruction() error {
 	return db.exclusively(func() error { return db.keys.finish(db.state.Load().key) })
 }
 
-// nextState returns the state that results from the transaction. The checksum in its root is not
-// updated yet; persist does that.
+// nextState returns the state that results from the transaction. It does not update the checksum in
+// the state's root record; Tx.persist does that.
 func (tx *Tx) nextState() (*State, error) {
 	for _, a := range tx.appenders {
 		a.flush()
@@ -229,8 +230,8 @@ func (tx *Tx) persist(next *State, wrap *seal.Box, added, removed []entry) error
 	return nil
 }
 
-// checkpoint writes the journalled changes, the remaining staged blobs and the directory entries of
-// next in one bbolt transaction.
+// checkpoint saves the next state to the bbolt file in one bbolt transaction. It writes the
+// journalled changes, the staged blobs that have not been written yet, and the directory entries.
 func (tx *Tx) checkpoint(next *State, wrap *seal.Box, added, removed []entry) error {
 	toSeal, root, keep := slices.Values(added), tx.db.sealRoot(next.root), tx.keepsJournal()
 	if tx.destroys {
@@ -281,9 +282,9 @@ func (tx *Tx) putMeta(btx *bbolt.Tx, root []byte) error {
 	return err
 }
 
-// breakIfStored marks the database as broken if a commit that returned an error nevertheless stored
-// its root, as can happen after a failed sync. The in-memory state is then stale, and Abort would
-// delete committed rows.
+// breakIfStored is called after a commit has returned an error. It marks the database as broken if
+// the commit's root record was stored nevertheless, as can happen after a failed sync. The
+// in-memory state is then stale, and Abort would delete committed rows.
 func (db *DB) breakIfStored(root []byte) {
 	_ = db.view(func(btx *bbolt.Tx) error {
 		if bytes.Equal(btx.Bucket(bucketMeta).Get(metaRoot), root) {
@@ -293,13 +294,13 @@ func (db *DB) breakIfStored(root []byte) {
 	})
 }
 
-// publish makes next visible to readers, and queues the blobs that it no longer references for
-// deletion.
+// publish makes the next state visible to readers. Blobs that this state no longer references are
+// queued for deletion.
 func (tx *Tx) publish(next *State, added, removed []entry) {
 	db, kept := tx.db, map[uint64]bool{}
 	for _, e := range added {
 		if id := e.content().id; !tx.ownBlobs[id] {
-			kept[id] = true // the blob is reused; only the hidden marks changed
+			kept[id] = true // the blob is reused; only the set of hidden rows changed
 		}
 	}
 	db.pins.Lock()

@@ -33,10 +33,11 @@ func (d *knownDamage) set(b *Block, damaged bool) {
 	d.blobs[b.body.id] = true
 }
 
-// damagedRows holds the number of an import's first damaged row, and its count of damaged rows.
+// damagedRows describes the damage to one import: the position of its first damaged row, counting
+// from 1, and the number of damaged rows.
 type damagedRows struct{ first, count int }
 
-// in returns the rows of st that are known to be damaged, by import id.
+// in returns, by import id, the rows that are known to be damaged in the given state.
 func (d *knownDamage) in(st *State) map[string]damagedRows {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -63,7 +64,7 @@ func (d *knownDamage) writable() error {
 	return d.pages
 }
 
-// StopWrites marks the file as damaged. All later writes fail with the error why.
+// StopWrites marks the file as damaged. All later writes fail with the given error.
 func (db *DB) StopWrites(why error) {
 	db.damage.mu.Lock()
 	defer db.damage.mu.Unlock()
@@ -171,9 +172,9 @@ func (db *DB) checkDirectory() error {
 	})
 }
 
-// VerifyPages checks the file's pages as Open does. It wraps the file with through, which may limit
-// the read rate. A page that is written concurrently can appear damaged, so a failed check is
-// repeated with writes blocked.
+// VerifyPages checks the file's pages as Open does. The through callback wraps the file's reader,
+// for example to limit the read rate. A page that is written concurrently can appear damaged, so a
+// failed check is repeated with writes blocked.
 func (db *DB) VerifyPages(ctx context.Context, through func(io.ReaderAt) io.ReaderAt) error {
 	if checkPagesBy(db.path, through) == nil || ctx.Err() != nil {
 		return nil
@@ -201,5 +202,5 @@ func (db *DB) VerifyFile(ctx context.Context) error {
 		db.StopWrites(err)
 		return err
 	}
-	return nil // any other error will recur during the repair
+	return nil // errors other than damage are ignored; they will recur during the repair
 }

@@ -31,7 +31,7 @@ type DB struct {
 
 	beforeWrite func() error // see Config
 	// broken is true if bbolt panicked and may still hold its locks, or if the file no longer
-	// matches state.
+	// matches the in-memory state.
 	broken atomic.Bool
 	damage knownDamage
 
@@ -62,8 +62,8 @@ const (
 	KeysFileName = "store.keys"
 )
 
-// layout is the version of the file format. A future version must differ from it in more than one
-// bit, or it will be mistaken for a bit flip.
+// layout is the version of the file format. The string of a future version must differ from this
+// one in more than one bit, or it will be mistaken for a damaged copy of this string.
 const layout = "3"
 
 var (

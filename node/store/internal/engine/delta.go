@@ -29,10 +29,13 @@ type blockDelta struct {
 	plain  []byte
 }
 
-// delta returns the journal record of the transaction, whose row counts must be up to date. ok is
-// false if the journal cannot represent the transaction: if it removes a block or an import,
-// changes none of a written block's rows, or changes the schema other than by adding categories or
-// changing ranges.
+// delta returns the journal record of the transaction, whose row counts must be up to date. It
+// returns false if the journal cannot represent the transaction, which is the case if the
+// transaction:
+//
+//   - removes a block or an import,
+//   - writes a block without changing any of its rows, or
+//   - changes the schema other than by adding categories or changing ranges.
 func (tx *Tx) delta() (d *delta, ok bool) {
 	d = &delta{values: map[string][]byte{}, hints: tx.hints}
 	if tx.newSchema {
@@ -235,8 +238,8 @@ func (tx *Tx) applyBlock(d blockDelta) error {
 	return tx.write(d.ImportID, &after)
 }
 
-// loseBlock adds the block of d as a damaged block. It is used when the block's earlier rows are
-// missing from the directory.
+// loseBlock adds the block that d describes as a damaged block. It is used when the journal changes
+// a block that is missing from the directory, so that the block's earlier rows are lost.
 func (tx *Tx) loseBlock(d blockDelta) (err error) {
 	damaged := *d.Block
 	damaged.body, err = tx.stage(nil)
@@ -270,7 +273,7 @@ func schemaDelta(before, after *schemas.Schema) (grown []columnDelta, ok bool) {
 	return grown, reflect.DeepEqual(grownBy(before, grown), after)
 }
 
-// grownBy returns a copy of before with the column extensions in grown applied.
+// grownBy returns a copy of the schema (before) with the given column extensions applied.
 func grownBy(before *schemas.Schema, grown []columnDelta) *schemas.Schema {
 	after := *before
 	after.Columns = slices.Clone(before.Columns)

@@ -51,8 +51,8 @@ func (st *State) entriesSum() (sum uint64) {
 	return sum
 }
 
-// root identifies the wrapping key that decrypts the directory, and holds the directory's checksum.
-// It is encrypted with the data key.
+// root is the table's root record. It identifies the wrapping key that decrypts the directory, and
+// holds the directory's checksum. The record is encrypted with the node's data key.
 type root struct {
 	key                 keyName
 	sum                 uint64 // sum of entrySum over all entries; detects missing entries

@@ -12,12 +12,12 @@ import (
 )
 
 // Each feedback row stores the FeedbackKey of its prediction. The feedback index maps that key to
-// the block that holds the row. Its entries are only hints: a prediction has an outcome only if the
-// block really contains the row. The index can therefore lag behind a large transaction, and can be
-// rebuilt.
+// the block that holds the row. Index entries are only hints: a prediction counts as having an
+// outcome only if the block really contains the row. The index can therefore lag behind a large
+// transaction, and can be rebuilt.
 //
-// DB.hintDrift is the sum of hintSum over the index, minus the same sum over all feedback rows. It
-// is 0 when the index matches the rows.
+// DB.hintDrift detects such a lag by comparing two checksums. It is the sum of hintSum over the
+// index, minus the same sum over all feedback rows, so it is 0 when the index matches the rows.
 
 // FeedbackKey identifies a feedback row. It is a digest of the prediction id, the row within the
 // prediction, and the item's position in a basket.
@@ -51,8 +51,8 @@ func placeOf(hint []byte) uint64 {
 	return binary.BigEndian.Uint64(hint)
 }
 
-// hintFor looks up d in the feedback index, and returns the place of the block that may hold its
-// row, or 0 if d is not indexed. The caller must hold the edit lock.
+// hintFor looks up the key d in the feedback index. It returns the Block.Place of the block that
+// may hold the key's row, or 0 if the key is not indexed. The caller must hold the edit lock.
 func (db *DB) hintFor(d FeedbackKey) (place uint64, err error) {
 	if place, unsaved := db.journal.hints[d]; unsaved {
 		return place, nil
@@ -64,9 +64,9 @@ func (db *DB) hintFor(d FeedbackKey) (place uint64, err error) {
 	return place, err
 }
 
-// FindFeedback loads the block that holds the feedback row with the given key into rows, unless it
-// is already loaded. It returns the row's index in rows, or -1 if there is no such row. Call
-// RepairFeedbackIndex first.
+// FindFeedback finds the feedback row with the given key. It reads the row's block into the rows
+// argument, unless that block is already loaded there. It returns the row's index in the block, or
+// -1 if there is no such row. Call RepairFeedbackIndex first.
 func (tx *Tx) FindFeedback(key FeedbackKey, rows *Rows) (int, error) {
 	place, err := tx.db.hintFor(key)
 	if err != nil || tx.Block(place) == nil {
@@ -108,8 +108,8 @@ func (tx *Tx) dropHintsOf(b *Block) {
 	}
 }
 
-// hintDrift returns the amount by which the transaction's feedback index updates change
-// DB.hintDrift.
+// hintDrift returns how much DB.hintDrift changes when the transaction's updates are applied to the
+// feedback index.
 func (tx *Tx) hintDrift() (drift uint64, err error) {
 	for d, place := range tx.hints {
 		old, err := tx.db.hintFor(d)
@@ -240,7 +240,7 @@ func (m *hintRepair) write(btx *bbolt.Tx) (err error) {
 		if k != nil && int(k[0]) >= m.end {
 			k = nil
 		}
-		order := -1 // stored key compared with the next wanted key
+		order := -1 // result of comparing the stored key with the next key in m.want
 		m.from = k
 		if len(m.want) > 0 {
 			if order = bytes.Compare(k, m.want[0].key[:]); k == nil || order > 0 {

@@ -39,16 +39,18 @@ type ImportRecord struct {
 	Feedback bool   `json:"feedback,omitempty"` // true for the import that holds prediction outcomes
 	Open     bool   `json:"open,omitempty"`     // true for a streaming import; see OpenImport
 	Hidden   int    `json:"hidden,omitempty"`   // number of hidden rows, not included in Rows
-	// ByKey is true if each row's split depends only on its key or, for feedback, on its
-	// prediction.
+	// ByKey is true if each row's split depends only on the row's key. For feedback, it is true if
+	// the split depends only on the prediction to which the row belongs.
 	ByKey bool `json:"by_key,omitempty"`
-	// Lost is the number of rows lost to file damage. The record is kept even if no rows remain, so
-	// that reimported rows keep their original arrival day and do not get a second privacy budget.
+	// Lost is the number of rows lost to file damage. The import's record is kept even if none of
+	// its rows remain. Rows that are imported again then keep their original arrival day, and do
+	// not get a second privacy budget.
 	Lost int `json:"lost,omitempty"`
 	// Partial is true if some rows of the sheet were skipped because other imports of the same
 	// workbook contained them.
 	Partial bool `json:"partial,omitempty"`
-	// Forms is set only for a workbook with several sheets.
+	// Forms holds the format options with which the sheet was read. It is set only for a workbook
+	// with several sheets.
 	Forms SheetFormat `json:"forms,omitzero"`
 	ValidationResult
 	ReadSettings
@@ -71,7 +73,8 @@ type ValidationResult struct {
 // settings, and for imports made by older versions of choir. Sheet is known only after the file has
 // been opened.
 type ReadSettings struct {
-	// stored as a digest, because settings may contain row values
+	// Settings is a digest of the settings. They are not stored in full, because they may contain
+	// row values.
 	Settings string `json:"settings,omitempty"`
 	// Sheet is a digest of the sheet's name, if the file is a workbook with several sheets.
 	Sheet string `json:"sheet,omitempty"`

@@ -29,9 +29,9 @@ import (
 // the journal unreadable.
 const (
 	journalSuffix = ".journal"
-	// journalLayout replaces layout as the format version while the journal may hold rows. Versions
-	// of choir without journal support then reject the store instead of missing those rows. Close
-	// restores layout.
+	// journalLayout is the format version that is stored while the journal may hold rows. Versions
+	// of choir without journal support then reject the store instead of overlooking those rows.
+	// Close writes the normal version (layout) back.
 	journalLayout = layout + "+journal"
 
 	JournalPages = 128
@@ -49,7 +49,7 @@ const (
 // journal holds the changes committed since the last checkpoint. It is guarded by the edit lock.
 type journal struct {
 	marked bool      // true if the bbolt file's format version is journalLayout
-	file   *os.File  // nil until the first small transaction; also hold DB.writes to replace it
+	file   *os.File  // nil until the first small transaction; replacing it needs DB.writes too
 	box    *seal.Box // nil if the next commit must be a checkpoint
 	next   int       // index of the next page to write
 
@@ -60,8 +60,8 @@ type journal struct {
 
 func (db *DB) journalPath() string { return db.path + journalSuffix }
 
-// journalBox derives the box that encrypts the journal from the wrapping key and the encrypted root
-// of the last checkpoint.
+// journalBox derives the journal's encryption key from the wrapping key and from the encrypted root
+// record of the last checkpoint.
 func journalBox(wrap *seal.Box, root []byte) *seal.Box {
 	return wrap.Sub(fmt.Sprintf("journal %x", sha256.Sum256(root)))
 }
@@ -206,8 +206,8 @@ func (db *DB) unsavedSize() (n int) {
 	return n
 }
 
-// saveJournal writes the journalled changes to the bbolt file. keep is true if the journal remains
-// in use afterwards.
+// saveJournal writes the journalled changes to the bbolt file. The keep argument is true if the
+// journal remains in use afterwards.
 func (db *DB) saveJournal(btx *bbolt.Tx, wrap *seal.Box, keep bool) (err error) {
 	j := &db.journal
 	for _, slot := range slices.Sorted(maps.Keys(j.entries)) {
@@ -230,7 +230,7 @@ func (db *DB) saveJournal(btx *bbolt.Tx, wrap *seal.Box, keep bool) (err error) 
 }
 
 // restartJournal resets the journal after a checkpoint has saved the state with the given version.
-// box encrypts future pages; if it is nil, the journal is removed.
+// Future journal pages are encrypted with the given box. If the box is nil, the journal is removed.
 func (db *DB) restartJournal(version uint64, box *seal.Box) {
 	j := &db.journal
 	db.pins.Lock()
@@ -302,13 +302,14 @@ func (db *DB) replayJournal() error {
 // journalContents is the result of reading a journal file.
 type journalContents struct {
 	sound   []*delta
-	damaged bool     // true if deltas after those in sound were lost
+	damaged bool     // true if some deltas that followed the intact ones were lost
 	later   []*delta // readable deltas that follow the damage
 }
 
-// readJournal reads the journal of the checkpoint that has the given encrypted root. The journal
-// ends at the first page that cannot be decrypted, which is normal after an interrupted write. It
-// counts as damaged if that page is wiped or is followed by another delta.
+// readJournal reads the journal that was written after a checkpoint. The checkpoint is identified
+// by its encrypted root record. The journal ends at the first page that cannot be decrypted, which
+// is normal after an interrupted write. The journal counts as damaged if that page is wiped or is
+// followed by another delta.
 func (db *DB) readJournal(path string, root []byte) (found journalContents, err error) {
 	all, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

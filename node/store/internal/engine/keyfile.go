@@ -37,7 +37,7 @@ type keyFile struct {
 
 // keyName identifies a wrapping key.
 type keyName struct {
-	store      string // random, so that a recreated store has different key names
+	store      string // random id of the store, so that a recreated store has new key names
 	generation uint64 // starts at 1; incremented each time rows are destroyed
 }
 
@@ -142,9 +142,9 @@ func (k *keyFile) add(name keyName) error {
 	return k.write(keys)
 }
 
-// renew creates the new wrapping key for a commit that destroys rows. It falls back to the spare
-// key only if the disk is full, because older copies of the key file contain the spare key, and an
-// interrupted commit may have encrypted pages with it.
+// renew creates the new wrapping key for a commit that destroys rows. If the disk is full, it uses
+// the spare key instead. That is only a last resort: older copies of the key file contain the spare
+// key, and an interrupted commit may have encrypted pages with it.
 func (k *keyFile) renew(name keyName) error {
 	keys := maps.Clone(k.keys)
 	keys[name.String()] = k.box.NewKey()
@@ -159,7 +159,7 @@ func (k *keyFile) renew(name keyName) error {
 }
 
 // finish completes the destruction of rows if the previous wrapping key still exists. It destroys
-// all keys except current, and creates a new spare key.
+// all keys except the current one, and creates a new spare key.
 func (k *keyFile) finish(current keyName) error {
 	if k.keys[keyName{current.store, current.generation - 1}.String()] == nil {
 		return nil
@@ -184,8 +184,8 @@ func (k *keyFile) newPath() string { return k.path + ".new" }
 // errKeysUnchanged matches errors from write after which the old key file is still in place.
 var errKeysUnchanged = errors.New("the key file was not written")
 
-// write replaces the key file with one that holds keys, and then overwrites the contents of the old
-// file.
+// write replaces the key file with a new file that holds the given keys, and then overwrites the
+// contents of the old file.
 func (k *keyFile) write(keys map[string][]byte) error {
 	var w canon.Writer
 	if k.texts {

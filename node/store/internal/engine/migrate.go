@@ -62,9 +62,9 @@ func oldRowPlace(id string, n int) []byte {
 	return binary.BigEndian.AppendUint64([]byte("row|"+id+"|"), uint64(n))
 }
 
-// checkOld validates a layout 2 store before anything is written. It rejects any store that
-// versions of choir using layout 2 would reject. missing is the error from openKeyFile if the key
-// file does not exist, and otherwise nil.
+// checkOld validates a layout 2 store before anything is written. It rejects any store that the
+// older versions of choir would also reject. The missing argument is the error from openKeyFile if
+// the key file does not exist, and nil otherwise.
 func (db migration) checkOld(btx *bbolt.Tx, missing error) error {
 	if err := checkBuckets(btx, oldBuckets); err != nil {
 		return err
@@ -332,7 +332,7 @@ func (db migration) dropOld() error {
 		}
 		return err
 	}
-	if err := tx.Commit(); !errors.Is(err, ErrKeyRemains) { // prepare retries destroying the keys
+	if err := tx.Commit(); !errors.Is(err, ErrKeyRemains) { // DB.prepare retries destroying the keys
 		return err
 	}
 	return nil

@@ -197,8 +197,8 @@ func (db *DB) prepare(fresh bool) error {
 }
 
 // upgradeLayout creates the buckets of the current layout in a new store or a layout 2 store. It
-// rejects a store that has missing buckets or an unsupported layout. missing is the error from
-// openKeyFile if the key file does not exist, and otherwise nil.
+// rejects a store that has missing buckets or an unsupported layout. The missing argument is the
+// error from openKeyFile if the key file does not exist, and nil otherwise.
 func (db *DB) upgradeLayout(fresh bool, missing error) error {
 	found := ""
 	err := db.view(func(btx *bbolt.Tx) error {
@@ -232,7 +232,7 @@ func (db *DB) upgradeLayout(fresh bool, missing error) error {
 		}
 		return migrationError(db.makeBuckets(key))
 	}
-	return db.makeBuckets(key) // write the key file later; keys without buckets count as damage
+	return db.makeBuckets(key) // the key file comes later: a key file without buckets counts as damage
 }
 
 // isLayout reports whether text is a well-formed layout version.
@@ -271,8 +271,8 @@ func (db *DB) makeBuckets(key keyName) error {
 	})
 }
 
-// loadState loads the initial state from the file. missing is the error from openKeyFile if the key
-// file does not exist, and otherwise nil.
+// loadState loads the initial state from the file. The missing argument is the error from
+// openKeyFile if the key file does not exist, and nil otherwise.
 func (db *DB) loadState(btx *bbolt.Tx, missing error) (err error) {
 	st := &State{}
 	if err := db.loadSchema(btx, st); err != nil {

@@ -19,7 +19,7 @@ func checkPages(path string) error {
 	return checkPagesBy(path, func(f io.ReaderAt) io.ReaderAt { return f })
 }
 
-// checkPagesBy is like checkPages but reads the file through the reader that through returns.
+// checkPagesBy is like checkPages, but first wraps the file's reader with the through callback.
 func checkPagesBy(path string, through func(io.ReaderAt) io.ReaderAt) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -45,7 +45,7 @@ func checkPagesBy(path string, through func(io.ReaderAt) io.ReaderAt) error {
 	}
 	for id, seen := range c.seen {
 		if !seen {
-			return damagef("page %d is neither used nor free", id)
+			return damagef("page %d is neither in use nor in the list of free pages", id)
 		}
 	}
 	return nil
@@ -66,15 +66,16 @@ type pageChecker struct {
 	f    io.ReaderAt
 	size uint64 // page size in bytes
 	seen []bool // indexed by page id
-	// metaDamage is damage detected from the newest meta page. If that page has a flipped bit,
-	// bbolt would fall back to the older meta page and silently lose the last transaction.
+	// metaDamage is damage that was found when reading the newest meta page. A flipped bit in that
+	// page must be reported, because bbolt would fall back to the older meta page and silently lose
+	// the last transaction.
 	metaDamage error
 	// tolerance is the number of bit errors allowed in the page id of a header.
 	tolerance int
 }
 
-// newestMeta reads both meta pages, and returns a checker and the ids of the root and free list
-// pages from the newer one.
+// newestMeta reads both of bbolt's meta pages and selects the newer one. It returns a checker, and
+// the ids of the root page and the free list page.
 func newestMeta(f io.ReaderAt, length uint64) (c *pageChecker, root, free uint64, err error) {
 	var newest uint64
 	for _, size := range []uint64{1 << 12, 1 << 13, 1 << 14, 1 << 15, 1 << 16} {
@@ -154,8 +155,8 @@ func (c *pageChecker) bucket(root uint64) error {
 	return c.tree(root, nil, &last)
 }
 
-// tree checks a page and its descendants. Every key must be at least low and greater than *last,
-// which is the largest key seen so far, or nil at the start.
+// tree checks a page and its descendants. Every key must be at least the given lower bound (low),
+// and greater than *last. The value *last is the largest key seen so far, or nil at the start.
 func (c *pageChecker) tree(id uint64, low []byte, last *[]byte) error {
 	p, err := c.page(id)
 	if err != nil {
@@ -230,8 +231,8 @@ func (c *pageChecker) nested(value []byte) error {
 	return c.leaf(p, nil, &last)
 }
 
-// keyOf returns the key of element i of page p. offset is where the element stores the key's
-// position, followed by its length.
+// keyOf returns the key of element i of page p. An element stores its key's position and length,
+// and the offset argument is where these two fields start within the element.
 func keyOf(p []byte, i, offset int) ([]byte, error) {
 	e := pageHeader + pageElement*i
 	if e+pageElement > len(p) {
@@ -245,7 +246,8 @@ func keyOf(p []byte, i, offset int) ([]byte, error) {
 	return p[at:end], nil
 }
 
-// valueOf returns the value of element i of leaf page p. key is the length of the element's key.
+// valueOf returns the value of element i of leaf page p. The key argument is the length of the
+// element's key.
 func valueOf(p []byte, i, key int) ([]byte, error) {
 	e := pageHeader + pageElement*i
 	at := uint64(e) + uint64(binary.NativeEndian.Uint32(p[e+4:])) + uint64(key)
@@ -272,7 +274,7 @@ func (c *pageChecker) freelist(id uint64) error {
 	for i := range n {
 		free := binary.NativeEndian.Uint64(ids[8*i:])
 		if free >= uint64(len(c.seen)) || c.seen[free] {
-			return damagef("page %d is both used and free", free)
+			return damagef("page %d is in use but also in the list of free pages", free)
 		}
 		c.seen[free] = true
 	}

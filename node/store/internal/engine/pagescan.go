@@ -23,12 +23,12 @@ type damagedFile struct {
 	size  int64 // file size in bytes
 	page  int64 // page size in bytes
 	box   *seal.Box
-	wraps map[string]*seal.Box // boxes of the wrapping keys, by key name
+	wraps map[string]*seal.Box // the wrapping keys, by key name
 
 	blobs map[uint64][]span // candidate locations by blob id, most likely first
 }
 
-// span is a range of n bytes in a file, starting at offset at.
+// span is a range of bytes in a file, given by its offset (at) and its length (n).
 type span struct{ at, n int64 }
 
 // maxSpan limits how many bytes the scan reads for a corrupt length field. No blob is larger than
@@ -62,7 +62,7 @@ func openDamagedFile(path string, box *seal.Box, keys *keyFile) (_ *damagedFile,
 	return w, nil
 }
 
-// read returns the bytes of s, or nil if s is out of range or cannot be read.
+// read returns the bytes in the span s, or nil if s is out of range or cannot be read.
 func (w *damagedFile) read(s span) []byte {
 	if s.at < 0 || s.n > maxSpan || s.at+s.n > w.size {
 		return nil
@@ -96,8 +96,8 @@ func (w *damagedFile) livePages() (candidates [][]bool) {
 	return candidates
 }
 
-// salvage returns the most complete scan of the file, and the state built from it. whole is true if
-// the directory matches the checksum in its root.
+// salvage returns the most complete scan of the file, and the state built from it. The last result
+// (whole) is true if the recovered directory matches the checksum in the root record.
 func (w *damagedFile) salvage() (best *scanResult, st *State, whole bool) {
 	var first *scanResult
 	for _, live := range w.livePages() {
@@ -161,7 +161,7 @@ type pageScanner struct {
 	leafSchema []byte
 }
 
-// scan scans the pages marked in live, or all pages if live is nil.
+// scan scans the pages that are marked in the live argument, or all pages if that argument is nil.
 func (w *damagedFile) scan(live []bool) *scanResult {
 	s := &pageScanner{damagedFile: w, fixesBits: live != nil}
 	s.entries = map[string]map[string][]byte{}
@@ -179,16 +179,17 @@ func (w *damagedFile) scan(live []bool) *scanResult {
 	return &s.scanResult
 }
 
-// isLeaf reports whether the header of the leaf page with the given id starts at offset at. It
-// tolerates one flipped bit.
+// isLeaf reports whether the header of the leaf page with the given id starts at the given file
+// offset. It tolerates one flipped bit.
 func (w *damagedFile) isLeaf(at int64, id uint64) bool {
 	p := w.read(span{at, pageHeader})
 	return p != nil && (count(p) > 0 || flags(p) == flagLeaf) &&
 		bits.OnesCount64(binary.NativeEndian.Uint64(p)^id)+bits.OnesCount16(flags(p)^flagLeaf) <= 1
 }
 
-// leaf reads the elements of the leaf page at offset at. The keys and values follow the last
-// element, so the first element's key offset gives a second estimate of the element count.
+// leaf reads the elements of the leaf page at the given file offset. The element count in the
+// header may be damaged. The keys and values follow the last element, so the offset of the first
+// key gives a second estimate of that count.
 func (s *pageScanner) leaf(at int64) {
 	head := s.read(span{at, pageHeader + pageElement})
 	if head == nil {
@@ -214,7 +215,8 @@ func (s *pageScanner) leaf(at int64) {
 				return false
 			case binary.NativeEndian.Uint32(e) == 1:
 				return s.takeBucket(s.read(key), value, flipped)
-			// a blob; in a larger leaf, any stray zero byte would match
+			// This is a blob's leaf. Its key is a single zero byte, so in a leaf with several
+			// elements any stray zero would match.
 			case n == 1 && bytes.Equal(s.read(key), blobKey):
 				return true
 			}
@@ -228,7 +230,8 @@ func (s *pageScanner) leaf(at int64) {
 	}
 }
 
-// spansOf returns the locations of the key and the value of the leaf element at offset at.
+// spansOf returns the locations of the key and the value of the leaf element at the given file
+// offset.
 func spansOf(at int64, element []byte) (key, value span) {
 	number := func(i int) int64 { return int64(binary.NativeEndian.Uint32(element[i:])) }
 	key = span{at + number(4), number(8)}
@@ -240,8 +243,9 @@ func spansOf(at int64, element []byte) (key, value span) {
 const bucketHeader = 16
 
 // takeBucket records an element that describes a bucket, and reports whether the element is a valid
-// bucket. A corrupt element may point to another bucket's leaf, so an inline leaf must fill the
-// value exactly, unless flipped is true to allow for a bit error.
+// bucket. A corrupt element may point to another bucket's leaf. To rule that out, an inline leaf
+// must fill the element's value exactly. If the flipped argument is true, that check is skipped to
+// allow for a bit error.
 func (s *pageScanner) takeBucket(key []byte, value span, flipped bool) bool {
 	leaf := value.at + bucketHeader
 	inline := value.n >= bucketHeader+pageHeader && s.isLeaf(leaf, 0) &&
@@ -249,8 +253,8 @@ func (s *pageScanner) takeBucket(key []byte, value span, flipped bool) bool {
 	if value.n != bucketHeader && !inline {
 		return false
 	}
-	// A root page of 0 indicates an inline bucket, whose length a flipped bit has reduced to the
-	// size of the header.
+	// A root page id of 0 means that the bucket is inline after all. A flipped bit has then reduced
+	// the value's length to the size of the header.
 	if !inline && !flipped && s.isLeaf(leaf, 0) &&
 		bytes.Equal(s.read(span{value.at, 8}), make([]byte, 8)) {
 		return false
@@ -285,7 +289,8 @@ func (w *damagedFile) endOfLeaf(at int64) int64 {
 }
 
 // take records an element that is not a bucket, and reports whether it is a valid record of a
-// store. If flipped is true, it tries to correct a single-bit error in the key or value.
+// store. If the flipped argument is true, it tries to correct a single-bit error in the key or
+// value.
 func (s *pageScanner) take(key []byte, value span, flipped bool) bool {
 	switch {
 	case len(key) == len(FeedbackKey{}):
@@ -358,7 +363,8 @@ func (s *pageScanner) takeEntry(key, sealed []byte, flipped bool) bool {
 	return false
 }
 
-// isLaterBlock reports whether the entry plain is a newer version of a block than the entry than.
+// isLaterBlock compares two decrypted directory entries for the same slot. It reports whether they
+// describe a block, and the first (plain) is a newer version than the second.
 func isLaterBlock(slot string, plain, than []byte) bool {
 	if slot[0] != slotBlock {
 		return false
@@ -384,7 +390,7 @@ func (s *pageScanner) noteBlob(id uint64, bucket span) {
 }
 
 // blob returns the ciphertext of b. If no candidate location passes authentication, it returns the
-// most likely candidate, or nil.
+// bytes at the most likely location, or nil if there is none.
 func (w *damagedFile) blob(b blob) (likeliest []byte) {
 	box, err := w.box.Under(b.key[:])
 	if err != nil {
@@ -402,8 +408,8 @@ func (w *damagedFile) blob(b blob) (likeliest []byte) {
 	return likeliest
 }
 
-// findBlob searches orphans for the data of a blob whose bucket was lost. It returns the
-// ciphertext, or nil if there is no match.
+// findBlob searches the given unclaimed locations (see damagedFile.orphans) for the data of a blob
+// whose bucket was lost. It returns the ciphertext, or nil if there is no match.
 func (w *damagedFile) findBlob(b blob, orphans []span) []byte {
 	box, err := w.box.Under(b.key[:])
 	if err != nil {
@@ -418,8 +424,8 @@ func (w *damagedFile) findBlob(b blob, orphans []span) []byte {
 	return nil
 }
 
-// orphans returns the locations of values in pages that look like a blob's bucket, excluding those
-// of the blobs in taken.
+// orphans finds the pages that look like a blob's bucket, and returns the locations of their
+// values. It omits the locations of the blobs whose ids are in the taken argument.
 func (w *damagedFile) orphans(taken map[uint64]bool) (found []span) {
 	known := map[span]bool{}
 	for id := range taken {

@@ -85,9 +85,9 @@ func CheckPart(p Part) error {
 	return fmt.Errorf("unknown split %q; expected train, validation or held", p)
 }
 
-// PartOfRow returns the split of row n of a file, counting from 1. The result depends only on s, n
-// and the file's digest, so a file is always split in the same way, and the row's values are not
-// consulted.
+// PartOfRow returns the split of row n of a file, counting from 1. The result depends only on the
+// percentages s, on n and on the file's digest, not on the row's values. A file is therefore always
+// split in the same way.
 func PartOfRow(s Shares, digest string, n int) Part {
 	// stack-allocated, because this runs for every row
 	text := append(make([]byte, 0, 128), "choir/split/v1|"...)

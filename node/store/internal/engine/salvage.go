@@ -27,12 +27,13 @@ var errNewer = errors.New(newerVersionHint)
 // ErrUnsalvageable matches the error that Salvage returns if too little of a table is readable.
 var ErrUnsalvageable = errors.New("the table cannot be salvaged")
 
-// Salvaged is a new file that holds the readable contents of a damaged file. The caller repairs DB,
-// calls Finish, and renames the file at DB.Path to FileName. The caller must always call Discard.
+// Salvaged is a new file that holds the readable contents of a damaged file. The caller repairs the
+// database in the DB field, calls Finish, and renames the file at DB.Path to FileName. The caller
+// must always call Discard.
 type Salvaged struct {
 	DB *DB
 
-	Table          string     // name of the recovered schema; empty if the table was open
+	Table          string     // name of the recovered schema; set only if the table was closed
 	Incomplete     bool       // some directory entries were lost, so Lost may be too low
 	JournalDamaged bool       // the newest journalled transactions were lost
 	Recreated      []string   // ids of the imports whose lost record was recreated
@@ -58,8 +59,8 @@ func Salvage(ctx context.Context, dir string, cfg Config) (*Salvaged, error) {
 	return salvage(ctx, dir, cfg, nil)
 }
 
-// Salvage is like the function Salvage for a table that is open. The caller must hold the edit lock
-// until it calls Discard.
+// Salvage is like the package-level Salvage, but for a table that is open. The caller must hold the
+// edit lock until it calls Discard.
 func (db *DB) Salvage(ctx context.Context, dir string, cfg Config) (*Salvaged, error) {
 	cfg.BeforeWrite = db.beforeWrite
 	return salvage(ctx, dir, cfg, db)
@@ -182,8 +183,8 @@ func (s *Salvaged) findState() error {
 	return nil
 }
 
-// fitsItsSchema reports whether the schema includes the columns of every block whose row layout is
-// known.
+// fitsItsSchema reports whether the schema includes the columns of every block. Blocks whose row
+// layout is unknown are ignored.
 func (st *State) fitsItsSchema() bool {
 	return !slices.ContainsFunc(st.Blocks, func(b *Block) bool {
 		older := st.value(shapeName(b.ShapeID))
@@ -217,7 +218,7 @@ func (s *Salvaged) recount() {
 	}
 	for _, r := range st.Imports {
 		before, known := had[r.ID]
-		if !known { // approximate shares; private jobs only check which splits are used
+		if !known { // estimate the percentages; private jobs only check which splits are used
 			r.Shares = Shares{min(r.Train, 1), 0, min(r.Held, 1)}
 			r.Shares.Validation, r.ByKey = 100-r.Shares.Train-r.Shares.Held, r.Feedback
 		}
@@ -228,7 +229,7 @@ func (s *Salvaged) recount() {
 	}
 }
 
-// copyTo writes the recovered state and its blobs to the empty database next.
+// copyTo writes the recovered state and its blobs to an empty database (next).
 func (s *Salvaged) copyTo(ctx context.Context, next *DB) error {
 	st := s.state
 	if err := next.makeBuckets(st.key); err != nil {

@@ -14,7 +14,7 @@ import (
 // Shape is the row layout of a schema: the position and width of each column. Each block records
 // the Shape in which it was written, so columns can be added to a schema without rewriting blocks.
 type Shape struct {
-	ID      uint64            // hash of the field encoded
+	ID      uint64            // hash of Shape.encoded
 	encoded []byte            // serialised name and width of each column
 	Columns map[string][2]int // start index and width of each column, by name
 	Blank   schemas.Row       // a row in which every value is missing
@@ -68,13 +68,14 @@ type widening struct {
 	blank    schemas.Row // Shape.Blank of the newer shape
 }
 
-// widen returns the conversion to sh from an older Shape, given that Shape's id and encoding.
+// widen returns the conversion from an older Shape to the Shape sh. The arguments are the older
+// Shape's id and encoding.
 func (sh *Shape) widen(from uint64, encoded []byte) (widening, error) {
 	w := widening{from: from, to: sh.ID, blank: sh.Blank}
 	r := canon.NewReader(encoded)
 	for r.More() {
 		column, width := sh.Columns[r.String()], r.Uint()
-		_, keepsText := sh.texts[column[0]] // may have been narrower when it stored only hashes
+		_, keepsText := sh.texts[column[0]] // such a column was narrower if it once stored only hashes
 		if width == 0 || width > uint64(column[1]) || width < uint64(column[1]) && !keepsText {
 			r.Fail("a stored column is not in the schema, or has a different width")
 			break

@@ -153,8 +153,8 @@ func (sn *Snapshot) readBlob(dst []byte, b blob) ([]byte, error) {
 	return plain, err
 }
 
-// readFrom reads block b into rows with the layout sh. If the block is damaged, it records that in
-// the DB.
+// readFrom reads block b and decodes its rows in the row layout sh. If the block is damaged, it
+// records the damage in the DB.
 func (sn *Snapshot) readFrom(from blobReader, sh *Shape, b *Block, into *Batch) error {
 	plain, err := from(into.plain[:0], b.body)
 	if err != nil && !isCorrupt(err) {
@@ -171,7 +171,7 @@ func (sn *Snapshot) readFrom(from blobReader, sh *Shape, b *Block, into *Batch) 
 	return &blockError{b.ImportID, sn.state.firstRow(b), b.Len(), err}
 }
 
-// decode decodes into.plain into rows with the layout sh.
+// decode decodes the block's plaintext (into.plain) as rows in the row layout sh.
 func (sn *Snapshot) decode(sh *Shape, b *Block, into *Batch) (err error) {
 	var w *widening
 	if b.ShapeID != sh.ID {

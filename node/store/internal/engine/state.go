@@ -52,8 +52,8 @@ func (st *State) InOrder() []*Block {
 	return st.ordered
 }
 
-// byImport groups blocks by import, in the order of imports. Blocks of the same import keep their
-// relative order.
+// byImport groups blocks by import, and orders the groups like the imports argument. Blocks of the
+// same import keep their relative order.
 func byImport(blocks []*Block, imports []*ImportRecord) []*Block {
 	of := make(map[string][]*Block, len(imports))
 	for _, b := range blocks {

@@ -116,8 +116,9 @@ func (db *DB) BeginRestore() (*Tx, error) {
 	return tx, nil
 }
 
-// HoldStaging calls f while preventing transactions created by Begin from starting or ending. open
-// is true if any such transaction is in progress. f must not wait for the edit lock.
+// HoldStaging calls f while preventing transactions created by Begin from starting or ending. The
+// argument of f is true if any such transaction is in progress. The function f must not wait for
+// the edit lock.
 func (db *DB) HoldStaging(f func(open bool) error) error {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -235,8 +236,8 @@ func (tx *Tx) Read(place uint64, into *Rows) error {
 	return tx.base.readFrom(tx.readBlob, tx.shape, b, &into.Batch)
 }
 
-// sourceOf returns the block that rows were read from. It returns an error if that block has
-// changed since.
+// sourceOf returns the block from which the given rows were read. It returns an error if that block
+// has changed since.
 func (tx *Tx) sourceOf(rows *Rows) (*Block, error) {
 	b := tx.Block(rows.place)
 	if b == nil || b.body.id != rows.blob {
@@ -261,16 +262,16 @@ func (tx *Tx) Rewrite(rows *Rows) error {
 	return tx.write(old.ImportID, &rows.Batch)
 }
 
-// Hide stores the Meta.Hidden flags of rows, without rewriting the block's data; other edits to
-// rows are not saved. The commit invalidates snapshots, unless the block has no hidden rows
-// afterwards.
+// Hide stores the Meta.Hidden flags of the given rows without rewriting the block's data. Other
+// edits to the rows are not saved. The commit invalidates snapshots, unless the block has no hidden
+// rows afterwards.
 func (tx *Tx) Hide(rows *Rows) error {
 	old, err := tx.sourceOf(rows)
 	if err != nil {
 		return err
 	}
 	if rows.Len() != old.Len() {
-		return errors.New("hide rows: some rows of the block are missing")
+		return errors.New("hide rows: the number of rows differs from that of the stored block")
 	}
 	b := *old
 	b.summarize(rows.Meta)
@@ -288,7 +289,8 @@ func (tx *Tx) DropBlock(place uint64) {
 	tx.setBlock(place, nil)
 }
 
-// write stores rows as the block at rows.place, in the import whose id is owner.
+// write stores the given rows as the block at rows.place. The owner argument is the id of the
+// block's import.
 func (tx *Tx) write(owner string, rows *Batch) error {
 	body, err := tx.stage(rows.encode(tx.shape))
 	if err != nil {
@@ -308,8 +310,8 @@ func (tx *Tx) setBlock(place uint64, b *Block) {
 	tx.written[place] = b
 }
 
-// stage encrypts plain as a new pending blob. It first flushes the earlier pending blobs if they
-// have reached FlushBytes.
+// stage encrypts a plaintext as a new pending blob. It first flushes the earlier pending blobs if
+// their total size has reached FlushBytes.
 func (tx *Tx) stage(plain []byte) (blob, error) {
 	if tx.bytes >= FlushBytes && !tx.replayed {
 		if err := tx.flush(nil); err != nil {
@@ -342,8 +344,8 @@ func (tx *Tx) readBlob(dst []byte, b blob) ([]byte, error) {
 	return tx.db.readBlob(dst, b)
 }
 
-// flush writes the pending blobs to the file. If the callback then is not nil, flush calls it in
-// the same bbolt transaction.
+// flush writes the pending blobs to the file. If a callback is given, flush calls it in the same
+// bbolt transaction.
 func (tx *Tx) flush(then func(btx *bbolt.Tx) error) error {
 	if tx.bytes > 0 && !tx.usesReserve {
 		if err := tx.db.CheckSpace(tx.bytes); err != nil {
@@ -352,7 +354,8 @@ func (tx *Tx) flush(then func(btx *bbolt.Tx) error) error {
 	}
 	tx.garbage = append(tx.garbage, tx.db.takeGarbage(fewBlobs)...)
 	err := tx.db.update(func(btx *bbolt.Tx) error {
-		// deletions and migrations end up freeing space
+		// Deletions and migrations are exempt from the size limit, because they free space in the
+		// end.
 		if tx.bytes > 0 && !tx.destroys && tx.withCommit == nil {
 			if err := tx.db.checkGrowth(btx, tx.bytes); err != nil {
 				return err
@@ -416,7 +419,7 @@ func (db *DB) collectQuietly(minimum int) {
 	}
 }
 
-// EachRow calls do for every row of the given blocks, including hidden rows.
+// EachRow calls the given function for every row of the given blocks, including hidden rows.
 func (tx *Tx) EachRow(
 	ctx context.Context, blocks []*Block, do func(b *Block, rows *Rows, i int) error,
 ) error {

@@ -31,15 +31,18 @@ func (tx *Tx) UseReserve() { tx.usesReserve = true }
 // HasRoom reports whether there is enough disk space for more writes without using the reserve.
 func (tx *Tx) HasRoom() bool { return tx.db.CheckSpace(tx.bytes+FlushBytes) == nil }
 
-// AllowJournal allows the commit to use the journal if rows, the number of rows written, is small
-// enough.
+// AllowJournal allows the commit to use the journal, provided that the given number of written rows
+// is at most smallRows.
 func (tx *Tx) AllowJournal(rows int) { tx.small = rows <= smallRows }
 
 // dryRun holds the arguments of Tx.DryRun.
 type dryRun struct{ from, to *schemas.Schema }
 
-// DryRun makes Commit discard the transaction's changes. If to is not nil, Base reports the schema
-// to instead of from, and Lock fails if the table's schema is no longer from.
+// DryRun makes Commit discard the transaction's changes.
+//
+// It can also simulate a change of schema. The first argument is the table's current schema, and
+// the second is the new schema, or nil for no change. With a new schema, Base reports that schema,
+// and Lock fails if the table's actual schema has changed in the meantime.
 func (tx *Tx) DryRun(from, to *schemas.Schema) error {
 	tx.dry = &dryRun{from, to}
 	return tx.assumeSchema()

@@ -14,7 +14,7 @@ import (
 // except the ones that InBackups excludes.
 type value struct {
 	name   string
-	id     uint64 // number of its slot; the name is not used, because slots are not encrypted
+	id     uint64 // identifies the slot; slots are not encrypted, so they must not reveal the name
 	inline []byte // the data of a small value; larger values use body
 	body   blob
 }

@@ -11,8 +11,9 @@ import (
 
 // All times in this package are Unix times, and all durations are in seconds.
 const (
-	// earliest is the earliest plausible time, 1 January 2002. Smaller values are counters, or come
-	// from clocks that were never set, which start in 1970, 1980, 2000 or 2001.
+	// earliest is the earliest plausible time, 1 January 2002. Smaller values are counters rather
+	// than times, or come from clocks that were never set. Such clocks start in 1970, 1980, 2000 or
+	// 2001.
 	earliest = 1_009_843_200
 	// ahead is the maximum by which a plausible row time can be later than the row's arrival. It
 	// allows for local times in any time zone.
@@ -71,8 +72,8 @@ func (t Times) timing(row schemas.Row, arrived int64, claimed Timing) (int64, Ti
 }
 
 // Born returns the time from which a row's age is measured: the row's own time if that is
-// plausible, and otherwise its arrival time. If the clock was not set when the row arrived, since
-// is used as the arrival time.
+// plausible, and otherwise its arrival time. If the clock was not set when the row arrived, the
+// since argument replaces the arrival time.
 func (t Times) Born(row schemas.Row, arrived, since int64) int64 {
 	if arrived < earliest {
 		arrived = since

@@ -11,10 +11,11 @@ import "cmp"
 // long as the jump. A time that the machine's clock has not reached, such as one taken from the
 // coordinators, is never confirmed by waiting.
 type Clock struct {
-	Since     int64 `json:"since"`     // the first confirmed time
-	Seen      int64 `json:"seen"`      // the last time seen; never before Confirmed
-	Confirmed int64 `json:"confirmed"` // moves back only after the clock has been behind it for a day
-	Waited    int64 `json:"waited"`    // running time since the last large jump
+	Since int64 `json:"since"` // the first confirmed time
+	Seen  int64 `json:"seen"`  // the last time seen; never before Confirmed
+	// decreases only after the clock has been earlier than it for a day
+	Confirmed int64 `json:"confirmed"`
+	Waited    int64 `json:"waited"` // running time since the last large jump
 }
 
 // Reading is one sample of the node's clocks.
@@ -31,8 +32,8 @@ func (r Reading) Shared() bool { return r.Machine >= r.Node-agree }
 // count as agreeing with it.
 const agree = 120
 
-// Tolerance returns the largest clock jump that needs no confirmation, given keep, the shortest
-// retention period. The cap of three days allows for a weekend shutdown.
+// Tolerance returns the largest clock jump that needs no confirmation. The keep argument is the
+// shortest retention period. The cap of three days allows for a weekend shutdown.
 func Tolerance(keep int64) int64 { return min(3*day, keep/10) }
 
 // After returns c updated with the reading r.
@@ -45,7 +46,7 @@ func (c Clock) After(r Reading, tolerance int64) Clock {
 		return c
 	}
 	switch {
-	// the clock went back, and may just not have been set yet
+	// The clock went back, perhaps only because it has not been set yet.
 	case own && r.Node < c.Confirmed-tolerance:
 		if c.Waited += r.Ran; c.Waited >= day {
 			return c.Confirm(r.Node)
@@ -65,7 +66,7 @@ func (c Clock) After(r Reading, tolerance int64) Clock {
 	return c
 }
 
-// Confirm returns c with now as its confirmed time. It ignores a time before 2002.
+// Confirm returns c with its confirmed time set to the given time. It ignores a time before 2002.
 func (c Clock) Confirm(now int64) Clock {
 	if now < earliest {
 		return c
@@ -83,12 +84,13 @@ type Hold struct {
 	Waited int64 `json:"waited"` // running time since the hold started
 }
 
-// Release determines which expired rows of a table may be destroyed. Rows before cutoff have
-// expired according to the confirmed time, and suspicious is true if destroying them needs
-// confirmation. Release returns the updated hold and upTo; rows before upTo may be destroyed.
+// Release determines which expired rows of a table may be destroyed. The cutoff argument is the
+// time before which rows have expired, based on the confirmed time. The suspicious argument is true
+// if destroying those rows needs confirmation. Release returns the updated hold, and the time
+// before which rows may be destroyed.
 //
 // When a hold ends, it releases only the rows that had expired when it started, plus those that
-// expired in the running time since. Shortening the retention period near the end of a hold
+// expired while the node has run since then. Shortening the retention period near the end of a hold
 // therefore does not release more rows.
 func (h Hold) Release(cutoff int64, suspicious bool) (next Hold, upTo int64) {
 	if cutoff < h.Cutoff { // the retention period or the clock was corrected

@@ -19,7 +19,7 @@ type Describer struct {
 	Hashed  []string // names of the columns that hold only hashes
 
 	all []placed
-	ids []*schemas.Column // by column: the id column that a history is built from, or nil
+	ids []*schemas.Column // for each history column, the id column it is built from; else nil
 }
 
 // NewDescriber returns a Describer for rows of the schema s.

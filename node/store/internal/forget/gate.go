@@ -52,9 +52,9 @@ func (m *Matcher) of(row schemas.Row) iter.Seq[Tombstone] {
 	}
 }
 
-// Erased reports whether a stored row must be destroyed, because it arrived before its owner was
-// erased or would be blocked if it arrived now. Stored rows do not record whether their time had a
-// time zone, so it is treated as Zoneless.
+// Erased reports whether a stored row must be destroyed. That is the case if the row arrived before
+// its owner was erased, or if it would be blocked if it arrived now. Stored rows do not record
+// whether their time had a time zone, so the time is treated as Zoneless.
 func (m *Matcher) Erased(row schemas.Row, arrived int64) bool {
 	for t := range m.of(row) {
 		if arrived <= t.Erased || t.blocks(m.times.timing(row, arrived, Zoneless)) {
@@ -75,14 +75,14 @@ type Gate struct {
 	now, cutoff int64
 }
 
-// NewGate returns a Gate that rejects rows dated before cutoff, and rows that a tombstone in ts
-// blocks.
+// NewGate returns a Gate that rejects rows dated before the cutoff, and rows that are blocked by
+// one of the tombstones ts.
 func NewGate(s *schemas.Schema, ts Tombstones, now, cutoff int64) *Gate {
 	return &Gate{matcher: NewMatcher(s, ts), histories: HistoriesOf(s), now: now, cutoff: cutoff}
 }
 
-// Admit reports whether row may be stored. It clears any history in row that may include a rejected
-// or erased row.
+// Admit reports whether a row may be stored. It also clears any of the row's history columns that
+// may contain an id from a rejected or erased row.
 func (g *Gate) Admit(row schemas.Row, timing Timing) bool {
 	if g.matcher.Idle() && g.cutoff == Never {
 		return true

@@ -7,15 +7,16 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Histories clears copies of removed rows from the history columns of other rows. A history is a
-// sequence of ids from earlier rows, stored as it came from the row's file or prediction. Clearing
-// it loses no remaining data, because readers rebuild histories from the remaining rows.
+// Histories removes traces of deleted rows from the history columns of other rows. A history is a
+// sequence of ids from earlier rows. It is stored as it arrived with the row's file or prediction
+// request. Clearing a history loses nothing else, because readers rebuild histories from the
+// remaining rows.
 type Histories struct{ columns []history }
 
 // history is a sequence column that is built from earlier rows.
 type history struct {
 	placed
-	by    int              // row index of the id by which rows are grouped
+	by    int              // index, within a row, of the id that groups the rows
 	noted map[float64]bool // groups from which a row was removed
 }
 
@@ -53,8 +54,8 @@ func (h *Histories) Empty(row schemas.Row) {
 	}
 }
 
-// Blank clears each history in row that may include a row passed to Note. It reports whether it
-// changed row.
+// Blank clears each of the row's histories that may include a removed row (see Note). It reports
+// whether it changed the row.
 func (h *Histories) Blank(row schemas.Row) (changed bool) {
 	for _, c := range h.columns {
 		if row[c.to-1] != 0 && c.noted[row[c.by]] {

@@ -20,9 +20,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Person identifies a row owner. It holds the hashes of the equivalent ways to write the owner's id
-// and, if the id is an integer, a code for its numeric value. Every column that OwnersOf returns
-// represents the id as one of these, so one Person works for all tables.
+// Person identifies a row owner. An id can be written in equivalent ways, such as 77 and 77.0, and
+// Person holds the hash of each. If the id is an integer, it also holds a code for its numeric
+// value. Every owner column (see OwnersOf) represents the id as one of these values, so one Person
+// works for all tables.
 type Person []float64
 
 // wholeNumber matches an integer such as 77, and also 77.0, which pandas writes if the column has
@@ -46,7 +47,8 @@ func Named(id string) (Person, error) {
 }
 
 // numbered returns the code for an id in a numeric id column, where 0077 and 77 are the same id.
-// The code never equals a hash, because in other columns these are two different owners.
+// The code never equals the hash of an id, because columns that hash their ids treat 0077 and 77 as
+// different owners.
 func numbered(id float64) float64 { return schemas.OwnerHashes + 1 + id }
 
 // placed is a column and the index range [from, to) of its values in a row.
@@ -55,7 +57,7 @@ type placed struct {
 	from, to int
 }
 
-// place returns the columns of a schema for which want is true.
+// place returns the columns of a schema that satisfy the predicate, with their positions in a row.
 func place(s *schemas.Schema, want func(*schemas.Column) bool) (found []placed) {
 	for i := range s.Columns {
 		if c := &s.Columns[i]; want(c) {
@@ -109,7 +111,7 @@ func (o Owners) of(row schemas.Row) iter.Seq[float64] {
 	}
 }
 
-// Has reports whether row belongs to who.
+// Has reports whether a row belongs to the given person.
 func (o Owners) Has(row schemas.Row, who Person) bool {
 	for hash := range o.of(row) {
 		if slices.Contains(who, hash) {
@@ -126,7 +128,7 @@ func (o Owners) Lacks(row schemas.Row) bool {
 		slices.ContainsFunc(o, func(c placed) bool { return math.IsNaN(row[c.from]) })
 }
 
-// Places returns the row indexes of the owner columns.
+// Places returns the positions of the owner columns within a row.
 func (o Owners) Places() (places []int) {
 	for _, c := range o {
 		places = append(places, c.from)

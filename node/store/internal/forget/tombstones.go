@@ -28,13 +28,14 @@ type Tombstone struct {
 	State  State
 	Erased int64  // when the erasure was ordered
 	Until  int64  // rows up to this time count as being from before the erasure
-	Orders uint64 // number of erasures of this owner; State only increases between them
+	Orders uint64 // number of erasures of this owner; only a new erasure lowers State
 }
 
 // UntilZoneless returns the equivalent of Until for row times that have no time zone.
 func (t Tombstone) UntilZoneless() int64 { return max(t.Until, t.Erased+eastmost) }
 
-// blocks reports whether t blocks a row of its owner that has the time at.
+// blocks reports whether t blocks a row of its owner, given the row's time and how reliable that
+// time is.
 func (t Tombstone) blocks(at int64, timing Timing) bool {
 	switch {
 	case t.State == Ordered || t.State == Lifted:
@@ -86,7 +87,7 @@ func (ts Tombstones) put(s secret, m mark, t Tombstone) {
 	ts[s][m] = t
 }
 
-// Find returns the strictest tombstone for who. ok is false if there is none.
+// Find returns the strictest tombstone for the given person. It returns false if there is none.
 func (ts Tombstones) Find(who Person) (found Tombstone, ok bool) {
 	for s, stones := range ts {
 		marks := newMarker(s)
@@ -100,9 +101,9 @@ func (ts Tombstones) Find(who Person) (found Tombstone, ok bool) {
 	return found, ok
 }
 
-// Order starts an erasure by returning a copy of ts in which who has a tombstone in the state
-// Ordered. latest is the latest time of that owner's rows. random must be 32 random bytes, which
-// become the secret if ts has none yet.
+// Order starts an erasure. It returns a copy of ts in which the given person has a tombstone in the
+// state Ordered. The latest argument is the latest time of that person's rows. The random argument
+// must be 32 random bytes, which become the HMAC secret if ts has none yet.
 func (ts Tombstones) Order(who Person, now, latest int64, random []byte) Tombstones {
 	next := ts.clone()
 	if len(next) == 0 {
@@ -136,7 +137,7 @@ func (ts Tombstones) Lift(who Person, to State) Tombstones {
 	return next
 }
 
-// where returns the tombstones for which want is true.
+// where returns the tombstones that satisfy the predicate.
 func (ts Tombstones) where(want func(secret, mark, Tombstone) bool) Tombstones {
 	some := Tombstones{}
 	for s, stones := range ts {
@@ -154,8 +155,8 @@ func (ts Tombstones) Orders() Tombstones {
 	return ts.where(func(_ secret, _ mark, t Tombstone) bool { return t.State == Ordered })
 }
 
-// Finish returns a copy of ts in which the erasures in orders are marked as complete. An erasure
-// that has been ordered again in the meantime stays unfinished.
+// Finish returns a copy of ts in which the given erasures (a result of Orders) are marked as
+// complete. An erasure that has been ordered again in the meantime stays unfinished.
 func (ts Tombstones) Finish(orders Tombstones) Tombstones {
 	next := ts.clone()
 	for s, stones := range orders {
@@ -183,9 +184,9 @@ func (ts Tombstones) Merge(backup Tombstones) Tombstones {
 	return next
 }
 
-// NotAppliedTo returns the tombstones in ts that still have to be applied to the rows of a backup,
-// given the backup's own tombstones. These belong to erasures that had not finished when the backup
-// was made.
+// NotAppliedTo returns the tombstones in ts that still have to be applied to the rows of a backup.
+// The argument holds the backup's own tombstones. The result covers the erasures that were
+// unfinished, or not yet ordered, when the backup was made.
 func (ts Tombstones) NotAppliedTo(backup Tombstones) Tombstones {
 	return ts.where(func(s secret, m mark, t Tombstone) bool {
 		then := backup[s][m]

@@ -18,12 +18,12 @@ type Words struct {
 type list struct {
 	column int
 	first  float64 // stored value of the first entry
-	places []int   // row indexes of the column and of the histories built from it
+	places []int   // positions in a row of the column and of histories built from it
 	used   []bool  // by entry; true if it occurs in a row or must be kept
 }
 
-// WordsBeyond starts a search for unused vocabulary entries of s. Entries that are also in kept, a
-// schema with the same columns, are never removed.
+// WordsBeyond starts a search for unused vocabulary entries of s. The kept argument is a schema
+// with the same columns, whose entries are never removed.
 func WordsBeyond(s, kept *schemas.Schema) *Words {
 	w := &Words{schema: s}
 	for k, c := range s.Columns {

@@ -21,8 +21,9 @@ type absentSets struct {
 	row     schemas.Row
 }
 
-// maxAbsentSets limits memory use. The last set contains all columns and is used for every further
-// set, so such a row keeps the stored value wherever its own value is missing.
+// maxAbsentSets limits the number of sets, and thereby memory use. Once the limit is reached,
+// further rows share the last set, which contains all columns. Such a row keeps the stored value
+// wherever its own value is missing.
 const maxAbsentSets = 1024
 
 // number returns the number of a set of columns, assigning a new number if necessary.

@@ -25,17 +25,18 @@ import (
 // Appended is the result of Append.
 type Appended struct {
 	Added int `json:"added"` // new rows
-	// stored rows that had the same key but different values
+	// Replaced is the number of stored rows that were replaced by a row with the same key but
+	// different values.
 	Replaced  int `json:"replaced"`
 	Unchanged int `json:"unchanged"` // rows that the table already had
-	// the batch was stored earlier, so this call was a retry
+	// Already is true if the batch was stored earlier, so that this call was a retry.
 	Already bool             `json:"already"`
 	Skipped validate.Skipped `json:"skipped"` // skipped bad rows, and validation warnings
 
-	Expired int `json:"expired,omitempty"` // rows skipped because they are older than Keep
+	Expired int `json:"expired,omitempty"` // rows skipped as older than the retention period
 	Blocked int `json:"blocked,omitempty"` // rows skipped because their row owner was erased
 
-	Grown growth.Grown `json:"grown,omitempty"` // what the rows added to a schema with Grow
+	Grown growth.Grown `json:"grown,omitempty"` // how the rows extended the schema (see Schema.Grow)
 
 	// Before holds the old values of the replaced rows. After holds the new values of the replaced
 	// and added rows.
@@ -87,7 +88,7 @@ type batchWriter struct {
 	src     *Source
 	token   string
 	shares  engine.Shares
-	growth  *growth.Growth // the rows use its schema until admit runs
+	growth  *growth.Growth // provides the rows' schema until the admit method runs
 	digest  string
 	rows    []schemas.Row
 	lines   []int
@@ -191,8 +192,8 @@ func (b *batchWriter) store(ctx context.Context, im *Importer) error {
 	return tx.Commit()
 }
 
-// tokenLife is how long the idempotency token of a batch is kept. In the token index, the entry's
-// Place field holds part of the batch's digest.
+// tokenLife is how long the idempotency token of a batch is kept in the token index. That index
+// reuses keyindex.Entry, whose Place field then holds part of the batch's digest.
 const tokenLife = 7 * 24 * time.Hour
 
 // openTokens returns the index of idempotency tokens, or nil if the batch does not need it. It sets

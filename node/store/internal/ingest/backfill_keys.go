@@ -16,8 +16,9 @@ import (
 )
 
 // backfillKeys assigns keys to stored rows that have none, by matching them with incoming rows that
-// have equal values. It returns the number of further matching rows, which are stored duplicates
-// and remain without a key. absent lists the columns that the file lacks.
+// have equal values. If several stored rows match the same incoming row, the extra copies remain
+// without a key, and backfillKeys returns their number. The absent argument lists the columns that
+// the file lacks.
 func (u *upsert) backfillKeys(ctx context.Context, absent []string) (copies int, err error) {
 	var blocks []*engine.Block
 	feedback := u.tx.Base().Feedback()
@@ -58,8 +59,8 @@ func fewerNames(a, b string) int {
 }
 
 // missingIdentifiers returns a function that lists the key and owner columns that are missing in a
-// row, and reports whether any is a key column. Each name is enclosed in newlines. The list is
-// valid until the next call.
+// row. The function also reports whether any of them is a key column. Each name in the list is
+// enclosed in newlines, and the list is valid until the function's next call.
 func missingIdentifiers(schema *schemas.Schema) func(schemas.Row) (names []byte, keyless bool) {
 	var columns []*schemas.Column
 	var places []int
@@ -81,14 +82,14 @@ func missingIdentifiers(schema *schemas.Schema) func(schemas.Row) (names []byte,
 	}
 }
 
-// namedIn returns a function that reports whether a column is in names, a result of
+// namedIn returns a function that reports whether a column is in a list of names from
 // missingIdentifiers.
 func namedIn(names string) func(*schemas.Column) bool {
 	return func(c *schemas.Column) bool { return strings.Contains(names, "\n"+c.Name+"\n") }
 }
 
-// backfillKeysOf runs backfillKeys for the stored rows that lack the named columns. It skips
-// imports whose rows may match the incoming rows only by chance.
+// backfillKeysOf does the work of backfillKeys for the stored rows that lack the named columns. It
+// skips an import if the matches between its rows and the incoming rows could be coincidental.
 func (u *upsert) backfillKeysOf(
 	ctx context.Context, blocks []*engine.Block, names string, absent []string,
 	counts table.Predicate,
@@ -123,7 +124,7 @@ func (u *upsert) backfillKeysOf(
 	return m.copies, u.replace(true)
 }
 
-// eachNewRow calls each for every incoming row that the table does not have yet.
+// eachNewRow calls the given function for every incoming row that the table does not have yet.
 func (u *upsert) eachNewRow(each func(n int, row schemas.Row) error) error {
 	for n := range u.byKey.Len() {
 		if u.isMatched(n) {

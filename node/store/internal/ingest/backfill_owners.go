@@ -17,11 +17,13 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// An erasure cannot find a row that has no row owner. There are two remedies: an import backfills
-// the owners of such rows, and the node owner destroys the rows that remain. This file implements
-// the backfill for tables without a key; in tables with a key, upsert does it.
+// An erasure cannot find a row that does not record its row owner (the customer). There are two
+// remedies: a later import fills in (backfills) the missing owners, and the node owner destroys the
+// rows that still have none. This file implements the backfill for tables without a key; in tables
+// with a key, the upsert does it.
 
-// mayGainOwners reports whether importing the file of r again could backfill missing row owners.
+// mayGainOwners reports whether importing the same file as the import r again could backfill
+// missing row owners.
 func (im *Importer) mayGainOwners(r *engine.Import) bool {
 	sn := im.table.Pin()
 	defer sn.Close()
@@ -77,8 +79,8 @@ func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 		func(b *engine.Block) bool { return n.old != nil && b.ImportID != n.old.ID })
 	lacks, kinds := missingIdentifiers(n.tx.Schema()), map[string]bool{}
 	err = n.tx.EachRow(ctx, blocks, func(_ *engine.Block, rows *engine.Rows, i int) error {
-		// Rows that have all their owners are matched only if they came from the same file. Matches
-		// with another file are handled as an overlap.
+		// A stored row that lacks no owner is matched only if it came from the same file. If it
+		// matches a row of another file, the overlap check reports that.
 		if names, _ := lacks(rows.Row(i)); (n.old != nil || len(names) > 1) &&
 			!kinds[string(names)] {
 			kinds[string(names)] = true
@@ -101,8 +103,9 @@ func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 	return recognised, nil
 }
 
-// pair backfills the stored rows that lack the named columns. It skips imports whose rows may match
-// the file only by chance, and returns 0 unless at least one row gains an owner.
+// pair backfills the owners of the stored rows that lack the named columns, and returns the number
+// of matched rows. It skips an import if the matches between its rows and the file could be
+// coincidental. Unless the same file was imported before, it returns 0 if no row gains an owner.
 func (n *ownerBackfill) pair(
 	ctx context.Context, blocks []*engine.Block, names string, counts table.Predicate,
 ) (int, error) {
@@ -130,8 +133,8 @@ func (n *ownerBackfill) pair(
 	return pairs.Len(), n.write(ctx, gains)
 }
 
-// collect adds one record to gains for each owner to backfill: the stored row, the offset within
-// the row, and the owner's value.
+// collect lists the owners to backfill in the gains sorter. Each record holds the stored row, the
+// offset of the owner column within that row, and the owner's value.
 func (n *ownerBackfill) collect(pairs *sorter.Sorter, names string, gains *sorter.Sorter) error {
 	var places []int
 	for k, name := range n.owners.Names() {
@@ -150,7 +153,8 @@ func (n *ownerBackfill) collect(pairs *sorter.Sorter, names string, gains *sorte
 	})
 }
 
-// write applies gains, rewriting each block once. gains must not be empty.
+// write stores the owners that collect has listed in the gains sorter, which must not be empty. It
+// rewrites each block once.
 func (n *ownerBackfill) write(ctx context.Context, gains *sorter.Sorter) error {
 	var rows engine.Rows
 	err := gains.Each(func(r *sorter.Record) (err error) {

@@ -19,8 +19,8 @@ import (
 // cannot read. Importing the rows again backfills the text. In a table with a key, upsert does
 // this.
 
-// hashedTextsValue is the name of the table value that lists the columns that started keeping raw
-// text when the table already had rows.
+// hashedTextsValue is the name under which the table stores a list of text columns. These columns
+// started keeping raw text when the table already had rows.
 const hashedTextsValue = "hashed texts"
 
 // hashedColumns lists the text columns in which older rows may have only hashes.
@@ -55,7 +55,7 @@ func hashedColumnsOf(
 	return all
 }
 
-// noteHashedColumns records the columns that start keeping raw text in the schema next.
+// noteHashedColumns records the columns that start keeping raw text in the new schema (next).
 func noteHashedColumns(tx *table.Tx, next *schemas.Schema) error {
 	if len(tx.Base().Imports) == 0 {
 		tx.RemoveValue(hashedTextsValue)
@@ -142,7 +142,8 @@ func (im *Importer) HashedRows() (n int, columns []string) {
 	return n, columns
 }
 
-// mayGainTexts reports whether importing the file of r again could backfill missing text.
+// mayGainTexts reports whether importing the same file as the import r again could backfill missing
+// text.
 func (im *Importer) mayGainTexts(r *engine.Import) bool {
 	sn := im.table.Pin()
 	defer sn.Close()
@@ -152,8 +153,11 @@ func (im *Importer) mayGainTexts(r *engine.Import) bool {
 
 // backfillTexts copies raw text from the file to stored rows with the same hashes and values. The
 // stored rows keep their import, split and arrival time. It adds the matched rows of the file to
-// paired and returns their number. If old is not nil, only that import is compared. Otherwise a few
-// matches are not enough, because a new row that is mistaken for a stored one would be lost.
+// the paired set, and returns their number.
+//
+// If an earlier import of the same file (old) is given, only that import is compared. Otherwise an
+// import is backfilled only if there is strong evidence that it has the same rows, because a new
+// row that is mistaken for a stored one would be lost.
 func (f *fileWriter) backfillTexts(
 	ctx context.Context, old *engine.ImportRecord, absent []string, paired bitset,
 ) (int, error) {

@@ -14,21 +14,29 @@ import (
 )
 
 // blockedRows holds the rows of a file that tombstones exclude. The table may contain copies of
-// them that were stored before it had an owner column, so the erasure could not find them. A
-// blocked row cannot backfill its copy's owner, so the import destroys the copy.
+// these rows that were stored before it had an owner column, so that the erasure could not find
+// them. A blocked row is never stored and cannot backfill its copy's owner, so the import destroys
+// the copy instead.
 //
-// A copy is a stored row that has no row owner and has the key of a blocked row. A stored row
-// without a key is a copy if it has the values of a blocked row and belongs either to an import of
-// the same file, or to an import that overlaps the file and has no owners at all. In other imports,
-// a row without an owner belongs to a guest customer.
+// Only a stored row without a row owner can be a copy. If it has a key, it is a copy if a blocked
+// row has the same key. If it has no key, it is a copy if it has the values of a blocked row and
+// belongs to one of these imports:
+//
+//   - an import of the same file, or
+//   - an import that overlaps the file and has no owners at all.
+//
+// In other imports, a row without an owner belongs to an anonymous (guest) customer.
 type blockedRows struct {
 	tx   *table.Tx
 	keys map[keyindex.Key]bool
 	rows stagedRows // staged but never committed; rows.to is nil until the first row
 
-	// These fields are set by compare. stored holds the blocked rows that equal a stored row, and
-	// blocks holds the blocks that may contain their copies. kinds holds the sets of columns that
-	// possible copies lack, in the format of missingIdentifiers.
+	// The compare method sets these fields:
+	//
+	//   - stored holds the blocked rows that equal a stored row.
+	//   - blocks holds the blocks that may contain copies of those rows.
+	//   - kinds holds the sets of columns that possible copies lack, in the format of
+	//     missingIdentifiers.
 	stored bitset
 	blocks []*engine.Block
 	kinds  map[string]bool
@@ -52,10 +60,11 @@ func (f *fileWriter) noteBlocked(row schemas.Row) error {
 	return b.rows.add(row, engine.Held)
 }
 
-// compare finds the blocked rows of which the table may hold copies without keys. It must run
-// before the admitted rows are merged, because detecting an overlap needs the whole file. Admitted
-// rows are matched first, so that a blocked row is never matched with a guest's equal row. old is
-// the earlier import of the same file content, or nil. The transaction must hold the lock.
+// compare finds the blocked rows that may have a stored copy without a key. It must run before the
+// admitted rows are merged, because detecting an overlap needs the whole file. Admitted rows are
+// matched first, so that a blocked row is never matched with an equal row of an anonymous customer.
+// The old argument is the earlier import of the same file content, or nil. The transaction must
+// hold the lock.
 func (b *blockedRows) compare(
 	ctx context.Context, admitted *stagedRows, old *engine.ImportRecord, absent []string,
 ) error {
@@ -101,8 +110,9 @@ func (b *blockedRows) compare(
 	return err
 }
 
-// findKinds records in b.kinds which columns are missing from stored rows that can be identified
-// only by their values. It returns the set of imports in which at least one row has all its owners.
+// findKinds examines the stored rows that have neither a key nor an owner, and so can be identified
+// only by their values. It records in b.kinds which columns they lack. It returns the set of
+// imports in which at least one row has all its owners.
 func (b *blockedRows) findKinds(
 	ctx context.Context, blocks []*engine.Block,
 ) (map[string]bool, error) {
@@ -122,8 +132,9 @@ func (b *blockedRows) findKinds(
 	})
 }
 
-// unidentified returns a function that returns the result of missingIdentifiers for a row that
-// lacks an owner and has no key, and "" for any other row.
+// unidentified returns a function that classifies rows. For a row that lacks an owner and has no
+// key, the function returns the list of missing columns (see missingIdentifiers). For any other
+// row, it returns "".
 func unidentified(schema *schemas.Schema) func(schemas.Row) string {
 	owners, lacks, keyed := forget.OwnersOf(schema), missingIdentifiers(schema), schema.Keyed()
 	return func(row schemas.Row) string {
@@ -192,8 +203,8 @@ func (b *blockedRows) equalRows(ctx context.Context, absent []string) (bitset, e
 	return copies, nil
 }
 
-// hideCopies marks as erased the rows in equal, and the rows that have a blocked key and no owner.
-// It returns the number of marked rows.
+// hideCopies marks stored rows as erased, and returns their number. It marks the rows in the given
+// set (from equalRows), and the rows that have the key of a blocked row but no owner.
 func (b *blockedRows) hideCopies(pass *table.RowPass, equal bitset) (found int, err error) {
 	owners, keys := forget.OwnersOf(b.tx.Schema()), schemas.NewKeys(b.tx.Schema())
 	hasBlockedKey := func(row schemas.Row) bool {

@@ -49,7 +49,7 @@ func (src *Source) readSettings() (w engine.ReadSettings) {
 }
 
 // hasNewSettings reports whether the source has explicit format options that differ from those of
-// old, an import of the same file content.
+// an earlier import of the same file content (old).
 func (src *Source) hasNewSettings(old *engine.ImportRecord) bool {
 	settings := src.readSettings().Settings
 	return settings != "" && settings != old.Settings
@@ -76,14 +76,15 @@ func repeatedImport(st *engine.State, digest string, src *Source) *engine.Import
 	return nil
 }
 
-// missesRowsOf reports whether old has rows that the file does not account for. The file accounts
-// for found matching rows, plus its expired and blocked rows.
+// missesRowsOf reports whether the earlier import (old) must have rows that the file lacks. The
+// found argument is the number of the file's rows that match that import. The file's expired and
+// blocked rows are assumed to match too.
 func (f *fileWriter) missesRowsOf(old *engine.ImportRecord, found int) bool {
 	return found+f.gate.Expired+f.gate.Blocked < old.Rows
 }
 
-// equalRows matches the rows of a file without keys with equal rows of the import old. It returns
-// the numbers of the matched rows in the file.
+// equalRows matches the rows of a file without keys with equal rows of an earlier import (old). It
+// returns the file's row numbers of the matched rows.
 func (f *fileWriter) equalRows(
 	ctx context.Context, file rowSource, old *engine.ImportRecord, absent []string,
 ) (pairs bitset, v overlap.Verdict, err error) {
@@ -118,8 +119,9 @@ func (f *fileWriter) equalRows(
 	return pairs, v, nil
 }
 
-// checkReimportedRows returns an error if new format options produce different rows from an already
-// imported file. Without a key, those rows cannot replace the stored ones. old may be nil.
+// checkReimportedRows returns an error if a file was already imported, and new format options now
+// produce different rows from it. Without a key, those rows cannot replace the stored ones. The
+// earlier import (old) may be nil.
 func (f *fileWriter) checkReimportedRows(
 	ctx context.Context, old *engine.ImportRecord, read validate.Skipped,
 ) error {
@@ -137,9 +139,9 @@ func (f *fileWriter) checkReimportedRows(
 const noKeyToReplace = "different rows, and the table has no key by which to replace the " +
 	"stored ones"
 
-// checkReimportedKeys returns an error if new format options, whether explicit or saved by the
-// table, produce different keys from an already imported file. Its rows would then be added instead
-// of replacing the rows that they should correct.
+// checkReimportedKeys returns an error if a file was already imported, and new format options now
+// produce different keys from it. The options may be explicit or saved by the table. With different
+// keys, the file's rows would be added instead of replacing the rows that they should correct.
 func (f *fileWriter) checkReimportedKeys(old *engine.ImportRecord, done *Imported) error {
 	if old == nil || !old.ByKey || !f.src.hasNewSettings(old) && !f.keysDependOnFormat() {
 		return nil
@@ -158,7 +160,7 @@ func (f *fileWriter) reimportError(old *engine.ImportRecord, how string) error {
 	if !f.src.hasNewSettings(old) {
 		why, again = "with the table's current format options", ""
 	}
-	err := fmt.Errorf("%s was already imported as %s; %s it has %s; run choir data delete %s, then "+
-		"import it again%s", f.src.Name, old.File, why, how, old.ID, again)
+	err := fmt.Errorf("%s was already imported as %s; %s it produces %s; run choir data delete %s, "+
+		"then import it again%s", f.src.Name, old.File, why, how, old.ID, again)
 	return usererr.WithKind(err, importlog.ImportedBefore)
 }

@@ -99,7 +99,8 @@ func (m *rowMatcher) compares(c *schemas.Column) bool {
 	return !isAmong(m.absent, c) && (m.skips == nil || !m.skips(c))
 }
 
-// isAmong reports whether a column is in names, or is derived from a time column in names.
+// isAmong reports whether a column is one of the named columns, or is derived from a time column
+// among them.
 func isAmong(names []string, c *schemas.Column) bool {
 	return slices.Contains(names, c.Name) || c.Part != "" && slices.Contains(names, c.Of)
 }
@@ -144,8 +145,10 @@ func (m *rowMatcher) pairByKind(
 	return pairs, nil
 }
 
-// compare compares the rows that are still unpaired, ignoring the columns in without. It sets
-// chosen for each import that trusts accepts, and then pairs the rows of all chosen imports.
+// compare compares the rows that are still unpaired, ignoring the columns that the without argument
+// lists. The trusts callback decides for each import whether its matches are true duplicates. If
+// they are, compare marks the import in the chosen slice. It then pairs the rows of all marked
+// imports.
 func (m *rowMatcher) compare(
 	ctx context.Context, without []string, counts table.Predicate, chosen []bool,
 	trusts func(overlap.Verdict) bool, do func(n, stored uint64) error,
@@ -228,8 +231,8 @@ type rowHasher struct {
 	row    schemas.Row   // scratch buffer
 }
 
-// newRowHasher returns a hasher for the columns that counts selects. It always excludes history
-// columns that are derived from the file's other rows.
+// newRowHasher returns a hasher for the columns that satisfy the predicate. It always excludes
+// history columns that are derived from the file's other rows.
 func newRowHasher(schema *schemas.Schema, counts func(*schemas.Column) bool) *rowHasher {
 	h := &rowHasher{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
 	at := 0

@@ -72,18 +72,18 @@ func formatsDiffer(a engine.SheetFormat, b engine.SheetFormat) bool {
 // contain.
 type sharedRows struct {
 	rows    bitset                 // their row numbers in the sheet
-	count   int                    // size of rows
+	count   int                    // number of these rows
 	holders []*engine.ImportRecord // the imports that contain them
 
 	// foreign is the number of shared rows in imports that are not known to be from this sheet.
 	foreign  int
 	unsure   int                    // other rows that match stored rows, possibly by chance
-	disjoint []*engine.ImportRecord // imports with rows that the sheet seems to lack
-	damaged  *engine.ImportRecord   // a holder that may be from this sheet and has lost rows
+	disjoint []*engine.ImportRecord // imports that seem to have rows that the sheet lacks
+	damaged  *engine.ImportRecord   // one of the holders that may be from this sheet and has lost rows
 }
 
-// findShared compares a sheet without keys with each import of its workbook. old is the import of
-// the same sheet, or nil.
+// findShared compares a sheet without keys with each import of its workbook. The old argument is
+// the earlier import of the same sheet, or nil.
 func (f *fileWriter) findShared(
 	ctx context.Context, old *engine.ImportRecord, absent []string,
 ) (s sharedRows, err error) {
@@ -116,9 +116,9 @@ func (f *fileWriter) findShared(
 	return s, nil
 }
 
-// shares reports whether the matches between another sheet's import and the remaining rows of this
-// sheet are true duplicates. They are if chance cannot explain them, or if this sheet's first
-// import already treated them as duplicates.
+// shares reports whether this sheet's remaining rows truly duplicate the matching rows of another
+// sheet's import. They do if the matches cannot be coincidental, or if this sheet's first import
+// already treated them as duplicates.
 func (f *fileWriter) shares(old, other *engine.ImportRecord, v overlap.Verdict, left int) bool {
 	if v.Equal == 0 || f.src.Overlap == OverlapAllow {
 		return false
@@ -127,7 +127,8 @@ func (f *fileWriter) shares(old, other *engine.ImportRecord, v overlap.Verdict, 
 	return v.Overlaps || v.Distinct && contained || old != nil && old.Partial
 }
 
-// mergeSheet merges a sheet without keys that has no complete earlier import. old may be nil.
+// mergeSheet merges a sheet without keys that has no complete earlier import. The old argument is
+// its incomplete earlier import, or nil.
 func (f *fileWriter) mergeSheet(
 	ctx context.Context, old *engine.ImportRecord, done *Imported,
 ) (added, repeats *engine.ImportRecord, err error) {
@@ -169,16 +170,16 @@ func (f *fileWriter) mergeSheet(
 		added, err = f.mergeKeyless(ctx, nil, done)
 	}
 	if s.unsure > 0 && done.Overlap == "" {
-		done.Overlap = fmt.Sprintf("%s: the values of %s of this sheet also occur in other sheets, "+
-			"possibly by chance, and all rows were stored; %s", f.src.Name, format.Count(s.unsure, "row"),
+		done.Overlap = fmt.Sprintf("%s: %s of this sheet matched rows of other sheets, possibly by "+
+			"coincidence, so all rows were stored; %s", f.src.Name, format.Count(s.unsure, "row"),
 			sharedRowsHint)
 	}
 	return added, nil, err
 }
 
-// repeatsCommand reports whether a sheet is imported without format options and seems to be the
-// sheet that an older version of choir imported. That version did not fill merged cells, so some
-// rows may differ.
+// repeatsCommand reports whether this import seems to repeat one that an older version of choir
+// made: no format options are given, and the sheet appears to be the same. That version did not
+// fill merged cells, so some rows may differ.
 func (f *fileWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
 	if f.src.readSettings().Settings != "" || s.damaged != nil || len(s.holders) != 1 ||
 		s.holders[0].Sheet != "" {
@@ -236,8 +237,9 @@ func (f *fileWriter) warnSharedRows(s *sharedRows) {
 		nameImports(others), hint)
 }
 
-// checkKeyedSheet runs checkDisjoint for a newly merged sheet with keys that has no earlier import.
-// It returns an import of an unknown sheet that this sheet may duplicate, or nil.
+// checkKeyedSheet runs checkDisjoint after a sheet with keys has been merged for the first time. If
+// the workbook has an import whose sheet is unknown, and this sheet may duplicate it, it returns
+// that import. Otherwise it returns nil.
 func (f *fileWriter) checkKeyedSheet(done *Imported) (repeats *engine.ImportRecord, err error) {
 	var apart []*engine.ImportRecord
 	for _, r := range f.workbookImports() {
@@ -260,9 +262,9 @@ func (f *fileWriter) keysDependOnFormat() bool {
 	})
 }
 
-// checkDisjoint checks the imports in apart, whose rows a new sheet does not seem to contain. It
-// warns if the sheet could still contain those rows, parsed differently. If strict is true, an
-// import of an unknown sheet causes an error.
+// checkDisjoint examines imports whose rows a new sheet does not seem to contain. It warns if the
+// sheet could still contain those rows, parsed differently. If the strict argument is true, an
+// import whose sheet is unknown causes an error.
 func (f *fileWriter) checkDisjoint(apart []*engine.ImportRecord, strict bool) error {
 	for _, r := range apart {
 		if r.Sheet == "" && strict && f.src.Overlap != OverlapAllow {

@@ -52,13 +52,15 @@ type upsert struct {
 	// in ascending order is fast.
 	row      func(n int) (schemas.Row, error)
 	replaced func(before, after schemas.Row, wasHidden bool) // may be nil
-	place    *func(line int) (part string, own int)          // see readers.CSV; may be nil
-	// never replace; count all matched rows as unchanged
+	// maps a line to its file in a directory (see readers.CSV); may be nil
+	place *func(line int) (part string, own int)
+	// onlyAdds disables replacements. All matched rows then count as unchanged.
 	onlyAdds bool
 
-	byKey     *sorter.Sorter // records: key and row number, content hash, line, absent set
-	matched   []uint64       // one bit per incoming row, set if the table has the row
-	returning *sorter.Sorter // records: row number, 0, first seen; for known keys whose row is gone
+	byKey   *sorter.Sorter // records: key and row number, content hash, line, absent set
+	matched []uint64       // one bit per incoming row, set if the table has the row
+	// rows whose key is indexed but whose stored row is gone: row number, 0, first seen
+	returning *sorter.Sorter
 	pending   []replacement
 	counts    struct{ replaced, unchanged, recognised int }
 }
@@ -81,8 +83,8 @@ func (u *upsert) close() {
 	}
 }
 
-// add records the next row, clears its derived history columns, and returns its key. absent lists
-// the columns that the row lacks.
+// add records the next row, clears its derived history columns, and returns its key. The absent
+// argument lists the columns that the row lacks.
 func (u *upsert) add(line int, row schemas.Row, absent []int) (keyindex.Key, error) {
 	key, ok := table.RowKey(u.keys, row)
 	if !ok {
@@ -138,8 +140,8 @@ func (u *upsert) match(ctx context.Context) (err error) {
 	return u.replace(false)
 }
 
-// lookUp adds to known the rows whose keys are in the index. It returns an error if the input has
-// duplicate keys.
+// lookUp finds the incoming rows whose keys are in the index, and adds them to the given sorter. It
+// returns an error if the input has duplicate keys.
 func (u *upsert) lookUp(known *sorter.Sorter) error {
 	var last sorter.Record
 	var lines [2]uint64 // lines of the first duplicate pair in the file
@@ -172,8 +174,9 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 		u.repeatedKeyHint()), ErrRepeatedKey)
 }
 
-// repeatedKeyHint returns the hint for duplicate keys. If the keys look rounded it reports that
-// instead, because adding a key column would hide the rounding.
+// repeatedKeyHint returns the hint for the error about duplicate keys. If the keys appear to have
+// been rounded, the hint explains that instead of advising another key column, which would hide the
+// rounding.
 func (u *upsert) repeatedKeyHint() string {
 	for _, d := range cmp.Or(u.review, &validate.Review{}).Warned {
 		if d.Kind == validate.Rounded && slices.Contains(u.index.Columns, d.Column) {
@@ -247,7 +250,8 @@ type replacement struct {
 // full reports whether the rows of the pending replacements would use about 4 MiB or more.
 func (u *upsert) full() bool { return len(u.pending)*(u.tx.Shape().Width()+6) >= 1<<19 }
 
-// replace applies the pending replacements. newKeys is true if the stored rows had no keys.
+// replace applies the pending replacements. The newKeys argument is true if the stored rows had no
+// keys.
 func (u *upsert) replace(newKeys bool) error {
 	all, now := u.pending, u.tx.Now().Unix()
 	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.n, b.n) })
@@ -295,7 +299,8 @@ func (u *upsert) replace(newKeys bool) error {
 // appendNewRows appends the rows that the table does not have yet, and flushes the index.
 func (u *upsert) appendNewRows(ctx context.Context, a *engine.Appender) error {
 	next := 0
-	addUpTo := func(end int, first int64) error { // first is the first-seen time of row end
+	// first: when the key of row number end was first seen
+	addUpTo := func(end int, first int64) error {
 		for ; next <= end; next++ {
 			if u.isMatched(next) {
 				continue

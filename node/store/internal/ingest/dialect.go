@@ -40,8 +40,9 @@ func (im *Importer) SetDialect(ctx context.Context, to dialects.Dialect) error {
 
 // formatOptions combines a source's format options with those that the table has saved. A file may
 // set the table's time zone only if the table is empty, because stored rows and prediction requests
-// derive their hours from the existing zone. If served is true, the node serves a release, and only
-// an explicit zone other than UTC may be set.
+// derive their hours from the existing zone. The served argument is true if the node serves a
+// release. In that case, the file may set the zone only if the user gave an explicit zone other
+// than UTC.
 func (im *Importer) formatOptions(src *Source, served bool) (readers.CSV, error) {
 	how := src.CSV
 	named := how.Zone != "" && !timezone.IsUTC(how.Zone)
@@ -100,8 +101,8 @@ func saveDialect(tx *table.Tx, read validate.Skipped) error {
 	return editDialect(tx, func(d *dialects.Dialect) { *d = *read.Dialect })
 }
 
-// clearFileZone prepares for a schema change. If the new schema has a different time zone, it
-// clears the saved zone option if that equals the old schema's zone.
+// clearFileZone prepares for a schema change that changes the time zone. If the zone in the table's
+// saved format options is the old schema's zone, it clears that option.
 func clearFileZone(tx *table.Tx, next *schemas.Schema) error {
 	if tx.Schema() == nil || next.Zone() == tx.Schema().Zone() {
 		return nil
@@ -114,8 +115,8 @@ func clearFileZone(tx *table.Tx, next *schemas.Schema) error {
 }
 
 // useArrowZones prepares for a schema change. If an empty table gets a schema without a time zone,
-// it sets ArrowZones, so that hours from Parquet files are local hours, like those in prediction
-// requests.
+// it sets ArrowZones in the saved format options. Hours from Parquet files are then local hours,
+// like those in prediction requests.
 func useArrowZones(tx *table.Tx, next *schemas.Schema) error {
 	if next.Zone() != "" || !hasTimeParts(next) || !isEmpty(tx.Base()) {
 		return nil

@@ -16,8 +16,8 @@ type dryRun struct {
 	schema *schemas.Schema // schema to apply before the import; may be nil
 }
 
-// identifies reports whether the schema has a key, owner or raw text column. An already imported
-// file could backfill such a column.
+// identifies reports whether the dry run's schema has a key, owner or raw text column. If so, even
+// a file that was already imported must be read, because it could backfill that column.
 func (d *dryRun) identifies() bool {
 	return d != nil && d.schema != nil && slices.ContainsFunc(d.schema.Columns,
 		func(c schemas.Column) bool { return c.Key || c.Owner || c.KeepsText() })

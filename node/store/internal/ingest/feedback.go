@@ -21,8 +21,8 @@ var ErrAnswered = errors.New("the outcome of this prediction is already known")
 // Outcome is the ground truth for one row of a prediction request.
 type Outcome struct {
 	ID string // identifies the prediction and the row within it
-	// Rows holds the row with its label. For a basket it holds one copy per item, and only the
-	// labels differ.
+	// Rows holds the row with its label. If the outcome is a set of items (a basket), it holds one
+	// copy of the row per item, and only the labels differ.
 	Rows   []schemas.Row
 	Basket bool // the outcome is a set of items, and more may be added later
 	// Undated is true if the row's timestamp was filled in after the prediction. A tombstone then
@@ -40,16 +40,16 @@ type Taken struct {
 	Corrected int             // number of rows that were relabelled or removed
 	// Before and After hold the old and new values of all rows of the outcomes that changed.
 	Before, After []schemas.Row
-	// Expired counts the rows skipped because they are older than Keep, and Blocked those skipped
-	// because their row owner was erased.
+	// Expired counts the rows that were skipped because they are older than the retention period.
+	// Blocked counts those that were skipped because their row owner was erased.
 	Expired, Blocked int
 
 	Grown  growth.Grown    // what the rows added to the table's schema
 	Schema *schemas.Schema // schema of the rows above; nil unless they extended the schema
 }
 
-// GrowByOutcomes is like Store.AddOutcomes for rows that were read with g, and also extends the
-// table's schema for them. g may be nil.
+// GrowByOutcomes is like Store.AddOutcomes, and also extends the table's schema. The argument g
+// tracks the extensions that the rows needed when they were read. It may be nil.
 func (im *Importer) GrowByOutcomes(
 	g *growth.Growth, outcomes []Outcome, replace bool, at time.Time,
 ) (Taken, error) {
@@ -167,8 +167,9 @@ func planOutcomes(tx *table.Tx, plan *feedbackPlan, outcomes []Outcome, replace 
 	return nil
 }
 
-// noteGiven appends to p.Given the indexes, within admitted, of the rows that the last outcome
-// added. It cannot use the caller's rows, in which a label may have a different category number.
+// noteGiven updates p.Given for the last outcome. For each row that the outcome added, it records
+// the row's index among the admitted rows. It cannot use the caller's rows, in which a label may
+// have a different category number.
 func (p *feedbackPlan) noteGiven(admitted []schemas.Row) {
 	var given []int
 	at := p.schema.LabelPlace()
@@ -179,13 +180,13 @@ func (p *feedbackPlan) noteGiven(admitted []schemas.Row) {
 	p.Given = append(p.Given, given)
 }
 
-// check returns an error if the outcome cannot be stored. It adds the outcome's ID to seen.
+// check returns an error if the outcome cannot be stored. It adds the outcome's ID to the seen set.
 func (o *Outcome) check(schema *schemas.Schema, seen map[string]bool) error {
 	switch {
 	case o.ID == "":
 		return errors.New("the prediction has no id")
 	case seen[o.ID]:
-		return fmt.Errorf("two outcomes for %s", o.ID)
+		return fmt.Errorf("two outcomes for %s; expected only one", o.ID)
 	case len(o.Rows) == 0 || len(o.Rows) > 1 && !o.Basket:
 		return fmt.Errorf("%d rows for %s; expected one row, or a basket", len(o.Rows), o.ID)
 	}
@@ -198,7 +199,8 @@ func (o *Outcome) check(schema *schemas.Schema, seen map[string]bool) error {
 	return nil
 }
 
-// storedFeedback returns the stored rows of an outcome. rows caches the last block between calls.
+// storedFeedback returns the stored rows of an outcome. The rows argument caches the last block
+// between calls.
 func storedFeedback(tx *table.Tx, id string, rows *engine.Rows) (known []feedbackRow, err error) {
 	for {
 		key := itemKey(id, len(known))
@@ -211,8 +213,8 @@ func storedFeedback(tx *table.Tx, id string, rows *engine.Rows) (known []feedbac
 	}
 }
 
-// add plans the writes and removals that turn known, the stored rows of an outcome, into the rows
-// of o.
+// add plans the writes and removals that turn the stored rows of an outcome (known) into the rows
+// of the new outcome o.
 func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
 	at, meta := p.schema.LabelPlace(), engine.Meta{}
 	var inputs schemas.Row
@@ -382,18 +384,20 @@ func usualShares(st *engine.State) engine.Shares {
 			if uses[s]++; uses[s] >= uses[usual] {
 				usual = s
 			}
-		case len(uses) == 0: // the feedback import keeps the proportions of deleted imports
+		case len(uses) == 0: // no other import is left; use the proportions that feedback has used so far
 			usual = s
 		}
 	}
 	return usual
 }
 
-// partOf returns the split for row i of the outcome with the given id. known holds the outcome's
-// stored rows. A stored label keeps its split even if a correction moves it to another position,
-// and a stored row keeps its split if its label is corrected. A new row is assigned by its key, as
-// in an import. A row without a key is assigned by the outcome's id, so that a basket stays
-// together.
+// partOf returns the split for row i of the outcome with the given id. The known argument holds the
+// outcome's stored rows. The rules are:
+//
+//   - A stored label keeps its split, even if a correction moves it to another position.
+//   - A stored row keeps its split if its label is corrected.
+//   - A new row is assigned by its key, as in an import.
+//   - A row without a key is assigned by the outcome's id, so that a basket stays together.
 func (p *feedbackPlan) partOf(id string, row schemas.Row, i int, known []feedbackRow) engine.Part {
 	at := p.schema.LabelPlace()
 	k := slices.IndexFunc(known, func(a feedbackRow) bool { return a.row[at] == row[at] })

@@ -47,9 +47,9 @@ func (f *feedbackKeys) close() {
 	}
 }
 
-// others returns the rows of an outcome whose keys are not used by any other row in the table.
-// known holds the outcome's stored rows. If replace is true, it corrects the labels of the rows
-// that do use those keys.
+// others returns the rows of an outcome whose keys are not used by any other row in the table. The
+// known argument holds the outcome's own stored rows. If another row does use a key, and the
+// replace argument is true, that row's label is corrected.
 func (f *feedbackKeys) others(
 	o Outcome, known []feedbackRow, replace bool, taken *Taken,
 ) (rows []schemas.Row, err error) {
@@ -58,7 +58,7 @@ func (f *feedbackKeys) others(
 	}
 	at := f.tx.Schema().LabelPlace()
 	for _, row := range o.Rows {
-		if len(known) > 0 { // the row will be stored with the known rows' inputs
+		if len(known) > 0 { // the row will be stored with the inputs of the outcome's stored rows
 			label := row[at]
 			row = slices.Clone(known[len(known)-1].row)
 			row[at] = label
@@ -83,7 +83,7 @@ func (f *feedbackKeys) others(
 	return rows, nil
 }
 
-// among reports whether any row in known has the given key.
+// among reports whether any of the outcome's stored rows (known) has the given key.
 func (f *feedbackKeys) among(known []feedbackRow, key keyindex.Key) bool {
 	return slices.ContainsFunc(known, func(a feedbackRow) bool {
 		own, ok := table.RowKey(f.keys, a.row)
@@ -91,8 +91,9 @@ func (f *feedbackKeys) among(known []feedbackRow, key keyindex.Key) bool {
 	})
 }
 
-// elsewhere reports whether a stored row that is not in known has the given key. If that row's
-// label differs, elsewhere corrects it if replace is true, and otherwise returns an error.
+// elsewhere reports whether a stored row has the given key, ignoring the outcome's own rows
+// (known). If that row has a different label, the label is corrected if the replace argument is
+// true. Otherwise an error is returned.
 func (f *feedbackKeys) elsewhere(
 	key keyindex.Key, label float64, known []feedbackRow, replace bool, taken *Taken,
 ) (bool, error) {

@@ -18,8 +18,9 @@ import (
 // is held, the remaining rows are rebased onto the table's current schema, and the schema changes
 // that they need are committed with them.
 
-// growSchema converts admitted rows that g has read to the table's schema, in place, and extends
-// that schema for them in the transaction. The transaction must hold the lock.
+// growSchema converts admitted rows to the table's schema in place, and extends that schema for
+// them in the transaction. The rows must have been read with the schema of g. The transaction must
+// hold the lock.
 func growSchema(tx *table.Tx, g *growth.Growth, rows []schemas.Row) (growth.Grown, error) {
 	return rebaseGrowth(tx, g, func(adopt func(schemas.Row) error) (err error) {
 		for i := 0; i < len(rows) && err == nil; i++ {
@@ -29,8 +30,8 @@ func growSchema(tx *table.Tx, g *growth.Growth, rows []schemas.Row) (growth.Grow
 	})
 }
 
-// rebaseGrowth is like growSchema, but takes a function each that passes every row to adopt. It
-// does not call each if the rows need no conversion.
+// rebaseGrowth is like growSchema, but takes an iterator function instead of a slice. The iterator
+// must pass every row to the adopt callback. It is not called if the rows need no conversion.
 func rebaseGrowth(
 	tx *table.Tx, g *growth.Growth, each func(adopt func(schemas.Row) error) error,
 ) (growth.Grown, error) {

@@ -30,21 +30,21 @@ type Imported struct {
 	Skipped validate.Skipped `json:"skipped"` // skipped bad rows, and validation warnings
 
 	Replaced  int `json:"replaced"`  // stored rows that had the same key but different values
-	Unchanged int `json:"unchanged"` // rows with a key that the table already had
+	Unchanged int `json:"unchanged"` // rows whose key and values the table already had
 	// Recognised is the number of stored rows without a key that matched rows of the file and
 	// received their keys.
 	Recognised int `json:"recognised"`
 	// Named is the number of stored rows without a row owner that matched rows of the file and
 	// received their owners. It applies only to tables without a key.
 	Named   int `json:"named,omitempty"`
-	Expired int `json:"expired"` // rows skipped because they are older than Keep
+	Expired int `json:"expired"` // rows skipped as older than the retention period
 	Blocked int `json:"blocked"` // rows skipped because their row owner was erased
 	// Erased is the number of stored copies of blocked rows that were destroyed. The original
 	// erasure missed them because they had no row owner.
 	Erased int `json:"erased,omitempty"`
 	// Overlap is a warning, with a hint, about rows that are stored twice. It is usually empty.
 	Overlap string `json:"overlap,omitempty"`
-	// Grown reports what the rows added to a schema with Grow.
+	// Grown reports how the rows extended the schema, if it has Grow set.
 	Grown growth.Grown `json:"grown,omitempty"`
 }
 

@@ -27,7 +27,7 @@ type fileWriter struct {
 
 	blocked blockedRows
 
-	sheetWarnings []string // about rows that a sheet may share with others
+	sheetWarnings []string // warnings about rows that a sheet may share with other sheets
 
 	baseSchema *schemas.Schema // the table's schema when the import started
 	growth     *growth.Growth  // the transaction uses its schema until the lock is taken
@@ -130,7 +130,8 @@ func (f *fileWriter) commit(
 		}
 		return done, nil
 	case unchanged && f.src.readSettings().Settings == "":
-		skipped.Dialect, done.Skipped.Notes = nil, nil // a repeated file does not confirm a format
+		// a repeated file is no new evidence for the format options
+		skipped.Dialect, done.Skipped.Notes = nil, nil
 	}
 	done.Skipped.Warnings = append(done.Skipped.Warnings, f.sheetWarnings...)
 	f.saveWarnings(r)
@@ -184,9 +185,9 @@ func (f *fileWriter) merge(
 	return added, old, err
 }
 
-// mergeKeyless merges a staged file into a table without a key. old is the earlier import of the
-// same file content, or nil. It returns the import that holds the new rows, or nil if there are
-// none. The transaction must hold the lock.
+// mergeKeyless merges a staged file into a table without a key. The old argument is the earlier
+// import of the same file content, or nil. It returns the import that holds the new rows, or nil if
+// there are none. The transaction must hold the lock.
 func (f *fileWriter) mergeKeyless(
 	ctx context.Context, old *engine.ImportRecord, done *Imported,
 ) (_ *engine.ImportRecord, err error) {
@@ -201,8 +202,9 @@ func (f *fileWriter) mergeKeyless(
 	}
 	if old == nil && filled > 0 {
 		done.Skipped.Warnings = append(done.Skipped.Warnings, fmt.Sprintf("the texts of %s of %s were "+
-			"copied to stored rows with equal hashes and values; any new row that matched by coincidence "+
-			"was not added; only a key, or the exact file of the first import, can distinguish such rows",
+			"copied to stored rows with equal hashes and values; if a new row matched a stored row by "+
+			"coincidence, it was not added; such rows can be told apart only with a key, or by importing "+
+			"the exact file of the first import",
 			format.Count(filled, "row"), f.src.Name))
 	}
 	staged, known := f.file.to.Import, n.paired.count()

@@ -25,14 +25,16 @@ func restoreLostRows(
 	return r, added, err
 }
 
-// appendLostRows appends to old the rows of the file for which has returns false. lacks is the
-// number of those rows.
+// appendLostRows appends the file's rows that an import (old) has lost to that import. The has
+// callback reports whether the import still has a row, and the lacks argument is the number of rows
+// that it does not have.
 func appendLostRows(
 	tx *table.Tx, file *stagedRows, old *engine.ImportRecord, lacks int, has func(n int) bool,
 ) (*engine.ImportRecord, error) {
 	if lacks > old.Lost {
-		return nil, fmt.Errorf("import %s lost %s of this file, but %d rows of the file are not in "+
-			"that import; import the file with its original options, or delete the import first",
+		return nil, fmt.Errorf("import %s lost only %s of this file, but %d rows of the file are "+
+			"missing from that import; import the file with its original options, or delete the "+
+			"import first",
 			old.ID, format.Count(old.Lost, "row"), lacks)
 	}
 	to := tx.AppendTo(old.ID)
@@ -50,8 +52,8 @@ func appendLostRows(
 	return to.Import, err
 }
 
-// findSurvivors reports which incoming rows an import still has, and how many it lacks. rows is the
-// number of incoming rows, and counts selects the stored rows to compare.
+// findSurvivors reports which incoming rows an import still has, and how many it lacks. The rows
+// argument is the number of incoming rows, and the predicate selects the stored rows to compare.
 func findSurvivors(
 	ctx context.Context, tx *table.Tx, each rowSource, rows int, of *engine.ImportRecord,
 	counts table.Predicate,
@@ -67,8 +69,8 @@ func findSurvivors(
 	return had, lacks, err
 }
 
-// restoreLostRows stores the rows of a retried batch that a repair has dropped. If there are none,
-// the batch is still reported as already stored.
+// restoreLostRows handles a retried batch. It stores those of the batch's rows that a repair has
+// dropped. If there are none, the batch is still reported as already stored.
 func (b *batchWriter) restoreLostRows(ctx context.Context, tx *table.Tx) (err error) {
 	if tx.Base().FindImport(func(r *engine.ImportRecord) bool { return r.Lost > 0 }) == nil {
 		return nil

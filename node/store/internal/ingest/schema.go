@@ -39,8 +39,8 @@ func (im *Importer) SetSchema(schema *schemas.Schema) error {
 	})
 }
 
-// planSchema returns the table's current schema, and the change that SetSchema would make. next is
-// nil if nothing would change or given is nil.
+// planSchema returns the table's current schema, and the change that SetSchema would make. The
+// change is nil if nothing would change, or if the given schema is nil.
 func (im *Importer) planSchema(
 	given *schemas.Schema,
 ) (held *schemas.Schema, next *schemaChange, _ error) {
@@ -97,8 +97,8 @@ func (im *Importer) nextSchema(given *schemas.Schema, importing bool) (_ *schema
 	return next, nil
 }
 
-// successor returns the schema that results from setting given on a non-empty table whose schema is
-// held. It returns an error if the stored rows would not fit.
+// successor returns the schema that a non-empty table gets if its current schema (held) is replaced
+// with the given one. It returns an error if the stored rows would not fit.
 func (im *Importer) successor(
 	held, given *schemas.Schema, record *table.Declared,
 ) (*schemas.Schema, error) {
@@ -125,10 +125,13 @@ func stageSchema(tx *table.Tx, next *schemaChange) (err error) {
 	return err
 }
 
-// addedColumnsValue is the name of the table value that lists the columns which some stored rows
-// may lack. These are the columns, other than keys and owners, that were added when the table
-// already had rows, and the columns that a file without keys lacked. A later file may have values
-// in such a column for rows that were stored without it.
+// addedColumnsValue is the name under which the table stores the list of columns that some stored
+// rows may lack. There are two kinds of such columns:
+//
+//   - columns, other than keys and owners, that were added when the table already had rows, and
+//   - columns that a file without keys lacked.
+//
+// A later file may have values in such a column for rows that were stored without it.
 const addedColumnsValue = "gained columns"
 
 // addedColumns returns the column names stored in addedColumnsValue. It returns nil if that value
@@ -140,7 +143,7 @@ func addedColumns(tx *table.Tx) (names []string) {
 	return names
 }
 
-// noteAddedColumns records the columns that the schema next adds.
+// noteAddedColumns records the columns that the new schema (next) adds.
 func noteAddedColumns(tx *table.Tx, next *schemas.Schema) error {
 	if len(tx.Base().Imports) == 0 {
 		tx.RemoveValue(addedColumnsValue)

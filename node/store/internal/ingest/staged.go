@@ -90,7 +90,7 @@ func (f *stagedRows) each(each func(n int, row schemas.Row) error) error {
 	return nil
 }
 
-// without returns an iterator over the rows that are not in marked.
+// without returns an iterator over the rows that are not in the marked set.
 func (f *stagedRows) without(marked bitset) rowSource {
 	return func(each func(n int, row schemas.Row) error) error {
 		return f.each(func(n int, row schemas.Row) error {

@@ -17,8 +17,8 @@ func (im *Importer) fileValidator() *validate.Review {
 	return review
 }
 
-// withoutTotals clears the bad rows in skipped if all of them are rows of totals. The export for a
-// day without rows may still contain a total.
+// withoutTotals removes the skipped bad rows from the result if all of them are summary rows, such
+// as a "Total" line. An export for a day without data may still contain such a line.
 func (src *Source) withoutTotals(skipped validate.Skipped) validate.Skipped {
 	if review := src.CSV.Review; review != nil && review.Totals == skipped.Rows {
 		skipped.Rows, skipped.First = 0, nil
@@ -62,8 +62,8 @@ type batchHistory struct {
 	mu      sync.Mutex
 	past    map[string]*validate.History
 	recent  map[string][]float64 // replaced as a whole, never modified
-	imports int                  // number of imports when past was read
-	left    int                  // rows to add before past is read again
+	imports int                  // number of imports when the past field was loaded
+	left    int                  // rows to add before the past field is reloaded
 	stop    func() bool          // cancels the erasure callback
 }
 

@@ -123,9 +123,10 @@ func isConfirmed(r *engine.ImportRecord) bool {
 	return false
 }
 
-// newestTime returns the latest timestamp in the table's last block, or zero if there is none.
-// daily is true if that block, or the last block of a recent import, has a different day within a
-// few weeks of it.
+// newestTime returns the latest timestamp in the table's last block, or zero if there is none. The
+// second result (daily) is true if the table also has a timestamp on a different day, within a few
+// weeks of the latest. Only the last block of the table and of each recent import is searched for
+// one.
 func newestTime(sn *engine.Snapshot) (newest time.Time, daily bool) {
 	blocks := sn.State().InOrder()
 	if len(blocks) == 0 {

@@ -101,8 +101,8 @@ func (u *upsert) findLines(all []validate.Warning) error {
 	})
 }
 
-// timeChanges counts the replaced rows whose timestamp changes. If most do, the key probably
-// restarts in each export, and the file would overwrite unrelated rows.
+// timeChanges counts the replaced rows whose timestamp changes. If most timestamps change, the key
+// is probably a counter that restarts in each export, and the file would overwrite unrelated rows.
 type timeChanges struct {
 	column string // name of the time column; empty if there is none
 	at     int    // the column's offset in a row
@@ -124,8 +124,8 @@ func newTimeChanges(schema *schemas.Schema, sh *engine.Shape) (m timeChanges) {
 	return m
 }
 
-// explainBy records the format options that can explain changed timestamps as deliberate
-// corrections, and the time zones that the table has used so far.
+// explainBy records what is needed to recognise changed timestamps as deliberate corrections: the
+// file's date and time zone options, and the time zones that the table has used so far.
 func (m *timeChanges) explainBy(how readers.CSV, zones ...string) {
 	m.dates, m.readIn = how.Dates != "", []*time.Location{time.UTC}
 	if zone, err := timezone.Load(how.Zone); err == nil && how.Zone != "" {
@@ -139,7 +139,7 @@ func (m *timeChanges) explainBy(how readers.CSV, zones ...string) {
 }
 
 // sameClock reports whether a stored and an incoming timestamp may have been written as the same
-// local time. swapped is true if they are equal after swapping day and month.
+// local time. The second result reports whether they are equal after swapping day and month.
 func (m *timeChanges) sameClock(before, after time.Time) (same, swapped bool) {
 	for _, zone := range m.readIn {
 		a, b := before.In(zone), after.In(cmp.Or(m.zone, zone))

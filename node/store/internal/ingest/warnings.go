@@ -15,8 +15,9 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// splitWarnings partitions an import's warnings. It returns the texts and codes of the warnings
-// that do not match, and the codes of those that do. numbers holds the table's numeric columns.
+// splitWarnings partitions an import's warnings with a predicate. It returns the texts and codes of
+// the warnings that do not match, and the codes of those that do. The numbers argument holds the
+// table's numeric columns.
 func splitWarnings(
 	r *engine.ImportRecord, numbers map[string]int, matches func(reasons.Warning) bool,
 ) (texts []string, codes, matched []reasons.Warning) {
@@ -69,8 +70,8 @@ func mergeNotes(old, later validate.Notes) validate.Notes {
 	return all
 }
 
-// confirmStoredWarnings clears the stored warnings about jumps that match a jump confirmed in
-// review.
+// confirmStoredWarnings clears stored warnings about a jump in the scale of a column's values, if
+// the given review confirms the same jump.
 func confirmStoredWarnings(tx *table.Tx, review *validate.Review) {
 	for _, r := range tx.Imports() {
 		if len(r.Warnings) == 0 {
@@ -232,9 +233,10 @@ func newCorrections(tx *table.Tx) corrections {
 	return k
 }
 
-// observe records a replaced row in the block at place. A correction is credited to the warning of
-// the row's own import, or else to the newest matching warning, because that file may have replaced
-// rows of other imports.
+// observe records that a row in the given block was replaced. If this corrects a number, the
+// correction counts towards the warning of the row's own import. If that import has no matching
+// warning, it counts towards the newest matching warning, because the file that caused that warning
+// may have replaced rows of other imports.
 func (k *corrections) observe(place uint64, before, after schemas.Row) {
 	for name, at := range k.places {
 		if sameValue(before[at], after[at]) {

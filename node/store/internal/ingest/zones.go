@@ -13,8 +13,8 @@ import (
 // the table's zone. A new table therefore starts with the release's zone, and changes it only if a
 // user sets one explicitly.
 
-// servedZone returns the time zone of the first served release that derives hours or days from the
-// named table's timestamps. ok is false if there is no such release.
+// servedZone finds the first served release that derives hours or days from the named table's
+// timestamps, and returns its time zone. It returns false if there is no such release.
 func (im *Importer) servedZone(name string) (zone string, ok bool) {
 	if im.served == nil {
 		return "", false
@@ -31,10 +31,10 @@ func hasTimeParts(schema *schemas.Schema) bool {
 	return slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.Part != "" })
 }
 
-// withDefaultZone returns the schema to store for an empty table. If given has no time zone, it
-// gets the zone currently used for prediction requests. held is the table's current schema, or nil
-// for a new table. For a new table, a served release's zone also overrides UTC, which schema
-// inference writes by default.
+// withDefaultZone returns the schema to store for an empty table. If the given schema has no time
+// zone, it gets the zone that is currently used for prediction requests. The held argument is the
+// table's current schema, or nil for a new table. For a new table, a served release's zone also
+// replaces UTC, because schema inference writes UTC by default.
 func (im *Importer) withDefaultZone(held, given *schemas.Schema) *schemas.Schema {
 	switch named := given.Zone() != ""; {
 	case !hasTimeParts(given), named && (held != nil || !timezone.IsUTC(given.Zone())):

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Add inserts approximately n entries, replacing existing entries with the same keys. The callback
-// each must pass the entries to add in strictly increasing key order. After an error, the index and
-// its values must be discarded.
+// Add inserts entries, replacing existing entries with the same keys. The argument n is their
+// approximate number. The iterator function must yield the entries in strictly increasing key
+// order. After an error, the index and its values must be discarded.
 func (x *Index) Add(n int, each func(add func(Entry) error) error) error {
 	if n == 0 {
 		return nil
@@ -82,8 +82,8 @@ func (w *writer) add(e Entry) error {
 	return w.write(e)
 }
 
-// copyBelow copies the entries of the older runs whose keys are less than end, or all remaining
-// entries if end is nil.
+// copyBelow copies the entries of the older runs whose keys are less than the given key, or all
+// remaining entries if that key is nil.
 func (w *writer) copyBelow(end *Key) error {
 	for len(w.older) > 0 {
 		at, key := 0, KeyOf(w.older[0].left)

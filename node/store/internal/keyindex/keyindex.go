@@ -22,8 +22,8 @@ import (
 
 // Values is the key-value storage that holds an index.
 type Values interface {
-	// Get returns the named value, or nil if there is none. It may reuse the buffer room for the
-	// result. The caller may keep the result.
+	// Get returns the named value, or nil if there is none. It may reuse the given buffer (room)
+	// for the result. The caller may keep the result.
 	Get(room []byte, name string) ([]byte, error)
 	// Put stores a value. It may retain the slice.
 	Put(name string, value []byte) error
@@ -159,8 +159,8 @@ func (x *Index) Each(do func(Entry) error) (err error) {
 	return nil
 }
 
-// search returns the index of the first element of b whose key is at least key. Each element has
-// size bytes.
+// search returns the index of the first element of b whose key is at least the given key. The size
+// argument is the length of an element in bytes.
 func search(b []byte, size int, key Key) int {
 	return sort.Search(len(b)/size, func(i int) bool { return KeyOf(b[i*size:]).compare(key) >= 0 })
 }

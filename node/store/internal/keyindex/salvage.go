@@ -23,8 +23,8 @@ type Loss struct {
 	Gaps    []Gap
 }
 
-// IsWhole reports whether the named index is intact. names must list the stored values whose names
-// start with name.
+// IsWhole reports whether the named index is intact. The names argument must list all stored values
+// whose names start with the index's name.
 func IsWhole(values Values, name string, names []string) bool {
 	x, err := Open(values, name)
 	if err != nil || len(x.runs) == 0 && len(runsAmong(name, names)) > 0 {
@@ -38,8 +38,9 @@ func IsWhole(values Values, name string, names []string) bool {
 	return x.Each(func(Entry) error { return nil }) == nil
 }
 
-// Salvage calls do for each entry in the readable pages of the named index, newest run first, and
-// then removes the index. names must list the stored values whose names start with name.
+// Salvage calls the given function for each entry in the readable pages of the named index, newest
+// run first, and then removes the index. The names argument must list all stored values whose names
+// start with the index's name.
 func Salvage(values Values, name string, names []string, do func(Entry) error) (Loss, error) {
 	x, err := Open(values, name)
 	listed := err == nil && len(x.runs) > 0
@@ -79,8 +80,8 @@ func Salvage(values Values, name string, names []string, do func(Entry) error) (
 	return loss, nil
 }
 
-// runsAmong reconstructs the list of runs, oldest first, from the page names in names. It assumes
-// that every page is full.
+// runsAmong reconstructs the list of runs, oldest first, from the names of the stored pages. It
+// assumes that every page is full.
 func runsAmong(name string, names []string) (runs []*run) {
 	entries := map[uint64]uint64{}
 	for _, one := range names {

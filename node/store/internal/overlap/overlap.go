@@ -2,11 +2,14 @@
 // have no keys. Equal rows alone are not evidence, because they are common in a table with only a
 // few categorical columns.
 //
-// It uses a statistical test instead. If a file and an import are independent samples of one
-// population, a row's duplicate is as likely to be any row on its own side as any row on the other.
-// Among the rows that occur exactly twice, the expected fraction with one copy on each side is
-// therefore known, and a much larger fraction indicates an overlap. If all rows are frequent, the
-// test uses row order, because long sequences of varied rows do not recur by chance.
+// It uses a statistical test instead. The file and an import are called the two sides of a
+// comparison. Consider the rows that occur exactly twice. If the sides are independent samples of
+// one population, the two copies are equally likely to be any two rows. The expected fraction of
+// such pairs with one copy on each side is therefore known, and a much larger fraction indicates an
+// overlap.
+//
+// If all rows are frequent, the test uses row order, because long sequences of varied rows do not
+// recur by chance.
 package overlap
 
 import (
@@ -55,7 +58,7 @@ func (f *Finder) Close() {
 const File = -1
 
 // Add adds the next row of the file or of an import. The first argument is File or the import's
-// index. ref is the reference by which Pairs reports the row.
+// index. The ref argument identifies the row in the results of Pairs.
 func (f *Finder) Add(of int, h Hash, ref uint64) error {
 	s, number := &f.sides[of+1], uint64(of+1)
 	s.rows++
@@ -100,7 +103,8 @@ func (f *Finder) Judge() ([]Verdict, error) {
 			Majority: t.equal >= min(n, m)/2}
 		luck, long := chance(t.across, t.within+rows[0].within, share), stretches[i+1]
 		v.Overlaps = luck < 1e-6 ||
-			v.Distinct && (luck < .01 || t.equal >= max(2, min(n, m)/2)) || // small inputs
+			// small inputs need less evidence
+			v.Distinct && (luck < .01 || t.equal >= max(2, min(n, m)/2)) ||
 			t.equal == n && n == m && t.values >= 8 || // same rows, reordered
 			long.across*(1-share) > 8*(long.within+stretches[0].within)*share
 		verdicts[i] = v
@@ -108,9 +112,11 @@ func (f *Finder) Judge() ([]Verdict, error) {
 	return verdicts, nil
 }
 
-// chance returns an upper bound on the probability of seeing this many or more pairs with one row
-// on each side (across), if each pair is of that kind with probability share. It uses the Chernoff
-// bound for the binomial distribution.
+// chance returns an upper bound on the probability that chance explains the duplicates. Of the
+// observed pairs of equal rows, across is the number with one row on each side, and within is the
+// number with both rows on one side. The share argument is the probability that a random pair is of
+// the first kind. The result bounds the probability of at least that many such pairs, using the
+// Chernoff bound for the binomial distribution.
 func chance(across, within, share float64) float64 {
 	all := across + within
 	if across <= share*all {
@@ -126,8 +132,9 @@ func chance(across, within, share float64) float64 {
 // tally counts distinct values by how often they occur in the file and in one import.
 type tally struct {
 	across float64 // values that occur exactly once on each side
-	// within counts values that occur twice on this side and not on the other. The file's tally
-	// ignores the other side, and each import's tally corrects for that.
+	// within counts the values that occur twice on this side and not on the other. The file's tally
+	// counts all values that occur twice in the file. Each import's tally therefore subtracts those
+	// that also occur in that import.
 	within   float64
 	repeated float64 // values that occur more than once on this side
 	values   float64 // values that occur on both sides
@@ -180,12 +187,13 @@ func sameValue(a, b *sorter.Record) bool {
 	return a[wordHash] == b[wordHash] && a[wordRest]>>32 == b[wordRest]>>32
 }
 
-// Pairs matches rows of the file with equal rows of the chosen imports, earlier imports first, and
-// calls do with the refs of each pair. Each row is in at most one pair. Among equal rows of the
-// file, those with lower refs are paired first.
+// Pairs matches rows of the file with equal rows of the chosen imports, earlier imports first. For
+// each pair, it calls the given function with the two references that were passed to Add. Each row
+// is in at most one pair. Among equal rows of the file, those with lower references are paired
+// first.
 //
 // It returns the number of imported rows that equal a row of the file but remain unpaired. It holds
-// the refs of one group of equal rows in memory at a time.
+// the references of one group of equal rows in memory at a time.
 func (f *Finder) Pairs(chosen []bool, do func(file, imported uint64) error) (left int, err error) {
 	var last sorter.Record
 	var waiting []uint64

@@ -5,7 +5,8 @@ import "math/bits"
 const (
 	stretch = 64 // window length in rows
 	// A window is informative if at least this many of its rows differ from the preceding row.
-	// There are about 2^57 ways to choose such rows.
+	// There are about 2^57 ways to place such rows in a window, so equal windows are unlikely to be
+	// a coincidence.
 	varied = 24
 	base   = 0x9e3779b97f4a7c15
 )
@@ -19,8 +20,9 @@ type window struct {
 	changes uint64 // one bit per row; set if it differs from the preceding row
 }
 
-// add advances the window by one row and returns the window's hash. telling is true for a quarter
-// of the informative windows. They are selected by hash, so every file selects the same windows.
+// add advances the window by one row and returns the window's hash. The second result is true if
+// the window should be compared, which holds for a quarter of the informative windows (see varied).
+// That quarter is selected by hash, so every file selects the same windows.
 func (w *window) add(row uint64) (hash uint64, telling bool) {
 	if w.n == 0 {
 		w.leaving = 1

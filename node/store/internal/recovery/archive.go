@@ -33,11 +33,11 @@ const (
 	frameSection = 'N' // the section's name and data
 	framePiece   = 'P'
 
-	sectionLatest = "latest" // see WriteArchive
+	sectionLatest = "latest" // names the table whose schema was set last
 )
 
-// WriteArchive writes the backups of several tables as one age-encrypted file. latest is the name
-// of the table whose schema was set most recently.
+// WriteArchive writes the backups of several tables as one age-encrypted file. The latest argument
+// is the name of the table whose schema was set most recently.
 func WriteArchive(
 	ctx context.Context, w io.Writer, lock seal.Lock, backups []*Backup, latest string,
 ) error {
@@ -93,7 +93,7 @@ func (p pieceWriter) Write(b []byte) (int, error) {
 type Archive struct {
 	in     *bufio.Reader
 	Names  []string  // names of the tables in the backup
-	Latest string    // see WriteArchive
+	Latest string    // the table whose schema was set most recently
 	single io.Reader // the plaintext, if this is a single-table backup
 }
 
@@ -167,7 +167,8 @@ func (b *Archive) readHead() error {
 	}
 }
 
-// Each calls read with the plaintext of each table in wanted. It consumes the whole backup.
+// Each calls the read callback with the plaintext of each wanted table. It consumes the whole
+// backup.
 func (b *Archive) Each(wanted []string, read func(name string, plain io.Reader) error) error {
 	if b.single != nil {
 		return read(b.Names[0], b.single)

@@ -27,7 +27,7 @@ const (
 	frameSchema = 'S'
 	frameValue  = 'V' // the value's name and data
 	frameImport = 'I'
-	frameBlock  = 'B' // place, hidden marks, and rows in the schema's row layout
+	frameBlock  = 'B' // Block.Place, which rows are hidden, and the encoded rows
 	frameEnd    = 'E'
 	maxFrame    = 64 << 20
 )

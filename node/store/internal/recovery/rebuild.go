@@ -12,9 +12,9 @@ import (
 )
 
 // Rebuild repairs a table whose file has damaged pages or damaged directory entries. It salvages
-// the readable data into a new file, runs RepairTable on that file, and passes its path to install,
-// which must replace the old file with it. live is the open table, or nil if the table could not be
-// opened.
+// the readable data into a new file and runs RepairTable on that file. It then passes the new
+// file's path to the install callback, which must replace the old file with it. The live argument
+// is the open table, or nil if the table could not be opened.
 func Rebuild(
 	ctx context.Context, dir string, cfg engine.Config, policy *table.Policy, live *table.Table,
 	r *Repair, dryRun bool, install func(path string) error,
@@ -82,9 +82,9 @@ func adoptSalvaged(ctx context.Context, t *table.Table, s *engine.Salvaged, r *R
 		return err
 	}
 	if (s.Incomplete || s.JournalDamaged) && table.KeyColumns(tx.Schema()) != nil {
-		r.Warnings = append(r.Warnings, "some row keys may have been lost. As after a restore, "+
-			"private jobs with a window will skip rows with new keys that arrive during one "+
-			"24-hour period; import the lost rows first")
+		r.Warnings = append(r.Warnings, "some row keys may have been lost. As after a restore, there "+
+			"will be one 24-hour period in which rows with new keys are excluded from private jobs with a "+
+			"window; import the lost rows first")
 		if err := tx.MarkKeysLost(); err != nil {
 			return err
 		}

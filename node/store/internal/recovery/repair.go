@@ -19,8 +19,8 @@ type Repair struct {
 	Mended   []string `json:"mended,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 	Failed   string   `json:"failed,omitempty"` // why the table was not repaired, and what to do
-	// Blocked describes damage outside the table that prevents it from accepting rows and that a
-	// repair cannot fix, and what to do about it.
+	// Blocked describes damage outside the table, and what to do about it. Such damage prevents the
+	// table from accepting rows, and a repair cannot fix it.
 	Blocked string `json:"blocked,omitempty"`
 }
 
@@ -35,7 +35,7 @@ type Loss struct {
 // Sound reports whether the table needed no repair.
 func (r *Repair) Sound() bool { return len(r.Lost)+len(r.Mended) == 0 && r.Failed == "" }
 
-// noteLost adds rows to the number of rows that an import has lost.
+// noteLost adds the given count to the number of rows that an import has lost.
 func (r *Repair) noteLost(of *engine.ImportRecord, rows int) {
 	id := of.Public().ID
 	i := slices.IndexFunc(r.Lost, func(l Loss) bool { return l.Import == id })
@@ -126,7 +126,8 @@ func repairIndexes(ctx context.Context, tx *table.Tx, r *Repair) error {
 	return err
 }
 
-// noteIndex adds a repaired index to the report, and adds warning if the index lost entries.
+// noteIndex adds a repaired index to the report. If the index lost entries, it also adds the given
+// warning.
 func (r *Repair) noteIndex(index *table.IndexRepair, warning string) {
 	r.noteRepaired(table.DescribeValue(index.Name))
 	if index.Lossy {

@@ -83,8 +83,8 @@ func (r *Restore) Read(name string, plain io.Reader) error {
 	return nil
 }
 
-// PassLedger passes the backup's ledger to the node's ledger, unless that is nil. Call it before
-// the restored rows become available for use.
+// PassLedger passes the backup's ledger to the node's ledger. It does nothing if the node's ledger
+// is nil. Call it before the restored rows become available for use.
 func (r *Restore) PassLedger(to Ledger) error {
 	if to == nil {
 		return nil
@@ -92,8 +92,8 @@ func (r *Restore) PassLedger(to Ledger) error {
 	return to.Inherit(r.ledger)
 }
 
-// Commit commits the restored data. emptied is the empty table that is being replaced, or nil. Row
-// keys known to emptied keep the day on which they were first seen.
+// Commit commits the restored data. The argument is the empty table that is being replaced, or nil.
+// Row keys that this table has seen keep the day on which they were first seen.
 func (r *Restore) Commit(emptied *table.Table) error {
 	if err := r.tx.KeepFirstSeen(emptied); err != nil {
 		return err
@@ -167,7 +167,7 @@ type streamReader struct {
 	feedbackRows int                    // rows of the current import that have a feedback key
 	rows         uint64                 // rows read so far, over all imports
 	batch        engine.Rows
-	row          schemas.Row // version 1 feedback row whose key frame comes next
+	row          schemas.Row // a version 1 feedback row, held until the next frame gives its key
 }
 
 // readTable reads one table stream, and stops right after its last frame.
@@ -330,7 +330,8 @@ func (re *streamReader) checkImport() error {
 		return fmt.Errorf("import %s has %d rows in the backup; expected %d", re.to.Import.File, re.got,
 			re.want)
 	case re.to.Import.Feedback && re.feedbackRows != re.got:
-		return fmt.Errorf("the backup has %d feedback rows, but %d prediction ids", re.got,
+		return fmt.Errorf("the backup has %d feedback rows, but %d prediction ids; expected one "+
+			"id per row", re.got,
 			re.feedbackRows)
 	case !re.to.Import.Feedback && re.feedbackRows > 0:
 		return fmt.Errorf("import %s contains prediction outcomes, but is not marked as feedback",

@@ -16,8 +16,8 @@ import (
 // those rows and their encryption keys, and then relaxes the tombstone to block only older rows.
 // The last two steps are idempotent, and OpenTables repeats them while an erasure is unfinished.
 
-// OrderErasure starts an erasure by storing the tombstone for a row owner. o must come from
-// FindOwner.
+// OrderErasure starts an erasure by storing the tombstone for a row owner. The argument must be a
+// result of FindOwner.
 func (n Node) OrderErasure(o *Owned) error {
 	if o.who == nil {
 		return errors.New("the row owner was not returned by FindOwner")
@@ -47,8 +47,9 @@ func (n Node) hideOrdered(ctx context.Context, orders forget.Tombstones) error {
 }
 
 // destroyOrdered destroys the rows of the given erasures. It rotates the encryption keys even of
-// tables with no such rows, because they may have had some that were replaced. If hidden is true,
-// all affected rows are already hidden, so other rows need not be tested.
+// tables that have no such rows, because an upsert may have replaced earlier rows of the erased
+// customers. The hidden argument is true if all affected rows are already hidden, so that other
+// rows need not be tested.
 func (n Node) destroyOrdered(ctx context.Context, orders forget.Tombstones, hidden bool) error {
 	err := n.withOrdered(ctx, orders, func(pass *table.RowPass, ordered table.Predicate) error {
 		_, err := pass.DestroyRows(func(row schemas.Row, m *engine.Meta) bool {
@@ -92,7 +93,8 @@ func (n Node) passOwned(ctx context.Context, f func(*table.RowPass) error) error
 var ErrNotErased = errors.New("this id was not erased on this node")
 
 // Lift relaxes the tombstone of an erased row owner so that new rows without a timestamp are
-// accepted. If earlier is true, all rows are accepted, including those from before the erasure.
+// accepted. If the earlier argument is true, all rows are accepted, including those from before the
+// erasure.
 func (n Node) Lift(id string, earlier bool) (*Tombstone, error) {
 	who, err := forget.Named(id)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 type Sweep struct {
 	Ran     time.Duration // how long the node has run since the last sweep
 	Destroy bool          // destroy the rows whose expiry is confirmed
-	Confirm bool          // the node owner confirms the clock and Keep: destroy all expired rows
+	Confirm bool          // destroy all expired rows: the node owner confirms clock and retention
 }
 
 // Expiry is the result of Expire for one table with a retention period.
@@ -38,8 +38,8 @@ type Expiry struct {
 }
 
 // Expire hides, unhides and destroys rows according to their age. It continues with the other
-// tables after an error. last is the result of the previous call, which must have returned. exists
-// reports whether the node has a table with the given name.
+// tables after an error. The last argument is the result of the previous call; calls must not
+// overlap. The exists callback reports whether the node has a table with the given name.
 func (n Node) Expire(
 	ctx context.Context, how Sweep, last []Expiry, exists func(name string) bool,
 ) ([]Expiry, error) {
@@ -68,8 +68,9 @@ func (n Node) Expire(
 	return all, errors.Join(failed, n.Policy.SaveExpiry(state))
 }
 
-// unknownKeepTable returns a name in Keep.Tables that matches no table and may be a misspelling
-// meant to give the swept table a longer retention period. It returns "" if there is none.
+// unknownKeepTable looks for a misspelt table name in Keep.Tables that may have been meant to give
+// this table a longer retention period. It returns such a name, which matches no table, or "" if
+// there is none.
 func unknownKeepTable(k *table.Keep, of string, exists func(string) bool) string {
 	if _, own := k.Tables[of]; own {
 		return ""
@@ -161,8 +162,8 @@ func (e *tableSweep) count(pass *table.RowPass) error {
 	})
 }
 
-// release updates the hold that delays suspiciously large deletions. It returns the cutoff before
-// which rows are destroyed now.
+// release updates the table's forget.Hold, which delays suspiciously large deletions. It returns
+// the time before which rows are to be destroyed now.
 func (e *tableSweep) release(cutoff int64) int64 {
 	if e.due == 0 || e.how.Confirm {
 		e.hold = (forget.Hold{})
@@ -206,14 +207,15 @@ func (e *tableSweep) why() string {
 		"choir data expire --yes"
 }
 
-// RecoverClock resets the confirmed time to the time of the oldest import, if the stored value was
-// lost. Starting from scratch would trust the machine's clock even if it had just jumped.
+// RecoverClock resets the confirmed time (see forget.Clock) to the time of the oldest import, if
+// the stored value was lost. Starting from scratch would trust the machine's clock even if it had
+// just jumped.
 func (n Node) RecoverClock() {
 	if !n.Policy.ClockLost() {
 		return
 	}
 	var oldest forget.Clock
-	tables, _ := n.open() // tables that failed to open cannot lose rows now
+	tables, _ := n.open() // skip tables that failed to open; no rows can be destroyed in them now
 	for _, t := range tables {
 		for _, i := range t.List() {
 			at := forget.Clock{}.Confirm(i.Time.Unix())

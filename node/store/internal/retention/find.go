@@ -33,14 +33,17 @@ type Owned struct {
 	// Predictions holds, per model, the owner's prediction inputs that are stored for feedback.
 	Predictions []OwnedRows `json:"predictions"`
 	Tombstone   *Tombstone  `json:"tombstone,omitempty"` // nil if the owner was never erased
-	// Releases lists, oldest first, the releases that were trained on this node since it received
-	// the rows. The node sets it, or sets ReleasesUnknown to the reason why it cannot.
+	// Releases lists, oldest first, the releases that this node helped to train after it received
+	// the rows. Package node fills in this field. If it cannot, it sets ReleasesUnknown to the
+	// reason.
 	Releases        []OwnedRelease `json:"releases,omitempty"`
 	ReleasesUnknown string         `json:"releases_unknown,omitempty"`
-	// DoubtfulReleases lists the releases that may have been trained on the rows, because they may
-	// be copies of models whose weights are not recorded in the audit log.
+	// DoubtfulReleases lists further releases that may have been trained on the rows. They may be
+	// copies of other models, which cannot be checked because those models' weights are not
+	// recorded in the audit log.
 	DoubtfulReleases []OwnedRelease `json:"doubtful_releases,omitempty"`
-	// Jobs lists the jobs for which the coordinators still keep round models trained on the rows.
+	// Jobs lists the jobs whose intermediate (per-round) models were trained on the rows and are
+	// still stored by the coordinators.
 	Jobs []string `json:"jobs,omitempty"`
 
 	who       forget.Person
@@ -79,7 +82,8 @@ type OwnedRow struct {
 	From    string      `json:"from"`           // file name, FeedbackID, or prediction id
 	Part    engine.Part `json:"part,omitempty"` // the row's split; empty for a prediction
 	Arrived time.Time   `json:"arrived"`
-	// the row is out of use, for example until it is destroyed
+	// Hidden is true if the row is stored but no longer used, for example while it awaits
+	// destruction.
 	Hidden bool `json:"hidden,omitempty"`
 	// Values maps each column to a number, string or boolean, a list of these, or nil for a missing
 	// value.
@@ -139,8 +143,9 @@ func collidingOwners(schema *schemas.Schema) []schemas.Column {
 		func(c schemas.Column) bool { return !forget.Collides(&c) })
 }
 
-// CheckOwners returns an error if schema has an owner column in which different owners may share a
-// hashed value, unless held, the table's current schema, already has that column. held may be nil.
+// CheckOwners returns an error if a schema has an owner column in which different owners may share
+// a hashed value. Such a column is allowed if the table's current schema (held), which may be nil,
+// already has it.
 func CheckOwners(schema, held *schemas.Schema) error {
 	var had []schemas.Column
 	if held != nil {
@@ -158,7 +163,7 @@ func CheckOwners(schema, held *schemas.Schema) error {
 }
 
 // FindOwner searches all tables for the rows of the owner with the given id, including hidden rows.
-// If values is true, the result includes the rows' values.
+// If the values argument is true, the result includes the rows' values.
 func (n Node) FindOwner(ctx context.Context, id string, values bool) (*Owned, error) {
 	who, err := forget.Named(id)
 	if err != nil {
@@ -225,8 +230,8 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 	})
 }
 
-// wants reports whether a row matches the search. It counts every row without an owner in
-// ownerless, so that the count does not depend on the id being searched for.
+// wants reports whether a row matches the search. It increments *ownerless for every row without an
+// owner, so that this count does not depend on the id being searched for.
 func (o *Owned) wants(owners forget.Owners, row schemas.Row, ownerless *int) bool {
 	if o.Nobody {
 		return owners.Lacks(row)
@@ -245,10 +250,10 @@ func (r *OwnedRows) describe(schema *schemas.Schema) *forget.Describer {
 	return d
 }
 
-// InPredictions returns a function that adds a row of a model's stored predictions to o.Predictions
-// if the row belongs to the owner. The function reports whether the row may reveal anything about
-// the owner. That is true of all rows if history columns group rows by a column other than the
-// owner.
+// InPredictions returns a function to call for each row of a model's stored predictions. If the row
+// belongs to the owner, the function adds it to o.Predictions. The function reports whether the row
+// may reveal anything about the owner. If history columns group rows by a column other than the
+// owner column, any row may do so.
 func (o *Owned) InPredictions(
 	model string, schema *schemas.Schema,
 ) func(id func() string, at time.Time, row schemas.Row) bool {

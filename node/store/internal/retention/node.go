@@ -41,8 +41,8 @@ func (n Node) open() (open []*table.Table, err error) {
 	return open, err
 }
 
-// Suspend hides the rows of the given row owners in all tables. Unless keep is true, it ends the
-// suspension of all other owners.
+// Suspend hides the rows of the given row owners in all tables. Unless the keep argument is true,
+// it also ends the suspension of all other owners.
 func (n Node) Suspend(ctx context.Context, ids []string, keep bool) (failed error) {
 	if err := n.Policy.Suspend(ids, keep); err != nil {
 		return err

@@ -10,9 +10,9 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// The schema of a table with Grow contains values that no user has reviewed, so the table also
-// records the schemas that users have set. declaredName is the name of that record. The record is
-// kept if Grow is turned off.
+// declaredName is the name under which a table stores its Declared record. A schema with Grow set
+// is extended automatically, and so contains values that no user has reviewed. The table therefore
+// also records the schemas that users have set. The record is kept if Grow is turned off.
 
 const declaredName = "declared schema"
 
@@ -63,9 +63,12 @@ func (d *Declared) Equal(other *Declared) bool {
 	return d == other || d != nil && other != nil && slices.Equal(d.Digests, other.Digests)
 }
 
-// Declares reports whether the node owner has effectively approved a job's schema for a table that
-// has grown. That is the case if the owner set that schema on the table, or if the job excludes no
-// row that fits the declared schema and needs no wider range of ids.
+// Declares reports whether the node owner has effectively approved a job's schema for a table whose
+// schema has grown automatically. There are two cases:
+//
+//   - The owner set that schema on the table.
+//   - The job's schema accepts every row that fits the declared schema, and needs no wider range of
+//     ids.
 func (t *Table) Declares(job *schemas.Schema) bool {
 	own, d := t.Schema(), t.Declared()
 	switch {
@@ -78,9 +81,9 @@ func (t *Table) Declares(job *schemas.Schema) bool {
 	return own.Grow && schemas.NewTerms(d.Schema, job).Keep() && !widensIDs(job, d.Schema)
 }
 
-// widensIDs reports whether a job's schema has a wider range than set for a required numeric id
-// column or label. A series of such jobs could count the rows in each range by which the table has
-// grown.
+// widensIDs reports whether a job's schema has a wider range than the declared schema (set) in a
+// numeric id column that is required or is the label. A series of such jobs could reveal how many
+// rows lie in each range by which the table has grown.
 func widensIDs(job, set *schemas.Schema) bool {
 	known := ColumnsByName(set)
 	return slices.ContainsFunc(job.Columns, func(c schemas.Column) bool {
@@ -109,7 +112,7 @@ func (t *Table) DeclaredSchema() *schemas.Schema {
 
 // wordsOf returns a table's schema without the categories that were added by growth.
 func (d *Declared) wordsOf(own *schemas.Schema) *schemas.Schema {
-	// cannot fail without rows
+	// ToShare cannot fail, because it is given no rows.
 	set, _ := infer.ToShare(own, d.Schema, func(func(schemas.Row)) error { return nil })
 	return set
 }
@@ -137,9 +140,9 @@ func (t *Table) SchemaToShare() (*schemas.Schema, error) {
 	return shared, nil
 }
 
-// WithoutDigests returns the schema without text encoder digests, which is how a table stores it.
-// In a table, the encoder's name is only a hint. With a digest, the column would accept a vector
-// instead of text.
+// WithoutDigests returns the schema without text encoder digests, which is how a table stores it. A
+// table treats the encoder's name only as a hint. If the digest were kept, the column would accept
+// a vector instead of text.
 func WithoutDigests(schema *schemas.Schema) *schemas.Schema {
 	if !engine.KeepsTexts(schema) {
 		return schema

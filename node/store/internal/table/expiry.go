@@ -66,7 +66,7 @@ type Moment struct {
 	Clock forget.Clock
 }
 
-// Moment reads the clocks. ran is how long the node has run since the last expiry check.
+// Moment reads the clocks. The argument is how long the node has run since the last expiry check.
 func (p *Policy) Moment(ran time.Duration) Moment {
 	k := p.keep.Load()
 	m := Moment{Keep: k, Reading: forget.Reading{Node: k.Now().Unix(), Machine: k.Machine().Unix(),
@@ -77,8 +77,8 @@ func (p *Policy) Moment(ran time.Duration) Moment {
 	return m
 }
 
-// Cutoffs returns two Unix times for a table. Rows older than hide are hidden, and rows older than
-// destroy may be destroyed.
+// Cutoffs returns two Unix times for a table. Rows older than the first are hidden, and rows older
+// than the second may be destroyed.
 func (m Moment) Cutoffs(table string) (hide, destroy int64) {
 	keep := m.Keep.of(table)
 	if keep == 0 {

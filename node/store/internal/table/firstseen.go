@@ -19,16 +19,17 @@ const (
 	// UnknownFirstSeen is the first-seen time of a key whose real first-seen time is unknown. It is
 	// earlier than the window of any job.
 	UnknownFirstSeen = 1
-	// catchUpName is the name of the value that holds the end of the catch-up period after a
-	// restore. During that period, new keys may be old keys that the backup lacks. The value is
-	// empty from the restore until the first new key, and missing if the table was never restored.
+	// catchUpName is the name under which a table stores the end of the catch-up period after a
+	// restore. During that period, a key that seems new may be an old key that the backup lacks.
+	// The value is missing if the table was never restored. It is empty from the restore until the
+	// first new key arrives.
 	catchUpName = engine.LocalPrefix + "keys/catch-up"
 	daySeconds  = 24 * 60 * 60
 )
 
-// FirstSeenOfNew returns the first-seen time for a key that is not in the index. After a restore,
-// the node owner reimports the rows that the backup lacks, so for one day new keys get
-// UnknownFirstSeen.
+// FirstSeenOfNew returns the first-seen time for a key that is not in the index. That is normally
+// now. After a restore, however, the node owner reimports the rows that the backup lacks, so for
+// one day new keys get UnknownFirstSeen.
 func (x *KeyIndex) FirstSeenOfNew(now int64) (int64, error) {
 	if x.unknownUntil == 0 {
 		until, err := x.tx.catchUpEnd(now)
@@ -56,8 +57,8 @@ func (tx *Tx) catchUpEnd(now int64) (int64, error) {
 	if len(b) == 8 {
 		return int64(binary.BigEndian.Uint64(b)), nil
 	}
-	tx.table.Log().Warn("rows with new keys may have been stored before the restore, so jobs with a "+
-		"window exclude rows with new keys that arrive in the next 24 hours; import the rows that the "+
+	tx.table.Log().Warn("jobs with a window will exclude rows with new keys that arrive in the next "+
+		"24 hours, because such rows may have been stored before the restore; import the rows that the "+
 		"backup lacks now", "table",
 		tx.Schema().Name)
 	until := now + daySeconds
@@ -70,8 +71,8 @@ func (tx *Tx) MarkKeysLost() error {
 	return errors.Join(tx.PutValue(catchUpName, nil), tx.PutValue(keyCoverageName, nil))
 }
 
-// KeepFirstSeen merges the key index of emptied, the table that a restore replaces, into the
-// restored index, so that keys keep their first-seen times. emptied may be nil. The transaction
+// KeepFirstSeen merges the key index of the empty table that a restore replaces into the restored
+// index, so that keys keep their first-seen times. That table (emptied) may be nil. The transaction
 // must hold the lock.
 func (tx *Tx) KeepFirstSeen(emptied *Table) error {
 	for _, name := range tx.Base().ValueNames(keyIndexName) {
@@ -91,8 +92,8 @@ func (tx *Tx) KeepFirstSeen(emptied *Table) error {
 	return nil
 }
 
-// mergeKeys adds the keys that only an earlier index has. A key with different first-seen days in
-// the two indexes gets UnknownFirstSeen.
+// mergeKeys adds to the current key index the keys that only an earlier index has. A key with
+// different first-seen days in the two indexes gets UnknownFirstSeen.
 func (tx *Tx) mergeKeys(values keyindex.Values) error {
 	earlier, err := keyindex.Open(values, keyIndexName)
 	if err != nil {

@@ -36,8 +36,8 @@ func (t *Table) NoteRefusal(ctx context.Context, kind importlog.Kind) error {
 	return t.SaveImportLog(ctx, func(*Tx) {})
 }
 
-// importLogFrom decodes the import log. If encoded is missing or invalid, it rebuilds the log from
-// the times of the imports.
+// importLogFrom decodes the import log. If the encoded log is missing or invalid, it rebuilds the
+// log from the times of the imports.
 func (t *Table) importLogFrom(encoded []byte, st *engine.State) (r importlog.Record) {
 	var err error
 	if encoded != nil {
@@ -72,7 +72,8 @@ func markOf(digest string) uint16 {
 	return uint16(mark)
 }
 
-// SaveImportLog calls note in a new transaction and commits the import log if it has changed.
+// SaveImportLog calls the given function in a new transaction, and commits the import log if it has
+// changed.
 func (t *Table) SaveImportLog(ctx context.Context, note func(*Tx)) error {
 	tx, err := t.Edit(ctx)
 	if err != nil {
@@ -87,8 +88,9 @@ func (t *Table) SaveImportLog(ctx context.Context, note func(*Tx)) error {
 	return tx.Commit()
 }
 
-// editImportLog applies edit to the import log, and writes the log if the edit or an unsaved
-// rejection changes it. The transaction must hold the edit lock.
+// editImportLog applies the edit callback to the import log. It writes the log if it differs from
+// the stored one, because of the edit or of a rejection that was not saved yet. The transaction
+// must hold the edit lock.
 func (tx *Tx) editImportLog(edit func(*importlog.Record)) {
 	old, _ := tx.Value(importLogName)
 	r := tx.table.importLogFrom(old, tx.Base())
@@ -111,8 +113,9 @@ func (tx *Tx) LogFile(digest string) {
 }
 
 // LogIdleFile records a file that changed no rows. If the file has rows and is identical to the
-// previous file, it is logged as rejected with ImportedBefore. The check uses the log because the
-// previous file may have left no import, if it only replaced rows or its rows have expired.
+// previous file, it is logged as rejected with ImportedBefore. The previous file is looked up in
+// the log rather than among the imports: a file leaves no import if it only replaced rows, or if
+// its rows have expired.
 func (tx *Tx) LogIdleFile(digest string, hasRows bool) {
 	tx.editImportLog(func(r *importlog.Record) {
 		if hasRows && r.Imported != 0 && r.Mark == markOf(digest) && !tx.IsDryRun() {

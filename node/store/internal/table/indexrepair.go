@@ -12,15 +12,16 @@ import (
 	"choir.example/node/store/internal/sorter"
 )
 
-// The source of an entry while an index is rebuilt. It is added to the entry's sequence number, so
-// that among entries with the same key, the one from a stored row sorts first.
+// These constants mark where an entry came from while an index is rebuilt. They are added to the
+// entry's sequence number, so that among entries with the same key, the one from a stored row sorts
+// first.
 const (
 	fromRow   = 0
 	fromIndex = 1 << 31
 )
 
 // salvageIndex adds the readable entries of a damaged index to a sorter, and removes the index. If
-// the index is intact, it is kept and ok is false.
+// the index is intact, salvageIndex keeps it and returns false.
 func (tx *Tx) salvageIndex(name string, to *sorter.Sorter) (_ keyindex.Loss, ok bool, _ error) {
 	names := tx.Base().ValueNames(name)
 	if keyindex.IsWhole(indexValues{tx}, name, names) {

@@ -14,9 +14,10 @@ import (
 )
 
 // For every key that the table has ever had, the key index records when the key was first seen and
-// which block received its row. Rows never move between blocks, so the table has a key only if that
-// block still contains it. Deleting, erasing and expiring rows therefore do not change the index,
-// and a key that returns keeps its first period. The index holds no other row values.
+// which block received its row. It holds no other row values. Rows never move between blocks, so a
+// row with the key exists only if that block still contains it. Deleting, erasing and expiring rows
+// therefore need not change the index. A key that is imported again keeps its original period (the
+// day on which it was first seen).
 const (
 	keyIndexName = "keys"
 	// keyCoverageName is the name of the value that holds a keyCoverage. The value is missing or
@@ -27,8 +28,8 @@ const (
 // keyCoverage describes which stored rows the key index covers.
 type keyCoverage struct {
 	Columns []string `json:"columns"` // the key columns
-	// Keyless is the place of the last block with rows that have no key because they predate the
-	// key columns. It is 0 if there is no such block.
+	// Keyless is the Block.Place of the last block that has rows without a key. Such rows predate
+	// the key columns. It is 0 if there is no such block.
 	Keyless uint64 `json:"keyless"`
 	// Copies is the number of stored rows that have the same key as an earlier row. Only the
 	// earliest is indexed.
@@ -57,8 +58,8 @@ func (v indexValues) Get(room []byte, name string) ([]byte, error) {
 func (v indexValues) Put(name string, b []byte) error { return v.tx.PutValue(name, b) }
 func (v indexValues) Remove(name string)              { v.tx.RemoveValue(name) }
 
-// KeyRecord returns a sorter record that sorts by key and then by row number n. a and b are its
-// payload.
+// KeyRecord returns a sorter record that sorts by key and then by row number n. The arguments a and
+// b are its payload.
 func KeyRecord(key keyindex.Key, n int, a, b uint64) sorter.Record {
 	return sorter.Record{key.High, uint64(key.Low)<<32 | uint64(n), a, b}
 }
@@ -83,7 +84,8 @@ func KeyColumns(schema *schemas.Schema) []string {
 	return schemas.NewKeys(schema).Columns()
 }
 
-// InvalidateKeyIndex marks the key index as stale if the schema next has different key columns.
+// InvalidateKeyIndex marks the key index as stale if the new schema (next) has different key
+// columns.
 func (tx *Tx) InvalidateKeyIndex(next *schemas.Schema) error {
 	if slices.Equal(KeyColumns(tx.Schema()), KeyColumns(next)) {
 		return nil
@@ -91,8 +93,9 @@ func (tx *Tx) InvalidateKeyIndex(next *schemas.Schema) error {
 	return tx.PutValue(keyCoverageName, nil)
 }
 
-// invalidateCopies marks the key index as stale if a destruction or repair may remove the indexed
-// row of a key and leave its unindexed duplicates. It ignores a damaged keyCoverage, which must not
+// invalidateCopies marks the key index as stale if the table has rows with duplicate keys and the
+// transaction destroys or repairs rows. Only one row per key is indexed, and the transaction may
+// remove that row but leave its duplicates. A damaged keyCoverage is ignored, because it must not
 // prevent rows from being destroyed.
 func (tx *Tx) invalidateCopies() error {
 	if !tx.Destroys() && !tx.Repairs() {
@@ -164,8 +167,8 @@ func (x *KeyIndex) indexStoredRows(ctx context.Context) error {
 	return x.tx.PutValue(keyCoverageName, cover)
 }
 
-// Note records that the block at place received a row with the given key. Find sees the entry only
-// after Flush.
+// Note records that the block with the given Block.Place received a row with the given key. Find
+// sees the entry only after Flush.
 func (x *KeyIndex) Note(key keyindex.Key, place uint64, first int64) error {
 	return x.fresh.Add(KeyRecord(key, x.fresh.Len(), place, uint64(first)))
 }
@@ -209,9 +212,9 @@ func (x *KeyIndex) Append(
 	return place, x.Note(key, place, m.FirstSeen)
 }
 
-// keyGapsName is the name of the value that lists the key ranges in which the index may have lost
-// the keys of removed rows. Without it, such a key would get a second first-seen day, and so a
-// second privacy budget. See KeyIndex.Find.
+// keyGapsName is the name under which a table stores its key gaps. A gap is a range of keys in
+// which a damaged index may have lost the keys of removed rows. Without this list, such a key would
+// get a second first-seen day, and so a second privacy budget. See KeyIndex.Find.
 const keyGapsName = "key gaps"
 
 func (tx *Tx) keyGaps() (gaps []keyindex.Gap, err error) {
