@@ -56,7 +56,7 @@ func (j *jobHistory) enterSets(r *GroupsFixed) error {
 	for i := range m.groups {
 		g := &m.groups[i]
 		if m.whole && !j.isWholeGroup(g.members) {
-			return fmt.Errorf("group %d does not match the job's fixed groups of nodes", i+1)
+			return fmt.Errorf("group %d does not match the job's fixed sets of nodes", i+1)
 		}
 		if len(r.Sets) > 0 {
 			g.sets = r.Sets[i]

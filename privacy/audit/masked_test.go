@@ -223,7 +223,7 @@ func TestForgedSecondSums(t *testing.T) {
 		{"skipped without a restore", func(s *tale) { uncharge(s); void(s).Skipped = true },
 			"no restore"},
 		{"a newcomer in a fixed group", func(s *tale) { nth[*GroupsFixed](s, 1).GroupOf[3] = 1 },
-			"does not match the job's fixed groups"},
+			"does not match the job's fixed sets"},
 	})
 	// If all of abcd survive, the group's threshold would still allow a second sum without d.
 	whole := func(s *tale) {

@@ -52,7 +52,7 @@ func gapsText(gaps string) string {
 }
 
 // LegacyDoneNote explains the weaker meaning of a "done" from a node in [Order.Unchecked].
-const LegacyDoneNote = `A "done" by the older rules means only that every table had a customer ` +
+const LegacyDoneNote = `A "done" by the older rules means only that every table had an owner ` +
 	`column. Rows without a customer id and a trainer's own data may remain. Upgrade the node and ` +
 	`the coordinators, then repeat the order with choir privacy erase --again ORDER --nodes NAME.`
 

@@ -65,12 +65,12 @@ func (l *layer) bounds(in []interval) interval {
 		n := float64(l.from[0].channels())
 		ends = []float64{a.low * n, a.high * n}
 	case "multiply":
-		ends = []float64{multiplyIntervals(a.low, b.low), multiplyIntervals(a.low, b.high),
-			multiplyIntervals(a.high, b.low), multiplyIntervals(a.high, b.high)}
+		ends = []float64{multiplyEndpoints(a.low, b.low), multiplyEndpoints(a.low, b.high),
+			multiplyEndpoints(a.high, b.low), multiplyEndpoints(a.high, b.high)}
 	case "scale":
 		for k, factor := range l.tensors[0] {
 			factor, shift := float64(factor), float64(l.tensors[1][k])
-			ends = append(ends, multiplyIntervals(a.low, factor)+shift, multiplyIntervals(a.high,
+			ends = append(ends, multiplyEndpoints(a.low, factor)+shift, multiplyEndpoints(a.high,
 				factor)+shift)
 		}
 	default:
@@ -79,9 +79,9 @@ func (l *layer) bounds(in []interval) interval {
 	return interval{slices.Min(ends), slices.Max(ends)}
 }
 
-// multiplyIntervals multiplies two interval endpoints. It treats 0 times infinity as 0, because the
+// multiplyEndpoints multiplies two interval endpoints. It treats 0 times infinity as 0, because the
 // values within an unbounded interval are still finite.
-func multiplyIntervals(a, b float64) float64 {
+func multiplyEndpoints(a, b float64) float64 {
 	if a == 0 || b == 0 {
 		return 0
 	}

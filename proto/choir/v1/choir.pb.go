@@ -13759,7 +13759,7 @@ type FixGroups struct {
 	// The 1-based group number of each node in the cohort, in order; 0 means no group.
 	GroupOf       []uint32      `protobuf:"varint,4,rep,packed,name=group_of,json=groupOf,proto3" json:"group_of,omitempty"`
 	Groups        []*GroupTerms `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty"`
-	Unit          int64         `protobuf:"varint,6,opt,name=unit,proto3" json:"unit,omitempty"` // the weight that one unit of a masked integer represents; a power of two
+	Unit          int64         `protobuf:"varint,6,opt,name=unit,proto3" json:"unit,omitempty"` // a power of two that no node's weight in the round exceeds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
