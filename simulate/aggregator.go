@@ -20,8 +20,8 @@ type aggregator interface {
 	// needsAllUpdates reports whether add needs all updates of a round at once.
 	needsAllUpdates() bool
 	// add returns the sum of a round's updates and their total size in bytes. It may consume the
-	// updates, and may choose the grid steps for the next round. The error may be
-	// secagg.ErrWrapped.
+	// updates, and may choose the step sizes of the next round's quantisation grid. The error may
+	// be secagg.ErrWrapped.
 	add(m *mathRound) (sum *fedavg.Sum, sent int64, err error)
 	// dropoutStep returns the protocol step at which a node drops out of a round, or "" if the node
 	// drops out at the start.
@@ -29,8 +29,8 @@ type aggregator interface {
 	// resolveGroups decides which of the updates that arrive on time are included in the sum.
 	// Samplers call it concurrently.
 	resolveGroups(m *participation) error
-	// roundRequirements returns the minimum cohort size and the number of attempts per round for
-	// fidelity system.
+	// roundRequirements returns the minimum cohort size and the number of attempts per round. They
+	// apply when the experiment runs real coordinators and nodes (fidelity: system).
 	roundRequirements() (minN, attempts int)
 	// formSets returns the fixed sets of nodes whose evaluations are summed together. It returns
 	// nil if evaluations may be summed over any nodes.
@@ -50,7 +50,8 @@ func (t *trial) setUpAggregator() error {
 
 func (t *trial) masks() mechanism.Masks { return mechanism.MasksOf(t.exp.Privacy) }
 
-// minGroupSize returns the minimum number of updates that the encoding can sum.
+// minGroupSize returns the minimum number of updates in a sum: the smallest allowed group with
+// secure aggregation, and 1 without.
 func (t *trial) minGroupSize() int {
 	if m := t.masks(); m.On {
 		return max(m.LeastSum(), secagg.MinGroup)
@@ -85,7 +86,8 @@ func (c plainAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, err error
 type secureAggregator struct {
 	*trial
 	mu sync.Mutex // guards keys
-	// by node name; generated only once, because the secrets are never used
+	// keys caches each node's public keys by node name. They can be reused in every round, because
+	// the simulation never computes masks from them.
 	keys map[string]secagg.Announcement
 }
 
@@ -94,7 +96,7 @@ const allNodes = ^secagg.Set(0)
 func (*secureAggregator) needsAllUpdates() bool { return true }
 
 func (c *secureAggregator) updateBytes() int64 {
-	// round 2, because round 1 may send counts instead of deltas
+	// Estimate from round 2, because round 1 may send counts instead of parameter deltas.
 	return updatecodec.Training(c.algorithm, 2).TypicalBytes()
 }
 
@@ -105,7 +107,7 @@ func (c *secureAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure
 	var members []secagg.Member
 	for i, u := range m.updates {
 		own := r
-		if !c.exp.Privacy.Protects() { // otherwise the weight is a noised count
+		if !c.exp.Privacy.Protects() { // in a private job, the weight is a noised count
 			own = r.SetCoarseWeight(u.Update)
 		}
 		h, err := own.NewPending(u.Update, c.nodeSeed(m.number, u.Node))

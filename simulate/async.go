@@ -54,8 +54,8 @@ type asyncTask struct {
 	version     int // version of the model that the node started from
 	arrivalTime float64
 	update      *fedavg.Update // nil before training, and if training failed
-	// trainer state after training; stored only on arrival, because a resumed run repeats the
-	// training
+	// state is the trainer's state after training. It is saved only when the update arrives,
+	// because a resumed run trains the unfinished tasks again.
 	state     []byte
 	err       error // training error; reported at the update's arrival time
 	saturated int   // number of update coordinates outside the quantisation range
@@ -82,8 +82,8 @@ func (f *asyncTask) before(g *asyncTask) int {
 	return cmp.Or(cmp.Compare(f.arrivalTime, g.arrivalTime), cmp.Compare(f.number, g.number))
 }
 
-// checkAsynchronous rejects settings that require synchronous rounds if the strategy is
-// asynchronous.
+// checkAsynchronous checks the settings of an experiment with an asynchronous strategy. It rejects
+// settings that work only with synchronous rounds.
 func (c *cohortSampler) checkAsynchronous() error {
 	t, s := c.trial, &c.trial.exp.Fleet
 	strategy, ok := t.algorithm.Strategy.(fedavg.Asynchronous)
@@ -92,16 +92,16 @@ func (c *cohortSampler) checkAsynchronous() error {
 	}
 	switch {
 	case t.result.Fidelity == System:
-		return errors.New("asynchronous strategies require fidelity math, because fidelity system runs " +
-			"synchronous rounds")
+		return errors.New("asynchronous strategies require the math fidelity, because the system " +
+			"fidelity runs only synchronous rounds")
 	case !s.modelsTime():
 		return setting.Errorf("fleet",
-			": asynchronous strategies require speed or bandwidth, because arrival times determine the "+
-				"order of updates")
+			": asynchronous strategies require the speed or bandwidth setting, because arrival times "+
+				"determine the order of updates")
 	case s.OverSelection != 0 || s.Deadline != 0 || s.Interval != 0 || s.Least != 0:
 		return setting.Errorf("fleet",
-			": over_selection, deadline, interval and least apply to synchronous rounds only; remove them "+
-				"to use an asynchronous strategy")
+			": the settings over_selection, deadline, interval and least apply to synchronous rounds "+
+				"only; remove them to use an asynchronous strategy")
 	case t.exp.Cohort.Draw == selectByNumPy:
 		return setting.Errorf("cohort.draw",
 			" %s applies to synchronous rounds only; use %s with an asynchronous strategy", selectByNumPy,

@@ -45,9 +45,9 @@ func (a *asyncEngine) receive(f *asyncTask) error {
 	return err
 }
 
-// fillBuffer lets the Byzantine nodes forge their updates, then applies the staleness discount to
-// each update that has arrived and adds it to the buffer. It returns the updates sorted by node
-// name. Updates from the same node stay in order of arrival.
+// fillBuffer first lets the Byzantine nodes forge their updates. It then scales down each received
+// update according to its staleness, and adds it to the buffer. It returns the updates sorted by
+// node name. Updates from the same node stay in order of arrival.
 func (a *asyncEngine) fillBuffer() (each []fedavg.Named, err error) {
 	t := a.trial
 	slices.SortStableFunc(a.arrived,
@@ -78,8 +78,8 @@ func (a *asyncEngine) fillBuffer() (each []fedavg.Named, err error) {
 	return each, nil
 }
 
-// checkBuffer rejects attacks that depend on other nodes' updates if the buffer holds only one
-// update.
+// checkBuffer rejects an attack that needs other nodes' updates when the buffer size is 1, because
+// the buffer then contains no other updates.
 func (t *trial) checkBuffer(buffer int) error {
 	name, alone := t.exp.Fleet.Liars.Attack, attack.Alone()
 	if name == "" || buffer > 1 || slices.Contains(alone, name) {

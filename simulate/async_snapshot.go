@@ -8,9 +8,9 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// asyncState is the part of a snapshot that is specific to asynchronous runs: the clock, the nodes
-// that are training, and the models that they started from. It omits updates that were computed
-// ahead of the clock, because a resumed run recomputes them bit for bit.
+// asyncState is the part of a snapshot that is specific to asynchronous runs: the virtual clock,
+// the nodes that are training, and the models that they started from. It omits updates that have
+// been computed but have not arrived yet, because a resumed run recomputes them bit for bit.
 type asyncState struct {
 	Clock     float64         `json:"clock"`
 	Started   uint64          `json:"begun"`

@@ -16,15 +16,17 @@ type Builtin struct {
 	Experiment
 	Expected           []Expected
 	Table, Row, Column string
-	// FollowsData is true if the CLI discards the experiment's settings when the user supplies
-	// other data, so that defaults are derived from that data.
+	// FollowsData is true if the experiment's settings are meant only for its own data set. If the
+	// user supplies other data, the CLI discards the settings and derives defaults from the new
+	// data.
 	FollowsData bool
 }
 
 // Expected is a reference result, either published in the experiment's source or measured with
 // another program.
 type Expected struct {
-	Metric string `json:"metric"` // accuracy, rounds_to, or claim for a statement without a number
+	// "accuracy", "rounds_to" (rounds to reach Level), or "claim" (text only)
+	Metric string `json:"metric"`
 	// Rounds lists the rounds over which the accuracy is averaged. If it is empty, the last round
 	// is used.
 	Rounds []int   `json:"rounds,omitempty"`
@@ -35,8 +37,8 @@ type Expected struct {
 	Text   string  `json:"text"`             // the complete statement in human-readable form
 }
 
-// MarshalJSON encodes e as a JSON object. For a claim it omits the value and source, because a
-// value of 0 would look like a result.
+// MarshalJSON encodes e as a JSON object. For a text-only claim, it omits the value and source,
+// because a value of 0 would look like a result.
 func (e Expected) MarshalJSON() ([]byte, error) {
 	type plain Expected
 	if e.Metric != claimMetric {
@@ -74,8 +76,8 @@ func BuiltinNamed(name string) (Builtin, bool) {
 	return all[i], true
 }
 
-// Found returns the value of e's metric in r. ok is false if the run was too short, if it never
-// reached the accuracy of rounds_to, or if e is a claim.
+// Found returns the value that the run r achieved for the expected metric. ok is false if the run
+// was too short, if it never reached the target accuracy (Level), or if e is a text-only claim.
 func (e Expected) Found(r *Result) (value float64, ok bool) {
 	if e.Metric == roundsToMetric {
 		for _, m := range r.Series {

@@ -49,9 +49,10 @@ func bankingBuiltins() []Builtin {
 	}}
 }
 
-// reddiBuiltins returns experiments that compare server optimisers under label skew. The published
-// results are for other tasks, so only the ranking of the optimisers, and its dependence on the two
-// learning rates, should match.
+// reddiBuiltins returns experiments that compare server optimisers under label skew (Reddi et al.
+// 2021). The paper's results are for other tasks, so the accuracies are not comparable. Only the
+// ranking of the optimisers should match, and how it depends on the client and server learning
+// rates.
 func reddiBuiltins() (all []Builtin) {
 	servers := []fedavg.StrategySettings{
 		{Name: "fedavg", ServerRate: 1}, {Name: "fedavgm", Momentum: .9},
@@ -63,8 +64,8 @@ func reddiBuiltins() (all []Builtin) {
 		data         string
 		architecture model.Architecture
 		alpha, rate  float64
-		// FedAvgM's server learning rate. With momentum 0.9, its steps grow to ten times those of
-		// FedAvg.
+		// This is the server learning rate for FedAvgM (FedAvg with server momentum). With a
+		// momentum of 0.9, its steps grow to ten times the size of FedAvg's.
 		momentum float64
 	}{
 		{"fmnist", "Fashion-MNIST, Dirichlet 0.1", "fashion-mnist", model.Architecture{Name: "mlp"}, .1,

@@ -59,7 +59,8 @@ func fedproxBuiltins() (all []Builtin) {
 					b.Expected = []Expected{expectMean(found/100, []int{60, 70, 80, 90, 100},
 						"numpy, separately generated data, seeds 0 to 2")}
 				} else {
-					b.Expected = []Expected{expectClaim("no stragglers, for comparison with the other rows")}
+					b.Expected = []Expected{expectClaim("this run has no stragglers; compare it with the " +
+						"runs that do")}
 				}
 				all = append(all, b)
 			}

@@ -47,7 +47,8 @@ func niidBuiltins() (all []Builtin) {
 	for _, row := range niidPublished {
 		from := "Li 2022"
 		if row.partition.Labels == 1 {
-			// Accuracy stays at chance level until a random round, or for the whole run.
+			// With one label per node, accuracy stays at chance level for an unpredictable number
+			// of rounds, or for the whole run.
 			from += "; this setting is unstable across seeds"
 		}
 		for i, s := range strategies {

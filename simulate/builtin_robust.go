@@ -39,8 +39,9 @@ func robustName(s fedavg.RobustSettings) string {
 }
 
 // robustAttacks returns the columns of the results table: an honest fleet, and attacks by four
-// Byzantine nodes. ALIE uses the deviation from its paper's experiments, which have more Byzantine
-// nodes. Sign-flip is scaled so that four Byzantine nodes outweigh sixteen honest nodes.
+// Byzantine nodes. ALIE uses the same number of standard deviations as the experiments in its
+// paper, although those have more Byzantine nodes. Sign-flip is scaled so that four Byzantine nodes
+// outweigh sixteen honest nodes.
 func robustAttacks() []attack.Settings {
 	const byzantine = 4
 	return []attack.Settings{

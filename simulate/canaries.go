@@ -62,9 +62,10 @@ func AuditCanaries(
 	return r, err
 }
 
-// canarySet returns a training set that contains about half of the canaries, and reports which
-// ones. Each canary has its own feature. The feature is so large that the canary's gradient is
-// clipped and changes almost nothing but that feature's weight.
+// canarySet returns a training set that contains about half of the canary examples, and reports
+// which ones it contains. Each canary has one non-zero feature, which no other example uses. The
+// feature's value is so large that the canary's gradient is clipped, and changes almost nothing but
+// that feature's weight.
 func canarySet(canaries int, seed uint64) (set datasets.Set, has []bool) {
 	const others = 200 // number of all-zero examples of the other class
 	set = datasets.Set{X: make([]float32, others*canaries), Y: make([]float32, others),

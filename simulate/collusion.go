@@ -9,10 +9,12 @@ import (
 	"choir.example/fedavg"
 )
 
-// collusion lets the Byzantine nodes see all other updates of a round in fidelity system. They wait
-// until every node whose update will be counted has computed it. After an interruption, some
-// updates may already have been counted and their nodes do not train again, so those updates are
-// read from store.
+// collusion lets the Byzantine nodes see all other updates of a round when the experiment runs real
+// nodes (fidelity: system). The Byzantine nodes wait until all the expected nodes have computed
+// their updates.
+//
+// In a resumed run, some updates may have been counted before the interruption. Their nodes do not
+// train again, so those updates are read from the update store.
 type collusion struct {
 	trial    *trial
 	round    int
@@ -22,8 +24,8 @@ type collusion struct {
 
 	mu       sync.Mutex // guards the fields below
 	computed map[string]*fedavg.Update
-	steps    []int32 // grid steps of the adaptive codec
-	hasSteps bool    // whether steps is known; a resumed run gets it from the first node that trains
+	steps    []int32 // step sizes of the round's adaptive quantisation grid
+	hasSteps bool    // whether the steps field is set; after a resume, the first node to train sets it
 	err      error   // why forging failed; final once done is closed
 }
 
@@ -41,8 +43,8 @@ func (t *trial) newCollusion(m *participation) *collusion {
 	return c
 }
 
-// restore loads the updates that were saved in kept before an interruption. New updates are also
-// saved in kept.
+// restore loads the updates that were saved in the given store before an interruption. New updates
+// are saved in the same store.
 func (c *collusion) restore(kept *updateStore) {
 	c.store = kept
 	if err := kept.prune(c.round); err != nil {
@@ -76,8 +78,8 @@ func (c *collusion) add(
 		c.finish(err)
 	case c.computed[node] == nil:
 		c.record(node, u.Clone())
-	// the update was restored, and forging was waiting for steps; otherwise it may already be
-	// forged
+	// The node's update was restored from the store, and the attack was waiting only for the grid
+	// steps. In any other case, the attack may already have forged the restored update.
 	case waited:
 		c.record(node, c.computed[node])
 	}

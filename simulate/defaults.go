@@ -35,7 +35,8 @@ func (x *Experiment) infersArchitecture() bool {
 
 // applyDefaults writes the defaults into the trial's experiment. An experiment that needs no
 // defaults is left unchanged, because snapshots and run directories identify an experiment by its
-// settings. That identity ignores "personalise: true", so this default is always written.
+// settings. The default "personalise: true" is an exception and is always written, because it does
+// not affect how an experiment is identified.
 func (t *trial) applyDefaults() (err error) {
 	x := t.exp
 	var schema *schemas.Schema

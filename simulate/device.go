@@ -16,8 +16,9 @@ type device struct {
 	zoneOffset             float64 // hours ahead of time zone 0
 }
 
-// drawDevice draws a node's device at random. It draws every random number whether or not a setting
-// uses it, so that one setting does not change the effect of another.
+// drawDevice chooses a node's speed, bandwidth and time zone at random. It always draws the same
+// random numbers, even those that no setting uses, so that changing one setting does not affect the
+// others.
 func (s *FleetSettings) drawDevice(seed uint64, name string) (d device) {
 	rng := rand.New(rand.NewPCG(seeds.Derive("choir/device/v1", seed, name, 0), 0))
 	speed, bandwidth := math.Exp(s.Speed.Spread*rng.NormFloat64()),
@@ -34,7 +35,8 @@ func (s *FleetSettings) drawDevice(seed uint64, name string) (d device) {
 	return d
 }
 
-// speedFactor returns the factor of the speed class that x, a number between 0 and 1, selects.
+// speedFactor picks a speed class using x, a random number between 0 and 1, and returns the speed
+// factor of that class. It returns 1 if x falls in no class.
 func (s *FleetSettings) speedFactor(x float64) float64 {
 	for _, c := range s.Speed.Classes {
 		if x -= c.Share; x < 0 {
@@ -60,8 +62,8 @@ func (d device) transferSeconds(load payloadSize) float64 {
 // payloadSize is the size of the model and of the update, in bytes.
 type payloadSize struct{ down, up int64 }
 
-// available reports whether a node can participate at the given time. clock is in seconds since the
-// first midnight in time zone 0.
+// available reports whether a node can participate at the given time. The clock argument is in
+// seconds since the first midnight in time zone 0.
 func (s AvailabilitySettings) available(seed uint64, name string, d device, clock float64) bool {
 	if s.alwaysAvailable() {
 		return true
@@ -75,7 +77,8 @@ func (s AvailabilitySettings) available(seed uint64, name string, d device, cloc
 	return drawUniform("choir/there/v1", seed, name, uint64(hour)) < share
 }
 
-// drawUniform draws a number in [0, 1) for one purpose.
+// drawUniform returns a deterministic pseudorandom number in [0, 1). The domain argument names its
+// purpose, so that different purposes get independent numbers.
 func drawUniform(domain string, seed uint64, name string, number uint64) float64 {
 	return float64(seeds.Derive(domain, seed, name, number)>>11) / (1 << 53)
 }

@@ -71,16 +71,16 @@ func (e *savedDivergence) Is(target error) bool {
 	return target == model.ErrDiverged || e.Server && target == fedavg.ErrServerDiverged
 }
 
-// failedStep records a round in which the coordinators could not produce a model. It is saved to a
-// file because coordinators abandon such a round, and do not report the reason again when the run
-// is resumed.
+// failedStep records a round in which the coordinators could not produce a model. Coordinators
+// abandon such a round, and do not report the reason again when the run is resumed. The record is
+// therefore saved to a file.
 type failedStep struct {
 	Round int             `json:"round"`
 	Why   savedDivergence `json:"why"`
 }
 
-// saveFailedStep saves the error of a server step that diverged. If saving fails and the run is
-// interrupted at that moment, the run has to be restarted from scratch.
+// saveFailedStep saves the error of a server step that diverged. It ignores write errors: at worst,
+// a run that is interrupted immediately afterwards has to be restarted from scratch.
 func (s *runDir) saveFailedStep(round int, err error) {
 	if s.testbed == "" || !errors.Is(err, model.ErrDiverged) {
 		return

@@ -41,16 +41,16 @@ type Validation struct {
 // bestRoundState tracks the validation results and the best round of a trial. It is saved in
 // snapshots.
 type bestRoundState struct {
-	// Curve has one point for each round so far. A job would measure the last point only in the
-	// next round, so that point is not used for decisions yet.
+	// Curve has one validation result for each round so far. The last result is not used for
+	// decisions yet, because a real job would obtain it only in the next round.
 	Curve  []stopping.Point `json:"curve"`
 	Best   stopping.Point   `json:"best"`
-	Worse  uint32           `json:"worse"` // evaluated rounds since Best
+	Worse  uint32           `json:"worse"` // number of evaluated rounds since the best round
 	Models struct {
 		Best, Last []float32
 	} `json:"models"`
-	// Blind is true if, under secure aggregation, no fixed set reported an evaluation for the last
-	// point of Curve.
+	// Blind is true if the last point of Curve has no evaluation. This happens under secure
+	// aggregation when no fixed set reported one.
 	Blind bool `json:"blind,omitempty"`
 }
 
@@ -100,8 +100,8 @@ func (t *trial) setUpValidator() (err error) {
 	return err
 }
 
-// validate evaluates params, the model from round made, on the nodes that participate in the given
-// later round.
+// validate evaluates a model on the validation examples of a later round's nodes. The params
+// argument is the model, made is the round that produced it, and round is the later round.
 func (t *trial) validate(
 	ctx context.Context, made uint64, params []float32, round int,
 ) (_ stopping.Point, blind bool, err error) {

@@ -58,7 +58,7 @@ func (t *trial) evaluate(ctx context.Context, round int, params []float32) (Meas
 	if scores := model.Scores(out, classes); scores != nil && set.Targets == 1 &&
 		t.data.LabelKind() != schemas.Numeric {
 		if auc, err := model.AUC(scores, set.Y); err == nil {
-			// AUC is undefined if a class is missing.
+			// If the test set lacks one of the classes, the AUC is undefined and stays nil.
 			m.AUC = &auc
 		}
 	}
@@ -105,7 +105,8 @@ func (t *trial) finalMetrics(ctx context.Context) (map[string]float64, error) {
 	task.LeaveOut(out, task.RuledOut(evalTask, t.data.TestHas))
 	values, err := evalTask.Score(out, set.Y)
 	if err != nil || p.Err() != nil {
-		// non-finite outputs are ignored here, because earlier rounds have reported them
+		// Ignore a scoring error caused by non-finite outputs, which earlier rounds have already
+		// reported.
 		return nil, p.Err()
 	}
 	all := map[string]float64{}
@@ -140,9 +141,9 @@ func meanOverOwners(evalTask task.Task, out, y []float32, owners []int32) (mean 
 	return float64(sum) / float64(n) / 1e6, n > 0
 }
 
-// atChanceLevel reports whether the last evaluated model is no better than predicting the class
-// frequencies. For a recommender, the baseline is the most popular items, unless that baseline is
-// already perfect.
+// atChanceLevel reports whether the last evaluated model is no better than a baseline. A
+// classifier's baseline predicts the class frequencies. A recommender's baseline recommends the
+// most popular items; if that baseline is already perfect, atChanceLevel returns false.
 func (t *trial) atChanceLevel(metrics map[string]float64) bool {
 	if hits, recommends := metrics["hr@10"]; recommends {
 		const rounding = 1e-6 // precision of the metrics

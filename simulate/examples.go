@@ -10,7 +10,7 @@ import (
 )
 
 // appendExamples appends a node's examples to x and y, after applying the node's feature distortion
-// and any poisoning. part names the split, such as "train".
+// and any poisoning. The part argument names the split, such as "train".
 func (t *trial) appendExamples(
 	part string, node int, examples []int32, x, y []float32,
 ) ([]float32, []float32) {
@@ -62,7 +62,8 @@ func (t *trial) distortTest(p partition.Partitioner) error {
 	}
 	if t.data.Tables != nil || t.data.Train.Targets != 1 {
 		return setting.Errorf("partition",
-			": this kind of partition modifies feature values, so it cannot be used with ids")
+			": this kind of partition modifies feature values, so it cannot be used with a data set whose "+
+				"inputs are ids")
 	}
 	d := *t.data
 	d.Test.X = slices.Clone(d.Test.X)

@@ -34,8 +34,8 @@ type Experiment struct {
 	// Named strings, numbers and booleans that are passed to the trainer, as in a job.
 	Settings map[string]any `json:"settings,omitempty" yaml:"settings"`
 
-	// Maximum number of rounds. The default is 20, or a job's default if the experiment uses a
-	// job's default settings.
+	// Maximum number of rounds. The default is 20. If the experiment takes its default settings
+	// from those of a job, it also uses the job's default number of rounds.
 	Rounds    int       `json:"rounds,omitempty" yaml:"rounds" usual:"20"`
 	StopEarly StopEarly `json:"stop_early,omitzero" yaml:"stop_early"`
 	// Which round's model is the result: last (the default) or best.
@@ -45,9 +45,9 @@ type Experiment struct {
 	Evaluation EvaluationSettings `json:"evaluation" yaml:"evaluation"`
 	// one run per seed; the default is seed 0 only
 	Seeds []uint64 `json:"seeds,omitempty" yaml:"seeds"`
-	// Whether nodes personalise the final model on their own rows, which adds the served_… metrics.
-	// The default is the same as in a job. In a private experiment, true simulates node owners who
-	// have opted in.
+	// Whether nodes personalise the final model on their own rows, which adds metrics whose names
+	// start with served_. The default is the same as in a job. In a private experiment, setting it
+	// to true simulates node owners who have opted in to personalisation.
 	Personalise *bool `json:"personalise,omitempty" yaml:"personalise"`
 
 	// Own holds custom components that replace those named in the settings. It can only be set from
@@ -72,9 +72,9 @@ type CohortSettings struct {
 	// Fraction of the fleet per round; at least one node is always selected. The default is the
 	// whole fleet.
 	Share float64 `json:"share,omitempty" yaml:"share" usual:"the whole fleet (for McMahan's C = 0, one node per round, use cohort: {nodes: 1})"`
-	// How nodes are sampled. With seed (the default), they are derived from the run's seed, as in a
-	// real federation. With numpy, they are sampled as in the FedProx and LEAF code, which selects
-	// the same nodes for every seed.
+	// How nodes are sampled. With "seed" (the default), the sample depends on the run's seed, as in
+	// a real federation. With "numpy", nodes are sampled as in the FedProx and LEAF code, which
+	// selects the same nodes for every seed.
 	Draw string `json:"draw,omitempty" yaml:"draw"`
 }
 

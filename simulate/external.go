@@ -32,7 +32,7 @@ type trainerPool struct {
 	programs      []*trainer.Program
 	settings      []byte // the experiment's trainer settings as JSON; nil if there are none
 
-	statesLost bool // see rejectStates
+	statesLost bool // true if the run was resumed without the nodes' trainer states
 
 	evaluated []trainermetrics.Metric // metrics from the last evaluation
 	mu        sync.Mutex              // guards the fields below
@@ -165,8 +165,8 @@ func (t *trial) initialParams() []float32 {
 // serverIndex represents the server in functions that take a node index.
 const serverIndex = -1
 
-// withSession opens a session on the trainer process p with the given parameters and node, and
-// passes it to use.
+// withSession opens a session on the trainer process p for the given model parameters and node, and
+// passes the session to the use callback.
 func (t *trial) withSession(
 	p *trainer.Program, params []float32, node int, round uint64, use func(*trainer.Session) error,
 ) error {
@@ -247,8 +247,8 @@ func (t *trial) evaluateTrainerData(
 	return Measured{Accuracy: sum.Accuracy(), Loss: sum.MeanLoss()}, nil
 }
 
-// lacksCorrectCounts reports whether there were evaluations, but the trainer never reported a
-// correct prediction.
+// lacksCorrectCounts reports whether the accuracy is 0 in every evaluation, which suggests that the
+// trainer does not count its correct predictions. It returns false if there were no evaluations.
 func lacksCorrectCounts(series []Measurement) bool {
 	return len(series) > 0 &&
 		!slices.ContainsFunc(series, func(m Measurement) bool { return m.Accuracy > 0 })

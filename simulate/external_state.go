@@ -14,7 +14,8 @@ import (
 
 // nodeStates maps node indices to the state that a trainer keeps between rounds, such as personal
 // tensors and a Flower client's state, in the trainer's own encoding. Values are replaced, never
-// modified in place. In fidelity system, the nodes store this state themselves.
+// modified in place. When the experiment runs real nodes (fidelity: system), the nodes store this
+// state themselves.
 type nodeStates map[int][]byte
 
 // stateOf returns a node's state, or nil if it has none.
@@ -34,8 +35,8 @@ func (p *trainerPool) storeState(node int, state []byte) {
 	p.states[node] = state
 }
 
-// snapshot returns the states for a snapshot. It returns nil if there is no trainer, or if the run
-// was resumed without them.
+// snapshot returns the nodes' trainer states for a snapshot. It returns nil if there is no trainer,
+// or if the run was resumed without these states.
 func (p *trainerPool) snapshot() nodeStates {
 	if p == nil || p.statesLost {
 		return nil
@@ -59,8 +60,9 @@ func (p *trainerPool) restore(states nodeStates) {
 	}
 }
 
-// rejectStates makes any training that produces state fail with the error why. Whether a trainer
-// keeps state only becomes known when it trains, and a stateless trainer can safely continue.
+// rejectStates is called when a run is resumed without the nodes' trainer states. From then on, any
+// training that produces state fails with the given error. The run does not fail at once, because a
+// stateless trainer can safely continue, and only training shows whether a trainer keeps state.
 func (p *trainerPool) rejectStates(why error) {
 	p.statesLost = true
 	for _, program := range p.programs {
@@ -68,13 +70,13 @@ func (p *trainerPool) rejectStates(why error) {
 	}
 }
 
-// statesMarker is the name of an empty file in testbedDir. Its presence indicates that the run's
-// nodes save trainer state, so they can repeat an interrupted training from the state that preceded
-// it.
+// statesMarker is the name of an empty file in testbedDir. If the file exists, the run's nodes save
+// their trainer state. After an interruption, they can then train again from the last saved state.
 const statesMarker = "trainer-states"
 
-// checkRunDir writes statesMarker to a new run directory in fidelity system. If a resumed directory
-// has no marker, it makes stateful trainers fail.
+// checkRunDir writes the statesMarker file to a new run directory, if the experiment runs real
+// nodes (fidelity: system). If a resumed run's directory lacks that file, the trainer states were
+// not saved, so checkRunDir makes stateful trainers fail.
 func (p *trainerPool) checkRunDir(dir *runDir) error {
 	if p == nil || dir.testbed == "" {
 		return nil

@@ -14,8 +14,8 @@ import (
 // A masked job sums evaluations only over complete, fixed sets of nodes. An experiment forms these
 // sets at its start, like a job in which all nodes participate in the statistics round.
 
-// formSets divides all nodes into fixed sets. validates reports which nodes have validation
-// examples.
+// formSets divides all nodes into fixed sets. The validates argument maps each node's name to
+// whether the node has validation examples.
 func (c *secureAggregator) formSets(validates map[string]bool) (sets [][]string, _ error) {
 	var nodes []*secagg.Announcement
 	for name, has := range validates {
@@ -40,9 +40,9 @@ func (c *secureAggregator) formSets(validates map[string]bool) (sets [][]string,
 
 func (plainAggregator) formSets(map[string]bool) ([][]string, error) { return nil, nil }
 
-// withholdPartialSets clears the evaluations of nodes whose fixed set is incomplete, and returns
-// the losses of the complete sets. blind is true if no set is complete. If sets is nil, it changes
-// nothing.
+// withholdPartialSets clears the evaluations of nodes whose fixed set is incomplete, which means
+// that a member has no evaluation. It returns the losses of the complete sets; the blind result is
+// true if there are none. If the sets argument is nil, it changes nothing.
 func withholdPartialSets(
 	sets [][]string, nodes []participant, each []model.Evaluation,
 ) (losses map[string]stopping.SetLoss, blind bool) {
@@ -71,8 +71,9 @@ func withholdPartialSets(
 	return losses, len(losses) == 0
 }
 
-// sampleSets samples n nodes in the same way as a job with fixed sets. If whole sets do not add up
-// to n, it fills the cohort with individual nodes, whereas a job would invite another set.
+// sampleSets samples n of the available nodes by selecting whole fixed sets, as a job does. If
+// whole sets do not add up to exactly n nodes, it fills the cohort with individual nodes, whereas a
+// job would invite one more set.
 func sampleSets(sets [][]string, seed uint64, there []string, n int) []string {
 	free := slices.Sorted(slices.Values(there))
 	cohort := jobspec.Sets{Fixed: sets, MinSize: secagg.MinGroup}.Sample(seed, free, n, n)
@@ -94,8 +95,9 @@ func (t *trial) fixedSets() [][]string {
 	return t.validator.fixed
 }
 
-// groupsAreSets reports whether the groups of a masked round are the fixed sets. This is the case
-// if the round sums counts without differential privacy.
+// groupsAreSets reports whether each secure aggregation group of a round is exactly one fixed set.
+// This is the case if the round is masked, its updates are counts rather than parameter deltas, and
+// there is no differential privacy.
 func (t *trial) groupsAreSets(round int) bool {
 	return t.masks().On && !t.exp.Privacy.Protects() &&
 		updatecodec.Training(t.algorithm, uint64(round)).Tally != nil

@@ -14,12 +14,12 @@ import (
 // finish all their work instantly.
 type FleetSettings struct {
 	// Fraction of a cohort that drops out of a round and never responds. With secure aggregation,
-	// each of these nodes drops out at a random one of the round's five steps.
+	// each of these nodes drops out at one of the round's five steps, chosen at random.
 	Dropout float64 `json:"dropout,omitempty" yaml:"dropout"`
 	// Fraction of a cohort that does not finish all local epochs.
 	Stragglers float64 `json:"stragglers,omitempty" yaml:"stragglers"`
-	// Accept stragglers' updates with the epochs that they finished. Otherwise, their updates are
-	// discarded as late.
+	// Accept a straggler's update even though it has finished only some of its epochs. Otherwise,
+	// such updates are discarded as late.
 	Partial bool `json:"partial,omitempty" yaml:"partial"`
 
 	// Additional nodes to sample, as a fraction of the cohort. The updates that arrive first are
@@ -68,9 +68,9 @@ type BandwidthSettings struct {
 	Latency float64 `json:"latency,omitempty" yaml:"latency"` // seconds, each way
 }
 
-// AvailabilitySettings describe when nodes can participate. For each hour, each node is available
-// at random, with one probability by day and another by night. Night is from 22:00 to 06:00 in the
-// node's time zone.
+// AvailabilitySettings describe when nodes can participate. Whether a node is available is decided
+// at random for each hour, with one probability for the day and another for the night. Night is
+// from 22:00 to 06:00 in the node's time zone.
 type AvailabilitySettings struct {
 	// Fraction of nodes that are available in each hour of their local day.
 	Day float64 `json:"day,omitempty" yaml:"day"`
@@ -105,7 +105,8 @@ func (s *FleetSettings) check() error {
 			shares)
 	case s.Speed.Examples == 0 && (s.Speed.Spread != 0 || s.Speed.Classes != nil):
 		return setting.Errorf("fleet.speed.spread",
-			" and classes have no effect unless examples is set to a typical node's examples per second")
+			" and classes have no effect unless fleet.speed.examples is set; set it to the examples per "+
+				"second of a typical node")
 	case s.Bandwidth.Down == 0 && s.Bandwidth.Up == 0 && s.Bandwidth.Spread != 0:
 		return setting.Errorf("fleet.bandwidth.spread",
 			" has no effect unless up or down is set to a typical node's bytes per second")

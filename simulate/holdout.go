@@ -10,8 +10,9 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// reserveExamples removes examples from the nodes' training data: unlabelled or labelled examples
-// for the server, and a holdout on each node for evaluating personal models.
+// reserveExamples removes examples from the nodes' training data for two purposes. The server gets
+// the unlabelled or labelled examples that it needs, and each node holds out examples for
+// evaluating personal models.
 func (t *trial) reserveExamples() error {
 	if err := t.reservePublic(); err != nil {
 		return err
@@ -51,8 +52,8 @@ func (t *trial) reservePublic() error {
 	return nil
 }
 
-// reserveRoot gives the server the trusted labelled examples (the root data set) that its robust
-// rule needs.
+// reserveRoot gives the server trusted, labelled examples (the root data set), if the robust
+// aggregation rule needs them.
 func (t *trial) reserveRoot() (err error) {
 	if !t.algorithm.Trusts() {
 		return nil
@@ -66,8 +67,9 @@ func (t *trial) reserveRoot() (err error) {
 	return err
 }
 
-// takeExamples removes n random examples from the nodes and returns them. If a node would have none
-// left, it returns an error that mentions the setting's path and value.
+// takeExamples removes n random examples from the nodes and returns them. It returns an error if a
+// node would have no examples left. The path and value arguments name the responsible setting in
+// that error.
 func (t *trial) takeExamples(n int, domain, path string, value any) (examples []int32, err error) {
 	taken := randomMask(t.data.Train.Len(), n, seeds.Derive(domain, t.cfg.Seed, "", 0))
 	var nodes [][]int32
@@ -104,12 +106,12 @@ func (t *trial) holdOut() error {
 			" is %v; expected a fraction of each node's examples, at least 0 and below 1", p.Holdout)
 	case p.Epochs < 0 || p.Epochs > 0 && p.Holdout == 0:
 		return setting.Errorf("evaluation.personal.epochs",
-			" is %d and holdout is %v; epochs cannot be negative, and require a holdout above 0 to "+
-				"measure their effect",
+			" is %d and holdout is %v; epochs must not be negative, and fine-tuning requires a holdout "+
+				"above 0 to measure its effect",
 			p.Epochs, p.Holdout)
 	case p.Holdout > 0 && t.result.Fidelity != Math:
 		return setting.Errorf("evaluation.personal",
-			" cannot be measured in fidelity %s; use fidelity math", t.result.Fidelity)
+			" cannot be measured with the %s fidelity; use the math fidelity", t.result.Fidelity)
 	case p.Holdout == 0:
 		return nil
 	}
@@ -122,7 +124,7 @@ func (t *trial) holdOut() error {
 	return nil
 }
 
-// splitRandom splits part into n random examples and the rest.
+// splitRandom splits a node's example indices into n random ones and the rest.
 func splitRandom(part []int32, n int, seed uint64) (taken, rest []int32) {
 	for k, mine := range randomMask(len(part), n, seed) {
 		if mine {

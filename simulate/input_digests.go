@@ -82,8 +82,8 @@ func writeDataset(w io.Writer, d *dataset.Dataset) error {
 }
 
 // recordInputs records the input digests in the result, and refuses to resume a run that started
-// with different inputs. A run that started without digests does not get any later, because the
-// inputs of its earlier rounds are unknown.
+// with different inputs. If a run was started without digests, none are recorded when it is
+// resumed, because the inputs of its earlier rounds are unknown.
 func (t *trial) recordInputs() error {
 	now, err := t.inputDigests()
 	if err != nil {

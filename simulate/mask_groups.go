@@ -32,7 +32,8 @@ func (plainAggregator) dropoutStep(uint64, string) string       { return "" }
 func (plainAggregator) resolveGroups(*participation) error      { return nil }
 func (plainAggregator) roundRequirements() (minN, attempts int) { return 1, 1 }
 
-// dropoutStep picks one of the five steps uniformly at random.
+// dropoutStep picks one of the five steps of a masked round uniformly at random. It returns "" for
+// the first step.
 func (*secureAggregator) dropoutStep(seed uint64, name string) string {
 	if i := int(5 * drawUniform("choir/leaves/v1", seed, name, 0)); i < len(stepsAfterKeys) {
 		return stepsAfterKeys[i]
@@ -40,9 +41,9 @@ func (*secureAggregator) dropoutStep(seed uint64, name string) string {
 	return ""
 }
 
-// resolveGroups counts a group if at least its threshold of members stay until the end of the
-// round. The group's sum then also includes the updates of members that drop out after the input
-// step.
+// resolveGroups decides which secure aggregation groups can be unmasked. A group qualifies if at
+// least a threshold number of its members stay until the end of the round. Its sum then also
+// includes the updates of members that drop out after sending their masked input.
 func (c *secureAggregator) resolveGroups(m *participation) error {
 	nodes := m.trainingNodes()
 	roster, err := c.formGroups(m.number, membersOf(nodes))
@@ -85,9 +86,10 @@ func (b *testbed) Leaves(name string, round uint64, step string) bool {
 	return !b.isOver(int(round)) && b.round(int(round)).sampled[name].dropoutStep == step
 }
 
-// roundRequirements allows a round to be retried after an interruption, in which nodes lose their
-// secrets. The high minimum cohort size forces a retry where the round could otherwise continue
-// with only some of its groups.
+// roundRequirements allows many attempts per round, because nodes lose their secrets when a run is
+// interrupted and the round must then be retried. It also sets a high minimum cohort size.
+// Otherwise, an interrupted round could continue with only some of its groups instead of being
+// retried.
 func (c *secureAggregator) roundRequirements() (minN, attempts int) {
 	const interruptions = 100 // maximum per round
 	if len(c.expectedUpdates) > 0 {
@@ -96,8 +98,8 @@ func (c *secureAggregator) roundRequirements() (minN, attempts int) {
 	return max(minN, c.minGroupSize()), interruptions
 }
 
-// checkMatches returns an error if the federation's round had a different outcome from the one that
-// the experiment sampled.
+// checkMatches returns an error if the real federation's round (r) counted different numbers of
+// groups or updates than the experiment had planned for that round.
 func (m *participation) checkMatches(r *choirv1.RoundStatus) error {
 	groups, counted, updates := r.Masking.GetGroups(), 0, int(r.Accepted)
 	if len(groups) > 0 {

@@ -16,7 +16,7 @@ import (
 type nodeOutcome int
 
 const (
-	outcomeOnTime  nodeOutcome = iota // the update is aggregated, unless secure aggregation loses it
+	outcomeOnTime  nodeOutcome = iota // the update is aggregated, unless it is lost in a masked round
 	outcomeDropped                    // the node never responds
 	outcomeLate                       // the update, if any, arrives after the round has ended
 )
@@ -26,7 +26,8 @@ type sampledNode struct {
 	participant
 	nodeOutcome
 	sends bool // true if the node sends an update, even a late one
-	// step after keys at which the node drops out of a masked round; "" if it stays
+	// dropoutStep is the step of a masked round at which the node drops out, after it has sent its
+	// keys. It is "" if the node does not drop out at such a step.
 	dropoutStep string
 	arrivalTime float64 // seconds after the round started
 	lastRound   int     // last round in which the node was sampled and received the model; 0 if none
@@ -50,7 +51,8 @@ func (m *participation) counted() []participant {
 	return slices.DeleteFunc(m.trainingNodes(), func(p participant) bool { return p.lost })
 }
 
-// trainingNodes is like counted, but includes the nodes whose updates are lost in a masked round.
+// trainingNodes is like counted, but also includes the nodes whose updates are lost in a masked
+// round, for example because their group cannot be unmasked.
 func (m *participation) trainingNodes() (ps []participant) {
 	if m.skipReason != "" {
 		return nil
@@ -116,14 +118,15 @@ func (c *cohortSampler) check() error {
 	switch epochs := t.algorithm.Local.Epochs; {
 	case s.Partial && s.Stragglers > 0 && epochs < 2:
 		return setting.Errorf("fleet.stragglers",
-			" with partial run fewer epochs than other nodes, so local.epochs must be at least 2, got %d",
+			" is set with fleet.partial, so stragglers run fewer epochs than other nodes; local.epochs "+
+				"must be at least 2, got %d",
 			epochs)
 	case s.Least > t.cohortSize:
 		return setting.Errorf("fleet.least", " is %d; expected at most %d, the cohort size", s.Least,
 			t.cohortSize)
 	case wanted > len(t.parts):
 		return setting.Errorf("fleet.over_selection",
-			" is %v, which would sample %d of %d nodes; expected at most %.4g",
+			" is %v, which would sample %d nodes from a fleet of %d; expected at most %.4g",
 			s.OverSelection, wanted, len(t.parts),
 			float64(len(t.parts))/float64(t.cohortSize)-1)
 	}
@@ -135,7 +138,7 @@ func (c *cohortSampler) check() error {
 	}
 	if fastest := c.minResponseSeconds(); s.Deadline > 0 && fastest > s.Deadline {
 		return setting.Errorf("fleet.deadline",
-			" is %v seconds, but even the fastest node takes %.4g; increase the deadline",
+			" is %v seconds, but even the fastest node takes %.4g seconds; increase the deadline",
 			s.Deadline, fastest)
 	}
 	maxN := c.maxUpdates(wanted)
@@ -239,11 +242,11 @@ func (c *cohortSampler) available(clock float64) []string {
 	return names
 }
 
-// candidates returns the nodes from which a real federation should sample the cohort. If the
-// experiment samples differently from a federation, the result contains only the nodes that the
-// experiment sampled.
+// candidates returns the nodes from which a real federation should sample the round's cohort.
+// Normally these are all available nodes. If a federation would choose a different cohort than the
+// experiment did, only the experiment's cohort is returned, which forces the same choice.
 func (c *cohortSampler) candidates(m *participation) (names []string) {
-	// a federation would form different sets
+	// A real federation would form different fixed sets, and therefore sample different nodes.
 	sets := c.trial.fixedSets() != nil || c.trial.groupsAreSets(1)
 	if _, same := c.selector.(seedSelector); same && !sets {
 		return c.available(m.begin)

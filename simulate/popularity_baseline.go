@@ -7,8 +7,8 @@ import (
 )
 
 // popularHitRate returns the HR@10 of recommending the most frequent training labels. Like a
-// recommender, it excludes the items that each test example's owner already has. has lists those
-// items and may be nil.
+// recommender, it excludes the items that each test example's owner already has. The last argument
+// lists those items, and may be nil.
 func popularHitRate(train, test []float32, has [][]int32) float64 {
 	counts := map[int32]int{}
 	for _, y := range train {

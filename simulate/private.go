@@ -15,8 +15,9 @@ type PrivacySpent struct {
 	EpsilonPLD      float64 `json:"epsilon_pld"` // from the privacy loss distribution (PLD) accountant
 	Delta           float64 `json:"delta"`
 	NoiseMultiplier float64 `json:"noise_multiplier"`
-	// Alone is the RDP epsilon that holds even if no peer is honest. It is set only with shared
-	// noise, for which Epsilon and EpsilonPLD assume honest peers.
+	// Alone is the RDP epsilon that holds even if no other node is honest. It is set only if the
+	// nodes share the noise, so that each adds only a part of it. Epsilon and EpsilonPLD then
+	// assume that the other nodes honestly add their parts.
 	Alone float64 `json:"epsilon_without_honest_peers,omitempty"`
 }
 
@@ -39,7 +40,7 @@ func (t *trial) planPrivacy() (err error) {
 		return err
 	}
 	if t.exp.Privacy.User != "" && (t.data.TrainRows == nil || t.result.Fidelity == System) {
-		return setting.Errorf("privacy.user", " requires tabular data and fidelity math")
+		return setting.Errorf("privacy.user", " requires tabular data and the math fidelity")
 	}
 	t.privacy = &dpSGD{trial: t}
 	return protect.CheckSchema(t.exp.Privacy, t.data.Schema)
@@ -112,7 +113,8 @@ func (t *dpSGD) runStatisticsRound() error {
 			e = protect.NoiseRowStats(p, schema, t.rowsOf(node), t.noiseSource(node))
 		}
 		if err := e.CheckEnough(p, 0); err != nil {
-			return setting.Errorf("privacy", ": %s: %w; use fewer nodes or a higher rate", t.names[node],
+			return setting.Errorf("privacy", ": %s: %w; use fewer nodes or a higher sample_rate",
+				t.names[node],
 				err)
 		}
 		t.entries = append(t.entries, e)

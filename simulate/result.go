@@ -7,8 +7,8 @@ type Result struct {
 	Name     string   `json:"name"`
 	Seed     uint64   `json:"seed"`
 	Fidelity Fidelity `json:"fidelity"`
-	// Rounds is the number of completed rounds. This field and all later fields exclude a round
-	// that diverged.
+	// Rounds is the number of completed rounds. A round that diverged is not counted here, or in
+	// any of the fields below.
 	Rounds          int            `json:"rounds"`
 	Seconds         float64        `json:"seconds"`
 	SecondsPerRound float64        `json:"seconds_per_round"`
@@ -26,7 +26,8 @@ type Result struct {
 	// Diverged describes which round diverged and why. It is empty if the run did not diverge.
 	Diverged string `json:"diverged,omitempty"`
 
-	// Chance is true if Final is no better than predicting the class frequencies.
+	// Chance is true if the final model is no better than a baseline that predicts the class
+	// frequencies.
 	Chance bool `json:"chance,omitempty"`
 
 	// Figures holds the task's metrics for the final model on the test set, by name.

@@ -15,15 +15,15 @@ type roundState struct {
 	collusion *collusion // nil if no Byzantine node participates
 
 	expected []string // nodes whose updates will be counted, sorted by name
-	// computed marks the expected nodes that have computed their update, or that sent it before the
-	// run was interrupted.
+	// computed is true for each expected node that has computed its update, or had already sent it
+	// before the run was interrupted.
 	computed map[string]bool
 	failed   map[string]error // errors of expected nodes that failed to compute their update
 }
 
 // failure returns the reason why the round produces no model, or nil if no failure is known yet. It
-// reports the first failing node in name order, and only once all earlier nodes have an update, so
-// the result does not depend on timing.
+// reports the first failed node in name order. To keep the result independent of timing, it reports
+// that node only once all nodes that sort before it have computed their updates.
 func (c *roundState) failure() error {
 	if len(c.failed) == 0 {
 		return nil
@@ -60,8 +60,8 @@ func waitForEnd(ctx context.Context) (*fedavg.Update, error) {
 	return nil, ctx.Err()
 }
 
-// failRoundOnError wraps forge so that an error from it fails the round. It returns nil if forge is
-// nil, as it is for an honest node.
+// failRoundOnError wraps the function that forges a Byzantine node's update, so that an error from
+// it fails the round. An honest node has no such function (nil), and the result is then nil too.
 func (b *testbed) failRoundOnError(
 	c *roundState, forge func(ctx context.Context) (*fedavg.Update, error),
 ) func(ctx context.Context) (*fedavg.Update, error) {

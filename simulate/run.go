@@ -57,24 +57,25 @@ type RunConfig struct {
 	// the first round. It may be nil.
 	Stage func(what string)
 
-	Coordinators int          // number of coordinators in fidelity system; 0 means 1
+	Coordinators int          // number of coordinators with the System fidelity; 0 means 1
 	Log          *slog.Logger // logger for coordinators and nodes; nil discards their logs
 	// Now is the wall clock for the certificates of coordinators and nodes. It must be safe for
 	// concurrent use. If it is nil, time.Now is used.
 	Now func() time.Time
 
-	// Dir is the directory in which fidelity system stores its coordinators and nodes. It must be
-	// new or empty, or contain the same run, which is then resumed whether or not Start is set. Any
-	// other content is an error. Dir contains keys, so its files are readable only by their owner.
-	// The caller removes it after the run. If Dir is "", the run uses a temporary directory and
-	// removes it afterwards.
+	// Dir is the directory in which a run with the System fidelity stores its coordinators and
+	// nodes. It must be new or empty, or contain the same run. In the last case, the run is resumed
+	// even if Start is nil. Any other content is an error.
+	//
+	// Dir contains keys, so its files are readable only by their owner. The caller removes it after
+	// the run. If Dir is "", the run uses a temporary directory and removes it afterwards.
 	Dir string
 
-	// Start is the snapshot to resume from. If it is nil, the run starts with the first round. In
-	// fidelity system, Dir must contain the run's coordinators and nodes.
+	// Start is the snapshot to resume from. If it is nil, the run starts with the first round. To
+	// resume with the System fidelity, Dir must contain the run's coordinators and nodes.
 	Start *Snapshot
 	// Keep receives a snapshot after each round except the last. The snapshot is valid only until
-	// Keep returns. Keep may be nil. In fidelity system, it is called only if Dir is set.
+	// Keep returns. Keep may be nil. With the System fidelity, it is called only if Dir is set.
 	Keep func(*Snapshot) error
 }
 

@@ -14,8 +14,8 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// runDir describes where a run in fidelity system stores its coordinators, its nodes, and the other
-// state needed to resume it.
+// runDir describes where a run with the System fidelity stores its coordinators, its nodes, and the
+// other state needed to resume it.
 type runDir struct {
 	federation string // directory of coordinators and nodes
 	testbed    string // directory of computed and sent updates; empty if the run is not persisted

@@ -16,8 +16,9 @@ type selector interface {
 	// cohort samples n of the available nodes, which are given in index order.
 	cohort(round int, seed uint64, there []string, n int) []string
 
-	// stragglers samples a fraction of the cohort as stragglers. cohort is given in sampling order.
-	// Each straggler finishes between 1 and epochs-1 epochs, or 0 if there is only one epoch.
+	// stragglers samples a fraction of the cohort as stragglers. The cohort must be in the order in
+	// which it was sampled. Each straggler finishes between 1 and epochs-1 epochs, or 0 if there is
+	// only one epoch.
 	stragglers(round int, seed uint64, cohort []string, share float64, epochs int) []straggler
 
 	// minStragglers returns the minimum number of stragglers in a cohort of n nodes.
@@ -70,7 +71,8 @@ func (seedSelector) stragglers(
 
 func (seedSelector) minStragglers(share float64, n int) int { return int(share * float64(n)) }
 
-// sampleShare samples a fraction of the names. Each value of use has an independent random stream.
+// sampleShare samples a fraction of the names. The first argument names the purpose of the sample;
+// each purpose has an independent random stream.
 func sampleShare(use string, round int, seed uint64, names []string, share float64) []string {
 	seed = seeds.Derive("choir/fleet/v1", seed, use, uint64(round))
 	n := shareOf(share, len(names), seed)

@@ -31,8 +31,8 @@ type sentLog struct {
 	err    error // first write error
 }
 
-// openSentLog loads the entries for rounds later than after, and opens the file for appending. If
-// path is empty, the log is kept in memory only.
+// openSentLog loads the entries of all rounds after the given round, and opens the file for
+// appending. If path is empty, the log is kept in memory only.
 func openSentLog(path string, after int) (*sentLog, error) {
 	l := &sentLog{rounds: map[int]map[string]sentUpdate{}}
 	if path == "" {
@@ -102,8 +102,8 @@ func (l *sentLog) nodes(round int) map[string]bool {
 	return all
 }
 
-// finishRound returns the total bytes and saturated coordinates of a finished round's counted
-// updates, and removes the round from memory.
+// finishRound returns two totals for a finished round's counted updates: their size in bytes, and
+// the number of coordinates outside the quantisation range. It then removes the round from memory.
 func (l *sentLog) finishRound(round int, counted []participant) (sent, saturated int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -72,8 +72,9 @@ func (t *trial) addServedMetrics(ctx context.Context, r *Result) error {
 	return err
 }
 
-// rowsOfNodes returns each node's validation and test rows, or nil if the partition does not
-// determine them. An extra entry at the end holds the rows of owners that have no training rows.
+// rowsOfNodes returns each node's validation and test rows, or nil if the partition does not assign
+// these rows to nodes. Each result has an extra entry at the end, for the rows whose owners have no
+// training rows.
 func (t *trial) rowsOfNodes() (validation, test [][]schemas.Row) {
 	d := t.data
 	by, isColumn := t.partitioner.(partition.Column)

@@ -5,9 +5,12 @@ import (
 	"choir.example/model"
 )
 
-// startFromShadow sets the parameters that a round's nodes start from: the shadow model if there is
-// one, and otherwise the global model. If the round will end with a model diff, it also returns
-// those parameters as a model file.
+// startFromShadow sets the parameters that a round's nodes start from. It uses the shadow model if
+// there is one, and otherwise the global model. The shadow model is an approximation of the global
+// model that nodes keep up to date by downloading small diffs.
+//
+// If the round will produce such a diff, startFromShadow also returns the starting parameters as a
+// model file.
 func (e *syncEngine) startFromShadow(m *mathRound) (file []byte, err error) {
 	if m.start = e.shadow; m.start == nil {
 		m.start = e.global
@@ -19,8 +22,9 @@ func (e *syncEngine) startFromShadow(m *mathRound) (file []byte, err error) {
 	return e.trial.roundFile(m.start)
 }
 
-// updateShadow moves the shadow model, given as the file that the round started from, towards the
-// new global model, as the leader does. It records the size of the diff.
+// updateShadow moves the shadow model (the approximation that nodes train from) towards the new
+// global model, as the leader does, and records the size of the resulting diff. The file argument
+// is the model file that the round started from.
 func (e *syncEngine) updateShadow(round int, file []byte) error {
 	t := e.trial
 	e.shadow = nil
@@ -61,9 +65,9 @@ func (t *trial) roundFile(params []float32) ([]byte, error) {
 	return m.Encode()
 }
 
-// diffSizes maps each round to the size in bytes of the model diff that it produced with the
-// adaptive codec. 0 means that nodes downloaded the whole model. Rounds that produced no model have
-// no entry.
+// diffSizes maps each round to the size in bytes of the diff from the previous model to that
+// round's model. It is used with adaptive compression. 0 means that there is no diff, so nodes
+// download the whole model. Rounds that produced no model have no entry.
 type diffSizes map[int]int64
 
 func (d diffSizes) at(round int) (bytes int64, changed bool) {
@@ -81,8 +85,8 @@ func (t *trial) recordDiffSize(round int, bytes int64) {
 	t.diffSizes[round] = bytes
 }
 
-// recordSampled sets lastRound for each sampled node, and records that the node was sampled in this
-// round.
+// recordSampled stores in each sampled node's lastRound field the previous round in which the node
+// was sampled. It then records the current round as the node's latest.
 func (c *cohortSampler) recordSampled(m *participation) {
 	if m.number == 1 {
 		c.lastSampled = map[int]int{}
@@ -93,9 +97,10 @@ func (c *cohortSampler) recordSampled(m *participation) {
 	}
 }
 
-// downloadBytes returns the number of bytes that a node downloads in a round, given that it last
-// received the model in round before (0 if never). The node downloads the strategy's state, plus
-// either the diffs since that round or the whole model, whichever is smaller.
+// downloadBytes returns the number of bytes that a node downloads in a round. The before argument
+// is the round in which the node last received the model, or 0 if it never has. The node always
+// downloads the strategy's state. It also downloads either the diffs since that earlier round or
+// the whole model, whichever is smaller.
 func (c *cohortSampler) downloadBytes(
 	before, round int, difference func(round int) (int64, bool),
 ) int64 {
@@ -108,7 +113,7 @@ func (c *cohortSampler) downloadBytes(
 	if !a.Adaptive {
 		return down
 	}
-	whole = min(whole, down) // a tree model reserves space that is not sent
+	whole = min(whole, down) // a tree model's unused parameters are not sent
 	sum, links := int64(0), 0
 	for r := before; r < round; r++ {
 		if bytes, changed := difference(r); changed {
@@ -120,8 +125,9 @@ func (c *cohortSampler) downloadBytes(
 	return sum + max(down-whole, 0)
 }
 
-// expectedPayload returns the payload size used to compute when a node's update arrives. Cohorts
-// are sampled before any model exists, so it assumes the maximum size for each diff.
+// expectedPayload returns the estimated download and upload sizes that determine when a node's
+// update arrives. Cohorts are sampled before any model exists, so it assumes the maximum size for
+// each model diff.
 func (c *cohortSampler) expectedPayload(before, round int) payloadSize {
 	a, p := c.trial.algorithm, c.payload
 	p.down = c.downloadBytes(before, round, func(r int) (int64, bool) {

@@ -16,12 +16,12 @@ import (
 	"choir.example/internal/data/filedigest"
 )
 
-// Snapshot is the state of a run after one of its rounds. A run that is resumed from it through
-// RunConfig.Start ends with the same model as an uninterrupted run, provided that Experiment.Own is
-// unchanged. Run rejects a snapshot if the inputs no longer match Result.Inputs.
+// Snapshot is the state of a run after one of its rounds. To resume the run, pass the snapshot as
+// RunConfig.Start. The resumed run ends with the same model as an uninterrupted run, provided that
+// Experiment.Own is unchanged. Run rejects a snapshot if the inputs no longer match Result.Inputs.
 //
-// In fidelity system, a snapshot contains only the result. The coordinators and nodes store the
-// remaining state in RunConfig.Dir.
+// With the System fidelity, a snapshot contains only the result. The coordinators and nodes store
+// the remaining state in RunConfig.Dir.
 type Snapshot struct {
 	Round  int
 	Result Result // result of the rounds so far
@@ -29,12 +29,12 @@ type Snapshot struct {
 	identity     string              // hash of the experiment and its seed
 	global       []float32           // model after Round
 	state        [][]float32         // server state
-	steps        []int32             // grid steps of the adaptive codec
+	steps        []int32             // step sizes of the adaptive quantisation grid
 	clientStates map[int][][]float32 // by node index; only for nodes that have state
 	async        *asyncState         // nil unless the strategy is asynchronous
 	bestRound    *bestRoundState     // nil unless the run uses per-round validation
 
-	shadow    []float32 // nil unless nodes train from a shadow model
+	shadow    []float32 // approximation of the global model that nodes train from; may be nil
 	diffSizes diffSizes
 
 	nodeStates nodeStates // nil without a trainer, and in snapshots from older versions
@@ -61,7 +61,7 @@ type snapshotHeader struct {
 	Async    *asyncState     `json:"aloft,omitempty"`
 	Compared *bestRoundState `json:"compared,omitempty"`
 
-	Shadows     int       `json:"shadows,omitempty"` // 1 if a shadow model follows the other vectors
+	Shadows     int       `json:"shadows,omitempty"` // 1 if the vectors end with Snapshot.shadow
 	Differences diffSizes `json:"differences,omitempty"`
 
 	StateSizes map[int]int `json:"trainer_states,omitzero"` // in bytes, by node; see nodeStates
@@ -157,7 +157,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 	}
 	switch {
 	case n == 0 && len(b) == 0 && h.State == 0 && len(h.Nodes) == 0 && h.Async == nil:
-		// A snapshot from fidelity system has no vectors.
+		// A snapshot of a run with the System fidelity has no vectors.
 		return &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
 			diffSizes: h.Differences}, nil
 	case n < 1 || len(b)%4 != 0 || held%n != 0 || h.State < 0 || h.State > held || h.Memory < 0:
@@ -271,8 +271,8 @@ func (e *syncEngine) restore(s *Snapshot) error {
 	return nil
 }
 
-// saveSnapshot saves the engine's state after a round. underWay is nil unless the strategy is
-// asynchronous.
+// saveSnapshot saves the engine's state after a round. The underWay argument holds the state of an
+// asynchronous run, and is nil for other runs.
 func (e *syncEngine) saveSnapshot(round int, underWay *asyncState) error {
 	return e.trial.saveSnapshot(&Snapshot{Round: round, global: e.global, state: e.state,
 		clientStates: e.clientStates.byNode, steps: e.steps, async: underWay, shadow: e.shadow,

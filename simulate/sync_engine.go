@@ -15,7 +15,7 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// runMath runs the trial in fidelity math, by directly calling the functions that nodes and
+// runMath runs the trial with the Math fidelity: it directly calls the functions that nodes and
 // coordinators use.
 func (t *trial) runMath(ctx context.Context) error {
 	if strategy, ok := t.algorithm.Strategy.(fedavg.Asynchronous); ok {
@@ -59,12 +59,13 @@ func (t *trial) runMath(ctx context.Context) error {
 
 // syncEngine runs synchronous rounds, and holds the state that persists between them.
 type syncEngine struct {
-	trial        *trial
-	workers      []*worker
-	global       []float32
-	shadow       []float32      // model that nodes train from; nil means global
+	trial   *trial
+	workers []*worker
+	global  []float32
+	// approximate model that nodes train from; nil if they use the global model
+	shadow       []float32
 	state        [][]float32    // server state
-	steps        []int32        // grid steps of the adaptive codec for the next round
+	steps        []int32        // step sizes of the next round's adaptive quantisation grid
 	clientStates *clientStates  // the strategy's state on each node
 	caches       []fedavg.Cache // by node index
 }
@@ -113,23 +114,23 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 	return len(plan.counted()), e.updateShadow(number, file)
 }
 
-// mathRound is the state of one round in fidelity math.
+// mathRound is the state of one round with the Math fidelity.
 type mathRound struct {
 	number          int
 	seed            uint64
 	global          []float32
-	start           []float32 // model that nodes train from: global, or the shadow model
+	start           []float32 // model that nodes train from: the global model or its approximation
 	shared          [][]float32
 	sampled         []participant
 	clientStates    *clientStates
 	stagedStates    *clientStates // client states for the next round; see stageStates
 	caches          []fedavg.Cache
-	next            atomic.Int64 // index in sampled of the next node to train
-	errs            []error      // by index in sampled
+	next            atomic.Int64 // index of the next node to train, in the sampled slice
+	errs            []error      // error of each node, in the order of the sampled slice
 	updates         []fedavg.Named
-	needsAllUpdates bool // if true, workers store their updates in updates instead of summing them
+	needsAllUpdates bool // if true, workers keep each update instead of summing them
 
-	steps, nextSteps []int32 // grid steps of the adaptive codec for this round and the next
+	steps, nextSteps []int32 // adaptive quantisation step sizes for this round and the next
 }
 
 // run trains all sampled nodes and aggregates their updates into the next model.
@@ -172,7 +173,7 @@ func (m *mathRound) run(
 		}
 	}
 	a := t.algorithm.At(m.steps)
-	if !t.masks().On { // masked updates do not vote on steps; the aggregator has already set nextSteps
+	if !t.masks().On { // in a masked round, the aggregator has already chosen the next grid steps
 		m.nextSteps = a.NextSteps(c.Round, c.Sum)
 	}
 	return a.Combine(m.global, state, c)
@@ -193,8 +194,8 @@ func (m *mathRound) addCollected(t *trial) (*fedavg.Sum, error) {
 	return sum, err
 }
 
-// rootUpdate computes the server's trusted update by training on its root data set, as a node
-// would.
+// rootUpdate computes the server's trusted update. It trains on the server's own labelled examples
+// (the root data set), in the same way as a node.
 func (w *worker) rootUpdate(ctx context.Context, work fedavg.Work) (*fedavg.Update, error) {
 	t, set := w.trial, &w.trial.data.Train
 	w.x, w.y = w.x[:0], w.y[:0]
@@ -221,8 +222,8 @@ type worker struct {
 }
 
 // train trains nodes until none are left, and returns the sum of their updates. After a failure, no
-// further nodes are started. All nodes before the failed one have started by then, so the first
-// failure is the same for any number of workers.
+// further nodes are started. Nodes start in order, so all nodes before the failed one have already
+// started. The first failure in that order is therefore the same for any number of workers.
 func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 	w.sum = fedavg.NewSum(w.trial.algorithm.ShapeIn(uint64(m.number)))
 	for {

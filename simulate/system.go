@@ -71,7 +71,7 @@ func (t *trial) runSystem(ctx context.Context) (err error) {
 	err = s.train(within, spec)
 	cause := context.Cause(s.f.Healthy())
 	closed := s.f.Close()
-	if cause != nil { // this is why training failed; Close would only repeat the error
+	if cause != nil { // a coordinator or node failed; the other errors are only consequences
 		return cause
 	}
 	return errors.Join(err, closed)
@@ -141,9 +141,11 @@ func (s *systemRun) submit(ctx context.Context, spec *choirv1.JobSpec) error {
 	return nil
 }
 
-// restoreOpenRound marks in the testbed which updates of the open round have already been counted.
-// It returns an error if the Byzantine nodes need one of these updates and it was lost in a power
-// cut, because no node will compute it again.
+// restoreOpenRound is used when a run is resumed. It records in the testbed which updates of the
+// open round have already been counted.
+//
+// No node will compute these updates again. It therefore returns an error if the Byzantine nodes
+// need one of them and its saved copy was lost, for example in a power cut.
 func (s *systemRun) restoreOpenRound(ctx context.Context) error {
 	records, err := s.records(ctx)
 	if err != nil {
@@ -187,9 +189,9 @@ func (s *systemRun) records(ctx context.Context) ([]audit.Record, error) {
 	return bundle.Decoded()
 }
 
-// countUpdates computes the expected number of updates in each round for fidelity system. It
-// rejects experiments with skipped rounds, because a real federation produces a model in every
-// round.
+// countUpdates computes the expected number of updates in each round of a run with the System
+// fidelity. It rejects experiments with skipped rounds, because a real federation produces a model
+// in every round.
 func (t *trial) countUpdates() error {
 	if t.result.Fidelity != System {
 		return nil
@@ -200,8 +202,8 @@ func (t *trial) countUpdates() error {
 			return m.err
 		}
 		if m.skipReason != "" {
-			return fmt.Errorf("round %d would be skipped: %s; fidelity system cannot skip rounds, so use "+
-				"fidelity math", round+1, m.skipReason)
+			return fmt.Errorf("round %d would be skipped: %s; the system fidelity cannot skip rounds, so "+
+				"use the math fidelity", round+1, m.skipReason)
 		}
 		t.expectedUpdates = append(t.expectedUpdates, len(m.counted()))
 	}
@@ -212,7 +214,8 @@ func (t *trial) countUpdates() error {
 func (t *trial) job() (*choirv1.JobSpec, error) {
 	settings := t.settings()
 	settings.Inputs = "" // the nodes receive features, not rows
-	// its layers are derived from the schema's columns
+	// A wide-and-deep network derives its layers from the schema's columns. This job has no schema,
+	// so pass the resolved layers instead.
 	if settings.Architecture.Name == model.WideDeepName {
 		settings.Architecture, settings.Head = t.algorithm.Network.Architecture(), model.Head{}
 	}
@@ -245,9 +248,9 @@ func (t *trial) job() (*choirv1.JobSpec, error) {
 }
 
 // customAlgorithm returns a builder for the trial's algorithm if a job specification cannot express
-// it, and nil otherwise. A specification cannot express a custom strategy or rule, public server
-// inputs, or a base-rate initialisation, which coordinators cannot derive from an experiment's
-// examples.
+// that algorithm, and nil otherwise. A specification cannot express a custom strategy or rule, or
+// public inputs for the server. Nor can it express an initialisation from the label's base rate,
+// because coordinators cannot compute that rate from an experiment's examples.
 func (t *trial) customAlgorithm() func(*choirv1.JobSpec) (*fedavg.Algorithm, error) {
 	a := *t.algorithm
 	if t.exp.Init == model.InitBaseRate {
@@ -274,7 +277,7 @@ func (t *trial) serverUpdate() func(context.Context, fedavg.Work) (*fedavg.Updat
 	}
 }
 
-// systemRun is the state of a trial in fidelity system.
+// systemRun is the state of a trial with the System fidelity.
 type systemRun struct {
 	trial    *trial
 	dir      *runDir

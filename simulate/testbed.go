@@ -10,8 +10,9 @@ import (
 	"choir.example/node"
 )
 
-// testbed provides the nodes in fidelity system with their examples and with slots to train in.
-// There is one slot per worker, and each slot's memory is reused for the next node.
+// testbed supports the real nodes of a run with the System fidelity. It provides their examples,
+// and the buffers in which they train (slots). There is one slot per worker, and each slot's memory
+// is reused for the next node.
 type testbed struct {
 	trial   *trial
 	slots   chan *slot
@@ -128,9 +129,10 @@ func (b *testbed) Take(ctx context.Context, name string) (*node.Slot, error) {
 	}
 }
 
-// Computed implements node.Simulation. If a node fails, the error goes only to the testbed and the
-// node stays in its round. A model without that node's update would differ from the experiment's,
-// so the round stays open until the run ends.
+// Computed implements node.Simulation. If a node fails to compute its update, only the testbed
+// receives the error, and the node waits instead of leaving the round. The round thus stays open
+// until the run ends. This is deliberate: a model without that node's update would differ from the
+// model that the experiment specifies.
 func (b *testbed) Computed(
 	name string, round uint64, u *fedavg.Update, err error,
 ) (forge func(ctx context.Context) (*fedavg.Update, error)) {
@@ -184,8 +186,8 @@ func (b *testbed) sending(name string, round uint64, payload []byte) {
 	}
 }
 
-// missing returns the given nodes whose updates for a round are not available to the Byzantine
-// nodes. It returns nil if a later round has opened.
+// missing returns those of the given nodes whose updates in a round are not available to the
+// Byzantine nodes. It returns nil if a later round has opened.
 func (b *testbed) missing(round int, nodes []string) (missing []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

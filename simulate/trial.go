@@ -54,7 +54,7 @@ type trial struct {
 	sampler    *cohortSampler
 	summary    func(round int) roundSummary // returns the summary of a finished round
 	// expectedUpdates holds the number of updates to be counted in each round, starting with round
-	// 1. It is set only in fidelity system.
+	// 1. It is set only with the System fidelity.
 	expectedUpdates []int
 	start           time.Time
 	result          *Result
@@ -102,8 +102,8 @@ func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
 // check rejects invalid settings before any data is read.
 func (t *trial) check() error {
 	if t.cfg.Start != nil && t.result.Fidelity == System && t.cfg.Dir == "" {
-		return errors.New("resuming in fidelity system requires RunConfig.Dir, the directory with the " +
-			"run's coordinators and nodes")
+		return errors.New("resuming with the system fidelity requires RunConfig.Dir, the directory " +
+			"with the run's coordinators and nodes")
 	}
 	return t.exp.check()
 }

@@ -44,15 +44,17 @@ func (t *trial) partitionValidation() ([]validationSet, error) {
 	return sets, nil
 }
 
-// partitionedByOwner reports whether the partition follows the data set's natural column.
+// partitionedByOwner reports whether the examples are partitioned by the column that identifies
+// their owners.
 func (t *trial) partitionedByOwner() bool {
 	by, ok := t.partitioner.(partition.Column)
 	return ok && cmp.Or(by.Name, t.data.Natural) == t.data.Natural
 }
 
-// nodesOf assigns each validation or test row to a node. It picks the node of a random training
-// example with the same owner, or with the same label if the partition is not by owner. The rows
-// assigned to a node therefore resemble its training rows.
+// nodesOf assigns each validation or test row to a node. For each row, it picks a random training
+// example with the same owner, and uses that example's node. If the partition is not by owner, it
+// picks an example with the same label instead. The rows assigned to a node therefore resemble its
+// training rows.
 func (t *trial) nodesOf(labels []float32, owners []int32) []int {
 	d := t.data
 	examples := d.Examples()
@@ -67,8 +69,9 @@ func (t *trial) nodesOf(labels []float32, owners []int32) []int {
 	return t.nodesByGroup(train, groups)
 }
 
-// nodesByGroup returns, for each element of groups, the node of a random training example in that
-// group. train holds the group of each training example.
+// nodesByGroup assigns rows to nodes by group, where a group is a value such as an owner or a
+// label. The train argument holds the group of each training example, and the groups argument holds
+// the group of each row. Each row goes to the node of a random training example in the same group.
 func (t *trial) nodesByGroup(train, groups []int32) []int {
 	holders, all := map[int32][]int{}, []int(nil)
 	for node, part := range t.parts {
@@ -92,7 +95,7 @@ func (t *trial) nodesByGroup(train, groups []int32) []int {
 func (t *trial) holdOutValidation(sets []validationSet) error {
 	if t.exp.usesTrainerData() || t.task() == nil {
 		return setting.Errorf(t.exp.roundComparisonKey(),
-			" requires examples with one label each on which choir can evaluate the model; remove "+
+			" requires that choir can evaluate the model itself, on examples with one label each; remove "+
 				"this setting")
 	}
 	for node, part := range t.parts {

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// Each node splits two seeds into secret shares for its peers. For any one node, a peer reveals its
-// share of one seed, and never of both.
+// Each node has two seeds, and splits both into secret shares for its peers. A peer later reveals
+// its share of only one of a node's seeds, never its shares of both.
 const (
 	ownSeed  = 0 // seed of the node's own mask; revealed if the node survived
 	pairSeed = 1 // seed of the key for the node's pairwise masks; revealed if the node dropped out
@@ -23,7 +23,8 @@ const (
 	entrySize  = hashesSize + 2*shareSize + chacha20poly1305.Overhead
 )
 
-// heldShares holds a node's two shares of one dealer's seeds.
+// heldShares holds the two shares that a node received from one peer: one share of each of that
+// peer's seeds.
 type heldShares [2 * shareSize]byte
 
 func (h *heldShares) share(seed int) []byte { return h[seed*shareSize:][:shareSize] }
@@ -31,7 +32,8 @@ func (h *heldShares) share(seed int) []byte { return h[seed*shareSize:][:shareSi
 // boxNonce can be constant, because each key encrypts only one box.
 var boxNonce [chacha20poly1305.NonceSize]byte
 
-// box returns the cipher for messages from dealer to holder in this group's setup.
+// box returns the cipher that encrypts the shares that the dealer (sender) sends to the holder
+// (recipient). The key is bound to the group's setup digest.
 func (g *Group) box(secret []byte, dealer, holder int) cipher.AEAD {
 	key := derive(secret, g.setup, chacha20poly1305.KeySize, "box", dealer, holder)
 	defer clear(key)
@@ -48,8 +50,9 @@ func (g *Group) matchesHash(entry []byte, dealer, holder, seed int, share []byte
 	return bytes.Equal(h[:], entry[32*seed:][:32])
 }
 
-// appendEntry appends the entry for one holder: the hashes of the shares, and the encrypted shares.
-// In a dealer's entry for itself, zeros replace the ciphertext.
+// appendEntry appends the data that the dealer (sender) sends to one holder (recipient): the hashes
+// of the shares, and the encrypted shares. If the dealer is also the holder, zeros replace the
+// ciphertext.
 func (g *Group) appendEntry(b, secret []byte, dealer, holder int, shares *heldShares) []byte {
 	for seed := range 2 {
 		h := g.shareHash(dealer, holder, seed, shares.share(seed))
@@ -61,8 +64,8 @@ func (g *Group) appendEntry(b, secret []byte, dealer, holder int, shares *heldSh
 	return g.box(secret, dealer, holder).Seal(b, boxNonce[:], shares[:], nil)
 }
 
-// openEntry decrypts an entry's box into shares. It reports whether decryption succeeded and the
-// shares match the hashes that the dealer committed to.
+// openEntry decrypts the ciphertext of an entry into the shares argument. It reports whether
+// decryption succeeded and the shares match the sender's hashes in the entry.
 func (g *Group) openEntry(entry, secret []byte, dealer, holder int, shares *heldShares) bool {
 	_, err := g.box(secret, dealer, holder).Open(shares[:0], boxNonce[:], entry[hashesSize:], nil)
 	return err == nil && g.matchesHash(entry, dealer, holder, ownSeed, shares.share(ownSeed)) &&

@@ -9,8 +9,9 @@ import (
 	"slices"
 )
 
-// domain is the domain separation prefix of everything that this package hashes, signs or derives,
-// so that no result is valid for another use of a node's key.
+// domain is the domain separation prefix of everything that this package hashes, signs or derives.
+// It ensures that a signature or hash from this package is not valid in another protocol that uses
+// the same node key.
 const domain = "choir secagg 1 "
 
 // digest hashes the concatenation of parts, with purpose as domain separation. The parts have no
@@ -65,8 +66,8 @@ func sharedSecret(key *ecdh.PrivateKey, public [32]byte) ([]byte, error) {
 	return secret, nil
 }
 
-// must panics if err is not nil. It wraps calls that fail only on a wrong size, where the size is a
-// constant of this package.
+// must panics if err is not nil. It wraps calls that can fail only if an argument has the wrong
+// size. All such sizes are constants of this package.
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic("secagg: " + err.Error())

@@ -17,7 +17,7 @@ var (
 	// has the same effect.
 	ErrWrapped = errors.New("the masked sum overflowed")
 
-	errStep = errors.New("the node is not at this step of the protocol")
+	errStep = errors.New("the secure aggregation step was requested out of order")
 )
 
 // FaultKind identifies how a member violated the protocol.

@@ -9,11 +9,11 @@ import (
 // safe for concurrent use.
 type Group struct {
 	Terms
-	Unit    uint64   // a power of two that no weight in the round exceeds
+	Unit    uint64   // upper bound on every weight in the round; a power of two
 	Members []Member // sorted by name
 
-	setup [32]byte // digest of the work and of the fields above, except the members' names
-	work  [32]byte // the members' actual work; after Adopt, it differs from the work in setup
+	setup [32]byte // digest of the task and of the fields above, except the members' names
+	work  [32]byte // digest of the task; Adopt replaces it, but leaves setup unchanged
 }
 
 // Threshold returns the minimum number of members that must participate in every step.
@@ -28,9 +28,9 @@ func (g *Group) Weights(sharers Set) []uint64 {
 	return weights
 }
 
-// Evaluates reports whether it is safe to sum evaluations, which requires that every possible set
-// of survivors has at least HideAmong + Colluders nodes with validation rows. If it returns false,
-// every node must send zeros instead of its evaluations.
+// Evaluates reports whether it is safe to sum the members' evaluation metrics. It is safe if,
+// whichever members drop out, at least HideAmong + Colluders of the survivors have validation rows.
+// If Evaluates returns false, every node must send zeros instead of its evaluations.
 func (g *Group) Evaluates(sharers Set) bool {
 	sure := g.Threshold()
 	for i := range (sharers & g.all()).All() {
@@ -94,8 +94,8 @@ func (g *Group) check() error {
 	return nil
 }
 
-// checkQuorum returns an error unless s has at least the threshold number of members and is a
-// subset of allowed. what names the set in the error.
+// checkQuorum returns an error if the set s has fewer members than the threshold, or contains a
+// member that is not in the allowed set. The what argument names the set in the error message.
 func (g *Group) checkQuorum(what string, s, allowed Set) error {
 	if !s.within(allowed) {
 		return fmt.Errorf("the %s include nodes that missed an earlier step", what)

@@ -30,7 +30,7 @@ type Member struct {
 
 	channel, mask [32]byte // X25519 public keys for encrypting shares and for pairwise masks
 	seedHash      [32]byte // commitment to the seed of the node's own mask
-	signed        []byte   // all fields above except Name, signed together with the work
+	signed        []byte   // encoding of the fields above except Name, with a signature for the task
 }
 
 func (m *Member) sign(key ed25519.PrivateKey, work [32]byte) {
@@ -52,9 +52,9 @@ func (r *reader) member() Member {
 // keys returns the public keys that must not occur twice in a group.
 func (m *Member) keys() [3][32]byte { return [3][32]byte{[32]byte(m.Key), m.channel, m.mask} }
 
-// Announcement is a Member together with its node owner's Demand. The demand only helps Arrange to
-// form a group that the node will accept. It is not sent to peers, and the node checks its group
-// independently.
+// Announcement is a Member together with its node owner's requirements (Demand). The coordinator
+// uses the requirements only in Arrange, to form a group that the node will accept. They are not
+// sent to peers, and the node still checks its group itself.
 type Announcement struct {
 	Member
 	// Validates is true if the node has evaluations to contribute to a fixed set. The caller of
@@ -70,10 +70,12 @@ func hint(fingerprint [32]byte) uint64 { return le.Uint64(fingerprint[:]) }
 
 func (m *Member) hint() uint64 { return hint(sha256.Sum256(m.Key)) }
 
-// hintsOf returns the prefixes of the pinned fingerprints that a node reports to the coordinator.
-// If there are more than maxHints, it keeps those that share the most leading bits with the node's
-// own fingerprint. Nodes that use the same long list thus fall into subsets whose members still all
-// list each other.
+// hintsOf returns the prefixes of the pinned peers' fingerprints, which a node reports to the
+// coordinator.
+//
+// If there are more than maxHints, it keeps the prefixes that share the most leading bits with the
+// node's own fingerprint. If many nodes pin the same long list, this rule divides them into
+// subsets. Within each subset, every node still reports all the others as pinned.
 func hintsOf(peers [][32]byte, own uint64) []uint64 {
 	hints := make([]uint64, len(peers))
 	for i, p := range peers {
@@ -99,8 +101,9 @@ func announce(c *Config, m *Member) []byte {
 	return sign(c.Key, "demand", c.Work, b)
 }
 
-// lowOrderTestKey is a fixed, non-secret key. A key agreement with any private key reveals whether
-// a public key has low order.
+// lowOrderTestKey is a fixed, non-secret private key for detecting low-order public keys. Key
+// agreement with a low-order public key fails for every private key, so any key works for this
+// test.
 var lowOrderTestKey = sync.OnceValue(func() *ecdh.PrivateKey { return maskKey(nil) })
 
 // ReadKeys parses and verifies the message from Node.Keys, given the node's name and its enrolled

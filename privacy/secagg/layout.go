@@ -13,7 +13,8 @@ type Section struct {
 	Length int
 	Bits   int  // 1 to 64
 	Signed bool // two's complement; unsigned 64-bit values are cast to and from int64
-	// Modular is true if only the sum must fit in Bits. Each input is then sent modulo 2^Bits.
+	// Modular is true if individual inputs may exceed Bits, as long as their sum fits. Each input
+	// is then sent modulo 2^Bits.
 	Modular bool
 }
 
@@ -61,7 +62,8 @@ func (l Layout) check() error {
 	size := int64(l.headerSize())
 	for i, s := range l.Sections {
 		if s.Bits < 1 || s.Bits > 64 || s.Length < 0 || s.Length > math.MaxInt32 {
-			return fmt.Errorf("section %d has an invalid shape: %d values of %d bits", i, s.Length, s.Bits)
+			return fmt.Errorf("section %d has %d values of %d bits; expected 0 to 2^31-1 values of 1 "+
+				"to 64 bits", i, s.Length, s.Bits)
 		}
 		if size += packedSize(s.Length, s.Bits); size > math.MaxInt32 {
 			return fmt.Errorf("a masked input would exceed 2 GiB at section %d", i)

@@ -38,8 +38,8 @@ func (c Cipher) stream(key []byte) cipher.Stream {
 // zeros must never be written. Encrypting it yields the raw key stream.
 var zeros [8 * chunkLength]byte
 
-// A mask is a stream of pseudorandom values for a whole layout and its check word. It can be
-// applied only once.
+// A mask is a stream of pseudorandom values that covers all sections of an input and the input's
+// checksum. It can be applied only once.
 type mask struct {
 	stream   cipher.Stream
 	check    uint64
@@ -65,14 +65,14 @@ func (v *View) pairMask(secret []byte, member, peer int) mask {
 	return v.newMask(secret, member > peer, "pair mask", min(member, peer), max(member, peer))
 }
 
-// lanes is the number of masks that are added in one pass. Adding one mask per pass would cost as
-// much time as generating it with AES.
+// lanes is the number of masks that are added in one pass over the values. With a separate pass for
+// each mask, adding a mask would take as long as generating it with AES.
 const lanes = 4
 
 // masker applies masks to the chunks of a layout. Chunks must be passed in order.
 type masker struct {
 	plus, minus []cipher.Stream
-	check       uint64 // the masks' total contribution to the check word
+	check       uint64 // the masks' total contribution to the checksum
 	streams     [lanes][8 * chunkLength]byte
 }
 
@@ -119,7 +119,7 @@ func (m *masker) fill(streams []cipher.Stream, size int) {
 func (m *masker) add32(numbers []int64, sign int64) {
 	s := &m.streams
 	for i := range numbers {
-		at := 4 * i & (4*chunkLength - 4) // the AND only lets the compiler drop bounds checks
+		at := 4 * i & (4*chunkLength - 4) // the AND changes nothing, but avoids bounds checks
 		numbers[i] += sign * int64(le.Uint32(s[0][at:at+4])+le.Uint32(s[1][at:at+4])+
 			le.Uint32(s[2][at:at+4])+le.Uint32(s[3][at:at+4]))
 	}

@@ -17,8 +17,8 @@ type Config struct {
 	// federation, job, round, attempt and model. The node must compute the hash itself. Nodes with
 	// different values of Work reject each other.
 	Work [32]byte
-	// Ahead is true if the work is not known yet, and Work identifies only the attempt. See
-	// Node.Adopt.
+	// Ahead is true if the node prepares its keys and shares before it knows the task. Work then
+	// identifies only the attempt, and Node.Adopt supplies the digest of the task later.
 	Ahead     bool
 	Weight    uint64 // public, at most 2^62
 	Evaluated bool   // public: whether the node has validation rows
@@ -162,8 +162,8 @@ func (n *Node) accept(msg []byte) (g *Group, self int, err error) {
 	}
 	owner := n.config.Owner.of(g.Members, self)
 	if want := n.config.Job.join(owner); g.join(want) != g.Terms {
-		return nil, 0, fmt.Errorf("%w: it has hide_among %d, colluders %d; the node needs %d and %d, "+
-			"counting %d unpinned members", ErrDemand, g.HideAmong, g.Colluders,
+		return nil, 0, fmt.Errorf("%w: it has hide_among %d and colluders %d; the node needs at least "+
+			"%d and %d (%d unpinned members count as colluders)", ErrDemand, g.HideAmong, g.Colluders,
 			want.HideAmong, want.Colluders, owner.Colluders-n.config.Owner.Colluders)
 	}
 	for i, m := range g.Members {
@@ -179,8 +179,8 @@ func (n *Node) accept(msg []byte) (g *Group, self int, err error) {
 func channelOf(m *Member) [32]byte { return m.channel }
 func maskOf(m *Member) [32]byte    { return m.mask }
 
-// sharedSecrets computes the shared secret of key with each peer. The function of selects which of
-// the peer's public keys to use.
+// sharedSecrets computes the X25519 shared secret between the given private key and each peer, and
+// stores the results in secrets. The last argument selects which of a peer's public keys to use.
 func sharedSecrets(
 	secrets *[MaxGroup][]byte, key *ecdh.PrivateKey, g *Group, peers Set, of func(*Member) [32]byte,
 ) (err error) {
@@ -192,8 +192,8 @@ func sharedSecrets(
 	return nil
 }
 
-// deal splits both seeds into secret shares, keeps the node's own shares, and returns an entry for
-// each member.
+// deal splits both of the node's seeds into secret shares, and keeps the node's own shares. It
+// returns one entry (hashes and encrypted shares) for each member.
 func (n *Node) deal(g *Group, self int) ([]byte, error) {
 	t := g.Threshold()
 	coefficients, err := randomScalars(n.rand, 2*t)
@@ -217,15 +217,17 @@ func (n *Node) deal(g *Group, self int) ([]byte, error) {
 	return entries, nil
 }
 
-// Open checks the set of sharers and decrypts their shares, as encoded by Group.Boxes. If a
-// sharer's box is invalid, the error is a *Fault that identifies that sharer.
+// Open checks the set of sharers and decrypts the shares that they sent to this node. The boxes
+// argument is the message from Group.Boxes. If a sharer's encrypted shares are invalid, the error
+// is a *Fault that identifies that sharer.
 func (n *Node) Open(boxes []byte) (sharers Set, err error) {
 	hash := digest("boxes", boxes)
 	switch {
 	case n.step < shared:
 		return 0, errStep
 	case n.step >= opened && hash != n.boxes:
-		return 0, errors.New("the node has already received different sharers or shares")
+		return 0, errors.New("the node has already received a different set of encrypted shares in " +
+			"this attempt")
 	case n.step >= opened:
 		return n.sharers, nil
 	}
@@ -259,7 +261,7 @@ func (n *Node) Open(boxes []byte) (sharers Set, err error) {
 // it. If masking fails, the node is erased. Mask allocates little besides the result.
 func (n *Node) Mask(dst []byte, l Layout, in Input) ([]byte, error) {
 	if n.step > opened {
-		return nil, errors.New("the node has already used its masks")
+		return nil, errors.New("the node has already masked an input; masks cannot be reused")
 	}
 	if n.step < opened || n.config.Ahead {
 		return nil, errStep

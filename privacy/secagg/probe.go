@@ -15,8 +15,9 @@ import (
 // ProbeSize is the size in bytes of the result of Node.SignProbe.
 const ProbeSize = sha256.Size + ed25519.SignatureSize
 
-// probePeers is the number of synthetic peers on each side of the member. It is chosen so that both
-// the added and the subtracted masks need one full pass over all lanes and one partial pass.
+// probePeers is the number of synthetic peers with a lower index than the member, and also the
+// number with a higher index. Masks are applied in batches (see lanes). This value makes the probe
+// test one full and one partial batch, for both added and subtracted masks.
 const probePeers = lanes + 1
 
 // MaskZeros returns the node's probe, a masked vector of zeros, for SignProbe. The probe is as

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// version is the format version. It is the first byte of each stored or sent message, except
-// messages whose signature already implies the version.
+// version is the version of the message format. It is the first byte of each stored or sent
+// message. It is omitted from messages whose signature already depends on the version.
 const version = 1
 
 var le = binary.LittleEndian

@@ -5,8 +5,8 @@ import "math/bits"
 // Values are packed without gaps, lowest bit first, into little-endian 64-bit words. Masked inputs
 // are added in packed form, one word at a time, so a sum needs no more memory than one input.
 
-// topBits returns a bit mask of the given number of words, in which the top bit of every packed
-// value is set.
+// topBits returns a bit mask that selects the top bit of every packed value. Each value has width
+// bits, and the words argument is the length of the mask in 64-bit words.
 func topBits(width, words int) []uint64 {
 	tops := make([]uint64, words)
 	for at := width - 1; at < 64*min(words, width); at += width {

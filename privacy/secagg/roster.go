@@ -71,7 +71,7 @@ func DecodeRoster(b []byte) (*Roster, error) {
 	}
 	roster := newRoster(work, groups)
 	if len(roster.places) != members {
-		return nil, fmt.Errorf("the roster has %d members but %d distinct names",
+		return nil, fmt.Errorf("the roster has duplicate names: %d members but only %d distinct names",
 			members, len(roster.places))
 	}
 	return roster, nil

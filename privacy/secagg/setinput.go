@@ -7,13 +7,17 @@ import (
 	"fmt"
 )
 
-// Some values repeat from round to round, so they may be summed over only one fixed set of nodes. A
-// node can send them as a second input, masked among a subset of its group. Those masks are derived
-// from the channel keys, which are not secret-shared. The masks therefore cancel in the sum of the
-// whole set, and a partial sum can never be unmasked.
+// Some values repeat from round to round. If they were summed over different sets of nodes, a
+// coordinator could subtract the sums, so they may be summed over only one fixed set. A node can
+// send such values as a second input, masked only among the members of its fixed set, which is a
+// subset of its group.
+//
+// These masks are derived from the channel keys (the keys that encrypt the shares), which are never
+// split into secret shares. The masks therefore cancel in the sum of the whole set, and a partial
+// sum can never be unmasked.
 
-// SetView returns the view for the second inputs of a fixed set. The view's sharers are the members
-// of the set.
+// SetView returns the view under which the members of a fixed set mask their second inputs (see
+// Node.MaskInSet). In this view, the members of the set take the place of the sharers.
 func (g *Group) SetView(set Set, l Layout) (*View, error) {
 	if !set.within(g.all()) || set.Len() < MinGroup {
 		return nil, fmt.Errorf("the set of %d nodes is too small or contains nodes outside its group",
@@ -48,9 +52,9 @@ func (n *Node) CheckSet(set Set) ([]ed25519.PublicKey, error) {
 	return keys, nil
 }
 
-// MaskInSet masks the second input within a fixed set, and appends it to dst. It can be called only
-// once, between Open and Mask. The caller must ensure that the same values are never sent to a
-// different set.
+// MaskInSet masks the values that the node contributes to its fixed set (its second input), and
+// appends the result to dst. It can be called only once, between Open and Mask. The caller must
+// ensure that the same values are never sent to a different set.
 func (n *Node) MaskInSet(dst []byte, set Set, l Layout, in Input) ([]byte, error) {
 	if _, err := n.CheckSet(set); err != nil {
 		return nil, err
@@ -66,15 +70,17 @@ func (n *Node) MaskInSet(dst []byte, set Set, l Layout, in Input) ([]byte, error
 	var masks []mask
 	for peer := range set.without(n.self).All() {
 		if n.channels[peer] == nil {
-			return nil, errors.New("the node has already used the masks of its set")
+			return nil, errors.New("the node has already masked an input for its fixed set; masks cannot " +
+				"be reused")
 		}
 		masks = append(masks, v.pairMask(n.channels[peer], n.self, peer))
 	}
 	return v.maskInput(dst, n.self, masks, in)
 }
 
-// OpenSet returns the total of a fixed set's second inputs. The error wraps ErrTooFew unless the
-// sum contains the inputs of all members, and ErrBadSum if a mask was wrong.
+// OpenSet returns the total of the inputs that a fixed set's members masked with Node.MaskInSet.
+// The error wraps ErrTooFew if a member's input is missing from the sum, and ErrBadSum if a mask
+// was wrong.
 func (v *View) OpenSet(ctx context.Context, sum *Sum) (*Total, error) {
 	if sum.members != v.sharers || !sum.isOf(v.digest, v.layout) {
 		return nil, fmt.Errorf("%w: %d inputs for a fixed set of %d nodes", ErrTooFew, sum.members.Len(),

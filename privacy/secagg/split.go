@@ -12,24 +12,27 @@ import (
 // few other nodes.
 type Sets struct {
 	Fixed [][]string // the names of the members of each existing set
-	// Former lists the sets from before a regrouping. A set whose members are all present is formed
-	// again, because every change to a set gives the coordinator two sums to subtract.
+	// Former lists the sets that existed before the nodes were regrouped. If all members of such a
+	// set are present, the same set is formed again. Any change to a set would give the coordinator
+	// two sums whose difference reveals the values of the nodes that changed.
 	Former [][]string
 	// Barred holds the nodes that must not join a new set, because their rows have already been
 	// summed in a fixed set.
 	Barred map[string]bool
-	// Plain holds the nodes that have sent unmasked reports about the same rows. Those reports can
-	// be subtracted from a sum. A new set therefore either consists only of such nodes, or has
-	// enough other nodes to meet the terms without them.
+	// Plain holds the nodes that have already sent unmasked reports about the same rows. A
+	// coordinator could subtract those reports from a set's sum, which would expose the other
+	// members. A new set therefore either consists only of nodes in Plain, or has enough other
+	// nodes to meet the terms on their own.
 	Plain map[string]bool
 	// Whole is true if each group is one fixed set. Otherwise, groups have their usual size, and
-	// contain smaller sets for the second inputs.
+	// each group contains smaller fixed sets. A node then sends a second masked input for its set
+	// (see Node.MaskInSet).
 	Whole bool
 }
 
-// Arrange is like the function Arrange, for a job with fixed sets. Unless s.Whole is true, it also
-// returns the sets within each group: the existing sets whose members are all present, and new sets
-// of nodes that have evaluations.
+// Arrange is like the package-level function Arrange, but for a job with fixed sets. Unless s.Whole
+// is true, it also returns the fixed sets within each group. These are the existing sets whose
+// members are all present, and new sets formed from nodes that have evaluations.
 func (s Sets) Arrange(
 	job string, work [32]byte, t Terms, nodes []*Announcement,
 ) (_ *Roster, within [][]Set, _ []LeftOut) {
@@ -69,8 +72,9 @@ func (s Sets) Arrange(
 	return roster, within, a.excluded
 }
 
-// markFixedSets sets fixedSet on the members of each fixed set whose members are all present and
-// have evaluations. It returns the nodes that have evaluations and belong to no set.
+// markFixedSets finds the fixed sets whose members are all present and all have evaluations, and
+// records the set in each member's fixedSet field. It returns the nodes that have evaluations but
+// belong to no set.
 func markFixedSets(all []*candidate, fixed [][]string) (loose map[string]*candidate) {
 	loose = byName(all)
 	maps.DeleteFunc(loose, func(_ string, c *candidate) bool { return !c.Validates })
@@ -90,8 +94,8 @@ func byName(all []*candidate) map[string]*candidate {
 	return nodes
 }
 
-// completeSets returns the sets whose members are all in nodes. It removes the members of every
-// set, complete or not, from nodes.
+// completeSets returns the sets whose members are all in the nodes map. As a side effect, it
+// deletes the members of every set, complete or not, from the map.
 func completeSets(nodes map[string]*candidate, sets [][]string) (whole [][]*candidate) {
 	for _, names := range sets {
 		var mates []*candidate
@@ -131,8 +135,9 @@ func (c *candidate) leader() *candidate {
 	return c
 }
 
-// adjustBoundary returns the end of the group that starts at from, moved back as needed so that it
-// splits no fixed or former set.
+// adjustBoundary returns the end index for the group nodes[from:end]. It lowers the index as
+// needed, so that the group is not too large and the boundary does not divide a fixed or former
+// set.
 func adjustBoundary(nodes []*candidate, from, end int) int {
 	parts := func(i int) bool { return i < len(nodes) && nodes[i].leader() == nodes[i-1].leader() }
 	end = min(end, from+MaxGroup)
@@ -142,8 +147,8 @@ func adjustBoundary(nodes []*candidate, from, end int) int {
 	return end
 }
 
-// sets returns the fixed sets that lie entirely within the group, and new sets formed from the
-// group's members in loose.
+// sets returns the existing fixed sets that lie entirely within the group, and new sets. The new
+// sets are formed from the members that belong to no set yet (the loose argument).
 func (d *draftGroup) sets(r *Roster, loose map[string]*candidate) (all []Set) {
 	setOf := func(members []*candidate) (s Set) {
 		for _, c := range members {
@@ -169,9 +174,10 @@ func (d *draftGroup) sets(r *Roster, loose map[string]*candidate) (all []Set) {
 	return all
 }
 
-// divide splits a group into sets, and adds each set as a group. If that would leave a member
-// without a set, the group stays whole, unless that would expose its hidden members (see
-// candidate.hidden).
+// divide splits a group into fixed sets, and adds each set to the arrangement as a group of its
+// own. If some members fit in no set, the group is kept whole instead. However, if the whole group
+// would not protect the members that sent no unmasked reports (see meetsTerms), it is still split,
+// and the leftover members are excluded.
 func (a *arrangement) divide(d *draftGroup) {
 	sets, rest := split(d.job, d.members)
 	if len(rest) > 0 && meetsTerms(d.job, d.members) {
@@ -185,8 +191,8 @@ func (a *arrangement) divide(d *draftGroup) {
 	}
 }
 
-// meetsTerms reports whether the hidden nodes of a set (those that sent no unmasked reports) meet
-// the terms on their own. It returns true if the set has no hidden nodes.
+// meetsTerms reports whether a set still meets the terms if only its members that sent no unmasked
+// reports are counted (see candidate.hidden). It returns true if the set has no such members.
 func meetsTerms(t Terms, set []*candidate) bool {
 	d := &draftGroup{job: t}
 	for _, c := range set {
@@ -197,10 +203,12 @@ func meetsTerms(t Terms, set []*candidate) bool {
 	return len(d.members) == 0 || d.slack() >= 0
 }
 
-// split forms the smallest sets that meet the terms, and adds the remaining nodes to them where
-// possible. One node without evaluations prevents its whole set from reporting any, so such nodes
-// are placed last. Nodes with stricter demands are placed first, while enough other nodes remain
-// for them.
+// split forms the smallest sets that meet the terms, and adds the remaining nodes to those sets
+// where possible.
+//
+// Nodes without evaluations are placed last, because one such node prevents its whole set from
+// reporting evaluations. Nodes with stricter requirements need larger sets, so they are placed
+// first, while enough other nodes are still available.
 func split(t Terms, nodes []*candidate) (sets []*draftGroup, rest []*candidate) {
 	nodes = slices.SortedStableFunc(slices.Values(nodes), func(x, y *candidate) int {
 		return cmp.Or(cmp.Compare(flag(y.Validates), flag(x.Validates)),
@@ -222,8 +230,8 @@ func split(t Terms, nodes []*candidate) (sets []*draftGroup, rest []*candidate) 
 	return sets, slices.DeleteFunc(rest, func(c *candidate) bool { return addToSet(sets, c) })
 }
 
-// reuseSets returns the former sets that are complete in nodes and still meet the terms, and the
-// remaining nodes.
+// reuseSets forms each former set again if all its members are among the given nodes and it still
+// meets the terms. It returns those sets and the remaining nodes.
 func reuseSets(t Terms, nodes []*candidate) (sets []*draftGroup, others []*candidate) {
 	others = slices.Clone(nodes)
 	for _, first := range nodes {
@@ -260,8 +268,9 @@ func grow(t Terms, nodes []*candidate) (d *draftGroup, others []*candidate) {
 	return d, others
 }
 
-// addToSet adds a node to a set that can accept it, and reports whether there was one. It chooses
-// the smallest such set if the node has evaluations, and the last one otherwise.
+// addToSet adds a node to a set that still meets the terms with that node, and reports whether it
+// found such a set. If several sets qualify, it chooses the smallest for a node with evaluations,
+// and the last for a node without.
 func addToSet(sets []*draftGroup, c *candidate) bool {
 	var best *draftGroup
 	for _, d := range slices.Backward(sets) {

@@ -9,8 +9,8 @@ import (
 )
 
 // ScanInput is the streaming form of ReadInput. It reads Layout.Size bytes from r, and keeps only
-// one chunk in memory at a time. If into is not nil, it adds the input to that sum. After an error,
-// the sum may contain part of the input, and must be Reset.
+// one chunk in memory at a time. If the into argument is not nil, the input is added to that sum.
+// After an error, the sum may contain part of the input, and the caller must call Reset on it.
 func (v *View) ScanInput(member int, r io.Reader, into *Sum) error {
 	s, err := v.readHeader(r)
 	if err != nil {
@@ -53,7 +53,8 @@ func (v *View) readHeader(from io.Reader) (*Sum, error) {
 	return s, nil
 }
 
-// readData reads the data that follows the header s, and adds it to into unless into is nil.
+// readData reads the masked values that follow a header; s is the decoded header. If the into
+// argument is not nil, the values are added to that sum.
 func (s *Sum) readData(r io.Reader, into *Sum) error {
 	if into != nil {
 		if err := into.admit(s); err != nil {
@@ -81,7 +82,8 @@ func (s *Sum) readData(r io.Reader, into *Sum) error {
 	return nil
 }
 
-// admit checks that o can be added to s, and prepares the buffer of s for it.
+// admit checks that the sum o can be added to s, and makes sure that s has a writable buffer of the
+// right size.
 func (s *Sum) admit(o *Sum) error {
 	switch {
 	case s.members == 0:

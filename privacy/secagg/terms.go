@@ -60,8 +60,8 @@ type Demand struct {
 	Peers [][32]byte
 }
 
-// of returns the effective terms of member self's demand in a group, counting each unpinned member
-// as one more colluder.
+// of returns the terms that the owner of members[self] requires of this group. Each member that the
+// owner has not pinned counts as one more colluder.
 func (d Demand) of(members []Member, self int) Terms {
 	t := d.Terms
 	if d.Peers == nil {

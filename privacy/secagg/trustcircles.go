@@ -2,10 +2,12 @@ package secagg
 
 import "slices"
 
-// circlesOf partitions sorted nodes into trust circles and the remaining nodes. A circle consists
-// of nodes that are connected by mutual pins, in breadth-first order. It also includes the nodes
-// that they pin, if those have no pins of their own and are not in an earlier circle. A one-sided
-// pin does not connect two circles, so a single owner cannot merge them.
+// circlesOf partitions sorted nodes into trust circles and the remaining nodes. A trust circle is a
+// set of nodes that are connected by pinning each other as trusted peers. Its nodes are listed in
+// breadth-first order.
+//
+// A node that pins no peers joins the first circle in which a member pins it. A one-sided pin does
+// not connect two circles, so a single node owner cannot merge them.
 func circlesOf(all []*candidate) (circles [][]*candidate, rest []*candidate) {
 	free := make(map[uint64]*candidate, len(all))
 	for _, c := range all {

@@ -56,7 +56,7 @@ func (v *View) checkUnmask(sum *Sum, shares, answers Messages) error {
 		return err
 	}
 	if sharers, err := v.group.sharers(shares); err != nil || sharers != v.sharers {
-		return errors.New("the shares do not come from the view's sharers")
+		return errors.New("the members that sent the shares differ from the expected set of sharers")
 	}
 	if !sum.isOf(v.digest, v.layout) {
 		return errors.New("the masked sum has a different group, set of sharers or layout")
@@ -69,7 +69,8 @@ func (v *View) checkUnmask(sum *Sum, shares, answers Messages) error {
 	return v.group.checkQuorum("unmask replies", answers.Senders(), sum.members)
 }
 
-// remove applies the cancelling masks to a copy of the sum, and verifies the check word.
+// remove adds the given masks to a copy of the sum, which cancels the masks that remain in it. It
+// then verifies the checksum.
 func (v *View) remove(ctx context.Context, sum *Sum, masks []mask) (*Total, error) {
 	data := make([]byte, len(sum.data))
 	m, checker, buffer := newMasker(masks), v.newChecker(), make([]int64, chunkLength)
@@ -107,7 +108,8 @@ type recovery struct {
 	shares, answers Messages
 
 	wrongShares, wrongDealers Set
-	// the holders for which factors is cached; rarely changes between seeds
+	// holders is the set of members whose Lagrange coefficients are cached in factors. The set
+	// rarely changes from one seed to the next.
 	holders Set
 	factors []scalar
 }
@@ -148,7 +150,8 @@ func (r *recovery) masks() ([]mask, error) {
 	return masks, nil
 }
 
-// seed recovers a dealer's seed from the first shares that match their hashes.
+// seed recovers one seed of the member with index dealer. It skips shares that do not match their
+// hashes, and uses the first valid shares, up to the threshold.
 func (r *recovery) seed(dealer int) ([]byte, error) {
 	g, which := r.group, revealed(r.survivors, dealer)
 	var holders Set

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// View is everything that the members must agree on for their masks to cancel: the work, the group,
-// its sharers and the layout. It is safe for concurrent use.
+// View is everything that the members must agree on for their masks to cancel: the digest of the
+// task, the group, its sharers and the layout of the input. It is safe for concurrent use.
 type View struct {
 	group   *Group
 	sharers Set

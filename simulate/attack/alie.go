@@ -12,7 +12,8 @@ import "math"
 // the node sends its update unchanged.
 type ALIE struct {
 	Honest
-	// z in the paper; 0 selects z_max, which depends on the number of Byzantine nodes
+	// Deviations is the number of standard deviations to subtract (z in the paper). 0 selects the
+	// paper's z_max, which depends on the number of Byzantine nodes.
 	Deviations float64
 }
 
@@ -34,9 +35,13 @@ func (a ALIE) Forge(r *Round) {
 	r.sendAll(mean)
 }
 
-// maxZ returns z_max for n updates of which m are Byzantine. The Byzantine nodes need s = ⌊n/2+1⌋-m
-// honest updates for a majority. In a normal distribution, s updates are at least z_max from the
-// mean: φ(z) = (n-m-s)/(n-m). maxZ returns 0 if the Byzantine nodes are already a majority.
+// maxZ returns the paper's z_max, the shift in standard deviations, for n updates of which m are
+// Byzantine.
+//
+// The Byzantine nodes need s = ⌊n/2+1⌋-m honest updates to form a majority. If the honest updates
+// are normally distributed, s of them lie at least z_max from the mean on one side: φ(z_max) =
+// (n-m-s)/(n-m), where φ is the normal distribution function. maxZ returns 0 if the Byzantine nodes
+// are already a majority.
 func maxZ(n, m int) float64 {
 	honest := float64(n - m)
 	share := (honest - float64(n/2+1-m)) / honest

@@ -30,11 +30,12 @@ import (
 // Attack defines the joint behaviour of all Byzantine nodes in a fleet. It keeps no state between
 // rounds.
 type Attack interface {
-	// Poison modifies a Byzantine node's examples in place before each local training. rng has a
-	// different seed for each node, and the same seed in every round.
+	// Poison modifies a Byzantine node's examples in place before each local training. The random
+	// generator's seed differs between nodes, but each node gets the same seed in every round.
 	Poison(x, y []float32, rng *rand.Rand)
-	// Forge replaces the updates that the Byzantine nodes computed. In each round in which a
-	// Byzantine node participates, it is called once for each vector that an update contains.
+	// Forge replaces the updates that the Byzantine nodes computed. It is called only in rounds in
+	// which a Byzantine node participates. An update may consist of several vectors, and Forge is
+	// called once for each of them.
 	Forge(r *Round)
 }
 
@@ -48,9 +49,10 @@ func (Honest) Poison(x, y []float32, rng *rand.Rand) {}
 // Forge implements Attack.
 func (Honest) Forge(r *Round) {}
 
-// Round is the adversary's view of a round: the same vector from each node's update. With an
-// asynchronous server, it covers the updates in one buffer before staleness discounts are applied.
-// Vectors are integers on the quantisation grid. An attack may modify only Sent.
+// Round is the adversary's view of a round. An update may consist of several vectors, and a Round
+// covers one of them, such as the first vector of every node's update. With an asynchronous server,
+// it covers the updates in one buffer, before they are scaled down for staleness. Vectors are
+// integers on the quantisation grid. An attack may modify only Sent.
 type Round struct {
 	// Honest holds the honest nodes' vectors, sorted by node name. It may be empty. In an
 	// asynchronous run, it may contain two vectors from the same node.
@@ -60,8 +62,8 @@ type Round struct {
 	Rand   *rand.Rand
 
 	// Sent is the attack's output: the vector that each Byzantine node sends, in grid steps. The
-	// vectors are rounded and clipped afterwards. A nil entry sends the corresponding vector of
-	// Own. Several entries may share the same slice.
+	// vectors are rounded and clipped afterwards. If an entry is nil, that node sends its
+	// unmodified vector from Own. Several entries may share the same slice.
 	Sent [][]float64
 }
 
@@ -94,8 +96,8 @@ type Data struct {
 // means that all nodes are honest.
 type Settings struct {
 	Attack string `json:"attack,omitempty" yaml:"attack"` // one of the names that Attacks returns
-	// Nodes is the number of Byzantine nodes, which are chosen at random from the seed. If it is 0,
-	// Share applies.
+	// Nodes is the number of Byzantine nodes. They are chosen at random, based on the seed. If
+	// Nodes is 0, Share determines the number.
 	Nodes int `json:"nodes,omitempty" yaml:"nodes"`
 	// fraction of nodes that are Byzantine; below 1
 	Share float64 `json:"share,omitempty" yaml:"share"`
@@ -107,7 +109,8 @@ type Settings struct {
 
 // attackInfo describes an attack.
 type attackInfo struct {
-	data              string // data requirements: "labels", "quantities", both or neither
+	// what the data must have: "labels", "quantities" (numeric inputs), both or neither
+	data              string
 	scaled            bool
 	needsOtherUpdates bool // true if a forged update also depends on other nodes' updates
 	build             func(s Settings, d Data) Attack
@@ -184,7 +187,7 @@ func (s Settings) Liars(fleet int, seed uint64) ([]bool, error) {
 	}
 	if n < 1 || n >= fleet {
 		return nil, setting.At("nodes",
-			fmt.Errorf("%d of %d nodes are Byzantine; expected 1 to %d; set nodes or share",
+			fmt.Errorf("%d of %d nodes would be Byzantine; set nodes or share so that 1 to %d are",
 				n, fleet, fleet-1))
 	}
 	byzantine := make([]bool, fleet)

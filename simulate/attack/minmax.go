@@ -2,10 +2,11 @@ package attack
 
 import "math"
 
-// MinMax is an attack that shifts the mean of the honest updates in the direction of their negated
-// standard deviation. It uses the largest shift for which the distance to any honest update does
-// not exceed the largest distance between two honest updates (Shejwalkar and Houmansadr 2021,
-// "Manipulating the Byzantine", §IV-C, with the "inverse standard deviation" perturbation).
+// MinMax is an attack that shifts the mean of the honest updates by a negative multiple of their
+// standard deviation in each coordinate (Shejwalkar and Houmansadr 2021, "Manipulating the
+// Byzantine", §IV-C, with the "inverse standard deviation" perturbation). The shift is as large as
+// possible under one constraint: the forged update must be no further from any honest update than
+// the two most distant honest updates are from each other.
 //
 // The adversary knows all honest updates, but not the aggregation rule. The paper finds the shift
 // by bisection. MinMax instead solves one quadratic equation per honest update and uses the

@@ -35,8 +35,8 @@ type DataSettings struct {
 	Test string `json:"test,omitempty" yaml:"test"`
 	// For rows: the schema file, which describes the columns.
 	Schema string `json:"schema,omitempty" yaml:"schema"`
-	// For rows: the column that identifies each row's owner, for natural partitions. The schema may
-	// ignore this column.
+	// For rows: the column that identifies each row's owner, for partitions of the kind natural.
+	// The column does not have to be used in the schema.
 	By string `json:"by,omitempty" yaml:"by"`
 	// For rows: format options that cannot be detected from the file.
 	Read data.Options `json:"read,omitzero" yaml:"read"`
@@ -60,8 +60,8 @@ type DataSettings struct {
 	// without seeing the test split.
 	Validate bool `json:"validate,omitempty" yaml:"validate"`
 
-	// For fedprox-synthetic: how much the devices' models differ. If path is set, alpha, beta and
-	// iid only describe the file.
+	// For fedprox-synthetic: how much the devices' models differ. If path is set, the data is read
+	// from that file, and the settings alpha, beta and iid do not change it.
 	Alpha float64 `json:"alpha,omitempty" yaml:"alpha"`
 	// For fedprox-synthetic: how much the devices' examples differ.
 	Beta float64 `json:"beta,omitempty" yaml:"beta"`
@@ -82,7 +82,8 @@ type DataSettings struct {
 	Public float64 `json:"public,omitempty" yaml:"public"`
 }
 
-// At returns settings that read the data set from path, with the options for generating it cleared.
+// At returns a copy of the settings that reads the data set from the given path. It clears the
+// options that apply only to generated data.
 func (s DataSettings) At(path string) DataSettings {
 	s.Path, s.Alpha, s.Beta, s.IID = path, 0, 0, false
 	return s
@@ -98,7 +99,8 @@ func (s DataSettings) AreRows() bool {
 // Dataset holds the training and test data of a simulation. It is read-only.
 type Dataset struct {
 	Train, Test datasets.Set
-	// group of each training example, by column name; used by partitions
+	// Columns maps a column's name to the index of each training example's value in that column.
+	// Partitions use it to group examples.
 	Columns map[string][]int32
 	Natural string // column that identifies each example's owner; empty if unknown
 	// Tables holds the size of each embedding table, for architectures whose inputs are ids.
@@ -106,7 +108,7 @@ type Dataset struct {
 	// TestHas lists, for each test example, the items that its owner already has. Recommenders
 	// exclude these items. It may be nil.
 	TestHas    [][]int32
-	TestOwners []int32 // each test example's group in the natural column; nil if unknown
+	TestOwners []int32 // owner of each test example, as an index like those in Columns; nil if unknown
 
 	Schema *schemas.Schema // nil unless the data is tabular
 	// rows that the examples were derived from; nil if there are none
@@ -123,8 +125,8 @@ type Dataset struct {
 	// simulate.Result.Inputs. It is nil for data that was not read from files.
 	Digests map[string]string
 
-	// names holds the names of the natural column's groups. It is nil if they are unknown or are
-	// defined by the schema.
+	// names holds the owners' names, by their index in the column that Natural names. It is nil if
+	// the names are unknown or are defined by the schema.
 	names []string
 	// features is non-nil only while the examples have labels but no features yet.
 	features *featureCache
@@ -138,7 +140,8 @@ func (d *Dataset) LabelKind() schemas.Kind {
 	return d.Schema.LabelColumn().Kind
 }
 
-// GroupName returns a group's value in a column, or "" if it has no name.
+// GroupName returns the name of the value with the given index (group) in one of Columns. It
+// returns "" if the value has no name.
 func (d *Dataset) GroupName(column string, group int32) string {
 	switch {
 	case column == d.Natural:
@@ -283,7 +286,8 @@ func (d *Dataset) Check() error {
 			d.Train.Len(), d.Test.Len())
 	}
 	if d.Natural != "" && d.Columns[d.Natural] == nil {
-		return fmt.Errorf("the natural column %q does not exist", d.Natural)
+		return fmt.Errorf("the data set has no column %q, which should identify each example's owner",
+			d.Natural)
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.Columns)) {
 		if n := len(d.Columns[name]); n != d.Train.Len() {

@@ -14,12 +14,12 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Files are hashed before they are read. If a file changes between the two steps, the next
-// comparison reports a change. In the opposite order, results computed from the old content would
-// be accepted as current.
+// Files are hashed before they are read. If a file changes between the two steps, the stored digest
+// is out of date, and the next comparison reports a change. If files were hashed after reading,
+// results computed from the old content would get the new digest and be accepted as current.
 
-// publishedDigests returns the digests of a published data set. It returns nil for other data, and
-// for a pipe.
+// publishedDigests returns the digests of the files of a published data set, such as MNIST. It
+// returns nil for any other kind of data, and if the data is read from a pipe.
 func (e datasetInfo) publishedDigests(s DataSettings) (map[string]string, error) {
 	var paths []string
 	for _, name := range e.files {

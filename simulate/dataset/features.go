@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// featureCache caches the features computed from a data set's rows, so that experiments with the
-// same inputs setting share them.
+// featureCache caches the features computed from a data set's rows. Experiments that use the same
+// input encoding (the "inputs" setting) share the cached features.
 type featureCache struct {
 	mu       sync.Mutex // guards byInputs
 	byInputs map[string]*Dataset
@@ -108,7 +108,8 @@ func (d *Dataset) withInputsUncached(view *schemas.Schema) (*Dataset, error) {
 		return d.withFeatures(view)
 	}
 	if _, plain := view.IDColumn(); plain >= 0 {
-		return nil, setting.Errorf("inputs", " is %s, which requires the data set's original rows",
+		return nil, setting.Errorf("inputs", " is %s, which requires the data set's original rows, but "+
+			"they are not available",
 			view.Inputs())
 	}
 	return d, nil // ids do not depend on the input encoding

@@ -24,7 +24,8 @@ func loadImages(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 func checkMNISTVariant(s DataSettings, train *datasets.Set) error {
 	if which := samples.WhichMNIST(train); which != "" && which != s.Name {
 		return setting.At("name",
-			fmt.Errorf("the files in %s belong to %s; use that name or another path", s.Path, which))
+			fmt.Errorf("the files in %s belong to the data set %s; select that data set, or use "+
+				"another path", s.Path, which))
 	}
 	return nil
 }

@@ -36,7 +36,8 @@ func loadPurchases(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	return d, err
 }
 
-// perWindow repeats each customer's value for each of the customer's training examples.
+// perWindow expands one value per customer into one value per training example, by repeating each
+// customer's value.
 func perWindow(h *datasets.Histories, values []int32) (all []int32) {
 	for u, items := range h.Train {
 		all = append(all, slices.Repeat(values[u:u+1], len(items)-1)...)

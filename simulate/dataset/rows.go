@@ -70,18 +70,19 @@ const maxExamples = 5_000_000
 // rowsWithOwners holds the rows of a schema and the owner of each row.
 type rowsWithOwners struct {
 	schema    *schemas.Schema
-	all, test []schemas.Row // test is nil if the test rows are split off from all
+	all, test []schemas.Row // if the test field is nil, test rows are split off from the main rows
 	natural   string        // column that identifies the owners; empty if there are none
-	owners    []int32       // owner index of each row in all, optionally followed by those of test
-	validate  bool          // whether the validation split replaces the test split
-	names     []string      // owner names, by index; nil if unknown
+	// owner index of each main row, optionally followed by that of each test row
+	owners   []int32
+	validate bool     // whether the validation split replaces the test split
+	names    []string // owner names, by index; nil if unknown
 }
 
-// split divides the rows into training, validation and test splits in the same way as a node.
-// Partitions can then use the natural column and any schema column with few distinct values.
+// split divides the rows into training, validation and test splits in the same way as a node. The
+// result can be partitioned by the owner column, or by any schema column with few distinct values.
 func (r *rowsWithOwners) split(seed uint64) (*Dataset, error) {
 	if r.test != nil {
-		r.schema.Gather(slices.Concat(r.all, r.test)) // a history may span both files
+		r.schema.Gather(slices.Concat(r.all, r.test)) // an owner's history may span both files
 	}
 	parts := datasets.SplitFor(r.schema, r.all, r.test, seed)
 	if r.validate {
@@ -114,8 +115,8 @@ func (r *rowsWithOwners) split(seed uint64) (*Dataset, error) {
 	return d, err
 }
 
-// ownersOf returns the owners of the rows in a split. It identifies rows by address, so it relies
-// on splitting not copying them.
+// ownersOf returns the owner of each row in a split (the part argument). It identifies rows by
+// their memory address, so the split must refer to the original rows, not to copies.
 func ownersOf(all []schemas.Row, owners []int32, part []schemas.Row) ([]int32, error) {
 	of := make(map[*float64]int32, len(all))
 	for i := range all {
@@ -141,8 +142,8 @@ func loadSynthetic(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	switch {
 	case s.IID && (s.Alpha != 0 || s.Beta != 0):
 		return nil, setting.At("iid",
-			errors.New("iid cannot be combined with alpha or beta, which make the devices differ; set "+
-				"only one of these"))
+			errors.New("iid gives all devices the same distribution, so it cannot be combined with alpha "+
+				"or beta; remove either iid, or alpha and beta"))
 	case s.Path != "":
 		train, test, devices, _, err = samples.LEAF(s.Path)
 	default:

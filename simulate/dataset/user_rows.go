@@ -79,8 +79,8 @@ type rowReader struct {
 	how    readers.CSV
 }
 
-// withFile opens the file or image directory at path and calls read. Errors are attributed to the
-// setting key.
+// withFile opens the file or image directory at path and passes it to the read callback. Errors
+// name the setting given by the key argument.
 func (o *rowReader) withFile(key, path string, read func(io.Reader, readers.CSV) error) error {
 	how := o.how
 	f, err := how.Open(path, o.schema)
@@ -109,9 +109,10 @@ func (o *rowReader) read(l *Loader, key, path string) (all []schemas.Row, lines 
 	return all, lines, err
 }
 
-// owners reads the column by, and returns the owner index of the row on each of the given lines.
-// Owners in earlier keep their indices, and new owners are numbered in order of first appearance.
-// names lists all owners by index.
+// owners reads the owner column (the by argument) from the file at path, and returns the owner
+// index of the row on each of the given lines. It also returns the names of all owners, by index.
+// Owners that are already known (the earlier argument) keep their indices. New owners are numbered
+// in order of first appearance.
 func (o *rowReader) owners(
 	path, by string, lines []int, earlier []string,
 ) (owners []int32, names []string, err error) {

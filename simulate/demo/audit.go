@@ -57,7 +57,7 @@ func (d *demo) recount(ctx context.Context) error {
 	round, took, ok := d.kill.Failover()
 	if !ok {
 		d.result.Problems = append(d.result.Problems,
-			"the leader was not killed, because no round reached the planned point")
+			"the leader was not killed, because no round reached the point at which the demo kills it")
 		return nil
 	}
 	d.result.Failover.Round, d.result.Failover.Seconds, d.result.Failover.Victim = round,
@@ -89,16 +89,17 @@ func (d *demo) awaitRecount(ctx context.Context, records []audit.Record) recount
 	}
 }
 
-// maxHistogramError is the largest allowed difference between the exact primary metric and the
-// value computed from the nodes' sums. They differ for the AUC, which is approximated from score
-// histograms.
+// maxHistogramError is the largest allowed difference between the exact value of the primary metric
+// and the value computed from the nodes' summed evaluations. The two values differ for the AUC,
+// which is approximated from score histograms.
 const maxHistogramError = 0.0005
 
 // checkResult runs the demo's final checks and adds each failure to the result's Problems.
 func (d *demo) checkResult() {
 	if t := d.tally; !t.OK() || t.Receipts != t.Counted || t.Counted == 0 {
 		d.result.Problems = append(d.result.Problems,
-			fmt.Sprintf("the recount does not match: %d receipts, %d counted, %d lost, %d counted twice",
+			fmt.Sprintf("the nodes' receipts do not match the counted updates: %d receipts, %d counted, "+
+				"%d lost, %d counted twice",
 				t.Receipts, t.Counted, t.Lost,
 				t.Twice))
 	}

@@ -29,9 +29,9 @@ func Baseline(
 	return trainBaseline(ctx, spec, schema, nil, datasets.Parts{Train: rows}, name)
 }
 
-// trainBaseline trains the job's model on rows without a federation. If statistics is nil, it
-// computes them from the training rows. It makes at most as many passes as the job has rounds,
-// because demos use fewer rounds than usual.
+// trainBaseline trains the job's model on the given rows without a federation. If the statistics
+// argument is nil, it computes column statistics from the training rows. Demos run fewer rounds
+// than a normal job, so it makes at most one pass over the rows for each of the job's rounds.
 func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema,
 	statistics *schemas.Statistics, rows datasets.Parts, name string) (_ *model.Model, err error) {
 	defer func() {
@@ -69,16 +69,17 @@ func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *schemas.S
 	return m, nil
 }
 
-// Compared holds a model's metrics on the rows of all nodes. Held is measured on the held-out rows,
-// for the final table. Validation is measured on the validation rows, like the metrics of rounds.
+// Compared holds a model's metrics on the rows of all nodes. Held is measured on the test rows, and
+// appears in the report's final table. Validation is measured on the validation rows, like the
+// metrics that each round reports.
 type Compared struct {
 	Held       Score
 	Validation Validated
 }
 
-// Baselines trains a local model on each element of parts and a pooled model on all of them, and
-// evaluates each model on the rows of all nodes. It returns the mean metrics of the local models,
-// and the metrics of the pooled model.
+// Baselines trains a local model on each node's rows (one element of parts per node), and a pooled
+// model on all rows. It evaluates each model on the rows of all nodes. It returns the mean metrics
+// of the local models, and the metrics of the pooled model.
 func Baselines(
 	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []datasets.Parts,
 ) (local, central Compared, err error) {

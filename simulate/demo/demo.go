@@ -37,7 +37,7 @@ type DemoConfig struct {
 	Rounds       uint64
 	Seed         uint64
 	Epsilon      float64 // differential privacy epsilon; 0 disables privacy
-	Masked       bool    // use secure aggregation; Kill then strikes just before unmasking
+	Masked       bool    // use secure aggregation; with Kill, the leader dies just before unmasking
 	Kill         bool    // kill the leader halfway through the training
 	Log          *slog.Logger
 	Progress     func(DemoProgress)
@@ -49,8 +49,8 @@ type DemoProgress struct {
 	Round uint64  // number of completed training rounds
 	Of    uint64  // total number of training rounds
 	AUC   float64 // AUC of the latest evaluated model (each round evaluates its starting model)
-	After uint64  // training rounds completed by that model; 0 if untrained or not evaluated
-	Best  Figure  // primary metric of that model, such as the AUC
+	After uint64  // rounds that the evaluated model was trained for; 0 if untrained or not evaluated
+	Best  Figure  // primary metric of the evaluated model, such as the AUC
 }
 
 // Run runs the demo. It returns an error if the demo cannot be completed. Failed checks are not
@@ -163,8 +163,8 @@ func (d *demo) federation() federation.FederationConfig {
 	return cfg
 }
 
-// onRoundClosed records how many bytes the nodes have sent by the end of a round. Only the first
-// coordinator to report the round counts.
+// onRoundClosed records how many bytes the nodes have sent by the end of a round. If several
+// coordinators report the same round, only the first report is used.
 func (d *demo) onRoundClosed(e coordinator.RoundEvent) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -315,8 +315,8 @@ func (d *demo) reportProgress(s *choirv1.JobStatus) {
 	}
 }
 
-// trainAll trains the federated model and, concurrently, the local and pooled models. These use the
-// CPU while the federation waits for disks and elections.
+// trainAll trains the federated model and, concurrently, the local and pooled models. The local and
+// pooled training uses the CPU while the federation waits for disk writes and leader elections.
 func (d *demo) trainAll(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return d.baselines(ctx) })

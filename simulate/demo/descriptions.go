@@ -31,11 +31,13 @@ type Description struct {
 	localTestOnly bool
 	request       string // example prediction request; empty means the first held-out row
 
-	Rows, Owner          string // for the report, such as "the web-shop sessions" and "region"
-	Explained            string // explanation of the metrics in the charts
-	Source               string // source and licence of the data
-	Smaller              string // how the demo is scaled down, and the full experiment; may be empty
-	sums                 string // what a round's primary metric is computed from
+	Rows, Owner string // for the report, such as "the web-shop sessions" and "region"
+	Explained   string // explanation of the metrics in the charts
+	Source      string // source and licence of the data
+	// how the demo is scaled down, and which experiment runs at full size; may be empty
+	Smaller string
+	// description of the sums behind each round's metric, such as "summed totals"
+	sums                 string
 	predictionName, unit string // text that introduces the prediction, and its unit
 }
 
@@ -96,7 +98,8 @@ var descriptions = []*Description{
 		request:       `{"inputs":[{"name":"text","datatype":"BYTES","shape":[1],"data":["My new card has not come yet. Where is it?"]}]}`,
 		Rows:          "the customer questions", Owner: "desk", sums: "summed totals",
 		predictionName: "the customer is asking about",
-		Smaller:        "few rounds and a small table; the experiment banking77-questions is larger",
+		Smaller: "few rounds and a small embedding table; the experiment banking77-questions " +
+			"is larger",
 		Explained: "Accuracy is the fraction of questions whose intent is predicted correctly. " +
 			"Accuracy at 80 % coverage counts only the 80 % most confident predictions. Cross entropy " +
 			"measures the error of the predicted probabilities, in nats; lower is better.",
@@ -159,8 +162,8 @@ func Find(name string) (*Description, error) {
 	return nil, fmt.Errorf("unknown demo %q; expected one of %s", name, strings.Join(names, ", "))
 }
 
-// job returns a function that builds a demo's job spec from settings. adjust sets the spec fields
-// that settings does not cover.
+// job returns a function that builds a demo's job spec from the given training settings. The adjust
+// callback sets the remaining fields of the spec.
 func job(
 	name string, settings fedavg.Settings, adjust func(*choirv1.JobSpec),
 ) func(*schemas.Schema, int, uint64, uint64) *choirv1.JobSpec {

@@ -44,8 +44,9 @@ func predict(m *model.Model, rows []schemas.Row) (outputs, y []float32) {
 	return outputs, y
 }
 
-// evaluate evaluates models[i] on parts[i] and combines the results as if they came from one model.
-// All models must use the same statistics.
+// evaluate evaluates each model on the data with the same index (models[i] on parts[i]), and
+// combines the results as if they came from one model. All models must use the same column
+// statistics.
 func (d *Description) evaluate(
 	models []*model.Model, parts []datasets.Parts,
 ) (t Training, err error) {
@@ -104,7 +105,8 @@ func findMetric(all []Figure, key string) float64 {
 	return 0
 }
 
-// toCompared converts t to the older result type, which supports only binary classification.
+// toCompared converts the metrics to a Compared, the older result type, which supports only binary
+// classification.
 func (t Training) toCompared() Compared {
 	return Compared{t.score(), toValidated(t.Validation)}
 }
@@ -177,8 +179,8 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 	return d.saveItemNames()
 }
 
-// histogramGap returns the difference on rows between a model's exact primary metric and the value
-// computed from sums, as nodes report it.
+// histogramGap computes a model's primary metric on the given rows in two ways: exactly, and from
+// the sums (such as score histograms) that nodes report. It returns the absolute difference.
 func histogramGap(m *model.Model, rows []schemas.Row) (float64, error) {
 	labelTask, err := task.OfModel(m)
 	if err != nil {

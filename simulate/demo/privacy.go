@@ -73,8 +73,8 @@ func (d *demo) trainWithoutPrivacy(ctx context.Context) (err error) {
 	return err
 }
 
-// PrivacyLine describes how much AUC differential privacy cost, what it protects, and how well the
-// model is calibrated. It returns "" if the demo was not private.
+// PrivacyLine describes how much differential privacy lowered the AUC, what the privacy guarantee
+// covers, and how well the model is calibrated. It returns "" if the demo was not private.
 func (r *DemoResult) PrivacyLine() string {
 	p, auc, alone := r.Privacy, r.Metrics.Federated.AUC, r.Metrics.LocalMean.AUC
 	if p == nil {

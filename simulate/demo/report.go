@@ -108,8 +108,9 @@ func drawChart(c plot.Chart, x float64) template.HTML {
 	return template.HTML(c.SVG()) // safe: package plot escapes all text
 }
 
-// trimCurve removes the untrained model from a curve that has enough other points. The untrained
-// model is so much worse that later progress would look like a flat line.
+// trimCurve removes the point for the untrained model from a learning curve, if enough other points
+// remain. The untrained model is so much worse that, on the same scale, later progress would look
+// like a flat line.
 func trimCurve(curve []Learnt) (points []Learnt, untrained *Learnt) {
 	if len(curve) > 4 && curve[0].Round == 0 {
 		return curve[1:], &curve[0]

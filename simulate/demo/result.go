@@ -7,9 +7,11 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// DemoResult is the outcome of the demo. Scripts depend on its JSON encoding; see MarshalJSON. The
-// fields Metrics, Curve, Local and Central, and the AUC and Probability fields of nested types, are
-// kept for programs that support only binary classification demos.
+// DemoResult is the outcome of the demo. Scripts depend on its JSON encoding; see MarshalJSON.
+//
+// Some fields exist only for backward compatibility with programs that assume binary
+// classification: Metrics, Curve, Local and Central, and the AUC and Probability fields of nested
+// types.
 type DemoResult struct {
 	Seed         uint64         `json:"seed"`
 	Coordinators int            `json:"coordinators"`
@@ -41,8 +43,8 @@ type DemoResult struct {
 	Released    []DemoVariant `json:"-"`
 	HTTP        Latency       `json:"-"` // latency of the served variant over HTTP
 	HTTPVariant string        `json:"-"`
-	// HistogramGap is the difference between the exact primary metric, such as the AUC, and the
-	// value computed from the nodes' sums.
+	// HistogramGap is the difference between the exact primary metric, such as the AUC, and its
+	// approximation from the summed evaluations that the nodes report.
 	HistogramGap float64  `json:"-"`
 	Answer       string   `json:"-"` // the node's response to the prediction request
 	Request      string   `json:"-"`
@@ -89,7 +91,8 @@ func (r *DemoResult) fillLegacyFields() {
 // description returns the demo that ran.
 func (r *DemoResult) description() *Description { return cmp.Or(r.About, descriptions[0]) }
 
-// SumsGap describes how much the primary metric that rounds report differs from the exact value.
+// SumsGap describes the difference between the primary metric as reported during training and its
+// exact value.
 func (r *DemoResult) SumsGap() string {
 	a := r.description()
 	return fmt.Sprintf("%s computed from %s differs from the exact value by %s",
@@ -112,7 +115,7 @@ func (f Figure) String() string {
 
 // Training holds the metrics for one way of training a model: federated, local or pooled.
 type Training struct {
-	Key        string   // federated, local_mean or central
+	Key        string   // name in JSON: "federated", "local_mean" or "central" (pooled)
 	Name       string   // display name
 	Held       []Figure // exact metrics on the held-out rows of all nodes
 	Validation []Figure // the metrics that rounds report, on the nodes' validation rows

@@ -186,7 +186,7 @@ func (f *Federation) Restart(name string) error {
 	delete(f.killed, name)
 	f.mu.Unlock()
 	if !killed {
-		return fmt.Errorf("restart: coordinator %s was not killed", name)
+		return fmt.Errorf("cannot restart coordinator %s, because it has not been killed", name)
 	}
 	<-m.done // wait until the old instance has released its memory
 	l, err := f.cfg.Network.Relisten(name, m.config.Address)

@@ -65,15 +65,15 @@ type FederationConfig struct {
 	Coordinator coordinator.Observer
 	Node        func(name string) node.Observer // may be nil
 
-	// Deployed simulates a long-lived deployment, in which Now may advance by years. The nodes are
-	// listed in Names and start without rows. They serve requests through Node.Handler, and reject
-	// releases that perform worse on their rows.
+	// Deployed simulates a long-lived deployment, in which the clock (Now) may advance by years.
+	// The nodes are listed in Names and start without rows. They serve requests through
+	// Node.Handler, and reject a new release if it performs worse on their rows.
 	Deployed bool
 
-	// The following fields are for experiments. The nodes listed in Names train in Lab instead of
-	// on Parts. If Algorithm is not nil, nodes and coordinators use it instead of the job's
-	// algorithm. Available reports whether a node can participate in a round; if it is nil, all
-	// nodes can.
+	// The following fields are for experiments. Names lists the nodes. They train through the
+	// simulation in Lab, rather than on the rows in Parts. If Algorithm is not nil, nodes and
+	// coordinators use it instead of the job's algorithm. Available reports whether a node can
+	// participate in a round; if it is nil, all nodes can.
 	Names     []string
 	Lab       node.Simulation
 	Algorithm jobspec.Builder
@@ -178,8 +178,8 @@ func (f *Federation) create() (err error) {
 	return f.startNodes(func(i int, e *runningNode) error { return f.enrol(i, e, tokens[i]) })
 }
 
-// awaitBootstrap waits until the coordinators have bootstrapped the federation. It retries an RPC
-// that is unavailable until then.
+// awaitBootstrap waits until the coordinators have bootstrapped the federation. It does so by
+// retrying an RPC that fails with code Unavailable until the bootstrap is complete.
 func (f *Federation) awaitBootstrap() error {
 	return f.Retry(f.ctx, func(ctx context.Context) error {
 		_, err := f.Operator().ListCertificates(ctx, &choirv1.ListCertificatesRequest{})

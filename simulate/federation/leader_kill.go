@@ -26,19 +26,20 @@ type LeaderKill struct {
 	network *Network
 	now     func() time.Time
 
-	mu           sync.Mutex // guards the fields below
-	round        uint64     // target round
-	f            *Federation
-	term         uint64 // Raft term of the leader, or of the victim after the kill
-	leader       string
-	attempt      uint32
-	batched      bool // true if the leader has committed its own batch in this attempt
+	mu      sync.Mutex // guards the fields below
+	round   uint64     // target round
+	f       *Federation
+	term    uint64 // Raft term of the leader, or of the victim after the kill
+	leader  string
+	attempt uint32
+	// true if the leader has committed a batch of the updates it received in this attempt
+	batched      bool
 	waiting      bool // true if the last node is about to send its update
 	victim       string
 	diedAt       time.Time
 	failoverTime time.Duration
-	step         string        // see At
-	dead         chan struct{} // closed when the leader has been killed at step
+	step         string        // step of a masked round at which to kill the leader; see At
+	dead         chan struct{} // closed once the leader has been killed at that step
 }
 
 // NewLeaderKill prepares to kill the leader in a round of a job.
@@ -61,8 +62,9 @@ func (k *LeaderKill) Observer() coordinator.Observer {
 }
 
 // Failover returns the round in which the leader was killed, and how long the failover took. The
-// failover ends when the first batch is committed in a newer term, or when the step given to At is
-// complete. ok is false if no failover has completed.
+// failover ends when the first batch is committed in a newer Raft term. In a masked job, it ends
+// when the protocol step selected with the At method is complete. ok is false if no failover has
+// completed.
 func (k *LeaderKill) Failover() (round uint64, took time.Duration, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -22,7 +22,7 @@ type Network struct {
 	memory  map[string]*memoryListener // listeners by address; nil for a loopback network
 }
 
-// link identifies the connections that the endpoint from opens to the endpoint to.
+// link identifies the connections in one direction between two named endpoints.
 type link struct{ from, to string }
 
 // NewNetwork returns a loopback TCP network with no endpoints.
@@ -113,8 +113,8 @@ func (n *Network) dial(ctx context.Context, address string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 }
 
-// Cut closes all connections that the endpoint from opened to the endpoints in to, and blocks new
-// ones.
+// Cut closes all connections from one endpoint (from) to the given other endpoints (to), and blocks
+// new ones.
 func (n *Network) Cut(from string, to ...string) {
 	n.mu.Lock()
 	var closing []*linkConn
@@ -148,7 +148,8 @@ func (n *Network) Rejoin(name string, others ...string) {
 	}
 }
 
-// Heal undoes Cut: it allows connections from the endpoint from to the endpoints in to.
+// Heal undoes Cut: it allows connections from one endpoint (from) to the given other endpoints (to)
+// again.
 func (n *Network) Heal(from string, to ...string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -186,8 +187,8 @@ func (c *linkConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// recordTraffic copies b to the capture writer and adds its size to the sender's total. sender is
-// empty for received bytes.
+// recordTraffic copies b to the capture writer and adds its size to the sender's total. For
+// received bytes, the sender argument is empty.
 func (n *Network) recordTraffic(b []byte, sender string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -45,8 +45,8 @@ func (f *Federation) nodeNames() (names []string) {
 	return names
 }
 
-// startNodes calls begin for each node, at most four concurrently. If all calls succeed, it starts
-// the nodes.
+// startNodes sets up each node with the begin callback, at most four nodes at a time. If all calls
+// succeed, it starts the nodes.
 func (f *Federation) startNodes(begin func(i int, e *runningNode) error) error {
 	f.names = f.nodeNames()
 	var g errgroup.Group
@@ -88,9 +88,10 @@ func (f *Federation) runNode(e *runningNode) {
 	}()
 }
 
-// StopNode stops a node without waiting for it to exit. It may be called from an observer. If the
-// node's own Step observer calls it, the node does not perform that step of the masked round. The
-// node notifies the coordinators that it is leaving, unless its links are cut.
+// StopNode stops a node without waiting for it to exit. It may be called from an observer. If it is
+// called from the node's own Step callback, the node stops before it performs that step of the
+// masked round. The node notifies the coordinators that it is leaving, unless its network links are
+// cut.
 func (f *Federation) StopNode(name string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -98,8 +99,8 @@ func (f *Federation) StopNode(name string) {
 }
 
 // RestartNode stops a node, waits for it to exit, and starts it again from its directory. It must
-// not be called from the node's observer, concurrently with Node or RestartNode for the same node,
-// or concurrently with Close.
+// not be called from the node's observer. It must not run concurrently with Close, or with a call
+// of Node or RestartNode for the same node.
 func (f *Federation) RestartNode(name string) error {
 	f.StopNode(name)
 	e := f.nodes[name]

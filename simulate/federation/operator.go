@@ -106,8 +106,9 @@ func (a *failoverConn) NewStream(
 // electionTimeout is the maximum time to wait for the coordinators to elect a leader.
 const electionTimeout = 30 * time.Second
 
-// Retry repeats call while it fails with code Unavailable or with one of the codes in yet. It gives
-// up after 30 seconds, or when a coordinator or node has failed.
+// Retry repeats the given call for as long as it fails with code Unavailable or with one of the
+// additional codes (the yet argument). It gives up after 30 seconds, or when a coordinator or node
+// has failed.
 func (f *Federation) Retry(
 	ctx context.Context, call func(ctx context.Context) error, yet ...codes.Code,
 ) error {
@@ -138,7 +139,7 @@ func backOff(ctx context.Context) {
 }
 
 // WaitJob waits until a job ends, even across coordinator failures, and returns its final status.
-// If each is not nil, it is called with every status.
+// The optional callback (each) is called with every status that arrives.
 func (f *Federation) WaitJob(
 	ctx context.Context, name string, each func(*choirv1.JobStatus),
 ) (*choirv1.JobStatus, error) {
@@ -167,8 +168,8 @@ func (f *Federation) WaitJob(
 }
 
 // WatchJob returns a function that blocks until the job's next status arrives or ctx is done. Each
-// status contains only the round attempts that have changed. After a leader failure, earlier
-// attempts are repeated.
+// status contains only the round attempts that have changed. After a leader failure, the next
+// status also lists earlier attempts again.
 func (f *Federation) WatchJob(ctx context.Context, name string) func() (*choirv1.JobStatus, error) {
 	var stream choirv1.Operators_WatchJobClient
 	return func() (s *choirv1.JobStatus, err error) {
@@ -178,7 +179,8 @@ func (f *Federation) WatchJob(ctx context.Context, name string) func() (*choirv1
 				return s, err
 			}
 		}
-		err = f.Retry(ctx, func(context.Context) error { // use ctx, because the stream outlives this call
+		// not Retry's context: the stream outlives this call
+		err = f.Retry(ctx, func(context.Context) error {
 			// Disable WaitForReady: it would block forever if the chosen coordinator has just been
 			// killed.
 			stream, err = f.Operator().WatchJob(ctx, &choirv1.GetJobRequest{Name: name, Changes: true},

@@ -24,7 +24,7 @@ import (
 // file is stored next to the coordinators' and nodes' directories. It is written once all nodes
 // have enrolled; a federation that is interrupted earlier is created again from scratch.
 type savedFederation struct {
-	Of         string // FederationConfig.Lasting
+	Of         string // identifies the experiment and seed; see FederationConfig.Lasting
 	Root       []byte // root certificate
 	Chain      [][]byte
 	Key        []byte                 // Ed25519 seed; Key and Chain form the operator's credential
@@ -147,7 +147,8 @@ func (f *Federation) restart(c *savedFederation) (err error) {
 	}
 	f.operator = &seal.Credential{Chain: c.Chain, Key: ed25519.NewKeyFromSeed(c.Key)}
 	f.identities = c.Identities
-	// check for the Raft log, or the coordinator would silently start with an empty one
+	// Check that each coordinator's Raft log exists. Without this check, a coordinator whose log is
+	// missing would silently start with an empty one.
 	for _, s := range f.identities {
 		log := filepath.Join(f.cfg.Dir, s.Name, "raft.db")
 		if err == nil {
@@ -157,7 +158,7 @@ func (f *Federation) restart(c *savedFederation) (err error) {
 	if err == nil {
 		err = f.startCoordinators()
 	}
-	if err == nil { // wait for the coordinators, because nodes renew expired certificates immediately
+	if err == nil { // wait for the coordinators: a starting node may need to renew its certificate
 		err = f.Retry(f.ctx, func(ctx context.Context) error {
 			_, err := f.Operator().GetStatus(ctx, &choirv1.StatusRequest{})
 			return err

@@ -12,12 +12,13 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// Column gives each node the examples that have one value in a column, such as a region, user or
-// device. If there are fewer nodes than values, randomly chosen values share a node. If there are
-// more, the largest parts are split at random. An empty Name selects the data set's natural column.
+// Column gives each node all the examples that share one value in a column, such as one region,
+// user or device. If there are fewer nodes than values, randomly chosen values share a node. If
+// there are more nodes, the largest sets of examples are split at random. An empty Name selects the
+// column that identifies the examples' owners (Examples.Natural).
 type Column struct{ Name string }
 
-// groups returns the group of each example.
+// groups returns, for each example, the index of its value in the column.
 func (c Column) groups(x Examples) ([]int32, error) {
 	name := c.Name
 	if name == "" {
@@ -33,7 +34,8 @@ func (c Column) groups(x Examples) ([]int32, error) {
 				"dirichlet"))
 	case name == "":
 		return nil, setting.At("kind",
-			fmt.Errorf("the data set has no natural column; use kind column and set column to one of %s",
+			fmt.Errorf("the data set has no column that identifies the examples' owners; use kind: "+
+				"column, and set partition.column to one of %s",
 				strings.Join(names, ", ")))
 	default:
 		return nil, setting.Errorf("column", " %.40q: %s", name, nearest.OneOf(name, names))
@@ -60,7 +62,8 @@ func (c Column) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error)
 		return nil, err
 	}
 	if len(groups) != len(x.Labels) {
-		return nil, fmt.Errorf("column %s has %d values; expected %d", c.Name, len(groups),
+		return nil, fmt.Errorf("column %s has %d values; expected %d, one for each example",
+			c.Name, len(groups),
 			len(x.Labels))
 	}
 	return Regroup(groups, nodes, rng), nil
@@ -91,9 +94,9 @@ func Regroup(groups []int32, nodes int, rng *rand.Rand) [][]int32 {
 	return parts
 }
 
-// splitLargest repeatedly splits the largest part in half at random until there is one part per
-// node. The result is sorted by decreasing size, except that the two halves of the last split are
-// placed first and last.
+// splitLargest repeatedly splits the largest list of examples in half at random, until there is one
+// list per node. The result is sorted by decreasing size, except that the two halves of the last
+// split are placed first and last.
 func splitLargest(parts [][]int32, nodes int, rng *rand.Rand) [][]int32 {
 	slices.SortStableFunc(parts, bySizeDescending)
 	for {

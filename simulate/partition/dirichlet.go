@@ -56,9 +56,11 @@ func (d Dirichlet) draw(x Examples, nodes int, rng *rand.Rand) [][]int32 {
 	return parts
 }
 
-// drawWithMinSize redraws until every part has at least asked examples; 0 selects the default
-// minimum. If all draws fail, the error suggests settings that would work: the largest minimum that
-// any draw achieved, or the largest number of nodes for which a draw succeeds.
+// drawWithMinSize draws partitions until every node has a minimum number of examples. The asked
+// argument is that minimum; 0 selects the default.
+//
+// If all draws fail, the error suggests a setting that would work. This is either the largest
+// minimum that any draw achieved, or the largest number of nodes for which a draw succeeds.
 func drawWithMinSize(
 	draw func(nodes int) [][]int32, examples, nodes, asked int, parameter string,
 ) ([][]int32, error) {
@@ -79,8 +81,8 @@ func drawWithMinSize(
 	}
 	if best > 0 {
 		return nil, setting.At("nodes",
-			fmt.Errorf("in all %d draws, at least one of the %d nodes had fewer than %d examples; set "+
-				"least to at most %d, or increase %s",
+			fmt.Errorf("in all %d draws, at least one of the %d nodes had fewer than %d examples; lower "+
+				"partition.least to %d or less, or increase %s",
 				maxDraws, nodes, minSize, best, parameter))
 	}
 	fewer := largestFitting(nodes, func(n int) bool {
@@ -100,8 +102,9 @@ func drawWithMinSize(
 			"or increase %s", maxDraws, nodes, fewer, noun, parameter))
 }
 
-// largestFitting returns the largest number below n for which fits is true, using binary search.
-// fits must be true for 1 and, if it is true for a number, for all smaller numbers.
+// largestFitting uses binary search to find the largest number below n that the fits callback
+// accepts. The callback must accept 1. If it accepts a number, it must also accept all smaller
+// numbers.
 func largestFitting(n int, fits func(n int) bool) int {
 	low, high := 1, n // low fits, high does not
 	for high-low > 1 {

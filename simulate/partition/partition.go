@@ -25,7 +25,8 @@ type Examples struct {
 	// Classes is the number of classes, so labels range from 0 to Classes-1. It is 1 if there are
 	// no labels.
 	Classes int
-	// Columns maps each column name to the group of each example. Groups are numbered from 0.
+	// Columns maps each column name to the examples' values in that column. The values are encoded
+	// as group numbers, starting at 0.
 	Columns map[string][]int32
 	// Natural is the column that identifies the examples' original owners. It is empty if there is
 	// none.
@@ -36,8 +37,8 @@ type Examples struct {
 type Partitioner interface {
 	// Divide returns the indices of each node's examples. Every node must get at least one example,
 	// and no duplicates. Two nodes may share an example, although the built-in partitioners never
-	// do this. rng must be the only source of randomness. nodes is at least 1 and at most the
-	// number of examples.
+	// do this. rng must be the only source of randomness. The number of nodes is at least 1 and at
+	// most the number of examples.
 	Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error)
 }
 
@@ -50,10 +51,10 @@ type Sized interface {
 // Distorter is a Partitioner that also modifies each node's feature values.
 type Distorter interface {
 	Partitioner
-	// Distort modifies the feature values of a node's examples in place. node ranges from 0 to
-	// nodes-1. Before each local training, Distort receives a copy of all the node's examples, in
-	// the order of the node's part. It must make the same changes every time. rng has a different
-	// seed for each node, and the same seed in every call for that node.
+	// Distort modifies the feature values of a node's examples in place. The node argument ranges
+	// from 0 to nodes-1. Before each local training, Distort receives a copy of all the node's
+	// examples, in the order that Divide returned them. It must make the same changes every time.
+	// The seed of rng differs between nodes, but is the same in every call for one node.
 	Distort(node, nodes int, values []float32, rng *rand.Rand)
 }
 
@@ -94,7 +95,8 @@ func check(parts [][]int32, examples, nodes int) error {
 		return setting.Errorf("partition", ": the partitioner returned %d parts for %d nodes",
 			len(parts), nodes)
 	}
-	// For each example, the last node (counting from 1) that was seen to have it, or 0.
+	// For each example, record the last node that was found to hold it. Nodes count from 1, and 0
+	// means none.
 	holders := make([]int32, examples)
 	for i, part := range parts {
 		if len(part) == 0 {
@@ -124,8 +126,8 @@ func (IID) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
 
 // errNoLabels is returned by partitions that require class labels if the examples have none.
 var errNoLabels = setting.At("kind",
-	errors.New("the examples have no label with several classes; use another kind, such as iid, "+
-		"natural, column or quantity-dirichlet"))
+	errors.New("this kind of partition requires a label with at least two classes; use another "+
+		"kind, such as iid, natural, column or quantity-dirichlet"))
 
 // indexRange returns the numbers from 0 to n-1.
 func indexRange(n int) []int32 {

@@ -26,7 +26,7 @@ type Picture struct {
 	Values []string `json:"values,omitempty"` // each node's value in Column
 }
 
-// NewPicture counts the examples and labels in each part.
+// NewPicture counts each node's examples and labels, given the example indices of each node.
 func NewPicture(parts [][]int32, x Examples) Picture {
 	var p Picture
 	for _, part := range parts {

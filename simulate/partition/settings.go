@@ -16,7 +16,8 @@ import (
 type Settings struct {
 	// Kind of partition, one of Kinds. The default is iid.
 	Kind string `json:"kind,omitempty" yaml:"kind"`
-	// Number of nodes. The default is 10, or one node per distinct value for column and natural.
+	// Number of nodes. The default is 10. For the kinds column and natural, it is one node per
+	// distinct value.
 	Nodes int `json:"nodes,omitempty" yaml:"nodes" usual:"10, or one node per distinct value"`
 
 	// For shards: the number of shards per node. The default is 2.

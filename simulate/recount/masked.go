@@ -30,9 +30,12 @@ type maskedAttempt struct {
 	before    *maskedAttempt // the job's previous closed round; may be nil
 }
 
-// maskedSum calls expectedSum, allowing for groups that were formed either in this round or in
-// advance during the previous round. The audit log does not record which. If the groups were formed
-// in advance, a member that dropped out announced the weight of its update from the previous round.
+// maskedSum returns the expected sum of a masked round; see expectedSum. The round's groups were
+// formed either in the round itself or in advance, during the previous round, and the audit log
+// does not record which. maskedSum therefore tries the second case if the first does not match.
+//
+// The difference matters for members that dropped out. If the groups were formed in advance, such a
+// member announced the weight of its update from the previous round.
 func (k *Collector) maskedSum(
 	a attemptKey, r *attemptRecords, held []Held,
 ) (*fedavg.Sum, int, error) {
@@ -53,10 +56,12 @@ func (k *Collector) maskedSum(
 	return sum, leftOut, err
 }
 
-// expectedSum returns the correct sum for a closed masked round: the sum over the survivors of the
-// counted groups, in the same encoding but without masks. leftOut is the number of receipts in
-// other groups. ahead holds earlier updates from which some members' announced weights are taken;
-// it may be nil.
+// expectedSum returns the correct sum for a closed masked round. It adds up the survivors' updates
+// in each group that was counted, in the same encoding but without masks. leftOut is the number of
+// receipts from the groups that were not counted.
+//
+// The ahead argument may be nil. For each member that it lists, the announced weight is taken from
+// the given earlier update.
 func (k *Collector) expectedSum(
 	a attemptKey, r *maskedAttempt, held []Held, ahead map[string]*updatecodec.PendingUpdate,
 ) (_ *fedavg.Sum, leftOut int, _ error) {
@@ -78,7 +83,8 @@ func (k *Collector) expectedSum(
 			}
 		}
 		if confirmed := r.confirmed.Survivors[g]; uint64(survivors) != confirmed {
-			return nil, 0, fmt.Errorf("group %d confirmed the survivors %b, but receipts are held by %b",
+			return nil, 0, fmt.Errorf("group %d confirmed the survivors %b, but the members with receipts "+
+				"are %b (one bit per member)",
 				number, confirmed, survivors)
 		}
 		var summed []*updatecodec.PendingUpdate
@@ -140,10 +146,12 @@ func (r *maskedAttempt) check() error {
 	unknown := func(number uint32) bool { return number < 1 || uint64(number) > uint64(n) }
 	if len(r.sharers.Sharers) != n || len(r.confirmed.Survivors) != n ||
 		slices.ContainsFunc(r.summed.Groups, unknown) {
-		return fmt.Errorf("the round's audit records do not all describe %d groups", n)
+		return fmt.Errorf("the round's audit records are inconsistent; expected each of them to "+
+			"describe the same %d groups", n)
 	}
 	if r.charges > 1 {
-		return fmt.Errorf("the round was charged %d times", r.charges)
+		return fmt.Errorf("the round was charged to the privacy budget %d times; expected at most once",
+			r.charges)
 	}
 	return nil
 }
@@ -154,8 +162,8 @@ func (k *Collector) updates(
 ) (round updatecodec.Round, updates map[string]*updatecodec.PendingUpdate, err error) {
 	if len(k.jobs[a.job]) <= r.updated {
 		return round, nil, errors.New(
-			"the round is masked, so recounting it requires a Collector to which the job and its updates " +
-				"were given")
+			"the round is masked, so it can be recounted only by a Collector; register the job with " +
+				"Collector.Job, and each job update with Collector.Update")
 	}
 	spec := k.jobs[a.job][r.updated]
 	job, err := jobspec.Parse(spec, nil)
@@ -175,7 +183,7 @@ func (k *Collector) updates(
 		p, err := fedavg.DecodePayload(k.plain[a][name])
 		if err == nil {
 			own := round
-			if round.Tally != nil { // only tallies need this; other updates already have their public weight
+			if round.Tally != nil { // updates other than counts already have their public weight
 				own = round.SetCoarseWeight(&p.Update)
 			}
 			updates[name], err = own.NewPending(&p.Update, seeds.Derive("choir/node/v1", seed, name,
@@ -186,18 +194,21 @@ func (k *Collector) updates(
 		}
 		maxWeight = max(maxWeight, updates[name].Weight())
 	}
-	// If a tally does not cover all of a node's rows, the node's announced weight cannot be derived
-	// from it.
+	// In a round that sums counts, the counts may cover only some of a node's rows. The weight that
+	// the node announced then cannot be derived from its update, so the weight unit is not checked.
 	known := round.Tally == nil || maxWeight < fedavg.MaxWeight && r.run.Train == audit.Window{}
 	if unit := int64(1) << bits.Len64(maxWeight-1); r.fixed.Unit != unit && known {
-		return round, nil, fmt.Errorf("the round's weight unit is %d, but the weights require %d",
+		return round, nil, fmt.Errorf("the round's recorded weight unit is %d; expected %d for the "+
+			"nodes' weights",
 			r.fixed.Unit, unit)
 	}
 	return round, updates, nil
 }
 
-// jobWithReview returns the job with its review layout set to match a round's updates. The audit
-// log does not record which models were reviewed, but each possible layout has a distinct length.
+// jobWithReview returns the job with its Review field set to the layout that a round's updates use.
+// A review holds the extra statistics that nodes report in an evaluation round; see package review.
+// The audit log does not record which models were reviewed, but each possible layout has a distinct
+// length, so the length of an update identifies it.
 func jobWithReview(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]byte) jobspec.Job {
 	if len(r.Candidates) == 0 || job.Schema == nil {
 		return job
@@ -211,8 +222,9 @@ func jobWithReview(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]
 	return job
 }
 
-// evaluates reports whether a group sends evaluations. It does so only if every threshold-sized
-// subset of its sharers contains enough nodes with validation rows.
+// evaluates reports whether a group sends evaluations. It does so only if, whichever members drop
+// out, enough of the survivors have validation rows. This repeats the rule of
+// secagg.Group.Evaluates.
 func (r *maskedAttempt) evaluates(
 	group int, members []string, updates map[string]*updatecodec.PendingUpdate,
 ) bool {

@@ -103,7 +103,8 @@ func (k *Collector) Recount(records []audit.Record) Tally {
 	return t
 }
 
-// readRecords files each audit record under its attempt. at returns the entry for an attempt.
+// readRecords assigns each audit record to its attempt. The callback (at) returns the entry for an
+// attempt.
 func readRecords(records []audit.Record, at func(attemptKey) *attemptRecords) {
 	runs, updated := map[string]audit.RunPlanned{}, map[string]int{} // by job
 	for _, r := range records {
@@ -176,7 +177,8 @@ func (t *Tally) recountRound(k *Collector, a attemptKey, r *attemptRecords, held
 			"receipts cover %d updates of total weight %d",
 			r.closed.Count, r.closed.Weight, sum.Count, sum.Weight))
 	case sum.Digest() != r.closed.Sum:
-		t.addProblem(a, fmt.Errorf("the committed sum is not the sum of the updates with receipts"))
+		t.addProblem(a, fmt.Errorf("the committed sum differs from the sum of the updates for which "+
+			"nodes hold receipts"))
 	}
 }
 
@@ -207,7 +209,8 @@ func (k *Collector) sum(
 		}
 		if seal.UpdateDigest(h.Payload) != h.Receipt.Update || p.Node != h.Receipt.Node ||
 			p.Job != a.job || p.Round != a.round || p.Attempt != a.attempt {
-			return nil, 0, fmt.Errorf("the receipt of node %s is for another update", h.Receipt.Node)
+			return nil, 0, fmt.Errorf("the receipt of node %s does not match its payload or this attempt",
+				h.Receipt.Node)
 		}
 	}
 	if r.fixed != nil {
@@ -228,7 +231,8 @@ func sumPayloads(held []Held) (*fedavg.Sum, error) {
 		if i == 0 {
 			sum = fedavg.NewSum(shapeOf(p))
 		}
-		// nodes running an older version omit the review scalars
+		// In a round that only evaluates, nodes that run an older version send no scalars (the
+		// review results). Treat missing scalars as zeros.
 		if len(p.Vectors) == 0 && len(p.Evaluations) > 0 {
 			n := max(len(sum.Scalars), len(p.Scalars))
 			for _, scalars := range []*[]int64{&sum.Scalars, &p.Scalars} {

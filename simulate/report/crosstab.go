@@ -9,8 +9,8 @@ import (
 	"choir.example/simulate"
 )
 
-// Cross is a two-way table of setups. Its axes are either two settings that a sweep varies, or the
-// rows and columns of a table in a paper.
+// Cross is a two-way table with the accuracy of one Setup in each cell. Its axes are either two
+// settings that a sweep varies, or the rows and columns of a table in a paper.
 type Cross struct {
 	Title, RowKey, ColumnKey string
 	Rows, Columns            []string
@@ -100,9 +100,9 @@ func indexOrAppend(list *[]string, name string) int {
 	return len(*list) - 1
 }
 
-// headlineAccuracy returns the accuracy to show for a setup. If there is a published accuracy, it
-// is measured in the same way and returned with the published value. Otherwise it is the final
-// accuracy.
+// headlineAccuracy returns the accuracy to show for a setup, which is normally the final accuracy.
+// If a published accuracy exists, it instead measures the setup's accuracy over the same rounds as
+// the publication, and also returns the published value.
 func (s *Setup) headlineAccuracy() (found Spread, published string) {
 	for _, e := range s.Expected() {
 		if e.Metric == "accuracy" {

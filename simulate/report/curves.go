@@ -12,8 +12,8 @@ import (
 	"choir.example/simulate"
 )
 
-// Figure is a chart. File is its file name without extension, SVG is markup that can be embedded in
-// a page, and Of is a caption for a chart without a title.
+// Figure is a chart. File is its file name without extension, and SVG is markup that can be
+// embedded in a page. The field Of holds a caption, for a chart that has no title.
 type Figure struct{ File, SVG, Of string }
 
 // panel is a group of setups whose curves share a chart.
@@ -23,8 +23,8 @@ type panel struct {
 	names  []string // legend entry for each setup
 }
 
-// panels groups the setups by row of their table, or by experiment. No panel has more setups than
-// there are colours.
+// panels divides the setups among charts. Setups share a chart if they are in the same row of a
+// table, or belong to the same experiment. No chart has more setups than there are colours.
 func (r *Report) panels() (all []panel) {
 	add := func(title string, s *Setup, name string) {
 		i := slices.IndexFunc(all,
@@ -156,7 +156,7 @@ func (s *Setup) curve(of func(simulate.Measured) float64) (l plot.Line) {
 	return l
 }
 
-// trafficUnit chooses a byte unit for the traffic axis. known is false unless all setups have
+// trafficUnit chooses a byte unit for the traffic axis. The last result is false if any setup lacks
 // traffic data.
 func (p panel) trafficUnit() (unit float64, word string, known bool) {
 	total := 0.0

@@ -31,7 +31,8 @@ func addCustomParts(own simulate.Own, values map[string]string) {
 	}
 }
 
-// visitedRef is a pointer, map or slice that describe has followed.
+// visitedRef identifies a pointer, map or slice that the describe function is visiting, so that it
+// can detect cycles.
 type visitedRef struct {
 	address uintptr
 	of      reflect.Type

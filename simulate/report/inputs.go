@@ -48,8 +48,9 @@ func inputNames(runs []Run) map[input]string {
 	return names
 }
 
-// name returns the shortest path suffix that distinguishes a from all inputs with different
-// content. If different content was read from the same path, it appends a prefix of the digest.
+// name returns the shortest suffix of the input's path that distinguishes it from all inputs with
+// different content. If different content was read from the same path, it appends a prefix of the
+// digest.
 func (a input) name(all []input) string {
 	parts := strings.Split(filepath.ToSlash(a.path), "/")
 	suffix := ""

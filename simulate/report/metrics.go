@@ -47,8 +47,8 @@ func (r *Report) OnlyLoss() bool {
 	return !r.Classifies() && slices.Equal(r.Others(), []string{"loss"})
 }
 
-// Other returns the named metric from Report.Others over the setup's seeds. Its fields are NaN if
-// the setup does not have that metric.
+// Other returns the mean and range, over the setup's seeds, of one of the metrics that
+// Report.Others lists. All fields are NaN if the setup does not have that metric.
 func (s *Setup) Other(name string) Spread {
 	return s.spreadOf(func(r *Run) (float64, bool) {
 		value, ok := r.Result.Figures[name]

@@ -93,8 +93,8 @@ func (r *Report) Best() (best *Setup) {
 	return best
 }
 
-// Guess returns a sentence with the baseline accuracy, that of always predicting the most common
-// label. It returns "" if the label distribution is unknown.
+// Guess returns a sentence that states the baseline accuracy, which is achieved by always
+// predicting the most common label. It returns "" if the label distribution is unknown.
 func (s *Setup) Guess() (words string) {
 	if p := s.Runs[0].Picture; p != nil {
 		if name, share := p.Commonest(); share > 0 {

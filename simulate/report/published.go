@@ -10,8 +10,8 @@ import (
 	"choir.example/simulate"
 )
 
-// Published compares a result published by an experiment's source (Theirs) with the result of the
-// runs in the report (Ours).
+// Published compares a published result, such as one from a paper (the field Theirs), with the
+// result of the runs in the report (the field Ours).
 type Published struct {
 	Label  string
 	What   string // the quantity compared, such as "accuracy after round 10"
@@ -20,14 +20,14 @@ type Published struct {
 	Source string
 }
 
-// ignoredKeys lists the settings that may differ from a built-in experiment without invalidating
-// the comparison with its published results.
+// ignoredKeys lists the settings that a user may change in a built-in experiment while still being
+// able to compare it with its published results.
 var ignoredKeys = []string{"rounds", "evaluation.every", "evaluation.average",
 	"evaluation.rounds_to",
 	"target.accuracy", "fidelity", filedigest.Data}
 
-// Expected returns the published results for the setup. They exist only for a built-in experiment
-// in which no setting that affects them has been changed.
+// Expected returns the published results for the setup. Only built-in experiments have them. It
+// returns nil if the setup changes a setting that would affect those results.
 func (s *Setup) Expected() []simulate.Expected {
 	b, ok := simulate.BuiltinNamed(s.Name())
 	if !ok {
@@ -50,7 +50,7 @@ func (s *Setup) Expected() []simulate.Expected {
 	for _, e := range b.Expected {
 		if whole := e.Metric != "accuracy" || len(e.Rounds) > 0 ||
 			values["rounds"] == s.values["rounds"]; whole {
-			out = append(out, e) // a final accuracy applies only to the same number of rounds
+			out = append(out, e) // a final accuracy is skipped if the number of rounds differs
 		}
 	}
 	return out

@@ -36,8 +36,9 @@ type Report struct {
 	warnings []string
 }
 
-// Doubts returns the report's warnings. They cover runs with the same setup and seed but different
-// models (only the first is used), updates that were clipped, and inputs that cannot be verified.
+// Doubts returns the report's warnings. There are warnings for clipped updates, for inputs that
+// cannot be verified, and for runs that have the same setup and seed but produced different models.
+// In the last case, the report uses only the first run.
 func (r *Report) Doubts() []string { return r.warnings }
 
 // Setup is one combination of experiment settings together with its runs, one per seed.
@@ -47,10 +48,11 @@ type Setup struct {
 	values map[string]string
 }
 
-// New builds a report, ordering runs by experiment, then by changed settings, then by seed. It
-// distinguishes data and trainers by Result.Inputs, or by path if a result has no digests. It
-// distinguishes custom components (simulate.Own) by their types and fields. It reads those fields,
-// so no running experiment may modify them concurrently.
+// New builds a report. It orders the runs by experiment, then by changed settings, then by seed.
+//
+// Data and trainers are compared by the digests in Result.Inputs, or by path if a result has no
+// digests. Custom components (simulate.Own) are compared by their types and fields. New reads those
+// fields, so no running experiment may modify them concurrently.
 func New(runs []Run) *Report {
 	r, names := &Report{}, inputNames(runs)
 	for _, s := range setupsOf(runs, names, false) {
@@ -114,8 +116,9 @@ func (r *Report) isDuplicate(label string, a, b *simulate.Result) bool {
 // Name returns the experiment's name.
 func (s *Setup) Name() string { return s.Runs[0].Experiment.Name }
 
-// flatten returns an experiment's settings as dotted keys and values, using name to name its
-// inputs. It omits the settings that may differ between runs of one setup.
+// flatten returns an experiment's settings as a map from dotted keys to values. The name callback
+// provides a display name for each input file. flatten omits the settings that may differ between
+// runs of one setup, such as the seeds.
 func flatten(
 	x *simulate.Experiment, digests map[string]string, name func(key, path string) string,
 ) map[string]string {
@@ -138,10 +141,10 @@ func keyOf(values map[string]string) string {
 	return strings.Join(parts, "\n")
 }
 
-// labelSetups labels each setup with the experiment's name and the settings that vary among setups
-// of that experiment. Keys that end in ".name", such as strategy.name, come first. If such a key
-// varies, a label includes only the parameters of that section that the setup sets, because the
-// rest belong to other strategies.
+// labelSetups labels each setup with the experiment's name and the settings that vary among the
+// setups of that experiment. Keys that end in ".name", such as strategy.name, come first. If
+// strategy.name varies, for example, a label omits the strategy parameters that its setup does not
+// set, because they belong to other strategies.
 func (r *Report) labelSetups() {
 	for _, group := range r.groups() {
 		varying := namesFirst(varyingKeys(group))
@@ -171,8 +174,8 @@ func namesFirst(keys []string) []string {
 	return append(names, others...)
 }
 
-// shortenKeys drops the section prefix of each key that stays unique without it. A key that ends in
-// ".name" is shortened to its section.
+// shortenKeys removes the section prefix from each dotted key, if the key is still unique without
+// it. A key that ends in ".name" is shortened to its section, so strategy.name becomes strategy.
 func shortenKeys(keys []string) []string {
 	keys = slices.Clone(keys)
 	for i, key := range keys {
@@ -259,7 +262,8 @@ func numberPrefixLen(s string) int {
 // has the value.
 type Spread struct{ Mean, Least, Most float64 }
 
-// spreadOf computes the spread of a value over the runs for which of returns ok.
+// spreadOf returns the mean and range of a value over the setup's runs. The callback extracts the
+// value from a run; runs for which it returns false are skipped.
 func (s *Setup) spreadOf(of func(r *Run) (v float64, ok bool)) Spread {
 	out := Spread{0, math.Inf(1), math.Inf(-1)}
 	n := 0
@@ -278,7 +282,7 @@ func (s *Setup) spreadOf(of func(r *Run) (v float64, ok bool)) Spread {
 }
 
 // Diverged describes how many of the setup's runs diverged, or returns "" if none did. These runs
-// are excluded from the spreads of final metrics.
+// are excluded from the means and ranges of the final metrics.
 func (s *Setup) Diverged() string {
 	n := 0
 	for _, r := range s.Runs {
@@ -332,10 +336,10 @@ func (r *Report) AUCs() bool {
 	return slices.ContainsFunc(r.Setups, func(s *Setup) bool { return !math.IsNaN(s.AUC().Mean) })
 }
 
-// meanOfLastRounds returns the mean of a metric over the run's last evaluation.average rounds.
-// Without averaging, it returns the value for the released round or the last round. ok is false if
-// nothing was measured or the run diverged; the earlier values of a diverged run appear only in its
-// curve.
+// meanOfLastRounds returns the mean of a metric over the run's last rounds; the setting
+// evaluation.average gives their number. Without averaging, it returns the value for the released
+// round or the last round. ok is false if nothing was measured or the run diverged. The values that
+// a run had before it diverged appear only in its learning curve.
 func (r *Run) meanOfLastRounds(of func(simulate.Measured) float64) (mean float64, ok bool) {
 	series := r.Result.Series
 	if len(series) == 0 || r.Result.Diverged != "" {

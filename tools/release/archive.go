@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 )
 
-// writeArchive writes the binary and all shared files as choir_VERSION_PLATFORM.tar.gz.
+// writeArchive writes choir_VERSION_PLATFORM.tar.gz, which contains the binary and the files that
+// are common to all platforms.
 func writeArchive(out string, id releaseVersion, b binary, shared []file) error {
 	program, err := os.ReadFile(b.path)
 	if err != nil {

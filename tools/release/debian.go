@@ -129,7 +129,8 @@ type stagingDir struct {
 	err      error
 }
 
-// install adds a shared file to the package at every matching location in installPaths.
+// install adds a platform-independent file to the package, at every location that installPaths
+// lists for it.
 func (s *stagingDir) install(f file) {
 	for _, place := range installPaths {
 		rest, inside := strings.CutPrefix(f.path, place.from)

@@ -60,7 +60,7 @@ func generatedFiles(
 			choir = b.path
 		}
 	}
-	if choir == "" { // no release binary runs on this machine
+	if choir == "" { // none of the release's binaries can run on this machine, so build one
 		choir = filepath.Join(work, "choir")
 		if err := compile(root, choir, id); err != nil {
 			return nil, err

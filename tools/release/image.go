@@ -53,7 +53,8 @@ func writeImage(out, work string, id releaseVersion, binaries []binary, shared [
 	if err != nil {
 		return err
 	}
-	// containerd stores the name verbatim, and Docker looks up the fully qualified name.
+	// Give containerd the fully qualified image name. It stores the name verbatim, and Docker looks
+	// images up by their fully qualified names.
 	names := map[string]string{"org.opencontainers.image.ref.name": name,
 		"io.containerd.image.name": "docker.io/library/" + name}
 	if err := l.AppendIndex(index, layout.WithAnnotations(names)); err != nil {
@@ -168,7 +169,7 @@ func layer(id releaseVersion, b binary, shared []file) ([]byte, error) {
 func caCertificates() []byte {
 	all := []byte("# From Mozilla's NSS trust store. Licence: https://mozilla.org/MPL/2.0/\n")
 	for root := range bundle.Roots() {
-		if root.Constraint == nil { // PEM cannot express trust constraints
+		if root.Constraint == nil { // skip constrained roots, because PEM cannot express constraints
 			all = append(all, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
 		}
 	}
