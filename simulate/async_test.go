@@ -196,11 +196,11 @@ func TestAsynchronousRefusals(t *testing.T) {
 		want   string
 	}{
 		{func(_ *Experiment, cfg *RunConfig) { cfg.Fidelity = System },
-			"asynchronous strategies require fidelity math"},
+			"asynchronous strategies require the math fidelity"},
 		{func(_ *Experiment, cfg *RunConfig) { cfg.Start = &Snapshot{} },
 			"the snapshot belongs to another experiment"},
 		{func(x *Experiment, _ *RunConfig) { x.Fleet = FleetSettings{} },
-			"asynchronous strategies require speed or bandwidth"},
+			"asynchronous strategies require the speed or bandwidth setting"},
 		{func(x *Experiment, _ *RunConfig) { x.Cohort.Draw = selectByNumPy },
 			"cohort: draw numpy applies to synchronous rounds only"},
 		{func(x *Experiment, _ *RunConfig) { x.Fleet.Interval = 3 },

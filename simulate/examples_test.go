@@ -20,11 +20,11 @@ func TestOwnDataIsChecked(t *testing.T) {
 		`column "c" has 3 values for 800 examples`: func(d *dataset.Dataset) {
 			d.Columns = map[string][]int32{"c": {1, 2, 3}}
 		},
-		`the natural column "shop" does not exist`: func(d *dataset.Dataset) { d.Natural = "shop" },
+		`the data set has no column "shop"`: func(d *dataset.Dataset) { d.Natural = "shop" },
 		"example 0 has label 7; " +
 			"expected 0 to 2": func(d *dataset.Dataset) { d.Train.Y[0] = 7 },
 		"this kind of partition modifies feature values, so it cannot be used " +
-			"with ids": func(d *dataset.Dataset) { d.Tables = []int{3} },
+			"with a data set whose inputs are ids": func(d *dataset.Dataset) { d.Tables = []int{3} },
 	} {
 		x := small()
 		x.Partition.Kind = "noise"

@@ -112,7 +112,7 @@ func TestSettingAsideIsRefused(t *testing.T) {
 	x := skewed()
 	x.Evaluation.Personal.Holdout = .1
 	if _, err := newTrial(x, RunConfig{Fidelity: System}); err == nil ||
-		!strings.Contains(err.Error(), "use fidelity math") {
+		!strings.Contains(err.Error(), "use the math fidelity") {
 		t.Errorf("%v, want a refusal", err)
 	}
 }

@@ -276,11 +276,11 @@ func TestByzantineNodes(t *testing.T) {
 		s    Settings
 		want string
 	}{
-		{Settings{}, "0 of 20 nodes are Byzantine; expected 1 to 19; set nodes or share"},
-		{Settings{Nodes: 20}, "20 of 20 nodes are Byzantine; expected 1 to 19"},
-		{Settings{Nodes: -1}, "-1 of 20 nodes are Byzantine"},
+		{Settings{}, "0 of 20 nodes would be Byzantine; set nodes or share so that 1 to 19 are"},
+		{Settings{Nodes: 20}, "20 of 20 nodes would be Byzantine; set nodes or share so that 1 to 19"},
+		{Settings{Nodes: -1}, "-1 of 20 nodes would be Byzantine"},
 		{Settings{Share: 1}, "share is 1; expected at least 0 and below 1"},
-		{Settings{Share: .01}, "0 of 20 nodes are Byzantine"},
+		{Settings{Share: .01}, "0 of 20 nodes would be Byzantine"},
 		{Settings{Share: .1, Nodes: 3}, "both nodes and share are set"},
 	} {
 		if _, err := c.s.Liars(20, 1); err == nil || !strings.HasPrefix(err.Error(), c.want) {

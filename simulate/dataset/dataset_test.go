@@ -105,7 +105,7 @@ func TestDataRefusals(t *testing.T) {
 			"bad.csv:2: column store, which identifies the row's owner, is empty"},
 		{DataSettings{Schema: dir + "/v.json", Path: dir + "/bad.csv"}, "rows leaves none for training"},
 		{DataSettings{Name: "fedprox-synthetic", IID: true, Beta: 1},
-			"iid cannot be combined with alpha or beta"},
+			"it cannot be combined with alpha or beta"},
 		{DataSettings{Name: "fedprox-synthetic", Alpha: -1},
 			"synthetic(-1, 0): alpha and beta must each be between 0 and 1000"},
 		{DataSettings{Name: "fedprox-synthetic", Path: dir + "/v.json"}, "unknown field"},
@@ -144,8 +144,8 @@ func TestOtherMNIST(t *testing.T) {
 	}{
 		{"mnist", uneven, ""}, {"fashion-mnist", even, ""}, {"fashion-mnist", even[:500], ""},
 		{"mnist", even[:500], ""},
-		{"mnist", even, "belong to fashion-mnist; use that name"},
-		{"fashion-mnist", uneven, "belong to mnist; use that name"},
+		{"mnist", even, "belong to the data set fashion-mnist; select that"},
+		{"fashion-mnist", uneven, "belong to the data set mnist; select that"},
 	} {
 		err := checkMNISTVariant(DataSettings{Name: c.name}, &datasets.Set{Y: c.labels})
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {

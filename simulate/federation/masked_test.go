@@ -125,17 +125,15 @@ func TestMaskedJob(t *testing.T) {
 // detects it.
 func (s *shops) recountObjects() {
 	for want, alter := range map[string]func([]audit.Record){
-		"is not the sum": func(all []audit.Record) { last[*audit.RoundClosed](all).Sum[0]++ },
-		"the round's " +
-			"weight unit is": func(all []audit.Record) { last[*audit.GroupsFixed](all).Unit *= 2 },
+		"sum differs from": func(all []audit.Record) { last[*audit.RoundClosed](all).Sum[0]++ },
+		"weight unit is":   func(all []audit.Record) { last[*audit.GroupsFixed](all).Unit *= 2 },
 		"survivors 111,": func(all []audit.Record) {
 			last[*audit.GroupsConfirmed](all).Survivors[0] = 7
 		},
-		"do not all " +
-			"describe 1": func(all []audit.Record) { last[*audit.GroupsCounted](all).Groups[0] = 2 },
-		"as excluded":     func(all []audit.Record) { last[*audit.GroupsCounted](all).Groups = nil },
-		"is missing":      func(all []audit.Record) { last[*audit.SharersFixed](all).Round++ },
-		"charged 2 times": func(all []audit.Record) { all[0] = last[*audit.Charged](all) },
+		"the same 1 group": func(all []audit.Record) { last[*audit.GroupsCounted](all).Groups[0] = 2 },
+		"as excluded":      func(all []audit.Record) { last[*audit.GroupsCounted](all).Groups = nil },
+		"is missing":       func(all []audit.Record) { last[*audit.SharersFixed](all).Round++ },
+		"budget 2 times":   func(all []audit.Record) { all[0] = last[*audit.Charged](all) },
 	} {
 		records := s.records()
 		alter(records)

@@ -81,7 +81,7 @@ func drawWithMinSize(
 	}
 	if best > 0 {
 		return nil, setting.At("nodes",
-			fmt.Errorf("in all %d draws, at least one of the %d nodes had fewer than %d examples; lower "+
+			fmt.Errorf("in all %d draws, at least one of the %d nodes had fewer than %d examples; set "+
 				"partition.least to %d or less, or increase %s",
 				maxDraws, nodes, minSize, best, parameter))
 	}

@@ -351,7 +351,7 @@ func TestInvalidPartitionsAreRefused(t *testing.T) {
 		{Settings{Kind: "x"}, x, `kind "x": expected one of auto, column, dirichlet,`},
 		{Settings{Kind: "shards", Shards: 31}, x, "31 shards per node is out of range; expected 1 to 30"},
 		{Settings{Kind: "shards", Shards: -1}, x, "-1 shards per node is out of range; expected 1 to 30"},
-		{Settings{Kind: "shards"}, plain, "no label with several classes; use another kind, such as " +
+		{Settings{Kind: "shards"}, plain, "at least two classes; use another kind, such as " +
 			"iid, natural"},
 		{Settings{Kind: "labels", Labels: 11}, x, "labels is 11; expected 1 to 10, the number " +
 			"of classes"},
@@ -359,15 +359,15 @@ func TestInvalidPartitionsAreRefused(t *testing.T) {
 			"1 labels for each of 4 nodes cannot cover all 10 classes; use at least 3 labels per node"},
 		{Settings{Kind: "labels", Labels: 10, Nodes: 60}, x,
 			"label 0 is assigned to 60 nodes but has only 30 examples; use about 30 nodes"},
-		{Settings{Kind: "labels"}, plain, "no label with several classes"},
+		{Settings{Kind: "labels"}, plain, "at least two classes"},
 		{Settings{Kind: "dirichlet", Alpha: -1}, x, "alpha is -1; expected 0.001 to 1000000"},
 		{Settings{Kind: "dirichlet", Alpha: math.NaN()}, x, "alpha is NaN; expected"},
 		{Settings{Kind: "dirichlet", Least: 31}, x, "least is 31; expected 1 to 30"},
 		{Settings{Kind: "dirichlet", Least: 30}, x,
-			"nodes had fewer than 30 examples; set least to at most "},
+			"nodes had fewer than 30 examples; set partition.least to "},
 		{Settings{Kind: "dirichlet", Alpha: .01, Nodes: 200, Least: 1}, x,
 			"nodes had no examples; use at most "},
-		{Settings{Kind: "dirichlet"}, plain, "no label with several classes"},
+		{Settings{Kind: "dirichlet"}, plain, "at least two classes"},
 		{Settings{Kind: "quantity-dirichlet", Alpha: .01, Nodes: 100, Least: 1}, x,
 			"in all 200 draws, at least one of the 100 nodes"},
 		{Settings{Kind: "quantity-dirichlet", Alpha: 1e9}, x,
@@ -384,7 +384,7 @@ func TestInvalidPartitionsAreRefused(t *testing.T) {
 		{Settings{Kind: "column"}, x, "kind is column, so partition.column must be set"},
 		{Settings{Kind: "natural"}, plain, "the data set has no columns"},
 		{Settings{Kind: "natural"}, Examples{Labels: plain.Labels, Classes: 1, Columns: x.Columns},
-			"has no natural column; use kind column and set column to one of all, region"},
+			"owners; use kind: column, and set partition.column to one of all, region"},
 		{Settings{Kind: "iid", Alpha: 1}, x,
 			"alpha does not apply to kind iid, only to dirichlet and quantity-dirichlet"},
 		{Settings{Column: "region"}, x, "column does not apply to kind iid, only to column"},
@@ -421,7 +421,7 @@ func TestSuggestedValuesAreValid(t *testing.T) {
 	s := Settings{Kind: "dirichlet", Least: 28}
 	s.Least = refused(s,
 		"partition: in all 200 draws, at least one of the 10 nodes had fewer than 28 examples; set "+
-			"least to at most %d")
+			"partition.least to %d or less")
 	divide(t, s, x, 1)
 	s = Settings{Kind: "dirichlet", Alpha: .01, Nodes: 200, Least: 1}
 	s.Nodes = refused(s,

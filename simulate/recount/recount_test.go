@@ -106,17 +106,17 @@ func TestRecountFinds(t *testing.T) {
 		{"another sum committed", func(h []Held, b *audit.BatchAccepted, c *audit.RoundClosed) []Held {
 			c.Sum[0] ^= 1
 			return h
-		}, 0, 0, "not the sum"},
+		}, 0, 0, "differs from the sum"},
 		{"an update dropped from the sum",
 			func(h []Held, b *audit.BatchAccepted, c *audit.RoundClosed) []Held {
 				c.Sum = sumOf(h[:2], 3, 6)
 				return h
-			}, 0, 0, "not the sum"},
+			}, 0, 0, "differs from the sum"},
 		{"an update doubled in the sum",
 			func(h []Held, b *audit.BatchAccepted, c *audit.RoundClosed) []Held {
 				c.Sum = sumOf(append(h[:3:3], h[0]), 3, 6)
 				return h
-			}, 0, 0, "not the sum"},
+			}, 0, 0, "differs from the sum"},
 		{"an update doubled in sum and counts",
 			func(h []Held, b *audit.BatchAccepted, c *audit.RoundClosed) []Held {
 				c.Sum, c.Count, c.Weight = sumOf(append(h[:3:3], h[0]), 4, 7), 4, 7
@@ -137,7 +137,7 @@ func TestRecountFinds(t *testing.T) {
 			func(h []Held, b *audit.BatchAccepted, c *audit.RoundClosed) []Held {
 				h[0].Payload = h[1].Payload
 				return h
-			}, 0, 0, "another update"},
+			}, 0, 0, "does not match its payload"},
 		{"another weight closed", func(h []Held, b *audit.BatchAccepted, c *audit.RoundClosed) []Held {
 			c.Weight++
 			return h
