@@ -42,7 +42,7 @@ func (b Basis) hasKey(key string) bool { return b.Lines[key] > 0 }
 
 // Complete fills in the keys whose defaults depend on b or on other keys. These values are stored
 // with the job like explicit ones, so changing the defaults does not affect stored jobs.
-// docs/reference/defaults.md gives the reasons and the measurements.
+// docs/reference/defaults.md gives the reasons.
 func (d Description) Complete(b Basis) Description {
 	if d.Start != "" && b.Start == nil && isUnspecified(d.Architecture) {
 		d.Architecture.Frozen = nil // cannot be applied until the release's layers are known

@@ -11,7 +11,7 @@ import (
 )
 
 // A pretrained encoder produces a vector of several hundred small numbers, on which a single layer
-// does as well as a deeper network. docs/reference/defaults.md explains the settings in this file.
+// does as well as a deeper network. docs/reference/defaults.md explains the main settings.
 
 const (
 	// privateEncoderRounds is the default number of rounds of a private job with an encoder.

@@ -10,7 +10,7 @@ import (
 	"choir.example/model/task"
 )
 
-// docs/explanation/personal-models.md gives the reasons for these numbers.
+// docs/explanation/personal-models.md describes the method that these constants configure.
 const (
 	residualTrees = 20
 	// If there are fewer than minValidationRows validation rows, the scale factor of the residual
