@@ -78,7 +78,8 @@ func TestTrainerSharesErrors(t *testing.T) {
 	write(t, contextFile, whole)
 	s.prints("job show plain -o json", `"trainer_failures":[{"node":"n1"`)
 	s.prints("node status --config n1.yaml", "operators see its last lines",
-		"reported to operators why", "of job plain:\n  ", "\n  train: ValueError:  [2Jcustomer-n1")
+		"sent operators the trainer's error", "of job plain:\n  ",
+		"\n  train: ValueError:  [2Jcustomer-n1")
 	lacks("n2's status", s.prints("node status --config n2.yaml", "customer-n2"), "operators")
 	lacks("n3's status", s.prints("node status --config n3.yaml",
 		"are not shared despite share_errors, because its owner has set report: false"), "operators")

@@ -72,7 +72,8 @@ func compare(cases []benchCase, pattern string) error {
 			return fmt.Errorf("count instructions with the %s kernels: %w", path, err)
 		}
 		if len(counts[path]) != len(cases) {
-			return fmt.Errorf("qemu's log contains only %d of %d cases", len(counts[path]), len(cases))
+			return fmt.Errorf("qemu's log is incomplete: it contains only %d of %d cases",
+				len(counts[path]), len(cases))
 		}
 	}
 	fmt.Printf("%-18s %10s %10s %8s  %s\n", "", "go", "neon", "go/neon", "neon per multiply-add")

@@ -18,13 +18,12 @@ func WithHint(err error) error {
 		hint string
 	}{
 		{node.ErrHoldsRows,
-			"delete the imports first (choir data list shows them), or restore into the directory of a " +
-				"new node"},
+			"first delete the node's existing imports (choir data list shows them), or restore into the " +
+				"directory of a new node"},
 		{seal.ErrRecipient, "pass the age identity file that decrypts the backup with --identity, or " +
 			"the backup's passphrase with --passphrase-file"},
 		{node.ErrDamagedBackup,
-			"use another copy of the backup, or create a new backup with choir data backup on the node " +
-				"that has the rows"},
+			"use another copy of the backup, or run choir data backup again on the original node"},
 		{node.ErrNoBackup, "create a backup with choir data backup"},
 		{node.ErrNoSchema, "there is nothing to back up; import rows with choir data import"},
 		{seal.ErrBadRecipient,

@@ -25,8 +25,9 @@ func FailedChecks(r audit.Report) string {
 }
 
 // NewerLogHint is the hint for an audit log with records that this version of choir cannot read.
-const NewerLogHint = "the log contains records that this version of choir does not recognise; " +
-	"verify it with the version that the coordinators run, and trust the log only if that succeeds"
+const NewerLogHint = "the log contains records that this version of choir does not recognise. " +
+	"Verify the log with the same version of choir as the coordinators, and do not trust the log " +
+	"until it passes"
 
 // AuditLog is a coordinator's audit log that has been verified against the context's root
 // certificate.

@@ -70,8 +70,8 @@ func (f *Federation) Backup(ctx context.Context, unconfirmed bool) (*BackupStrea
 	if status.Code(err) == codes.Unavailable && isServerError(err) {
 		if !unconfirmed {
 			return nil, usererr.WithHint(rpc.RemoteError(err),
-				"check the coordinators with choir cluster status; if a majority of them is lost, add "+
-					"--unconfirmed to back up one coordinator's state, which may be out of date")
+				"check the coordinators with choir cluster status. If you have lost the majority, add "+
+					"--unconfirmed to back up one coordinator's state; that state may be out of date")
 		}
 		s, err = f.openBackup(ctx, true)
 	}

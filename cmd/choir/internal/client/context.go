@@ -24,7 +24,7 @@ import (
 
 // ContextFlag adds the --context flag, which selects the context directory, to a command.
 type ContextFlag struct {
-	Context string `help:"Directory with the coordinators' addresses and your credential. Default: ~/.config/choir. Inside a directory that choir up runs, the default is that federation's context." placeholder:"DIR" env:"CHOIR_CONTEXT"`
+	Context string `help:"Directory with the coordinators' addresses and your credential. Default: ~/.config/choir. If you are in a choir up directory, the default is that federation's context." placeholder:"DIR" env:"CHOIR_CONTEXT"`
 }
 
 // Dir returns the context directory.
@@ -86,9 +86,9 @@ type Federation struct {
 	Dial            rpc.Dialer // nil means TCP
 }
 
-const contextHint = "specify a context directory with --context DIR or CHOIR_CONTEXT, or copy " +
-	"one to this machine; choir coordinator --bootstrap creates the first context. If you use choir " +
-	"up, change to the federation's directory"
+const contextHint = "specify a context directory with --context DIR or CHOIR_CONTEXT. If you use " +
+	"choir up, change to the federation's directory. If this machine has no context, copy one from " +
+	"another machine; choir coordinator --bootstrap creates the first context"
 
 // Open reads a context without its credential.
 func Open(dir string) (*Federation, error) {
@@ -128,7 +128,7 @@ func Open(dir string) (*Federation, error) {
 		return nil, usererr.WithHint(fmt.Errorf("%s contains root certificate %s, but context.yaml "+
 			"expects %s",
 			filepath.Join(dir, "root.crt"), got, f.Root),
-			"one of the two files belongs to another federation; copy both again")
+			"either root.crt or context.yaml belongs to another federation; copy both files again")
 	}
 	return f, nil
 }

@@ -29,10 +29,11 @@ func Explain(err error) error {
 				"with choir credential create")
 	case codes.PermissionDenied:
 		return usererr.WithHint(text, "this command requires a different role; run choir credential "+
-			"list to see yours")
+			"list to see your role")
 	case codes.Unimplemented:
 		return usererr.WithHint(text,
-			"the coordinator runs a different version of choir; run choir version to see yours")
+			"the coordinator runs a different version of choir; run choir version to see the version on "+
+				"this machine")
 	case codes.Canceled:
 		return errors.New("interrupted")
 	}
@@ -49,8 +50,8 @@ func unavailableHint(err, text error) error {
 			"the addresses in context.yaml belong to another federation; use that federation's context")
 	case errors.Is(err, rpc.ErrClosed):
 		return usererr.WithHint(fmt.Errorf("a coordinator closed the connection: %w", text),
-			"the credential may be revoked or expired; check it with choir credential list. After a root "+
-				"key rotation, get a new one with choir credential create")
+			"the credential may be revoked or expired; check it with choir credential list. If the root "+
+				"key was rotated, get a new credential with choir credential create")
 	case isServerError(err):
 		return usererr.WithHint(fmt.Errorf("the coordinators cannot handle the request now: %w", text),
 			"a majority of the coordinators must be running and able to reach each other; check them with "+
@@ -111,8 +112,8 @@ func JobError(name string, err error) error {
 	case codes.AlreadyExists:
 		if rpc.Reason(err) == rpc.NameDeleted {
 			return usererr.WithHint(Explain(err),
-				"choose another job name; to keep releasing under the same model name, set model in the "+
-					"job file")
+				"choose another job name; to keep releasing under the same model name, set model: NAME in "+
+					"the job file")
 		}
 		return usererr.WithHint(Explain(err),
 			"choose another name, or add rounds to the existing job once it has ended: choir job "+

@@ -41,7 +41,7 @@ func (c *verifyCommand) verifyReceipt(t *cli.Terminal, file []byte, root string)
 	}
 	if err != nil {
 		return usererr.WithHint(fmt.Errorf("%s failed verification: %w", c.Bundle, err),
-			"pass the fingerprint of the root that was current when the node left")
+			"pass --root the root fingerprint that the federation had when the node left")
 	}
 	var names []string
 	for _, one := range r.Coordinators {

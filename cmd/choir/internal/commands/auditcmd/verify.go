@@ -21,7 +21,7 @@ import (
 type verifyCommand struct {
 	Bundle string   `arg:"" help:"An audit bundle, or a receipt from choir node leave." type:"path"`
 	Root   string   `help:"Fingerprint of the federation's root certificate: 64 hex digits. Without it, the command checks only that the bundle is self-consistent." placeholder:"FINGERPRINT"`
-	Since  []string `help:"An older bundle, or a file from choir node head. The command checks that the bundle's log extends the log in this file. Can be repeated." placeholder:"OLD" type:"path" sep:"none"`
+	Since  []string `help:"An older bundle, or a file from choir node head. The command checks that the log being verified extends this older log. Can be repeated." placeholder:"OLD" type:"path" sep:"none"`
 	Output string   `short:"o" help:"Output format: ${enum}." enum:"table,json" default:"table"`
 }
 
@@ -71,8 +71,8 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 	case err != nil || r.OK:
 		return err
 	case r.Self:
-		return usererr.WithHint(fmt.Errorf("self-consistent only: the bundle is internally consistent, "+
-			"but its origin was not verified"), "pass the root fingerprint with --root")
+		return usererr.WithHint(fmt.Errorf("self-consistent only: the bundle passed its internal "+
+			"checks, but its origin was not verified"), "pass the root fingerprint with --root")
 	case failed[audit.VerdictFork] != "":
 		return usererr.WithHint(
 			fmt.Errorf("%s and %s show a fork of the audit log", c.Bundle, failed[audit.VerdictFork]),
@@ -142,7 +142,8 @@ func compareWith(bundle []byte, path string) (all []audit.Comparison, _ error) {
 	}
 	if err != nil {
 		return nil, usererr.WithHint(fmt.Errorf("compare with %s: %w", path, err),
-			"--since requires a file that choir audit export or choir node head wrote for this federation")
+			"--since requires a file from this federation; create one with choir audit export or choir "+
+				"node head")
 	}
 	return all, nil
 }

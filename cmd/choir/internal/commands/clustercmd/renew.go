@@ -26,8 +26,9 @@ func certifyCoordinator(
 		return nil, fmt.Errorf("coordinator %s: %w", c.Name, err)
 	}
 	if len(keys.Issuer) == 0 {
-		return nil, usererr.WithHint(fmt.Errorf("coordinator %s is not responding, and no other "+
-			"coordinator has a record of its public key for issuing node certificates",
+		return nil, usererr.WithHint(fmt.Errorf("cannot reissue the certificates of coordinator %s: it "+
+			"is not responding, and no other coordinator has a record of its issuer key (the public key "+
+			"for node certificates)",
 			c.Name), "start that coordinator and try again")
 	}
 	out := &choirv1.CertifiedCoordinator{Name: c.Name}

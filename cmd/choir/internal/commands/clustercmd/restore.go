@@ -30,8 +30,8 @@ type restoreCommand struct {
 	Config   string `help:"YAML configuration file of the new coordinator. The directory in its dir setting must be empty." required:"" placeholder:"FILE" type:"path"`
 	Identity string `help:"File with mode 0600 that holds the age identity for decrypting the backup." placeholder:"FILE" xor:"unlock"`
 	Opens    string `name:"backup-passphrase-file" help:"File with mode 0600 whose first line is the backup's passphrase. Without this flag or --identity, you are prompted." placeholder:"FILE" xor:"unlock"`
-	Number   uint64 `help:"Sequence number of this restore, which distinguishes it from earlier restores. Default: one more than the last restore recorded in the backup. Required if you have already restored this backup or an older one." placeholder:"N"`
-	Operator string `help:"Name of the operator to create a credential for if no context exists yet. Default: your user name." placeholder:"NAME"`
+	Number   uint64 `help:"A number that distinguishes this restore from earlier restores. Default: the last restore number in the backup, plus one. Required if you have already restored this backup or an older one." placeholder:"N"`
+	Operator string `help:"Name of the operator. If no context exists yet, the command creates a credential with this name. Default: your user name." placeholder:"NAME"`
 }
 
 // Help returns the detailed text for --help.
@@ -84,12 +84,12 @@ func (c *restoreCommand) Run(t *cli.Terminal, version cli.Version) error {
 	}
 	if !r.Known {
 		fmt.Fprintf(t.Err,
-			"choir: warning: no coordinator in the backup had the address %s; redirect a lost "+
-				"coordinator's address to this address, or running nodes will not find the new coordinator\n",
+			"choir: warning: no coordinator in the backup had the address %s, so running nodes will not "+
+				"find the new coordinator; redirect a lost coordinator's address to the new address\n",
 			cfg.Address)
 	}
-	fmt.Fprintln(t.Err, "repeat every recall and erasure that was ordered after the backup was "+
-		"taken; choir cluster nodes shows the recalls that nodes have on record")
+	fmt.Fprintln(t.Err, "if any recalls or erasures were ordered after the backup was taken, order "+
+		"them again; choir cluster nodes shows the recalls that nodes have on record")
 	return c.PrintResult(t, t.Err, map[string]any{"cluster": r.Cluster, "number": r.Number,
 		"records": r.Records, "lost": r.Lost},
 		"restored federation %s (restore %d, %d records); removed coordinators: %s\nstart the new "+
@@ -127,8 +127,8 @@ func restoreHint(err error) error {
 			"install the version of choir that the lost coordinators ran, or a newer one")
 	case errors.Is(err, coordinator.ErrUsed):
 		return usererr.WithHint(err,
-			"set dir in the configuration to another directory; if an interrupted restore left files in "+
-				"this one, empty it")
+			"set dir in the configuration to another directory; if the existing files are left over from "+
+				"an interrupted restore, you can delete them instead")
 	case errors.Is(err, seal.ErrForeign):
 		return usererr.WithHint(err,
 			"use --root-key to pass the root key that was current when the backup was taken")

@@ -24,7 +24,7 @@ type rotateRootCommand struct {
 	cli.OutputFlag
 	New           string `name:"new-root-key" help:"File to write the new root key to. If an interrupted rotation already wrote this file, it is reused." required:"" placeholder:"FILE" type:"path"`
 	NewPassphrase string `name:"new-passphrase-file" help:"Like --passphrase-file, for the new root key. Default: the same file." placeholder:"FILE"`
-	Retire        bool   `name:"retire-old" help:"Invalidate unused tokens and the user and node certificates issued under the old root key. Use this if the old key was stolen."`
+	Retire        bool   `name:"retire-old" help:"Invalidate unused tokens, and all user and node certificates that were issued under the old root key. Use this if the old key was stolen."`
 	Yes           bool   `help:"Do not ask for confirmation."`
 }
 

@@ -92,7 +92,7 @@ func (c *runCommand) openOrCreateRoot(
 	case noContext == nil &&
 		(old.Cluster != cfg.Cluster || !slices.Equal(old.Addresses, []string{cfg.Address}) ||
 			noRoot != nil):
-		return nil, usererr.WithHint(fmt.Errorf("%s is already the context of federation %s", dir,
+		return nil, usererr.WithHint(fmt.Errorf("%s already contains the context of federation %s", dir,
 			old.Cluster),
 			"choose another directory with --context; to add a coordinator to that federation, use --join")
 	case noContext == nil:

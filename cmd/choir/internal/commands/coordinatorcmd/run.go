@@ -24,7 +24,7 @@ type runCommand struct {
 	Config    string   `help:"YAML configuration file; see docs/reference/configuration.md." required:"" placeholder:"FILE" type:"path"`
 	Bootstrap bool     `help:"Create a federation, with its root key and the first operator's credential, and then run." xor:"how"`
 	Join      string   `help:"Request to join a federation with the token in FILE, wait for an operator's approval, and then run. Use - to read the token from standard input. You can also pass the token itself, but other users of this machine can then see it in the process list." placeholder:"FILE" xor:"how"`
-	Officers  []string `name:"officer-request" help:"With --bootstrap: an officer's request file from choir credential request. The certificate is written next to the file, and the officer's key is registered in the first audit record. Can be repeated." placeholder:"FILE" type:"path"`
+	Officers  []string `name:"officer-request" help:"With --bootstrap: add a privacy officer, using the officer's file from choir credential request. The certificate is written next to that file, and the officer's key is registered in the first audit record. Can be repeated." placeholder:"FILE" type:"path"`
 	Operator  string   `help:"Name of the first operator. Default: your user name." placeholder:"NAME"`
 }
 

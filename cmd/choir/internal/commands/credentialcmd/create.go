@@ -30,7 +30,7 @@ type createCommand struct {
 	Out     string        `help:"Directory of the new context; it must be empty or not exist." placeholder:"DIR" type:"path"`
 	Request string        `help:"Issue a certificate for the key in this request instead of generating a key. --out then names the certificate file." placeholder:"FILE" type:"path"`
 	Renew   bool          `help:"Renew the credential of this context."`
-	Replace string        `name:"replaces" help:"Fingerprint of an officer's lost key, which the new key replaces." placeholder:"FINGERPRINT"`
+	Replace string        `name:"replaces" help:"To replace an officer's lost key: the fingerprint of the lost key." placeholder:"FINGERPRINT"`
 	Life    time.Duration `help:"How long the certificate is valid." default:"8760h"`
 }
 

@@ -27,7 +27,7 @@ type requestCommand struct {
 	Role string        `arg:"" help:"${enum}." enum:"operator,officer,auditor"`
 	Name string        `help:"Your name." required:"" placeholder:"NAME"`
 	Out  string        `help:"The request file to write." required:"" placeholder:"FILE" type:"path"`
-	Wait time.Duration `help:"Wait this long for the certificate to appear, and install it. Its path is the request's path with the extension .crt." placeholder:"DURATION"`
+	Wait time.Duration `help:"Wait this long for the certificate file to appear, and then install it. The certificate is expected at the --out path, with the extension changed to .crt." placeholder:"DURATION"`
 	From string        `help:"With --wait: copy the coordinator addresses and root certificate from this context. Use this if your context has none yet." placeholder:"DIR" type:"path"`
 }
 
@@ -43,7 +43,7 @@ Example: choir credential request officer --name olga --out olga.csr`
 // Run generates a key, if the context has none, and writes a certificate request.
 func (c *requestCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.From != "" && c.Wait <= 0 || c.Wait > 0 && client.CertificatePath(c.Out) == c.Out {
-		return usererr.Usage("--from requires --wait, and --wait requires an --out file that does not "+
+		return usererr.Usage("--from requires --wait; with --wait, the --out file name must not "+
 			"end in .crt",
 			"for example: --out olga.csr --wait 1h --from shared-context")
 	}

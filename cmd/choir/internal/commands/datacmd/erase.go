@@ -20,7 +20,7 @@ type eraseCommand struct {
 	localnode.Flag
 	cli.OutputFlag
 	Owner     string `xor:"who" required:"" help:"The customer's id, as it appears in the column marked owner: true." placeholder:"ID"`
-	Ownerless bool   `xor:"who" required:"" help:"Erase all rows whose owner column is empty. An erasure with --owner never finds these rows."`
+	Ownerless bool   `xor:"who" required:"" help:"Erase all rows that have no customer id. These rows cannot be erased with --owner."`
 	Yes       bool   `help:"Perform the erasure. Without this flag, the command only shows what would be erased."`
 }
 
@@ -68,7 +68,8 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			"add --yes if you are sure")
 	}
 	fmt.Fprintln(t.Err, "older backups still contain the rows, and the federated models are "+
-		"unchanged; the node predicts with those models until it has retrained its personal models")
+		"unchanged; the node uses the federated models for predictions until it has retrained its "+
+		"personal models")
 	var reasons, hints []string
 	for _, name := range o.Gaps() {
 		reasons, hints = append(reasons, oversight.GapOf(name).Why), append(hints, gapHint(name, c.Node))

@@ -89,14 +89,15 @@ func gapText(gap string, o *store.Owned) string {
 		return "tables not searched, because they have no column marked owner: true: " +
 			strings.Join(o.Unowned, ", ")
 	case audit.GapCollisions:
-		return "tables not searched, because the owner column's min or max setting maps different " +
-			"customer ids to the same value: " + strings.Join(o.Colliding, ", ")
+		return "tables not searched, because different customer ids can be stored as the same value " +
+			"(see min and max of the owner column): " + strings.Join(o.Colliding, ", ")
 	case audit.GapRows:
 		var lines []string
 		for _, table := range o.Tables {
 			if table.Ownerless > 0 {
-				lines = append(lines, fmt.Sprintf("table %s has %s without a customer id, such as feedback "+
-					"or rows imported before the owner column was added; a search by customer cannot find them",
+				lines = append(lines, fmt.Sprintf("table %s has %s without a customer id; a search by "+
+					"customer cannot find them (they may be feedback, or rows imported before the owner column "+
+					"was added)",
 					table.Name,
 					format.Count(table.Ownerless, "row")))
 			}
@@ -120,8 +121,8 @@ func tombstoneText(t *store.Tombstone) string {
 		return text + "; the erasure is unfinished; run choir data erase to see why"
 	case t.Undated:
 		return text + "; rows " +
-			"dated up to " + until + " are blocked from imports, as are rows without a " +
-			"timestamp until you run choir data lift"
+			"dated up to " + until + " are blocked from imports; rows without a timestamp are also " +
+			"blocked until you run choir data lift"
 	case !t.Until.IsZero():
 		return text + "; rows dated up to " + until + " are blocked from imports"
 	}

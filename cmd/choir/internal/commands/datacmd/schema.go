@@ -25,12 +25,12 @@ type schemaCommand struct {
 	cli.OutputFlag
 	File string `arg:"" optional:"" help:"A YAML or JSON schema to set. If the table already has rows, the new schema may only extend the old one." type:"path"`
 	tableimport.TableFlag
-	All    bool   `help:"Also show rare values and values that look like personal data. A table with grow: true collects such values from its rows."`
+	All    bool   `help:"Also show rare values and values that look like personal data. If a table sets grow: true, imports can add such values to its schema."`
 	Draft  string `help:"Infer and print a draft schema for a CSV, JSON Lines, Parquet or .xlsx file, or for a directory of Parquet files or images. No node is needed." placeholder:"FILE" type:"path"`
 	Format string `help:"Format of the --draft file: csv or jsonl. Default: detected automatically." enum:"csv,jsonl," default:""`
 
 	Label   string `help:"For --draft: the column to predict. Default: inferred from the data." placeholder:"COLUMN"`
-	NodesBy string `help:"For --draft: a column that only identifies the node that holds the row. The schema ignores this column." placeholder:"COLUMN"`
+	NodesBy string `help:"For --draft: a column that identifies each row's node. The schema ignores this column." placeholder:"COLUMN"`
 	Encoder string `help:"For --draft: the name or directory of a pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2. Default: hashed n-grams." placeholder:"NAME"`
 	rowsfile.Flags
 }

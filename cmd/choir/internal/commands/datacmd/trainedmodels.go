@@ -21,16 +21,17 @@ func printTrainedModels(w io.Writer, node string, o *store.Owned) {
 		fmt.Fprintln(w, "no release was trained on these rows")
 	case len(o.Releases) > 0:
 		fmt.Fprintf(w, "releases trained on these rows: %s\nerasure does not change these releases; to "+
-			"replace them, recall them and retrain\n", releaseNames(o.Releases))
+			"replace them, recall the releases and train the model again\n", releaseNames(o.Releases))
 	}
 	if len(o.DoubtfulReleases) > 0 {
-		fmt.Fprintf(w, "releases that may have been trained on these rows (they may be copies of older "+
-			"models, and the audit log does not record the weights of those models): %s\n",
+		fmt.Fprintf(w, "releases that may have been trained on these rows: %s (they may be copies of "+
+			"older models; this cannot be checked, because the audit log does not record the older "+
+			"models' weights)\n",
 			releaseNames(o.DoubtfulReleases))
 	}
 	if len(o.Jobs) > 0 {
-		fmt.Fprintf(w, "jobs with stored models trained on these rows: %s; choir job delete removes "+
-			"these models, except for releases\n", strings.Join(o.Jobs, ", "))
+		fmt.Fprintf(w, "jobs with stored models trained on these rows: %s; run choir job delete to "+
+			"remove these models (releases are not removed)\n", strings.Join(o.Jobs, ", "))
 	}
 }
 

@@ -95,7 +95,8 @@ func (c *approveCommand) limits(
 	if !protocol.ScopedApprovals.In(protocolVersion) {
 		if c.Until != "" && c.Until != "never" {
 			return audit.Limits{}, usererr.WithHint(
-				fmt.Errorf("an end date requires protocol version %d", protocol.ScopedApprovals.Version()),
+				fmt.Errorf("an end date requires protocol version %d, but the coordinators use an "+
+					"older version", protocol.ScopedApprovals.Version()),
 				"upgrade all coordinators, or approve without --until")
 		}
 		return audit.Limits{}, nil

@@ -41,21 +41,22 @@ func (v *maxShareView) text() []string {
 	if v == nil {
 		return nil
 	}
-	const uncapped = "in sums of evaluations, statistics, counts and tree histograms, weight_cap " +
-		"limits a node's share only if the node sets policy.max_share"
+	const uncapped = "weight_cap alone does not limit a node's share of summed evaluations, " +
+		"statistics, counts and tree histograms; the node must also set policy.max_share"
 	percent := weight.Percent(v.Share)
 	switch {
 	case v.Unknown:
 		return []string{fmt.Sprintf("%s has at least weight_cap rows, so its share of the masked sum "+
-			"in round %d is unknown; raise weight_cap to see the share, or limit the share on the node",
+			"in round %d is unknown; raise weight_cap to see the share, or set policy.max_share on the "+
+			"node to limit it",
 			v.Node, v.Round), uncapped}
 	case v.Share <= weight.DominantShare:
-		return []string{fmt.Sprintf("a node with at most weight_cap rows contributes at most %d %% of "+
-			"a masked sum", percent), uncapped}
+		return []string{fmt.Sprintf("a node contributes at most %d %% of a masked sum, provided that "+
+			"its row count does not exceed weight_cap", percent), uncapped}
 	case v.Left:
 		return []string{fmt.Sprintf("%s left round %d, in which it could have contributed %d %% of a "+
-			"masked sum; if its policy.max_share is the cause, run choir node status on that node to see "+
-			"a weight_cap that would let it participate", v.Node, v.Round, percent), uncapped}
+			"masked sum. This share may exceed the node's policy.max_share; if so, run choir node status "+
+			"on that node to see a suitable weight_cap", v.Node, v.Round, percent), uncapped}
 	}
 	return []string{fmt.Sprintf("%s can contribute %d %% of a masked sum in round %d, so secure "+
 		"aggregation hides little of its contribution; set weight_cap close to the other nodes' row "+

@@ -10,7 +10,7 @@ import (
 
 func TestSharesSayWhatTheCapDoesNotLimit(t *testing.T) {
 	for ppm, want := range map[uint32]string{
-		500_000:           "a node with at most weight_cap rows contributes at most 50 %",
+		500_000:           "a node contributes at most 50 %",
 		980_000:           "the other nodes' row counts, and set policy.max_share on n1",
 		weight.UnknownPPM: "its share of the masked sum in round 3 is unknown",
 	} {
@@ -19,7 +19,7 @@ func TestSharesSayWhatTheCapDoesNotLimit(t *testing.T) {
 		s := &choirv1.JobStatus{Rounds: []*choirv1.RoundStatus{{Round: 3, Masking: masking}}}
 		got := strings.Join(newMaxShareView(s).text(), "\n")
 		if !strings.Contains(got, want) || !strings.Contains(got,
-			"only if the node sets policy.max_share") {
+			"the node must also set policy.max_share") {
 			t.Errorf("%d millionths: %s", ppm, got)
 		}
 	}

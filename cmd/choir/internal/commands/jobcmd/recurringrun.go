@@ -105,7 +105,7 @@ func (v *runView) text() (lines []string) {
 		line := "the latest run " + trains + " from scratch, with new statistics"
 		switch {
 		case v.Lost:
-			line = "the latest run was a trial whose settings the job did not adopt"
+			line = "the latest run was a trial, and the job did not adopt the trial's settings"
 		case v.Trial && v.FromScratch:
 			line = "the latest run " + is + " a trial, and " + trains + " from scratch with new statistics"
 		case v.Trial:

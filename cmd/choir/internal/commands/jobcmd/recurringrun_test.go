@@ -19,7 +19,7 @@ func TestRunText(t *testing.T) {
 			"validates on " + rows +
 			", about 240 across all nodes" + next: {NextRunMs: 86_400_000, Review: counted,
 			Plan: &choirv1.RunPlan{Train: quarter, Judge: quarter, Anew: true, Why: review.Due}},
-		"the latest run was a trial whose settings the job did not adopt: " +
+		"the latest run was a trial, and the job did not adopt the trial's settings: " +
 			"rows differ" + next: {NextRunMs: 86_400_000,
 			Review: counted, Notes: []string{review.TrialLost},
 			Plan: &choirv1.RunPlan{Train: quarter, Judge: quarter, Trial: true, Why: "rows differ"}},

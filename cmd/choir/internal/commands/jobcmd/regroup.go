@@ -43,5 +43,6 @@ func (c *regroupCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cli.Confirm(t, c.Yes, "regroup job "+c.Name+"?"); err != nil {
 		return err
 	}
-	return c.control(ctx, t, state.ActionRegroup, 0, "will form new sets in its next round")
+	return c.control(ctx, t, state.ActionRegroup, 0,
+		"will form new fixed sets of nodes in its next round")
 }

@@ -24,8 +24,8 @@ type updateCommand struct {
 	Name string `arg:"" help:"The job's name." identifier:""`
 	File string `arg:"" help:"The changed YAML job file." type:"path"`
 
-	RenewStatistics bool `help:"Request job terms that let a masked or private job recompute its statistics. The terms also let a masked job use windows of recent rows and trial runs. An update that retrains from scratch always requests these terms."`
-	Narrow          bool `help:"Allow a schema that removes columns or values from the job's schema, or narrows a range."`
+	RenewStatistics bool `help:"Add permission to recompute statistics to the terms of a masked or private job. A masked job may then also train on recent rows only, and start trial runs. An update that retrains from scratch always requests this permission."`
+	Narrow          bool `help:"Allow the new schema to remove columns or values, or to narrow a range."`
 }
 
 // Help returns the detailed text for --help.

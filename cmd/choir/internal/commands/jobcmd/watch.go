@@ -206,8 +206,8 @@ func (r roundView) quantisationWarning() string {
 
 func (r roundView) zeroedText() string {
 	return fmt.Sprintf("in round %d, quantisation rounded %.3g %% of the coordinates to zero in all "+
-		"updates; set compression: {codec: adaptive}, or use more bits, a smaller range or rounding: "+
-		"stochastic", r.Round, 100*r.Erased)
+		"updates; set compression: {codec: adaptive}. Alternatively, use more bits, use a smaller "+
+		"range, or set rounding: stochastic", r.Round, 100*r.Erased)
 }
 
 // watchJob passes every status of a job to the callback until the job ends, and returns the last

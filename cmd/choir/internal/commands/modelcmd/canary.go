@@ -80,6 +80,7 @@ func (c *canaryView) print(t *cli.Terminal, r releaseView) error {
 // noteNoOutcomes prints a note if accuracy cannot be compared because neither release has feedback.
 func (c *canaryView) noteNoOutcomes(w io.Writer) {
 	if c.Own != nil && c.Own.Outcomes == 0 && c.Before.Outcomes == 0 {
-		fmt.Fprintln(w, "accuracy was not compared: neither release has feedback on two or more nodes")
+		fmt.Fprintln(w, "accuracy was not compared: a release needs feedback from at least two nodes, "+
+			"and neither release has that yet")
 	}
 }

@@ -101,8 +101,8 @@ func (f *StudentFlags) readPublicTexts(
 			copy(rows[i][at:], read[from:to])
 		}
 	}
-	fmt.Fprintf(t.Err, "note: %s is missing some columns, so distillation reads only %s from this "+
-		"file and takes the other inputs from the validation rows\n", filepath.Base(f.Public), names)
+	fmt.Fprintf(t.Err, "note: %s is missing some columns; distillation reads only %s from this "+
+		"file, and takes the other inputs from the validation rows\n", filepath.Base(f.Public), names)
 	return rows, nil
 }
 
@@ -111,13 +111,13 @@ func (f *StudentFlags) readRecordedTeacher(
 ) (cfg modelcompress.Config, err error) {
 	if source.Given() {
 		return cfg, usererr.Usage("--teacher-outputs replaces the model file, so flags that describe a "+
-			"model file do not apply",
+			"model file do not apply; omit those flags",
 			"omit --answers and --codes")
 	}
 	path := cmp.Or(f.Public, source.Validation)
 	if source.Schema == "" || path == "" {
 		return cfg, usererr.Usage("--teacher-outputs needs --schema and --public",
-			"pass the rows that the teacher's outputs were computed for, and their schema")
+			"pass the teacher's input rows with --public, and their schema with --schema")
 	}
 	s, files, err := modelfile.ResolveSchema(ctx, t, source.Schema)
 	if err != nil {

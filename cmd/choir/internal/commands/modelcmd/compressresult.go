@@ -37,11 +37,11 @@ func printCompressResult(w io.Writer, r *modelcompress.Result) error {
 	if err := tab.Print(w, "no variants"); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\ncompared on %s that no student was trained on\n",
+	_, err := fmt.Fprintf(w, "\ncompared on %s that were held out from student training\n",
 		format.Count(r.Rows, "row"))
 	if r.MetricRows > 0 && err == nil {
-		_, err = fmt.Fprintf(w, "the table's metrics were measured on %s instead; teacher outputs are "+
-			"not available for those rows\n", format.Count(r.MetricRows, "validation row"))
+		_, err = fmt.Fprintf(w, "the metrics in the table were measured on a different set of %s, "+
+			"which has no teacher outputs\n", format.Count(r.MetricRows, "validation row"))
 	}
 	for _, v := range r.Variants[1:] {
 		if v.Hint != "" && err == nil {

@@ -22,7 +22,7 @@ type exportCommand struct {
 	cli.OutputFlag
 	Name    string      `arg:"" help:"The name of a released model, a .safetensors file from choir train or choir model pull, an .onnx file, or an XGBoost or LightGBM model." placeholder:"NAME|FILE" identifier:"or-file"`
 	Version uint64      `help:"The release's version; 0 is the newest." default:"0"`
-	Variant string      `help:"The variant: float32, int8, pruned-int8, student or student-int8. Default: float32 for a release; for a file, the variant that it contains. For a float32 file, int8 quantises the weights, and pruned-int8 also removes some of them." enum:"float32,int8,pruned-int8,student,student-int8," default:""`
+	Variant string      `help:"The variant: float32, int8, pruned-int8, student or student-int8. Default: float32 for a release, or the variant stored in a file. If you export a float32 file, int8 quantises its weights, and pruned-int8 also removes some weights." enum:"float32,int8,pruned-int8,student,student-int8," default:""`
 	Prune   cli.Percent `help:"Share of a file's weights to remove in pruned-int8." default:"50%"`
 	Format  string      `help:"File format: safetensors, onnx, c (C source) or h (C header). Default: the extension of --to if it is one of these, otherwise safetensors." enum:"safetensors,onnx,c,h," default:""`
 	Prefix  string      `help:"For c and h: the prefix of all C identifiers. Default: choir_ followed by the model's name." placeholder:"NAME"`
@@ -94,8 +94,9 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	out, err := c.encode(ctx, t, m)
 	if err != nil && c.Format != "safetensors" && vectors.NeedsEncoder(m.Schema) {
-		return usererr.WithHint(err, "FILE is the float32 model (download it with choir model pull "+
-			"NAME --variant float32); TEXTS is a CSV file with a header, and needs only the text columns")
+		return usererr.WithHint(err, "in that command, FILE is the float32 model (download it with "+
+			"choir model pull NAME --variant float32). TEXTS is a CSV file with a header, and needs only "+
+			"the text columns")
 	} else if err != nil {
 		return err
 	}

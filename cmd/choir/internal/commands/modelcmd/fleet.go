@@ -41,8 +41,9 @@ func printFleet(w io.Writer, groups []*choirv1.UptakeGroup) error {
 // warnStillServed warns that nodes will keep serving a release after it is deleted.
 func warnStillServed(w io.Writer, r *choirv1.Release) {
 	if r.Canary.GetOwn() != nil {
-		fmt.Fprintf(w, "warning: release %d is a running canary; after deletion its nodes keep serving "+
-			"it, and it cannot be promoted\nhint: run choir model rollback %s --to %d to end the canary\n",
+		fmt.Fprintf(w, "warning: release %d is a running canary; if you delete it, the canary nodes "+
+			"keep serving it, and you can no longer promote it\nhint: run choir model rollback %s --to %d "+
+			"to end the canary\n",
 			r.Version, r.Model, r.Canary.After)
 		return
 	}

@@ -35,10 +35,11 @@ func onnxInputWarnings(m *model.Model, missingBooleans bool) (lines []string) {
 			lines = append(lines, fmt.Sprintf(format, strings.Join(names, ", ")))
 		}
 	}
-	warn(booleans, "warning: the model distinguishes a missing value of %s from false, but the ONNX "+
-		"graph accepts only true or false\nhint: add --missing-booleans")
-	warn(imprecise, "warning: float32 is not precise enough for the range of %s, so the graph's "+
-		"predictions differ from a node's\nhint: subtract a constant from each such column and retrain")
+	warn(booleans, "warning: for %s, the model treats a missing value differently from false, but "+
+		"the ONNX graph accepts only true or false\nhint: add --missing-booleans")
+	warn(imprecise, "warning: float32 is not precise enough for the range of %s, so the ONNX graph "+
+		"and the nodes give different predictions\nhint: subtract a constant from each such column "+
+		"and retrain")
 	warn(texts, "note: the graph expects %s as numeric ids, not as text\nhint: compute the ids with "+
 		"choir.exports.feed in the Python package; for other languages, see "+
 		"docs/reference/predictions.md#in-onnxruntime")

@@ -37,12 +37,12 @@ type pushCommand struct {
 	cli.OutputFlag
 	File       string       `arg:"" optional:"" help:"A float32 model: an .onnx, XGBoost or LightGBM file (with --schema), a .safetensors file from choir train --out, or a .safetensors file from another program (with --like). Omit it with --teacher-outputs." type:"path"`
 	Name       string       `help:"Name to release the model under. Default: the name of the --like model, or of the file's schema." placeholder:"MODEL" identifier:""`
-	Like       string       `help:"An existing release that supplies the architecture, schema and statistics for the file's tensors." placeholder:"RELEASE" identifier:""`
+	Like       string       `help:"Use the architecture, schema and statistics of this existing release for the weights in the file." placeholder:"RELEASE" identifier:""`
 	Schema     string       `help:"For an imported model or --teacher-outputs: the schema of the model's input rows. An ONNX graph also requires --validation." placeholder:"FILE" type:"path"`
 	Validation string       `help:"Public rows to evaluate the variants on. Default: nodes evaluate the variants on their own rows." placeholder:"FILE" type:"path"`
 	Canary     cli.Percent  `help:"Roll out to this share of the nodes first, such as 10%. Default: all nodes." placeholder:"SHARE"`
 	Alert      *float64     `help:"Flag a prediction as an alert at or above this probability; 0 disables alerts. Default: the value in the model file, or else the value of the served release." placeholder:"P"`
-	Unsure     *float64     `help:"Predict no class if the highest probability is below this value; 0 always predicts a class. Default: the value in the model file, or else the value of the served release." placeholder:"P"`
+	Unsure     *float64     `help:"Abstain from predicting a class if the highest probability is below this value; 0 never abstains. Default: the value in the model file, or else the value of the served release." placeholder:"P"`
 	Prune      *cli.Percent `help:"Also release pruned-int8 with this share of the weights removed; 0% skips it. Default: as in the served release, or 50% for the first release of an .onnx file." placeholder:"SHARE"`
 	modelfile.ParityFlags
 	StudentFlags
@@ -133,9 +133,9 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return client.Explain(err)
 	}
 	if c.Validation == "" {
-		fmt.Fprintf(t.Err, "note: nodes evaluate the model, so the push waits until %d of them have "+
-			"rows with schema %s\nhint: if they have no such rows, run choir job stop %s, and push again "+
-			"with --validation FILE\n", req.Spec.MinimumCohort, p.Model.Schema.Name, reply.Name)
+		fmt.Fprintf(t.Err, "note: the model is evaluated on nodes, so the push waits until %d nodes "+
+			"have rows with schema %s\nhint: if the nodes have no such rows, run choir job stop %s, and "+
+			"push again with --validation FILE\n", req.Spec.MinimumCohort, p.Model.Schema.Name, reply.Name)
 	}
 	watch := jobcmd.WatchCommand{ContextFlag: c.ContextFlag, OutputFlag: c.OutputFlag,
 		Name: reply.Name}
@@ -245,7 +245,7 @@ func (c *pushCommand) resolveSettings(
 	m := p.Model
 	if served.GetDeleted() {
 		fmt.Fprintf(t.Err, "warning: the files of release %d were deleted, so the new release does not "+
-			"inherit its alert, unsure and unseen settings\n",
+			"inherit that release's settings (alert, unsure, unseen)\n",
 			served.Version)
 	} else if served != nil {
 		old, err := fetchFloat32(ctx, t, f, served)

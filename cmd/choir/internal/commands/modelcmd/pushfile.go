@@ -24,7 +24,7 @@ func (c *pushCommand) loadImported(ctx context.Context, t *cli.Terminal) (*model
 	if c.Like != "" {
 		return nil, usererr.Usage("--like applies only to a .safetensors file; use --schema for an "+
 			".onnx file",
-			"--answers and --codes cannot be used with --like, either")
+			"to use --like, also omit --answers and --codes")
 	}
 	m, _, err := c.source().Load(ctx, t, c.File)
 	if err == nil && m.Quantised != nil {
@@ -121,8 +121,8 @@ func (c *pushCommand) distil(ctx context.Context, t *cli.Terminal) (*model.Model
 		return nil, err
 	}
 	if passes := r.Variants[1].Passes; passes != nil && !*passes {
-		fmt.Fprintln(t.Err, "warning: the student is being released although its gap to the teacher is "+
-			"larger than the quality gate allows; more rows or a larger --student may help")
+		fmt.Fprintln(t.Err, "warning: the student differs from the teacher by more than the quality "+
+			"gate allows, but is being released anyway; more rows or a larger --student may help")
 	}
 	student.Variant = model.VariantFloat32
 	return student, nil

@@ -77,7 +77,7 @@ func warnOfRegression(w io.Writer, r, served *choirv1.Release) {
 	for _, old := range served.Variants {
 		if old.Published && !slices.ContainsFunc(r.Variants,
 			func(v *choirv1.Variant) bool { return v.Name == old.Name && v.Published }) {
-			fmt.Fprintf(w, "warning: release %d has no variant %s, which release %d has\n", r.Version,
+			fmt.Fprintf(w, "warning: release %d has no variant %s, unlike release %d\n", r.Version,
 				old.Name, served.Version)
 		}
 	}
@@ -90,7 +90,7 @@ func warnOfRegression(w io.Writer, r, served *choirv1.Release) {
 	}
 	nowText, beforeText := metricfmt.Pair(now, before)
 	fmt.Fprintf(w, "warning: release %d was published, but is worse than release %d: %s %s versus "+
-		"%s, each measured on its own job's validation rows\n",
+		"%s (each release was measured on the validation rows of its own job)\n",
 		r.Version, served.Version, now.Title, nowText, beforeText)
 	if !served.Deleted {
 		fmt.Fprintf(w, "hint: roll back with choir model rollback %s --to %d\n", r.Model,

@@ -26,7 +26,7 @@ type recallCommand struct {
 	Version uint64        `help:"Version of the release to recall." required:"" placeholder:"N"`
 	Reason  string        `help:"Reason for the recall, recorded in the audit log. Required for a new recall." placeholder:"TEXT"`
 	Wait    time.Duration `help:"How long to wait for the nodes' confirmations." default:"5s"`
-	Lost    bool          `help:"Recall a release that was lost when the coordinators were restored, but that nodes may still serve."`
+	Lost    bool          `help:"Recall a release that the coordinators lost in a restore. Nodes may still be serving such a release."`
 	Yes     bool          `help:"Do not ask for confirmation."`
 }
 
@@ -133,7 +133,8 @@ func (c *recallCommand) issueOrders(
 		for _, one := range orders {
 			if err := f.SubmitOrder(ctx, one, nil); err != nil && one != o {
 				return nil, issued, usererr.WithHint(
-					fmt.Errorf("recall the copy %s, release %d: %w", one.Model, one.Version, err),
+					fmt.Errorf("cannot recall a copy of the release (%s, release %d): %w",
+						one.Model, one.Version, err),
 					"run this command again to recall the remaining copies")
 			} else if err != nil {
 				return nil, issued, err
@@ -159,7 +160,8 @@ func (c *recallCommand) await(
 	for end := time.Now().Add(c.Wait); ; {
 		view, err := findRecall(ctx, f, o, copies...)
 		if err == nil && view == nil {
-			err = fmt.Errorf("the coordinator accepted order %d but does not list it", o.Number)
+			err = fmt.Errorf("the coordinator accepted recall order %d, but the order is missing from the "+
+				"coordinator's list of orders", o.Number)
 		}
 		if err != nil || !wait || !slices.ContainsFunc(view.Outstanding, member) ||
 			!time.Now().Before(end) || pause.For(ctx, 250*time.Millisecond) != nil {

@@ -140,8 +140,8 @@ func (r *recallResult) print(w io.Writer) error {
 	r.recallView.print(w)
 	switch {
 	case r.Serves == 0:
-		fmt.Fprintf(w, "there is no replacement release: predictions with %s fail until a new one is "+
-			"published\n",
+		fmt.Fprintf(w, "there is no replacement release: predictions with %s fail until a new release "+
+			"is published\n",
 			r.Model)
 	case r.ServesFrom > 0:
 		fmt.Fprintf(w, "nodes get release %d, which restores the model of release %d\n",
@@ -150,7 +150,7 @@ func (r *recallResult) print(w io.Writer) error {
 		fmt.Fprintf(w, "nodes get release %d\n", r.Serves)
 	}
 	if len(r.Descendants)+len(r.Uncertain) == 0 && !r.Lost {
-		fmt.Fprintln(w, "no other release was derived from it")
+		fmt.Fprintln(w, "no other release was derived from the recalled release")
 	}
 	if err := r.printDescendants(w); err != nil {
 		return err
@@ -181,25 +181,26 @@ func (r *recallResult) printDescendants(w io.Writer) error {
 	}
 	err := tab.Print(w, "")
 	if left {
-		fmt.Fprintln(w, "nodes may still serve copies of this release; add --reason TEXT to recall "+
-			"them all")
+		fmt.Fprintln(w, "nodes may still serve copies of this release; to recall all copies, run the "+
+			"command again with --reason TEXT")
 	}
 	return err
 }
 
 func (r *recallResult) printUncertain(w io.Writer) {
 	if r.Lost {
-		fmt.Fprintln(w, "\ncannot determine which releases were derived from this one, because it is "+
-			"missing from the audit log")
+		fmt.Fprintln(w, "\nthe recalled release is missing from the audit log, so the releases derived "+
+			"from it cannot be listed")
 	}
 	var names []string
 	for _, d := range r.Uncertain {
 		names = append(names, fmt.Sprintf("%s %d", d.Model, d.Version))
 	}
 	if len(names) > 0 {
-		fmt.Fprintf(w, "\ncannot determine whether these releases share its weights or were derived "+
-			"from it: %s\nthe audit log does not record the weights of some older files; run choir audit "+
-			"trace MODEL@VERSION to see who pushed each release\n", strings.Join(names, ", "))
+		fmt.Fprintf(w, "\nthese releases may be copies of the recalled release, or may be derived from "+
+			"it: %s\nthis cannot be checked, because the audit log does not record the weights of some "+
+			"older files; run choir audit trace MODEL@VERSION to see who pushed each release\n",
+			strings.Join(names, ", "))
 	}
 }
 
@@ -207,8 +208,8 @@ func (r *recallResult) printJobs(w io.Writer) error {
 	if len(r.Jobs) == 0 {
 		return nil
 	}
-	fmt.Fprintln(w, "\nthe coordinators still store models of these jobs, which produced the "+
-		"release or started from it:")
+	fmt.Fprintln(w, "\nthese jobs produced the release or started from it, and the coordinators "+
+		"still store their models:")
 	tab := cli.NewTable("JOB", "DELETE COMMAND")
 	for _, j := range r.Jobs {
 		hint := "choir job delete " + j.Name

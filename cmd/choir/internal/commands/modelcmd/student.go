@@ -18,10 +18,10 @@ import (
 // training data.
 type StudentFlags struct {
 	Student        string `help:"The student's architecture: hidden layer widths such as 64,32, a name such as mobile, a YAML file in the format of a job file's student section, or none. Default: chosen from the schema." placeholder:"ARCHITECTURE"`
-	StudentEpochs  uint32 `help:"Number of epochs to train the student. Default: 15; with --teacher-outputs, more for a small data set and fewer for a recommender with many rows." placeholder:"N"`
+	StudentEpochs  uint32 `help:"Number of epochs to train the student. Default: 15. With --teacher-outputs, the default is higher for a small data set, and lower for a recommender with many rows." placeholder:"N"`
 	Public         string `help:"Rows to distil the student on. They need no labels." placeholder:"FILE" type:"path"`
-	TeacherOutputs string `help:"A CSV or .npy file with the predictions of the teacher, which can be any model, for each row of --public (or of --validation, without --public). Use it instead of a model file." placeholder:"FILE" type:"path"`
-	TeacherGives   string `help:"What --teacher-outputs contains, for a label with classes or items: logits or probabilities. Default: detected from the values." enum:"logits,probabilities," default:""`
+	TeacherOutputs string `help:"A CSV or .npy file with the teacher's prediction for each row of --public (or of --validation, if there is no --public). The teacher can be any model. Use this flag instead of a model file." placeholder:"FILE" type:"path"`
+	TeacherGives   string `help:"Whether --teacher-outputs contains logits or probabilities. Applies to classifiers and recommenders. Default: detected from the values." enum:"logits,probabilities," default:""`
 }
 
 // noStudent is the value of --student that disables distillation.
@@ -57,8 +57,8 @@ func (f *StudentFlags) applyToPush(p *jobfile.Pushed, imported bool) (err error)
 	switch {
 	case f.TeacherOutputs != "": // the pushed model is already the student
 		if p.Validation != "" && (f.Public == "" || jobfile.SameFile(f.Public, p.Validation)) {
-			fmt.Fprintln(p.Stderr, "the release is evaluated on all validation rows, but the student was "+
-				"trained on most of them; rely on the metrics above instead")
+			fmt.Fprintln(p.Stderr, "the release's metrics will be unreliable, because the student was "+
+				"trained on most of the validation rows; rely on the metrics above instead")
 		}
 		return nil
 	case f.Student == noStudent && compress.Synthesises(p.Model.Schema):

@@ -40,7 +40,8 @@ func (c *headCommand) Run(t *cli.Terminal) error {
 	kept, err := node.ReadHeads(file.Dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return usererr.WithHint(fmt.Errorf("the node in %s has not received a log head yet", file.Dir),
-			"run the node until it reaches a coordinator, and pass its configuration with --config")
+			"start the node and wait until it connects to a coordinator; then run this command again with "+
+				"--config set to the node's configuration file")
 	}
 	if err != nil {
 		return err

@@ -49,8 +49,8 @@ func (c *leaveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		})
 	case left.KeepRows != c.KeepRows:
 		err = usererr.WithHint(fmt.Errorf("node %s has already left, with --keep-rows=%v", left.Node,
-			left.KeepRows), "repeat the command with the original flags; to destroy kept rows, run choir "+
-			"data drop")
+			left.KeepRows), "repeat the command with the same flags as the first time; to destroy the "+
+			"rows that were kept, run choir data drop")
 	}
 	if err != nil {
 		return err

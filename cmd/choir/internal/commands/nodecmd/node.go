@@ -12,7 +12,7 @@ type Command struct {
 	Head   headCommand   `cmd:"" help:"Save the newest signed audit log head that the node has seen."`
 
 	Retire  retireCommand  `cmd:"" help:"Hand the privacy ledger over to a new node, and stop joining private jobs."`
-	Succeed succeedCommand `cmd:"" help:"Take over the privacy spending of the node whose backup was restored here."`
+	Succeed succeedCommand `cmd:"" help:"After restoring another node's backup, take over that node's privacy spending."`
 
 	Fingerprint fingerprintCommand `cmd:"" help:"Print the fingerprint that other nodes use to pin this node."`
 	Erasures    erasuresCommand    `cmd:"" help:"List or cancel the erasures that officers have ordered on this node."`

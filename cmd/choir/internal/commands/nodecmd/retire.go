@@ -41,11 +41,11 @@ func (c *retireCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			return err
 		}
 		if err := cli.WriteNew(c.File, final, c.Force); err != nil {
-			return usererr.WithHint(err, "the node has already retired; repeat the command with a "+
-				"different file")
+			return usererr.WithHint(err, "the node has retired, but its final ledger was not saved; "+
+				"repeat the command with a different file")
 		}
 		return c.PrintResult(t, t.Out, map[string]any{"file": c.File, "successor": c.Successor},
-			"the node has retired from private jobs; restore its backup on %s, then run this there: choir "+
-				"node succeed --final-ledger %s", c.Successor, c.File)
+			"the node has retired from private jobs; restore its backup on %s, then run this command on "+
+				"that node: choir node succeed --final-ledger %s", c.Successor, c.File)
 	})
 }

@@ -123,7 +123,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 		fmt.Fprintln(t.Out, "the trainer", s.Trainer)
 	}
 	for _, e := range s.SharedErrors {
-		fmt.Fprintf(t.Out, "at %s, reported to operators why the trainer failed in round %d of job "+
+		fmt.Fprintf(t.Out, "at %s, the node sent operators the trainer's error from round %d of job "+
 			"%s:\n  %s\n",
 			e.Time.Format(time.RFC3339), e.Round, e.Job, strings.Join(e.Lines, "\n  "))
 	}
@@ -161,8 +161,8 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 func (c *statusCommand) printReported(out io.Writer, lines []string) {
 	const shown = 3
 	if len(lines) > 0 {
-		fmt.Fprintln(out, "reports to the coordinators (setting report: false stops live metrics, but "+
-			"not rounds):")
+		fmt.Fprintln(out, "reports to the coordinators (set report: false to stop sending live "+
+			"metrics; training rounds are not affected):")
 	}
 	for _, line := range lines {
 		if parts := strings.Split(line, "; "); !c.All && len(parts) > shown {
@@ -204,8 +204,8 @@ func printShares(out io.Writer, sent []node.Sent) {
 	for _, job := range slices.Sorted(maps.Keys(last)) {
 		if last[job] > weight.DominantShare {
 			fmt.Fprintf(out, "this node's update can be %d %% of a masked sum in job %s, so secure "+
-				"aggregation may hide little; to limit this, set policy.max_share on the node and weight_cap "+
-				"in the job\n", weight.Percent(last[job]), job)
+				"aggregation may hide little of the update; to limit this share, set policy.max_share on the "+
+				"node and weight_cap in the job\n", weight.Percent(last[job]), job)
 		}
 	}
 }
@@ -235,8 +235,8 @@ func (c *statusCommand) printSent(t *cli.Terminal, s *node.Status) error {
 		}
 	}
 	if slices.ContainsFunc(s.Sent, func(x node.Sent) bool { return x.Kind == "evaluate" }) {
-		fmt.Fprintln(t.Out, "an evaluation contains the models' metrics; it may also contain the "+
-			"models' losses by age of the rows, and the number of rows by age and by column")
+		fmt.Fprintln(t.Out, "an evaluation contains the models' metrics; it may also contain losses "+
+			"grouped by row age, and row counts grouped by age and by column")
 	}
 	if len(s.Declined) == 0 {
 		return nil
@@ -275,7 +275,8 @@ func printLocalEvaluations(t *cli.Terminal, all []node.LocalEvaluation) {
 				w.Model)
 		}
 		if w.Unjudged != "" {
-			fmt.Fprintf(t.Out, "installs releases of %s without comparing them: %s\n", w.Model, w.Unjudged)
+			fmt.Fprintf(t.Out, "installs releases of %s without first comparing their quality: %s\n",
+				w.Model, w.Unjudged)
 		}
 		if w.Refused != nil {
 			fmt.Fprintf(t.Out, "does not serve release %d of %s: %s\n", w.Refused.Release, w.Model,
@@ -306,23 +307,24 @@ func printSpent(t *cli.Terminal, p *node.Spent) {
 		}
 	}
 	if p.Unprotected > 0 {
-		fmt.Fprintf(t.Out, "; this does not cover %s without differential privacy",
+		fmt.Fprintf(t.Out, "; this epsilon does not cover %s without differential privacy",
 			format.Count(p.Unprotected, "job"))
 	}
 	if p.Queries > 0 {
-		fmt.Fprintf(t.Out, "; no epsilon covers the node's exact results for %s",
+		fmt.Fprintf(t.Out, "; no epsilon covers the exact results (without noise) that the node "+
+			"sent for %s",
 			format.Plural(fmt.Sprint(p.Queries), "query", "queries"))
 	}
 	if p.OtherUnit > 0 {
-		fmt.Fprintf(t.Out, "; this is not a bound per %s, because %s protected a different or unknown "+
-			"privacy unit",
+		fmt.Fprintf(t.Out, "; this epsilon is not a guarantee per %s, because %s used a different or "+
+			"unknown privacy unit",
 			cmp.Or(p.Policy.User, "row"), format.Count(p.OtherUnit, "job"))
 	}
 	fmt.Fprintln(t.Out)
 	if d := p.Days; d != nil {
 		last := d.Periods[len(d.Periods)-1]
-		fmt.Fprintf(t.Out, "spending differs by the day on which rows arrived, and the value above is "+
-			"the maximum: rows from %s have spent %.2f, and later rows start at %.2f; -o json lists "+
+		fmt.Fprintf(t.Out, "spending depends on the day on which a row arrived, and the value above is "+
+			"the maximum. Rows from %s have spent %.2f, and later rows start at %.2f; use -o json to list "+
 			"all days\n",
 			last.Last, last.Epsilon, d.NewRows)
 	}

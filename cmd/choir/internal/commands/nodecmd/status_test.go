@@ -33,7 +33,7 @@ func TestStatusSaysThatReleasesAreNotCompared(t *testing.T) {
 	var out strings.Builder
 	printLocalEvaluations(&cli.Terminal{Out: &out},
 		[]node.LocalEvaluation{{Model: "toy", Unjudged: "no rows"}})
-	if got := out.String(); got != "installs releases of toy without comparing them: no rows\n" {
+	if got := out.String(); got != "installs releases of toy without first comparing their quality: no rows\n" {
 		t.Error(got)
 	}
 }

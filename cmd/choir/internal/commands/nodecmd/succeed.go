@@ -48,7 +48,8 @@ func (c *succeedCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		case c.JSON():
 			return cli.PrintJSON(t.Out, map[string]any{"spent": spent})
 		case spent == nil || spent.Standing == nil:
-			fmt.Fprintln(t.Out, "nothing to take over: no restored rows have a blocked privacy budget")
+			fmt.Fprintln(t.Out, "nothing to take over: no restored rows are waiting for a record of their "+
+				"privacy spending")
 		}
 		view.PrintBudget(t.Out, spent)
 		return nil

@@ -198,8 +198,8 @@ func (c *Command) printSummary(t *cli.Terminal, in *batcher, s *scorer) error {
 	if in.badRows <= c.SkipBad {
 		return nil
 	}
-	hint := "these rows stay in the output, with the reason in the last column; add --skip-bad N to " +
-		"allow up to N of them"
+	hint := "rows without a prediction stay in the output, with the reason in the last column; add " +
+		"--skip-bad N to allow up to N such rows"
 	if specific := rowsHint(in.firstBad, s.Schema); specific != "" {
 		hint = specific + "; " + hint
 	}
@@ -211,8 +211,8 @@ func rowCount(n int) string { return format.Plural(fmt.Sprint(n), "row", "rows")
 
 // rowsHint returns a hint for an error in a data file, or "" if there is none.
 func rowsHint(err error, s *schemas.Schema) string {
-	const renamed = "if a column has a different name in the file, add it to the column's aliases " +
-		"in the table's schema (for a model file, pass that schema with --schema)"
+	const renamed = "if the file uses a different name for a column, add that name to the column's " +
+		"aliases in the table's schema (for a model file, pass that schema with --schema)"
 	onlyText := len(s.Columns) == 2 &&
 		slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Text })
 	switch {
