@@ -33,7 +33,8 @@ func TestStatusSaysThatReleasesAreNotCompared(t *testing.T) {
 	var out strings.Builder
 	printLocalEvaluations(&cli.Terminal{Out: &out},
 		[]node.LocalEvaluation{{Model: "toy", Unjudged: "no rows"}})
-	if got := out.String(); got != "installs releases of toy without first comparing their quality: no rows\n" {
+	const want = "installs releases of toy without first comparing their quality: no rows\n"
+	if got := out.String(); got != want {
 		t.Error(got)
 	}
 }
