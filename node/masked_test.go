@@ -209,9 +209,9 @@ func TestGuardPinnedNodeAnswersNoCountingQuery(t *testing.T) {
 		if w := c.announcement(open, few).Weight; w != 16 {
 			t.Errorf("a node without pins announces %d, want the weight of its few incomes below 20", w)
 		}
-		c.wantDecline(victim, few, stepKeys, "must not be narrower than the table's")
+		c.wantDecline(victim, few, stepKeys, "that is narrower than the table's")
 		// the same response as when no row matches
-		c.wantDecline(victim, asking(2, .25), stepKeys, "must not be narrower than the table's")
+		c.wantDecline(victim, asking(2, .25), stepKeys, "that is narrower than the table's")
 
 		grown := nodetest.Schema(t)
 		grown.Columns[1].Max *= 2

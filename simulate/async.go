@@ -100,8 +100,8 @@ func (c *cohortSampler) checkAsynchronous() error {
 				"determine the order of updates")
 	case s.OverSelection != 0 || s.Deadline != 0 || s.Interval != 0 || s.Least != 0:
 		return setting.Errorf("fleet",
-			": the settings over_selection, deadline, interval and least apply to synchronous rounds "+
-				"only; remove them to use an asynchronous strategy")
+			": the settings \"over_selection\", \"deadline\", \"interval\" and \"least\" apply to "+
+				"synchronous rounds only; remove them to use an asynchronous strategy")
 	case t.exp.Cohort.Draw == selectByNumPy:
 		return setting.Errorf("cohort.draw",
 			" %s applies to synchronous rounds only; use %s with an asynchronous strategy", selectByNumPy,

@@ -86,7 +86,7 @@ func (t *trial) checkBuffer(buffer int) error {
 		return nil
 	}
 	return setting.Errorf("fleet.liars",
-		": %s depends on other updates in the buffer, but the buffer holds only one; use one of %s, or "+
-			"fedbuff with a buffer of at least 2",
+		": the attack %s needs other updates in the buffer, but the buffer holds only one update; use "+
+			"one of %s, or use fedbuff with a buffer of at least 2",
 		name, strings.Join(alone, ", "))
 }

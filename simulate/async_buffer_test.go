@@ -234,8 +234,8 @@ func TestByzantineNodesSeeTheirBuffer(t *testing.T) {
 // An attack that depends on other updates is rejected if the buffer size is 1, and the error names
 // the alternatives.
 func TestBufferOfOne(t *testing.T) {
-	const want = "depends on other updates in the buffer, but the buffer holds only one; use one of " +
-		"backdoor, gaussian, label-flip, sign-flip, or fedbuff with a buffer of at least 2"
+	const want = "needs other updates in the buffer, but the buffer holds only one update; use one of " +
+		"backdoor, gaussian, label-flip, sign-flip, or use fedbuff with a buffer of at least 2"
 	for _, name := range attack.Attacks() {
 		for _, strategy := range []string{"fedasync", "fedbuff"} {
 			x := asyncWithAttack(strategy, attack.Settings{Attack: name, Nodes: 4})

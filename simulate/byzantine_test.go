@@ -204,7 +204,7 @@ func TestRobustExperimentsAreRefused(t *testing.T) {
 			func(x *Experiment) { x.Strategy.Name = "scaffold" },
 			"robust rule fltrust needs updates that do not depend on state kept by a node"},
 		{fedavg.RobustSettings{}, attack.Settings{Attack: "mimic"}, nil,
-			"fleet: liars: 0 of 20 nodes would be Byzantine; set nodes or share so that 1 to 19 are"},
+			"fleet: liars: 0 of 20 nodes would be Byzantine; set nodes or share to select 1 to 19 Byzantine nodes"},
 		{fedavg.RobustSettings{}, attack.Settings{Attack: "backdoor", Nodes: 4, Target: 3}, nil,
 			"fleet: liars: target is 3; expected a class from 0 to 2"},
 	} {

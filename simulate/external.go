@@ -109,8 +109,8 @@ func (t *trial) setUpTrainers() error {
 	case !cfg.IsSet():
 		return cfg.Check()
 	case cfg.Models != nil:
-		return setting.Errorf("trainer.models", " applies only to a node's configuration, because an "+
-			"experiment has a single model")
+		return setting.Errorf("trainer.models", " applies only to a node's configuration; remove it, "+
+			"because an experiment has a single model")
 	case t.data.Train.Targets != 1:
 		return setting.Errorf("data", ": a trainer requires examples with one label each")
 	}

@@ -72,7 +72,8 @@ func (c *secureAggregator) resolveGroups(m *participation) error {
 	}
 	if f := family.Part(c.algorithm.Network.Family()); f.FixedGroups && stays < len(c.parts) {
 		return setting.Errorf("privacy.updates", " is masked, so %s requires all nodes in every round, "+
-			"but only %d of %d participate; remove cohort and the fleet's failure settings", f.Name,
+			"but only %d of %d participate; remove the cohort setting and the fleet's failure settings",
+			f.Name,
 			stays, len(c.parts))
 	}
 	return nil

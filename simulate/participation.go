@@ -118,8 +118,8 @@ func (c *cohortSampler) check() error {
 	switch epochs := t.algorithm.Local.Epochs; {
 	case s.Partial && s.Stragglers > 0 && epochs < 2:
 		return setting.Errorf("fleet.stragglers",
-			" is set with fleet.partial, so stragglers run fewer epochs than other nodes; local.epochs "+
-				"must be at least 2, got %d",
+			" and fleet.partial make stragglers run fewer epochs than other nodes, so local.epochs must "+
+				"be at least 2, got %d",
 			epochs)
 	case s.Least > t.cohortSize:
 		return setting.Errorf("fleet.least", " is %d; expected at most %d, the cohort size", s.Least,

@@ -75,8 +75,8 @@ func (e *syncEngine) evaluatePersonal(ctx context.Context) error {
 		}
 	}
 	if len(both[0]) == 0 {
-		return fmt.Errorf("personal accuracy: no node has at least two examples, one for training and " +
-			"one for evaluation")
+		return fmt.Errorf("cannot measure personal accuracy: no node has at least two examples, one " +
+			"for training and one for evaluation")
 	}
 	e.trial.result.Personal = &Personal{Nodes: len(both[0]), Global: spreadOf(both[0]),
 		Own: spreadOf(both[1])}

@@ -28,9 +28,9 @@ func (t *trial) addServedMetrics(ctx context.Context, r *Result) error {
 	}
 	validation, test := t.rowsOfNodes()
 	if test == nil {
-		r.Notes = append(r.Notes, "these metrics are for the federated model; nodes would serve "+
-			"personal models, which cannot be evaluated because the partition does not assign test rows "+
-			"to nodes")
+		r.Notes = append(r.Notes, "these metrics are for the federated model, although nodes would "+
+			"serve personal models. Personal models cannot be evaluated, because the partition does not "+
+			"assign test rows to nodes")
 		return nil
 	}
 	p := t.predictor(ctx, t.lastModel, serverIndex)

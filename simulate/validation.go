@@ -95,7 +95,7 @@ func (t *trial) nodesByGroup(train, groups []int32) []int {
 func (t *trial) holdOutValidation(sets []validationSet) error {
 	if t.exp.usesTrainerData() || t.task() == nil {
 		return setting.Errorf(t.exp.roundComparisonKey(),
-			" requires that choir can evaluate the model itself, on examples with one label each; remove "+
+			" works only if choir itself can evaluate the model, on examples with one label each; remove "+
 				"this setting")
 	}
 	for node, part := range t.parts {

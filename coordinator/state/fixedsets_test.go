@@ -42,7 +42,7 @@ func trainedBeforeSets(t *testing.T) *fleet {
 
 func TestGuardEvaluationsAreOfWholeFixedSets(t *testing.T) {
 	f := trainedBeforeSets(t)
-	f.refuses(f.inSets("abcdefg", "7, 14"), "overlaps")
+	f.refuses(f.inSets("abcdefg", "7, 14"), "must not overlap")
 	f.must(f.inSets("abcdefg", "7, 56"))
 	f.must(f.share("abcdefg"))
 	f.must(f.send("abcdeg"))

@@ -63,7 +63,7 @@ func TestWeakerJobsAreRefused(t *testing.T) {
 		{policy.Rules{}, fedavg.Privacy{}, ""},
 		{policy.Rules{Epsilon: 1}, private, ""},
 		{policy.Rules{Epsilon: 1}, fedavg.Privacy{}, "requires protect: example"},
-		{policy.Rules{User: "customer"}, private, `counts epsilon for user: "customer"`},
+		{policy.Rules{User: "customer"}, private, `requires the privacy setting user: "customer"`},
 		{policy.Rules{MinimumCohort: 4}, private, "minimum_cohort of 4, but the job has 3"},
 	} {
 		err := c.rules.Allows(&choirv1.JobSpec{MinimumCohort: 3}, c.job)

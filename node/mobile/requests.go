@@ -57,7 +57,7 @@ func (n *Node) Status() (string, error) {
 // post sends a POST request to an endpoint of a model or table.
 func (n *Node) post(kind, name, verb, body string, header http.Header) (string, error) {
 	if strings.Trim(name, "./") == "" { // such a name is not a valid path segment
-		return "", fmt.Errorf("%s is %.40q; expected the name of a %[1]s", kind, name)
+		return "", fmt.Errorf("invalid %s name %.40q; expected the name of a %[1]s", kind, name)
 	}
 	return n.request(http.MethodPost, "/v2/"+kind+"s/"+url.PathEscape(name)+"/"+verb, body, header)
 }

@@ -90,7 +90,7 @@ func TestWhichJobsAGrowingTableFits(t *testing.T) {
 		{"", []string{pay, ""}},
 		{"", withCoupon},
 		{"", []string{`"pay"`, `"payment"`, `["who"]`, `["pay"]`}},
-		{"column payment is missing, and the job has no column pay",
+		{"column payment is missing from the table, and the job has no column pay",
 			[]string{`"pay"`, `"payment"`}},
 		{"column who is missing", withOwner},
 		{"column x is missing",

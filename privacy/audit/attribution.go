@@ -70,7 +70,8 @@ func (r *Acted) Check(act Record) error {
 	named := r.Name
 	switch x := act.(type) {
 	case *Acted, *Dated:
-		return errors.New("the record that names a person is not followed by that person's action")
+		return errors.New("an attribution record names a person, but the next record is not an action " +
+			"by that person")
 	case *Decision:
 		named = x.Officer
 		if role != seal.RoleOfficer || seal.KeyFingerprint(x.Key) != r.Key {
@@ -145,7 +146,8 @@ func (r *Holder) Identity(root *x509.Certificate) (seal.Identity, error) {
 func (h *history) nameHolder(r *Holder) error {
 	revoked, ok := h.previous.(*PersonRevoked)
 	if !ok || revoked.Fingerprint != sha256.Sum256(r.Certificate) {
-		return fmt.Errorf("the certificate of %s is not the one that was just revoked", r.Name)
+		return fmt.Errorf("the certificate of %s does not match a revocation in the preceding record",
+			r.Name)
 	}
 	id, err := r.Identity(h.root)
 	if err != nil || id.Name != r.Name || string(id.Role) != r.Role {

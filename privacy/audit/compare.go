@@ -248,7 +248,7 @@ func (l *logSummary) compareHead(k KeptHead) (Comparison, error) {
 	covered := err == nil
 	if r := l.restoreThatLost(k); r != nil && root != h.Root {
 		c := restored(h.Size, r)
-		c.Detail += "; a head alone cannot prove that the earlier records are unchanged"
+		c.Detail += "; a log head alone cannot prove that the earlier records are unchanged"
 		return c, nil
 	}
 	// Do not trust the roster in the file: a single coordinator could list only itself. Require a
@@ -266,7 +266,7 @@ func (l *logSummary) compareHead(k KeptHead) (Comparison, error) {
 		return behind(h.Size, fmt.Sprintf("the head covers %d more records than this bundle, so either "+
 			"the head is newer or records were removed from the bundle", h.Size-l.log.Size())), nil
 	case root != h.Root:
-		return fork(h.Size, "a head alone cannot identify the first record that differs"), nil
+		return fork(h.Size, "a log head alone cannot identify the first record that differs"), nil
 	}
 	return l.extends(h.Size), nil
 }
@@ -313,7 +313,8 @@ func (l *logSummary) extends(size uint64) Comparison {
 	day := l.dayOf(size)
 	return Comparison{Verdict: VerdictExtends, Records: size, Through: day, Detail: fmt.Sprintf(
 		"extends the older head: the first %d records, through %s, are unchanged since the head was "+
-			"saved; the %d later records are attested only by the signers", size, day, l.log.Size()-size)}
+			"saved; the %d later records are backed only by the signatures in this bundle",
+		size, day, l.log.Size()-size)}
 }
 
 func restored(size uint64, r *Restored) Comparison {

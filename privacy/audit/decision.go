@@ -154,7 +154,8 @@ func (r *Decision) Check(cluster string, next uint64, terms [32]byte, isOfficer 
 		return fmt.Errorf("the decision is number %d of federation %.64q; expected number %d of %q",
 			r.Number, r.Cluster, next, cluster)
 	case !policy && r.Action != DecideApprove && r.Action != DecideHalt, policy != (r.Job == ""):
-		return errors.New("the action must be approve or halt with a job, or policy without a job")
+		return errors.New("invalid decision; expected the action approve or halt with a job name, or " +
+			"the action policy without a job name")
 	case r.Action == DecideApprove && r.Terms != terms:
 		return errors.New("the approved terms differ from the job's terms")
 	case r.Officer == "" || max(len(r.Officer), len(r.Reason)) > maxNote:
@@ -163,9 +164,11 @@ func (r *Decision) Check(cluster string, next uint64, terms [32]byte, isOfficer 
 	case !utf8.ValidString(texts) || strings.ContainsFunc(texts, unicode.IsControl):
 		return errors.New("each text field must be a single line of valid UTF-8")
 	case (r.Epsilon == "") != (len(r.Cap) == 0), len(r.Cap) > 0 && len(r.Cap) != dp.Orders:
-		return fmt.Errorf("a cap must have both an epsilon and values for %d Rényi orders", dp.Orders)
+		return fmt.Errorf("an epsilon cap must include both the epsilon and a limit for each of the %d "+
+			"Rényi orders", dp.Orders)
 	case r.DecidesMasks() && !policy, r.LiftsMasks && r.Masks != Masks{}:
-		return errors.New("only a policy can require or lift secure aggregation, and it cannot do both")
+		return errors.New("only a policy decision can require secure aggregation or lift that " +
+			"requirement, and one decision cannot do both")
 	case r.Masks != Masks{}:
 		return r.Masks.Check()
 	}
@@ -181,7 +184,8 @@ func (r *Decision) checkCap() error {
 	delta, _ := strconv.ParseFloat(r.Delta, 64)
 	if !(epsilon > 0 && delta > 0 && delta < 1) ||
 		exceeds(dp.Price(r.Cap), dp.Budget(epsilon, delta), 1) {
-		return errors.New("the recorded cap is higher than the stated epsilon allows")
+		return errors.New("the recorded cap on the privacy budget is higher than the stated " +
+			"epsilon allows")
 	}
 	return nil
 }

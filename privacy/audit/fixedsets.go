@@ -31,8 +31,8 @@ func (r *GroupsFixed) checkSets(cohort []string, job Masks) error {
 		taken := uint64(0)
 		for _, set := range r.Sets[i] {
 			if set&taken != 0 || bits.Len64(set) > len(members) || bits.OnesCount64(set) < minimum {
-				return fmt.Errorf("group %d: a fixed set overlaps another, contains nodes outside the group, "+
-					"or has fewer than %d nodes", i+1, minimum)
+				return fmt.Errorf("group %d has an invalid fixed set; fixed sets must not overlap, must "+
+					"contain only nodes of the group, and must have at least %d nodes", i+1, minimum)
 			}
 			taken |= set
 		}

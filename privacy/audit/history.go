@@ -285,8 +285,8 @@ func (h *history) incident(r *Incident) error {
 	wantUpdates := r.Reason == ReasonEquivocation
 	if wantUpdates && !differ(r.First, r.Second, sha256.Size) || !wantUpdates &&
 		len(r.First)+len(r.Second) > 0 {
-		return fmt.Errorf("incident of node %s: an equivocation must list two different updates, and "+
-			"other incidents must list none", r.Node)
+		return fmt.Errorf("incident of node %s: an equivocation (conflicting updates) must list two "+
+			"different updates, and other incidents must list none", r.Node)
 	}
 	j.last.refused[r.Node] = r.Reason
 	return nil
@@ -298,8 +298,8 @@ func (h *history) incident(r *Incident) error {
 func (h *history) tokenReused(r *Incident) error {
 	if r.Job != "" || r.Round != 0 || r.Attempt != 0 ||
 		!differ(r.First, r.Second, ed25519.PublicKeySize) || h.tokenUses[string(r.First)] == 0 {
-		return fmt.Errorf("incident of node %s: the token reuse is invalid; expected a token that was "+
-			"redeemed with one key and then presented with a different key", r.Node)
+		return fmt.Errorf("incident of node %s: invalid record of token reuse; expected a token that "+
+			"was redeemed with one key and then presented with a different key", r.Node)
 	}
 	h.tokenUses[string(r.First)]--
 	return nil

@@ -120,7 +120,7 @@ func digest(b byte) []byte { d := dig(b); return d[:] }
 func TestUnlawfulHistoryIsFound(t *testing.T) {
 	f, other := found(t, 1, "a", "b", "c"), found(t, 2, "a", "b", "c")
 	type R = *RoundOpened
-	const thief = "incident of node thief: the token reuse is invalid; expected a token that was " +
+	const thief = "incident of node thief: invalid record of token reuse; expected a token that was " +
 		"redeemed with one key and then presented with a different key"
 	equivocation := func(first, second []byte) func(s *tale) {
 		return func(s *tale) {
@@ -277,7 +277,7 @@ func TestUnlawfulHistoryIsFound(t *testing.T) {
 			s.drop(nth[*BatchAccepted](s, 1))
 			c := nth[*RoundCut](s, 0)
 			c.Count, c.Weight = 1, 1
-		}, "round 0 of job j was cut with 1 updates, but its minimum cohort is 2"},
+		}, "round 0 of job j stopped accepting updates when it had 1, but its minimum cohort is 2"},
 		{"cut twice", func(s *tale) { s.insertAfter(nth[*RoundCut](s, 0), copyOf(nth[*RoundCut](s, 0))) },
 			"\"round cut\" record for round 0 of job j is out of order"},
 		{"cut with another count", func(s *tale) { nth[*RoundCut](s, 0).Count++ },
@@ -420,15 +420,15 @@ func TestUnlawfulHistoryIsFound(t *testing.T) {
 			s.insertAfter(nth[*Incident](s, 1), x, copyOf(x))
 		}, "node n already has an equally or more severe incident in round 1 of job j"},
 		{"equivocation with one update", equivocation(digest(1), nil),
-			"incident of node n: an equivocation must list two different updates"},
+			"incident of node n: an equivocation (conflicting updates) must list two different updates"},
 		{"equivocation with the other update", equivocation(nil, digest(1)),
-			"incident of node n: an equivocation must list two different updates"},
+			"incident of node n: an equivocation (conflicting updates) must list two different updates"},
 		{"equivocation with the same update", equivocation(digest(1), digest(1)),
-			"incident of node n: an equivocation must list two different updates"},
+			"incident of node n: an equivocation (conflicting updates) must list two different updates"},
 		{"another refusal with an update", func(s *tale) { nth[*Incident](s, 1).First = digest(1) },
-			"incident of node n: an equivocation must list two different updates"},
+			"incident of node n: an equivocation (conflicting updates) must list two different updates"},
 		{"another refusal with another update", func(s *tale) { nth[*Incident](s, 1).Second = digest(1) },
-			"incident of node n: an equivocation must list two different updates"},
+			"incident of node n: an equivocation (conflicting updates) must list two different updates"},
 		{"token that was not used came back", func(s *tale) { nth[*Incident](s, 0).First = digest(7) },
 			thief},
 		{"token came back twice", func(s *tale) { s.add(copyOf(nth[*Incident](s, 0))) }, thief},

@@ -88,9 +88,8 @@ func (a *attemptHistory) checkStep(what Record, s step) error {
 	if a.masks == nil || a.masks.step == s {
 		return nil
 	}
-	return a.errorf(what, "the record is out of order: a masked round must fix groups and sharers "+
-		"before accepting batches, confirm groups before it is charged, and count groups before "+
-		"it closes")
+	return a.errorf(what, "the record is out of order; the order in a masked round is: groups, "+
+		"sharers, batches, confirmation of survivors, privacy charge, counted groups, close")
 }
 
 func (a *attemptHistory) errorf(what Record, format string, args ...any) error {
@@ -269,14 +268,17 @@ func (h *history) void(r *RoundVoid) error {
 	switch {
 	case a == nil || a.masks == nil || a.Round != r.Round || a.Attempt != r.Attempt ||
 		j.lastAttempt == 0:
-		return fmt.Errorf("round %d attempt %d of job %s is marked void, but is not the job's last "+
-			"abandoned masked attempt", r.Round, r.Attempt, r.Job)
+		return fmt.Errorf("round %d attempt %d of job %s is marked void, but only the job's last "+
+			"attempt can be void, and only if it was masked and abandoned", r.Round, r.Attempt, r.Job)
 	case (a.RoundKind != roundTraining || j.terms.Repeats) && !j.mayRepeat(r):
-		return a.errorf(r, "the round cannot be void, because the next round would repeat its sum")
+		return a.errorf(r, "the round cannot be void, because the next round would compute the same "+
+			"sum again")
 	case r.Skipped == j.unmasked:
-		return a.errorf(r, "a void round must be marked as skipped if and only if it was not charged")
+		return a.errorf(r, "the void round's \"skipped\" flag is wrong; the flag must be set if and "+
+			"only if the round was not charged to the privacy budget")
 	case r.Skipped && h.restored == 0:
-		return a.errorf(r, "the round is marked as skipped, but there was no restore")
+		return a.errorf(r, "the round is marked as skipped, which is valid only after a restore, but "+
+			"there was no restore")
 	}
 	j.next, j.lastAttempt, j.unmasked, a.void = j.next+1, 0, false, true
 	j.mustFail = a.RoundKind != roundTraining || j.terms.Repeats

@@ -211,15 +211,15 @@ func TestForgedSecondSums(t *testing.T) {
 				&JobControlled{Job: "j", Action: "continue", Spec: dig(1)})
 		}, "not allowed at that point"},
 		{"void twice", func(s *tale) { s.insertAfter(void(s), copyOf(void(s))) },
-			"not the job's last abandoned"},
+			"only the job's last attempt can be void"},
 		{"void and open", func(s *tale) { s.drop(nth[*RoundAbandoned](s, 0)) }, "is still open"},
 		{"void statistics", func(s *tale) {
 			s.cutAt(nth[*GroupsCounted](s, 0), &RoundAbandoned{"j", 0, 1, "x"},
 				&RoundVoid{"j", 0, 1, false})
-		}, "would repeat its sum"},
+		}, "would compute the same sum again"},
 		{"void training that repeats", func(s *tale) { nth[*JobTerms](s, 0).Repeats = true },
-			"would repeat its sum"},
-		{"void without a charge", uncharge, "a void round must be marked as skipped"},
+			"would compute the same sum again"},
+		{"void without a charge", uncharge, "the flag must be set if and only if"},
 		{"skipped without a restore", func(s *tale) { uncharge(s); void(s).Skipped = true },
 			"no restore"},
 		{"a newcomer in a fixed group", func(s *tale) { nth[*GroupsFixed](s, 1).GroupOf[3] = 1 },

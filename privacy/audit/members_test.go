@@ -246,10 +246,10 @@ func TestUnlawfulSequelIsFound(t *testing.T) {
 		{"continued while it runs", func(s *tale) { s.insertAfter(control(s, 0), copyOf(control(s, 0))) },
 			`job j received the action "continue" with 1 added rounds`},
 		{"specification changed by a pause", func(s *tale) { control(s, 1).Spec = dig(9) },
-			`job j received the action "pause" with 0 added rounds; the specification must change if ` +
+			`job j received the action "pause" with 0 added rounds; the job's specification must change if ` +
 				`and only if the number of rounds changes`},
 		{"more rounds by the same specification", func(s *tale) { control(s, 0).Spec = dig(1) },
-			`job j received the action "continue" with 1 added rounds; the specification must change if ` +
+			`job j received the action "continue" with 1 added rounds; the job's specification must change if ` +
 				`and only if the number of rounds changes`},
 		{"round of a paused job", func(s *tale) { s.drop(control(s, 2)) },
 			"round 4 of job j opened while the job was paused or stopping"},

@@ -166,8 +166,8 @@ func (r *Order) Check(m Members, next uint64) error {
 	id, err := r.Verify(seal.LineageFrom(m.Root))
 	switch {
 	case errors.Is(err, seal.ErrForeign):
-		return fmt.Errorf("%w; nodes may trust only the current root, so create a credential from that "+
-			"root with choir credential create", err)
+		return fmt.Errorf("%w; the order needs a credential from the current root, because nodes may "+
+			"not trust earlier roots; create such a credential with choir credential create", err)
 	case err != nil:
 		return err
 	case m.Revoked(seal.Fingerprint(r.Chain[0])),

@@ -104,8 +104,8 @@ func (all Orders) CheckRepeat(r *Order) error {
 	}
 	i, ok := all.find(r.Repeats)
 	if !ok || all[i].Order.Action != OrderErase || all[i].Order.Repeats > 0 {
-		return fmt.Errorf("order %d cannot be repeated, because it is not the first erasure order for "+
-			"a customer", r.Repeats)
+		return fmt.Errorf("order %d cannot be repeated; only the first erasure order for a customer "+
+			"can be repeated", r.Repeats)
 	}
 	for _, node := range r.Nodes {
 		if !all[i].Asks(node) {
@@ -167,8 +167,9 @@ func (all Orders) check(c Confirmation, key []byte, digests map[uint64][32]byte)
 	switch last := all[i].Answers[c.Node]; {
 	case c.Outcome == last.Outcome && (c.Gaps == "" || c.Gaps == last.Gaps),
 		c.TimeMS <= last.TimeMS || last.Count == maxAnswers:
-		return errors.New("the confirmation is unchanged, is not newer than the node's previous one, " +
-			"or exceeds the limit per order")
+		return errors.New("the confirmation was rejected for one of these reasons: it is unchanged; it " +
+			"is not newer than the node's previous confirmation; or the node has sent too many " +
+			"confirmations for this order")
 	case !seal.Verify(key, domainConfirmation, c.message(digests[c.Order]), c.Signature):
 		return seal.ErrSignature
 	}

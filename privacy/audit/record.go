@@ -279,7 +279,8 @@ func (r *TokenCreated) visit(v visitor) {
 	if v.more(r.Uses > 0) {
 		v.uint32(&r.Uses)
 		if r.Uses == 0 {
-			v.fail("the optional number of uses is zero; expected a positive number or no field")
+			v.fail("the token's number of uses is zero; expected a positive number, or the field to " +
+				"be omitted")
 		}
 	}
 }
@@ -345,7 +346,7 @@ func (r *RoundClosed) visit(v visitor) {
 		v.digest(&r.Strategy)
 		trailingDigest(v, &r.Shadow)
 		if r.Strategy == none && r.Shadow == none {
-			v.fail("an optional digest is zero; expected a non-zero digest or no field")
+			v.fail("an optional digest is zero; the field must be non-zero or omitted")
 		}
 	}
 }

@@ -50,8 +50,8 @@ func (h *history) startFrom(r *StartModel) error {
 	_, released := h.releases[releaseKey{r.Model, r.Version}]
 	switch {
 	case j == nil || j.last != nil || j.hasStartModel:
-		return fmt.Errorf("job %q was given an initial model, but does not exist, has already started "+
-			"or already has one", r.Job)
+		return fmt.Errorf("job %q cannot be given an initial model: the job does not exist, has "+
+			"already started, or already has an initial model", r.Job)
 	case r.Blob == [32]byte{}:
 		return fmt.Errorf("the initial model of job %s has an empty digest", r.Job)
 	case r.Model != "" && !released:

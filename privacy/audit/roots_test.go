@@ -164,7 +164,7 @@ func TestForgedSuccessionIsFound(t *testing.T) {
 		}, "include a revoked certificate"},
 		{"officer nobody admitted",
 			func(f *federation, s *tale) { nth[*OfficerAdmitted](s, 0).Key = dig(0x0d) },
-			"admission of an officer: verify the root's admission of officer olaf: signature is invalid"},
+			"admission of an officer: verify the root key's signature that admits officer olaf: signature is invalid"},
 		{"officer of another name",
 			func(f *federation, s *tale) { nth[*OfficerAdmitted](s, 0).Name = "eve" },
 			"signature is invalid"},

@@ -148,7 +148,8 @@ func (h *history) findAttempt(
 	}
 	if !slices.Contains(phases, a.phase) {
 		return nil, nil, fmt.Errorf("\"%v\" record for round %d of job %s is out of order: a round "+
-			"must be opened, cut, charged and closed, in that order", what.Kind(), round, job)
+			"must be opened, cut (stop accepting updates), charged and closed, in that order",
+			what.Kind(), round, job)
 	}
 	return j, a, nil
 }
@@ -167,12 +168,12 @@ func (h *history) open(r *RoundOpened) error {
 		return fmt.Errorf("round %d of job %s opened while the job was idle between runs", r.Round, r.Job)
 	}
 	if j.unmasked {
-		return fmt.Errorf("round %d of job %s opened although round %d may have been unmasked and is "+
-			"neither closed nor void", r.Round, r.Job, j.last.Round)
+		return fmt.Errorf("round %d of job %s opened too early: round %d may have been unmasked, so it "+
+			"must first be closed or marked void", r.Round, r.Job, j.last.Round)
 	}
 	if j.mustFail {
-		return fmt.Errorf("round %d of job %s opened in a run that must fail because the result of "+
-			"round %d was lost",
+		return fmt.Errorf("round %d of job %s opened, but the run should have failed because the "+
+			"result of round %d was lost",
 			r.Round, r.Job, j.last.Round)
 	}
 	if j.last == nil && !j.hasStartModel && r.Round == 1 && r.RoundKind == roundTraining {
@@ -336,7 +337,8 @@ func (h *history) cut(r *RoundCut) error {
 		return err
 	}
 	if len(a.accepted) < int(a.MinimumCohort) {
-		return fmt.Errorf("round %d of job %s was cut with %d updates, but its minimum cohort is %d",
+		return fmt.Errorf("round %d of job %s stopped accepting updates when it had %d, but its "+
+			"minimum cohort is %d",
 			a.Round,
 			a.Job, len(a.accepted), a.MinimumCohort)
 	}
@@ -592,8 +594,8 @@ func (h *history) control(r *JobControlled) error {
 	// specification may be unchanged.
 	changed := r.Spec != j.spec || failed
 	if changed != (r.Rounds > 0 || r.Action == "early") {
-		return fmt.Errorf("job %s received the action %q with %d added rounds; the specification must "+
-			"change if and only if the number of rounds changes", r.Job, r.Action, r.Rounds)
+		return fmt.Errorf("job %s received the action %q with %d added rounds; the job's specification "+
+			"must change if and only if the number of rounds changes", r.Job, r.Action, r.Rounds)
 	}
 	j.spec = r.Spec
 	return nil

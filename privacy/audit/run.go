@@ -65,7 +65,7 @@ func (h *history) planRun(r *RunPlanned) error {
 	}
 	switch {
 	case !j.unplanned:
-		err = errors.New("the plan is not at the start of a run")
+		err = errors.New("the plan was recorded at the wrong point; expected it at the start of a run")
 	case r.Began == 0 && *r != RunPlanned{Job: r.Job}:
 		err = errors.New("the plan has settings but no starting round")
 	case r.Began > 0 && j.last != nil && first <= j.last.Round:
@@ -73,7 +73,7 @@ func (h *history) planRun(r *RunPlanned) error {
 	case r.Start != [32]byte{} && (!r.Anew || r.Start != j.model):
 		err = errors.New("the plan takes its initial weights from a model other than the job's")
 	case r.Anew && !j.terms.MayRenew() && (j.hasStatistics || j.hasStartModel):
-		err = errors.New("the job's terms do not allow new statistics")
+		err = errors.New("the run starts from scratch, but the job's terms do not allow new statistics")
 	case r.Trial && j.trials >= MostTrials:
 		err = fmt.Errorf("there are more than %d consecutive trials", MostTrials)
 	case j.terms.Protects() && (r.Trial || r.Train != Window{} || r.Judge != Window{}):

@@ -43,7 +43,7 @@ func TestPlansOfRuns(t *testing.T) {
 		{"a used number", func(s *tale) { nth[*RunPlanned](s, 0).Began = 2 }, "reuses round number 2"},
 		{"no number", func(s *tale) { nth[*RunPlanned](s, 0).Began = 0 }, "no starting round"},
 		{"twice", func(s *tale) { s.insertAfter(nth[*RunPlanned](s, 0), &RunPlanned{Job: "j"}) },
-			"not at the start of a run"},
+			"expected it at the start of a run"},
 		{"unplanned statistics", func(s *tale) { s.drop(nth[*RunPlanned](s, 0)) }, "not allowed at this point"},
 		{"no statistics", func(s *tale) { nth[*RoundOpened](s, 4).RoundKind = roundTraining },
 			"not allowed at this point"},

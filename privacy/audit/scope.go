@@ -62,7 +62,7 @@ func (s *Scope) visit(v visitor) {
 	v.uint(&s.EveryMS)
 	v.uint(&s.EveryRounds)
 	if s.IsZero() {
-		v.fail("the optional scope is empty; expected a non-empty scope or no field")
+		v.fail("the optional scope is empty; the field must be non-empty or omitted")
 	}
 	encodes := len(s.Encoders) > 0
 	if !v.more(s.Trainer != "" || s.Renews || s.Question != "" || encodes) {
@@ -71,21 +71,22 @@ func (s *Scope) visit(v visitor) {
 	v.str(&s.Trainer)
 	if !v.more(s.Renews || s.Question != "" || encodes) {
 		if s.Trainer == "" {
-			v.fail("the optional trainer settings are empty; expected non-empty settings or no field")
+			v.fail("the optional trainer settings are empty; the field must be non-empty or omitted")
 		}
 		return
 	}
 	v.bool(&s.Renews)
 	if !v.more(s.Question != "" || encodes) {
 		if !s.Renews {
-			v.fail("the optional statistics renewal flag is false; expected true or no field")
+			v.fail("the optional flag that allows new column statistics is false; the field must be true " +
+				"or omitted")
 		}
 		return
 	}
 	v.str(&s.Question)
 	if !v.more(encodes) {
 		if s.Question == "" {
-			v.fail("the optional query description is empty; expected a description or no field")
+			v.fail("the optional query description is empty; the field must be non-empty or omitted")
 		}
 		return
 	}
@@ -95,7 +96,7 @@ func (s *Scope) visit(v visitor) {
 		v.str(&e.Digest)
 	})
 	if len(s.Encoders) == 0 {
-		v.fail("the optional list of encoders is empty; expected at least one encoder or no field")
+		v.fail("the optional list of encoders is empty; the field must be non-empty or omitted")
 	}
 }
 
@@ -115,7 +116,7 @@ func (l *Limits) visit(v visitor) {
 	v.uint(&l.Added)
 	v.int(&l.Until)
 	if *l == (Limits{}) {
-		v.fail("the optional approval limits are empty; expected limits or no field")
+		v.fail("the optional approval limits are empty; the field must be non-empty or omitted")
 	}
 }
 

@@ -115,7 +115,7 @@ func TestActsNeedTheirPerson(t *testing.T) {
 		"an older log": {[]Record{node}, "", 1},
 		"a later act": {[]Record{ada, node, &NodeRevoked{"n"}},
 			"not preceded by a record of who performed it", 1},
-		"no act":      {[]Record{ada, ada}, "not followed by that person's action", 1},
+		"no act":      {[]Record{ada, ada}, "not an action by that person", 1},
 		"another day": {[]Record{&Dated{now + dayMS}, ada, node}, "not fall on the log's current date", 1},
 		"an auditor": {[]Record{&Acted{"al", "auditor", dig(1), dig(2), now}, node},
 			"expected operator or officer", 1},

@@ -104,14 +104,15 @@ func (r *Succeeded) Check(
 		return fmt.Errorf("the final ledger was not signed by %s for the successor %s", r.From, r.Node)
 	case r.Basis != BasisFinal && (r.Basis != BasisLog && r.Basis != BasisUnspent ||
 		r.TimeMS != 0 || r.Ledger != [32]byte{} || len(r.Signature) > 0):
-		return errors.New("the succession has an unknown basis, or includes a final ledger although " +
-			"its basis is not \"final\"")
+		return errors.New("invalid succession record: either its Basis field is unknown, or it " +
+			"includes a final ledger although Basis is not \"final\"")
 	}
 	for _, node := range l.Holders(r.Succession) {
 		_, revoked := member(node)
 		switch {
 		case r.Basis == BasisUnspent && l.HasPaid(node):
-			return fmt.Errorf("the log shows that node %s has spent privacy budget", node)
+			return fmt.Errorf("the succession claims that no budget was spent, but the log shows that "+
+				"node %s has spent privacy budget", node)
 		case r.Basis != BasisUnspent && !revoked && (r.Basis == BasisLog || node != r.From):
 			return fmt.Errorf("node %s also holds these rows and can still spend privacy budget; ask an "+
 				"operator to run choir cluster revoke %[1]s", node)

@@ -37,7 +37,7 @@ func TestVerifierChecksSuccessions(t *testing.T) {
 		{"node m also holds these rows", []Record{by(BasisLog, "n", "m")}},
 		{"was already revoked", []Record{final(0, "n", "n"), &NodeRevoked{"m"}}},
 		{"must be two different nodes", []Record{by(BasisUnspent, "n", "stranger")}},
-		{"unknown basis", []Record{by("hearsay", "n", "m")}},
+		{"Basis field is unknown", []Record{by("hearsay", "n", "m")}},
 	} {
 		if _, err := replay(encoded(append(f.story(), c.records...))); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: %v, want %s", c.records[len(c.records)-1], err, c.want)

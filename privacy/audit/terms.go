@@ -213,7 +213,7 @@ func (r *JobTerms) checkPrices() error {
 		exceeds(round, dp.Price(r.RoundPrice), int64(p.Steps+min(p.Window, 1))):
 		return errors.New("the recorded privacy costs are lower than the mechanism's actual costs")
 	case mechanism.SharesNoise(p) && int(r.Masks.HideAmong) < mechanism.MasksOf(p).HideAmong:
-		return errors.New("the shared noise assumes a higher hide_among than the job has")
+		return errors.New("the shared noise is calibrated for a higher hide_among than the job has")
 	case r.exceedsEpsilon(p):
 		return errors.New("the recorded budget is higher than the job's epsilon allows")
 	}
@@ -269,8 +269,8 @@ func (h *history) checkRoundAllowed(j *jobHistory, r *RoundOpened) error {
 	masks, _ := j.terms.Masking()
 	switch {
 	case j.update != nil && j.update.binds:
-		return errors.New("no round may open until the approved update that restricts the job's terms " +
-			"has taken effect")
+		return errors.New("an approved job update restricts the job's terms, so no round may open " +
+			"until that update has taken effect")
 	case !masks.Meets(h.masks):
 		return fmt.Errorf("the job has %v, but an officer requires %v", masks, h.masks)
 	case j.terms.IsQuery() && (len(h.ledger.Cap) > 0 || h.masks != Masks{}):
@@ -283,7 +283,8 @@ func (h *history) checkRoundAllowed(j *jobHistory, r *RoundOpened) error {
 	case capability.Check(mechanism.Of(p).Part, evaluation) != nil:
 		return errors.New("a private job cannot have an evaluation round")
 	case len(h.uncharged) > 0:
-		return errors.New("the rounds that may have been lost in a restore have not been charged yet")
+		return errors.New("no round may open yet: rounds that may have been lost in a restore must " +
+			"first be charged to the privacy budget")
 	}
 	if node, limit := h.ledger.refusesAny(r); limit != "" {
 		return fmt.Errorf("node %s would exceed %s", node, limit)
@@ -323,13 +324,13 @@ func (h *history) writeOff(r *WrittenOff) error {
 	ended := j != nil && j.ended != "" // older logs have no write-offs for ended jobs
 	if h.ledger.Accounts[r.Job] == nil || !h.uncharged[r.Job] && !ended ||
 		r.After != j.trained || r.To < j.terms.Rounds {
-		return fmt.Errorf("the rounds charged to job %q after a restore do not match the rounds that "+
-			"the restore may have lost", r.Job)
+		return fmt.Errorf("the privacy charge for job %q after a restore does not match the rounds "+
+			"that may have been lost", r.Job)
 	}
 	s := j.terms.Scope
 	if !s.IsZero() && (r.EveryMS != s.EveryMS || r.EveryRounds != s.EveryRounds) {
-		return fmt.Errorf("the runs charged to job %s after a restore have a schedule that differs "+
-			"from the job's terms", r.Job)
+		return fmt.Errorf("the privacy charge for job %s after a restore assumes a schedule of runs "+
+			"that differs from the job's terms", r.Job)
 	}
 	delete(h.uncharged, r.Job)
 	return h.checkNamed(j, r)

@@ -151,23 +151,23 @@ func TestVerifyHoldsLedgerAndDecisions(t *testing.T) {
 	for want, change := range map[string]func(s *tale){
 		"": capped(3, "3"),
 		// round 1 has two attempts but is charged once
-		"would exceed the federation's cap":     capped(2.9, "2.9"),
-		"cap is higher than the stated epsilon": capped(8, "3"),
-		"an officer has halted":                 then(Decision{Action: DecideHalt, Job: "j"}),
+		"would exceed the federation's cap":        capped(2.9, "2.9"),
+		"budget is higher than the stated epsilon": capped(8, "3"),
+		"an officer has halted":                    then(Decision{Action: DecideHalt, Job: "j"}),
 		"would exceed the " +
 			"job's epsilon": func(s *tale) { s.add(f.round(2, 1, roundTraining)[0]) },
 		"cannot have an " +
 			"evaluation round": func(s *tale) { s.add(f.round(2, 1, roundEvaluation)[0]) },
 		"privacy costs " +
 			"are lower": func(s *tale) { nth[*JobTerms](s, 0).RoundPrice[70] -= 1000 },
-		"budget is higher":                func(s *tale) { nth[*JobTerms](s, 0).Budget[70] += 1000 },
-		"the approved terms differ":       func(s *tale) { nth[*JobTerms](s, 0).MinimumCohort = 1 },
-		"differs from the job's terms":    func(s *tale) { nth[*RoundOpened](s, 0).MinimumCohort = 1 },
-		"no officer has approved":         func(s *tale) { s.drop(nth[*Decision](s, 0)) },
-		"to a current officer":            func(s *tale) { nth[*Decision](s, 0).Sign(f.keys["a"]) },
-		"signature":                       func(s *tale) { nth[*Decision](s, 0).Reason = "changed" },
-		"expected number 2":               func(s *tale) { s.add(copyOf(nth[*Decision](s, 0))) },
-		"restore do not match the rounds": func(s *tale) { s.add(&WrittenOff{Job: "j"}) },
+		"budget is higher":                  func(s *tale) { nth[*JobTerms](s, 0).Budget[70] += 1000 },
+		"the approved terms differ":         func(s *tale) { nth[*JobTerms](s, 0).MinimumCohort = 1 },
+		"differs from the job's terms":      func(s *tale) { nth[*RoundOpened](s, 0).MinimumCohort = 1 },
+		"no officer has approved":           func(s *tale) { s.drop(nth[*Decision](s, 0)) },
+		"to a current officer":              func(s *tale) { nth[*Decision](s, 0).Sign(f.keys["a"]) },
+		"signature":                         func(s *tale) { nth[*Decision](s, 0).Reason = "changed" },
+		"expected number 2":                 func(s *tale) { s.add(copyOf(nth[*Decision](s, 0))) },
+		"restore does not match the rounds": func(s *tale) { s.add(&WrittenOff{Job: "j"}) },
 	} {
 		s := &tale{f.story()}
 		s.records = s.records[:len(s.records)-7] // up to the evaluation round
@@ -197,11 +197,11 @@ func TestLedgerOfSharedNoise(t *testing.T) {
 	weaker := terms(p, entry, round, budget)
 	weaker.Masks.HideAmong = 2
 	for want, r := range map[string]*JobTerms{
-		"":                            good,
-		"privacy costs are lower":     terms(p, entry, cheap, dp.Budget(3, 1e-5)),
-		"budget is higher":            terms(p, entry, round, budget.Add(round)),
-		"allows only 1":               terms(twoSteps, entry, round.Times(2), budget),
-		"assumes a higher hide_among": weaker,
+		"":                                   good,
+		"privacy costs are lower":            terms(p, entry, cheap, dp.Budget(3, 1e-5)),
+		"budget is higher":                   terms(p, entry, round, budget.Add(round)),
+		"allows only 1":                      terms(twoSteps, entry, round.Times(2), budget),
+		"calibrated for a higher hide_among": weaker,
 	} {
 		if err := r.checkPrices(); (err == nil) != (want == "") ||
 			err != nil && !strings.Contains(err.Error(), want) {

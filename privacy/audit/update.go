@@ -72,14 +72,15 @@ func (r *JobTerms) CheckUpdate(next *JobTerms) error {
 	}
 	switch {
 	case r.Protects() && !r.samePlan(next):
-		return errors.New("a private job cannot change its privacy, window, every or rounds settings, " +
-			"because its noise is calibrated to them; keep them, or submit a new job with a different name")
+		return errors.New("a private job cannot change the settings \"privacy\", \"window\", \"every\" " +
+			"or \"rounds\", because its noise is calibrated to them; keep these settings, or submit a new " +
+			"job with a different name")
 	case !r.Protects() && next.Protects():
 		return errors.New("differential privacy cannot be added, because the job's models were trained " +
 			"without it" + newJob)
 	case !next.Masks.Meets(r.Masks):
-		return fmt.Errorf("the job has %v, and %v would give weaker protection; keep the current "+
-			"settings%s", r.Masks, next.Masks,
+		return fmt.Errorf("the job has %v; changing to %v would give weaker protection; keep the "+
+			"current settings%s", r.Masks, next.Masks,
 			newJob)
 	case next.MinimumCohort < r.MinimumCohort:
 		return fmt.Errorf("minimum_cohort %d would give weaker protection than %d; keep the "+
@@ -145,7 +146,8 @@ func (h *history) update(r *JobUpdated) error {
 		return fmt.Errorf("update of job %s: %w", r.Terms.Job, err)
 	}
 	if j.update != nil && j.update.binds {
-		return fmt.Errorf("an approved update that narrows the terms of job %s was replaced", r.Terms.Job)
+		return fmt.Errorf("an approved update that narrows the terms of job %s was replaced, which is "+
+			"not allowed", r.Terms.Job)
 	}
 	j.update = &pendingUpdate{terms: &r.Terms, exceedsApproval: !j.terms.Covers(&r.Terms)}
 	return nil
@@ -183,7 +185,8 @@ func (h *history) settleUpdate(r *UpdateSettled) error {
 	j.update = nil
 	if r.Withdrawn {
 		if u.binds {
-			return fmt.Errorf("an approved update that narrows the terms of job %s was withdrawn", r.Job)
+			return fmt.Errorf("an approved update that narrows the terms of job %s was withdrawn, which "+
+				"is not allowed", r.Job)
 		}
 		if r.Spec != j.spec || r.EndsApproval {
 			return fmt.Errorf("a withdrawn update changed the specification or approval of job %s", r.Job)
@@ -194,10 +197,12 @@ func (h *history) settleUpdate(r *UpdateSettled) error {
 		return fmt.Errorf("%v: %w", r.Kind(), err)
 	}
 	if j.paused || j.stopping || j.unmasked {
-		return fmt.Errorf("the update of job %s took effect while the job could not open a round", r.Job)
+		return fmt.Errorf("the update of job %s took effect while the job was paused, was stopping, or "+
+			"had an unfinished round that may have been unmasked", r.Job)
 	}
 	if r.EndsApproval != u.exceedsApproval {
-		return fmt.Errorf("the update of job %s incorrectly states whether it is covered by an approval",
+		return fmt.Errorf("the record for the update of job %s incorrectly states whether the existing "+
+			"approval covers the update",
 			r.Job)
 	}
 	j.terms, j.spec, j.approved = u.terms, r.Spec, j.approved && !u.exceedsApproval

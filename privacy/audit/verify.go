@@ -99,8 +99,8 @@ func Verify(file []byte, fingerprint string, now time.Time) Report {
 	r.add("history", err, "every closed round is consistent with its accepted batches")
 	if n := len(h.ledger.Accounts); n > 0 && err == nil {
 		r.add("ledger", nil,
-			fmt.Sprintf("the recorded privacy costs cover the mechanisms, and no round exceeded a limit; "+
-				"private jobs: %d", n))
+			fmt.Sprintf("the recorded privacy costs are at least the actual costs, and no round exceeded "+
+				"a limit; private jobs: %d", n))
 		r.spending(h)
 	}
 	if h.masked.groups > 0 && err == nil {

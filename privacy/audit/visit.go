@@ -46,7 +46,7 @@ func trailing[T any](v visitor, s *[]T, each func(*T)) {
 	}
 	list(v, s, each)
 	if len(*s) == 0 {
-		v.fail("an optional list is empty; expected at least one element or no field")
+		v.fail("an optional list is empty; the field must be non-empty or omitted")
 	}
 }
 
@@ -57,7 +57,7 @@ func trailingDigest(v visitor, p *[32]byte) {
 	}
 	v.digest(p)
 	if *p == [32]byte{} {
-		v.fail("an optional digest is zero; expected a non-zero digest or no field")
+		v.fail("an optional digest is zero; the field must be non-zero or omitted")
 	}
 }
 

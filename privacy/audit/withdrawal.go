@@ -125,7 +125,8 @@ func (r WithdrawalReceipt) Verify(fingerprint string) (*Withdrawn, error) {
 	}
 	w, ok := record.(*Withdrawn)
 	if !ok {
-		return nil, fmt.Errorf("the receipt proves a record that is not a withdrawal: %s", record.Kind())
+		return nil, fmt.Errorf("the receipt contains a \"%s\" record, not a withdrawal",
+			record.Kind())
 	}
 	return w, nil
 }

@@ -24,7 +24,8 @@ func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
 	scope := j.terms.Scope
 	for _, node := range slices.Sorted(maps.Keys(spared)) {
 		if !scope.IsZero() && len(scope.Where) == 0 || h.wasInvited(r.Job, node) {
-			return fmt.Errorf("the charges to job %s after a restore omit node %s, which the job may invite",
+			return fmt.Errorf("the privacy charge for job %s after a restore omits node %s, although the "+
+				"job may invite that node",
 				r.Job, node)
 		}
 	}
@@ -49,8 +50,8 @@ func (h *history) wasInvited(job, node string) bool {
 func (h *history) checkExempt(j *jobHistory, r *RoundOpened) error {
 	for _, node := range r.Cohort {
 		if was := j.exempt[node]; was != nil && was == h.nodes[node] {
-			return fmt.Errorf("the round invites node %s, which was not charged in the write-off after "+
-				"a restore", node)
+			return fmt.Errorf("the round invites node %s, which was not charged for the rounds that may "+
+				"have been lost in a restore", node)
 		}
 	}
 	return nil

@@ -18,11 +18,11 @@ func TestWriteOffNamesEveryNode(t *testing.T) {
 		want                  string
 	}{
 		{protocol.V4, all, "a b", "", "a b", ""},
-		{protocol.V4, all, "a", "", "", "omit node b"},
+		{protocol.V4, all, "a", "", "", "omits node b"},
 		{protocol.V3, all, "", "", "a b", ""},
 		{protocol.V4, some, "a", "", "a", ""},
 		{protocol.V4, Scope{}, "a", "", "a", ""},
-		{protocol.V4, some, "b", "", "", "omit node a"},
+		{protocol.V4, some, "b", "", "", "omits node a"},
 		{protocol.V4, some, "b", "a", "b", ""},
 		{protocol.V4, some, "a", "", "a b", "the round invites node b"},
 	} {

@@ -67,7 +67,8 @@ func verifyChain(
 	}
 	if (id.Role == RoleNode) != (len(holder) == 2) {
 		return Identity{},
-			fmt.Errorf("%s %s was certified by an authority that may not certify this role: %w",
+			fmt.Errorf("%s %s was certified by an authority that is not allowed to issue certificates for "+
+				"this role: %w",
 				id.Role, id.Name, ErrRole)
 	}
 	id.Root = Fingerprint(root.Raw)

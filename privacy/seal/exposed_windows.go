@@ -61,7 +61,10 @@ func admitsOthers(d *windows.SECURITY_DESCRIPTOR, user *windows.SID) (bool, erro
 	return false, nil
 }
 
-func (e *ExposedError) evidence() string { return "its access control list grants them access" }
+func (e *ExposedError) evidence() string {
+	return "its access control list grants access to " +
+		"other users"
+}
 
 func (e *ExposedError) hint() string {
 	return fmt.Sprintf(`in cmd.exe: icacls "%s" /reset && `+

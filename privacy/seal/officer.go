@@ -44,7 +44,8 @@ func VerifyOfficer(
 	if !ok || !Verify(by, domainOfficer, admissionMessage(root.Subject.CommonName, key,
 		replaces, name),
 		signature) {
-		return fmt.Errorf("verify the root's admission of officer %s: %w", name, ErrSignature)
+		return fmt.Errorf("verify the root key's signature that admits officer %s: %w",
+			name, ErrSignature)
 	}
 	return nil
 }

@@ -67,8 +67,8 @@ func ClientTLS(
 
 // ErrIntercepted is returned if a server's certificate was not issued by any choir federation. It
 // wraps ErrForeign.
-var ErrIntercepted = fmt.Errorf("%w or to any other: a proxy or load balancer is terminating "+
-	"TLS, or another service is listening on this address", ErrForeign)
+var ErrIntercepted = fmt.Errorf("%w or to any other federation: a proxy or load balancer is "+
+	"terminating TLS, or another service is listening on this address", ErrForeign)
 
 // intercepted reports whether none of a server's certificates contains a choir identity.
 func intercepted(cs tls.ConnectionState) bool {

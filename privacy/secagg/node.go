@@ -162,8 +162,9 @@ func (n *Node) accept(msg []byte) (g *Group, self int, err error) {
 	}
 	owner := n.config.Owner.of(g.Members, self)
 	if want := n.config.Job.join(owner); g.join(want) != g.Terms {
-		return nil, 0, fmt.Errorf("%w: it has hide_among %d and colluders %d; the node needs at least "+
-			"%d and %d (%d unpinned members count as colluders)", ErrDemand, g.HideAmong, g.Colluders,
+		return nil, 0, fmt.Errorf("%w: the group has hide_among %d and colluders %d, but the node "+
+			"needs at least %d and %d respectively (%d unpinned members count as colluders)",
+			ErrDemand, g.HideAmong, g.Colluders,
 			want.HideAmong, want.Colluders, owner.Colluders-n.config.Owner.Colluders)
 	}
 	for i, m := range g.Members {

@@ -57,7 +57,7 @@ func (p *Prepared) Unmask(certificate []byte) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case !signers.within(p.survivors):
-		return nil, errors.New("the certificate is signed by nodes that are not survivors")
+		return nil, errors.New("the group's confirmation is signed by nodes that are not survivors")
 	case signers.Len() < p.threshold:
 		return nil, fmt.Errorf("%w: %d confirmations, but %d are required",
 			ErrTooFew, signers.Len(), p.threshold)
@@ -66,7 +66,8 @@ func (p *Prepared) Unmask(certificate []byte) ([]byte, error) {
 	for i := range signers.All() {
 		signature := signatures[signers.rank(i)*ed25519.SignatureSize:][:ed25519.SignatureSize]
 		if !verify(p.keys[p.survivors.rank(i)], "confirmation", signed, signature) {
-			return nil, fmt.Errorf("member %d did not confirm the same survivors and view as this node", i)
+			return nil, fmt.Errorf("member %d did not confirm the same survivors and group setup as "+
+				"this node", i)
 		}
 	}
 	return bytes.Clone(p.answer), nil

@@ -57,7 +57,7 @@ func (v *View) maskZeros() []byte {
 func (v *View) CheckProbe(member int, msg []byte) error {
 	if !v.sharers.Has(member) || len(msg) != ProbeSize ||
 		!verify(v.group.Members[member].Key, "probe", v.digest, msg) {
-		return fmt.Errorf("the probe is not signed by member %d for this view", member)
+		return fmt.Errorf("the test mask (probe) is not signed by member %d for this group setup", member)
 	}
 	return nil
 }
@@ -73,8 +73,8 @@ func (v *View) WrongMaskers(probes Messages) (wrong Set, err error) {
 		}
 	}
 	if wrong != 0 && wrong == probes.Senders() {
-		return 0, fmt.Errorf("all %d probes differ from this machine's result; check the hardware of "+
-			"this machine and of the group's nodes", wrong.Len())
+		return 0, fmt.Errorf("all %d test masks (probes) from the group's nodes differ from this "+
+			"machine's result; check the hardware of this machine and of those nodes", wrong.Len())
 	}
 	return wrong, nil
 }

@@ -20,7 +20,8 @@ import (
 // Node.MaskInSet). In this view, the members of the set take the place of the sharers.
 func (g *Group) SetView(set Set, l Layout) (*View, error) {
 	if !set.within(g.all()) || set.Len() < MinGroup {
-		return nil, fmt.Errorf("the set of %d nodes is too small or contains nodes outside its group",
+		return nil, fmt.Errorf("the fixed set of %d nodes is too small or contains nodes outside "+
+			"its group",
 			set.Len())
 	}
 	if err := l.check(); err != nil {
@@ -37,7 +38,8 @@ func (n *Node) CheckSet(set Set) ([]ed25519.PublicKey, error) {
 		return nil, errStep
 	}
 	if !set.within(n.sharers) || !set.Has(n.self) {
-		return nil, errors.New("the set does not contain the node, or contains nodes that sent no shares")
+		return nil, errors.New("the fixed set does not contain this node, or contains nodes that sent " +
+			"no shares")
 	}
 	var members []Member
 	var keys []ed25519.PublicKey

@@ -187,7 +187,8 @@ func (s Settings) Liars(fleet int, seed uint64) ([]bool, error) {
 	}
 	if n < 1 || n >= fleet {
 		return nil, setting.At("nodes",
-			fmt.Errorf("%d of %d nodes would be Byzantine; set nodes or share so that 1 to %d are",
+			fmt.Errorf("%d of %d nodes would be Byzantine; set nodes or share to select 1 to %d "+
+				"Byzantine nodes",
 				n, fleet, fleet-1))
 	}
 	byzantine := make([]bool, fleet)

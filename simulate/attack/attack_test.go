@@ -276,8 +276,8 @@ func TestByzantineNodes(t *testing.T) {
 		s    Settings
 		want string
 	}{
-		{Settings{}, "0 of 20 nodes would be Byzantine; set nodes or share so that 1 to 19 are"},
-		{Settings{Nodes: 20}, "20 of 20 nodes would be Byzantine; set nodes or share so that 1 to 19"},
+		{Settings{}, "0 of 20 nodes would be Byzantine; set nodes or share to select 1 to 19 Byzantine nodes"},
+		{Settings{Nodes: 20}, "20 of 20 nodes would be Byzantine; set nodes or share to select 1 to 19"},
 		{Settings{Nodes: -1}, "-1 of 20 nodes would be Byzantine"},
 		{Settings{Share: 1}, "share is 1; expected at least 0 and below 1"},
 		{Settings{Share: .01}, "0 of 20 nodes would be Byzantine"},

@@ -57,7 +57,8 @@ func (d *demo) recount(ctx context.Context) error {
 	round, took, ok := d.kill.Failover()
 	if !ok {
 		d.result.Problems = append(d.result.Problems,
-			"the leader was not killed, because no round reached the point at which the demo kills it")
+			"failover was not tested: the leader was not killed, because no round reached the stage "+
+				"chosen for the test")
 		return nil
 	}
 	d.result.Failover.Round, d.result.Failover.Seconds, d.result.Failover.Victim = round,

@@ -81,8 +81,8 @@ func drawWithMinSize(
 	}
 	if best > 0 {
 		return nil, setting.At("nodes",
-			fmt.Errorf("in all %d draws, at least one of the %d nodes had fewer than %d examples; set "+
-				"partition.least to %d or less, or increase %s",
+			fmt.Errorf("in all %d random partitions tried, at least one of the %d nodes had fewer than %d "+
+				"examples; set partition.least to %d or less, or increase %s",
 				maxDraws, nodes, minSize, best, parameter))
 	}
 	fewer := largestFitting(nodes, func(n int) bool {
@@ -98,8 +98,8 @@ func drawWithMinSize(
 		noun = "node"
 	}
 	return nil, setting.At("nodes",
-		fmt.Errorf("in all %d draws, at least one of the %d nodes had no examples; use at most %d %s, "+
-			"or increase %s", maxDraws, nodes, fewer, noun, parameter))
+		fmt.Errorf("in all %d random partitions tried, at least one of the %d nodes had no examples; "+
+			"use at most %d %s, or increase %s", maxDraws, nodes, fewer, noun, parameter))
 }
 
 // largestFitting uses binary search to find the largest number below n that the fits callback

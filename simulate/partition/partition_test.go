@@ -369,7 +369,7 @@ func TestInvalidPartitionsAreRefused(t *testing.T) {
 			"nodes had no examples; use at most "},
 		{Settings{Kind: "dirichlet"}, plain, "at least two classes"},
 		{Settings{Kind: "quantity-dirichlet", Alpha: .01, Nodes: 100, Least: 1}, x,
-			"in all 200 draws, at least one of the 100 nodes"},
+			"in all 200 random partitions tried, at least one of the 100 nodes"},
 		{Settings{Kind: "quantity-dirichlet", Alpha: 1e9}, x,
 			"alpha is 1e+09; expected 0.001 to 1000000"},
 		{Settings{Kind: "quantity-lognormal", Sigma: 11}, x,
@@ -420,18 +420,18 @@ func TestSuggestedValuesAreValid(t *testing.T) {
 	}
 	s := Settings{Kind: "dirichlet", Least: 28}
 	s.Least = refused(s,
-		"partition: in all 200 draws, at least one of the 10 nodes had fewer than 28 examples; set "+
+		"partition: in all 200 random partitions tried, at least one of the 10 nodes had fewer than 28 examples; set "+
 			"partition.least to %d or less")
 	divide(t, s, x, 1)
 	s = Settings{Kind: "dirichlet", Alpha: .01, Nodes: 200, Least: 1}
 	s.Nodes = refused(s,
-		"partition: in all 200 draws, at least one of the 200 nodes had no examples; use at most "+
+		"partition: in all 200 random partitions tried, at least one of the 200 nodes had no examples; use at most "+
 			"%d nodes")
 	divide(t, s, x, 1)
 	// The error suggests fewer nodes, which usually gives each node more examples.
 	s = Settings{Kind: "dirichlet", Alpha: .01, Nodes: 200}
 	s.Nodes = refused(s,
-		"partition: in all 200 draws, at least one of the 200 nodes had no examples; use at most "+
+		"partition: in all 200 random partitions tried, at least one of the 200 nodes had no examples; use at most "+
 			"%d nodes")
 	divide(t, s, x, 1)
 }

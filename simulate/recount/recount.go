@@ -96,7 +96,8 @@ func (k *Collector) Recount(records []audit.Record) Tally {
 		case !r.abandoned && len(mine[a])+len(r.counted) > 0:
 			t.Receipts += len(mine[a])
 			t.Lost += len(mine[a])
-			t.addProblem(a, fmt.Errorf("nodes hold %d receipts, but the attempt has no recorded end",
+			t.addProblem(a, fmt.Errorf("nodes hold %d receipts, but the audit log does not show that the "+
+				"attempt was closed or abandoned",
 				len(mine[a])))
 		}
 	}

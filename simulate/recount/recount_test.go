@@ -132,7 +132,7 @@ func TestRecountFinds(t *testing.T) {
 				payload := p.Encode()
 				return append(h, Held{audit.Receipt{Job: "j", Round: 2, Attempt: 1, Node: "a",
 					Update: seal.UpdateDigest(payload)}, payload})
-			}, 1, 0, "no recorded end"},
+			}, 1, 0, "was closed or abandoned"},
 		{"another payload than the receipt's",
 			func(h []Held, b *audit.BatchAccepted, c *audit.RoundClosed) []Held {
 				h[0].Payload = h[1].Payload

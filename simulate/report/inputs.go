@@ -111,8 +111,8 @@ func (r *Report) warnOfInputs() {
 		}
 		if dirs := trainerDirs(s.Runs); len(dirs) > 1 {
 			r.warnings = append(r.warnings, fmt.Sprintf(
-				"%s: the trainer ran in %d different directories, such as %s and %s; its code is the same, "+
-					"but other files that it reads were not compared",
+				"%s: the trainer ran in %d different directories, such as %s and %s; the trainer's code is "+
+					"the same in each, but other files that it reads were not compared",
 				s.Label, len(dirs), dirs[0], dirs[1]))
 		}
 	}

@@ -56,7 +56,8 @@ func (o *Outbox) Recipients(
 			return nil, fmt.Errorf("epoch key of %s: %w", k.Coordinator, err)
 		}
 		if who.Name != k.Coordinator {
-			return nil, fmt.Errorf("epoch key of %s is certified for %s %s: %w", k.Coordinator, who.Role,
+			return nil, fmt.Errorf("epoch key of %s: the certificate was issued to %s %s instead: %w",
+				k.Coordinator, who.Role,
 				who.Name, seal.ErrRole)
 		}
 		if !seal.VerifyEpochKey(who.Key, cluster, k.Coordinator, k.Epoch, k.Recipient, k.Signature) {

@@ -35,8 +35,8 @@ func (p Rules) checkUpdates() error {
 	switch {
 	case p.Updates != "" && p.Updates != mechanism.Masked && (p.Updates != mechanism.Plain || m.On):
 		return setting.Errorf("Policy.Updates",
-			" is %.40q; expected masked, or plain if hide_among, colluders, peers and max_share are "+
-				"all unset",
+			" is %.40q; expected masked or plain (plain is allowed only if hide_among, colluders, peers "+
+				"and max_share are all unset)",
 			p.Updates)
 	case !m.On:
 		return nil
@@ -77,8 +77,8 @@ func (p Rules) AllowsSchema(table *store.Store, job *schemas.Schema) error {
 	if slices.ContainsFunc(table.List(), func(i store.Import) bool { return i.Schema == digest }) {
 		return nil
 	}
-	return Forbidden("pins peers, so a job's schema must not be narrower than the table's unless an " +
-		"import used it; the node owner can allow this job's schema with choir data schema FILE")
+	return Forbidden("pins peers, so it rejects a job schema that is narrower than the table's and " +
+		"was never used in an import; to allow the schema, run choir data schema FILE on the node")
 }
 
 // isNarrower reports whether any column of s has fewer categories or a smaller range than the same

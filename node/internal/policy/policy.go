@@ -99,7 +99,8 @@ func (p Rules) Check() error {
 	if p.Protect != "" && p.Protect != fedavg.ProtectExample &&
 		(p.Protect != fedavg.ProtectNone || p.Protects()) {
 		return setting.Errorf("policy.protect",
-			" is %.40q; expected example, or none if epsilon and user are both unset", p.Protect)
+			" is %.40q; expected example or none (none is allowed only if epsilon and user are both unset)",
+			p.Protect)
 	}
 	return cmp.Or(setting.CheckRange("policy.epsilon", p.Epsilon, 0, 1000),
 		setting.CheckRange("policy.delta", p.DeltaOrDefault(), 1e-12,
@@ -123,7 +124,8 @@ func (p Rules) Allows(job *choirv1.JobSpec, privacy fedavg.Privacy) error {
 		return Forbidden("requires protect: example")
 	// epsilons for different privacy units are not comparable
 	case p.Protects() && privacy.User != p.User:
-		return Forbidden("counts epsilon for user: %q, but the job has user: %.60q", p.User, privacy.User)
+		return Forbidden("requires the privacy setting user: %q, but the job has user: %.60q",
+			p.User, privacy.User)
 	}
 	return nil
 }

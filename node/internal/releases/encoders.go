@@ -61,9 +61,9 @@ func (f *Follower) awaitEncoders(m *model.Model) error {
 // returns an error if they are not ready.
 func (f *Follower) requestEncoders(m *model.Model) error {
 	if !f.needsEncoders(m) {
-		return refusal.New(fmt.Sprintf("the release needs a text encoder, which a node downloads only "+
-			"for its own tables and listed models; create the table %s, or list %s under models in the "+
-			"node's configuration", m.Schema.Name, m.Name),
+		return refusal.New(fmt.Sprintf("the release needs a text encoder, but this node downloads "+
+			"encoders only for its own tables and for models listed in its configuration; create the "+
+			"table %s, or list %s under models in the node's configuration", m.Schema.Name, m.Name),
 			reasons.EncoderUnwanted)
 	}
 	f.Trainer.Encoders.Want(encodercache.Offer(m.Name), encodercache.Digests(m.Schema)...)

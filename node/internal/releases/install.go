@@ -41,7 +41,8 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	take := func(answer *choirv1.Release, address string) (err error) {
 		c.rollback = answer.From > 0 || again
 		if c.basis, err = acceptance.BasisOf(answer); err != nil {
-			f.warnOnce(ref, "a coordinator sent an invalid row window for the release", "address", address,
+			f.warnOnce(ref, "a coordinator sent an invalid description of the range of rows used for "+
+				"the release", "address", address,
 				"error", err)
 			return err
 		}
@@ -180,7 +181,8 @@ func (f *Follower) committed(
 	}
 	rel, ok := record.(*audit.Released)
 	if !ok || rel.Model != ref.Model || rel.Version != ref.Version {
-		return nil, fmt.Errorf("the proof is for another record: %s", record.Kind())
+		return nil, fmt.Errorf("the proof is for another record of the audit log (%s), not for "+
+			"this release", record.Kind())
 	}
 	return rel, nil
 }

@@ -190,9 +190,9 @@ func TestBadReleasesLeaveTheOldOne(t *testing.T) {
 			"no such release",
 			false},
 		"another version": {func(s *fedtest.Publisher, rel *audit.Released) { rel.Version = 8 },
-			"the proof is for another record: released", false},
+			"the proof is for another record of the audit log (released)", false},
 		"another model": {func(s *fedtest.Publisher, rel *audit.Released) { rel.Model = "tay" },
-			"the proof is for another record: released", false},
+			"the proof is for another record of the audit log (released)", false},
 		"withheld": {func(s *fedtest.Publisher, rel *audit.Released) {
 			rel.Variants[0].Published, rel.Variants[0].Reason = false, "AUC fell"
 		}, "not published: AUC fell", true},
@@ -307,16 +307,16 @@ func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 			_ *fedtest.Publisher) []byte {
 			f.Model = "tay"
 			return s.Prove(f).Encode()
-		}, "the proof is for another record: released"},
+		}, "the proof is for another record of the audit log (released)"},
 		"the proof of another version": {func(s *fedtest.Publisher, f *audit.Released,
 			_ *fedtest.Publisher) []byte {
 			f.Version = 1
 			return s.Prove(f).Encode()
-		}, "the proof is for another record: released"},
+		}, "the proof is for another record of the audit log (released)"},
 		"the proof of something else": {func(s *fedtest.Publisher, _ *audit.Released,
 			_ *fedtest.Publisher) []byte {
 			return s.Prove(&audit.NodeRevoked{Node: "x"}).Encode()
-		}, "the proof is for another record: node revoked"},
+		}, "the proof is for another record of the audit log (node revoked)"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

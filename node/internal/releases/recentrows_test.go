@@ -71,7 +71,7 @@ func TestAReleaseIsEvaluatedOnItsWindow(t *testing.T) {
 			{AtMs: -1, NewestPpm: 5}} {
 			s.Add(t, after, 5)
 			if n.Apply(t.Context(), fedtest.Ref("toy", 5)) ||
-				s.p.Log.Count("sent an invalid row window") == 0 {
+				s.p.Log.Count("invalid description of the range of rows") == 0 {
 				t.Errorf("a release with the window %v is settled", s.Window)
 			}
 		}

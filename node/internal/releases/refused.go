@@ -111,7 +111,8 @@ func (f *Follower) retry(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	err = f.install(ctx, candidate{ReleaseRef: ref, body: file[40:], kept: true,
 		basis: f.Evaluator.RefusedBasis(ref.Model)})
 	if err == nil {
-		f.Log.Info("a previously rejected release no longer performs worse and is now served",
+		f.Log.Info("a release that was rejected for performing worse now passes the node's check and "+
+			"is being served",
 			"model", ref.Model, "version", version)
 	}
 	return err

@@ -37,12 +37,13 @@ func checkReviewed(t *choirv1.Task, s *ParsedJob) error {
 	case n == 0 && !t.AgainstServed:
 		return nil
 	case s.Schema == nil || s.Masks().On && t.Grouping == 0:
-		return fmt.Errorf("job %s: a review requires a schema and, with secure aggregation, fixed sets "+
-			"of nodes", t.Job.Name)
+		return fmt.Errorf("job %s: invalid task: comparing models requires a schema; a masked job also "+
+			"requires fixed sets of nodes", t.Job.Name)
 	case n == 0 || n > review.MaxModels || t.Reviewed[0] != 0 || t.AgainstServed && n == 1 ||
 		!slices.IsSorted(t.Reviewed) || len(slices.Compact(slices.Clone(t.Reviewed))) < n ||
 		int64(t.Reviewed[n-1]) >= int64(len(t.Candidates)):
-		return fmt.Errorf("job %s: the %d reviewed models are not an ordered subset of the %d candidates",
+		return fmt.Errorf("job %s: invalid task: the %d models to compare are not an ordered subset of "+
+			"the %d candidates",
 			t.Job.Name, n, len(t.Candidates))
 	}
 	return nil

@@ -86,6 +86,6 @@ func TestMalformedReviewsAreDeclined(t *testing.T) {
 		task := b.reviewing(nodetest.Model(t, "toy", 2))
 		task.Reviewed = reviewed
 		_, err := b.work(t.Context(), task)
-		nodetest.WantError(t, err, "reviewed models")
+		nodetest.WantError(t, err, "models to compare")
 	}
 }

@@ -83,9 +83,9 @@ func (w *Trainer) checkBacklog(job *Spec, schema *schemas.Schema) error {
 const minOwners = 10
 
 func tooFewOwners(job *Spec, n int) error {
-	return refusal.New(fmt.Sprintf("job %s uses an encoder without differential privacy, so a round "+
-		"requires training rows of at least %d customers (a row without a customer counts as one), but "+
-		"this node has %d; import more rows",
+	return refusal.New(fmt.Sprintf("job %s uses an encoder without differential privacy, so it "+
+		"requires training rows of at least %d customers, but this node has %d; import more rows (each "+
+		"row without a customer counts as one customer)",
 		job.Name, minOwners, n), reasons.TooFewOwners, minOwners)
 }
 

@@ -50,7 +50,8 @@ func (k *taskCache) complete(reply *choirv1.PollReply) error {
 	for _, digest := range reply.Omitted {
 		i := slices.IndexFunc(k.parts, func(p part) bool { return bytes.Equal(p.digest, digest) })
 		if i < 0 || len(reply.Omitted) > len(received) {
-			return errors.New("the task omits a part that the node has not cached")
+			return errors.New("the coordinator omitted part of the task on the assumption that the node " +
+				"had cached it, but that part is not in the cache")
 		}
 		proto.Merge(t, k.parts[i].task)
 		k.add(k.parts[i])

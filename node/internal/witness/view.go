@@ -96,7 +96,8 @@ func (v *view) checkSuccessor(next audit.KeptHead, reply *choirv1.ProveHeadReply
 	lost := slices.Concat(v.Lost, v.Fork)
 	if err != nil {
 		lost = append(lost, v.Newest)
-		v.w.Log.Warn("restoring the federation lost audit log records that this node had seen",
+		v.w.Log.Warn("the federation was restored from a backup that lacks some audit log records "+
+			"already seen by this node",
 			"restore", r.Number, "seen", v.Newest.Head.Size, "kept", r.Records)
 	}
 	v.Lost, v.Fork = lost[max(0, len(lost)-audit.MaxLostHeads):], nil

@@ -109,9 +109,10 @@ func (w *Witness) Loss() *refusal.Error {
 	if w.lost == nil {
 		return nil
 	}
-	return refusal.New(fmt.Sprintf("%v, so the node could not detect a fork of the audit log, and "+
-		"accepts no tasks or releases; notify the privacy officer, then stop the node, remove %s, and "+
-		"start the node again", w.lost, w.file.Paths()), reasons.LostHeads)
+	return refusal.New(fmt.Sprintf("%v; without its saved log heads, the node cannot detect a fork "+
+		"of the audit log, so it accepts no tasks or releases. To recover: (1) notify the privacy "+
+		"officer; (2) stop the node, remove %s, and start the node again",
+		w.lost, w.file.Paths()), reasons.LostHeads)
 }
 
 // Records returns the number of records under the newest log head, or 0 if there is no head.

@@ -55,6 +55,6 @@ func (w *Worker) awaitStrategyState(ctx context.Context, t *choirv1.Task) error 
 		// The update was rejected and its state has been discarded.
 		return nil
 	}
-	return fmt.Errorf("the strategy needs the outcome of the node's update in round %d, attempt %d, "+
-		"which is not known yet", k.Round, k.Attempt)
+	return fmt.Errorf("the strategy cannot continue until the node learns whether its update in "+
+		"round %d, attempt %d was counted", k.Round, k.Attempt)
 }

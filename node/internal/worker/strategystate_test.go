@@ -191,7 +191,7 @@ func TestNextUpdateWaitsForStrategyState(t *testing.T) {
 		Key: r.key(2, 1), Kind: choirv1.RoundKind_ROUND_KIND_TRAIN, Job: r.job, Seed: 42, Model: r.model,
 	}), fedavg.Header{Cluster: "test", Job: "job", Round: 2, Attempt: 1, Node: "node-01"})
 	if err == nil || !strings.Contains(err.Error(),
-		"needs the outcome of the node's update in round 1, attempt 1") {
+		"learns whether its update in round 1, attempt 1") {
 		t.Fatalf("%v", err)
 	}
 	r.receive(h, payload)

@@ -101,7 +101,7 @@ func TestMovedRowsAreFoundOut(t *testing.T) {
 		}, []string{"block", "is missing", RepairHint}},
 		"dropped from the directory": {func(btx *bbolt.Tx) error {
 			return btx.Bucket(bucketDirectory).Delete(slot)
-		}, []string{"rows are missing", RepairHint}},
+		}, []string{"missing or unexpected imports or rows", RepairHint}},
 		"added": {func(btx *bbolt.Tx) error {
 			all := btx.Bucket(bucketDirectory)
 			return all.Put([]byte(numberedSlot(slotBlock, 99)), bytes.Clone(all.Get(slot)))

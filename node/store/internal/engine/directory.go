@@ -132,7 +132,7 @@ func (db *DB) loadDirectory(btx *bbolt.Tx, st *State) error {
 	}
 	switch {
 	case st.entriesSum() != st.sum:
-		return damagef("checksum mismatch: imports or rows are missing, or there are unexpected ones")
+		return damagef("checksum mismatch: the store has missing or unexpected imports or rows")
 	case st.Schema == nil && len(st.Imports) > 0:
 		return damagef("the schema is missing")
 	}

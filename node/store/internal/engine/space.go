@@ -40,8 +40,8 @@ var ErrTooLarge = errors.New("the store is too large for this machine")
 
 // tooLargeHint is the advice that is appended to ErrTooLarge when a store cannot be opened.
 const tooLargeHint = "keep the file, and open it with a 64-bit build of choir that has no " +
-	"virtual memory limit; to use it here again, delete imports with that build until the store is " +
-	"below 1 GiB"
+	"virtual memory limit; to use the store on this machine again, delete imports with the 64-bit " +
+	"build until the store is below 1 GiB"
 
 // maxStoreSize returns the size in bytes above which a store rejects new rows. bbolt maps the file
 // as one contiguous region whose size doubles, and a 32-bit address space rarely has 2 GiB free.
@@ -57,7 +57,7 @@ func maxStoreSize() int64 {
 // maximum size.
 func (db *DB) checkGrowth(btx *bbolt.Tx, bytes int) error {
 	if btx.Size()-int64(btx.DB().Stats().FreeAlloc)+int64(bytes) > db.maxSize {
-		return fmt.Errorf("with these rows, %w: a 32-bit build of choir can store at most %d MiB",
+		return fmt.Errorf("cannot add these rows: %w: a 32-bit build of choir can store at most %d MiB",
 			ErrTooLarge,
 			db.maxSize>>20)
 	}

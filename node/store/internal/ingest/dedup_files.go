@@ -136,8 +136,8 @@ func (f *fileWriter) checkReimportedRows(
 	return err
 }
 
-const noKeyToReplace = "different rows, and the table has no key by which to replace the " +
-	"stored ones"
+const noKeyToReplace = "different rows, which cannot replace the stored rows because the table " +
+	"has no key"
 
 // checkReimportedKeys returns an error if a file was already imported, and new format options now
 // produce different keys from it. The options may be explicit or saved by the table. With different
@@ -160,7 +160,7 @@ func (f *fileWriter) reimportError(old *engine.ImportRecord, how string) error {
 	if !f.src.hasNewSettings(old) {
 		why, again = "with the table's current format options", ""
 	}
-	err := fmt.Errorf("%s was already imported as %s; %s it produces %s; run choir data delete %s, "+
-		"then import it again%s", f.src.Name, old.File, why, how, old.ID, again)
+	err := fmt.Errorf("%s was already imported as %s, but %s the file produces %s; run choir data "+
+		"delete %s, then import it again%s", f.src.Name, old.File, why, how, old.ID, again)
 	return usererr.WithKind(err, importlog.ImportedBefore)
 }

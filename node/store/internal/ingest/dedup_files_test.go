@@ -154,7 +154,7 @@ func TestAKnownFileIsNotStoredAgainInARememberedZone(t *testing.T) {
 	_, err = visit(t, s, readers.CSV{Zone: "Europe/Berlin"}, 2, "2026-04-05 11:00")
 	must(t, err)
 	_, err = visit(t, s, readers.CSV{}, 1, "2026-04-05 10:00")
-	nodetest.WantError(t, err, "with the table's current format options it produces different keys")
+	nodetest.WantError(t, err, "with the table's current format options the file produces different keys")
 }
 
 func TestDatesThatFitOnlyTheOtherWayAreFlagged(t *testing.T) {

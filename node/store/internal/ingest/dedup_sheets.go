@@ -192,7 +192,8 @@ func (f *fileWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
 		return false
 	}
 	if done.Added > 0 {
-		f.warnSheet("sheet %.40q has %s that import %s lacks or parsed differently; to import them, %s",
+		f.warnSheet("sheet %.40q has %s that import %s lacks or parsed differently; to import those "+
+			"rows, %s",
 			f.src.CSV.Review.Sheet, format.Count(done.Added, "row"), old.ID,
 			deleteFirstHint(old))
 	}
@@ -232,8 +233,9 @@ func (f *fileWriter) warnSharedRows(s *sharedRows) {
 	if others[0].Sheet == "" {
 		hint = deleteFirstHint(others[0]) + " and --allow-overlap"
 	}
-	f.warnSheet("skipped %s of sheet %.40q that the table already has from %s; if they are distinct "+
-		"rows with equal values, %s", format.Count(s.foreign, "row"), f.src.CSV.Review.Sheet,
+	f.warnSheet("skipped %s of sheet %.40q that the table already has from %s; if the skipped rows "+
+		"are not duplicates and only have equal values, %s",
+		format.Count(s.foreign, "row"), f.src.CSV.Review.Sheet,
 		nameImports(others), hint)
 }
 
@@ -269,8 +271,8 @@ func (f *fileWriter) checkDisjoint(apart []*engine.ImportRecord, strict bool) er
 	for _, r := range apart {
 		if r.Sheet == "" && strict && f.src.Overlap != OverlapAllow {
 			return usererr.WithKind(fmt.Errorf("%s was already imported as %s, from an unknown sheet; "+
-				"sheet %.40q has either different rows, or the same rows parsed differently, which would be "+
-				"stored twice; to be safe, %s", f.src.Name, r.File,
+				"importing sheet %.40q could store the same rows twice if they are now parsed differently; "+
+				"to be safe, %s", f.src.Name, r.File,
 				f.src.CSV.Review.Sheet, deleteFirstHint(r)),
 				ErrOverlap)
 		}
@@ -288,7 +290,7 @@ func (f *fileWriter) checkDisjoint(apart []*engine.ImportRecord, strict bool) er
 
 func deleteFirstHint(r *engine.ImportRecord) string {
 	return "run choir data delete " + r.ID +
-		", then import each sheet that you want with its --sheet"
+		", then import each sheet that you want with --sheet"
 }
 
 func (f *fileWriter) warnSheet(text string, args ...any) {

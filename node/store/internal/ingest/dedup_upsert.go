@@ -167,7 +167,7 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 	if err != nil || repeats == 0 {
 		return err
 	}
-	return usererr.WithKind(fmt.Errorf("%s: %s have the same key (%s), and %s an earlier key; %s",
+	return usererr.WithKind(fmt.Errorf("%s: %s have the same key (%s); %s an earlier key; %s",
 		u.name,
 		twoLines(u.place, lines), strings.Join(u.index.Columns, ", "),
 		format.Plural(fmt.Sprint(repeats), "row in total repeats", "rows in total repeat"),
@@ -352,8 +352,8 @@ func (u *upsert) mergeFile(
 	done.Added, done.Replaced, done.Unchanged, done.Recognised = u.newRows(), u.counts.replaced,
 		u.counts.unchanged, u.counts.recognised
 	if copies += u.index.Copies; copies > 0 {
-		done.Overlap = fmt.Sprintf("%s stored more than once before the table had the key %s, and the "+
-			"duplicates are still in use; delete the earlier imports, then import their files again",
+		done.Overlap = fmt.Sprintf("%s stored more than once before the key %s was added to the table, "+
+			"and the duplicates are still in use; delete the earlier imports, then import their files again",
 			format.Plural(fmt.Sprint(copies), "row was", "rows were"),
 			strings.Join(u.index.Columns, ", "))
 	}

@@ -75,12 +75,13 @@ func zoneNotes(schema *schemas.Schema, how readers.CSV, read validate.Skipped) [
 	switch {
 	case read.Zone != "":
 		return []string{"the table's time zone is now " + read.Zone +
-			"; imports, requests and feedback compute hours and days in this zone; a release used outside " +
-			"a node does so only if the job's schema has the same zone"}
+			"; hours and days are computed in this zone for imports, prediction requests and feedback; " +
+			"for a release that is used outside a node, set the same zone in the job's schema"}
 	case schema.Zone() == "" && how.Zone != "" && how.Earlier != nil &&
 		how.Zone != how.Earlier.Zone && hasTimeParts(schema):
 		return []string{fmt.Sprintf("the table has no time zone, so hours and days are used as "+
-			"written; to set one, which also applies to requests, run choir data schema --zone %s",
+			"written; to set a zone for both imports and prediction requests, run choir data schema "+
+			"--zone %s",
 			how.Zone)}
 	}
 	return nil
@@ -91,7 +92,8 @@ func zoneNotes(schema *schemas.Schema, how readers.CSV, read validate.Skipped) [
 func saveDialect(tx *table.Tx, read validate.Skipped) error {
 	if read.Zone != "" && tx.Schema().Zone() != read.Zone {
 		if !isEmpty(tx.Base()) {
-			return errors.New("the table received its first rows during this import; try again")
+			return errors.New("cannot set the table's time zone, because other rows were added during " +
+				"this import; try again")
 		}
 		tx.SetSchema(tx.Schema().WithZone(read.Zone))
 	}

@@ -186,9 +186,10 @@ func (o *Outcome) check(schema *schemas.Schema, seen map[string]bool) error {
 	case o.ID == "":
 		return errors.New("the prediction has no id")
 	case seen[o.ID]:
-		return fmt.Errorf("two outcomes for %s; expected only one", o.ID)
+		return fmt.Errorf("two outcomes for prediction %s; expected only one", o.ID)
 	case len(o.Rows) == 0 || len(o.Rows) > 1 && !o.Basket:
-		return fmt.Errorf("%d rows for %s; expected one row, or a basket", len(o.Rows), o.ID)
+		return fmt.Errorf("the outcome has %d rows for prediction %s; expected one row, or a basket "+
+			"of items", len(o.Rows), o.ID)
 	}
 	seen[o.ID] = true
 	for _, row := range o.Rows {

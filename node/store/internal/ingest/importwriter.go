@@ -202,9 +202,9 @@ func (f *fileWriter) mergeKeyless(
 	}
 	if old == nil && filled > 0 {
 		done.Skipped.Warnings = append(done.Skipped.Warnings, fmt.Sprintf("the texts of %s of %s were "+
-			"copied to stored rows with equal hashes and values; if a new row matched a stored row by "+
-			"coincidence, it was not added; such rows can be told apart only with a key, or by importing "+
-			"the exact file of the first import",
+			"copied to stored rows with equal hashes and values. A new row that matched a stored row by "+
+			"coincidence was not added. To avoid such matches, give the table a key, or import exactly "+
+			"the same file as in the first import",
 			format.Count(filled, "row"), f.src.Name))
 	}
 	staged, known := f.file.to.Import, n.paired.count()

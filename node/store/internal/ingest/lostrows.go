@@ -32,9 +32,9 @@ func appendLostRows(
 	tx *table.Tx, file *stagedRows, old *engine.ImportRecord, lacks int, has func(n int) bool,
 ) (*engine.ImportRecord, error) {
 	if lacks > old.Lost {
-		return nil, fmt.Errorf("import %s lost only %s of this file, but %d rows of the file are "+
-			"missing from that import; import the file with its original options, or delete the "+
-			"import first",
+		return nil, fmt.Errorf("cannot restore the lost rows: import %s lost only %s, but this file "+
+			"has %d rows that are not in that import; import the file with its original options, or "+
+			"delete the import first",
 			old.ID, format.Count(old.Lost, "row"), lacks)
 	}
 	to := tx.AppendTo(old.ID)

@@ -192,10 +192,12 @@ func (u *upsert) validateKey() []validate.Warning {
 	}
 	return []validate.Warning{{Kind: validate.Keys, Level: validate.Likely, Column: m.column,
 		Line: m.first + 1,
-		Message: fmt.Sprintf("%d of the %s that the file replaces %s a different time, so the key (%s) "+
-			"may be just a row number", m.rows, format.Count(u.counts.replaced, "stored row"), have,
+		Message: fmt.Sprintf("%d of the %s that the file replaces %s a different time in the file; the "+
+			"key (%s) may be just a row number that does not identify a row",
+			m.rows, format.Count(u.counts.replaced, "stored row"), have,
 			key),
-		Hint: "if the file's times or the stored times are local times without a zone, set the zone " +
-			"with --zone; if the keys restart in each file, set key: true on another column too, such as " +
+		Hint: "check the following: (1) if the file or the table has local times without a zone, set " +
+			"the zone with --zone; (2) if the keys restart in each file, set key: true on another column " +
+			"too, such as " +
 			m.column}}
 }

@@ -51,8 +51,8 @@ func (im *Importer) withDefaultZone(held, given *schemas.Schema) *schemas.Schema
 // zoneMismatchNote returns the note for a table whose time zone differs from that of the served
 // release.
 func zoneMismatchNote(table, release string) string {
-	return fmt.Sprintf("predictions may change: requests compute hours and days in the table's time "+
-		"zone (%s), not in the zone of the release in use (%s); to change the table's zone, run choir "+
-		"data schema --zone",
+	return fmt.Sprintf("predictions may change: the table's time zone (%s) differs from that of the "+
+		"release in use (%s), and prediction requests use the table's zone for hours and days; to "+
+		"change the table's zone, run choir data schema --zone",
 		cmp.Or(table, "none"), cmp.Or(release, "none"))
 }

@@ -82,9 +82,9 @@ func adoptSalvaged(ctx context.Context, t *table.Table, s *engine.Salvaged, r *R
 		return err
 	}
 	if (s.Incomplete || s.JournalDamaged) && table.KeyColumns(tx.Schema()) != nil {
-		r.Warnings = append(r.Warnings, "some row keys may have been lost. As after a restore, there "+
-			"will be one 24-hour period in which rows with new keys are excluded from private jobs with a "+
-			"window; import the lost rows first")
+		r.Warnings = append(r.Warnings, "some row keys may have been lost, so import the lost rows "+
+			"before any other rows. As after a restore, private jobs with a window will exclude rows with "+
+			"new keys that arrive during one 24-hour period")
 		if err := tx.MarkKeysLost(); err != nil {
 			return err
 		}

@@ -113,9 +113,10 @@ func repairIndexes(ctx context.Context, tx *table.Tx, r *Repair) error {
 		return err
 	}
 	if keys != nil {
-		r.noteIndex(keys, fmt.Sprintf("the key index lost the keys of rows that are no longer "+
-			"stored. To prevent these rows from getting a second privacy budget, private jobs with a "+
-			"window will skip %.3g %% of new keys from now on; a new table would not be affected",
+		r.noteIndex(keys, fmt.Sprintf("the key index lost the keys of rows that are no longer stored. "+
+			"If imported again, these rows could get a second privacy budget. To prevent that, private "+
+			"jobs with a window will skip %.3g %% of new keys in this table from now on; a new table "+
+			"would not be affected",
 			100*keys.Share))
 	}
 	tokens, err := tx.RepairTokenIndex()

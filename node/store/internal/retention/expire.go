@@ -185,17 +185,18 @@ func (e *tableSweep) release(cutoff int64) int64 {
 
 // why explains why expired rows are hidden but not destroyed yet.
 func (e *tableSweep) why() string {
-	const hint = "; if keep and the clock are correct, run choir data expire --yes to destroy the " +
-		"rows now; otherwise correct them, and the rows will be used again"
+	const hint = "; check the keep setting and the clock. If both are correct, run choir data " +
+		"expire --yes to destroy the rows now. Otherwise correct the setting or the clock, and the " +
+		"rows will be used again"
 	wait := fmt.Sprintf("the node waits until it has run for %d more hours",
 		max(forget.HoldTime-e.hold.Waited+3599, 0)/3600)
 	now := time.Unix(e.Node, 0).UTC().Format(time.RFC3339)
 	switch held := e.hold != (forget.Hold{}); {
 	case e.Hidden > e.due-e.Destroyed && !e.Shared():
-		return "this machine's clock does not confirm the node's time, " + now + hint
+		return "this machine's clock does not confirm the time that the node uses, which is " + now + hint
 	case e.Hidden > e.due-e.Destroyed:
-		return fmt.Sprintf("the clock jumped to %s, or the node was off; the node's uptime confirms "+
-			"the time only up to %s%s",
+		return fmt.Sprintf("the clock jumped to %s, or the node was off; by the node's own uptime, the "+
+			"time is confirmed only up to %s%s",
 			now, time.Unix(e.Clock.Confirmed, 0).UTC().Format(time.RFC3339), hint)
 	case held && e.unknownTable != "":
 		return fmt.Sprintf("keep_tables lists %q, which is not a table, so %s%s", e.unknownTable, wait,

@@ -52,7 +52,7 @@ func (p *Policy) SetKeep(k Keep) error {
 		}
 	}
 	if k.Now == nil || k.Machine == nil {
-		return errors.New("keep requires both the Now and Machine clocks")
+		return errors.New("the retention settings (Keep) require both clock functions, Now and Machine")
 	}
 	k.Tables = maps.Clone(k.Tables)
 	p.keep.Store(&k)

@@ -57,9 +57,9 @@ func (tx *Tx) catchUpEnd(now int64) (int64, error) {
 	if len(b) == 8 {
 		return int64(binary.BigEndian.Uint64(b)), nil
 	}
-	tx.table.Log().Warn("jobs with a window will exclude rows with new keys that arrive in the next "+
-		"24 hours, because such rows may have been stored before the restore; import the rows that the "+
-		"backup lacks now", "table",
+	tx.table.Log().Warn("rows with new keys that arrive in the next 24 hours will be excluded from "+
+		"private jobs with a window, because they may have been stored before the restore; if any rows "+
+		"are missing from the backup, import them now", "table",
 		tx.Schema().Name)
 	until := now + daySeconds
 	return until, tx.PutValue(catchUpName, binary.BigEndian.AppendUint64(nil, uint64(until)))

@@ -11,9 +11,9 @@ import (
 
 // ErrUnstableSplit means that an import's rows were assigned to splits based on the file's digest,
 // so adding one row could change the split of every other row.
-var ErrUnstableSplit = errors.New("each row's split depends on all other rows; for a private " +
-	"job, delete the import and import each split from its own file with --part, or add a key to " +
-	"the schema")
+var ErrUnstableSplit = errors.New("private jobs cannot use these rows, because each row's split " +
+	"depends on all other rows; either delete the import and import each split from its own file " +
+	"with --part, or add a key to the schema")
 
 // CheckStableSplit returns ErrUnstableSplit if a private job cannot use the rows.
 func CheckStableSplit(st *engine.State) error {

@@ -44,8 +44,9 @@ func growingMisfit(own, job *schemas.Schema) string {
 	for _, c := range own.Columns {
 		if held[c.Name] != nil && c.Feature() && c.Of == "" &&
 			!slices.Contains(job.Ignore, c.Name) {
-			return fmt.Sprintf("column %s is missing, and the job has no column %s; if they are different "+
-				"columns, add the first to the table", ShortName(absent),
+			return fmt.Sprintf("column %s is missing from the table, and the job has no column %s; unless "+
+				"these are two names for the same column, add the missing column to the table",
+				ShortName(absent),
 				ShortName(c.Name))
 		}
 	}
