@@ -237,7 +237,7 @@ func TestRestoreOnTheSameNodeGivesNothingBack(t *testing.T) {
 		m.train(2, "", shops(n1), n1)
 		spent := m.status(n1).Spent.Epsilon
 		m.on(n1, true, "", "data drop visits --yes")
-		m.on(n1, true, "keep their earlier spending", "data restore ./early")
+		m.on(n1, true, "the rows have already spent", "data restore ./early")
 		m.wantSpent(n1, spent, 0)
 
 		m.on(n1, true, "", "data drop visits --yes")

@@ -160,8 +160,8 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w,
 			`<!doctype html><meta http-equiv="refresh" content="0;url=/"><title>choir</title><link rel="icon" href="/icon.svg"><a href="/">console</a>`)
 	default:
-		http.Error(w, "only the browser that first opened the printed address may see this page; run "+
-			"choir console again for a new address", http.StatusForbidden)
+		http.Error(w, "access denied: the console's address works only in the first browser that opens "+
+			"it; run choir console again for a new address", http.StatusForbidden)
 	}
 }
 

@@ -45,8 +45,8 @@ func EnrolError(err error) error {
 func JoinError(err error) error {
 	if rpc.HasCode(err, codes.AlreadyExists) {
 		return usererr.WithHint(err,
-			"if the coordinator with this name or address is lost, remove it with choir cluster remove "+
-				"NAME; otherwise choose another name and address for this coordinator")
+			"to replace a lost coordinator that had this name or address, first remove it with choir "+
+				"cluster remove NAME; otherwise choose another name and address for the new coordinator")
 	}
 	return tokenError(err)
 }

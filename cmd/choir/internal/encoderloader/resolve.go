@@ -78,7 +78,7 @@ func (f *Files) resolve(ctx context.Context, t *cli.Terminal, c *schemas.Column,
 	if c.Digest != "" && c.Digest != digest {
 		return usererr.WithHint(fmt.Errorf("column %s: encoder %s has digest %.12s; expected %.12s",
 			c.Name, c.Encoder, digest, c.Digest),
-			"to train with this encoder, remove digest and dim from the schema")
+			"to train with this encoder, remove the column's digest and dim keys from the schema")
 	}
 	c.Encoder, c.Digest, c.Dim = from.name, digest, dim
 	return nil

@@ -104,15 +104,15 @@ func withHint(err error) error {
 	case errors.As(err, &has):
 		return usererr.WithHint(err, has.Hint)
 	case errors.As(err, &damaged):
-		return usererr.WithHint(err, "choir does not delete from this cache because other programs "+
-			"share it; to download the file again, delete "+strings.Join(damaged.Paths, " and ")+
+		return usererr.WithHint(err, "other programs share this cache, so choir does not delete files "+
+			"from it. To download the file again, delete "+strings.Join(damaged.Paths, " and ")+
 			", then run the command again")
 	case errors.Is(err, context.Canceled):
 		return err
 	case errors.Is(err, hub.ErrUnreachable):
-		return usererr.WithHint(err, "run the command again to resume; if this machine cannot reach "+
-			"the hub, set HF_ENDPOINT to a mirror, or copy the model's directory to this machine and set "+
-			"encoder to its path")
+		return usererr.WithHint(err, "run the command again to resume the download. If this machine "+
+			"cannot reach the hub, either (1) set HF_ENDPOINT to a mirror, or (2) copy the model's "+
+			"directory to this machine and set encoder to that path")
 	}
 	return usererr.WithHint(err, "choir supports "+strings.Join(hub.Supported, ", ")+
 		", and sentence-transformers directories with the same architectures")

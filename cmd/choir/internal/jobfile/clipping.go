@@ -29,8 +29,8 @@ func (s *Submission) negotiateClipping(ctx context.Context, to Federation, stder
 		return err
 	}
 	if !s.calibratesByDefault() {
-		fmt.Fprintf(stderr, "choir: privacy.clipping: calibrated requires protocol %d, so older "+
-			"versions of choir cannot participate in the job: %s\n",
+		fmt.Fprintf(stderr, "choir: privacy.clipping: calibrated requires protocol version %d, so "+
+			"older versions of choir cannot participate in the job: %s\n",
 			protocol.CalibratedClipping.Version(), why)
 		return nil
 	}

@@ -53,7 +53,7 @@ func (s *Submission) negotiateCodec(ctx context.Context, to Federation, stderr i
 	reportedLater := why != "" && s.file.HasDefaultSettings()
 	if why == "" && err == nil && settings.Privacy.Protects() {
 		why, err = unsupportedReason(ctx, to, protocol.PrivateCodec, s.file.Protocol,
-			"the fine quantisation that private updates need", "")
+			"fine quantisation of private updates", "")
 	}
 	if why == "" || err != nil {
 		return err

@@ -39,8 +39,8 @@ func (p *Pushed) readPublic(req *choirv1.SubmitJobRequest) (err error) {
 	how.Unlabelled, limit = true, limit-len(req.Validation)
 	req.Public, err = readSet(p.Public, s, p.Format, how, limit)
 	if errors.Is(err, errTooLarge) {
-		return usererr.WithHint(err, "to use more rows, distil the student locally with choir model "+
-			"compress --public FILE --out DIR, then push DIR/student.safetensors")
+		return usererr.WithHint(err, "to use more rows, distil the student model on this machine with "+
+			"choir model compress --public FILE --out DIR, then push DIR/student.safetensors")
 	} else if err != nil {
 		return err
 	}

@@ -75,8 +75,8 @@ func experimentToJob(x *simulate.Experiment) (job.Description, error) {
 	}
 	if x.Cohort.Share != 0 {
 		return j, setting.Errorf("cohort.share",
-			" is %v, but a job cannot use a share of the nodes; set cohort.nodes to the number of "+
-				"nodes instead", x.Cohort.Share)
+			" is %v, but a job cannot specify its cohort as a fraction of the nodes; set cohort.nodes to "+
+				"the number of nodes instead", x.Cohort.Share)
 	}
 	percent := 100 * x.Fleet.OverSelection
 	if whole := math.Round(percent); math.Abs(percent-whole) > 1e-9 {
@@ -112,8 +112,8 @@ func withExperimentKeys(err error) error {
 		return err
 	}
 	return usererr.WithHint(err,
-		"in an experiment file, use cohort.nodes for goal, fleet.least (default 2) for minimum_cohort, "+
-			"and fleet.over_selection for over_selection_percent")
+		"these keys have other names in an experiment file: goal is cohort.nodes, minimum_cohort is "+
+			"fleet.least (default 2), and over_selection_percent is fleet.over_selection")
 }
 
 // simulationSections returns the names of the sections of x that apply only to simulations.

@@ -72,7 +72,7 @@ func TestExperimentFileIsAJobFile(t *testing.T) {
 // Settings that a job does not support are rejected with the file, line and key.
 func TestExperimentFileThatIsNoJob(t *testing.T) {
 	for text, want := range map[string]string{
-		"data: {}\ncohort:\n  share: 0.1\n": "x.yaml:3: cohort: share is 0.1, but a job cannot use a share of the nodes; set cohort.nodes to the number of nodes instead",
+		"data: {}\ncohort:\n  share: 0.1\n": "x.yaml:3: cohort: share is 0.1, but a job cannot specify its cohort as a fraction of the nodes; set cohort.nodes to the number of nodes instead",
 		"data: {}\ncohort: {nodes: -1}\n":   "x.yaml:2: cohort: nodes is -1; expected 0 to 65536",
 		"data: {}\nfleet: {over_selection: 1e9}\n": "x.yaml:2: fleet: over_selection is 1e+11; " +
 			"expected 0 to 65536",
@@ -103,8 +103,8 @@ func TestErrorsUseExperimentKeys(t *testing.T) {
 			io.Discard)
 		var told *usererr.Hinted
 		if !errors.As(err, &told) || !strings.Contains(err.Error(), want) ||
-			!strings.Contains(told.Hint, "use cohort.nodes for goal, fleet.least (default 2) for "+
-				"minimum_cohort") {
+			!strings.Contains(told.Hint, "goal is cohort.nodes, minimum_cohort is "+
+				"fleet.least (default 2)") {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

@@ -87,8 +87,8 @@ func (s *Submission) negotiateImport(
 	if why == "" && err == nil && s.Spec.Start != nil {
 		var rel *choirv1.Release
 		if rel, err = to.ReleaseWithSettings(ctx, s.Spec.Start); len(rel.GetVariants()) == 1 {
-			why = "the release that the job starts from has no such variants; remove the start key to " +
-				"get them"
+			why = "the job's starting release has no such variants; to get them, remove the start key " +
+				"from the job file"
 		}
 	}
 	if why == "" || err != nil {

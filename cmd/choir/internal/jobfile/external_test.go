@@ -71,7 +71,7 @@ func TestWhenAnExternalJobHasVariants(t *testing.T) {
 	}{
 		{"}", federation{protocol: 3}, ""},
 		{"}\nstart: j", federation{protocol: 3, variants: 4}, ""},
-		{"}\nstart: j", federation{protocol: 3, variants: 1}, "starts from has no such variants"},
+		{"}\nstart: j", federation{protocol: 3, variants: 1}, "starting release has no such variants"},
 		{"}", federation{protocol: 2}, "upgrade all coordinators"},
 		{"}", federation{protocol: 3, older: 1}, "upgrade or revoke them"},
 		{"}\nprotocol: 2", federation{protocol: 3}, "the job file sets protocol: 2"},

@@ -11,7 +11,7 @@ import (
 )
 
 const labelMetricOnlyNote = "choir: the quality gates will check only the metric and will not " +
-	"compare predictions, because the coordinators use protocol %d; upgrade all coordinators\n"
+	"compare predictions, because the coordinators use protocol version %d; upgrade all coordinators\n"
 
 // negotiateGates turns off gate_answers, which makes the quality gates compare predictions, if the
 // coordinators are too old to support it. It does nothing if the job file sets that key. Older
@@ -38,14 +38,15 @@ func (p *Pushed) NegotiateGates(ctx context.Context, to Federation) error {
 	}
 	if p.Student.Name == jobspec.NoStudent {
 		return usererr.WithHint(fmt.Errorf("--student none is not supported: coordinators that use "+
-			"protocol %d always distil a student from a tabular model", protocol.Of(fleet.Protocol)),
+			"protocol version %d always distil a student from a tabular model", protocol.Of(fleet.Protocol)),
 			"upgrade all coordinators, or omit --student")
 	}
 	p.olderProtocol = true
 	fmt.Fprintf(p.Stderr, labelMetricOnlyNote, protocol.Of(fleet.Protocol))
 	if p.Model.Schema.ImageInput() != "" && p.Validation+p.Public != "" {
-		fmt.Fprintln(p.Stderr, "choir: these coordinators also receive the images as JPEG if the PNG "+
-			"files exceed 3 MiB, so their metrics may differ from those of choir model compress")
+		fmt.Fprintln(p.Stderr, "choir: if the PNG images exceed 3 MiB, they are sent to these older "+
+			"coordinators as JPEG; the coordinators' metrics may then differ from those of choir model "+
+			"compress")
 	}
 	return nil
 }

@@ -25,8 +25,8 @@ func (s *Submission) negotiateHistograms(
 		return err
 	}
 	if s.file.Compression.Histograms != "" {
-		fmt.Fprintf(stderr, "choir: compression.histograms: coarse requires protocol %d, so older "+
-			"versions of choir cannot participate in the job: %s\n",
+		fmt.Fprintf(stderr, "choir: compression.histograms: coarse requires protocol version %d, so "+
+			"older versions of choir cannot participate in the job: %s\n",
 			protocol.CoarseHistograms.Version(), why)
 		return nil
 	}

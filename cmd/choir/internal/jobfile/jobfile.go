@@ -31,7 +31,7 @@ import (
 // Overrides holds command-line flags that override the file paths in a job file.
 type Overrides struct {
 	Schema string `help:"Schema of the nodes' data. Overrides the path under schema in the job file." placeholder:"FILE" type:"path"`
-	Public string `help:"Rows that coordinators may see, for feddf and fltrust. Overrides the path under public in the job file." placeholder:"FILE" type:"path"`
+	Public string `help:"File of public rows, which the coordinators may see. The feddf and fltrust strategies use them. Overrides the job file's public: setting." placeholder:"FILE" type:"path"`
 
 	Adapt func(*job.Description) `kong:"-"` // optional; modifies the job before validation
 }
@@ -56,7 +56,8 @@ func unknownTopKey(err error) string {
 // withSectionHint adds a hint to an error about a key that has moved into a section.
 func withSectionHint(err error) error {
 	if now := movedKeys[unknownTopKey(err)]; now != "" {
-		return usererr.WithHint(err, fmt.Sprintf("this key has moved into a section, as in %s", now))
+		return usererr.WithHint(err, fmt.Sprintf("this key has moved into a section; write it as in "+
+			"this example: %s", now))
 	}
 	return err
 }

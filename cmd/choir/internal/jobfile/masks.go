@@ -18,9 +18,9 @@ func (s *Submission) MasksNote() string {
 	case jobspec.Declare(s.Spec).Masks.On:
 		return s.maskingCostNote()
 	case s.file.Privacy.Updates == "" && s.couldBeMasked():
-		return "coordinators can read each node's update. With privacy: {updates: masked} they see " +
-			"only sums, but the job's nodes then permanently stop reporting live metrics and responding " +
-			"to queries"
+		return "coordinators can read each node's update. To let them see only sums, set privacy: " +
+			"{updates: masked}. With that setting, the job's nodes permanently stop reporting live " +
+			"metrics and responding to queries"
 	}
 	return ""
 }
@@ -54,10 +54,10 @@ func (s *Submission) maskingCostNote() string {
 	case masked < largeUpdateBytes:
 		return ""
 	case j.Adaptive && round.Tally == nil && !round.Rotates():
-		return sent + ", because the codec does not quantise updates with shared noise or with one " +
-			"full-batch step per round"
+		return sent + ", because the codec does not quantise updates if the job uses shared noise or " +
+			"takes one full-batch step per round"
 	case j.Counts(1) || j.Schema != nil && len(j.Schema.Tables()) > 0:
-		return sent + ", however few rows it has, because masked updates cannot be sparse"
+		return sent + ", even if the node has few rows, because masked updates cannot be sparse"
 	case 2*masked > 3*plain:
 		return fmt.Sprintf("%s instead of %s", sent, format.Bytes(plain))
 	}

@@ -41,7 +41,7 @@ func TestMasksAloneMakeAJob(t *testing.T) {
 func TestMaskedJobsNeverFallBack(t *testing.T) {
 	s, settings, note := submitted(t, masked+"\n", federation{protocol: protocol.V2})
 	if s.Spec.Protocol != protocol.V3 || settings.Privacy.Updates != fedavg.UpdatesMasked ||
-		!strings.Contains(note, "requires protocol 3") {
+		!strings.Contains(note, "requires protocol version 3") {
 		t.Errorf("protocol %d, %+v: %s", s.Spec.Protocol, settings.Privacy, note)
 	}
 	s, _, _ = submitted(t, "privacy: {updates: plain}\n", federation{protocol: protocol.V2})
@@ -121,7 +121,7 @@ func TestWhatMasksRefuse(t *testing.T) {
 }
 
 func TestNotesAboutMasks(t *testing.T) {
-	const could, dense = "they see only sums", "masked updates cannot be sparse"
+	const could, dense = "let them see only sums", "masked updates cannot be sparse"
 	for keys, want := range map[string]string{
 		"": could, trees: could, "privacy: {updates: plain}": "", "robust: {rule: median}": "",
 		"canary: 10%": "", "compression: {sparse: true}": "", "minimum_cohort: 2": "", "goal: 2": "",

@@ -44,8 +44,9 @@ func (s *Submission) EmbeddingsNote() string {
 		return ""
 	}
 	for c := range vectors.Columns(s.schema) {
-		return fmt.Sprintf("the embeddings of column %s reveal its texts, so updates and the released "+
-			"model can reveal the texts of a rare class, even with secure aggregation", c.Name)
+		return fmt.Sprintf("the texts in column %s can be recovered from their embeddings. Updates and "+
+			"the released model can therefore reveal the texts of a rare class, even with secure "+
+			"aggregation", c.Name)
 	}
 	return ""
 }

@@ -153,7 +153,7 @@ func (s *Submission) negotiateProtocol(ctx context.Context, to Federation, stder
 	older, err := s.resolveFor(protocol.TunedDefaults.Version() - 1)
 	if err != nil || protocol.TunedDefaults.In(older.Protocol) {
 		if !protocol.TunedDefaults.In(s.file.Protocol) {
-			fmt.Fprintf(stderr, "choir: the job requires protocol %d, but %s\n",
+			fmt.Fprintf(stderr, "choir: the job requires protocol version %d, but %s\n",
 				protocol.TunedDefaults.Version(), why)
 		}
 		return nil
@@ -174,7 +174,7 @@ func (s *Submission) negotiatePersonal(ctx context.Context, to Federation, stder
 	if err == nil && !protocol.PersonalModels.In(fleet.Protocol) {
 		s.Spec.Personalise = false
 		fmt.Fprintf(stderr, "choir: nodes will serve the federated model without personalisation "+
-			"because the coordinators use protocol %d; upgrade all coordinators\n",
+			"because the coordinators use protocol version %d; upgrade all coordinators\n",
 			protocol.Of(fleet.Protocol))
 	}
 	return err
@@ -195,7 +195,7 @@ func (s *Submission) outdatedReason(
 	case err != nil:
 		return "", err
 	case !f.In(fleet.Protocol):
-		return fmt.Sprintf("the coordinators use protocol %d; upgrade all coordinators",
+		return fmt.Sprintf("the coordinators use protocol version %d; upgrade all coordinators",
 			protocol.Of(fleet.Protocol)), nil
 	case fleet.OlderCount == 0 || named > 0:
 		return "", nil

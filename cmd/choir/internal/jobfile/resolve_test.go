@@ -133,10 +133,11 @@ func TestOlderFederationGetsTheOldDefaults(t *testing.T) {
 		{"", federation{protocol: 3}, false, "nodes will serve the federated model"},
 		{"", federation{protocol: 3, older: 5}, true, "a, b, c and 2 more; upgrade or revoke them"},
 		{"where: tier = gold\n", federation{protocol: 3, older: 1}, true, "or set protocol: 3"},
-		{"", federation{protocol: 2}, true, "use protocol 2; upgrade all coordinators"},
+		{"", federation{protocol: 2}, true, "use protocol version 2; upgrade all coordinators"},
 		{"protocol: 2\n", federation{protocol: 3}, true, "the job file sets protocol: 2"},
 		{"protocol: 3\n", federation{protocol: 4, older: 1}, false, ""},
-		{"inputs: piecewise\n", federation{protocol: 3, older: 1}, false, "requires protocol 3, but"},
+		{"inputs: piecewise\n", federation{protocol: 3, older: 1}, false,
+			"requires protocol version 3, but"},
 	} {
 		s, _, note := submitted(t, c.keys, c.to)
 		p := s.Spec

@@ -73,8 +73,8 @@ func (s *Submission) Replace(
 	stderr io.Writer,
 ) (*choirv1.SubmitJobReply, error) {
 	if present.Spec == nil {
-		return nil, usererr.WithHint(fmt.Errorf("updating a job requires protocol %d, which this "+
-			"coordinator does not support", protocol.JobUpdates.Version()), "upgrade all coordinators")
+		return nil, usererr.WithHint(fmt.Errorf("updating a job requires protocol version %d, which "+
+			"this coordinator does not support", protocol.JobUpdates.Version()), "upgrade all coordinators")
 	}
 	if err := s.NegotiateUpdate(ctx, f, present.Spec, stderr); err != nil {
 		return nil, client.Explain(err)

@@ -42,8 +42,8 @@ func (p *Pushed) NegotiateZone(ctx context.Context, to Federation) error {
 }
 
 const (
-	withoutZone = "choir: the %s omits the time zone %s, so times are used as written unless a " +
-		"node's table has a zone. Reason: %s\n"
+	withoutZone = "choir: the %s omits the time zone %s. Times will not be converted, except on " +
+		"nodes whose table has its own time zone. Reason: %s\n"
 	noZones    = "time zones"
 	olderNodes = "some nodes were last seen running a version of choir that does not support %s; " +
 		"upgrade or revoke them"
@@ -75,7 +75,7 @@ func unsupportedReason(
 	case err != nil:
 		return "", err
 	case !f.In(fleet.Protocol):
-		return fmt.Sprintf("the coordinators use protocol %d; upgrade all coordinators",
+		return fmt.Sprintf("the coordinators use protocol version %d; upgrade all coordinators",
 			protocol.Of(fleet.Protocol)), nil
 	case fleet.OlderCount > 0 && named == 0:
 		return fmt.Sprintf(olderNodes, lack) + otherFix, nil
@@ -94,8 +94,8 @@ func (s *Submission) ZoneNote() string {
 	if at < 0 {
 		return ""
 	}
-	return fmt.Sprintf("column %s has no time zone. When the job's releases are used outside a "+
-		"node, they predict differently for 14:30Z and 16:30+02:00, although these are the same "+
-		"instant. To fix this, set a zone in %s, such as zone: Europe/Berlin, and submit a new job",
+	return fmt.Sprintf("column %s has no time zone. Outside a node, the model will therefore "+
+		"predict differently for 14:30Z and 16:30+02:00, although these are the same instant. To fix "+
+		"this, set a zone in %s, such as zone: Europe/Berlin, and submit a new job",
 		s.schema.Columns[at].Of, s.SchemaFile)
 }

@@ -72,8 +72,8 @@ func (s *Submission) warnAboutOlderNodes(
 	}
 	fleet, err := to.NodesBelowProtocol(ctx, s.Spec.Protocol)
 	if fleet.GetOlderCount() > 0 {
-		fmt.Fprintf(stderr, "choir: the updated job requires protocol %d, which excludes %s last seen "+
-			"running an older version; see choir cluster nodes\n", s.Spec.Protocol,
+		fmt.Fprintf(stderr, "choir: the updated job requires protocol version %d, which excludes %s "+
+			"(last seen running an older version of choir); see choir cluster nodes\n", s.Spec.Protocol,
 			format.Count(fleet.OlderCount, "node"))
 	}
 	return err

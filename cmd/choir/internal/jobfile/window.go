@@ -19,9 +19,9 @@ func (s *Submission) checkWindow() error {
 		return err
 	}
 	if !table.Keyed() {
-		return setting.Errorf("window", " requires a key in schema %s, because otherwise a row that is "+
-			"exported again would get a new privacy budget; set key: true on the id column, both in the "+
-			"job's schema and on the nodes", table.Name)
+		return setting.Errorf("window", " requires a key in schema %s. Without a key, a row that is "+
+			"imported twice would get a second privacy budget. Set key: true on the id column, both in "+
+			"the job's schema and on the nodes", table.Name)
 	}
 	return jobspec.Declare(s.Spec).CheckJudged(s.Spec, s.file.Validation != "")
 }

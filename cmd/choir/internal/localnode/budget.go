@@ -51,7 +51,7 @@ func Retire(
 // evidence of how much privacy budget those rows have already spent.
 type ClaimFlags struct {
 	FinalLedger string `help:"The old node's final ledger, from choir node retire." placeholder:"FILE" type:"path" xor:"claim"`
-	TrustLog    bool   `help:"Use if the old machine is lost: charge the spending that the audit log records for it. This misses any tasks sent by a malicious coordinator. The old node must be revoked." xor:"claim"`
+	TrustLog    bool   `help:"Take the old node's spent privacy budget from the audit log. Use this if the old machine is lost; revoke the old node first. Tasks sent by a malicious coordinator are not counted." xor:"claim"`
 	From        string `help:"With --trust-log: the node that made the backup. Needed only for backups from an older version of choir." placeholder:"NAME" identifier:""`
 }
 

@@ -54,7 +54,8 @@ func (n *Flag) RequireNodeBy(t *cli.Terminal, inputs []string) error {
 	if shops == nil || listed == nil {
 		return n.ChooseNode(t)
 	}
-	return usererr.Usage(fmt.Sprintf("cannot choose a node: no input sets %s to a value that %s lists",
+	return usererr.Usage(fmt.Sprintf("cannot choose a node: the inputs must set %s to one of the "+
+		"values listed in %s",
 		listed.Column(), shopsfile.Name), "add --node NAME; the shops are "+namesOf(shops))
 }
 

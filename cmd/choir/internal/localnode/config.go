@@ -158,8 +158,9 @@ func (f File) checkTrainer() error {
 		command = command || len(own.Command) > 0
 	}
 	if socket := os.Getenv("CHOIR_TRAINER_SOCKET"); socket != "" && command {
-		return setting.Errorf("trainer", " has a command, which could read the node's keys; move the "+
-			"command to choir-trainer@.service, and set trainer: {socket: %s}", socket)
+		return setting.Errorf("trainer", " has a command, which is not allowed here because the "+
+			"command could read the node's keys; move the command to choir-trainer@.service, and set "+
+			"trainer: {socket: %s}", socket)
 	}
 	return f.Trainer.Check()
 }

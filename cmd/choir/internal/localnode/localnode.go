@@ -75,7 +75,8 @@ func (n Flag) ReadConfig() (File, error) {
 	}
 	f, err := ReadConfig(known.Config)
 	if err != nil && known.Config != "" {
-		return f, usererr.WithHint(err, path+" refers to this file; use --config to select another one")
+		return f, usererr.WithHint(err, path+" names this file as the node's configuration; use "+
+			"--config to select another file")
 	}
 	return f, err
 }

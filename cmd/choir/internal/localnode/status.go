@@ -71,5 +71,5 @@ func notEnrolledError(ctx context.Context, file File, err error) error {
 			"node waits until its token expires")
 	}
 	return usererr.WithHint(err, "if the node was started with a token, it is still waiting for a "+
-		"coordinator; see its log for the reason. Otherwise, "+wrongNodeHint)
+		"coordinator; see the node's log for the reason. Otherwise, "+wrongNodeHint)
 }

@@ -107,11 +107,11 @@ func (r *statusError) Error() string {
 	case r.status == http.StatusUnauthorized:
 		text += "; check " + credentials
 	case r.status == http.StatusForbidden:
-		text += "; check that the server's --allowed-hosts includes this host and port, and check the " +
-			"permissions of the user set in " + credentials
+		text += "; check that: (1) the server's --allowed-hosts includes this host and port; (2) your " +
+			"MLflow user has the required permissions. The user is set in " + credentials
 	case r.status == http.StatusNotFound && r.workspace != "":
-		text += fmt.Sprintf("; check that the workspace %.80q (MLFLOW_WORKSPACE) exists on the server, "+
-			"and that MLFLOW_EXPERIMENT_ID, if set, belongs to that workspace", r.workspace)
+		text += fmt.Sprintf("; check that: (1) the workspace %.80q (MLFLOW_WORKSPACE) exists on the "+
+			"server; (2) MLFLOW_EXPERIMENT_ID, if set, belongs to that workspace", r.workspace)
 	}
 	return text
 }

@@ -42,7 +42,7 @@ func (f ArchitectureFlags) Read(warnings io.Writer) (model.Spec, error) {
 	spec, err := model.Named(f.Spec, f.Input, f.Outputs)
 	if err != nil && !IsArchitecture(f.Spec) {
 		return spec, usererr.WithHint(err,
-			"to read a file, include a dot or a slash in its path; "+usererr.Suggest(f.Spec,
+			"if you meant a file, include a dot or a slash in its path; "+usererr.Suggest(f.Spec,
 				model.Architectures()))
 	}
 	return spec, err

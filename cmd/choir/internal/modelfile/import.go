@@ -82,8 +82,8 @@ func readAtMost(path string, limit int64) ([]byte, error) {
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err == nil && info.Size() > limit {
-		return nil, fmt.Errorf("%s is larger than %d MiB; distil a student from the model's "+
-			"predictions with --teacher-outputs", path, limit>>20)
+		return nil, fmt.Errorf("%s is larger than %d MiB and cannot be imported; instead, distil a "+
+			"student from the model's predictions with --teacher-outputs", path, limit>>20)
 	}
 	return io.ReadAll(io.LimitReader(f, limit+1)) // the size of a pipe is unknown in advance
 }

@@ -24,7 +24,7 @@ import (
 // model encodes categories.
 type ParityFlags struct {
 	Answers string   `help:"The original model's predictions for the validation rows, as a CSV or .npy file or as a column of the validation file. For class probabilities, separate the columns with commas. For a recommender, give the top items and their scores. The model is rejected if choir's predictions differ." placeholder:"FILE|COLUMN"`
-	Codes   []string `help:"Category columns that the model reads as numeric values, such as store 205, rather than as positions in the schema's list of categories. Default: inferred from --answers, otherwise none." placeholder:"COLUMN"`
+	Codes   []string `help:"Category columns whose values the model reads as numbers: store 205 is passed as 205, not as its position in the schema's list of categories. Default: inferred from --answers, otherwise none." placeholder:"COLUMN"`
 }
 
 // Given reports whether any of the flags is set.
@@ -82,8 +82,8 @@ func (s Source) parityConfig(m *model.Model, rows table) (cfg parity.Config, err
 	case label.Kind != schemas.ID:
 		cfg.Predictions, err = s.referencePredictions(m.Schema, rows)
 	case s.referenceColumns() != nil:
-		err = usererr.Usage(fmt.Sprintf("--answers: there is no file %s, and a recommender's "+
-			"predictions cannot be given as columns",
+		err = usererr.Usage(fmt.Sprintf("--answers: there is no file %s; for a recommender, --answers "+
+			"must name a file, not columns",
 			s.Answers), "write each row's top items and scores to a file")
 	default:
 		cfg.Rankings, err = matrixfile.ReadItems(s.Answers, label, len(rows.rows))
@@ -105,8 +105,9 @@ func (s Source) inferCodes(
 	}
 	m, codes = parity.InferCodes(cfg, from, importer(path))
 	if codes != nil {
-		fmt.Fprintf(t.Err, "note: --answers shows that the model reads the categories of %s as numeric "+
-			"values; importing as if --codes were set\n", strings.Join(codes, " and "))
+		fmt.Fprintf(t.Err, "note: judging by the predictions in --answers, the model reads the "+
+			"categories of %s as numeric values; importing as if --codes were set\n",
+			strings.Join(codes, " and "))
 	}
 	return m, codes
 }
@@ -174,10 +175,11 @@ func (s Source) referencePredictions(schema *schemas.Schema, rows table) ([][]fl
 		m.TakeHeader(classes)
 	}
 	if len(m.Rows) != len(rows.rows) {
-		return nil, usererr.WithHint(fmt.Errorf("%s has %s, but %s were read from %s", s.Answers,
+		return nil, usererr.WithHint(fmt.Errorf("%s has %s, but %s were read from %s; expected one "+
+			"prediction per row", s.Answers,
 			format.Count(len(m.Rows), "prediction"), format.Count(len(rows.rows), "row"), s.Validation),
-			"write one line per row, in the same order; if some rows are skipped, add the predictions as "+
-				"a column of the validation file and pass that column to --answers")
+			"write one line per validation row, in the same order. If choir skips some rows, add the "+
+				"predictions as a column of the validation file instead, and pass that column to --answers")
 	}
 	if len(classes) > 1 {
 		err = m.ReorderColumns(classes)

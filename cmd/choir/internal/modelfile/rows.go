@@ -91,8 +91,8 @@ func (t table) inFileOrder(path string, schema *schemas.Schema) (sorted table, _
 	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(t.lines[a], t.lines[b]) })
 	for k, i := range order {
 		if k > 0 && t.lines[i] == sorted.lines[k-1] {
-			return sorted, usererr.WithHint(fmt.Errorf("%s:%d contains several rows, so they cannot be "+
-				"matched to their predictions",
+			return sorted, usererr.WithHint(fmt.Errorf(
+				"%s:%d contains several rows on one line, so the rows cannot be matched to their predictions",
 				path, t.lines[i]), "write one row per line, as CSV or JSON lines")
 		}
 		sorted.rows, sorted.lines = append(sorted.rows, t.rows[i]), append(sorted.lines, t.lines[i])

@@ -36,8 +36,9 @@ func warnOfScaling(w io.Writer, path string, s *schemas.Schema) {
 		}
 	}
 	if numbers != nil {
-		fmt.Fprintf(w, "warning: %s: the scaler before the trees rounds differently in ONNX, so a "+
-			"value exactly at a split threshold may take the other branch; trees do not need a scaler\n",
+		fmt.Fprintf(w, "warning: %s: the scaler before the trees rounds differently in ONNX. A value "+
+			"exactly at a split threshold may therefore take the other branch. To avoid this, train "+
+			"the model without the scaler; trees do not need it\n",
 			parity.FormatColumns(numbers))
 	}
 }
@@ -46,18 +47,20 @@ func warnOfScaling(w io.Writer, path string, s *schemas.Schema) {
 // model, whose file does not store class names. A parity check without class names cannot detect
 // the mismatch.
 func (s Source) warnOfClassOrder(w io.Writer, label *schemas.Column) {
-	const unnamed = "warning: the model file has no class names, and scikit-learn sorts classes; "
+	const unnamed = "warning: the model file has no class names, so choir cannot check the class " +
+		"order (scikit-learn sorts classes); "
 	byNumber := func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) }
 	digits := strings.Trim(strings.Join(label.Categories, ""), "0123456789") == ""
 	switch {
 	case label.Kind == schemas.Boolean && s.Positive != "" && s.Positive != "0" && s.Positive != "1":
-		fmt.Fprintf(w, unnamed+"--positive selects the model's first class only if its value is a word "+
-			"such as 0, no or false. If %.40q is the first class, declare label %s as a category\n",
+		fmt.Fprintf(w, unnamed+"choir treats the model's second class as true, unless --positive is a "+
+			"word such as 0, no or false. If %.40q is the model's first class, declare label %s as a "+
+			"category\n",
 			s.Positive, label.Name)
 	case digits && slices.IsSortedFunc(label.Categories, byNumber):
 	case !slices.IsSorted(label.Categories):
-		fmt.Fprintf(w, unnamed+"the classes of label %s are not sorted. List them in the order of the "+
-			"classes_ attribute of the model or its label encoder\n", label.Name)
+		fmt.Fprintf(w, unnamed+"the classes of label %s are not sorted in the schema. List them in the "+
+			"same order as in the classes_ attribute of the model or its label encoder\n", label.Name)
 	}
 }
 

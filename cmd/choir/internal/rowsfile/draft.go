@@ -114,7 +114,8 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 	w.line("unit: ", s.Unit, "what one row represents, such as a visit")
 	w.line("label: ", s.Label, otherLabels(d.Labels))
 	if s.Grow {
-		w.line("grow: ", true, "accept new categories and wider ranges on import; they stay on the node")
+		w.line("grow: ", true, "accept new categories and wider ranges on import; the new values stay "+
+			"on the node")
 	}
 	if len(d.Ignored) > 0 {
 		w.line("ignore:", nil, "")
@@ -145,8 +146,8 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 // suggestIdentity writes comments that explain how to declare a key column and an owner column.
 func (w *draftWriter) suggestIdentity(d *infer.Draft) {
 	if d.Key != nil {
-		w.line("", nil, "with a key, overlapping exports do not create duplicate rows; "+
-			"use one if "+w.flow(d.Key)+
+		w.line("", nil, "with a key, overlapping exports do not create duplicate rows; declare "+
+			"a key if "+w.flow(d.Key)+
 			" is unique for each row and stays the same in all exports:")
 	}
 	for _, name := range d.Key {
@@ -157,8 +158,8 @@ func (w *draftWriter) suggestIdentity(d *infer.Draft) {
 		}
 	}
 	if d.Owner != "" {
-		w.line("", nil, "to show or erase a customer's rows, remove this column from ignore and "+
-			"uncomment the next line:")
+		w.line("", nil, "to be able to show or erase a customer's rows, uncomment the next line and "+
+			"remove its column from ignore:")
 		w.line("  # - ", schemas.Column{Name: d.Owner, Owner: true}, "")
 	}
 }

@@ -194,10 +194,10 @@ func DraftFolder(path, label string) ([]byte, error) {
 	w.line("unit: ", "image", "")
 	w.line("image: ", []int{224, 224, 3}, "height, width, channels; all images are resized to this")
 	w.line("label: ", label, "")
-	w.line("grow: ", true, "accept new classes on import; they stay on the node")
+	w.line("grow: ", true, "accept new classes on import; the new class names stay on the node")
 	w.line("columns:", nil, "")
-	w.line("  - ", class, "the subdirectories, in the order that torchvision's ImageFolder uses")
+	w.line("  - ", class, "one class per subdirectory, in the same order as torchvision's ImageFolder")
 	w.line("  # - ", schemas.Column{Name: "file", Key: true},
-		"with this key, later imports add only new files")
+		"uncomment this key column so that later imports add only new files")
 	return w.text.Bytes(), w.err
 }

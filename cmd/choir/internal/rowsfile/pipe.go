@@ -96,7 +96,7 @@ func (e *streamEnds) check() error {
 		return nil
 	}
 	return newCutPipeError("standard input ends in the middle of a line",
-		" If not, make sure that its output ends with a line break")
+		" If it succeeded, make sure that its output ends with a line break")
 }
 
 // CutPipeError reports that the input from a pipe was truncated. The wrapped error has a hint that

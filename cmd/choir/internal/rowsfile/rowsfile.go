@@ -23,12 +23,12 @@ import (
 // Flags are the format options of a data file. Configuration files use the same names as keys.
 type Flags struct {
 	Separator    string `help:"CSV field separator: a character, or tab. Default: detected from the header." placeholder:"CHAR"`
-	Numbers      string `help:"Number format, given as the way the file writes 1249.5: 1249.5, 1249,5, 1,249.5 or 1.249,5. Required if the file is ambiguous." placeholder:"EXAMPLE"`
+	Numbers      string `help:"Number format of the file. Pass one of these examples: 1249.5 or 1249,5 or 1,249.5 or 1.249,5. Required if the file is ambiguous." placeholder:"EXAMPLE"`
 	DecimalComma bool   `help:"The same as --numbers 1249,5."`
 	Dates        string `help:"Order of day and month in dates such as 03/04/2026: day-first or month-first. Required unless a date near the start of the file is unambiguous." placeholder:"ORDER"`
 	Zone         string `help:"Time zone for dates that have none, such as Asia/Shanghai or +08:00. Default: the zone of the table or schema, otherwise UTC." placeholder:"ZONE"`
 	Missing      string `help:"Words that mean a missing value, such as NA,NULL,-. An empty field is always a missing value." placeholder:"WORDS"`
-	Positive     string `help:"The value of a boolean label that means true, such as ja if the values are ja and nein, or 2 if they are 1 and 2." placeholder:"WORD"`
+	Positive     string `help:"The label value that means true, for a boolean label. For example, pass ja for the values ja and nein, or 2 for the values 1 and 2." placeholder:"WORD"`
 	Encoding     string `help:"Text encoding: utf-8, utf-16, windows-1252 or gbk. Default: detected." placeholder:"NAME"`
 	Sheet        string `help:"The sheet to read from an .xlsx file. Required if several sheets contain data." placeholder:"NAME"`
 	SkipBad      int    `help:"Skip up to N bad rows. If there are more, the command fails." placeholder:"N"`
@@ -81,8 +81,8 @@ var hints = []struct {
 }{
 	{validate.ErrRejected, "correct the file or, if it is already correct, accept it with --as-is"},
 	{validate.ErrTotals,
-		"use --skip-bad 1 to skip a row of totals; if the row is not a total, omit --skip-bad, and " +
-			"use --as-is"},
+		"use --skip-bad 1 to skip a row of totals; if the row is ordinary data, use --as-is instead of " +
+			"--skip-bad"},
 	{validate.ErrThousands,
 		"if the point or comma separates thousands, use --numbers 1,249.5 or --numbers 1.249,5; " +
 			"otherwise use --numbers 1249.5 or --numbers 1249,5"},
@@ -90,11 +90,12 @@ var hints = []struct {
 	{schemas.ErrDates, "use --dates day-first or --dates month-first"},
 	{validate.ErrMissingWord,
 		"list the words that mean a missing value, such as --missing NA,NULL"},
-	{validate.ErrLabelWords, "if a value means that the outcome is not known yet, declare it as " +
-		"missing, such as --missing open; otherwise specify the value that means true, such as " +
-		"--positive ja"},
-	{validate.ErrEncoding, "save the file as UTF-8 (in a spreadsheet, choose CSV UTF-8 or .xlsx; or " +
-		"convert it with iconv), or use --encoding NAME if the error names an encoding"},
+	{validate.ErrLabelWords, "specify the label value that means true, such as --positive ja. If a " +
+		"value means that the outcome is not known yet, declare that value as missing instead, such as " +
+		"--missing open"},
+	{validate.ErrEncoding, "save the file as UTF-8: in a spreadsheet, choose CSV UTF-8 or .xlsx, or " +
+		"convert the file with iconv. If the error names an encoding, you can use --encoding " +
+		"NAME instead"},
 	{infer.ErrLabel, "choose the column to predict with --label COLUMN"},
 	{validate.ErrOtherFile,
 		"choir reads CSV, JSON lines, Parquet, .xlsx and labelled texts, with or without gzip"},
@@ -103,9 +104,9 @@ var hints = []struct {
 }
 
 // GrowthHint is the hint for an id that is not in the schema.
-const GrowthHint = "if the id is new, extend the schema: add the id to the column's categories, " +
-	"or raise the column's max. Also raise the max of any history column that is built from it. " +
-	"Then apply the schema on the node with choir data schema FILE; the node keeps its rows"
+const GrowthHint = "if the id is new, extend the schema: (1) add the id to the column's " +
+	"categories, or raise the column's max; (2) raise the max of any history column built from this " +
+	"column; (3) run choir data schema FILE on the node. The node keeps its rows"
 
 const strictHint = "set grow: true in the schema to accept new values, extra or missing columns, " +
 	"and days or rows without an outcome"

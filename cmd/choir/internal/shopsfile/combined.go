@@ -86,11 +86,11 @@ func (f File) checkFilters() error {
 		switch {
 		case s.Rows == nil:
 		case s.Rows.Column == "" || len(s.Rows.Values) == 0:
-			return fmt.Errorf("shop %s: rows needs a column and values, as in rows: {column: shop, "+
-				"values: [%[1]s]}", s.Name)
+			return fmt.Errorf("shop %s: the \"rows\" setting needs a column and values, as in rows: "+
+				"{column: shop, values: [%[1]s]}", s.Name)
 		case s.Rows.Column != column:
-			return fmt.Errorf("shop %s: rows uses the column %q, but an earlier shop uses %q; all shops "+
-				"must use the same column", s.Name, s.Rows.Column, column)
+			return fmt.Errorf("shop %s: the \"rows\" setting uses the column %q, but an earlier shop uses "+
+				"%q; all shops must use the same column", s.Name, s.Rows.Column, column)
 		}
 	}
 	_, err := f.shopsByValue()

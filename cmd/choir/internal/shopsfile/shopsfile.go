@@ -87,11 +87,11 @@ func (s Shop) check() error {
 // Encode returns the text of a shops.yaml for the directory dir. Relative paths in shops must be
 // relative to the working directory.
 func Encode(dir string, shops []Shop) ([]byte, error) {
-	text := bytes.NewBufferString("# choir up runs a node for each shop and imports its file. The " +
-		"key read holds the file's format options.\n")
+	text := bytes.NewBufferString("# choir up runs a node for each shop and imports its file. " +
+		"\"read\" holds the file's format options.\n")
 	if (File{Shops: shops}).Column() != "" {
-		text.WriteString("# The key rows selects a shop's rows, also in later imports. To skip the " +
-			"rows with a value, add: ignore: [VALUE]\n")
+		text.WriteString("# \"rows\" selects a shop's rows, also in later imports. To skip all rows " +
+			"that have a certain value, add: ignore: [VALUE]\n")
 	}
 	text.WriteString("shops:\n")
 	for _, s := range shops {

@@ -209,7 +209,8 @@ func noteOtherRows(t *cli.Terminal, filter *readers.Filter, counts map[string]in
 		}
 	}
 	if others > 0 {
-		fmt.Fprintf(t.Err, "note: because of --node, skipped %s with another value in column %s\n",
+		fmt.Fprintf(t.Err, "note: --node selects one shop, so choir skipped %s with another value in "+
+			"column %s\n",
 			format.Count(others, "row"),
 			filter.Column)
 	}

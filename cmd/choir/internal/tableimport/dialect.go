@@ -64,8 +64,8 @@ func SetZone(
 		return nil, err
 	}
 	if old.Zone() != zone {
-		fmt.Fprintf(w, "note: the time zone of table %s was %s; hours and days of new rows, requests "+
-			"and feedback are now computed in %s, and stored rows are unchanged\n",
+		fmt.Fprintf(w, "note: the time zone of table %s was %s; hours and days are now computed in %s "+
+			"for new rows, requests and feedback. Stored rows are unchanged\n",
 			old.Name, cmp.Or(old.Zone(), "not set"), zone)
 	}
 	return h.Schema(ctx)

@@ -39,7 +39,7 @@ type Command struct {
 	rowsfile.Flags
 	rowsfile.BadRowsFlag
 
-	AllowOverlap bool `help:"Import a file that repeats earlier rows into a table without a key, even if the node has a privacy policy."`
+	AllowOverlap bool `help:"For a table without a key: import the file even if it repeats earlier rows. A node with a privacy policy otherwise rejects such a file."`
 	DryRun       bool `help:"Show what the import would do, or why it would be rejected, without changing anything."`
 
 	RefuseOverlap bool `kong:"-"` // reject overlapping files even without a privacy policy
@@ -264,8 +264,9 @@ func (c *Command) load(
 	}
 	rowsfile.PrintSkipped(t, got.Skipped)
 	if got.Skipped.NoOutcome > 0 && !schema.Keyed() {
-		fmt.Fprintln(t.Err, "note: a later export that fills in the missing outcomes will also repeat "+
-			"the other rows; to deduplicate them, set key: true on the column that identifies a row")
+		fmt.Fprintln(t.Err, "note: rows without an outcome were skipped. If you import them later from "+
+			"a new export, the other rows will be duplicated; to prevent this, set key: true on the "+
+			"column that identifies a row")
 	}
 	if got.Overlap != "" {
 		fmt.Fprintln(t.Err, "warning:", got.Overlap)

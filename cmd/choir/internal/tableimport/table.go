@@ -108,8 +108,8 @@ func (f TableFlag) setSchema(
 	return h.WithTable(name), nil
 }
 
-const ignoreHint = "to remove the column, delete all imports, set the schema, and import the " +
-	"files again"
+const ignoreHint = "to remove the column: (1) delete all imports; (2) set the schema; (3) import " +
+	"the files again"
 
 // ignoredButStored returns the columns that schema ignores but that the table would still read,
 // because its existing rows contain them.

@@ -86,8 +86,9 @@ func (f Folder) CheckOriginal() error {
 	if address := f.runsElsewhere(); address != "" {
 		return usererr.WithHint(fmt.Errorf("%s is a copy: its coordinator is running from another "+
 			"directory, at %s",
-			here, address), "work in that directory, or stop choir up there to use this copy instead. To "+
-			"send a command to that coordinator from here, add --context "+cli.ShellQuote(f.Context()))
+			here, address), "work in the original directory. To use this copy instead, stop choir up in "+
+			"the original. To send a command to the running coordinator from here, add "+
+			"--context "+cli.ShellQuote(f.Context()))
 	}
 	return nil
 }

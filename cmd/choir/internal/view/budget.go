@@ -17,8 +17,8 @@ func PrintBudget(w io.Writer, s *node.Spent) {
 		return
 	}
 	if s.Epsilon > 0 {
-		fmt.Fprintf(w, "privacy budget: the rows keep their earlier spending of epsilon %.2f at "+
-			"delta %v\n",
+		fmt.Fprintf(w, "privacy budget: the rows have already spent epsilon %.2f at delta %v, which "+
+			"still counts\n",
 			s.Epsilon, s.Delta)
 	}
 	PrintLedgerState(w, s.Standing)
@@ -47,8 +47,8 @@ func PrintLedgerState(w io.Writer, s *node.Standing) {
 				"%s was lost\n", h.From)
 		} else {
 			fmt.Fprintf(w, "the privacy budget of rows up to %s is treated as exhausted, because %s may "+
-				"have spent more than its backup shows; private jobs can use only later rows, by setting a "+
-				"window\n", h.LastDay,
+				"have spent more than its backup shows. A private job can use only later rows, and must set "+
+				"a window to do so\n", h.LastDay,
 				cmp.Or(h.From, "the old node"))
 		}
 		if h.Refused != "" {
@@ -61,12 +61,12 @@ func PrintLedgerState(w io.Writer, s *node.Standing) {
 func holdHint(h node.Hold) string {
 	switch {
 	case h.Claim != "":
-		return "this restriction ends when the coordinators confirm the succession; the node retries " +
-			"every minute while it runs"
+		return "this restriction ends when the coordinators confirm the succession (choir node " +
+			"succeed); while the node runs, it requests the confirmation every minute"
 	case h.From == "":
-		return "fix: run choir node succeed --trust-log --from NAME, where NAME is the node that made " +
-			"the backup; or run choir node retire on that node, then choir node succeed --final-ledger " +
-			"FILE here"
+		return "fix: find the node that made the backup (NAME), and do one of these: (1) run choir " +
+			"node succeed --trust-log --from NAME here; (2) run choir node retire on NAME, then choir " +
+			"node succeed --final-ledger FILE here"
 	case h.Own && h.Lost:
 		return "fix: run choir node succeed --trust-log"
 	case h.Own:

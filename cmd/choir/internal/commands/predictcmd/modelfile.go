@@ -88,11 +88,11 @@ func loadRelease[R any](c *Command, load func(file []byte) (*R, error)) (*R, err
 		return nil, usererr.WithHint(fmt.Errorf("%s has no schema, so the model's input columns "+
 			"are unknown",
 			path),
-			"choir train includes the schema when it trains on rows that have one")
+			"to get a model file that contains a schema, run choir train on data that has a schema")
 	}
 	if err = fmt.Errorf("%s: %w", path, err); errors.Is(err, model.ErrExternal) {
-		return nil, usererr.WithHint(err, "only its external trainer can run this model; request the "+
-			"prediction from a node that has the trainer")
+		return nil, usererr.WithHint(err, "this model can be run only by its external trainer; request "+
+			"the prediction from a node that has the trainer")
 	}
 	return nil, err
 }

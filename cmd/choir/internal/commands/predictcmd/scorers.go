@@ -59,8 +59,8 @@ func (c *Command) fileScorer() (*scorer, error) {
 	}
 	s := &scorer{Model: scoring.Describe(m),
 		source: fmt.Sprintf("model %s, %s, from %s", m.Name, m.Variant, c.Name),
-		unknownOwnerNote: "a model file contains no customer histories; supply them in a column, or " +
-			"predict on a node"}
+		unknownOwnerNote: "a model file contains no customer histories; add the histories as a column " +
+			"of the data file, or predict on a node"}
 	emptyHistory, q := schemas.NewHoldings(m.Schema, nil), c.scoringOptions()
 	quiet := &cli.Terminal{Err: io.Discard} // the batcher already shows progress
 	s.score = func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error) {
@@ -85,7 +85,7 @@ func (c *Command) fileScorer() (*scorer, error) {
 // rows are scored by the same model. If the node has no personal model at that time, the federated
 // model scores the whole file.
 func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, error) {
-	s := &scorer{unknownOwnerNote: "the node has no rows for these customers that the model can use"}
+	s := &scorer{unknownOwnerNote: "the node stores no usable rows for these customers"}
 	var path string
 	err := c.withRetry(ctx, t, func(node *predictionClient) error {
 		path = c.modelPath(ctx, node) + "/scores"

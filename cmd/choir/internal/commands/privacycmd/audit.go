@@ -54,8 +54,8 @@ func (c *auditCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		"accountant:    epsilon at most %.2f\nwith noise:    %s\nwithout noise: %s",
 		on.Spent.Epsilon, found(on), found(off))
 	if off.Bound <= on.Spent.Epsilon {
-		fmt.Fprintln(t.Err, "the attack is too weak to test this epsilon: use more canaries, or a "+
-			"smaller epsilon")
+		fmt.Fprintln(t.Err, "the attack is too weak to test this epsilon: use more canaries "+
+			"(--canaries), or a smaller --epsilon")
 	}
 	if on.Bound > on.Spent.Epsilon {
 		return errors.New("the attack's lower bound on epsilon exceeds the accountant's upper bound")

@@ -32,7 +32,7 @@ type eraseCommand struct {
 	OwnerFile string        `xor:"id" required:"" help:"File that contains the customer's id; - reads standard input." placeholder:"FILE"`
 	Nodes     []string      `help:"The nodes on which this id identifies the customer." placeholder:"NAME" identifier:""`
 	AllNodes  bool          `help:"Send the order to all current nodes. Use this only if the id identifies the same customer on each."`
-	Again     uint64        `help:"Repeat the order with this number, for the same customer, on the nodes that have not completed it. Their confirmations also close the original order." placeholder:"ORDER"`
+	Again     uint64        `help:"Number of an earlier order to repeat for the same customer. The new order goes to the nodes that have not completed the earlier one, and their confirmations close both orders." placeholder:"ORDER"`
 	Reason    string        `help:"A note for the audit log, such as a ticket number. Do not name any person." placeholder:"TEXT"`
 	Wait      time.Duration `help:"Wait this long for the nodes' signed confirmations, and list them." placeholder:"DURATION"`
 	DryRun    bool          `help:"Show which nodes would get the order and what it could reveal, without issuing it."`
@@ -63,8 +63,8 @@ Example: choir privacy erase --owner-file id.txt --nodes n1,n2 --reason ticket-8
 // Run orders an erasure.
 func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Again > 0 && c.AllNodes {
-		return usererr.Usage("--again cannot be used with --all-nodes: it applies only to the nodes "+
-			"that have not completed the original order",
+		return usererr.Usage("--again cannot be used with --all-nodes: a repeated order applies only "+
+			"to the nodes that have not completed the original order",
 			"omit --all-nodes")
 	}
 	if c.Again == 0 && c.AllNodes == (len(c.Nodes) > 0) {
@@ -121,12 +121,12 @@ func warnAboutExactWeights(ctx context.Context, t *cli.Terminal, f *client.Feder
 	if len(plain) > 0 {
 		fmt.Fprintf(t.Err, "warning: the audit log records each node's weight in %s without "+
 			"differential privacy: %s\nafter this order, the next round of such a job can reveal to every "+
-			"reader of the log which node had the customer, and how many rows\n",
+			"reader of the log which node had the customer, and how many rows were erased\n",
 			format.Count(len(plain), "job"),
 			oversight.JoinFirst(plain, view.MaxNamedNodes))
 	}
-	fmt.Fprintln(t.Err, "in jobs without differential privacy, including deleted jobs, comparing "+
-		"the sums and weights from before and after the erasure reveals the erased rows")
+	fmt.Fprintln(t.Err, "in jobs without differential privacy, including deleted jobs, the erased "+
+		"rows can be inferred by comparing the sums and weights from before and after the erasure")
 	return nil
 }
 
@@ -205,7 +205,8 @@ func (c *eraseCommand) repeatedOrder(ctx context.Context, f *client.Federation) 
 			}
 		}
 		if len(c.Nodes) == 0 {
-			return 0, usererr.WithHint(fmt.Errorf("order %d is not outstanding on any current node",
+			return 0, usererr.WithHint(fmt.Errorf("order %d is not outstanding on any current node, so "+
+				"there is nothing to repeat",
 				c.Again), hint)
 		}
 		return cmp.Or(o.Repeats, o.Number), nil

@@ -78,7 +78,8 @@ func (c *eraseCommand) checkConfirmations(t *cli.Terminal, o oversight.Order) er
 	older := ""
 	if len(o.Unchecked) > 0 {
 		object["unchecked"] = o.Unchecked
-		older = "\ndone by the older rules: " + oversight.JoinFirst(o.Unchecked, view.MaxNamedNodes)
+		older = "\ndone by the older rules (which check only that every table has an owner " +
+			"column): " + oversight.JoinFirst(o.Unchecked, view.MaxNamedNodes)
 	}
 	err := c.PrintResult(t, t.Out, object, "order %d: %d of %s signed \"done\": %s\noutstanding: %s%s",
 		o.Number, len(done), format.Count(len(o.Nodes), "node"),

@@ -117,9 +117,9 @@ func (c *planCommand) experimentOfJob(
 		if x.Local.Optimiser == (model.Optimiser{}) {
 			x.Local.LearningRate = named.Local.LearningRate
 		}
-		fmt.Fprintf(stderr, "choir: note: %s\nchoir: note: a single row is used in at most %d rounds, "+
-			"so that many are simulated, with all the data as one window; the noise shown applies to "+
-			"each run\n",
+		fmt.Fprintf(stderr, "choir: note: %s\nchoir: note: the job uses each row in at most %d rounds, "+
+			"so the simulation runs that number of rounds. It treats all the data as one window. The "+
+			"noise shown applies to each run\n",
 			file.WindowNote(), x.Rounds)
 	}
 	x.Cohort.Nodes = int(file.Spec.Goal)

@@ -35,9 +35,9 @@ var declineHints = []struct {
 	hint string
 }{
 	{reasons.QueriesOff, "only a node's owner can allow queries, in the node's node.yaml"},
-	{reasons.ReportsOff, "a node with report: false declines all queries"},
+	{reasons.ReportsOff, "a node declines all queries if its configuration has report: false"},
 	{reasons.RowsProtected,
-		"a node whose rows are protected by secure aggregation or differential privacy declines all " +
+		"if a node protects its rows with secure aggregation or differential privacy, it declines all " +
 			"queries, regardless of its settings"},
 	{reasons.NoTable, "the name in --schema must match the name of the nodes' table"},
 	{reasons.UnsuitableColumn, "set --schema to the schema that the nodes used for their import"},

@@ -21,7 +21,7 @@ const suppressionNote = "totals may be incomplete: each node suppresses groups w
 	"10 customers, or fewer than 10 rows if its table has no owner column"
 
 func (c *Command) print(t *cli.Terminal, r *result) (err error) {
-	hint := "query fewer groups to get finer bins"
+	hint := "for more precise quantiles, query fewer groups"
 	if r.plan.Refined(r.Answer) != nil {
 		hint = "run choir query --resume " + r.Name + " --finer to repeat the query with finer bins"
 	}
@@ -71,7 +71,8 @@ func (r *result) notes(hint string) []string {
 				}
 				if len(m.Withheld) > 0 {
 					add("some quantiles of %s are withheld, because they would be within 5 values of a group's "+
-						"minimum or maximum; quartiles need 20 values, and p99 needs 500", m.Column)
+						"minimum or maximum; a group needs at least 20 values for quartiles, and 500 for p99",
+						m.Column)
 				}
 				if len(m.Coarse) > 0 {
 					add("some quantiles of %s are omitted, because their rank error may exceed 1 %%; %s",

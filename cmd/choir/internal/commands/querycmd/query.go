@@ -93,8 +93,8 @@ func refineQuantiles(
 		if finer == nil {
 			break
 		}
-		fmt.Fprintln(stderr, "choir: many values are close to a quantile; repeating the query with "+
-			"finer bins")
+		fmt.Fprintln(stderr, "choir: a quantile is imprecise because many values are close to it; "+
+			"repeating the query with finer bins")
 		r.spec.Query = finer.Encode()
 		next, err := submitQuery(ctx, f, r.spec, stderr)
 		if err != nil && ctx.Err() != nil {

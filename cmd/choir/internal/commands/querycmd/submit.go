@@ -126,7 +126,7 @@ func (w *watcher) hasEnded(s *choirv1.JobStatus) bool {
 	case reasonpb.Of(s).Is(reasons.AwaitsApproval):
 		why = reasonpb.Of(s).String()
 		if w.mayRefine {
-			why += "; quantiles may need further queries with finer bins, each with its own approval"
+			why += "; precise quantiles may need follow-up queries, and each of those needs its own approval"
 		}
 	}
 	if why != "" && why != w.lastMessage {

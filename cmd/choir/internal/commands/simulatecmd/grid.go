@@ -18,7 +18,7 @@ type gridFlags struct {
 	Experiments []string `arg:"" name:"experiment" help:"Built-in experiments (see choir simulate list; * is a wildcard) or YAML files." placeholder:"NAME|FILE"`
 	Set         []string `help:"Override a setting in every run, as in choir simulate run." placeholder:"PATH=VALUE" sep:"none"`
 	Grid        []string `help:"Try each of these values, in combination with the values of every other --grid." placeholder:"PATH=V1,V2,…" sep:"none"`
-	List        []string `help:"Try one combination of settings. Repeat it for more; each is run with the whole --grid." placeholder:"PATH=V,PATH=V" sep:"none"`
+	List        []string `help:"Try one combination of settings. Repeat the flag for more combinations. Each combination is run with all values of --grid." placeholder:"PATH=V,PATH=V" sep:"none"`
 	Seeds       string   `help:"Seeds for each combination, such as 0-2 or 0,7,9. Default: the experiment's seeds." placeholder:"LIST"`
 }
 

@@ -26,9 +26,9 @@ type replayCommand struct {
 	File     string `arg:"" help:"Data file: CSV, JSON lines, Parquet or .xlsx, optionally gzipped; or a directory of Parquet files." type:"path"`
 	Label    string `help:"The column to predict. Default: inferred from the file." placeholder:"COLUMN"`
 	Time     string `help:"The column that orders the rows in time: dates, or numbers such as years. Default: the schema's time column." placeholder:"COLUMN"`
-	Every    string `help:"Length of a period, such as 1d, 7d, month or year, or a number if the time column is numeric. Default: 1d, or 1 for a numeric column; longer if that would give more than 400 periods." placeholder:"LENGTH"`
+	Every    string `help:"Length of a period, such as 1d, 7d, month or year, or a number if the time column is numeric. Default: 1d, or 1 for a numeric column. The default is increased if it would give more than 400 periods." placeholder:"LENGTH"`
 	From     string `help:"The first period to evaluate, such as 2026-03-01 or 1996. Default: the period after the first fifth of the rows." placeholder:"WHEN"`
-	Feedback bool   `help:"Add evaluated rows to the nodes as feedback on their predictions, instead of importing them."`
+	Feedback bool   `help:"After a period is evaluated, send its outcomes to the nodes as feedback on their predictions, instead of importing its rows."`
 	Nodes    *int   `help:"Number of nodes. Default: 4, or one for each value of --nodes-by." placeholder:"N"`
 	NodesBy  string `help:"The column that assigns each row to a node, such as the shop. Default: rows are assigned at random." placeholder:"COLUMN"`
 	Model    string `help:"Model to train with default settings: network, trees, or counts (for recommenders). Default: network." enum:"network,trees,counts," default:""`

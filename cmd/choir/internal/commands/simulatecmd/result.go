@@ -107,9 +107,9 @@ func printNotes(w io.Writer, r *simulate.Result) {
 		fmt.Fprintln(w, "\n"+note)
 	}
 	if p := r.Personal; p != nil {
-		fmt.Fprintf(w, "\naccuracy on the held-out examples of %s: %s (standard deviation %s, worst "+
-			"node %s) with the federated model, %s (standard deviation %s, worst node %s) with personal "+
-			"models\n",
+		fmt.Fprintf(w, "\naccuracy on the held-out examples of %s: %s with the federated model "+
+			"(standard deviation %s, worst node %s); %s with personal models (standard deviation %s, "+
+			"worst node %s)\n",
 			format.Count(p.Nodes, "node"), format.Metric(p.Global.Mean),
 			format.Metric(p.Global.Deviation), format.Metric(p.Global.Worst), format.Metric(p.Own.Mean),
 			format.Metric(p.Own.Deviation), format.Metric(p.Own.Worst))
@@ -139,8 +139,8 @@ func printNotes(w io.Writer, r *simulate.Result) {
 		fmt.Fprintln(w, "\nthe model is no better than recommending the most popular items: try more "+
 			"rows, more rounds, or another kind of recommender")
 	} else if r.Chance && r.Privacy != nil {
-		fmt.Fprintln(w, "\nthe model is no better than guessing: if it learns without differential "+
-			"privacy, the noise is too high for this number of rows")
+		fmt.Fprintln(w, "\nthe model is no better than guessing: try it without differential privacy; "+
+			"if the model then learns, the noise is too high for this number of rows")
 	} else if r.Chance {
 		fmt.Fprintln(w, "\nthe model is no better than guessing: try another local.learning_rate, an "+
 			"optimiser such as adam, or more rounds")

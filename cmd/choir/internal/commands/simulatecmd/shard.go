@@ -94,13 +94,13 @@ func slurmShard(getenv func(string) string) (shardChoice, error) {
 			"use --shard I/N")
 	case getenv(variable+"MAX") != "" && (n["MAX"]-n["MIN"])/step+1 != count:
 		return shardChoice{}, usererr.Usage(
-			fmt.Sprintf("the Slurm array has gaps: %sMIN is %d, _MAX is %d and _STEP is %d, which implies "+
-				"%d tasks, but _COUNT is %d", variable, n["MIN"], n["MAX"], step,
+			fmt.Sprintf("the Slurm array has gaps: its range (%sMIN is %d, _MAX is %d and _STEP is %d) "+
+				"implies %d tasks, but _COUNT is %d", variable, n["MIN"], n["MAX"], step,
 				(n["MAX"]-n["MIN"])/step+1, count), hint)
 	case offset < 0 || offset%step != 0 || offset/step >= count:
 		return shardChoice{}, usererr.Usage(
-			fmt.Sprintf("%sID is %d, which is not in an array with _MIN %d, _STEP %d and "+
-				"_COUNT %d", variable, n["ID"], n["MIN"], step, count), hint)
+			fmt.Sprintf("%sID is %d, which is not a valid task ID for a Slurm array that starts at %d, "+
+				"with step %d and %d tasks", variable, n["ID"], n["MIN"], step, count), hint)
 	}
 	return parseShard(fmt.Sprintf("%d/%d", offset/step, count),
 		variable+"ID of "+variable+"COUNT")

@@ -63,13 +63,14 @@ func TestShardsOfSchedulers(t *testing.T) {
 		{"SLURM_ARRAY_TASK_ID=14 SLURM_ARRAY_TASK_COUNT=3 SLURM_ARRAY_TASK_MIN=0 SLURM_ARRAY_TASK_MAX=14 SLURM_ARRAY_TASK_STEP=7", "2/3"},
 		{"SLURM_ARRAY_TASK_ID=7 SLURM_ARRAY_TASK_COUNT=3 SLURM_ARRAY_TASK_MIN=0 SLURM_ARRAY_TASK_MAX=15 SLURM_ARRAY_TASK_STEP=7", "1/3"},
 		{"SLURM_ARRAY_TASK_ID=0 SLURM_ARRAY_TASK_COUNT=3 SLURM_ARRAY_TASK_MIN=0 SLURM_ARRAY_TASK_MAX=3 SLURM_ARRAY_TASK_STEP=1",
-			"the Slurm array has gaps: SLURM_ARRAY_TASK_MIN is 0, _MAX is 3 and _STEP is 1, " +
-				"which implies 4 tasks, but _COUNT is 3"},
+			"the Slurm array has gaps: its range (SLURM_ARRAY_TASK_MIN is 0, _MAX is 3 and _STEP is 1) " +
+				"implies 4 tasks, but _COUNT is 3"},
 		{"SLURM_ARRAY_TASK_ID=3 SLURM_ARRAY_TASK_COUNT=3 SLURM_ARRAY_TASK_MIN=0 SLURM_ARRAY_TASK_STEP=1",
-			"SLURM_ARRAY_TASK_ID is 3, which is not in an array with _MIN 0, _STEP 1 and _COUNT 3"},
-		{"SLURM_ARRAY_TASK_ID=5 SLURM_ARRAY_TASK_COUNT=4 SLURM_ARRAY_TASK_MIN=0 SLURM_ARRAY_TASK_MAX=6 SLURM_ARRAY_TASK_STEP=2", "SLURM_ARRAY_TASK_ID is 5, which is not in an array"},
+			"SLURM_ARRAY_TASK_ID is 3, which is not a valid task ID for a Slurm array that starts at " +
+				"0, with step 1 and 3 tasks"},
+		{"SLURM_ARRAY_TASK_ID=5 SLURM_ARRAY_TASK_COUNT=4 SLURM_ARRAY_TASK_MIN=0 SLURM_ARRAY_TASK_MAX=6 SLURM_ARRAY_TASK_STEP=2", "SLURM_ARRAY_TASK_ID is 5, which is not a valid task ID"},
 		{"SLURM_ARRAY_TASK_ID=1 SLURM_ARRAY_TASK_COUNT=4 SLURM_ARRAY_TASK_MIN=2",
-			"SLURM_ARRAY_TASK_ID is 1, which is not in an array"},
+			"SLURM_ARRAY_TASK_ID is 1, which is not a valid task ID"},
 	} {
 		env := map[string]string{}
 		for _, pair := range strings.Fields(c.env) {

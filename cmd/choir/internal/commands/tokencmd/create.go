@@ -52,8 +52,8 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return usererr.Usage(text, "")
 	}
 	if c.Uses < 1 || c.Uses > 100_000 || c.Uses > 1 && c.Role != "node" {
-		return usererr.Usage(fmt.Sprintf("--uses is %d for a %s; expected 1 to 100000 for nodes, or 1 "+
-			"for a coordinator", c.Uses, c.Role), "")
+		return usererr.Usage(fmt.Sprintf("--uses is %d for a %s token; expected 1 to 100000 for nodes, "+
+			"or 1 for a coordinator", c.Uses, c.Role), "")
 	}
 	for key, value := range c.Label {
 		if key == "" || value == "" {
@@ -83,8 +83,8 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if c.Uses > 1 && reply.Uses != c.Uses {
 		return usererr.WithHint(errors.New("the coordinator runs an older version, which does not "+
-			"support --uses"), "upgrade the coordinators; the token that was created is not shown and "+
-			"will expire unused")
+			"support --uses"), "upgrade the coordinators and try again. A token was created, but choir "+
+			"does not print it, so it will expire unused")
 	}
 	tokens := reply.Tokens
 	if len(tokens) == 0 {

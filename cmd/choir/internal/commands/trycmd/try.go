@@ -31,7 +31,7 @@ type Command struct {
 	cli.OutputFlag
 	Files   []string `arg:"" name:"file" help:"One data file per shop, or a directory of such files: CSV, JSON lines, Parquet or .xlsx, optionally gzipped. A directory of Parquet parts counts as one file." type:"path"`
 	Label   string   `help:"The column to predict. Default: inferred from the files." placeholder:"COLUMN"`
-	NodesBy string   `help:"With a single file: the column that assigns each row to a node, such as the shop. choir up then starts the same nodes, unless the column identifies people. Default: assign rows to 10 nodes at random." placeholder:"COLUMN"`
+	NodesBy string   `help:"With a single file: the column that assigns each row to a node, such as the shop. choir up later starts these nodes too, unless the column's values identify people. Default: assign rows to 10 nodes at random." placeholder:"COLUMN"`
 	Owner   string   `help:"The column with the customer ID, or none. choir data erase uses it to find a customer's rows; it is never a model input. Default: inferred from the files." placeholder:"COLUMN"`
 	Out     string   `help:"Write the output files to DIR. Default: the input's name followed by -try, or shops-try for several inputs." placeholder:"DIR"`
 	Force   bool     `help:"Overwrite the files of an earlier run."`
@@ -103,8 +103,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if chain.PersonalNodes {
 		fmt.Fprintf(t.Err, "note: column %s seems to identify people, so choir up will start one node "+
-			"for the whole file. With one node per value, %s would list those people, and the audit log "+
-			"would keep them permanently as node names. If the values are shops, see "+
+			"for the whole file. Otherwise, each person's identifier would appear in %s, and the audit "+
+			"log would keep it permanently as a node name. If the values are shops, see "+
 			"docs/how-to/combined-file.md\n", c.NodesBy, shopsfile.Name)
 	} else if r.Groups != nil {
 		var groups []shopsfile.Group
@@ -158,7 +158,7 @@ func printShopNames(t *cli.Terminal, shops []shopsfile.Shop) {
 		shopsfile.Name)
 	for _, s := range shops {
 		if value := s.Rows.Values[0]; !strings.EqualFold(value, names.Display(s.Name)) {
-			fmt.Fprintf(t.Err, "shop %s: the rows with %s %q\n", s.Name, s.Rows.Column, value)
+			fmt.Fprintf(t.Err, "shop %s: gets the rows where %s is %q\n", s.Name, s.Rows.Column, value)
 		}
 	}
 }
@@ -185,8 +185,8 @@ func (c *Command) outputFolder() (rowsfile.Output, error) {
 	}
 	out := rowsfile.NewOutput(name, c.Out, "-try", c.Force)
 	if cli.Exists(upfolder.Folder(out.Path("")).CoordinatorConfig()) {
-		return out, usererr.WithHint(fmt.Errorf("%s already contains a federation, whose tables and "+
-			"job depend on the files there",
+		return out, usererr.WithHint(fmt.Errorf("%s already contains a federation, so its files cannot "+
+			"be overwritten",
 			out.Path("")), "choose another directory with --out; to change the existing "+
 			"federation, edit its files and run choir data schema FILE and choir job update")
 	}

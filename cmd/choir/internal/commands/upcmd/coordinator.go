@@ -92,8 +92,9 @@ func (d *deployment) listenAsCoordinator(cfg *coordinator.Config) (net.Listener,
 	_, port, _ := net.SplitHostPort(cfg.Address)
 	switch {
 	case sockets.IsInUse(err):
-		return nil, usererr.WithHint(err, "stop the program that uses the port, or choose another one "+
-			"with --address; machines that have joined then need a new invitation")
+		return nil, usererr.WithHint(err, "stop the program that uses the port, or choose another port "+
+			"with --address. If you change the port, machines that have already joined need a new "+
+			"invitation")
 	case err != nil:
 		return nil, usererr.WithHint(err, "set --address to an address of this machine with a port "+
 			"above 1023; behind NAT, add --listen :"+port)

@@ -60,7 +60,8 @@ func (d *deployment) importRows(ctx context.Context, reimport []string) error {
 		return usererr.WithHint(fmt.Errorf("could not import the rows of %s",
 			strings.Join(refused, ", ")),
 			"correct the file, or the shop's entry in "+d.folder.Path(shopsfile.Name)+
-				" (format options go under read, as in read: {skip_bad: 10}); then run the same command again")
+				"; then run the same command again. Format options go under the \"read\" key, as in read: "+
+				"{skip_bad: 10}")
 	}
 	return nil
 }
@@ -80,7 +81,8 @@ func (d *deployment) warnAboutHashedTexts() {
 			if texts.Table != d.schema.Name || texts.HashedRows == 0 {
 				continue
 			}
-			err := fmt.Errorf("node %s stores only hashes of %s in %s; the encoder needs the original text",
+			err := fmt.Errorf("node %s stores only hashes of the text of %s in %s; the encoder needs the "+
+				"original text",
 				s.Name, strings.Join(texts.HashedColumns, ", "), format.Count(texts.HashedRows, "row"))
 			d.warn(usererr.WithHint(err, fmt.Sprintf("import the files with those rows again%s: choir "+
 				"data import --node %s FILE", d.folderSuffix(), s.Name)))
@@ -234,10 +236,10 @@ func (d *deployment) applyEdits(ctx context.Context, s *shop, had importState) e
 // editedKeyWarning returns the warning that a changed key in shops.yaml does not affect the rows
 // that are already stored.
 func (d *deployment) editedKeyWarning(s *shop, key string) error {
-	err := fmt.Errorf("shop %s: the key %s has changed in %s, but %s was not imported again, "+
-		"because that could undo later imports", s.Name, key, shopsfile.Name, s.File)
-	return usererr.WithHint(err, fmt.Sprintf("to import it again, restart with: choir up %s --reimport "+
-		"%s; then repeat the later imports", cli.ShellQuote(d.dir()), s.Name))
+	err := fmt.Errorf("shop %s: the %q setting has changed in %s, but %s was not imported "+
+		"again, because that could undo later imports", s.Name, key, shopsfile.Name, s.File)
+	return usererr.WithHint(err, fmt.Sprintf("to import the file again, restart with: choir up %s "+
+		"--reimport %s; then repeat the later imports", cli.ShellQuote(d.dir()), s.Name))
 }
 
 // hasLaterImport reports whether the file most recently imported into the table differs from the
@@ -282,9 +284,9 @@ func (d *deployment) importFile(
 	err := d.importCommand(s, read, rows).Run(ctx, stderrTerminal(d.t))
 	if errors.Is(err, store.ErrOverlap) {
 		return usererr.WithHint(err, fmt.Sprintf("nothing was imported, because the table has no key "+
-			"and those rows would be duplicated. If the file replaces an earlier one, find the earlier "+
-			"import with choir data list --node %s, then run choir data delete --node %[1]s ID and choir "+
-			"data import --node %[1]s FILE",
+			"and the overlapping rows would be duplicated. If the file replaces an earlier file: (1) find "+
+			"the earlier import's ID with choir data list --node %s; (2) run choir data delete --node "+
+			"%[1]s ID; (3) run choir data import --node %[1]s FILE",
 			s.Name))
 	}
 	return err

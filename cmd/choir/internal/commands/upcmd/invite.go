@@ -39,7 +39,7 @@ type invitation struct {
 type InviteCommand struct {
 	cli.OutputFlag
 	Name   string        `arg:"" help:"Name of the node on the new machine." identifier:""`
-	Like   string        `help:"Copy the format options from this existing shop. Choose one whose files are formatted like the new shop's. Default: the first running shop." placeholder:"SHOP" identifier:""`
+	Like   string        `help:"Copy the format options from this existing shop. Choose a shop that formats its files in the same way as the new shop. Default: the first running shop." placeholder:"SHOP" identifier:""`
 	Expiry time.Duration `help:"How long the invitation is valid, at most 30d." default:"7d" aliases:"expires"`
 	Out    string        `help:"The file to write. Default: NAME.invite." placeholder:"FILE"`
 }

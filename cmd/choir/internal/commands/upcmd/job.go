@@ -233,12 +233,14 @@ func (d *deployment) update(
 	if to.Spec == nil {
 		return usererr.WithHint(fmt.Errorf("job %s is not a recurring job, so it cannot be updated",
 			to.Name),
-			fmt.Sprintf("to train from scratch, rename the job in its file and set model: %s", d.model))
+			fmt.Sprintf("to train from scratch, change the name in the job file, and set model: %s",
+				d.model))
 	}
 	reply, err := d.job.Replace(ctx, f, to, false, false, d.t.Err)
 	if err != nil {
 		return usererr.WithHint(err, cmp.Or(hintOf(err),
-			fmt.Sprintf("undo the edit, or apply it manually with the flags of choir job update %s %s",
+			fmt.Sprintf("undo the edit, or apply it manually by running choir job update %s %s with the "+
+				"flags that the change needs",
 				to.Name, shopsfile.Job)))
 	}
 	if len(reply.Update.GetChanges()) > 0 {

@@ -126,7 +126,7 @@ func (d *deployment) pauseIfWeaker(ctx context.Context, f *client.Federation, na
 		&choirv1.ControlJobRequest{Name: name, Action: state.ActionPause, ForProtection: true})
 	if err == nil {
 		d.printf("choir: warning: paused job %s, because it lacks the %s that %s specifies; nodes keep "+
-			"serving its last release", name, gap.what, shopsfile.Job)
+			"serving the job's last release", name, gap.what, shopsfile.Job)
 	}
 	return err
 }
@@ -145,9 +145,9 @@ func (d *deployment) newJobError(gap protectionGap) error {
 func (d *deployment) invalidProtectionError() error {
 	steps := cmp.Or(hintOf(d.jobErr), "correct the file")
 	if d.privacy.Protects() && d.job.Spec.EveryMs > 0 {
-		steps = "a recurring private job needs a window, such as window: 30d, and a file of public " +
-			"rows under the validation key; if you remove the \"every\" key, the job trains once and " +
-			"needs neither"
+		steps = "a recurring private job needs two settings: (1) a window, such as window: 30d; (2) a " +
+			"file of public rows under the validation key. Alternatively, remove the \"every\" key; the " +
+			"job then trains once and needs neither setting"
 	}
 	if d.privacy.Protects() && d.jobOnDisk.Name == d.state.Job.Name {
 		steps += ". The job must also be submitted under a new name: set " + d.newJobKeys()

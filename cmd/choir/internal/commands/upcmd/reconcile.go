@@ -62,8 +62,8 @@ func (d *deployment) reconcile(s *shop, schema string) (importState, error) {
 		}
 	case damaged >= 0:
 		return had, usererr.WithHint(errors.New(tables[damaged].Damaged), fmt.Sprintf(
-			"run choir data repair --node %s%s, and pass the same --node to any commands that it "+
-				"suggests; then restart choir up", s.Name, d.folderSuffix()))
+			"run choir data repair --node %s%s, then restart choir up. If the repair suggests other "+
+				"commands, run them with the same --node", s.Name, d.folderSuffix()))
 	case had.Lost, had.Schema == schema, len(tables) == 0 && (had.Schema != "" || !listed):
 		had.Schema, had.Rows, had.Lost = "", cmp.Or(had.Rows, unknownRows), true
 	case len(tables) > 0 && tableimport.CountRows(tables[0]) > 0:
@@ -82,8 +82,8 @@ func (d *deployment) reconcile(s *shop, schema string) (importState, error) {
 
 // lostTableWarning returns the warning that a shop's table no longer exists.
 func (d *deployment) lostTableWarning(s *shop) error {
-	err := fmt.Errorf("shop %s: the table was lost or dropped; %s was not imported to replace it, "+
-		"because the file may lack later rows and corrections", s.Name, s.File)
+	err := fmt.Errorf("shop %s: the table was lost or dropped. choir did not rebuild it from %s, "+
+		"because that file may lack later rows and corrections", s.Name, s.File)
 	return usererr.WithHint(err, fmt.Sprintf("in the directory of choir up, run choir data restore "+
 		"--node %s BACKUP. If you have no backup, restart choir up with --reimport %[1]s", s.Name))
 }
@@ -91,8 +91,9 @@ func (d *deployment) lostTableWarning(s *shop) error {
 // refilledTableWarning returns the final warning about a lost table, which is shown once other
 // files have been imported into it.
 func (d *deployment) refilledTableWarning(s *shop) error {
-	err := fmt.Errorf("shop %s: the table was lost, and %s has not been imported again, although "+
-		"other files have. Unless you have restored a backup, the earlier rows are still missing",
+	err := fmt.Errorf("shop %s: the table was lost. Other files have been imported since then, but "+
+		"%s has not been imported again. Unless you have restored a backup, the earlier rows are "+
+		"still missing",
 		s.Name, s.File)
 	return usererr.WithHint(err, "see docs/how-to/recover-up.md; this warning is not repeated")
 }
@@ -100,8 +101,8 @@ func (d *deployment) refilledTableWarning(s *shop) error {
 // unknownFileWarning returns the warning about a file that the node may have imported before
 // up.json was lost.
 func (d *deployment) unknownFileWarning(s *shop) error {
-	err := fmt.Errorf("shop %s: %s was not imported, because %s was lost and the node's rows may be "+
-		"newer than the file", s.Name, s.File, stateFile)
+	err := fmt.Errorf("shop %s: %s was not imported, because the node's rows may be newer than the "+
+		"file; choir cannot check this, because %s was lost", s.Name, s.File, stateFile)
 	return usererr.WithHint(err, fmt.Sprintf("if the file has new rows, restart with: choir up %s "+
 		"--reimport %s", cli.ShellQuote(d.dir()), s.Name))
 }

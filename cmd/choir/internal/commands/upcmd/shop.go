@@ -75,7 +75,7 @@ func (d *deployment) warnShopNotStarted(s *shop, err error) {
 func (d *deployment) removalHint(s *shop) string {
 	text := fmt.Sprintf("remove %s from %s", s.Name, d.folder.Path(shopsfile.Name))
 	if s.Rows != nil {
-		text += ", and add its values to the ignore list in that file"
+		text += ", and add the shop's values (under its \"rows\" key) to the ignore list in that file"
 	}
 	return text
 }
@@ -84,9 +84,9 @@ func (d *deployment) removalHint(s *shop) string {
 // missing.
 func (d *deployment) lostNodeError(s *shop, err error) error {
 	return usererr.WithHint(err, fmt.Sprintf("restore %s from a copy and restart choir up. If you "+
-		"have no copy, rename the shop in %s (node names cannot be reused), restart choir up, and run "+
-		"choir cluster revoke %s. The new node starts with only the shop's file and has no record of "+
-		"earlier erasures; to restore a backup, see docs/how-to/recover-up.md",
+		"have no copy: (1) rename the shop in %s, because node names cannot be reused; (2) restart "+
+		"choir up; (3) run choir cluster revoke %s. The new node starts with only the shop's file and "+
+		"has no record of earlier erasures. To restore a backup, see docs/how-to/recover-up.md",
 		s.config.Dir, d.folder.Path(shopsfile.Name),
 		s.Name))
 }

@@ -122,7 +122,7 @@ func (s summary) print(t *cli.Terminal, asJSON bool) error {
 	b.WriteString("\n")
 	s.printNodes(&b)
 	b.WriteString("\n")
-	reach := "this machine only; use --address HOST:PORT to accept others"
+	reach := "this machine only; use --address HOST:PORT to let other machines join"
 	if s.opened {
 		reach = "add a machine with choir invite NAME"
 	}

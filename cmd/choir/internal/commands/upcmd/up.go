@@ -24,8 +24,8 @@ import (
 type Command struct {
 	cli.OutputFlag
 	Dir     string `arg:"" optional:"" help:"The directory that choir try wrote. Default: the working directory, or its nearest parent with a shops.yaml."`
-	Address string `help:"Accept other machines, which reach this machine at HOST:PORT. The address is saved for later starts." placeholder:"HOST:PORT"`
-	Listen  string `help:"With --address: the local address to listen on, if this machine is behind NAT or in a container. Default: the same as --address; for a host name, its port on all interfaces." placeholder:"HOST:PORT"`
+	Address string `help:"Let other machines join. HOST:PORT is the address at which they reach this machine. The address is saved for later starts." placeholder:"HOST:PORT"`
+	Listen  string `help:"With --address: the local address to listen on, if this machine is behind NAT or in a container. Default: the same as --address. If --address has a host name, choir listens on all interfaces." placeholder:"HOST:PORT"`
 
 	Reimport []string `help:"Import this shop's file again, for example after its rows were lost. The file's rows replace stored rows with the same key." placeholder:"SHOP" identifier:""`
 }
