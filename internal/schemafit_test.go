@@ -32,7 +32,7 @@ func TestLines(t *testing.T) {
 		false: "a new job with --schema FILE"} {
 		got := strings.Join(j.Lines("j", "t", recurs, false), "\n")
 		for _, want := range []string{"520 rows because of sold (519 rows), shop (1 row);",
-			"as unknown, in offer (3 rows);", cure, "column total of node harbour is an outlier: far",
+			"as unknown in offer (3 rows);", cure, "column total of node harbour is an outlier: far",
 			"choir data schema --table t -o json > FILE"} {
 			if !strings.Contains(got, want) || strings.Contains(got, "km") {
 				t.Errorf("want %q, and no km, in %s", want, got)

@@ -154,7 +154,8 @@ func TestConfigIsRefused(t *testing.T) {
 		"Metrics: Listen is missing":                   func(c *scrape.Config) { c.Listen = "" },
 		"Metrics: Listen is 9301; expected host:port":  func(c *scrape.Config) { c.Listen = "9301" },
 		"Metrics: Listen is :http; expected host:port": func(c *scrape.Config) { c.Listen = ":http" },
-		"Metrics: TokenFile is missing: other machines can reach " +
+		"Metrics: TokenFile is missing: a bearer token is required because " +
+			"other machines can reach " +
 			"0.0.0.0:93": func(c *scrape.Config) { c.TokenFile = "" },
 		"Metrics: Certificate and key must be set " +
 			"together": func(c *scrape.Config) { c.Key = "server.key" },

@@ -40,8 +40,8 @@ the 180 measured runs started 1970-01-01T00:00:00Z: 4m10s of work; ` +
 round 2 took 4.00 s: 3.90 s for the nodes, ` +
 		`100 ms for the coordinators; it waited an extra 3.00 s for b alone
 3 attempts at rounds 1 to 3, including earlier runs, took 11.7 s for the nodes, ` +
-		`300 ms for the coordinators, and 30 ms between rounds; ` +
-		`the longest total wait for a single node was for a: 4.00 s over 2 attempts`
+		`300 ms for the coordinators, plus 30 ms between rounds; ` +
+		`the node that caused the longest total wait was a: 4.00 s over 2 attempts`
 	if got := strings.Join(timing.Lines(s), "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

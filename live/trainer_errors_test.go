@@ -70,7 +70,7 @@ func TestTrainerSharesErrors(t *testing.T) {
 		write(t, contextFile, addresses.ReplaceAllString(whole, only))
 		lacks("job show", s.prints("job show plain", "the trainer on n1 failed in round",
 			"| ValueError:  [2Jcustomer-n1: column age is missing xxx",
-			"its last lines with choir job show, if a coordinator has them",
+			"it shows the trainer's last output if a coordinator received it",
 			"n2, n3 declined: the node's trainer failed"),
 			"share_errors", "for an hour",
 			"customer-n2", "customer-n3", "\x1b", strings.Repeat("x", 200))

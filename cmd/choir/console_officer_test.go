@@ -59,7 +59,7 @@ func testOfficersPages(t *testing.T, s *consoleSite) {
 		chromedp.Click(chromedp.Search(`//nav/a[.="Officer"]`)))
 	shown := []string{"Purpose " + hostile + "[U+202E]wide", "erase a customer: " + hostile,
 		"recall release 1 of purchase: " + hostile, "stranger (no response yet)",
-		"A customer who returns"}
+		"If a customer returns"}
 	b.read("officer", "Officer", append(shown, "second has not been approved by an officer",
 		"node-01")...)
 	b.see("officer")

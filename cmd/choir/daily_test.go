@@ -353,7 +353,7 @@ func (d *daily) awaitRest(day int) {
 		case strings.Contains(j.Reason, "next run at"):
 			d.runs++
 			return
-		case strings.Contains(j.Reason, "days whose privacy budget is spent"):
+		case strings.Contains(j.Reason, "days with no privacy budget left"):
 			d.t.Logf("day %d: %s", day, j.Reason)
 			return
 		}

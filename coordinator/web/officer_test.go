@@ -104,7 +104,7 @@ func TestOfficerSeesPeriods(t *testing.T) {
 		return oversight.FormatEpsilon(dp.Gaussian(10, 1).Times(n).Epsilon(1e-5))
 	}
 	want(t, page(t, s, "/officer"), "2025-12-31: "+paid(1), "2026-01-01: "+paid(2),
-		"2026-01-02: "+paid(1), "A customer who returns")
+		"2026-01-02: "+paid(1), "If a customer returns")
 	want(t, page(t, s, "/officer/n1"), `2026-01-01</td><td class="n">`+paid(2))
 	want(t, page(t, s, "/officer/n2"), "the same for the rows of every day")
 	if w, _ := get(t, s, http.MethodGet, "/officer/n9"); w.Code != http.StatusNotFound {

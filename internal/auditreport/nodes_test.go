@@ -87,6 +87,6 @@ func TestEpsilonByPeriod(t *testing.T) {
 	}
 	wantOnPage(t, r, "1970-01-04: "+oversight.FormatEpsilon(once),
 		"1970-01-05: "+oversight.FormatEpsilon(twice),
-		"1970-01-06: "+oversight.FormatEpsilon(once), "A customer who returns",
+		"1970-01-06: "+oversight.FormatEpsilon(once), "If a customer returns",
 		"<td>the rows of one &#34;buyer&#34; that reached one node on one day")
 }

@@ -36,8 +36,8 @@ func (d *Description) checkPersonalise(schema *schemas.Schema) error {
 		return nil
 	case d.Privacy.Protects():
 		return setting.Errorf("personalise", " is true in a private job, but personal models are "+
-			"trained on a node's rows without noise; remove it, and let each node owner opt in with "+
-			"personalise: true in node.yaml")
+			"trained on a node's rows without noise; remove the setting from the job (each node owner can "+
+			"still opt in with personalise: true in node.yaml)")
 	}
 	return d.CheckPersonalisable(schema)
 }

@@ -43,8 +43,8 @@ func (d *Description) planPrivacy(s *fedavg.Settings) (err error) {
 	}
 	rounds := min(d.Rounds, 1e6) * uint64(runs)
 	if runs > 1 && rounds > 1e6 {
-		return setting.Errorf("every", " is %v, so %d rounds would read each row, but the limit is "+
-			"1000000; train less often, or use a shorter window", d.Every, rounds)
+		return setting.Errorf("every", " is %v, so each row would be used in %d rounds, but the limit "+
+			"is 1000000; train less often, or use a shorter window", d.Every, rounds)
 	}
 	if s.Privacy, err = protect.Plan(p, int(rounds)); err != nil {
 		return err

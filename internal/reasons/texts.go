@@ -18,8 +18,8 @@ var texts = map[Code]string{
 	MaskingRefused: "%s",
 	// This text does not guarantee that the trainer's output is available. The reason is kept
 	// longer than the output, and a coordinator may never have received the output.
-	TrainerFailedShared: "the node's trainer failed; see the node's log; operators can see its last " +
-		"lines with choir job show, if a coordinator has them",
+	TrainerFailedShared: "the node's trainer failed; see the node's log, or run choir job show as " +
+		"an operator (it shows the trainer's last output if a coordinator received it)",
 
 	NoData:          "the node has no data",
 	NoTensors:       "the node has no tensor data",
@@ -31,7 +31,8 @@ var texts = map[Code]string{
 		"an encoder",
 	UnstableSplit: "one of the node's imports cannot be used in a private job",
 	NoKey:         "the node's table has no key, which a job with a window requires",
-	HashedRows:    "rows that store only hashes of their texts do not count; import their files again",
+	HashedRows: "some rows are not counted, because only hashes of their texts are stored; " +
+		"import their files again",
 
 	Policy: "the node's policy %s",
 	OfficerForbids: "an officer has capped epsilon or requires secure aggregation, and exact query " +
@@ -46,10 +47,10 @@ var texts = map[Code]string{
 		"for details",
 
 	TooFewCounted: "%s; a job counts a node's rows only once, so submit a new job after adding rows",
-	EnteredElsewhere: "the node's rows were already used in this job on a machine that was lost; " +
+	EnteredElsewhere: "this job already used the node's rows on another machine, which was lost; " +
 		"submit a new job under a new name",
-	RoundOverBudget: "the node has spent budget on %s rounds, and another would exceed the job's " +
-		"epsilon; %s",
+	RoundOverBudget: "the node has spent budget on %s rounds, and another round would exceed the " +
+		"job's epsilon; %s",
 
 	StatisticsOverBudget: "new statistics would exceed the job's epsilon; %s",
 
@@ -58,8 +59,8 @@ var texts = map[Code]string{
 	EncoderTooLarge:       "the encoder does not fit in the node's memory: %s",
 	EncoderUnmappable:     "the node cannot map the encoder into memory",
 	EncoderUnreadable:     "the node's version of choir cannot read the encoder",
-	EncoderUnwanted: "the node does not download the encoder, because the model is not listed in " +
-		"its configuration and it has no table for the model",
+	EncoderUnwanted: "the node does not download the model's encoder, because the node " +
+		"has no table for the model and does not list the model in its configuration",
 
 	DataDamaged:     "the node's data is damaged",
 	LostLedger:      "the node has lost its privacy ledger",
@@ -83,9 +84,10 @@ var texts = map[Code]string{
 	SelfTestFailed:     "the release failed the node's self-test",
 	OtherLabel:         "the release predicts a different label than the release in use",
 
-	AwaitsNodes:  "waits for nodes: %s",
-	AwaitsGoal:   "waits up to %s for more nodes: %s; the goal is %s",
-	AwaitsWindow: "waits until its window no longer includes days whose privacy budget is spent: %s",
+	AwaitsNodes: "waits for nodes: %s",
+	AwaitsGoal:  "waits up to %s for more nodes: %s; the goal is %s",
+	AwaitsWindow: "waits until the days with no privacy budget left have dropped out of the job's " +
+		"window: %s",
 	AwaitsBudget: "waits for privacy budget: %s; nodes with budget left: %s; nodes with budget " +
 		"reserved by rounds of %s: %s; the minimum cohort is %s",
 
@@ -130,12 +132,13 @@ var texts = map[Code]string{
 	NotBetter:   "%s is %s for the release in use and %s for the new model",
 	TooFewReviews: "the new model must be clearly better, " +
 		"but too few nodes have compared the models row by row",
-	LossNotLower:   "%s; on the newest %s validation rows, the new model's loss is %s",
-	MetricDegraded: "%s; the new model is clearly worse on this metric, although its loss is not",
-	TooFewBackers: "only %s of the %s nodes that evaluated earlier releases have evaluated the new " +
-		"model, and at least half must; %s",
-	WorseForRows: "the new model is clearly worse for %s of %s nodes, " +
-		"which have most of the %s evaluated rows; %s",
+	LossNotLower: "%s; on the newest %s validation rows, the new model's loss is %s",
+	MetricDegraded: "%s; the new model is clearly worse on this metric, although its loss is not " +
+		"clearly worse",
+	TooFewBackers: "too few nodes evaluated the new model: only %s of the %s nodes that evaluated " +
+		"earlier releases (at least half are required); %s",
+	WorseForRows: "the new model is clearly worse for %s of %s nodes, and those nodes hold most of " +
+		"the %s evaluated rows; %s",
 
 	RunFailed:     "the run failed: %s",
 	RunsFailed:    "%s consecutive runs failed; the last one: %s",

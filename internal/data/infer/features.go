@@ -21,9 +21,9 @@ const rowsPerID = 3
 // chooseFeatures adds the label and the useful feature columns to the schema, and ignores the rest.
 func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 	if label.column.Kind == schemas.ID {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: a label with more than %d distinct "+
-			"values can only be predicted from a customer's history; add customer and time columns, or "+
-			"merge values into fewer classes",
+		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: the label has more than %d "+
+			"distinct values, which only a recommender can predict; add customer and time columns to "+
+			"train a recommender, or merge the values into fewer classes",
 			label.name, schemas.MaxCategories))
 	}
 	target, when := newTarget(label), d.timeColumn()

@@ -316,8 +316,9 @@ func (c *collection) check(e *nodeFile, s *schemas.Schema) (validate.Skipped, er
 		}
 		key, _ := keys.Of(row) // cannot fail: Read rejects rows without a key
 		if first, seen := lines[key]; seen {
-			return fmt.Errorf("the key (%s) has the same value as in line %d; add columns that "+
-				"distinguish these rows to the schema's key", strings.Join(keys.Columns(), " and "), first)
+			return fmt.Errorf("the key (%s) has the same value as in line %d, but must be unique; add "+
+				"more columns to the schema's key so that the two rows differ",
+				strings.Join(keys.Columns(), " and "), first)
 		}
 		lines[key] = line
 		return nil

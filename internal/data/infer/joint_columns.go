@@ -275,8 +275,8 @@ func (c *collection) checkCommon(label *sharedColumn) error {
 				(s.in[i].ignored != allDistinct || s.in[i].column.Kind == schemas.Text)
 		}
 		if !common {
-			return fmt.Errorf("%s: apart from the label %s, none of its columns (%.500s) appears in "+
-				"another file with the same kind of values; %s",
+			return fmt.Errorf("%s: the file shares only the label %s with the other files; its remaining "+
+				"columns (%.500s) are absent from the other files or have no comparable values; %s",
 				e.name, label.name, schemas.QuotedList(own), aliasHint)
 		}
 	}

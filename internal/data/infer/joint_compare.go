@@ -11,9 +11,9 @@ import (
 )
 
 // aliasHint explains how to include a file that uses different column names.
-const aliasHint = "if this file only uses different column names, first run choir try without " +
-	"it; then add its names to the resulting schema.yaml as aliases, as in {name: price, aliases: " +
-	"[Preis], …}, and try all files with --schema"
+const aliasHint = "if this file has the same columns under different names: (1) run choir try " +
+	"without this file; (2) add this file's column names to the resulting schema.yaml as aliases, " +
+	"as in {name: price, aliases: [Preis], …}; (3) run choir try on all files with --schema"
 
 // aliasWarnings warns of pairs of columns that may be the same column under different names: they
 // have the same kind, and no file has both.
@@ -68,8 +68,8 @@ func (c *collection) vocabularyWarnings(s *sharedColumn) (warnings []string) {
 		if len(own) > 1 && len(own) < len(files) && 2*p.digits < p.values &&
 			!slices.ContainsFunc(own, func(word string) bool { return files[word] > 1 }) {
 			warnings = append(warnings, fmt.Sprintf("%s: column %s has no value in common with the other "+
-				"files; if different values have the same meaning, use the same values in all files, or the "+
-				"shops cannot learn about this column from each other", e.name, s.name))
+				"files, so the shops cannot learn about this column from each other; if the files spell the "+
+				"same values differently, use one spelling in all files", e.name, s.name))
 		}
 	})
 	if len(warnings) == compared && compared > 2 {

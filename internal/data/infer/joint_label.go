@@ -149,7 +149,7 @@ func (c *collection) compareLabels(label *sharedColumn) (warnings []string, err 
 			case i < j && !a.fits(schemas.Numeric) && len(a.words) > 1 && len(b.words) > 1 &&
 				warnings == nil && !slices.ContainsFunc(a.nonNullWords(), known):
 				warnings = append(warnings, fmt.Sprintf("column %s: %s and %s have no class in common; if "+
-					"different values have the same meaning, use the same values in both files",
+					"the files name the same classes differently, use the same names in both files",
 					label.name, here, there))
 			}
 		}

@@ -96,8 +96,9 @@ func (c *collection) chooseOwner(all *drafter, out *Draft) (*sharedColumn, error
 			candidates = append(candidates, c.column(p.name))
 		} else if p.identifiesCustomers() && p.name != s.Label && out.Owner == "" {
 			out.Warnings = append(out.Warnings,
-				fmt.Sprintf("column %s seems to identify customers, but is used as a model input; pass it to "+
-					"--owner to make it the owner column, which models do not read", p.name))
+				fmt.Sprintf("column %s seems to identify customers, but is used as a model input; to use it "+
+					"only as the customer id (the owner column) and not as an input, pass its name to --owner",
+					p.name))
 		}
 	}
 	if candidates == nil {
@@ -143,9 +144,9 @@ func (c *collection) withoutIgnoring(
 // explainOwner warns of rows without an owner, and of other candidates for the owner column.
 func (c *collection) explainOwner(all *drafter, d *Draft, owner *sharedColumn) {
 	if empty := all.rows - owner.all.values; empty > 0 {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s is empty in %s; these rows are used for "+
-			"training, but they belong to no customer, so every erasure on a node that has them is "+
-			"partial; give guest customers an id such as guest",
+		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s is empty in %s. These rows are used for "+
+			"training, but have no customer id. A node with such rows can confirm only partial erasures. "+
+			"To avoid this, give guest customers an id such as guest",
 			owner.name, format.Count(empty, "row")))
 	}
 	var others []string

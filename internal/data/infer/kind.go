@@ -77,8 +77,8 @@ func (p *profile) handleConstant() {
 	case p.column.Kind == schemas.Time, p.personal != "":
 		p.ignore(same)
 	case p.column.Kind == schemas.Category:
-		p.ignore(same + "; if it varies in later files, move the column to the columns list, with " +
-			"kind: category and its values under categories")
+		p.ignore(same + "; if it varies in later files, move the column to the columns list, set kind: " +
+			"category, and list its values under categories")
 	default:
 		p.ignore(same + "; if it varies in later files, move the column to the columns list")
 	}
@@ -181,7 +181,7 @@ func (p *profile) inferFromWords(rows int) {
 		if isQuotable(p.firstNonNumber) {
 			p.ignored += fmt.Sprintf(", such as %q", p.firstNonNumber)
 		}
-		p.ignored += "; if that marks a missing value, draft the schema again with --missing"
+		p.ignored += "; if such text means a missing value, draft the schema again with --missing"
 	case p.isText() && p.numbers:
 		p.ignored = "the column mixes numbers with text"
 	case p.isText():

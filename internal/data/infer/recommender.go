@@ -132,7 +132,8 @@ func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 	}
 	customer, when := d.customerColumn(item), d.orderColumn(item)
 	item.asItem()
-	item.note = joinNotes("the item catalogue; add the items that only other nodes have", item.note)
+	item.note = joinNotes("the item catalogue; if other nodes have additional items, add them to "+
+		"this list", item.note)
 	customer.column = schemas.Column{Name: customer.name, Kind: schemas.ID, Hashed: true,
 		Owner: true, Required: true}
 	when.column = schemas.Column{Name: when.name, Kind: schemas.Time, Required: true}

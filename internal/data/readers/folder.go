@@ -112,8 +112,8 @@ func listImages(dir fs.FS, s *schemas.Schema, unlabelled bool) ([]byte, error) {
 		case c.Kind == schemas.Key:
 			header = append(header, c.Name)
 		case c.Owner && !unlabelled:
-			return nil, fmt.Errorf("a directory of images cannot provide column %s; list the images in a "+
-				"CSV file", c.Name)
+			return nil, fmt.Errorf("the schema needs column %s, but a directory of images has no such "+
+				"column; list the images in a CSV file that includes the column", c.Name)
 		}
 	}
 	rows := [][]string{header}

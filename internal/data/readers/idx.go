@@ -29,8 +29,8 @@ func ReadIDX(
 	each func(n int, row schemas.Row) error,
 ) error {
 	if positive < 0 || positive > 255 {
-		return fmt.Errorf("read IDX: the positive label is %d; expected 1 to 255, or 0 if the labels "+
-			"are 0 and 1",
+		return fmt.Errorf("read IDX: the positive label is %d; expected 1 to 255 (or 0 for a file "+
+			"whose labels are already 0 and 1)",
 			positive)
 	}
 	x, err := OpenIDX("images", images, 0x803, 3)

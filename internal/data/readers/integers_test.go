@@ -34,7 +34,7 @@ func TestIDsInFilesAndRequests(t *testing.T) {
 			t.Errorf("row %d is %v, asked %v, %v", i, rows[i], asked, err)
 		}
 	}
-	if !strings.Contains(fmt.Sprintf("%#v", skipped), "are different ids") {
+	if !strings.Contains(fmt.Sprintf("%#v", skipped), "will not match the same id") {
 		t.Errorf("no warning of 77.0: %#v", skipped)
 	}
 }

@@ -43,7 +43,7 @@ func TestATimeHasOneMeaning(t *testing.T) {
 		{how: readers.CSV{Zone: berlin, SetsZone: true}, at: "2026-07-01T18:00:00Z", want: evening,
 			sets: berlin},
 		{zone: berlin, how: readers.CSV{Earlier: &dialects.Dialect{Zone: "UTC"}},
-			at: "2026-07-01 18:00", want: evening, warns: "read in UTC, the --zone of an earlier import"},
+			at: "2026-07-01 18:00", want: evening, warns: "read as UTC (the --zone of an earlier import)"},
 
 		{at: "2026-07-01 20:00", want: "07-01 20:00 hour 20 wednesday"},
 		{at: "2026-07-01T20:00:00+02:00", want: evening},

@@ -157,7 +157,7 @@ func TestDraftChecksTheHeader(t *testing.T) {
 	spare := strings.ReplaceAll(rows, "\n", ",,\n")
 	for text, want := range map[string]string{
 		rows: "f:1: the header is missing",
-		"who,money,,paid\n,pieces,euros,\n" + rows:                "f:3: the first full line looks like a row of data",
+		"who,money,,paid\n,pieces,euros,\n" + rows:                "f:3: the header seems to be incomplete or split",
 		datatest.TillHeader + ",pieces,euros,\n" + rows:           "f:1: the header has two rows",
 		"soup,yes\nwrap,no\nsoup,no\nwrap,yes\nsoup,yes\n":        "f:1: the header is missing",
 		"who,qty,amount,paid,,\nc1,2,9.99,1,checked,ok\n" + spare: "",

@@ -17,8 +17,8 @@ func WriteCSV(w io.Writer, s *schemas.Schema, rows []schemas.Row) error {
 	for i := range s.Columns {
 		if c := &s.Columns[i]; c.Kind == schemas.Text || c.Kind == schemas.Key || c.Hashed ||
 			schemas.Gathered(c) {
-			return fmt.Errorf("write CSV: column %s: rows store only ids, so the original values cannot "+
-				"be written", c.Name)
+			return fmt.Errorf("write CSV: column %s: the original values cannot be written, because they "+
+				"are stored only as hashes or numeric ids", c.Name)
 		}
 	}
 	for i, row := range rows {

@@ -185,7 +185,8 @@ func ShakespeareRoles(
 			test.X, test.Y = append(test.X, last.X...), append(test.Y, last.Y...)
 		}
 		if len(roles) == 0 || test.Len() == 0 {
-			return fmt.Errorf("no role has enough text for windows of %d characters; speeches must begin with a name and a colon", window)
+			return fmt.Errorf("no speaker in the play has enough text for windows of %d characters; "+
+				"speeches must begin with a name and a colon", window)
 		}
 		return nil
 	})

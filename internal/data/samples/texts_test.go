@@ -44,7 +44,7 @@ func TestShakespeareRoles(t *testing.T) {
 	}
 	for text, window := range map[string]int{"no roles here": 2, play: 2000, "": 1} {
 		if _, _, _, _, err := ShakespeareRoles(textDir(t, text),
-			window); err == nil || !strings.Contains(err.Error(), "no role has enough text") {
+			window); err == nil || !strings.Contains(err.Error(), "no speaker in the play has enough text") {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

@@ -72,7 +72,8 @@ func checkHistogram(histogram []int64, values int64) error {
 	var total int64
 	for i, n := range histogram {
 		if n < 0 || n > values {
-			return fmt.Errorf("the histogram has a count of %d; expected 0 to %d, the number of values",
+			return fmt.Errorf("a histogram bin has a count of %d; expected 0 to %d (the total number "+
+				"of values)",
 				n, values)
 		}
 		if i < wholes+levelLen {
@@ -89,7 +90,8 @@ func checkHistogram(histogram []int64, values int64) error {
 			surplus[i%16] -= histogram[at-levelLen+i]
 		}
 		if surplus != [16]int64{} {
-			return errors.New("the levels of the histogram are inconsistent")
+			return errors.New("the histogram is inconsistent: the counts at one level of detail do not " +
+				"match those at the next level")
 		}
 	}
 	return nil

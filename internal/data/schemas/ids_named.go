@@ -82,8 +82,8 @@ func (c *Column) validateNamed() error {
 	case c.Hashed:
 		return nil
 	case len(c.Categories) > MaxNames || c.Min != 1 || int(c.Max) != len(c.Categories):
-		return fmt.Errorf("the column lists %d ids but has the range %v to %v; the range must be from "+
-			"1 to the number of ids, which is at most %d",
+		return fmt.Errorf("the column lists %d ids but has the range %v to %v; min must be 1, and max "+
+			"must equal the number of listed ids (at most %d)",
 			len(c.Categories), c.Min, c.Max, MaxNames)
 	}
 	return c.checkWords()

@@ -120,8 +120,8 @@ func (s *Schema) checkImage() error {
 	for i := range s.Columns {
 		c := &s.Columns[i]
 		if c.Name != s.Label && !c.isIdentifier() && (c.Kind != Numeric || c.LongTail) {
-			return fmt.Errorf("column %s cannot be a pixel; if image is set, all columns except the label "+
-				"must be numeric, without longTail",
+			return fmt.Errorf("column %s cannot be a pixel; in a schema that sets image, each input "+
+				"column is a pixel, so it must be numeric and must not set longTail",
 				c.Name)
 		}
 	}

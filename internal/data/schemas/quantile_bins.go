@@ -213,18 +213,20 @@ func (p *Pieces) check(v view) error {
 	}
 	if n < 1 || n > max(v.bins, v.ramps+1) || len(p.shares) != 2*n || len(p.Centres) != ramps ||
 		len(p.Slopes) != ramps {
-		return errors.New("the numbers of edges, ramps and shares are inconsistent")
+		return errors.New("invalid bins for a numeric column: the numbers of bin edges, linear " +
+			"segments and bin frequencies are inconsistent")
 	}
 	for k, edge := range p.Edges {
 		if !(edge >= -maxMagnitude && edge <= maxMagnitude) || k > 0 && edge <= p.Edges[k-1] {
-			return errors.New("the edges are out of range or not strictly increasing")
+			return errors.New("the bin edges are out of range or not strictly increasing")
 		}
 	}
 	for k, slope := range p.Slopes {
 		from, to := p.Edges[k], p.Edges[k+1]
 		if !(p.Centres[k] >= from && p.Centres[k] <= to && slope >= 0 &&
 			(to-from)*slope <= 2*outerHeight) {
-			return errors.New("a ramp is too steep, or its centre is not between its edges")
+			return errors.New("invalid piecewise-linear encoding: a segment is too steep, or its centre " +
+				"is not between its edges")
 		}
 	}
 	if slices.ContainsFunc(p.shares, func(share float32) bool { return !(share >= 0 && share <= 1) }) {

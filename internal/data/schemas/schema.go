@@ -277,8 +277,8 @@ func (c *Column) validate() error {
 				c.Min, c.Max, MaxID)
 		}
 		if c.Min == 0 && !c.Required {
-			return fmt.Errorf("an id column must have min ≥ 1 or be required, because 0 represents a " +
-				"missing id")
+			return fmt.Errorf("an id column must have min ≥ 1 or set required: true, because 0 represents " +
+				"a missing id")
 		}
 		return c.validateNamed()
 	case Time:

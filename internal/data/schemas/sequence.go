@@ -64,8 +64,8 @@ func (s *Schema) checkSequence(c *Column) error {
 		return fmt.Errorf("by is %q; expected the name of an id column other than the source column",
 			c.By)
 	case s.Columns[of].Min < 1 || s.Columns[of].Max > c.Max:
-		return fmt.Errorf("source column %q has ids from %v to %v; expected ids from 1 to %v, the max "+
-			"of the history column", c.Of,
+		return fmt.Errorf("source column %q has ids from %v to %v; expected ids from 1 to %v (the "+
+			"history column's max setting)", c.Of,
 			s.Columns[of].Min, s.Columns[of].Max, c.Max)
 	case c.Required:
 		return errors.New("a history cannot be required, because each user's first row has an " +

@@ -275,7 +275,7 @@ func checkNumeric(sums []int64) error {
 		return fmt.Errorf("the count of values at the minimum is %d; expected at most %d, the count of "+
 			"all values", atMin, count)
 	case sum > (count-atMin)*StatGrid:
-		return fmt.Errorf("the sum %d is larger than the %d values above the minimum can add up to",
+		return fmt.Errorf("the sum %d is too large for a column with only %d values above its minimum",
 			sum, count-atMin)
 	case squares > sum:
 		return fmt.Errorf("the sum of squares %d exceeds the sum %d", squares, sum)
@@ -344,7 +344,7 @@ func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
 	case v == 2 || v == 3:
 		inputs = r.String()
 		if inputs == "" || inputs == InputsStandard {
-			r.Fail("encoding versions 2 and 3 are not valid for standard inputs; expected version 1")
+			r.Fail("statistics for inputs: standard must use encoding version 1, not version 2 or 3")
 		}
 	case v != 1 && r.Err() == nil:
 		return nil, fmt.Errorf("decode statistics: unknown version %d", v)

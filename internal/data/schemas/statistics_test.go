@@ -174,7 +174,7 @@ func TestNewStatisticsRefuses(t *testing.T) {
 		{"negative", 2, -1, "column age: the sum at index 2 is -1"},
 		{"count", 0, 3, "column age: the sum at index 0 is 3, which is impossible for 2 rows"},
 		{"minimum", 0, 0, "column age: the count of values at the minimum is 1; expected at most 0"},
-		{"sum", 2, schemas.StatGrid + 1, "column age: the sum 4194305 is larger than the 1 values"},
+		{"sum", 2, schemas.StatGrid + 1, "column age: the sum 4194305 is too large for a column with only 1 values"},
 		{"squares", 3, schemas.StatGrid, "column age: the sum of squares"},
 		{"category", 8, 2, "column day: the category counts add up to 4, but there are only 2 rows"},
 		{"boolean", 11, 0, "column member: the count of true values is 1; expected at most 0"},

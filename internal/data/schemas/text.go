@@ -55,7 +55,7 @@ func (t Tokeniser) Validate() error {
 		return fmt.Errorf("characters is %d; expected 3 to 6, or 0 to disable character n-grams",
 			t.Characters)
 	case t.Words == 0 && t.Characters == 0:
-		return errors.New("at least one of words and characters must be set")
+		return errors.New("words and characters are both 0; set at least one of these two settings")
 	}
 	return nil
 }

@@ -6,9 +6,9 @@ import "fmt"
 // not available. The error includes a fix. The place argument describes the destination, such as
 // "an ONNX file".
 func NoEncoder(c *Column, place string) error {
-	return fmt.Errorf("column %s needs the encoder %s, which %s cannot include; distil a student "+
-		"model that uses hashed n-grams instead: run choir model compress FILE --validation ROWS "+
-		"--public TEXTS --out small, then use small/student.safetensors", c.Name, c.Encoder, place)
+	return fmt.Errorf("column %s needs the encoder %s, which %s cannot include. Distil a student "+
+		"model, which needs no encoder: run choir model compress FILE --validation ROWS --public TEXTS "+
+		"--out small, then use small/student.safetensors", c.Name, c.Encoder, place)
 }
 
 // WithoutEncoder returns the [NoEncoder] error for the first column that has an encoder, or nil if

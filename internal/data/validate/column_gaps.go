@@ -80,7 +80,8 @@ func (p *History) checkTooSmall(file *histogram) *Warning {
 	}
 	return &Warning{Kind: Scale, Level: Possible, Pending: Pending{Rows: file.n, Small: true},
 		Message: "the numbers cover only about 1% of the schema's range, or less",
-		Hint:    "if other nodes use a different unit, such as 20% for 0.2, convert the numbers"}
+		Hint: "if other nodes use a different unit (for example 20% where this file has 0.2), " +
+			"convert the numbers to that unit"}
 }
 
 func (f *fillRate) observe(x float64) {

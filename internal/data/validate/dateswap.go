@@ -42,7 +42,8 @@ func (s *DateSwap) Check(typical string) []Warning {
 	if !s.far || s.ruledOut {
 		return nil
 	}
-	return []Warning{{Kind: Dates, Level: Likely, Message: fmt.Sprintf("when read %s like earlier "+
-		"files, the dates are weeks away from the table's newest rows, but with day and month swapped "+
-		"they are within days of them", typical), Hint: "set the order of day and month with --dates"}}
+	return []Warning{{Kind: Dates, Level: Likely, Message: fmt.Sprintf("day and month may be "+
+		"swapped: when read %s like earlier files, the dates are weeks away from the table's newest "+
+		"rows; in the opposite order, they are only days away",
+		typical), Hint: "set the order of day and month with --dates"}}
 }

@@ -14,7 +14,7 @@ var ErrMissingColumn = errors.New("the file lacks a column of the schema")
 var ErrLabelWords = errors.New("the boolean label has non-standard values")
 
 // ErrMissingWord is wrapped by errors about a word that may mean a missing value.
-var ErrMissingWord = errors.New("a word for missing values must be declared explicitly")
+var ErrMissingWord = errors.New("text that marks a missing value must be declared explicitly")
 
 var (
 	// ErrDecimalComma is wrapped by errors about numbers such as 1,5 if parse.Config does not allow

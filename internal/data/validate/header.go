@@ -58,8 +58,8 @@ func CheckHeader(line int, header []string, rows [][]string, above bool) *Warnin
 	w := &Warning{Kind: BadHeader, Level: Certain, Line: line}
 	switch {
 	case l.words == 0 && l.isData() && above:
-		w.Message = "the first full line looks like a row of data, so the header is incomplete " +
-			"or has two rows"
+		w.Message = "the header seems to be incomplete or split over two rows: the first line that " +
+			"fills all columns looks like a row of data"
 		w.Hint = "put the column names on a single line, one name per column"
 	case l.words == 0 && l.isData():
 		w.Message = "the header is missing: the file starts with a row of data"

@@ -187,7 +187,8 @@ func unitWarning(name, others, typical string) *Warning {
 		Message: fmt.Sprintf("this value is %s, but %s are %s", inUnit(name), others,
 			inUnit(typical))}
 	if name == fraction || typical == fraction {
-		w.Hint = "10% is read as 10 and 0.1 as 0.1, so write all values in the same format"
+		w.Hint = "10% is read as 10, not as 0.1; write all values in the same format, either as " +
+			"percentages or as fractions"
 	}
 	return w
 }

@@ -76,7 +76,8 @@ func readNumber(scalars []int64, i int) (x float64) {
 // nodes.
 func (l Layout) Check(scalars []int64, nodes int64) error {
 	if len(scalars) != l.Len() {
-		return fmt.Errorf("the variants' distances from the full model have %d scalars; expected %d",
+		return fmt.Errorf("invalid comparison of the variants with the full model: got %d scalars; "+
+			"expected %d",
 			len(scalars), l.Len())
 	}
 	for i, digit := range scalars {
@@ -85,11 +86,11 @@ func (l Layout) Check(scalars []int64, nodes int64) error {
 			lowest = -nodes * review.MaxDigit
 		}
 		if digit < lowest || digit > nodes*review.MaxDigit {
-			return fmt.Errorf("the variants' distances from the full model are invalid: scalar %d is out "+
+			return fmt.Errorf("invalid comparison of the variants with the full model: scalar %d is out "+
 				"of range", i)
 		}
 		if at == 0 && (digit > nodes || scalars[i+1] < digit || scalars[i+1] > digit*maxRecorded) {
-			return errors.New("the variants' distances from the full model are invalid: the row count is " +
+			return errors.New("invalid comparison of the variants with the full model: the row count is " +
 				"impossible for the number of nodes")
 		}
 	}

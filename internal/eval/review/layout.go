@@ -190,27 +190,28 @@ func (t *totals) check(nodes int64) error {
 		for i := range t.ages {
 			e := &t.ages[i][band]
 			if !e.valid(nodes*maxRows-rows[i]) || e.sum.Sign() < 0 {
-				return fmt.Errorf("the loss sums of model %d in age band %d are not possible for any "+
-					"set of rows", i+1, band+1)
+				return fmt.Errorf("invalid evaluation totals: the loss sums of model %d are out of range or "+
+					"inconsistent (row age group %d)", i+1, band+1)
 			}
 			rows[i] += e.count.Int64()
 		}
 		if !inRange(&t.reached[band], max(reached, min(rows[0], 1)), min(nodes, rows[0])) {
-			return fmt.Errorf("the node count of age band %d is impossible for its row count", band+1)
+			return fmt.Errorf("invalid evaluation totals: the node count does not match the row count "+
+				"(row age group %d)", band+1)
 		}
 		reached = t.reached[band].Int64()
 	}
 	for i := range t.gains {
 		g := &t.gains[i]
 		if !g.valid(min(rows[i], rows[len(t.gains)])) {
-			return fmt.Errorf("the sums that compare model %d with the served model are not possible for "+
-				"any set of rows", i+1)
+			return fmt.Errorf("invalid evaluation totals: the loss differences between model %d and the "+
+				"served model are out of range or inconsistent", i+1)
 		}
 		if n := g.count.Int64(); !inRange(&g.nodes, min(n, 1), min(n, reached)) ||
 			!inRange(&g.worse, 0, g.nodes.Int64()) ||
 			!inRange(&g.worseRows, 0, n*min(g.worse.Int64(), 1)) {
-			return fmt.Errorf("the counts of nodes that compared model %d or found it worse are "+
-				"impossible for its row count", i+1)
+			return fmt.Errorf("inconsistent vote totals for model %d: the node counts and row counts "+
+				"contradict each other", i+1)
 		}
 	}
 	return nil

@@ -122,23 +122,24 @@ func (m Model) check(rows, minNodes, maxNodes int64) error {
 	for band, age := range m.Ages {
 		all = all.Plus(age)
 		if age.Sum < 0 || !validMoments(age, rows) || !validMoments(all, rows) {
-			return fmt.Errorf("the loss sums of age band %d are not possible for any set of rows", band+1)
+			return fmt.Errorf("invalid evaluation totals: the loss sums are out of range or inconsistent "+
+				"(row age group %d)", band+1)
 		}
 	}
 	if !validMoments(m.Gain, all.Count) {
-		return errors.New("the sums that compare the model with the served model are not possible for " +
-			"any set of rows")
+		return errors.New("invalid evaluation totals: the loss differences between the model and the " +
+			"served model are out of range or inconsistent")
 	}
 	nodes := int64(m.Nodes)
 	if m.WorseNodes > m.Nodes || nodes > min(maxNodes, m.Gain.Count) ||
 		m.Gain.Count > 0 && nodes < max(minNodes, 1) {
-		return fmt.Errorf("impossible counts: %d of %d nodes found the model worse than the served "+
-			"model, in a comparison on %d rows",
+		return fmt.Errorf("inconsistent vote totals: %d of %d nodes rated the model worse than the "+
+			"served model, on %d rows; these counts are impossible",
 			m.WorseNodes, nodes, m.Gain.Count)
 	}
 	if m.WorseRows < 0 || m.WorseRows > m.Gain.Count || m.WorseRows > 0 && m.WorseNodes == 0 {
-		return fmt.Errorf("impossible counts: %d nodes found the model worse than the served model, "+
-			"and they have %d of the %d compared rows", m.WorseNodes,
+		return fmt.Errorf("inconsistent vote totals: %d nodes rated the model worse than the served "+
+			"model, but their row count (%d of %d) is impossible", m.WorseNodes,
 			m.WorseRows, m.Gain.Count)
 	}
 	return nil

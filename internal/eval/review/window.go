@@ -21,8 +21,8 @@ func (w Window) Coarse() Window {
 // Check returns an error if the window's time or fraction is out of range.
 func (w Window) Check() error {
 	if w != (Window{}) && (w.At < 0 || w.Newest < 1 || w.Newest > WholePPM) {
-		return fmt.Errorf("invalid row window: %d millionths of the rows at Unix time %d ms; expected "+
-			"1 to %d millionths and a non-negative time", w.Newest, w.At, WholePPM)
+		return fmt.Errorf("invalid row window: the fraction of rows is %d ppm and the Unix time is %d "+
+			"ms; expected 1 to %d ppm and a non-negative time", w.Newest, w.At, WholePPM)
 	}
 	return nil
 }

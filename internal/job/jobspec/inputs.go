@@ -21,7 +21,8 @@ func View(s *fedavg.Settings, schema *schemas.Schema) (*schemas.Schema, error) {
 	if schema == nil {
 		if cmp.Or(s.Inputs, schemas.InputsStandard) != schemas.InputsStandard {
 			return nil, setting.Errorf("inputs",
-				" applies only to rows with a schema, and these examples have no schema; remove inputs")
+				" applies only to data with a schema, but the job's examples have no schema; remove the "+
+					"inputs setting")
 		}
 		return nil, nil
 	}

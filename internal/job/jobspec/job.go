@@ -168,8 +168,9 @@ func (d Declared) CheckCohort(spec *choirv1.JobSpec) error {
 	m := d.Masks
 	switch group := max(m.LeastSum(), mechanism.MinGroup); {
 	case int64(spec.MinimumCohort) < int64(m.LeastSum()):
-		return setting.Errorf("minimum_cohort", " is %d, but secure aggregation needs hide_among + "+
-			"colluders nodes; set it to at least %d, or remove it", spec.MinimumCohort, m.LeastSum())
+		return setting.Errorf("minimum_cohort", " is %d, but secure aggregation needs at least the sum "+
+			"of hide_among and colluders; set it to at least %d, or remove it",
+			spec.MinimumCohort, m.LeastSum())
 	case m.On && spec.Goal > 0 && int64(spec.Goal) < int64(group):
 		return setting.Errorf("goal", " is %d, but a secure aggregation group needs at least %d nodes; "+
 			"raise it or remove it", spec.Goal, group)

@@ -133,7 +133,8 @@ func Schema(spec *choirv1.JobSpec) (*schemas.Schema, error) {
 		return nil, nil
 	}
 	if IsOutline(spec) {
-		return nil, fmt.Errorf("job %s refers to a schema_blob; expected the schema itself", spec.Name)
+		return nil, fmt.Errorf("job %s contains only a reference to its schema (schema_blob); expected "+
+			"the schema itself", spec.Name)
 	}
 	s, err := schemas.ParseSchema(spec.Schema)
 	if err != nil {

@@ -33,8 +33,9 @@ func (d Declared) CheckWindow(spec *choirv1.JobSpec) error {
 	switch {
 	case d.Privacy.Window == 0:
 	case d.Protection.Part.Has(capability.Rereading):
-		return setting.Errorf("window", " divides a privacy budget among days, but the job has no "+
-			"budget; set privacy.protect, or use keep in the nodes' configuration to expire old rows")
+		return setting.Errorf("window", " requires a private job, because it divides a privacy budget "+
+			"among days; set privacy.protect, or, if you only want to expire old rows, set keep in the "+
+			"nodes' configuration instead")
 	case len(spec.Schema) == 0:
 		return setting.Errorf("window", " selects rows of a table, but the job has no schema; set schema")
 	case spec.MinimumExamples > 0:
@@ -48,9 +49,9 @@ func (d Declared) CheckWindow(spec *choirv1.JobSpec) error {
 // validated is true if the job has public validation rows.
 func (d Declared) CheckJudged(spec *choirv1.JobSpec, validated bool) error {
 	if spec.EveryMs > 0 && !validated && !d.Protection.Part.Has(capability.Evaluations) {
-		return setting.Errorf("every", " requires comparing each new model with the release in use, "+
-			"but the nodes of a private job do not evaluate models; set validation to a file of public "+
-			"rows, or remove every")
+		return setting.Errorf("every", " requires validation rows in a private job, because the nodes "+
+			"cannot compare each new model with the release in use; set validation to a file of public "+
+			"rows, or remove the every setting")
 	}
 	return nil
 }

@@ -50,11 +50,12 @@ func checkShared(p Privacy) error {
 	case !SharesNoise(p):
 	case !MasksOf(p).On:
 		return setting.Errorf("privacy.noise",
-			" is shared, which requires updates: masked; without secure aggregation, each update is "+
-				"visible with only its own share of the noise")
+			" is shared, which requires updates: masked; without secure aggregation, the coordinators "+
+				"would see each node's update with only a fraction of the required noise")
 	case p.Steps != 1:
-		return setting.Errorf("privacy.steps", " is %d, but shared noise allows only 1: with more "+
-			"steps, other nodes' later gradients can cancel their earlier noise; raise rounds instead",
+		return setting.Errorf("privacy.steps", " is %d, but shared noise allows only 1 step per round; "+
+			"raise rounds instead (with more steps, the gradients of other nodes could cancel the noise "+
+			"that those nodes added earlier)",
 			p.Steps)
 	default:
 		return CheckMasks(p)

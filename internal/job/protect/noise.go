@@ -158,7 +158,7 @@ func SampleUsers(p fedavg.Privacy, round uint64, random RandSource) func() func(
 // uses only the noised count, so the error text is safe to send to the coordinators.
 func (e NoisedStats) CheckEnough(p fedavg.Privacy, minimum int64) error {
 	if want := max(minimum, minUnits(p)); e.Units < want {
-		return fmt.Errorf("the node's noised count is below the %d rows or users that the job needs at "+
+		return fmt.Errorf("the node's noised row or user count is too low: the job needs %d at "+
 			"sample_rate %v", want, p.SampleRate)
 	}
 	return nil

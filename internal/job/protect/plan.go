@@ -107,8 +107,8 @@ func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 	for _, c := range cmp.Or(schema, &schemas.Schema{}).Columns {
 		known = known || c.Name == p.User && c.Owner && c.Required
 		if c.By != "" && c.By != p.User {
-			return setting.Errorf("privacy", ": column %s copies data from one row into later rows, so "+
-				"rows must be protected together; set user: %s",
+			return setting.Errorf("privacy", ": column %s holds a history built from a user's earlier "+
+				"rows, so all of a user's rows must be protected together; set user: %s",
 				c.Name, c.By)
 		}
 	}

@@ -40,7 +40,7 @@ func distributedNoise(
 func sharedCaveat(job string, p fedavg.Privacy) string {
 	_, _, budget := dp.Charges(p)
 	return fmt.Sprintf("note: job %s has %s, and epsilon %.2f otherwise. The higher epsilon counts "+
-		"against the privacy officer's cap, and against the budget of each node that does not set "+
-		"policy.noise: shared", job,
+		"against the privacy officer's cap. It also counts against each node's budget, unless the node "+
+		"sets policy.noise: shared", job,
 		mechanism.Of(p).Guarantee(p), math.Ceil(budget.Epsilon(p.Delta)*100)/100)
 }

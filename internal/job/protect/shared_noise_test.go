@@ -85,7 +85,7 @@ func TestGuardSharedNoiseRefusesTwoSteps(t *testing.T) {
 	_, planned := Plan(s.Privacy, 1)
 	_, built := s.Algorithm([]int{3}, 1)
 	for _, err := range []error{planned, built, Of(s.Privacy).Check(nil)} {
-		if err == nil || !strings.Contains(err.Error(), "can cancel their earlier noise") {
+		if err == nil || !strings.Contains(err.Error(), "could cancel the noise") {
 			t.Errorf("two steps: %v", err)
 		}
 	}

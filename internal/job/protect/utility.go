@@ -113,9 +113,9 @@ func (t Training) hint() string {
 	hashed := slices.IndexFunc(t.Schema.Columns, isHashedText)
 	switch {
 	case hashed >= 0:
-		return fmt.Sprintf("give column %s a pretrained encoder, such as encoder: "+
-			"sentence-transformers/all-MiniLM-L6-v2, in the schemas of the job and the nodes, import the "+
-			"nodes' files again, and then submit a job with the default settings",
+		return fmt.Sprintf("give column %s a pretrained encoder: (1) add a setting such as encoder: "+
+			"sentence-transformers/all-MiniLM-L6-v2 to the column in the schemas of the job and the "+
+			"nodes; (2) import the nodes' files again; (3) submit a job with the default settings",
 			t.Schema.Columns[hashed].Name)
 	case mechanism.SharesNoise(t.Privacy):
 		return "raise epsilon or hide_among, or use fewer classes or a smaller architecture"

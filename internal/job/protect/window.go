@@ -69,7 +69,7 @@ func ExplainRecurrence(p fedavg.Privacy, runs, rounds int) string {
 	}
 	if p.User != "" {
 		text += fmt.Sprintf(". If the same %s has rows on several days, each of those days has its own "+
-			"epsilon, and they add up", p.User)
+			"epsilon, and these epsilons add up", p.User)
 	}
 	return text
 }

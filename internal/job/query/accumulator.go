@@ -68,8 +68,8 @@ func (p *Plan) Check(table *schemas.Schema) error {
 			return err
 		}
 		if own.Part != want.Part {
-			return &ColumnError{name, "does not represent the same part of a time (such as the weekday or " +
-				"month) as in the query's schema"}
+			return &ColumnError{name, "holds a different part of the time (such as the weekday or month) " +
+				"than the query expects"}
 		}
 	}
 	return nil

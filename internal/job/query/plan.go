@@ -101,8 +101,8 @@ func (q *Question) Plan(schema *schemas.Schema) (*Plan, error) {
 	sketches, quantiles := 0, 0
 	for i, requested := range q.Parts {
 		if q.Describes && len(requested.By) != min(i, 1) {
-			return nil, errors.New("a query that describes a table must request one ungrouped result " +
-				"first, followed by results that each group by one column")
+			return nil, errors.New("invalid query for a table summary: the first result must be " +
+				"ungrouped, and each later result must group by exactly one column")
 		}
 		part, err := p.partOf(requested)
 		if err != nil {
@@ -234,7 +234,8 @@ func (p *part) sketchOf(cell int, m measure) int { return p.sketch + cell*p.sket
 
 func (p *Plan) addZooms(maxN int) error {
 	if len(p.Zooms) > maxN {
-		return errors.New("the query refines more ranges than it has quantiles")
+		return errors.New("the query has too many quantile refinements; expected at most one per " +
+			"quantile")
 	}
 	for _, z := range p.Zooms {
 		i, from, to := z[0], z[1], z[2]

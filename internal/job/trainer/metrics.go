@@ -36,8 +36,9 @@ func (p *Program) Dropped() string {
 	if names == "" {
 		return ""
 	}
-	return fmt.Sprintf("the trainer's metrics %s were dropped; a trainer may report at most %d "+
-		"metrics, each below 1e12 and named with 1 to 40 letters, digits, spaces or _./@:+-",
+	return fmt.Sprintf("the trainer's metrics %s were dropped. A trainer may report at most %d "+
+		"metrics. Values must be below 1e12, and names must consist of 1 to 40 letters, digits, spaces "+
+		"or _./@:+-",
 		names, trainermetrics.MaxInReply)
 }
 

@@ -73,8 +73,9 @@ func (c Config) Check() error {
 		if !c.IsSet() || !own.IsSet() || own.Check() != nil || own.Models != nil || own.Files != "" ||
 			own.TablesOnly || own.ShareErrors {
 			return setting.Errorf("trainer.models."+name,
-				": this entry and the top-level trainer section each need either a command or a socket; "+
-					"files, tables_only, share_errors and models are allowed only at the top level")
+				": invalid entry; check that: (1) the entry sets either a command or a socket; (2) the "+
+					"top-level trainer section also sets one; (3) files, tables_only, share_errors and models "+
+					"appear only at the top level")
 		}
 	}
 	return setting.CheckFreeform("trainer.settings", c.Settings)
@@ -282,7 +283,7 @@ func (p *Program) handshake(ctx context.Context, c *process) error {
 		return err
 	}
 	if r.Protocol != protocolVersion {
-		return fmt.Errorf("the process uses trainer protocol %d; expected %d",
+		return fmt.Errorf("the process uses trainer protocol version %d; expected %d",
 			r.Protocol, protocolVersion)
 	}
 	c.acceptsTexts = r.Texts

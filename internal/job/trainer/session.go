@@ -150,8 +150,8 @@ func (s *Session) Evaluate(ctx context.Context) (e model.Evaluation, err error) 
 			return err
 		}
 		if r.Correct < 0 || r.Correct > r.Examples || r.Examples > fedavg.MaxExamples || r.Loss < 0 {
-			return fmt.Errorf("the process reported %d correct of %d examples and a loss of %v; there may "+
-				"be at most %d examples, the correct count may not exceed them, and no value may be negative",
+			return fmt.Errorf("the process reported an invalid evaluation (%d correct of %d examples, "+
+				"loss %v); expected 0 ≤ correct ≤ examples ≤ %d and a non-negative loss",
 				r.Correct, r.Examples, r.Loss, fedavg.MaxExamples)
 		}
 		e = model.Reported(r.Examples, r.Correct, r.Loss)

@@ -39,8 +39,8 @@ const maxHeaderBytes = 2 << 10
 // the members that distributed their secret shares.
 func (r Round) Masked(roster *secagg.Roster, sharers []secagg.Set) (*Masked, error) {
 	if len(sharers) != len(roster.Groups) {
-		return nil, fmt.Errorf("the nodes that sent secret shares are listed for %d groups; expected "+
-			"%d groups", len(sharers), len(roster.Groups))
+		return nil, fmt.Errorf("got lists of secret-sharing nodes for %d groups; expected %d groups",
+			len(sharers), len(roster.Groups))
 	}
 	m := &Masked{round: r, roster: roster, groups: make([]maskedGroup, len(sharers))}
 	for i, g := range roster.Groups {
@@ -180,8 +180,7 @@ func (s *maskedSum) MergeFrom(from io.Reader, size int64) error {
 	version, group := r.Uint(), r.Uint()
 	if r.Err() != nil || version != versionMasked || group >= uint64(len(s.adder.groups)) ||
 		s.adder.groups[group].view == nil {
-		return errors.New("decode sum: the data is not a masked sum, or belongs to no active group of " +
-			"this round")
+		return errors.New("decode sum: expected a masked sum from one of this round's active groups")
 	}
 	if err := s.adder.groups[group].view.ScanSum(r, &s.sum); err != nil {
 		return fmt.Errorf("decode sum: %w", err)

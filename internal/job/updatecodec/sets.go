@@ -47,7 +47,8 @@ func (r Round) AddSet(to *fedavg.Sum, set ...*PendingUpdate) error {
 	var inputs []*PendingUpdate
 	for _, h := range set {
 		if h.separateEvaluations == nil {
-			return errors.New("a member of the set has no evaluation")
+			return errors.New("cannot sum the evaluations of a fixed set of nodes: one member has no " +
+				"evaluation")
 		}
 		inputs = append(inputs, h.separateEvaluations)
 	}

@@ -27,7 +27,8 @@ type Ranking struct {
 // maxRanked is the number of top items kept from a row that has a score for every item.
 const maxRanked = 100
 
-const itemsHint = "write a row's k best items and then their k scores, without an index: " +
+const itemsHint = "for each row, write the k best items followed by their k scores, without an " +
+	"index column: " +
 	`scores, items = logits.topk(50); numpy.save(path, torch.cat([items, scores], 1).numpy())`
 
 // ReadItems reads a recommender's rankings from a CSV or .npy file, which must have the given
@@ -50,8 +51,8 @@ func ReadItems(path string, label *schemas.Column, rows int) ([]Ranking, error) 
 
 func parseItems(file []byte, label *schemas.Column, rows int) ([]Ranking, error) {
 	if label.Hashed {
-		return nil, usererr.WithHint(fmt.Errorf("label %s is hashed, so its items cannot be "+
-			"distinguished",
+		return nil, usererr.WithHint(fmt.Errorf("label %s is hashed, so different items may have "+
+			"the same id",
 			label.Name), "list the items in the label's categories, or number them from 1")
 	}
 	lines, err := linesOf(file)
@@ -341,10 +342,11 @@ func (c catalogue) hint(err error) string {
 	case !errors.Is(err, errUnknownItem):
 		return "give each row at least one finite score, and give omitted items the score -inf"
 	case len(c.ids) > 0:
-		return fmt.Sprintf("write a CSV file with the item names of label %s, such as %.40q, not their "+
-			"indices; give other items the score -inf", c.Name, c.Categories[0])
+		return fmt.Sprintf("write a CSV file with the item names of label %s, such as %.40q, instead "+
+			"of indices; give the score -inf to items that the label does not list", c.Name, c.Categories[0])
 	}
 	return fmt.Sprintf("write the item numbers of label %s (%d to %d), not the model's own indices; "+
-		"give padding and other items the score -inf before selecting the top k", c.Name, int(c.Min),
+		"before selecting the top k, give the score -inf to padding and to items outside this range",
+		c.Name, int(c.Min),
 		int(c.Max))
 }

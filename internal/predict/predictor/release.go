@@ -101,8 +101,8 @@ func (r *Release) Predict(q Request, w *Warnings, logits *[]float32) ([]task.Ten
 	rows, width := len(q.Features)/m.Network.Inputs(), m.Network.Outputs()
 	requested, err := task.WithItems(r.task, q.Items)
 	if err == nil && q.Reasons && rows > maxReasons {
-		err = fmt.Errorf("output %s is requested for %d rows; it is available for at most %d rows "+
-			"per request",
+		err = fmt.Errorf("output %s is requested for %d rows, but is limited to %d rows per request; "+
+			"send fewer rows",
 			Reasons, rows, maxReasons)
 	}
 	filter, unreadable := r.filter(q, w)

@@ -42,7 +42,7 @@ func (localRunner) selfTest(r *Release) error {
 	logits := make([]float32, rows*r.model.Network.Outputs())
 	r.predictor.Predict(r.model.Statistics.Synthetic(rows, 1), logits)
 	if !model.Finite(logits) {
-		return errors.New("the model's predictions for synthetic rows are not finite")
+		return errors.New("the model predicts NaN or infinite values for synthetic test rows")
 	}
 	return nil
 }

@@ -130,9 +130,9 @@ func Better(a, b *choirv1.Figure) bool {
 }
 
 // WorseThanMean is the warning for a regression model whose R² is negative.
-const WorseThanMean = "warning: R² is below 0, so always predicting the mean would be better; " +
-	"remove longTail from the label if it is set, or train longer; in a private job, narrow the " +
-	"label's range"
+const WorseThanMean = "warning: R² is below 0, so always predicting the mean would be better. " +
+	"Try training longer, or removing longTail from the label if it is set. In a private job, " +
+	"narrow the label's range"
 
 // Miscalibrated returns a warning for a differentially private model if ratio, the mean prediction
 // divided by the mean label, is far from 1. Otherwise it returns "".
@@ -140,7 +140,7 @@ func Miscalibrated(ratio float64) string {
 	if math.Abs(ratio-1) <= .15 {
 		return ""
 	}
-	return fmt.Sprintf("warning: the mean prediction is %s times the mean label; if the job sets "+
-		"clip or clipping: plain, remove that setting; otherwise use more rows, a larger epsilon, or a "+
-		"narrower range for a numeric label", format.Metric(ratio))
+	return fmt.Sprintf("warning: the mean prediction is %s times the mean label. If the job sets "+
+		"\"clip\" or \"clipping: plain\", remove that setting. Otherwise, use more rows, a larger "+
+		"epsilon, or a narrower range for a numeric label", format.Metric(ratio))
 }

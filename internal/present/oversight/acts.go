@@ -166,7 +166,8 @@ func describeControl(r *audit.JobControlled) string {
 func describeRollout(r *audit.RolledOut) string {
 	switch {
 	case r.From > 0:
-		return fmt.Sprintf("rolled model %s back to release %d, as release %d for %d %% of the nodes",
+		return fmt.Sprintf("rolled model %s back to release %d (republished as release %d, for %d %% "+
+			"of the nodes)",
 			r.Model, r.From, r.Version, r.Percent)
 	case r.Forced:
 		return fmt.Sprintf("promoted release %d of model %s by force", r.Version, r.Model)

@@ -25,8 +25,8 @@ func GapOf(name string) Gap {
 		audit.GapCollisions: {"an owner column cannot distinguish all customers",
 			"drop the table, remove min and max from that column, and import the files again"},
 		audit.GapRows: {"some rows have no customer id",
-			"import those rows' files again with the owner column, and then destroy the remaining rows " +
-				"with choir data erase --ownerless --yes"},
+			"add the owner column to the files that contained those rows and import the files again; then " +
+				"destroy any rows that still have no customer id with choir data erase --ownerless --yes"},
 		audit.GapPredictions: {"stored predictions have no customer id",
 			"send the owner column with every prediction request; earlier predictions are dropped " +
 				"after 24 hours or when the node restarts"},
@@ -42,7 +42,7 @@ func gapsOf(gaps string) []string { return strings.Split(gaps, ",") }
 
 func gapsText(gaps string) string {
 	if gaps == "" {
-		return "the node may hold rows that it could not find"
+		return "the node may still hold rows of the customer that it could not identify"
 	}
 	var texts []string
 	for _, name := range gapsOf(gaps) {
@@ -52,7 +52,8 @@ func gapsText(gaps string) string {
 }
 
 // LegacyDoneNote explains the weaker meaning of a "done" from a node in [Order.Unchecked].
-const LegacyDoneNote = `A "done" by the older rules means only that every table had an owner ` +
+const LegacyDoneNote = `An erasure that is "done" by the older rules confirms only that ` +
+	`every table had an owner ` +
 	`column. Rows without a customer id and a trainer's own data may remain. Upgrade the node and ` +
 	`the coordinators, then repeat the order with choir privacy erase --again ORDER --nodes NAME.`
 

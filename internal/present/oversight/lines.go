@@ -178,7 +178,7 @@ func (t *Terms) recurrence() string {
 		text += fmt.Sprintf("; up to %d trials with the same number of rounds may follow a run",
 			audit.MostTrials)
 	}
-	return text + "; a run that fails, or that too few nodes evaluate, is repeated sooner"
+	return text + "; a run is repeated sooner if it fails or if too few nodes evaluate its model"
 }
 
 func (t *Terms) protection() string {
@@ -219,8 +219,8 @@ func (t *Terms) renewal() string {
 		return "collected again when a job update requires it, within the same epsilon"
 	}
 	return "may be collected again, and runs may read only the newest rows. The statistics are " +
-		"always summed over the same sets of nodes; if only one member's rows differ between two sums, " +
-		"the difference reveals that member's contribution"
+		"always summed over the same sets of nodes. If only one node's rows change between two sums, " +
+		"the difference reveals that node's contribution"
 }
 
 func (t *Terms) trainer() string {
@@ -244,7 +244,7 @@ func (t *Terms) end() string {
 	case !t.approved:
 		return "none; an officer's approval may set one"
 	case t.Unlimited:
-		return "none; the approval has no limits, and covers rounds that operators add"
+		return "none; the approval has no limits, and also covers any rounds that operators add later"
 	case t.Until == "":
 		return "none"
 	}

@@ -77,8 +77,8 @@ func (n Outstanding) String() string {
 		audit.OutcomePartial:   "partial: " + gapsText(n.Gaps),
 		audit.OutcomeLost: "the customer id was lost when the coordinators were restored; run " +
 			"choir privacy erase --again",
-		audit.OutcomeInherited: "holds rows restored from a node in the order; run choir privacy " +
-			"erase --again",
+		audit.OutcomeInherited: "holds rows restored from another node that the order covers; run " +
+			"choir privacy erase --again",
 	}[n.Outcome]
 	if n.Revoked && n.Outcome == "" {
 		why = "no longer a member"

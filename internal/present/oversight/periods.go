@@ -11,11 +11,12 @@ import (
 
 // UnitNote explains to readers which data a node's epsilon applies to.
 const UnitNote = "A row's period is the UTC day on which its key first reached the node. Each " +
-	"epsilon applies to one row of that day on one node, over all private jobs. If all these jobs " +
-	"name a user column, it applies to one customer's rows of that day. A job without a window is " +
-	"charged to the rows of all days, including future days. A customer who returns on another day " +
-	"is charged again in each job with a window. A customer who buys at another node is also " +
-	"charged again. The cap therefore does not bound such a customer's total privacy loss."
+	"epsilon is the total over all private jobs, and applies to one row of that day on one node. If " +
+	"all these jobs name a user column, the epsilon applies to one customer's rows of that day. A " +
+	"job without a window spends budget for all days, including future days. If a customer returns " +
+	"on another day, each job with a window spends budget on that customer again. Budget is also " +
+	"spent again if the customer buys at another node. The cap therefore does not bound such a " +
+	"customer's total privacy loss."
 
 // Period holds the epsilon spent by the rows that arrived in a range of days.
 type Period struct {

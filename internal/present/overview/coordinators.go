@@ -27,7 +27,7 @@ func CoordinatorAlerts(replicas []*choirv1.ReplicaStatus, now time.Time) (all []
 		case r.Trouble != "":
 			all = append(all, &choirv1.Concern{Kind: Coordinator,
 				Text: fmt.Sprintf("coordinator %s: %s", r.Name, r.Trouble),
-				Cure: "check the coordinator's log; an alert about its disk clears when it is restarted"})
+				Cure: "check the coordinator's log; to clear a disk alert, restart the coordinator"})
 		}
 		if r.ExpiresMs > 0 {
 			all = append(all, CertificateAlert("the certificate of coordinator "+r.Name,

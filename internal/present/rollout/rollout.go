@@ -42,8 +42,9 @@ func Release(u *choirv1.Uptake) string {
 }
 
 // VerifiedNote explains the "(verified)" suffix that [Release] adds to some versions.
-const VerifiedNote = "(verified): the node's own policy or an officer's policy protects its " +
-	"rows, so the node reports only which release it has verified. It may be serving an older one"
+const VerifiedNote = "(verified): the node reports only the release that it has verified, and " +
+	"may be serving an older one. This is because the node's own policy or an officer's policy " +
+	"protects its rows"
 
 // ExplainState describes a node's rollout state. It returns "" for a node that is up to date,
 // unless the node serves a smaller variant than it is configured to.
@@ -56,7 +57,8 @@ func ExplainState(u *choirv1.Uptake) string {
 	case Blocked:
 		return fmt.Sprintf("does not install release %d: %s", u.Due, u.Reason)
 	case Withdrawn:
-		return "has a release that was deleted or lost; only a newer release or a rollback replaces it"
+		return "has a release that was deleted or lost; to replace it, publish a newer release or " +
+			"roll back"
 	case Unused:
 		return cmp.Or(u.Reason, "has no prediction server")
 	case Unknown:

@@ -73,12 +73,12 @@ func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) 
 	learn, widen := "submit a new job", "submit a new job with --schema FILE"
 	if recurs {
 		learn = "the next run trains on the corrected rows"
-		widen = "run choir job update " + name + " JOBFILE --schema FILE, and set that schema in " +
-			"JOBFILE for later updates"
+		widen = "run choir job update " + name + " JOBFILE --schema FILE; also set that schema in " +
+			"JOBFILE, so that later updates keep it"
 	}
 	if recurs && external {
-		widen = "stop this job, and submit a job with a different name for the same model, with " +
-			"--schema FILE and a trainer model that matches that schema"
+		widen = "stop this job and submit a new job for the same model; give the new job a different " +
+			"name, --schema FILE, and a trainer model that matches the new schema"
 	}
 	for _, outlier := range j.Odd[:min(len(j.Odd), MaxNamed)] {
 		lines = append(lines, fmt.Sprintf("column %s of node %s is an outlier: %s",
@@ -89,9 +89,9 @@ func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) 
 		lines = append(lines, "and "+format.Count(more, "more outlier column"))
 	}
 	if len(j.Odd) > 0 {
-		lines = append(lines, "outlier rows are not excluded, and can degrade the model; if they use a "+
-			"different unit, such as cents, ask the node owner to convert and import them "+
-			"again; then "+learn)
+		lines = append(lines, "outlier rows are not excluded, and can degrade the model; if the rows "+
+			"use a different unit, such as cents, ask the node owner to convert the values and import the "+
+			"rows again; then "+learn)
 	}
 	if left := DescribeExcluded(j.LeftOutRows, j.Columns); left != "" {
 		lines = append(lines, fmt.Sprintf("the job's schema does not cover the nodes' rows: %s; if the "+
@@ -118,7 +118,8 @@ func DescribeExcluded(rows int64, columns []Column) string {
 		parts = append(parts, fmt.Sprintf("it excludes %s because of %s", all, names))
 	}
 	if names := listByCount(columns, func(c Column) int64 { return c.Values }); names != "" {
-		parts = append(parts, "it clamps values to its range, or treats them as unknown, in "+names)
+		parts = append(parts, "some values are clamped to the schema's range or treated as unknown in "+
+			names)
 	}
 	return strings.Join(parts, "; ")
 }

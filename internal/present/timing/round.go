@@ -176,10 +176,10 @@ func (a *attemptTotals) text() string {
 	if a.last != a.first {
 		rounds = fmt.Sprintf("rounds %d to %d", a.first, a.last)
 	}
-	return fmt.Sprintf("%d attempts at %s%s took %s, and %s between rounds%s%s", a.count, rounds,
+	return fmt.Sprintf("%d attempts at %s%s took %s, plus %s between rounds%s%s", a.count, rounds,
 		textIf(a.earlierRuns, ", including earlier runs,"), a.parts.text(), Duration(a.between),
 		textIf(a.unknown > 0, ", "+Duration(a.unknown)+" during leader changes"),
-		textIf(a.slowest != "", fmt.Sprintf("; the longest total wait for a single node was for %s: "+
+		textIf(a.slowest != "", fmt.Sprintf("; the node that caused the longest total wait was %s: "+
 			"%s over %s",
 			a.slowest, Duration(a.waited[a.slowest]), format.Count(a.waits[a.slowest], "attempt"))))
 }

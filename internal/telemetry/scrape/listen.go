@@ -43,8 +43,8 @@ func (c Config) Check() error {
 		return setting.Errorf("Metrics.Listen", " is missing; expected an address such as 0.0.0.0:9301")
 	case c.TokenFile == "":
 		return setting.Errorf("Metrics.TokenFile",
-			" is missing: other machines can reach %s, so a bearer token is required; to read the same "+
-				"metrics on this machine without a token, use the health address", c.Listen)
+			" is missing: a bearer token is required because other machines can reach %s; to read the "+
+				"metrics locally without a token, use the health address instead", c.Listen)
 	case (c.Certificate == "") != (c.Key == ""):
 		return setting.Errorf("Metrics.Certificate",
 			" and key must be set together; omit both for plain HTTP")

@@ -56,7 +56,7 @@ func TestReportEndsWithACommandThatRepeatsTheFailure(t *testing.T) {
 		}`)
 	t.Setenv("CHOIR_TEST_SIZE", "7")
 	report := wantFailure(t, "long", "1 passed, 2 failed, 1 skipped", "SKIP m/a TestRoot: ",
-		"needs root", "one of a higher tier", "--- FAIL: m/a TestWrong/it's_(1)", "size 7")
+		"needs root", "suites from two tiers", "--- FAIL: m/a TestWrong/it's_(1)", "size 7")
 
 	t.Setenv("CHOIR_TEST_SIZE", "")
 	out, err := exec.Command("sh", "-c", strings.TrimPrefix(lastLine(report), "repeat: ")).Output()

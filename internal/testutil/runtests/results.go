@@ -83,8 +83,8 @@ func (r *results) finishPackage(pkg string, tests outcomes) {
 			if !strings.Contains(output, tier.SkipPrefix) {
 				r.report.skip(pkg+" "+name, skipReason(output))
 			} else if slices.Contains(r.command.tests, name) {
-				fail(name, "the test was skipped because it names both a suite of this tier and one of a "+
-					"higher tier; name only the suite of the higher tier\n"+output)
+				fail(name, "the test was skipped because it requires suites from two tiers (this tier and a "+
+					"higher one); name only the suite of the higher tier\n"+output)
 			}
 		case "fail":
 			if output != "" || !tests.hasFailedSubtest(name) {

@@ -119,8 +119,8 @@ func (s *scanner) builtInCI(name string) (bool, error) {
 func (s *scanner) inspect(decl ast.Decl) (suites []tier.Suite) {
 	ast.Inspect(decl, func(n ast.Node) bool {
 		if call, ok := n.(*ast.CallExpr); ok && bypass.MatchString(selector(call.Fun)) {
-			s.addViolation(n, "%s can keep a test from running in any tier; require a suite, or use "+
-				"tier.Unsupported or tier.Size",
+			s.addViolation(n, "calling %s may exclude the test from every tier; require a suite instead, "+
+				"or use tier.Unsupported or tier.Size",
 				selector(call.Fun))
 		}
 		name, ok := strings.CutPrefix(selector(n), "tier.")

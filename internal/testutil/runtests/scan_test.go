@@ -83,11 +83,11 @@ func TestScanFindsSuites(t *testing.T) {
 
 func TestScanRejectsTestsOutsideTheTiers(t *testing.T) {
 	for text, want := range map[string]string{
-		`package a; var big = flag.Bool("big", false, "")`:            "flag.Bool can keep a test",
+		`package a; var big = flag.Bool("big", false, "")`:            "flag.Bool may exclude the test",
 		`package a; import tt "choir.example/internal/testutil/tier"`: "without an alias",
-		`package a; func TestA(t *testing.T) { t.Skip() }`:            "t.Skip can keep a test",
-		`package a; func (s *site) f() { s.t.Skipf("") }`:             "t.Skipf can keep a test",
-		`package a; func quick() bool { return testing.Short() }`:     "testing.Short can keep a test",
+		`package a; func TestA(t *testing.T) { t.Skip() }`:            "t.Skip may exclude the test",
+		`package a; func (s *site) f() { s.t.Skipf("") }`:             "t.Skipf may exclude the test",
+		`package a; func quick() bool { return testing.Short() }`:     "testing.Short may exclude the test",
 		`package a; func f(t *testing.T) { tier.Long.Require(t) }`:    "outside of a test",
 		"//go:build manual\n\npackage a; func TestA(t *testing.T) {}": "no test tier builds TestA",
 	} {

@@ -304,7 +304,7 @@ func TestNamesPinRevisions(t *testing.T) {
 	m.name = name + "@" + other
 	m.mustFail(t, "returned revision 0123456789ab; expected ffffffffffff")
 	m.revisions("main")
-	m.mustFail(t, "no such model at revision "+other)
+	m.mustFail(t, "on the hub at revision "+other)
 	if left := contents(t, m.Cache); len(left) > 0 {
 		t.Errorf("the cache has %v", left)
 	}

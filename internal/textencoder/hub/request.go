@@ -137,8 +137,9 @@ func (m *cachedModel) loadToken(code int) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("there is no local directory with this name, and the hub either has no such "+
-		"model at revision %.40s or requires an HF_TOKEN with access to it (%d %s)",
+	return fmt.Errorf("the model was not found in a local directory or on the hub at revision "+
+		"%.40s; check the name, and if the model is private or gated, set HF_TOKEN to a token with "+
+		"access to it (%d %s)",
 		cmp.Or(m.commit, m.revision), code,
 		http.StatusText(code))
 }

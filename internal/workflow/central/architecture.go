@@ -42,7 +42,8 @@ func compileNetwork(a Architecture, d *Dataset) (*evaluator, error) {
 	}
 	if want := max(train.Targets, 1) * train.Classes; network.Outputs() != want ||
 		network.Targets() != train.Targets {
-		err := fmt.Errorf("%s has %s for %s per example, but %s has %s with %s each", a.Name,
+		err := fmt.Errorf("%s has %s for %s per example, but the data set %s needs %s with %s each",
+			a.Name,
 			format.Count(network.Outputs(), "output"), format.Count(network.Targets(), "target"),
 			d.name, format.Count(train.Targets, "target"), format.Count(train.Classes, "output"))
 		return nil, usererr.WithHint(err, "give the last layer "+format.Count(want, "output"))

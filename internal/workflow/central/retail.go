@@ -21,7 +21,7 @@ func loadRetail(s Source) (*Dataset, error) {
 	}
 	if s.Length > 0 && (form == "pairs" || form == "ranked" || s.Length != values) {
 		return nil, usererr.Usage(fmt.Sprintf(
-			"--length cannot be used with %s, which sets the length of an example",
+			"--length cannot be used with %s, because that architecture determines the length of an example",
 			s.Architecture.Name), "")
 	}
 	var e *recommend.Examples

@@ -158,6 +158,6 @@ func (a *evaluation) gateFailure(name string, teacher *evaluation, ppm int64) st
 		return fmt.Sprintf("%s cannot be computed on these rows", first.Title)
 	}
 	ownText, beforeText := metricfmt.Pair(own, before)
-	return fmt.Sprintf("%s %s against %s; the gate is %v", own.Title, ownText,
+	return fmt.Sprintf("%s %s against %s for the full model; the gate is %v", own.Title, ownText,
 		beforeText, float64(ppm)/1e6)
 }

@@ -167,8 +167,8 @@ func checkAligned(s *schemas.Schema, rows []schemas.Row, outputs [][]float32) er
 		return nil
 	}
 	return usererr.WithHint(errors.New("the outputs match the rows' labels no better than chance"),
-		"write the outputs in row order and the classes in the schema's order; to train on them "+
-			"anyway, omit the labels")
+		"write the outputs in row order and the classes in the schema's order; to train on these "+
+			"outputs anyway, remove the labels from the rows")
 }
 
 func indicator(b bool) float64 {

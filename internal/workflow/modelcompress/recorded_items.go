@@ -32,8 +32,8 @@ func (b planner) fromRankings(s *schemas.Schema, rows []schemas.Row) (*Plan, err
 	repeats := e.allowsRepeats()
 	if repeats {
 		b.note("note: the student will recommend items that a customer already has, because the " +
-			"teacher does and many rows repeat an earlier item; to prevent this, give repeated items the " +
-			"score -inf")
+			"teacher recommends such items and they are common in the data; to prevent this, give " +
+			"repeated items the score -inf in the teacher's outputs")
 	}
 	for i, row := range rows {
 		if math.IsNaN(row[e.label]) {
@@ -148,13 +148,13 @@ func (e interactions) check(name string, s *schemas.Schema) error {
 	switch {
 	case !slices.ContainsFunc(e.owned, func(items []int32) bool { return len(items) > 0 }):
 		return usererr.WithHint(fmt.Errorf("none of the rows with predictions in %s has a history", name),
-			"provide several rows per customer, each with its item, or write the histories into a "+
-				"sequence column that sets neither \"of\" nor \"by\" in the schema")
+			"provide several rows per customer, with one item per row; alternatively, put each history in "+
+				"a sequence column, and omit that column's \"of\" and \"by\" settings in the schema")
 	case !e.aligned(s.Classes()):
 		return usererr.WithHint(
 			fmt.Errorf("%s: the recommended items match the labels no better than chance", name),
-			"write the items in row order, with the same ids as the label; predict each row from the "+
-				"history before that row's item")
+			"check that: (1) the predictions are in row order; (2) the items have the same ids as the "+
+				"label; (3) each row is predicted from the customer's earlier items only")
 	}
 	return nil
 }

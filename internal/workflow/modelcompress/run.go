@@ -117,5 +117,6 @@ func (p *Plan) pruningHint(ctx context.Context) (string, error) {
 			return fmt.Sprintf("the variant passes with --prune %d%%", spec.PrunePercent), nil
 		}
 	}
-	return "no smaller percentage passes; skip this variant with --prune 0%", nil
+	return "the variant also fails its quality gate with less pruning; skip this variant with " +
+		"--prune 0%", nil
 }

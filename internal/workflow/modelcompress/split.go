@@ -31,7 +31,8 @@ func SplitValidation(s *schemas.Schema, n int, requested bool) Split {
 	switch {
 	case compress.Synthesises(s) && !requested:
 	case gathers || n < minRows: // a split would break up histories or leave too few rows
-		note = "no validation rows can be spared to train a student; provide training rows with --public"
+		note = "the validation rows cannot be split to train a student; provide training rows with " +
+			"--public"
 	default:
 		half = n / 2
 		note = fmt.Sprintf("the student trains on %d validation rows, and the variants are evaluated "+

@@ -136,7 +136,7 @@ func TestADifferenceNamesRowsAndItsCause(t *testing.T) {
 		}
 	}
 	for want, corrupt := range map[string]func(*sample){
-		"column x1: predictions differ where its value is missing": where(
+		"column x1: predictions differ in rows where this column is empty": where(
 			func(row schemas.Row) bool { return math.IsNaN(row[1]) }),
 		"the likely cause is column x3: unless": where(func(row schemas.Row) bool { return row[3] > 0 }),
 		"the two classes are swapped":           each(func(p float64) float64 { return 1 - p }),

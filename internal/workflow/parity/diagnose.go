@@ -15,10 +15,10 @@ func (c *comparison) diagnose(differing []int) string {
 	return cmp.Or(c.wrongOutputKind(), c.wrongRowOrder(), c.swappedColumns(differing),
 		c.zerosAsMissing(differing), c.suspectColumn(differing), c.unmatchedCategories(""),
 		c.misreadCodes(),
-		"check that the reference predictions are unrounded and follow the row order and the schema's "+
-			"class order; that the graph includes all of the model's preprocessing; and that the schema "+
-			"lists columns and categories in the model's order. If onnxruntime also gives different "+
-			"predictions, the converter has a bug")
+		"check that: (1) the reference predictions are unrounded; (2) they follow the row order and "+
+			"the schema's class order; (3) the graph includes all of the model's preprocessing; (4) the "+
+			"schema lists columns and categories in the model's order. If onnxruntime also gives "+
+			"different predictions, the converter has a bug")
 }
 
 // wrongOutputKind detects reference predictions of a different kind than the model's outputs, such
@@ -45,8 +45,8 @@ func (c *comparison) wrongOutputKind() string {
 		return "the two classes are swapped; write the probabilities of the second class, or name the " +
 			"model's positive class with --positive"
 	case allBecome(func(p float64) float64 { return 1 / (1 + math.Exp(-p)) }):
-		return "choir interprets the graph's output as a logit; if it is a probability, export the " +
-			"model so that it ends in a logit or a sigmoid"
+		return "choir interprets the graph's output as a logit; if the output is a probability, export " +
+			"the model again with a logit or a sigmoid as its last step"
 	}
 	return ""
 }
@@ -206,9 +206,9 @@ func (in input) hint(whereMissing bool) string {
 	text := "the likely cause is column " + in.Name + ": "
 	switch {
 	case whereMissing || in.Kind == schemas.Numeric:
-		return text + "predictions differ where its value is missing. Replace missing values with a " +
-			"category of their own, both in training and in the rows, or distil a student with " +
-			"--teacher-outputs"
+		return text + "predictions differ in rows where this column is empty. Replace missing values " +
+			"with a category of their own, both in the training data and in these rows, or distil a " +
+			"student with --teacher-outputs"
 	case in.encodingMismatch() != "":
 		return text + in.encodingMismatch()
 	}

@@ -51,7 +51,7 @@ func TestTrustedLogCountsTowardsAJobsOwnEpsilon(t *testing.T) {
 		nodetest.WantError(t, l.CheckRound(job, day), "spent budget on 3 rounds")
 		if daily {
 			_, _, err := l.Enter(job, day, draw)
-			nodetest.WantError(t, err, "already used in this job on a machine that was lost")
+			nodetest.WantError(t, err, "already used the node's rows on another machine")
 			ok(l.CheckRound(job, day+3))
 		}
 	}

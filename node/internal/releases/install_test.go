@@ -213,7 +213,7 @@ func TestBadReleasesLeaveTheOldOne(t *testing.T) {
 		}, `contains variant int8 of model \"toy\"`, true},
 		"answers no numbers": {func(s *fedtest.Publisher, rel *audit.Released) {
 			rel.Variants[0] = s.AddAs(t, nodetest.OverflowingModel(t), "float32")
-		}, "self-test failed: the model's predictions for synthetic rows are not finite", true},
+		}, "self-test failed: the model predicts NaN or infinite values", true},
 		"another label": {func(s *fedtest.Publisher, rel *audit.Released) {
 			schema := nodetest.Schema(t)
 			schema.LabelColumn().Name = "other"

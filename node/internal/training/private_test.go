@@ -266,7 +266,7 @@ func TestStoppedTrainingIsFree(t *testing.T) {
 	}
 	b.do(b.round(1, 0))
 	b.do(b.round(2, 0))
-	b.refuses(b.round(3, 0), "spent budget on 2 rounds, and another would exceed the job's epsilon")
+	b.refuses(b.round(3, 0), "spent budget on 2 rounds, and another round would exceed the job's epsilon")
 }
 
 func TestPrivateJobIgnoresMemoryOfNamesake(t *testing.T) {
@@ -352,7 +352,7 @@ func TestTooFewRowsForRate(t *testing.T) {
 	t.Parallel()
 	b := newPrivateTrainer(t, 30, .001)
 	for range 2 {
-		b.refuses(b.round(0, 0), "the node's noised count is below the 1000 rows")
+		b.refuses(b.round(0, 0), "noised row or user count is too low: the job needs 1000 at")
 	}
 	if entry, _ := dp.Prices(b.settings.Privacy); b.paid() != entry {
 		t.Error("the noised count was not paid exactly once")

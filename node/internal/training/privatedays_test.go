@@ -138,7 +138,7 @@ func TestLyingWindowsPayInFull(t *testing.T) {
 		b.do(b.on(1, 1)) // different rows, so this is charged
 		b.do(b.next(-1))
 		for _, days := range []int64{-1, 0, 1} { // all these windows include yesterday
-			b.refuses(b.next(days), "another would exceed the job's epsilon")
+			b.refuses(b.next(days), "another round would exceed the job's epsilon")
 		}
 		b.do(b.next(-2))
 		b.Policy = policy.Rules{Epsilon: 3}

@@ -54,7 +54,7 @@ func TestGuardRetryDrawsNewNoiseAndPays(t *testing.T) {
 	if slices.Equal(b.do(b.round(1, 2)).Vectors[0], first.Vectors[0]) {
 		t.Error("a further attempt sends the same share of the noise")
 	}
-	b.refuses(b.round(2, 1), "spent budget on 2 rounds, and another would exceed the job's epsilon")
+	b.refuses(b.round(2, 1), "spent budget on 2 rounds, and another round would exceed the job's epsilon")
 	b.Policy.Noise = "shared" // does not apply to rounds that were already charged
 	if s := b.Ledger.Spent(b.Policy); s.HonestPeers != 0 || s.Epsilon < 4 {
 		t.Errorf("spent %+v, want above 4", s)

@@ -38,5 +38,5 @@ func TestJobEnteredOnALostMachineIsDeclined(t *testing.T) {
 		p.Succession.Entered = []string{b.round(1, 1).Job.Name}
 		return nil
 	}))
-	b.refuses(b.round(1, 1), "already used in this job on a machine that was lost")
+	b.refuses(b.round(1, 1), "already used the node's rows on another machine")
 }

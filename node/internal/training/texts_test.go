@@ -124,7 +124,7 @@ func TestHashesAreNamedUnlessRowsAreHidden(t *testing.T) {
 	e := texttest.NewEncoders(t)
 	b, task := newTextTrainer(t, e, texttest.Schema(t, texttest.Hashes), texttest.CSV(0, 40))
 	b.store = fedtest.Must(b.Tables.SetSchema("", e.Schema))
-	const hint = "only hashes of their texts do not count; import their files again"
+	const hint = "only hashes of their texts are stored; import their files again"
 	_, err := b.work(t.Context(), task)
 	wantPublic(t, err, hint)
 	needs := fedtest.Must(b.RequirementsOf(NewTask(task)))

@@ -37,7 +37,7 @@ func TestWarningOfTooMuchNoise(t *testing.T) {
 	}{
 		{hashed, 77, "3", 10, "about 50,000 rows or more across all nodes to learn despite the " +
 			"noise; give column q a pretrained encoder"},
-		{hashed, 77, "3", 10, "import the nodes' files again, and then submit"},
+		{hashed, 77, "3", 10, "import the nodes' files again; (3) submit"},
 		{hashed, 77, "3", 2, "warning: with epsilon 3 and 2 nodes"},
 		{hashed, 5, "3", 3, "note: with epsilon 3 and 3 nodes"},
 		{hashed + ", " + number, 5, "3", 3,

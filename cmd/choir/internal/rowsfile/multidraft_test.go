@@ -221,7 +221,7 @@ func TestLabelsOfSeveralFiles(t *testing.T) {
 func TestFilesThatAreNoCommonTable(t *testing.T) {
 	for file, want := range map[string]string{
 		"total,sold\n1,2\n":               `b.csv has no column "back"; its columns are total, sold`,
-		"wind,rain,back\n1,2,no\n":        `b.csv: apart from the label back, none of its columns`,
+		"wind,rain,back\n1,2,no\n":        `b.csv: the file shares only the label back with`,
 		"total,back\n":                    "b.csv has no rows",
 		"total,day,back\n1,3/4/2026,no\n": "b.csv: column day:",
 	} {

@@ -53,7 +53,7 @@ func TestOwnerOfAChain(t *testing.T) {
 		"named": {flag: "Card Ref", files: []string{unknown, unknown}, owner: "card_ref",
 			not: "Kettlewell"},
 		"an input": {files: []string{input},
-			warned: "is used as a model input; pass it to --owner"},
+			warned: "is used as a model input; to use it only as the customer id"},
 		"a named input": {flag: "customer_id", files: []string{input}, owner: "customer_id"},
 		"a recommender": {label: "item", files: []string{log}, owner: "customer_id"},
 		"its other user": {flag: "session_user", label: "item", files: []string{log},

@@ -152,7 +152,8 @@ func (r *reader) nextGroup() error {
 	return nil
 }
 
-var errMemory = errors.New("the file's pages need more memory than the reader's limit")
+var errMemory = errors.New("reading the file's data pages needs more memory than the " +
+	"reader's limit")
 
 // take deducts bytes from the memory budget, or returns an error if the budget is too small.
 func (r *reader) take(bytes int64) error {

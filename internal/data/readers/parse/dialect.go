@@ -86,7 +86,7 @@ func (f *rowReader) checkConflict() error {
 	fields := &f.fields
 	if err := cmp.Or(fields.times.conflict, fields.decimals.conflict,
 		fields.labels.conflict); err != nil {
-		return fmt.Errorf("%s: the first rows were read using the format of the table's earlier "+
+		return fmt.Errorf("%s: the first rows were read in the same format as the table's earlier "+
 			"files, but %w",
 			f.name, err)
 	}

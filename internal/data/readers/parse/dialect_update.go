@@ -124,9 +124,9 @@ func (w *labelWords) isAmbiguous(odd dialects.OddForms) bool {
 func (f *fieldParser) checkAmbiguous() error {
 	d, s := f.config.earlier(), f.decimals
 	either := func(kind error, what, flag, usual, odd string) error {
-		return usererr.WithKind(fmt.Errorf("the file's %s can be read in two ways, and the table's "+
-			"earlier files disagree: they used %s, but a later one used %s; specify this file's format "+
-			"with --%s", what, usual, odd, flag), kind)
+		return usererr.WithKind(fmt.Errorf("the file's %s can be read in two ways, and previous "+
+			"imports into this table used both (first %s, later %s); specify this file's format with --%s",
+			what, usual, odd, flag), kind)
 	}
 	switch {
 	case d.Odd.Dates != "" && f.times.guessed && f.times.order == "":

@@ -263,8 +263,8 @@ func (f *fieldParser) thousandsWarnings(s *schemas.Schema) (all []string) {
 func (f *fieldParser) warnings(s *schemas.Schema) (all []string) {
 	for i, id := range f.floatIDs {
 		if id != "" {
-			all = append(all, fmt.Sprintf("column %s: the value %s and the same number without a decimal "+
-				"point are different ids; export ids as integers or text",
+			all = append(all, fmt.Sprintf("column %s: the id %s has a decimal point, so it will not match "+
+				"the same id written as an integer; export ids as integers or text",
 				s.Columns[i].Name, schemas.Quoted(id)))
 		}
 	}

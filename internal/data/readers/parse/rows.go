@@ -278,8 +278,8 @@ func (f *rowReader) checkLabelsAndNumbers() error {
 			yes > 0, no+yes)
 	}
 	if f.labelErr != nil && oneLabel { // skipping the invalid rows would drop a whole class
-		return fmt.Errorf("%s: column %s: %w; such rows cannot be skipped, because all other rows have "+
-			"the same label",
+		return fmt.Errorf("%s: column %s: %w; rows with this error cannot be skipped, because the "+
+			"remaining rows would all have the same label",
 			f.name, f.schema.Label, f.labelErr)
 	}
 	if config.Numbers != "" || !f.fields.pointsMayGroup && !config.DecimalComma {

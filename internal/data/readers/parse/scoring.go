@@ -147,12 +147,14 @@ func (sc *scoringState) checkPercent(c *schemas.Column, k int, text string, x fl
 	}
 	switch marked := strings.HasSuffix(strings.TrimSpace(text), "%"); {
 	case marked && !sc.percent[k] && c.Max <= maxFraction && x >= c.Max:
-		return fmt.Errorf("%s is in %%, but the model expects values up to %v; write 10%% as 0.1",
+		return fmt.Errorf("%s is a percentage, but the model expects values up to %v; use fractions "+
+			"instead (write 10%% as 0.1)",
 			schemas.Quoted(text), c.Max)
 	case marked:
 		sc.percent[k] = true
 	case sc.percent[k] && x > 0 && x <= 1:
-		return fmt.Errorf("%s has no %% sign, unlike earlier values; write 0.1 as 10%%",
+		return fmt.Errorf("%s has no %% sign, unlike earlier values in the column; use percentages "+
+			"throughout (write 0.1 as 10%%)",
 			schemas.Quoted(text))
 	}
 	return nil
@@ -256,7 +258,8 @@ func (f *tableReader) setTypedLayout() {
 	for _, c := range rows.Columns {
 		if c.Unreadable != "" {
 			f.skipped.Warnings = append(f.skipped.Warnings, fmt.Sprintf(
-				"column %s is left empty because it contains %s", schemas.Quoted(c.Name), c.Unreadable))
+				"column %s is left empty because it contains %s, which cannot be read",
+				schemas.Quoted(c.Name), c.Unreadable))
 		}
 	}
 }

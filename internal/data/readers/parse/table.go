@@ -293,7 +293,8 @@ func (t *Table) wrapError(err error) error {
 	var p *csv.ParseError
 	switch {
 	case errors.Is(err, errLongRow) && t.Line == 0:
-		return fmt.Errorf("%s:1: %w, or for too many columns in the header: a schema has at most %d",
+		return fmt.Errorf("%s:1: %w; also check whether the header has too many columns (a schema has "+
+			"at most %d)",
 			t.name, err, schemas.MaxColumns)
 	case errors.Is(err, errLongRow):
 		return fmt.Errorf("%s:%d: %w", t.name, t.Line+1, err)

@@ -110,6 +110,7 @@ func (t *Table) NoteWarnings() []string {
 	if n.cells == 1 {
 		what = fmt.Sprintf("a cell to the right of the table was ignored, in column %d", n.field+1)
 	}
-	return []string{fmt.Sprintf("%s:%d: %s; to read a column, name it in the header", t.name, n.line,
+	return []string{fmt.Sprintf("%s:%d: %s; to read such cells, give their column a name in "+
+		"the header", t.name, n.line,
 		what)}
 }

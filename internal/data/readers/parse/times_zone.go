@@ -68,15 +68,15 @@ func (f *timeParser) checkZone(text string) {
 	_, offset := t.Zone()
 	switch hours := f.zones.Hours; {
 	case f.earlierZone != "" && schemas.Zoneless(text):
-		f.zoneWarning = fmt.Sprintf("the file's times have no time zone and were read in %s, the "+
-			"--zone of an earlier import; however, the table's zone is %s; set --zone to the time "+
-			"zone of this file", f.earlierZone, hours)
+		f.zoneWarning = fmt.Sprintf("the file's times have no time zone, so they were read as %s (the "+
+			"--zone of an earlier import), but the table's zone is %s; set --zone to the time zone of "+
+			"this file", f.earlierZone, hours)
 	case !f.parts:
 	case hours == "":
 		if named && offset == 0 && !IsMidnight(t) {
 			f.zoneWarning = "the file's times are in UTC and no time zone is set, so hours and days are " +
-				"computed in UTC; set the local time zone in the schema or, for a table, with choir data " +
-				"schema --zone"
+				"computed in UTC; to use local time, set the time zone in the schema (for an existing table, " +
+				"run choir data schema --zone)"
 		}
 	case !named && (f.zones.Written == "" || timezone.IsUTC(f.zones.Written)):
 	case !named && f.zones.Written != hours:
@@ -91,8 +91,8 @@ func (f *timeParser) checkZone(text string) {
 
 func zoneMismatch(written, hours string) string {
 	return fmt.Sprintf("the file's times are %s, but hours and days are computed in the schema's "+
-		"time zone, %s; if the events happened in another zone, set that zone in the schema or, for a "+
-		"table, with choir data schema --zone", written, hours)
+		"time zone, %s; if the events happened in another zone, change the zone in the schema (for an "+
+		"existing table, run choir data schema --zone)", written, hours)
 }
 
 // Instant parses an absolute time, which is either a Unix timestamp or a time with a UTC offset,
